@@ -1,6 +1,6 @@
 /**
  * Every NATS subject of the system, who publishes on it and who listens. No subject string stands anywhere else.
- * `docs/reference/subjects.md` is generated from this table, and infra/nats.conf is tested against it.
+ * `docs/reference/subjects.md` and NATS' permissions (permissions.ts) are made from this table.
  */
 import type { AgentRequestName } from './agent-api.ts';
 import type { CronRequestName } from './cron-api.ts';

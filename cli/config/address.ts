@@ -7,7 +7,7 @@ import { accessSync, constants } from 'node:fs';
 import { MesozooError } from '../../protocol/errors.ts';
 import { type Credentials, readServers } from '../../runtime/servers.ts';
 import type { ClusterAddress, TlsFiles } from '../connection.ts';
-import { CLUSTER_NAME, CLUSTER_NAME_EXPECTED } from './cluster-name.ts';
+import { CLUSTER_NAME, CLUSTER_NAME_EXPECTED, DEFAULT_CLUSTER } from './cluster-name.ts';
 import {
   configPath,
   contextOf,
@@ -38,7 +38,6 @@ export interface ResolvedAddress {
 
 type Environment = Readonly<Record<string, string | undefined>>;
 export const DEFAULT_URL = 'nats://127.0.0.1:4222';
-const DEFAULT_CLUSTER = 'mz';
 
 /** Rejects with BAD_ARGUMENT that names the option, the variable, or the key of the file. */
 export async function resolveAddress(

@@ -14,6 +14,7 @@ import {
   memberPorts,
   portArguments,
 } from './member-ports.ts';
+import { NatsConfiguration, type NatsSection } from './nats/configuration.ts';
 import { type NatsServer, natsServerCommand } from './nats-server.ts';
 import { pagePort, pagePorts } from './page-ports.ts';
 import { Part, type PartDeath } from './part.ts';
@@ -72,7 +73,12 @@ export interface ClusterEvents {
  */
 const SMALL_YOUNG_GENERATION = ['--max-semi-space-size=8'];
 
+/** On few processors its threads wake each other more than they do, and take them from whom it serves. */
+const NATS_ENV = { GOMAXPROCS: String(Math.max(1, Math.floor(availableParallelism() / 2))) };
+
 export class Cluster {
+  /** Undefined where the server is somebody else's. */
+  readonly natsConfiguration: NatsConfiguration | undefined;
   readonly natsUrl: string;
   readonly natsPort: number;
   private readonly options: ClusterOptions;
@@ -80,6 +86,7 @@ export class Cluster {
   private parts: { readonly kind: PartKind; readonly part: Part }[] = [];
   private record: ClusterRecord;
   private hasStarted = false;
+  private isStopping = false;
   /** Those that run here. */
   coords: readonly number[];
 
@@ -93,13 +100,14 @@ export class Cluster {
     this.checkPorts(this.coords);
     if ('server' in options.nats) {
       const { server } = options.nats;
-      const name = `nats-${options.record.clusterId}`;
-      this.add(
-        'nats',
-        'nats',
-        () => natsServerCommand(server, this.natsPort, name),
-        this.natsEnv(),
-      );
+      const configuration = new NatsConfiguration(options.data, options.secrets);
+      const run = { port: this.natsPort, name: `nats-${options.record.clusterId}` };
+      const command = () => {
+        configuration.write();
+        return natsServerCommand(server, configuration.path, run);
+      };
+      this.natsConfiguration = configuration;
+      this.add('nats', 'nats', command, NATS_ENV);
     }
     for (const member of this.coords) this.addCoord(member);
     for (let number = 1; number <= options.masters; number += 1)
@@ -152,6 +160,24 @@ export class Cluster {
     this.hasStarted = true;
   }
 
+  /**
+   * Replaces a section of the configuration of our own server, and has it read: logins and certificates by a reload,
+   * addresses and ports by a restart. Call it before `start`, or once the server accepts connections: until then SIGHUP
+   * ends it. Rejects with what the disk throws.
+   */
+  async configureNats(
+    name: string,
+    section: NatsSection,
+    how: 'reload' | 'restart' = 'reload',
+  ): Promise<void> {
+    if (this.natsConfiguration?.set(name, section) !== true) return;
+    const part = this.part('nats');
+    if (part.running === undefined) return;
+    if (how === 'reload') return part.signal('SIGHUP');
+    await part.stop(stopGraceMs.nats);
+    if (!this.isStopping) part.start();
+  }
+
   /** From now on these coords are not told to create the cluster. */
   markBegun(seen: ReadonlySet<number>): void {
     this.record = this.options.data.markBegun(
@@ -167,6 +193,7 @@ export class Cluster {
 
   /** Agents with their tasks, masters, coords, NATS. `before` is told what comes next. */
   async stop(before: (kind: PartKind, count: number) => Promise<void> | void): Promise<void> {
+    this.isStopping = true;
     for (const kind of partKinds) {
       const parts = this.parts.filter((entry) => entry.kind === kind);
       if (parts.length === 0) continue;
@@ -289,19 +316,6 @@ export class Cluster {
       [`MESOZOO_${role.toUpperCase()}_SECRET`]: secrets[role],
       MESOZOO_SYSTEM_SECRET: secrets.system,
       NODE_COMPILE_CACHE: `${root}node_modules/.cache/mesozoo-compile`,
-    };
-  }
-
-  private natsEnv(): Readonly<Record<string, string>> {
-    const { secrets } = this.options;
-    return {
-      // On few processors its threads wake each other more than they do, and take them from whom it serves.
-      GOMAXPROCS: String(Math.max(1, Math.floor(availableParallelism() / 2))),
-      MESOZOO_COORD_SECRET: secrets.coord,
-      MESOZOO_MASTER_SECRET: secrets.master,
-      MESOZOO_AGENT_SECRET: secrets.agent,
-      MESOZOO_CLIENT_SECRET: secrets.client,
-      MESOZOO_ANONYMOUS_USER: 'client',
     };
   }
 }

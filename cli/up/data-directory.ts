@@ -191,7 +191,8 @@ export class DataDirectory {
     return join(this.path, name);
   }
 
-  private read(name: string): unknown {
+  /** A file of JSON; undefined where there is none. Throws WRONG_DATA_DIRECTORY. */
+  read(name: string): unknown {
     let content: string;
     try {
       content = readFileSync(this.file(name), 'utf8');
@@ -215,13 +216,17 @@ export class DataDirectory {
     }
   }
 
-  /** The old content or the new one, whatever happens in between. */
-  private write(name: string, content: unknown, synced = true): void {
+  write(name: string, content: unknown, synced = true): void {
+    this.writeText(name, `${JSON.stringify(content, null, 2)}\n`, synced);
+  }
+
+  /** For this account alone. The old content or the new one, whatever happens in between. */
+  writeText(name: string, text: string, synced = true): void {
     const path = this.file(name);
     const descriptor = openSync(`${path}.new`, 'w', 0o600);
     try {
       // Not writeSync: that may write a part of it on a disk that is nearly full.
-      writeFileSync(descriptor, `${JSON.stringify(content, null, 2)}\n`);
+      writeFileSync(descriptor, text);
       if (synced) fsyncSync(descriptor);
     } finally {
       closeSync(descriptor);

@@ -11,13 +11,12 @@ import {
 } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
-import { delimiter, join } from 'node:path';
+import { basename, delimiter, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { MesozooError } from '../../protocol/errors.ts';
 import { whyNotFree } from './port-probe.ts';
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
-const config = join(root, 'infra', 'nats.conf');
 /** Where a server that needed no administrator is kept. */
 const ownPrograms = join(root, '.mesozoo', 'bin');
 /** Debian puts the server where only an administrator's PATH looks. */
@@ -50,16 +49,19 @@ export async function ensureNatsServer(progress: (what: string) => void): Promis
   );
 }
 
-/** The command that runs it on this port of loopback; its secrets come from the environment. */
-export function natsServerCommand(server: NatsServer, port: number, name: string): string[] {
+/** The command that runs it on this port. `variables`: those of the environment that the configuration names. */
+export function natsServerCommand(
+  server: NatsServer,
+  config: string,
+  { port, name, variables = [] }: { port: number; name: string; variables?: readonly string[] },
+): string[] {
   if (server.kind === 'program') return [server.path, '-c', config, '-p', String(port)];
   return [
     ...[server.path, 'run', '--rm', '--name', `mesozoo-${name}`],
-    ...['-p', `127.0.0.1:${port}:${port}`, '-v', `${config}:/nats.conf:ro`],
-    ...['COORD_SECRET', 'MASTER_SECRET', 'AGENT_SECRET', 'CLIENT_SECRET', 'ANONYMOUS_USER'].flatMap(
-      (variable) => ['-e', `MESOZOO_${variable}`],
-    ),
-    ...[dockerImage, '-c', '/nats.conf', '-a', '0.0.0.0', '-p', String(port)],
+    // The folder: a file that is mounted stays the old one when another takes its name.
+    ...['-p', `127.0.0.1:${port}:${port}`, '-v', `${dirname(config)}:/config:ro`],
+    ...variables.flatMap((variable) => ['-e', variable]),
+    ...[dockerImage, '-c', `/config/${basename(config)}`, '-a', '0.0.0.0', '-p', String(port)],
   ];
 }
 

@@ -3,6 +3,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
+import { fileURLToPath } from 'node:url';
 import { ports } from '../../cli/up/cluster.ts';
 import { ensureNatsServer, natsServerCommand } from '../../cli/up/nats-server.ts';
 import { BLOCKED_PORTS } from '../../cli/up/page-ports.ts';
@@ -91,16 +92,18 @@ export async function startNatsServer(
 
 async function launch(port: number, anonymous: boolean): Promise<ChildProcess> {
   const server = await ensureNatsServer(() => undefined);
-  const [program, ...args] = natsServerCommand(server, port, `test-${port}`);
+  const env = {
+    MESOZOO_COORD_SECRET: testSecrets.coord,
+    MESOZOO_MASTER_SECRET: testSecrets.master,
+    MESOZOO_AGENT_SECRET: testSecrets.agent,
+    MESOZOO_CLIENT_SECRET: testSecrets.client,
+    MESOZOO_ANONYMOUS_USER: anonymous ? 'client' : '""',
+  };
+  const config = fileURLToPath(new URL('../../infra/nats.conf', import.meta.url));
+  const run = { port, name: `test-${port}`, variables: Object.keys(env) };
+  const [program, ...args] = natsServerCommand(server, config, run);
   const child = spawn(program as string, args, {
-    env: {
-      ...process.env,
-      MESOZOO_COORD_SECRET: testSecrets.coord,
-      MESOZOO_MASTER_SECRET: testSecrets.master,
-      MESOZOO_AGENT_SECRET: testSecrets.agent,
-      MESOZOO_CLIENT_SECRET: testSecrets.client,
-      MESOZOO_ANONYMOUS_USER: anonymous ? 'client' : '""',
-    },
+    env: { ...process.env, ...env },
     stdio: 'ignore',
   });
   while (!(await accepts(port))) {

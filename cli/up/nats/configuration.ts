@@ -1,0 +1,90 @@
+/**
+ * The configuration of a supervisor's own nats-server, in `nats/` of the data directory: the roles' logins, and the
+ * sections that follow the tree. These are kept, since the server must run before the tree can be read.
+ */
+import { mkdirSync } from 'node:fs';
+import {
+  type NatsLogin,
+  type NatsSettings,
+  natsConfigText,
+  roleLogins,
+  serverSettings,
+} from '../../../protocol/nats-config.ts';
+import { rolePermissions } from '../../../protocol/permissions.ts';
+import { DEFAULT_CLUSTER } from '../../config/cluster-name.ts';
+import type { DataDirectory, Secrets } from '../data-directory.ts';
+
+/** What one part of the supervisor adds; plain JSON. */
+export interface NatsSection {
+  readonly logins?: readonly NatsLogin[];
+  /** Take the place of the usual ones with the same key. */
+  readonly settings?: NatsSettings;
+  /** Why nobody gets in without credentials, for people: `another machine has joined`. */
+  readonly refusesAnonymous?: string;
+}
+
+const SECTIONS = 'nats/sections.json';
+const CONFIG = 'nats/nats.conf';
+/** A login of its own, which can be shut: the server reloads no change of `no_auth_user`. */
+const ANONYMOUS = 'anonymous';
+
+export class NatsConfiguration {
+  /** Of the file for nats-server. */
+  readonly path: string;
+  private readonly data: DataDirectory;
+  private readonly secrets: Secrets;
+  private sections: Readonly<Record<string, NatsSection>>;
+  private written: string | undefined;
+
+  /** Throws WRONG_DATA_DIRECTORY. */
+  constructor(data: DataDirectory, secrets = data.secrets()) {
+    this.path = data.of(CONFIG);
+    this.data = data;
+    this.secrets = secrets;
+    this.sections = (data.read(SECTIONS) ?? {}) as Record<string, NatsSection>;
+  }
+
+  /** Undefined while a connection without credentials is let in. */
+  get whyNotAnonymous(): string | undefined {
+    return Object.values(this.sections).find((each) => each.refusesAnonymous)?.refusesAnonymous;
+  }
+
+  /** Replaces a section. Whether the server has something new to read; throws what the disk does. */
+  set(name: string, section: NatsSection): boolean {
+    this.sections = { ...this.sections, [name]: section };
+    return this.write();
+  }
+
+  /** Whether it differs from what was written last. */
+  write(): boolean {
+    const text = this.text();
+    const content = text + JSON.stringify(this.sections);
+    if (content === this.written) return false;
+    mkdirSync(this.data.of('nats'), { recursive: true, mode: 0o700 });
+    this.data.write(SECTIONS, this.sections);
+    this.data.writeText(CONFIG, text);
+    this.written = content;
+    return true;
+  }
+
+  private text(): string {
+    const sections = Object.values(this.sections);
+    const anonymous: NatsLogin = {
+      user: ANONYMOUS,
+      password: this.secrets.client,
+      permissions: rolePermissions('client', DEFAULT_CLUSTER),
+      isShut: this.whyNotAnonymous !== undefined,
+    };
+    return natsConfigText(
+      Object.assign(
+        { ...serverSettings, no_auth_user: ANONYMOUS },
+        ...sections.map(({ settings }) => settings),
+      ),
+      [
+        ...roleLogins(DEFAULT_CLUSTER, (role) => this.secrets[role]),
+        anonymous,
+        ...sections.flatMap(({ logins = [] }) => logins),
+      ],
+    );
+  }
+}

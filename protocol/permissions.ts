@@ -1,0 +1,67 @@
+/** What each login may publish and listen to on NATS, derived from the table of subjects. */
+import { inboxPrefixes, type Role, type SubjectRow, subjectTable } from './subjects.ts';
+
+export interface Permissions {
+  /** Subjects, with NATS' wildcards. */
+  readonly publish: readonly string[];
+  readonly subscribe: readonly string[];
+  /** A framework answers heartbeats, on the subject that each names: one answer, and soon. */
+  readonly mayAnswer?: boolean;
+}
+
+const ALL_INBOXES = ['_INBOX.>', '_MZ_INBOX.>'];
+/** Discovery of the services: clients ask, actors answer. */
+const SERVICES = '$SRV.>';
+
+/** `cluster`: the first token of every subject. */
+export function rolePermissions(role: Role, cluster: string): Permissions {
+  const publishes = subjectTable.filter((row) => row.publishes.includes(role));
+  const listens = subjectTable.filter((row) => row.listens.includes(role));
+  // A master asks for whoever has logged in at its page; nobody else speaks in another's name.
+  const publishesForOwners = publishes.filter(
+    (row) => isOwned(row) && (row.kind === 'event' || role === 'master'),
+  );
+  const anyOwner = `${cluster}.as.*`;
+  const isClient = role === 'client';
+  return {
+    publish: [
+      ...patternsOf(publishes, cluster),
+      ...patternsOf(publishesForOwners, anyOwner),
+      ...(isClient ? [] : ALL_INBOXES),
+      SERVICES,
+    ],
+    subscribe: [
+      ...heardPatternsOf(listens, cluster),
+      ...heardPatternsOf(isClient || role === 'master' ? listens.filter(isOwned) : [], anyOwner),
+      `${inboxPrefixes[role]}.>`,
+      ...(isClient ? [] : [SERVICES]),
+    ],
+    ...(isClient && { mayAnswer: true }),
+  };
+}
+
+/** Whether it travels below `as.<token>` for a user: what clients ask of masters, and the events and logs of tasks. */
+function isOwned({ kind, pattern, publishes, listens }: SubjectRow): boolean {
+  if (kind === 'event') return pattern.startsWith('task.');
+  return kind === 'request' && publishes.includes('client') && listens.join() === 'master';
+}
+
+/** Who has all of a family gets `task.*`: a misspelt request is then told that nobody listens. */
+function patternsOf(rows: readonly SubjectRow[], prefix: string): string[] {
+  const familyOf = ({ pattern }: SubjectRow) => /^([^.]+)\.[^.]+$/.exec(pattern)?.[1];
+  const patternOf = (row: SubjectRow) => {
+    const family = familyOf(row);
+    const members = subjectTable.filter((each) => familyOf(each) === family);
+    const hasAll = members.length > 1 && members.every((each) => rows.includes(each));
+    return family !== undefined && hasAll ? `${family}.*` : row.pattern;
+  };
+  return [...new Set(rows.map((row) => `${prefix}.${patternOf(row)}`))];
+}
+
+/** The server compares a subscription's wildcards as words: `task.logs.>` is not within `task.logs.*.stdout`. */
+function heardPatternsOf(rows: readonly SubjectRow[], prefix: string): string[] {
+  const widened = patternsOf(rows, prefix).map((pattern) =>
+    pattern.replace(/(\.task\.(events|logs))\..*$/, '$1.>'),
+  );
+  return [...new Set(widened)];
+}
