@@ -16,6 +16,7 @@ import type { TaskState } from '../protocol/task-states.ts';
 import type { NamedVolumes } from '../protocol/volume-api.ts';
 import type { multiOperation } from '../protocol/znode-api.ts';
 import type { Ports } from './actor.ts';
+import type { Asker } from './asker.ts';
 import type { CoordClient } from './client/contract.ts';
 import type { PlantedBugs } from './planted.ts';
 import type { Span, Sums } from './recent-sums.ts';
@@ -53,11 +54,14 @@ export interface Route {
   readonly admitAsker?: (reply: string | undefined) => void;
   /** The same before it is checked. */
   readonly admit?: (input: Readonly<Record<string, unknown>>, reply: string | undefined) => void;
+  /** Nobody else gets as far as `handle`. */
+  readonly isForOperators?: boolean;
   /** Throws MesozooError for a refusal; answers through `respond`, at once or later, once. */
   readonly handle: (
     request: never,
     respond: Respond,
     refuse: (error: MesozooError) => void,
+    asker: Asker,
   ) => void;
   /** The master is being stopped, and nothing more comes: what could be open for long is to be answered now. */
   readonly drained?: () => void;

@@ -127,6 +127,10 @@ export const errorCatalogue = {
     zookeeper: -13,
   },
   NO_WATCHER: { definite: true, meaning: 'there is no such watch', zookeeper: -121 },
+  // people
+  NOT_ALLOWED: { definite: true, meaning: 'the one who asks lacks the right for this' },
+  NO_USER: { definite: true, meaning: 'there is no such user' },
+  NO_GRANT: { definite: true, meaning: 'no such right was granted' },
   // tasks
   NO_TASK: { definite: true, meaning: 'there is no such task' },
   NO_HISTORY: {

@@ -97,6 +97,13 @@ export const limits = {
   volumesPerTask: 16,
   /** Frameworks that the tree knows, and those that were torn down: their ids never subscribe again. */
   frameworks: 1000,
+  /** With those that were removed: each stands in the configuration of every NATS server. */
+  users: 2000,
+  groupsPerUser: 64,
+  /** They lie in one znode. */
+  grants: 2000,
+  /** The oldest make room; the masters' logs have them too. */
+  auditEntries: 20_000,
   /** Roles that operators have given settings. */
   roles: 1000,
   /** Of which the metrics tell, in one message: those that hold most. */

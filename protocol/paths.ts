@@ -14,6 +14,10 @@ export const treePaths = {
   roles: '/mesozoo/roles',
   policy: '/mesozoo/policy',
   maintenance: '/mesozoo/maintenance',
+  /** People, what they may do, and what they did; each made when it is first needed. */
+  users: '/mesozoo/users',
+  grants: '/mesozoo/grants',
+  audit: '/mesozoo/audit',
   /** When machines are to be maintained; made when it is first needed. */
   machines: '/mesozoo/machines',
   /** Agents that were stopped with tasks running, and are waited for; made when it is first needed. */

@@ -61,7 +61,7 @@ export const roleSettingFields = {
 export const roleSettings = z.strictObject(roleSettingFields);
 export type GivenRoleSettings = z.output<typeof roleSettings>;
 
-const roleName = z
+export const roleName = z
   .string()
   .superRefine((name, context) => {
     const problem = name === '*' ? undefined : roleProblem(name);

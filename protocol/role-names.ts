@@ -2,8 +2,6 @@
 
 /** What nobody names: `*`, and queues of before that can be no role, are this one too. */
 export const DEFAULT_ROLE = 'default';
-/** Whose tasks they are, until somebody else can be it. */
-export const LOCAL_USER = 'local';
 const LENGTH_MAX = 128;
 const DEPTH_MAX = 16;
 

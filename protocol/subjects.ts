@@ -6,8 +6,10 @@ import type { AgentRequestName } from './agent-api.ts';
 import type { CronRequestName } from './cron-api.ts';
 import { assert } from './errors.ts';
 import type { AgentId, Epoch, MasterId, MemberId, TaskId } from './ids.ts';
+import { LOCAL_USER, tokenOf } from './owners.ts';
 import type { PolicyRequestName, RoleRequestName } from './role-api.ts';
 import type { TaskRequestName } from './task-api.ts';
+import type { UserRequestName } from './user-api.ts';
 import type { VolumeRequestName } from './volume-api.ts';
 import type { SessionReplies, ZnodeRequestName } from './znode-api.ts';
 
@@ -24,62 +26,24 @@ export interface SubjectRow {
 
 const everyone: readonly Role[] = ['coord', 'master', 'agent', 'client'];
 const actors: readonly Role[] = ['coord', 'master', 'agent'];
-const task = (name: TaskRequestName, description: string): SubjectRow => ({
-  pattern: `task.${name}`,
-  publishes: everyone,
-  listens: ['master'],
-  kind: 'request',
-  description,
-});
-const cron = (name: CronRequestName, description: string): SubjectRow => ({
-  pattern: `cron.${name}`,
-  publishes: everyone,
-  listens: ['master'],
-  kind: 'request',
-  description,
-});
-const znode = (name: ZnodeRequestName, description: string): SubjectRow => ({
-  pattern: `znode.${name}`,
-  publishes: everyone,
-  listens: ['coord'],
-  kind: 'request',
-  description,
-});
-const role = (name: RoleRequestName, description: string): SubjectRow => ({
-  pattern: `role.${name}`,
-  publishes: everyone,
-  listens: ['master'],
-  kind: 'request',
-  description,
-});
-const volume = (name: VolumeRequestName, description: string): SubjectRow => ({
-  pattern: `volume.${name}`,
-  publishes: everyone,
-  listens: ['master'],
-  kind: 'request',
-  description,
-});
-const policy = (name: PolicyRequestName, description: string): SubjectRow => ({
-  pattern: `policy.${name}`,
-  publishes: everyone,
-  listens: ['master'],
-  kind: 'request',
-  description,
-});
-const cluster = (name: AgentRequestName, description: string): SubjectRow => ({
-  pattern: `cluster.${name}`,
-  publishes: everyone,
-  listens: ['master'],
-  kind: 'request',
-  description,
-});
-const session = (name: keyof SessionReplies, description: string): SubjectRow => ({
-  pattern: `session.${name}`,
-  publishes: everyone,
-  listens: ['coord'],
-  kind: 'request',
-  description,
-});
+const requestsOf =
+  <Name extends string>(area: string, answerer: Role) =>
+  (name: Name, description: string): SubjectRow => ({
+    pattern: `${area}.${name}`,
+    publishes: everyone,
+    listens: [answerer],
+    kind: 'request',
+    description,
+  });
+const task = requestsOf<TaskRequestName>('task', 'master');
+const cron = requestsOf<CronRequestName>('cron', 'master');
+const role = requestsOf<RoleRequestName>('role', 'master');
+const volume = requestsOf<VolumeRequestName>('volume', 'master');
+const policy = requestsOf<PolicyRequestName>('policy', 'master');
+const cluster = requestsOf<AgentRequestName>('cluster', 'master');
+const user = requestsOf<UserRequestName>('user', 'master');
+const znode = requestsOf<ZnodeRequestName>('znode', 'coord');
+const session = requestsOf<keyof SessionReplies>('session', 'coord');
 
 export const subjectTable: readonly SubjectRow[] = [
   task('submit', 'Submits a task; answered when the tree has it.'),
@@ -193,6 +157,23 @@ export const subjectTable: readonly SubjectRow[] = [
   volume('remove', 'Destroys a volume that no task needs, with all that is in it.'),
   policy('get', 'By which policy resources are given.'),
   policy('set', 'Another policy, from now on; what runs, waits and is offered stays.'),
+  user('add', 'Adds a user, or changes his account and groups.'),
+  user('remove', 'A user may do nothing any more; his tasks go on.'),
+  user('list', 'Users in pages.'),
+  user('get', 'One user, with all that he is granted.'),
+  user('password', 'The password of a user, for NATS and HTTP; or a new one.'),
+  user('grant', 'Gives a right to a user or a group.'),
+  user('revoke', 'Takes a right back.'),
+  user('grants', 'All rights that were granted.'),
+  user('audit', 'Who did what, when, from where; the newest first, in pages.'),
+  {
+    pattern: 'as.*.*.*',
+    publishes: ['master'],
+    listens: ['master'],
+    kind: 'request',
+    description:
+      'Every request to the master, of an owner: `as.<owner>.task.submit`. Each user may publish under his own name alone.',
+  },
   {
     pattern: 'framework.call',
     publishes: everyone,
@@ -334,16 +315,24 @@ export function outputTopic(taskId: string, rank: number): string {
   return rank === 0 ? taskId : `${taskId}_${rank}`;
 }
 
-/** Builds the subjects of one cluster; `mz` by default. */
-export function subjectsOf(cluster: string) {
+/**
+ * Builds the subjects of one cluster; `mz` by default. With `owner`: those on which he asks the master, and hears of
+ * his tasks. `*` is for listeners: every owner but `local`.
+ */
+export function subjectsOf(cluster: string, owner: string = LOCAL_USER) {
+  const token = owner === '*' ? owner : tokenOf(owner);
+  const owned = owner === LOCAL_USER ? cluster : `${cluster}.as.${token}`;
   return {
-    task: (name: TaskRequestName) => `${cluster}.task.${name}`,
-    taskEvents: (id: TaskId | '*') => `${cluster}.task.events.${id}`,
+    /** Every request to the master: each has two tokens. */
+    requests: () => `${owned}.*.*`,
+    user: (name: UserRequestName) => `${owned}.user.${name}`,
+    task: (name: TaskRequestName) => `${owned}.task.${name}`,
+    taskEvents: (id: TaskId | '*') => `${owned}.task.events.${id}`,
     taskLogs: (id: TaskId | '*', stream: 'stdout' | 'stderr') =>
-      `${cluster}.task.logs.${id}.${stream}`,
+      `${owned}.task.logs.${id}.${stream}`,
     filesAt: (agentId: string) => `${cluster}.task.at.files-${agentId}`,
     taskAt: (token: string) => `${cluster}.task.at.${token}`,
-    cron: (name: CronRequestName) => `${cluster}.cron.${name}`,
+    cron: (name: CronRequestName) => `${owned}.cron.${name}`,
     znode: (name: ZnodeRequestName) => `${cluster}.znode.${name}`,
     session: (name: keyof SessionReplies) => `${cluster}.session.${name}`,
     /** `run` is new at each start of the member: requests to a former run find no responder, and the client attaches anew. */
@@ -355,13 +344,13 @@ export function subjectsOf(cluster: string) {
     holder: (member: MemberId, run: string, token: string) =>
       `${cluster}.session.at.${member}-${run}.${token}`,
     atHolder: (holder: string, name: ZnodeRequestName | 'ping') => `${holder}.${name}`,
-    clusterState: () => `${cluster}.cluster.state`,
-    agents: (name: AgentRequestName) => `${cluster}.cluster.${name}`,
-    metrics: () => `${cluster}.metrics.get`,
-    role: (name: RoleRequestName) => `${cluster}.role.${name}`,
-    policy: (name: PolicyRequestName) => `${cluster}.policy.${name}`,
-    volume: (name: VolumeRequestName) => `${cluster}.volume.${name}`,
-    frameworkCall: () => `${cluster}.framework.call`,
+    clusterState: () => `${owned}.cluster.state`,
+    agents: (name: AgentRequestName) => `${owned}.cluster.${name}`,
+    metrics: () => `${owned}.metrics.get`,
+    role: (name: RoleRequestName) => `${owned}.role.${name}`,
+    policy: (name: PolicyRequestName) => `${owned}.policy.${name}`,
+    volume: (name: VolumeRequestName) => `${owned}.volume.${name}`,
+    frameworkCall: () => `${owned}.framework.call`,
     logLevel: () => `${cluster}.log.level`,
     inspectStart: () => `${cluster}.inspect.start`,
     /** Ids may have dots, as those of attempts have; what no subject can hold is replaced. */

@@ -7,6 +7,9 @@ import type { ErrorBody, ErrorCode } from '../protocol/errors.ts';
 const numbers: Partial<Record<ErrorCode, number>> = {
   AUTH_FAILED: 401,
   NO_AUTH: 403,
+  NOT_ALLOWED: 403,
+  NO_USER: 404,
+  NO_GRANT: 404,
   NO_NODE: 404,
   NO_TASK: 404,
   NO_OUTPUT: 404,

@@ -44,6 +44,8 @@ import {
   type MasterTiming,
   type OfferSettings,
 } from './options.ts';
+import { Audit } from './people/audit.ts';
+import { People } from './people/people.ts';
 import { policies } from './policies/policies.ts';
 import { CoordStates } from './requests/coords.ts';
 import { Folders } from './requests/folders.ts';
@@ -75,6 +77,8 @@ export class Kernel {
   readonly ledger = new Ledger(this.roles);
   readonly allocator: Allocator;
   readonly operators: Operators;
+  readonly people: People;
+  readonly audit: Audit;
   readonly agents: Agents;
   readonly agentKeeper: AgentKeeper;
   readonly reservationKeeper: ReservationKeeper;
@@ -124,6 +128,9 @@ export class Kernel {
     this.epoch = candidate.token as number as Epoch;
     this.log = ports.log.child({ epoch: this.epoch });
     this.subjects = subjectsOf(options.cluster);
+    const { digest, ownerAccount: localAccount } = options;
+    this.people = new People({ clock, random, log: this.log, digest, localAccount });
+    this.audit = new Audit(clock, this.log);
     const policy = policies[options.policy ?? 'fcfs']({ roles: this.roles, isStrict: false });
     this.allocator = new Allocator(this.ledger, policy, settings.least);
     this.operators = new Operators({

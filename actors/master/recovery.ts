@@ -7,13 +7,11 @@ import { decodeFramework, type Framework, type FrameworkNode } from './framework
 import type { Frameworks } from './frameworks/frameworks.ts';
 import { decodeLaunch, type Launch } from './launches/launch.ts';
 import type { Reservations } from './ledger/reservations.ts';
-import type { Operators } from './operators/operators.ts';
-import type { Schedule } from './operators/schedule.ts';
 
 export interface RecoveryParts extends TreeReaderParts {
   readonly frameworks: Frameworks;
-  readonly operators: Operators;
-  readonly schedule: Schedule;
+  /** Of what operators have set. */
+  readonly keepers: readonly { recover(reader: TreeReader): void }[];
   readonly reservations: Reservations;
   readonly isBundled: (id: FrameworkId) => boolean;
   readonly done: (launches: readonly Launch[]) => void;
@@ -33,8 +31,7 @@ export class Recovery {
     this.reader.start(
       treePaths.root,
       () => {
-        this.parts.operators.recover(this.reader);
-        this.parts.schedule.recover(this.reader);
+        for (const keeper of this.parts.keepers) keeper.recover(this.reader);
         this.parts.reservations.recover(this.reader, this.parts.log);
         this.reader.children(treePaths.frameworks, (id) => this.readFramework(id as FrameworkId));
       },

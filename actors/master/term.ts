@@ -20,6 +20,7 @@ import { Kernel, type KernelParts } from './kernel.ts';
 import type { Launch } from './launches/launch.ts';
 import type { Counts, LeaderFacts } from './metrics/prometheus.ts';
 import { routesOfAgents, routesOfOperators, routesOfVolumes } from './operators/routes.ts';
+import { routesOfPeople } from './people/routes.ts';
 import { Recovery } from './recovery.ts';
 import { VolumeKeeper } from './volumes/volume-keeper.ts';
 
@@ -51,7 +52,7 @@ export class Term {
     this.parts = parts;
     this.kernel = new Kernel(parts);
     const { clock, transport, log, epoch, subjects, writes } = this.kernel;
-    const { ledger, agents, offers, volumes, folders } = this.kernel;
+    const { ledger, agents, offers, volumes, folders, people, audit } = this.kernel;
     const afterwards = (effect: () => void) => writes.afterwards(effect);
     this.sinceMs = clock.wallMs();
     this.acl = systemAcl(options.digest);
@@ -84,7 +85,10 @@ export class Term {
     const taskWithVolume = (name: string) => this.mainFramework().taskWithVolume(name);
     const volumeKeeper = new VolumeKeeper({ ledger, agents, offers, volumes, taskWithVolume });
     this.door = new NatsDoor({
+      cluster: options.cluster,
       epoch,
+      people,
+      audit,
       transport,
       log,
       afterwards: planted.has('answered-before-written') ? (effect) => effect() : afterwards,
@@ -95,6 +99,7 @@ export class Term {
         ...routesOfOperators(this.kernel.operators, subjects),
         ...routesOfVolumes(volumeKeeper, subjects),
         ...routesOfAgents(this.kernel.agentKeeper, subjects),
+        ...routesOfPeople(people, audit, subjects),
       ],
     });
     this.recovery = new Recovery({
@@ -102,8 +107,7 @@ export class Term {
       clock,
       log,
       frameworks: this.kernel.frameworks,
-      operators: this.kernel.operators,
-      schedule: this.kernel.schedule,
+      keepers: [this.kernel.operators, this.kernel.schedule, people, audit],
       reservations: ledger.reservations,
       isBundled: (id) => this.isBundled(id),
       done: (found) => this.recovered(found),
@@ -214,6 +218,8 @@ export class Term {
     const { kernel } = this;
     const frameworks = kernel.frameworks.takeChanges(this.acl);
     return oneAfterAnother([
+      kernel.audit.takeChanges(this.acl),
+      kernel.people.takeChanges(this.acl),
       kernel.operators.takeChanges(this.acl),
       kernel.schedule.takeChanges(this.acl),
       kernel.ledger.reservations.takeChanges(this.acl),

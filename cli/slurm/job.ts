@@ -2,7 +2,7 @@
 import { constants } from 'node:os';
 import { resolve } from 'node:path';
 import { fillPattern } from '../../protocol/file-patterns.ts';
-import { LOCAL_USER } from '../../protocol/role-names.ts';
+import { LOCAL_USER } from '../../protocol/owners.ts';
 import type { AttemptView, ExplainReply, TaskView } from '../../protocol/task-api.ts';
 import { isFinal, type TaskState } from '../../protocol/task-states.ts';
 import { ownAccount } from '../../runtime/own-account.ts';

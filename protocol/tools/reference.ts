@@ -13,6 +13,7 @@ import { logLevelRequest } from '../log-api.ts';
 import { policyRequests, roleRequests } from '../role-api.ts';
 import { subjectTable } from '../subjects.ts';
 import { taskRequests } from '../task-api.ts';
+import { userRequests } from '../user-api.ts';
 import { volumeRequests } from '../volume-api.ts';
 import { sessionRequests, znodeRequests } from '../znode-api.ts';
 
@@ -76,6 +77,9 @@ function subjectsPage(): string {
     ),
     ...Object.entries(agentRequests).map(([name, schema]) =>
       requestSection(`mz.cluster.${name}`, schema),
+    ),
+    ...Object.entries(userRequests).map(([name, schema]) =>
+      requestSection(`mz.user.${name}`, schema),
     ),
     requestSection('mz.log.level', logLevelRequest),
     requestSection('mz.inspect.start', inspectStart),

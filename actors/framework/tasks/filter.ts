@@ -1,5 +1,5 @@
 /** By what tasks are chosen for a list, wherever they are kept. */
-import { LOCAL_USER } from '../../../protocol/role-names.ts';
+import { LOCAL_USER } from '../../../protocol/owners.ts';
 import { comparisons, type HistoryQuery, type TaskRecord } from '../../history-store.ts';
 import { namePattern } from './name-pattern.ts';
 import type { Task } from './task.ts';

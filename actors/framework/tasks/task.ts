@@ -3,8 +3,8 @@
 import type { AgentId, AttemptId, TaskId } from '../../../protocol/ids.ts';
 import { limits } from '../../../protocol/limits.ts';
 import type { AclEntry } from '../../../protocol/operations.ts';
+import { LOCAL_USER } from '../../../protocol/owners.ts';
 import { treePaths } from '../../../protocol/paths.ts';
-import { LOCAL_USER } from '../../../protocol/role-names.ts';
 import type { AttemptView, HistoryEntry, TaskView, Used } from '../../../protocol/task-api.ts';
 import type { NotificationView } from '../../../protocol/task-endings.ts';
 import type { TaskChanges, TaskRequest } from '../../../protocol/task-request.ts';

@@ -8,6 +8,7 @@ import type { Delivery, Endpoint, Transport } from '../../actor.ts';
 import type { Respond } from '../../bundled.ts';
 import { silentLog } from '../../testing/silent-log.ts';
 import { subscriptionOf } from '../../testing/subscription.ts';
+import { forLocalAlone } from '../testing/local-alone.ts';
 import { NatsDoor } from './nats.ts';
 
 function offered(maxPayloadBytes = 1000) {
@@ -20,6 +21,7 @@ function offered(maxPayloadBytes = 1000) {
   const transport = {
     maxPayloadBytes,
     publish: (_: string, payload: Uint8Array) => answers.push(decode(payload).value),
+    subscribe: () => subscriptionOf(() => undefined),
     serve: (endpoint: Endpoint, handler: (delivery: Delivery) => void) => {
       endpoints.push(endpoint);
       handlers.set(endpoint.subject, handler);
@@ -27,6 +29,7 @@ function offered(maxPayloadBytes = 1000) {
     },
   } as unknown as Transport;
   const door = new NatsDoor({
+    ...forLocalAlone,
     epoch: 7 as Epoch,
     transport,
     log: silentLog,

@@ -1,25 +1,33 @@
 /**
- * The door of the leading master on NATS: offers the endpoints, checks what comes in once, and answers in the form of the
- * question. An answer leaves when everything before it is decided (see writes.ts), so nobody is told what the tree
+ * The door of the leading master on NATS: offers the endpoints, says who asks, checks what comes in once, and answers in
+ * the form of the question. An answer leaves when everything before it is decided (see writes.ts), so nobody is told what the tree
  * may still forget.
  */
 import { decode, encode, type Form, formOf } from '../../../protocol/codec.ts';
 import { type ErrorBody, MesozooError } from '../../../protocol/errors.ts';
 import type { Epoch } from '../../../protocol/ids.ts';
 import { limits } from '../../../protocol/limits.ts';
+import { LOCAL_USER, originIn, textOfToken } from '../../../protocol/owners.ts';
 import { problemOf } from '../../../protocol/problem.ts';
-import { isInbox, queues } from '../../../protocol/subjects.ts';
+import { isInbox, queues, subjectsOf } from '../../../protocol/subjects.ts';
 import type { Delivery, Logger, Subscription, Transport } from '../../actor.ts';
+import { type Asker, demand } from '../../asker.ts';
 import type { Route } from '../../bundled.ts';
+import type { Audit } from '../people/audit.ts';
+import { deedOf, refusedDeedOf } from '../people/deeds.ts';
+import type { People } from '../people/people.ts';
 
 /** Where an answer goes. */
-interface Asker {
+interface Waiter {
   readonly reply: string;
   readonly form: Form;
 }
 
 export interface NatsDoorParts {
+  readonly cluster: string;
   readonly epoch: Epoch;
+  readonly people: Pick<People, 'askerOf'>;
+  readonly audit: Pick<Audit, 'note'>;
   readonly transport: Transport;
   readonly log: Logger;
   readonly afterwards: (effect: () => void) => void;
@@ -32,7 +40,7 @@ export class NatsDoor {
   private readonly parts: NatsDoorParts;
   private endpoints: Subscription[] = [];
   /** Asked and not answered. */
-  private readonly open = new Set<Asker>();
+  private readonly open = new Set<Waiter>();
   /** Endpoints that get only what NATS has sent to them already. */
   private draining = 0;
   private isLeaving = false;
@@ -53,9 +61,10 @@ export class NatsDoor {
           description: route.description,
           schema: route.schema,
         },
-        (delivery) => this.receive(route, delivery),
+        (delivery) => this.receive(route, LOCAL_USER, delivery),
       ),
     );
+    this.endpoints.push(this.offerToOwners());
   }
 
   withdraw(): void {
@@ -88,11 +97,31 @@ export class NatsDoor {
       'CONNECTION_LOST',
       'the master was deposed before the outcome was known: ask the new leader',
     );
-    for (const asker of this.open) this.publishError(asker, error.toBody());
+    for (const waiter of this.open) this.publishError(waiter, error.toBody());
     this.open.clear();
   }
 
-  private receive(route: Route, delivery: Delivery): void {
+  /** One subscription for all: the server's permissions see to it that the subject names who has published. */
+  private offerToOwners(): Subscription {
+    const { cluster, epoch, routes, transport } = this.parts;
+    const byName = new Map(routes.map((route) => [this.nameOf(route), route]));
+    const tokenAt = `${cluster}.as.`.length;
+    const receive = (delivery: Delivery) => {
+      const { subject } = delivery;
+      const tokenEnd = subject.indexOf('.', tokenAt);
+      const route = byName.get(subject.slice(tokenEnd + 1));
+      this.receive(route, textOfToken(subject.slice(tokenAt, tokenEnd)), delivery);
+    };
+    const queue = queues.leadingMaster(epoch);
+    return transport.subscribe(subjectsOf(cluster, '*').requests(), receive, { queue });
+  }
+
+  /** `task.submit`. */
+  private nameOf({ subject }: Route): string {
+    return subject.slice(this.parts.cluster.length + 1);
+  }
+
+  private receive(route: Route | undefined, owner: string, delivery: Delivery): void {
     const { reply } = delivery;
     // Silence: a refusal, however definite, could overtake the answer of the one that carries the request out.
     if (!this.parts.mayServe()) return;
@@ -103,7 +132,12 @@ export class NatsDoor {
     let form = formOf(delivery.payload);
     let input: Record<string, unknown> = {};
     let request: unknown;
+    let asker: Asker;
     try {
+      const origin = originIn(reply);
+      asker = this.parts.people.askerOf(owner, origin === undefined ? 'NATS' : `NATS ${origin}`);
+      if (route === undefined)
+        throw new MesozooError('BAD_REQUEST', `no request has the subject ${delivery.subject}`);
       refuseAbove(route.bytesMax, delivery);
       route.admitAsker?.(reply);
       ({ form, value: input } = decode(delivery.payload));
@@ -116,73 +150,83 @@ export class NatsDoor {
       this.refuseAtOnce(route, input, reply === undefined ? undefined : { reply, form }, error);
       return;
     }
-    this.handle(route, input, request, reply === undefined ? undefined : { reply, form });
+    this.handle(route, asker, input, request, reply === undefined ? undefined : { reply, form });
   }
 
   private handle(
     route: Route,
+    asker: Asker,
     input: Record<string, unknown>,
     request: unknown,
-    asker: Asker | undefined,
+    waiter: Waiter | undefined,
   ): void {
-    if (asker !== undefined) this.open.add(asker);
-    const respond = Object.assign((value: unknown) => this.respond(asker, value), {
-      form: asker?.form ?? 'json',
-    });
-    const refuse = (error: MesozooError) => this.refuse(route, input, asker, error);
+    if (waiter !== undefined) this.open.add(waiter);
+    const { audit } = this.parts;
+    const answer = (value: unknown) => {
+      const deed = deedOf(this.nameOf(route), request, value);
+      if (deed !== undefined) audit.note(asker, deed);
+      this.respond(waiter, value);
+    };
+    const respond = Object.assign(answer, { form: waiter?.form ?? 'json' });
+    const refuse = (error: MesozooError) => {
+      if (error.code === 'NOT_ALLOWED')
+        audit.note(asker, refusedDeedOf(this.nameOf(route), request, error.message));
+      this.refuse(route, input, waiter, error);
+    };
     try {
-      route.handle(request as never, respond, refuse);
+      if (route.isForOperators) demand(asker, 'operate');
+      route.handle(request as never, respond, refuse, asker);
     } catch (error) {
       if (!(error instanceof MesozooError)) throw error;
       refuse(error);
     }
   }
 
-  private respond(asker: Asker | undefined, value: unknown): void {
-    if (asker === undefined) return;
+  private respond(waiter: Waiter | undefined, value: unknown): void {
+    if (waiter === undefined) return;
     // Encoded now: what is told is the state of this moment, not that of the moment when it leaves.
-    const bytes = encode(value, asker.form);
+    const bytes = encode(value, waiter.form);
     if (bytes.length > this.parts.transport.maxPayloadBytes) {
       this.publishError(
-        asker,
+        waiter,
         new MesozooError(
           'PAYLOAD_TOO_LARGE',
           'the answer is larger than a message: ask for less',
         ).toBody(),
       );
-      this.open.delete(asker);
+      this.open.delete(waiter);
       return;
     }
     this.parts.afterwards(() => {
-      if (!this.open.delete(asker)) return;
-      this.parts.transport.publish(asker.reply, bytes);
+      if (!this.open.delete(waiter)) return;
+      this.parts.transport.publish(waiter.reply, bytes);
     });
   }
 
   private refuse(
     route: Route,
     input: Record<string, unknown>,
-    asker: Asker | undefined,
+    waiter: Waiter | undefined,
     error: MesozooError,
   ): void {
     this.parts.afterwards(() => {
-      if (asker === undefined) route.refused?.(input, error);
-      else if (this.open.delete(asker)) this.publishError(asker, error.toBody());
+      if (waiter === undefined) route.refused?.(input, error);
+      else if (this.open.delete(waiter)) this.publishError(waiter, error.toBody());
     });
   }
 
   private refuseAtOnce(
-    route: Route,
+    route: Route | undefined,
     input: Record<string, unknown>,
-    asker: Asker | undefined,
+    waiter: Waiter | undefined,
     error: unknown,
   ): void {
     if (!(error instanceof MesozooError)) throw error;
-    if (asker === undefined) route.refused?.(input, error);
-    else this.publishError(asker, error.toBody());
+    if (waiter === undefined) route?.refused?.(input, error);
+    else this.publishError(waiter, error.toBody());
   }
 
-  private publishError({ reply, form }: Asker, error: ErrorBody): void {
+  private publishError({ reply, form }: Waiter, error: ErrorBody): void {
     this.parts.transport.publish(reply, encode({ error }, form), { error });
   }
 }

@@ -7,8 +7,9 @@ import type {
 } from '../../../protocol/framework-api.ts';
 import type { RequestId } from '../../../protocol/ids.ts';
 import { limits } from '../../../protocol/limits.ts';
+import { LOCAL_USER } from '../../../protocol/owners.ts';
 import { fromMesos } from '../../../protocol/resources/entries.ts';
-import { DEFAULT_ROLE, LOCAL_USER, roleNamed } from '../../../protocol/role-names.ts';
+import { DEFAULT_ROLE, roleNamed } from '../../../protocol/role-names.ts';
 import { graceOf } from '../../../protocol/task-info.ts';
 import type { Clock } from '../../actor.ts';
 import type { Respond } from '../../bundled.ts';

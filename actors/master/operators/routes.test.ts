@@ -9,6 +9,7 @@ import { silentLog } from '../../testing/silent-log.ts';
 import { subscriptionOf } from '../../testing/subscription.ts';
 import { agentOf, SmallMaster } from '../allocator/testing/small-master.ts';
 import { NatsDoor } from '../doors/nats.ts';
+import { forLocalAlone } from '../testing/local-alone.ts';
 import { Operators } from './operators.ts';
 import { routesOfOperators } from './routes.ts';
 import { SmallTree } from './testing/small-tree.ts';
@@ -26,12 +27,14 @@ function opened() {
   const transport = {
     maxPayloadBytes: 1024 * 1024,
     publish: (_: string, payload: Uint8Array) => answers.push(decode(payload).value),
+    subscribe: () => subscriptionOf(() => undefined),
     serve: ({ subject }: Endpoint, handler: (delivery: Delivery) => void) => {
       handlers.set(subject, handler);
       return subscriptionOf(() => undefined);
     },
   } as unknown as Transport;
   new NatsDoor({
+    ...forLocalAlone,
     epoch: 1 as Epoch,
     transport,
     log: silentLog,

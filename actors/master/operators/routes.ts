@@ -5,6 +5,7 @@ import { limits } from '../../../protocol/limits.ts';
 import { policyNames, policyRequests, roleRequests } from '../../../protocol/role-api.ts';
 import { descriptionOf, type Subjects } from '../../../protocol/subjects.ts';
 import { volumeRequests } from '../../../protocol/volume-api.ts';
+import type { Asker } from '../../asker.ts';
 import type { Route } from '../../bundled.ts';
 import type { VolumeKeeper } from '../volumes/volume-keeper.ts';
 import type { AgentKeeper } from './agent-keeper.ts';
@@ -15,17 +16,21 @@ export function routesOfOperators(
   subjects: Subjects,
 ): readonly Route[] {
   return [
-    route('role.set', subjects.role('set'), roleRequests.set, (request) => roles.set(request)),
-    route('role.remove', subjects.role('remove'), roleRequests.remove, ({ role }) =>
-      roles.remove(role),
+    ...forOperators(
+      route('role.set', subjects.role('set'), roleRequests.set, (request) => roles.set(request)),
+      route('role.remove', subjects.role('remove'), roleRequests.remove, ({ role }) =>
+        roles.remove(role),
+      ),
     ),
     route('role.list', subjects.role('list'), roleRequests.list, (request) => roles.list(request)),
     route('policy.get', subjects.policy('get'), policyRequests.get, () => ({
       ...policy.present,
       policies: policyNames,
     })),
-    route('policy.set', subjects.policy('set'), policyRequests.set, (request) =>
-      policy.set(request),
+    ...forOperators(
+      route('policy.set', subjects.policy('set'), policyRequests.set, (request) =>
+        policy.set(request),
+      ),
     ),
   ];
 }
@@ -34,13 +39,15 @@ export function routesOfAgents(keeper: AgentKeeper, subjects: Subjects): readonl
   const { agents, drain, undrain, gone, unreserve } = agentRequests;
   return [
     route('cluster.agents', subjects.agents('agents'), agents, (request) => keeper.list(request)),
-    route('cluster.drain', subjects.agents('drain'), drain, (request) => keeper.drain(request)),
-    route('cluster.undrain', subjects.agents('undrain'), undrain, (request) =>
-      keeper.undrain(request),
-    ),
-    route('cluster.gone', subjects.agents('gone'), gone, (request) => keeper.gone(request)),
-    route('cluster.unreserve', subjects.agents('unreserve'), unreserve, (request) =>
-      keeper.unreserve(request),
+    ...forOperators(
+      route('cluster.drain', subjects.agents('drain'), drain, (request) => keeper.drain(request)),
+      route('cluster.undrain', subjects.agents('undrain'), undrain, (request) =>
+        keeper.undrain(request),
+      ),
+      route('cluster.gone', subjects.agents('gone'), gone, (request) => keeper.gone(request)),
+      route('cluster.unreserve', subjects.agents('unreserve'), unreserve, (request) =>
+        keeper.unreserve(request),
+      ),
     ),
   ];
 }
@@ -54,12 +61,16 @@ export function routesOfVolumes(keeper: VolumeKeeper, subjects: Subjects): reado
   ];
 }
 
+export function forOperators(...routes: readonly Route[]): readonly Route[] {
+  return routes.map((each) => ({ ...each, isForOperators: true }));
+}
+
 /** `answer` throws MesozooError for a refusal. */
-function route<Schema extends z.ZodType>(
+export function route<Schema extends z.ZodType>(
   pattern: string,
   subject: string,
   schema: Schema,
-  answer: (request: z.output<Schema>) => object,
+  answer: (request: z.output<Schema>, asker: Asker) => object,
 ): Route {
   return {
     service: 'mesozoo-cluster',
@@ -68,6 +79,6 @@ function route<Schema extends z.ZodType>(
     subject,
     description: descriptionOf(pattern),
     schema,
-    handle: (request, respond) => respond(answer(request)),
+    handle: (request, respond, _, asker) => respond(answer(request, asker)),
   };
 }

@@ -11,9 +11,10 @@ import { launchChart } from '../../../actors/master/launches/chart.ts';
 import { creationOf as creationOfLaunch } from '../../../actors/master/launches/launch.ts';
 import type { FrameworkInfo, Offer, TaskInfo } from '../../../protocol/framework-api.ts';
 import type { AgentId, AttemptId, FrameworkId, TaskId } from '../../../protocol/ids.ts';
+import { LOCAL_USER } from '../../../protocol/owners.ts';
 import { treePaths } from '../../../protocol/paths.ts';
 import type { Resources } from '../../../protocol/resources/resources.ts';
-import { DEFAULT_ROLE, LOCAL_USER } from '../../../protocol/role-names.ts';
+import { DEFAULT_ROLE } from '../../../protocol/role-names.ts';
 import { submitRequest } from '../../../protocol/task-request.ts';
 
 export const DIGEST = 'system:secret';

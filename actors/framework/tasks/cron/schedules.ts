@@ -6,7 +6,7 @@ import type { CronReplies, ScheduleRequest, ScheduleView } from '../../../../pro
 import { MesozooError } from '../../../../protocol/errors.ts';
 import type { TaskId } from '../../../../protocol/ids.ts';
 import { limits } from '../../../../protocol/limits.ts';
-import { LOCAL_USER } from '../../../../protocol/role-names.ts';
+import { LOCAL_USER } from '../../../../protocol/owners.ts';
 import type { TreeReaderParts } from '../../../client/tree-reader.ts';
 import type { TaskBook } from '../book.ts';
 import { canonical, idOfKey, isSameRequest } from '../identity.ts';

@@ -1,0 +1,23 @@
+/** Who asks, as a door of the master has made sure. Nothing behind a door takes that from a request. */
+import { MesozooError } from '../protocol/errors.ts';
+import type { Right } from '../protocol/user-api.ts';
+
+export interface Asker {
+  /** The owner of what he makes. */
+  readonly name: string;
+  /** For the audit: `HTTP 10.0.0.7`. */
+  readonly from: string;
+  /** As it is granted at this moment. Without `role`: for all roles. An operator may do everything. */
+  may(right: Right, role?: string): boolean;
+}
+
+/** Throws NOT_ALLOWED, with the command that would allow it. */
+export function demand(asker: Asker, right: Right, role?: string): void {
+  if (asker.may(right, role)) return;
+  const [where, option] = role === undefined ? ['', ''] : [` in "${role}"`, ` --role ${role}`];
+  const lack = right === 'operate' ? 'is no operator' : `may not ${right}${where}`;
+  throw new MesozooError(
+    'NOT_ALLOWED',
+    `${asker.name} ${lack}: an operator allows it with "mesozoo grant ${asker.name} ${right}${option}"`,
+  );
+}

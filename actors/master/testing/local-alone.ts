@@ -1,0 +1,11 @@
+/** For tests of a door in which it does not matter who asks. */
+import { LOCAL_USER } from '../../../protocol/owners.ts';
+import type { Asker } from '../../asker.ts';
+
+export const localAsker: Asker = { name: LOCAL_USER, from: 'NATS', may: () => true };
+
+export const forLocalAlone = {
+  cluster: 'mz',
+  people: { askerOf: () => localAsker },
+  audit: { note: () => undefined },
+};
