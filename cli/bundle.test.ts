@@ -1,26 +1,32 @@
-import { spawn } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { spawn, spawnSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { bundle, requiredWhenUsed } from './bundle.ts';
+import { programStart } from '../runtime/programs.ts';
+import { bundleProgram, requiredWhenUsed } from './bundle.ts';
 
+const root = fileURLToPath(new URL('../', import.meta.url));
 /** Below node_modules: what is not in the bundle is found from there. */
 const cache = fileURLToPath(new URL('../node_modules/.cache/', import.meta.url));
 let folder: string;
 beforeAll(async () => {
   mkdirSync(cache, { recursive: true });
   folder = mkdtempSync(join(cache, 'mesozoo-test-'));
-  await bundle(folder);
+  await bundleProgram(folder, 'commands');
 });
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
+
+function made(): { entry: string; inputs: [string, number][] } {
+  return JSON.parse(readFileSync(join(folder, 'commands', 'made.json'), 'utf8'));
+}
 
 /** Ends with the files that it has loaded on standard error. */
 function run(...args: string[]): Promise<{ code: number | null; stdout: string; stderr: string }> {
   const start = join(folder, 'start.cjs');
   writeFileSync(
     start,
-    `process.on('exit', () => console.error('loaded', Object.keys(require.cache).join()));\nrequire('./main.cjs');`,
+    `process.on('exit', () => console.error('loaded', Object.keys(require.cache).join()));\nrequire('./commands/${made().entry}');`,
   );
   const child = spawn(process.execPath, [start, ...args], { stdio: ['ignore', 'pipe', 'pipe'] });
   let stdout = '';
@@ -49,16 +55,41 @@ describe('the bundle', () => {
     const ran = await run('--nats', 'nats://127.0.0.1:1', ...args);
     expect(ran.stderr).toMatch(/^mesozoo: No cluster answers/);
     expect(ran.code).toBe(3);
-    expect(ran.stderr).toMatch(/^loaded .*main\.cjs/m);
+    expect(ran.stderr).toMatch(/^loaded .*main-.*\.cjs/m);
     expect(ran.stderr).not.toMatch(/zod|job-|nacl/);
   });
 
   test('knows what it was made from', () => {
-    const inputs = JSON.parse(readFileSync(join(folder, 'inputs.json'), 'utf8')) as string[][];
-    const paths = inputs.map(([path]) => path);
-    expect(paths).toContain(fileURLToPath(new URL('./main.ts', import.meta.url)));
-    expect(paths).toContain(fileURLToPath(new URL('../package-lock.json', import.meta.url)));
+    const paths = made().inputs.map(([path]) => path);
+    expect(paths).toContain('cli/main.ts');
+    expect(paths).toContain('package-lock.json');
   });
+
+  test('holds no path of this machine', () => {
+    for (const name of readdirSync(join(folder, 'commands')))
+      expect(readFileSync(join(folder, 'commands', name), 'utf8'), name).not.toContain(root);
+  });
+});
+
+describe('a server', () => {
+  /** The stack of the error with which a coord ends that has no options. */
+  function stackOf(env: object): string {
+    const { stderr, status } = spawnSync(process.execPath, programStart('coord'), {
+      env: { ...env },
+      encoding: 'utf8',
+    });
+    expect(status, stderr).toBe(64);
+    return JSON.parse(stderr).error.stack;
+  }
+
+  test('tells from its bundle the files and lines that its sources tell', () => {
+    const places = (stack: string) => stack.match(/\/\w[\w/.-]+\.ts:\d+/g);
+    const [bundled, plain] = [stackOf({}), stackOf({ MESOZOO_FROM_SOURCES: '1' })];
+    expect(bundled).toContain('modules/cjs/');
+    expect(plain).toContain('modules/esm/');
+    expect(places(bundled)).toContainEqual(expect.stringContaining(`${root}runtime/config.ts:`));
+    expect(places(bundled)).toEqual(places(plain));
+  }, 60_000);
 });
 
 test.each([

@@ -1,69 +1,155 @@
 /**
- * Puts the command line with all that it imports into a few files of CommonJS, for cli/quick.cjs: a command then costs a
- * tenth of what it costs to read, strip and link three hundred sources. Each part is evaluated when it is first used.
+ * Puts a program with all that it imports into CommonJS, for cli/bundled.cjs: nothing is stripped of its types or linked
+ * when it starts. The commands are a few files, of which each is evaluated when it is first used (decision 27); a program
+ * that stays is one file (decision 53). No bundle holds a path of the machine on which it was made.
  */
 import { mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
-import { fileURLToPath, pathToFileURL } from 'node:url';
-import { type Plugin, rolldown } from 'rolldown';
+import { createRequire, SourceMap } from 'node:module';
+import { dirname, join, relative, resolve } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import {
+  type InputOptions,
+  type OutputChunk,
+  type OutputOptions,
+  type Plugin,
+  rolldown,
+} from 'rolldown';
+import { programSources } from '../runtime/programs.ts';
+
+const { COMMANDS, folderNameOf } = createRequire(import.meta.url)('./bundled.cjs') as {
+  COMMANDS: string;
+  folderNameOf(program: string): string;
+};
 
 const root = fileURLToPath(new URL('../', import.meta.url));
-const entry = join(root, 'cli', 'main.ts');
+const COMMAND_LINE = 'cli/main.ts';
 /** Commands that still run may load parts of a former bundle. */
 const KEPT_MS = 24 * 60 * 60 * 1000;
 
-/**
- * Writes `main.cjs`, and last `inputs.json`: what it was made from, and when each of these was changed. Others may do the
- * same at the same time, or read.
- */
+const isOurs = (id: string) => id.startsWith(root) && !id.startsWith(`${root}node_modules/`);
+
+/** Every program, each in a folder below this one, which lies somewhere below the root: what a package has in dist/. */
 export async function bundle(folder: string): Promise<void> {
-  const isOurs = (id: string) => id.startsWith(root) && !id.includes('/node_modules/');
+  for (const program of [COMMANDS, COMMAND_LINE, ...Object.values(programSources)])
+    await bundleProgram(folder, program);
+}
+
+/**
+ * `program`: "commands", or a source from the root. Writes `made.json` last: the file to begin with, what it was made
+ * from, and when each of these was changed. Others may do the same at the same time, or read.
+ */
+export async function bundleProgram(parent: string, program: string): Promise<void> {
+  const folder = resolve(parent, folderNameOf(program));
+  const files = await (program === COMMANDS ? inParts(folder) : whole(program, folder));
+  const sources = files.flatMap(({ moduleIds }) => moduleIds).filter(isOurs);
+  const inputs = [...sources, fileURLToPath(import.meta.url), join(root, 'package-lock.json')].map(
+    (path) => [relative(root, path), statSync(path).mtimeMs],
+  );
+  mkdirSync(folder, { recursive: true });
+  for (const file of files) {
+    writeWhole(join(folder, file.fileName), inAscii(file.code));
+    if (file.map !== null)
+      writeWhole(join(folder, `${file.fileName}.lines`), JSON.stringify(linesOf(file)));
+  }
+  const entry = files.find(({ isEntry }) => isEntry)!.fileName;
+  writeWhole(join(folder, 'made.json'), JSON.stringify({ entry, inputs }));
+  forgetOld(folder);
+}
+
+function inParts(folder: string): Promise<OutputChunk[]> {
+  return generate(
+    COMMAND_LINE,
+    {
+      // They load files of their own from where they lie.
+      external: ['koffi', 'pino', 'ws'],
+      // The `nats` package names an inbox that we never use: not worth loading Node's cryptography.
+      transform: { define: { 'globalThis.crypto': 'undefined' } },
+      plugins: [filesWhereTheyAre(folder), withoutJetStream, evaluatedWhenUsed, plainMessagePack],
+    },
+    {
+      codeSplitting: {
+        includeDependenciesRecursively: false,
+        // Each file takes a millisecond to find and open.
+        groups: [
+          {
+            name: 'common',
+            minShareCount: 8,
+            test: (id) => !/\/(zod|re2js|tweetnacl|cli\/slurm)\//.test(id),
+          },
+        ],
+      },
+      // Names stay, for stack traces.
+      minify: { compress: false, mangle: false, codegen: { removeWhitespace: true } },
+    },
+  );
+}
+
+function whole(source: string, folder: string): Promise<OutputChunk[]> {
+  return generate(
+    source,
+    {
+      external: ['koffi', 'msgpackr-extract', 'bufferutil', 'utf-8-validate'],
+      plugins: [filesWhereTheyAre(folder), withoutJetStream, evaluatedWhenUsed],
+    },
+    {
+      codeSplitting: false,
+      comments: false,
+      // A class that has to be called otherwise in the one file still tells its own name.
+      keepNames: true,
+      sourcemap: 'hidden',
+      sourcemapExcludeSources: true,
+      dir: root,
+    },
+  );
+}
+
+async function generate(
+  source: string,
+  input: InputOptions,
+  output: OutputOptions,
+): Promise<OutputChunk[]> {
+  const entry = join(root, source);
   const made = await rolldown({
     input: entry,
     cwd: root,
     platform: 'node',
     preserveEntrySignatures: 'allow-extension',
-    // They load files of their own from where they lie.
-    external: ['koffi', 'pino', 'ws'],
     // What nobody uses of a file of ours is left out, with what it imports: none does anything by being imported.
     treeshake: { moduleSideEffects: (id) => id === entry || !isOurs(id) },
-    transform: {
-      // The `nats` package names an inbox that we never use: not worth loading Node's cryptography.
-      define: { 'globalThis.crypto': 'undefined' },
-    },
-    plugins: [filesWhereTheyAre(isOurs), withoutJetStream, evaluatedWhenUsed, plainMessagePack],
+    experimental: { attachDebugInfo: 'none' },
+    logLevel: 'silent',
+    ...input,
   });
-  const { output } = await made.generate({
-    format: 'cjs',
-    entryFileNames: 'main.cjs',
-    chunkFileNames: '[name]-[hash].cjs',
-    codeSplitting: {
-      includeDependenciesRecursively: false,
-      // Each file takes a millisecond to find and open.
-      groups: [
-        {
-          name: 'common',
-          minShareCount: 8,
-          test: (id) => !/\/(zod|re2js|tweetnacl|cli\/slurm)\//.test(id),
-        },
-      ],
-    },
-    // Names stay, for stack traces.
-    minify: { compress: false, mangle: false, codegen: { removeWhitespace: true } },
+  const names = '[name]-[hash].cjs';
+  const generated = await made.generate({
+    ...{ format: 'cjs', strict: true, entryFileNames: names, chunkFileNames: names },
+    ...output,
   });
   await made.close();
-  const files = output.filter((file) => file.type === 'chunk');
-  const modules = files.flatMap(({ moduleIds }) => moduleIds);
-  const self = fileURLToPath(import.meta.url);
-  const inputs = [...modules.filter(isOurs), self, join(root, 'package-lock.json')];
-  const times = JSON.stringify(inputs.map((path) => [path, statSync(path).mtimeMs]));
-  mkdirSync(folder, { recursive: true });
-  // The parts before the one that asks for them.
-  for (const isEntry of [false, true])
-    for (const file of files)
-      if (file.isEntry === isEntry) writeWhole(join(folder, file.fileName), file.code);
-  writeWhole(join(folder, 'inputs.json'), times);
-  forgetOld(folder);
+  return generated.output.filter((file) => file.type === 'chunk');
+}
+
+/** V8 keeps the text of a program: with two bytes for each character if only one of them needs two. */
+function inAscii(code: string): string {
+  return code.replace(
+    /[\u0080-\uffff]/g,
+    (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  );
+}
+
+/** For each line of a file, from 0, where it comes from: an index into `sources`, or -1, and a line there, from 1. */
+function linesOf({ code, map }: OutputChunk) {
+  const places = new SourceMap(JSON.parse(map!.toString()));
+  const { sources } = map!;
+  const indexes = new Map(sources.map((source, index) => [source, index]));
+  const [sourceOfLine, lineOfLine]: [number[], number[]] = [[], []];
+  for (const [line, text] of code.split('\n').entries()) {
+    const place = places.findEntry(line, text.length - text.trimStart().length);
+    const isKnown = 'generatedLine' in place && place.generatedLine === line;
+    sourceOfLine.push(isKnown ? (indexes.get(place.originalSource) ?? -1) : -1);
+    lineOfLine.push(isKnown ? place.originalLine + 1 : 0);
+  }
+  return { sources, sourceOfLine, lineOfLine };
 }
 
 function writeWhole(path: string, content: string): void {
@@ -75,21 +161,25 @@ function writeWhole(path: string, content: string): void {
 function forgetOld(folder: string): void {
   for (const name of readdirSync(folder)) {
     const path = join(folder, name);
-    if (Date.now() - statSync(path).mtimeMs > KEPT_MS) rmSync(path, { recursive: true });
+    const changedMs = statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? Date.now();
+    if (Date.now() - changedMs > KEPT_MS) rmSync(path, { force: true });
   }
 }
 
-/** Sources of ours look for files beside themselves. */
-const filesWhereTheyAre = (isOurs: (id: string) => boolean): Plugin => ({
+/** Sources of ours look for files beside themselves. Like every change of a text here, it leaves each line where it is. */
+const filesWhereTheyAre = (folder: string): Plugin => ({
   name: 'files where they are',
   transform: {
     filter: { code: 'import.meta' },
-    handler: (code, id) =>
-      isOurs(id)
-        ? code
-            .replaceAll('import.meta.url', JSON.stringify(pathToFileURL(id).href))
-            .replaceAll('import.meta.dirname', JSON.stringify(dirname(id)))
-        : null,
+    handler(code, id) {
+      if (!isOurs(id)) return null;
+      const at = (path: string) =>
+        `require("node:path").join(__dirname, ${JSON.stringify(relative(folder, path))})`;
+      const placed = code
+        .replaceAll('import.meta.url', `require("node:url").pathToFileURL(${at(id)}).href`)
+        .replaceAll('import.meta.dirname', at(dirname(id)));
+      return { code: placed, map: null };
+    },
   },
 });
 
@@ -113,9 +203,9 @@ const evaluatedWhenUsed: Plugin = {
   name: 'evaluated when used',
   transform: {
     filter: { id: /\/node_modules\/nats\// },
-    handler: (code) => requiredWhenUsed(code),
+    handler: (code) => ({ code: requiredWhenUsed(code), map: null }),
   },
-  renderChunk: (code) => requiredWhenUsed(code),
+  renderChunk: (code) => ({ code: requiredWhenUsed(code), map: null }),
 };
 
 /**
@@ -133,7 +223,8 @@ export function requiredWhenUsed(code: string): string {
       if (!isOnlyAsked || name === 'require_rolldown_runtime') return whole;
       names.push(name);
       const value = convert === undefined ? load : `${convert}(${load}${mode})`;
-      return `let ${name}$; const ${name} = () => (${name}$ ??= ${value});`;
+      const rest = convert === undefined ? '' : '\n';
+      return `let ${name}$; const ${name} = () => (${name}$ ??= ${value});${rest}`;
     },
   );
   const passedOn = declared.replace(

@@ -30,7 +30,7 @@ import { Seal } from '../seal.ts';
 import { type Ability, attributesOf, lineOf, requireIsolation } from './abilities.ts';
 import { AgentActor, type AgentPorts } from './agent.ts';
 
-await runProcess({
+void runProcess({
   kind: 'agent',
   name: (config) => config.name ?? config.hostname,
   async prepare(config, log) {

@@ -21,7 +21,7 @@ import { parseZooCfg } from './gateway/zoo-cfg.ts';
 /** Whoever wants clients of other machines says so: `--zookeeper-host` or `clientPortAddress`. */
 const LOOPBACK = '127.0.0.1';
 
-await runProcess({
+void runProcess({
   kind: 'coord',
   name: (config) => `coord-${config.member}`,
   async prepare(config, log) {

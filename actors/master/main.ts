@@ -21,7 +21,7 @@ import { MasterActor } from './master.ts';
 
 countBuffersAsHeap();
 
-await runProcess({
+void runProcess({
   kind: 'master',
   name: (config) => config.id,
   async prepare(config, log) {

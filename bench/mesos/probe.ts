@@ -30,7 +30,7 @@ function look(collects: boolean): Probed {
   return probed;
 }
 
-if (process.argv[1]?.endsWith('master/main.ts')) {
+if (process.argv.some((word) => word.endsWith('master/main.ts'))) {
   setInterval(turn, 1).unref();
   createServer(({ url }, response) => response.end(JSON.stringify(look(url === '/memory'))))
     .listen(Number(process.env.PROBE_PORT), '127.0.0.1')

@@ -1,7 +1,6 @@
 /** All the parts of one cluster on this machine, started together and stopped in order. */
 import { randomBytes } from 'node:crypto';
 import { availableParallelism } from 'node:os';
-import { fileURLToPath } from 'node:url';
 import { END_TASKS_SIGNAL } from '../../runtime/machine/stop-note.ts';
 import { portShare } from '../../runtime/machine-resources.ts';
 import type { ClusterRecord, DataDirectory, PartRecord, Secrets } from './data-directory.ts';
@@ -18,10 +17,9 @@ import { NatsConfiguration, type NatsSection } from './nats/configuration.ts';
 import { type NatsServer, natsServerCommand } from './nats-server.ts';
 import { pagePort, pagePorts } from './page-ports.ts';
 import { Part, type PartDeath } from './part.ts';
+import { serverCommand } from './server-command.ts';
 import { endLeftTasks } from './task-cleanup.ts';
 import type { ZooCfgFile } from './zoo-cfg-file.ts';
-
-const root = fileURLToPath(new URL('../../', import.meta.url));
 
 export const ports = {
   nats: 4222,
@@ -66,12 +64,6 @@ export interface ClusterEvents {
   /** Which processes run has changed: for the record of them. */
   changed(parts: readonly PartRecord[]): void;
 }
-
-/**
- * A young generation that fits the processor's cache: a fifth less work under load than with V8's own choice, and a
- * quarter less memory, for a coord. A master works as much as without, in 30 MB less. As in docker-compose.yml.
- */
-const SMALL_YOUNG_GENERATION = ['--max-semi-space-size=8'];
 
 /** On few processors its threads wake each other more than they do, and take them from whom it serves. */
 const NATS_ENV = { GOMAXPROCS: String(Math.max(1, Math.floor(availableParallelism() / 2))) };
@@ -305,8 +297,7 @@ export class Cluster {
   ): string[] {
     const logLevel = this.options.logLevel ?? 'info';
     const common = ['--nats', natsUrl, '--log-level', logLevel];
-    const node = [process.execPath, ...(kind === 'agent' ? [] : SMALL_YOUNG_GENERATION)];
-    return [...node, `${root}actors/${kind}/main.ts`, ...common, ...args];
+    return [...serverCommand(kind), ...common, ...args];
   }
 
   private env(role: 'coord' | 'master' | 'agent'): Readonly<Record<string, string>> {
@@ -315,7 +306,6 @@ export class Cluster {
       ...this.options.env,
       [`MESOZOO_${role.toUpperCase()}_SECRET`]: secrets[role],
       MESOZOO_SYSTEM_SECRET: secrets.system,
-      NODE_COMPILE_CACHE: `${root}node_modules/.cache/mesozoo-compile`,
     };
   }
 }

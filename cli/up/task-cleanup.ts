@@ -1,12 +1,11 @@
 /** Tasks outlive their agent. When the cluster stops, those of an agent that is not there to end them are ended here. */
 import { spawn } from 'node:child_process';
 import { closeSync, existsSync, openSync, readdirSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
 import { readStopNote } from '../../runtime/machine/stop-note.ts';
 import type { DataDirectory } from './data-directory.ts';
+import { serverCommand } from './server-command.ts';
 import type { Terminal } from './terminal.ts';
 
-const agentMain = fileURLToPath(new URL('../../actors/agent/main.ts', import.meta.url));
 const CLEANUP_MS = 30_000;
 /** Nothing listens there. */
 const NO_NATS = 'nats://127.0.0.1:1';
@@ -80,7 +79,8 @@ async function cleanUp(data: DataDirectory, name: string, env: object): Promise<
   const own = { MESOZOO_NATS: NO_NATS, MESOZOO_AGENT_SECRET: agent, MESOZOO_SYSTEM_SECRET: system };
   const args = ['--name', name, '--data', data.of(name), '--http', 'off', '--recover', 'cleanup'];
   const log = openSync(data.logOf(name), 'a', 0o600);
-  const child = spawn(process.execPath, [agentMain, ...args], {
+  const [node, ...start] = serverCommand('agent');
+  const child = spawn(node, [...start, ...args], {
     detached: true,
     stdio: ['ignore', log, log],
     env: { ...process.env, ...own, ...env },

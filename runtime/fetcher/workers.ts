@@ -1,9 +1,9 @@
 /** Runs each job in a process of its own, so that a kill ends it whatever it hangs on. */
 import { fork } from 'node:child_process';
-import { join } from 'node:path';
 import { MesozooError } from '../../protocol/errors.ts';
 import { limits } from '../../protocol/limits.ts';
 import { sendSignal } from '../processes/signals.ts';
+import { programStart } from '../programs.ts';
 import type { Job, Report } from './job.ts';
 
 /** Nothing else of the agent's environment, which has its secrets. */
@@ -53,7 +53,8 @@ export class Workers {
 async function work(job: Job, { descriptors, signal, began }: Run): Promise<void> {
   signal.throwIfAborted();
   const passed = Object.entries(process.env).filter(([name]) => PASSED_ON.test(name));
-  const child = fork(join(import.meta.dirname, 'worker-main.ts'), {
+  const [file, source] = programStart('fetcher');
+  const child = fork(file, [source], {
     ...{ cwd: '/', detached: true, execArgv: [], serialization: 'advanced' },
     env: { ...Object.fromEntries(passed), NODE_USE_ENV_PROXY: '1', NODE_USE_SYSTEM_CA: '1' },
     stdio: ['ignore', 'ignore', 'ignore', 'ipc', ...descriptors],

@@ -12,6 +12,7 @@ import type {
   Place,
 } from '../../actors/history-store.ts';
 import { MesozooError } from '../../protocol/errors.ts';
+import { programStart } from '../programs.ts';
 import { type DatabaseFailure, failureOf, HistoryDatabase } from './database.ts';
 import type { Written } from './writer.ts';
 
@@ -60,7 +61,9 @@ export class SqliteHistory implements HistoryStore {
   }
 
   write(change: HistoryChange, saved: Saved): void {
-    this.writer ??= new Worker(new URL('./writer.ts', import.meta.url), {
+    const [file, source] = programStart('history-writer');
+    this.writer ??= new Worker(file, {
+      argv: [source],
       workerData: this.file,
       execArgv: [],
     }).on('message', (written: Written) => this.written(written));

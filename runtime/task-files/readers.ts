@@ -3,9 +3,9 @@
  * file system that hangs takes none of the threads that write the agent's journal.
  */
 import { type ChildProcess, fork } from 'node:child_process';
-import { join } from 'node:path';
 import { type ErrorBody, MesozooError } from '../../protocol/errors.ts';
 import { type User, Users } from '../processes/users.ts';
+import { programStart } from '../programs.ts';
 import type { reading } from './reading.ts';
 
 type Reading = typeof reading;
@@ -85,8 +85,9 @@ class Reader {
 
   constructor(user: User | undefined, ended: () => void) {
     const account = user === undefined ? [] : [String(user.uid), String(user.gid)];
+    const [file, source] = programStart('file-reader');
     // Nothing of the agent's environment, which has its secrets.
-    this.child = fork(join(import.meta.dirname, 'reader-main.ts'), account, {
+    this.child = fork(file, [source, ...account], {
       ...{ cwd: '/', env: {}, execArgv: [] },
       serialization: 'advanced',
       stdio: ['ignore', 'ignore', 'ignore', 'ipc'],

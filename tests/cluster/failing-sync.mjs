@@ -8,7 +8,7 @@ import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 
 const place = process.argv.indexOf('--data');
-if (place >= 0 && process.argv[1]?.endsWith('coord/main.ts')) {
+if (place >= 0 && process.argv.some((word) => word.endsWith('coord/main.ts'))) {
   const directory = process.argv[place + 1];
   const order = join(directory, 'fail-next-sync');
   const { existsSync, rmSync, appendFileSync } = fs;

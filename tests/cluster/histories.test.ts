@@ -40,7 +40,7 @@ it('do not when a bug is planted: reads that are not confirmed', async () => {
   );
   cluster = await startCluster({
     ...{ masters: 1, agents: 0, relays: true },
-    env: { NODE_OPTIONS: `--import=${bug}` },
+    env: { NODE_OPTIONS: `--import=${bug}`, MESOZOO_FROM_SOURCES: '1' },
   });
   const { violations } = await runHistories({
     ...{ cluster, seed: SEED_OF_STALE_READS, seconds: STALE_READS_SECONDS_MAX },

@@ -43,7 +43,7 @@ function count(owner: object, name: string, isStep: IsStep = () => true): void {
   });
 }
 
-if (process.argv[1]?.endsWith('agent/main.ts')) {
+if (process.argv.some((word) => word.endsWith('agent/main.ts'))) {
   count(fs, 'writevSync');
   count(fs, 'renameSync');
   count(fs, 'mkdirSync', (_, path) => !fs.existsSync(path));

@@ -1,0 +1,98 @@
+/**
+ * Runs a program from its bundle (bundle.ts). A package brings its bundles, in dist/. In a clone they lie below
+ * node_modules/.cache, and one is made anew where a source is newer. Where it cannot be made, in an image without the
+ * bundler or a folder that nobody may write, the sources run as they are; so they do with MESOZOO_FROM_SOURCES=1.
+ */
+const { accessSync, constants, existsSync, mkdirSync, readFileSync, statSync } = require('node:fs');
+const { enableCompileCache } = require('node:module');
+const { join, relative } = require('node:path');
+
+const root = join(__dirname, '..');
+const shipped = join(root, 'dist');
+const cache = join(root, 'node_modules', '.cache', 'mesozoo');
+const COMMANDS = 'commands';
+
+/** A command that ends soon: only its own parts are read, with the code that V8 compiled the last time. */
+function runCommand(source, command) {
+  // V8 keeps the functions that the first run has used, and each command uses others.
+  enableCompileCache(join(cache, 'compiled', /^[a-z]{0,20}/.exec(command)[0]));
+  const file = bundleOf(COMMANDS);
+  if (file === undefined) void import(source);
+  else require(file);
+}
+
+/** A program that stays: one file, read once, so that it does not matter what becomes of the folder. */
+function runWhole(source) {
+  const file = bundleOf(relative(root, source));
+  if (file === undefined) {
+    enableCompileCache(join(cache, 'compiled', 'sources'));
+    void import(source);
+    return;
+  }
+  tellPlacesInSources(file);
+  require(file);
+}
+
+/** The folder of a bundle, below that of all: `actors/coord/main.ts` has `actors-coord-main`. */
+function folderNameOf(program) {
+  return program.replace(/\.ts$/, '').replaceAll('/', '-');
+}
+
+/** The file to begin with; undefined where there is no bundle to be had. */
+function bundleOf(program) {
+  if (process.env.MESOZOO_FROM_SOURCES === '1') return undefined;
+  const name = folderNameOf(program);
+  if (existsSync(shipped)) return entryOf(join(shipped, name), () => true);
+  const fresh = () => entryOf(join(cache, name), isUnchanged);
+  return fresh() ?? (bundleAnew(program) ? fresh() : undefined);
+}
+
+function entryOf(folder, isGood) {
+  try {
+    const { entry, inputs } = JSON.parse(readFileSync(join(folder, 'made.json'), 'utf8'));
+    return inputs.every(isGood) ? join(folder, entry) : undefined;
+  } catch {
+    // It was never made, or one of its sources is gone.
+    return undefined;
+  }
+}
+
+function isUnchanged([path, mtimeMs]) {
+  return statSync(`${root}/${path}`).mtimeMs === mtimeMs;
+}
+
+/** In another process: this one would keep the bundler in memory for as long as it lives. */
+function bundleAnew(program) {
+  try {
+    mkdirSync(cache, { recursive: true });
+    accessSync(cache, constants.W_OK);
+  } catch {
+    return false;
+  }
+  const made = require('node:child_process').spawnSync(
+    process.execPath,
+    [join(__dirname, 'bundle-anew.mjs'), cache, program],
+    { stdio: ['ignore', 'ignore', 'inherit'], env: { ...process.env, NODE_OPTIONS: '' } },
+  );
+  return made.status === 0;
+}
+
+/** Stack traces name the sources and their lines. The table of them is read when the first trace is. */
+function tellPlacesInSources(file) {
+  const place = new RegExp(`${RegExp.escape(file)}:(\\d+):\\d+`, 'g');
+  const format = Error.prepareStackTrace;
+  let table;
+  const inSource = (inBundle, line) => {
+    try {
+      table ??= JSON.parse(readFileSync(`${file}.lines`, 'utf8'));
+    } catch {
+      // An upgrade has taken it away: the names of the functions still say much.
+      table = { sources: [], sourceOfLine: [] };
+    }
+    const source = table.sources[table.sourceOfLine[line - 1]];
+    return source === undefined ? inBundle : `${join(root, source)}:${table.lineOfLine[line - 1]}`;
+  };
+  Error.prepareStackTrace = (error, frames) => format(error, frames).replace(place, inSource);
+}
+
+module.exports = { COMMANDS, folderNameOf, runCommand, runWhole };

@@ -1,0 +1,15 @@
+/** How a coord, a master or an agent is started on this machine. */
+import { programStart } from '../../runtime/programs.ts';
+
+export type ServerKind = 'coord' | 'master' | 'agent';
+
+/**
+ * A young generation that fits the processor's cache: a fifth less work under load than with V8's own choice, and a
+ * quarter less memory, for a coord. A master works as much as without, in 30 MB less. As in docker-compose.yml.
+ */
+const SMALL_YOUNG_GENERATION = ['--max-semi-space-size=8'];
+
+/** Node, its flags and the program; the server's own options follow. */
+export function serverCommand(kind: ServerKind): [string, ...string[]] {
+  return [process.execPath, ...SMALL_YOUNG_GENERATION, ...programStart(kind)];
+}
