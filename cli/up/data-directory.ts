@@ -11,6 +11,8 @@ import {
   openSync,
   readFileSync,
   renameSync,
+  watch,
+  watchFile,
   writeFileSync,
 } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -62,6 +64,8 @@ const processesFile = z.object({
 export type ProcessesRecord = z.infer<typeof processesFile>;
 export type PartRecord = RecordedProcess & { readonly name: string };
 
+const POLL_MS = 1000;
+
 export class DataDirectory {
   readonly path: string;
 
@@ -108,6 +112,17 @@ export class DataDirectory {
           'start it without --coords, or give a new directory with --data DIR',
       );
     return found;
+  }
+
+  /** For as long as the process lives. */
+  onCoordsWritten(handler: () => void): void {
+    const poll = () => watchFile(this.file('coords.json'), { interval: POLL_MS }, handler);
+    try {
+      watch(this.path, (_, name) => name === 'coords.json' && handler()).once('error', poll);
+    } catch {
+      // The account has used up its watches, as editors do.
+      poll();
+    }
   }
 
   /** Those of the first start, until others were added or removed. Throws WRONG_DATA_DIRECTORY. */

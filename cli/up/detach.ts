@@ -37,9 +37,14 @@ export function startDetached(data: DataDirectory): Promise<number> {
 /** In the background: to the log, and to who waits as long as somebody does. */
 export function detachedWrite(text: string): void {
   process.stdout.write(text);
-  if (process.connected) process.send?.({ text } satisfies DetachedMessage);
+  tell({ text });
 }
 
 export function detachedReady(): void {
-  if (process.connected) process.send?.({ ready: true } satisfies DetachedMessage);
+  tell({ ready: true });
+}
+
+/** Who waited may have gone this very moment (`up --detach | head`): no reason to end the cluster. */
+function tell(message: DetachedMessage): void {
+  if (process.connected) process.send?.(message, () => undefined);
 }

@@ -167,7 +167,7 @@ export class Supervisor {
     this.connection ??= await this.connect(cluster.natsUrl, secrets);
     this.sighting = new ClusterSighting(this.connection.transport, CLUSTER);
     void this.noteBegun();
-    void this.followCoords();
+    this.followCoords(cluster);
   }
 
   /** As a master: the only role that may ask the quorum how it stands. */
@@ -263,18 +263,23 @@ export class Supervisor {
   }
 
   /** `mesozoo coord` writes down which coords there are to be: those are started, the others stopped. */
-  private async followCoords(): Promise<void> {
-    const { cluster, data } = this;
-    while (cluster !== undefined && !this.stopping) {
+  private followCoords(cluster: Cluster): void {
+    let following = Promise.resolve();
+    const follow = async () => {
+      if (this.stopping) return;
       try {
-        await cluster.followCoords(data.coords().present);
+        await cluster.followCoords(this.data.coords().present);
       } catch (error) {
         if (!(error instanceof MesozooError)) throw error;
         if (this.toldCoords !== error.message) this.terminal.problem(error.message);
         this.toldCoords = error.message;
       }
-      await pause();
-    }
+    };
+    const followInTurn = () => {
+      following = following.then(follow);
+    };
+    this.data.onCoordsWritten(followInTurn);
+    followInTurn();
   }
 
   private look(): Promise<ClusterSight> {
