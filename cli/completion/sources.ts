@@ -7,6 +7,7 @@ import { limits } from '../../protocol/limits.ts';
 import type { RoleReplies } from '../../protocol/role-api.ts';
 import type { TaskReplies } from '../../protocol/task-api.ts';
 import { isFinal, taskStates } from '../../protocol/task-states.ts';
+import type { UserReplies } from '../../protocol/user-api.ts';
 import type { VolumeReplies } from '../../protocol/volume-api.ts';
 import type { ZnodeReplies } from '../../protocol/znode-api.ts';
 import { configPath, readConfigFile } from '../config/config-file.ts';
@@ -43,6 +44,8 @@ export const sources: Readonly<Record<string, Source>> = {
   states: () => words(taskStates.map((state) => state.slice('TASK_'.length).toLowerCase())),
   queue: queues,
   role: roles,
+  user: users,
+  right: () => words(['submit', 'manage', 'operate']),
   volume: volumes,
   schedule: schedules,
   zone: () => words(['UTC', ...Intl.supportedValuesOf('timeZone')]),
@@ -141,6 +144,13 @@ async function volumes({ connect }: SourceParts): Promise<Found> {
   const request = { limit: limits.listPage };
   const page = await ask<VolumeReplies['list']>(subjects.volume('list'), request, options);
   return words(page.volumes.map(({ id, name, role }) => (role ? id : name)));
+}
+
+async function users({ connect }: SourceParts): Promise<Found> {
+  const { subjects, ask } = await connect();
+  const request = { limit: limits.listPage };
+  const page = await ask<UserReplies['list']>(subjects.user('list'), request, options);
+  return words(page.users.map(({ name }) => name));
 }
 
 async function roles({ connect }: SourceParts): Promise<Found> {

@@ -1,0 +1,141 @@
+/** `mesozoo user add|rm|ls|password`: who may use the cluster. */
+import type { Command } from 'commander';
+import { limits } from '../../protocol/limits.ts';
+import type { UserReplies, UserView } from '../../protocol/user-api.ts';
+import { list } from '../arguments.ts';
+import type { Connection } from '../connection.ts';
+import { exitCodes } from '../exit-codes.ts';
+import { foreignText } from '../foreign-text.ts';
+import { addClusterOptions } from '../options.ts';
+import { type CommandParts, runWithCluster } from '../run-command.ts';
+import { table } from '../table.ts';
+import { rightsInWords } from './grant.ts';
+
+export function addUser(program: Command, parts: CommandParts): void {
+  const user = program
+    .command('user')
+    .description('who may use the cluster')
+    .addHelpText(
+      'after',
+      `
+"local" is the account that started the cluster. It is always there, and may do everything.
+
+Examples:
+  mesozoo user add ada --group lab
+  mesozoo user ls
+  mesozoo user password ada --renew
+  mesozoo user rm ada`,
+    );
+  addAdd(user, parts);
+  addList(user, parts);
+  addPassword(user, parts);
+  addRemove(user, parts);
+}
+
+function addAdd(user: Command, parts: CommandParts): void {
+  const command = user
+    .command('add')
+    .description('adds one, or changes the account and groups of one who is there')
+    .argument('<name>', 'letters, digits, ".", "_", "@", "$" and "-"')
+    .option('--account <name>', 'of Unix, that the tasks run as (default: the same name)')
+    .option('--group <names>', 'all groups; several with commas, or again', list)
+    .option('--no-group', 'in none')
+    .addHelpText(
+      'after',
+      '\nExamples:\n  mesozoo user add ada\n  mesozoo user add ci --account builder --group lab,robots',
+    );
+  addClusterOptions(command).action(
+    async (name: string, { account, group }: { account?: string; group?: string[] | false }) =>
+      runWithCluster(parts, command, async (context) => {
+        const { ask, subjects } = context.connection;
+        const request = { name, account, groups: group === false ? [] : group };
+        const added = await ask<UserReplies['add']>(subjects.user('add'), request);
+        if (context.json) context.printJson(added);
+        else {
+          context.print(usersTable([added]));
+          if (added.password !== undefined)
+            context.print(`\nPassword, for NATS and HTTP: ${foreignText(added.password)}\n`);
+        }
+        return exitCodes.ok;
+      }),
+  );
+}
+
+function addList(user: Command, parts: CommandParts): void {
+  const command = user
+    .command('ls')
+    .description('all users, with what they may do')
+    .addHelpText('after', '\nExamples:\n  mesozoo user ls');
+  addClusterOptions(command).action(async () =>
+    runWithCluster(parts, command, async (context) => {
+      const users = await allUsers(context.connection);
+      if (context.json) context.printJson(users);
+      else context.print(usersTable(users));
+      return exitCodes.ok;
+    }),
+  );
+}
+
+function addPassword(user: Command, parts: CommandParts): void {
+  const command = user
+    .command('password')
+    .description('prints it, for NATS clients and HTTP')
+    .argument('[user]', 'of another one, for operators')
+    .option('--renew', 'makes another one: the former holds no more')
+    .addHelpText(
+      'after',
+      '\nExamples:\n  mesozoo user password\n  mesozoo user password ada --renew',
+    );
+  addClusterOptions(command).action(
+    async (name: string | undefined, { renew }: { renew?: boolean }) =>
+      runWithCluster(parts, command, async (context) => {
+        const { ask, subjects } = context.connection;
+        const told = await ask<UserReplies['password']>(subjects.user('password'), { name, renew });
+        if (context.json) context.printJson(told);
+        else context.print(`${foreignText(told.password)}\n`);
+        return exitCodes.ok;
+      }),
+  );
+}
+
+function addRemove(user: Command, parts: CommandParts): void {
+  const command = user
+    .command('rm')
+    .description('takes the password and all rights away; tasks that were submitted go on')
+    .argument('<user>')
+    .addHelpText('after', '\nExamples:\n  mesozoo user rm ada && mesozoo kill --user ada');
+  addClusterOptions(command).action(async (name: string) =>
+    runWithCluster(parts, command, async (context) => {
+      const { ask, subjects } = context.connection;
+      const removed = await ask<UserReplies['remove']>(subjects.user('remove'), { name });
+      if (context.json) context.printJson(removed);
+      else context.print(`${name} is removed; tasks go on until: mesozoo kill --user ${name}\n`);
+      return exitCodes.ok;
+    }),
+  );
+}
+
+async function allUsers({ ask, subjects }: Connection): Promise<readonly UserView[]> {
+  const all: UserView[] = [];
+  for (;;) {
+    const page = await ask<UserReplies['list']>(
+      subjects.user('list'),
+      { limit: limits.listPage, after: all.at(-1)?.name },
+      { repeatable: true },
+    );
+    all.push(...page.users);
+    if (!page.more) return all;
+  }
+}
+
+function usersTable(users: readonly UserView[]): string {
+  return table<UserView>(
+    [
+      { title: 'USER', value: ({ name }) => name },
+      { title: 'RUNS AS', value: ({ account }) => account ?? 'root' },
+      { title: 'GROUPS', value: ({ groups }) => groups.join(',') || '-' },
+      { title: 'MAY', value: ({ grants }) => rightsInWords(grants) },
+    ],
+    users,
+  );
+}
