@@ -37,6 +37,9 @@ export interface TaskRecord extends KeyRecord, Place {
   readonly body: string;
 }
 
+/** What tasks are chosen by, wherever they are kept. */
+export type Columns = Omit<TaskRecord, 'epoch' | 'serial' | 'digest' | 'keyUntilMs' | 'body'>;
+
 export type HistoryRecord = KeyRecord | TaskRecord;
 
 /** A copy has been given all records of the epoch up to this serial. After `untilMs` nobody misses them. */
@@ -86,6 +89,8 @@ export interface HistoryStore {
   summary(): HistorySummary;
   get(id: string): HistoryRecord | undefined;
   list(query: HistoryQuery): readonly Place[];
+  /** Of all tasks, in pages: by array, number and position, all descending, so that elements come before any array. */
+  columns(after: Columns | undefined, limit: number): readonly Columns[];
   /** Ids of the first `limit` records of the epoch behind this serial, in their order. */
   after(epoch: number, serial: number, limit: number): readonly string[];
   /**

@@ -230,6 +230,7 @@ export class Host<P extends HostedPorts> {
       summary: () => history.summary(),
       get: (id) => history.get(id),
       list: (query) => history.list(query),
+      columns: (after, limit) => history.columns(after, limit),
       after: (epoch, serial, limit) => history.after(epoch, serial, limit),
       write: (change, saved) =>
         history.write(change, (failure) => this.input(() => saved(failure))),

@@ -1,5 +1,6 @@
 /** How a task has ended, in a few words: the same on the command line, in a job's lines and in a notification. */
 import type { TaskSummary } from './task-endings.ts';
+import { isFinal } from './task-states.ts';
 
 type End = Pick<TaskSummary, 'reason' | 'message' | 'exitCode' | 'signal'>;
 
@@ -29,4 +30,15 @@ export function endInWords(end: End): string | undefined {
   const { signal, exitCode } = end;
   const code = exitCode === undefined ? undefined : `exit code ${exitCodeInWords(exitCode)}`;
   return causeInWords(end) ?? signal ?? code;
+}
+
+/** `exit code 3`, `SIGKILL`, `timed out`, or the reason; empty for a task that finished or goes on. */
+export function howItEnded(task: TaskSummary): string {
+  if (!isFinal(task.state) || task.state === 'TASK_FINISHED') return '';
+  if (task.array !== undefined && task.message !== undefined)
+    return causeInWords(task) ?? task.message;
+  const words = endInWords(task);
+  if (words !== undefined) return words;
+  if (task.state === 'TASK_KILLED' && task.attempts === 0) return 'before it was started';
+  return task.message ?? task.reason ?? '';
 }

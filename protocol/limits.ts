@@ -168,6 +168,17 @@ export const limits = {
   /** Linux' own default of fs.nr_open. */
   openFilesMax: 1_048_576,
   listPage: 500,
+  /** Of a search: enough to name a page of tasks by their ids. */
+  searchCharacters: 48_000,
+  /** Each is tested against every task. */
+  searchWords: 16,
+  /** In one list at a time. */
+  openArrays: 50,
+  /** Searches take turns, and each may go through half a million tasks. */
+  searchesUnderWay: 64,
+  /** Lists that the leader keeps for those who scroll, and the lines of all of them: some 30 MB. */
+  searchLists: 200,
+  searchListLines: 2_000_000,
   /** As many as fit a request. */
   numbersPerList: 5000,
   /** History entries kept in a task's znode. */

@@ -49,6 +49,7 @@ export const subjectTable: readonly SubjectRow[] = [
   task('submit', 'Submits a task; answered when the tree has it.'),
   task('get', 'One task: its request, state, attempt and history.'),
   task('list', 'Tasks in pages, by filter.'),
+  task('search', 'Tasks by words, counted and sorted: any part of the list, a line for each.'),
   task('kill', 'Kills a task: SIGTERM, then after a grace SIGKILL.'),
   task('many', 'Does the same with all tasks that a filter names.'),
   task('retry', 'A task that has ended runs again, as a new one.'),

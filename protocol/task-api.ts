@@ -25,6 +25,7 @@ import {
   type TaskRequest,
   taskId,
 } from './task-request.ts';
+import { type SearchReply, searchRequest, searchWords } from './task-search.ts';
 import { type TaskReason, type TaskState, taskStates } from './task-states.ts';
 
 const namePattern = z.string().min(1).max(128);
@@ -62,6 +63,7 @@ export const taskRequests = {
     after: taskId.optional().describe('The last id of the page before'),
     limit: z.int().min(1).max(limits.listPage).default(100).describe('Tasks in a page, at most'),
   }),
+  search: searchRequest,
   kill: z.strictObject({
     taskId,
     graceSeconds: z.number().min(0).max(3600).optional(),
@@ -77,6 +79,9 @@ export const taskRequests = {
     .strictObject({
       do: z.enum(['kill', 'hold', 'release', 'change', 'retry']),
       ...taskFilter,
+      search: searchWords
+        .optional()
+        .describe('In place of the filter: the words of `search`; elements then count one by one'),
       dryRun: z.boolean().optional().describe('They are only counted'),
       graceSeconds: z.number().min(0).max(3600).optional().describe('Of `kill`'),
       changes: changes.optional().describe('Of `change`'),
@@ -87,6 +92,12 @@ export const taskRequests = {
     .refine(
       (request) => (request.do === 'change') === (request.changes !== undefined),
       'changes: give them for "change", and for nothing else',
+    )
+    .refine(
+      (request) =>
+        request.search === undefined ||
+        Object.keys(taskFilter).every((field) => !(field in request)),
+      'search: give it or the fields of the filter, not both',
     ),
   /** A task that has ended runs again, as a new one; of an array those elements that did not finish. */
   retry: z.strictObject({
@@ -308,6 +319,7 @@ export interface TaskReplies {
   get: TaskView;
   /** `warnings`: why ended tasks may be missing. */
   list: { tasks: TaskView[]; more: boolean; warnings?: readonly string[] };
+  search: SearchReply;
   /** By day; with `more`, ask on from the day behind the last. */
   usage: { usage: UsageRow[]; more: boolean };
   history: HistoryView;

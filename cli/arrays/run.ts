@@ -1,11 +1,10 @@
 /** Waits for an array that was submitted here: what each element has written as it ends, and how many did not finish. */
-import { causeInWords } from '../../protocol/end-words.ts';
+import { causeInWords, howItEnded } from '../../protocol/end-words.ts';
 import type { TaskView } from '../../protocol/task-api.ts';
 import type { Context } from '../context.ts';
 import { exitCodeOfSignal, exitCodes } from '../exit-codes.ts';
 import { foreignText } from '../foreign-text.ts';
 import { followTask } from '../tasks/stream.ts';
-import { howItEnded } from '../tasks/words.ts';
 import { ArrayOutput } from './output.ts';
 
 /** 0 where all elements have finished, and none of their output was dropped. The first Ctrl-C kills them, a second one leaves them. */

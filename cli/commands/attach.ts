@@ -1,5 +1,6 @@
 /** `mesozoo attach TASK`: returns to a task that runs, as if it had never been left. */
 import type { Command } from 'commander';
+import { howItEnded } from '../../protocol/end-words.ts';
 import { wholeNumber } from '../arguments.ts';
 import { stayWith } from '../attached/session.ts';
 import type { Context } from '../context.ts';
@@ -7,7 +8,7 @@ import { exitCodeOfSignal } from '../exit-codes.ts';
 import { addClusterOptions } from '../options.ts';
 import { type CommandParts, runWithCluster } from '../run-command.ts';
 import { findTask } from '../tasks/lookup.ts';
-import { exitCodeOfTask, howItEnded } from '../tasks/words.ts';
+import { exitCodeOfTask } from '../tasks/words.ts';
 
 interface AttachOptions {
   readonly fromStart?: boolean;

@@ -1,5 +1,6 @@
 /** `mesozoo explain TASK`: why it is where it is. */
 import type { Command } from 'commander';
+import { type Explanation, sentencesOf } from '../../protocol/explain-words.ts';
 import type { ExplainReply, PlanReply, TaskView } from '../../protocol/task-api.ts';
 import { exitCodes } from '../exit-codes.ts';
 import { foreignText } from '../foreign-text.ts';
@@ -9,8 +10,6 @@ import { table } from '../table.ts';
 import { findTask } from '../tasks/lookup.ts';
 import { usedBy, useText } from '../tasks/use.ts';
 import { stateText } from '../tasks/words.ts';
-
-const AGENTS_NAMED = 10;
 
 export function addExplain(program: Command, parts: CommandParts): void {
   const command = program
@@ -65,23 +64,8 @@ export function planText(reply: PlanReply): string {
   return [`${foreignText(reply.why)}\n`, ...(reply.runsNow ? [] : details(reply))].join('\n');
 }
 
-function details(reply: Omit<ExplainReply, 'taskId' | 'state'>): readonly string[] {
-  const parts: string[] = [];
-  const { ahead = 0, before = [], remedy, agentsDrained } = reply;
-  if (before.length > 0) {
-    const named = before.map(({ id, role }) => `${id} (${role})`).join(', ');
-    const others = ahead > before.length ? ` and ${ahead - before.length} more` : '';
-    parts.push(`Place ${ahead + 1}, behind ${foreignText(named)}${others}.\n`);
-  }
-  if (remedy !== undefined) parts.push(`What would let it run: ${foreignText(remedy)}.\n`);
-  if (agentsDrained !== undefined)
-    parts.push(`Agents that are drained, and do not count: ${agentsDrained}.\n`);
-  if (reply.folder !== undefined) {
-    const { path, agents } = reply.folder;
-    const others = agents.length > AGENTS_NAMED ? ` and ${agents.length - AGENTS_NAMED} more` : '';
-    const named = agents.slice(0, AGENTS_NAMED).join(', ');
-    parts.push(`It starts in ${foreignText(path)}, which is on ${named}${others}.\n`);
-  }
+function details(reply: Explanation): readonly string[] {
+  const parts = sentencesOf(reply).map((sentence) => `${foreignText(sentence)}\n`);
   if (reply.dependencies !== undefined && reply.dependencies.length > 0)
     parts.push(
       table(

@@ -1,6 +1,7 @@
 /** `mesozoo ps`: the tasks. */
 import type { Command } from 'commander';
 import { healthInWords } from '../../protocol/check-results.ts';
+import { howItEnded } from '../../protocol/end-words.ts';
 import type { TaskView, Used } from '../../protocol/task-api.ts';
 import { isFinal, type TaskState, taskStates } from '../../protocol/task-states.ts';
 import { countValue, states } from '../arguments.ts';
@@ -13,7 +14,7 @@ import { bookedFor, bookedMemoryText } from '../tasks/booked.ts';
 import { choose, elementsOf } from '../tasks/choice.ts';
 import { pagesOf } from '../tasks/lookup.ts';
 import { usedBy } from '../tasks/use.ts';
-import { howItEnded, stateText } from '../tasks/words.ts';
+import { stateText } from '../tasks/words.ts';
 import { momentValue } from '../times.ts';
 
 interface PsOptions {

@@ -2,6 +2,7 @@
 
 import { basename } from 'node:path';
 import type { Command } from 'commander';
+import { howItEnded } from '../../protocol/end-words.ts';
 import type { PlanReply } from '../../protocol/task-api.ts';
 import type { SubmitInput } from '../../protocol/task-request.ts';
 import {
@@ -41,7 +42,7 @@ import {
   type WaitOptions,
   waitFields,
 } from '../tasks/start-options.ts';
-import { exitCodeOfTask, howItEnded, stateText } from '../tasks/words.ts';
+import { exitCodeOfTask, stateText } from '../tasks/words.ts';
 import { planText } from './explain.ts';
 
 export interface SubmitOptions

@@ -1,5 +1,6 @@
 /** `mesozoo wait TASK…`: returns when tasks have ended, and says by its exit code how. */
 import type { Command } from 'commander';
+import { howItEnded } from '../../protocol/end-words.ts';
 import { MesozooError } from '../../protocol/errors.ts';
 import { parseIndices } from '../../protocol/index-ranges.ts';
 import { limits } from '../../protocol/limits.ts';
@@ -14,7 +15,7 @@ import { foreignText } from '../foreign-text.ts';
 import { addClusterOptions } from '../options.ts';
 import { type CommandParts, runWithCluster } from '../run-command.ts';
 import { findLiveTask, listTasks } from '../tasks/lookup.ts';
-import { exitCodeOfTask, howItEnded, stateText } from '../tasks/words.ts';
+import { exitCodeOfTask, stateText } from '../tasks/words.ts';
 
 interface Options {
   readonly any?: boolean;

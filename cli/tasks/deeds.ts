@@ -29,6 +29,7 @@ interface ChoiceOptions {
   readonly user?: string;
   readonly agent?: string;
   readonly since?: number;
+  readonly search?: string;
   readonly yes?: boolean;
 }
 
@@ -60,12 +61,21 @@ export function addDeed<Options>(
     .option('--queue <queue>', 'all of this queue')
     .option('-u, --user <owner>', 'all of this user')
     .option('--agent <agent>', 'all on this agent')
+    .option(
+      '--search <words>',
+      "all that the page finds by these: 'state:failed owner:me since:1h'",
+    )
     .option('--all', deed === 'retry' ? 'all that did not finish' : 'all that have not ended')
     .option('-y, --yes', `do not ask when there are more than ${UNASKED_MAX}`);
   return addClusterOptions(command).action(
     async (words: string[], options: Options & ChoiceOptions) => {
-      const { state, queue, user, agent, since, all } = options;
-      const isFiltered = (state ?? queue ?? user ?? agent ?? since ?? all) !== undefined;
+      const { state, queue, user, agent, since, all, search } = options;
+      const hasFilter = (state ?? queue ?? user ?? agent ?? since ?? all) !== undefined;
+      if (search !== undefined && (hasFilter || words.length > 0 || search.trim() === ''))
+        return command.error(
+          'error: --search takes at least one word, and no other choice of tasks',
+        );
+      const isFiltered = hasFilter || search !== undefined;
       if (words.length === 0 && !isFiltered)
         return command.error(`error: which tasks? For example: mesozoo ${deed} report`);
       return runWithCluster(parts, command, (context) => {
@@ -154,8 +164,9 @@ async function filtersOf(
   connection: Connection,
   deed: Run['deed'],
   words: readonly string[],
-  { state, queue, user, agent, since, all }: ChoiceOptions,
+  { state, queue, user, agent, since, all, search }: ChoiceOptions,
 ): Promise<object[]> {
+  if (search !== undefined) return [{ search }];
   const common = {
     ...(state !== undefined && { states: state }),
     ...(queue !== undefined && { queue }),

@@ -1,11 +1,12 @@
 /** The sections of a frame: resources, agents, queues, tasks. Each row fits the columns. */
 import { agentStateOf } from '../../protocol/agent-api.ts';
 import type { AgentView, FrameworkView, Metrics } from '../../protocol/cluster-api.ts';
+import { howItEnded } from '../../protocol/end-words.ts';
 import type { TaskView } from '../../protocol/task-api.ts';
 import { isFinal } from '../../protocol/task-states.ts';
 import { duration, mebibytes, percent, round } from '../table.ts';
 import { bookedFor, bookedMemoryText } from '../tasks/booked.ts';
-import { howItEnded, stateText } from '../tasks/words.ts';
+import { stateText } from '../tasks/words.ts';
 import type { Sample } from './sample.ts';
 import { bar, cell, type Paint } from './text.ts';
 import { sortedAgents, sortedQueues, type View } from './view.ts';

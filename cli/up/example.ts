@@ -1,12 +1,13 @@
 /** Runs a job of several tasks at a new cluster and shows their states and output as they happen. */
 import { randomBytes } from 'node:crypto';
+import { howItEnded } from '../../protocol/end-words.ts';
 import type { TaskReplies } from '../../protocol/task-api.ts';
 import { type Connection, connectCluster } from '../connection.ts';
 import { readJob } from '../jobs/job.ts';
 import { type SubmittedTask, submitJob } from '../jobs/submit.ts';
 import { LineCutter } from '../line-cutter.ts';
 import { followTask } from '../tasks/stream.ts';
-import { howItEnded, stateText } from '../tasks/words.ts';
+import { stateText } from '../tasks/words.ts';
 import type { Terminal } from './terminal.ts';
 
 /** Resolves with whether every task finished. */

@@ -1,6 +1,7 @@
 /** The history as tables of SQLite: one connection, all of it synchronous. */
 import { DatabaseSync, type SQLInputValue, type StatementSync } from 'node:sqlite';
 import {
+  type Columns,
   type HistoryChange,
   type HistoryQuery,
   type HistoryRecord,
@@ -27,6 +28,8 @@ const TASK = [
     'body',
   ] as const),
 ];
+/** In the order of `columnsOf`: objects of one shape are searched faster. */
+const COLUMNS = 'id number position array name queue owner state agentId endedAtMs'.split(' ');
 const ADD_KEY = `INSERT INTO keys VALUES (${KEY.map(() => '?')})`;
 const ADD_TASK = `INSERT INTO tasks VALUES (${TASK.map(() => '?')})`;
 const bytesOf = (row: string) => `(octet_length(${row}.body) + ${RECORD_OVERHEAD_BYTES})`;
@@ -116,6 +119,19 @@ export class HistoryDatabase {
       ...given.flatMap(([, ...values]) => values as SQLInputValue[]),
       query.limit,
     );
+  }
+
+  /** As one text of JSON: node:sqlite takes three times as long to make the objects. */
+  columns(after: Columns | undefined, limit: number): readonly Columns[] {
+    // No character of an id comes behind "~".
+    const { array = '~', number = 0, position = 0 } = after ?? {};
+    const { page } = this.sql(
+      `SELECT json_group_array(json_object(${COLUMNS.map((name) => `'${name}', ${name}`)})) AS page
+       FROM (SELECT ${COLUMNS} FROM tasks INDEXED BY tasks_by_number
+         WHERE (array, number, position) < (?, ?, ?)
+         ORDER BY array DESC, number DESC, position DESC LIMIT ?)`,
+    ).get(array, number, position, limit)!;
+    return JSON.parse(page as string) as Columns[];
   }
 
   after(epoch: number, serial: number, limit: number): readonly string[] {

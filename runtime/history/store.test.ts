@@ -79,6 +79,19 @@ describe.each([
     }
   });
 
+  test('tells the columns of all tasks in pages, elements before arrays', async () => {
+    const store = open();
+    const elements = [9, 10].map((position) => task(`c_${position}`, 1, { array: 'c', position }));
+    await write(store, { records: [task('c', 1), task('a', 2, { queue: '7' }), ...elements] });
+    const first = store.columns(undefined, 3);
+    expect(first.map(({ id }) => id)).toEqual(['c_10', 'c_9', 'a']);
+    expect(first[2]).toEqual({
+      ...{ id: 'a', number: 2, position: 0, array: '', name: 'job-a', queue: '7', owner: 'ann' },
+      ...{ state: 'TASK_FINISHED', agentId: 'a1', endedAtMs: 20 },
+    });
+    expect(store.columns(first[2], 3).map(({ id }) => id)).toEqual(['c']);
+  });
+
   test('keeps the later of two records, and the further of two marks', async () => {
     const store = open();
     const later = task('a', 1, { epoch: 2 });

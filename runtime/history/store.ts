@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import type { Logger, Saved } from '../../actors/actor.ts';
 import type {
+  Columns,
   HistoryChange,
   HistoryQuery,
   HistoryRecord,
@@ -54,6 +55,10 @@ export class SqliteHistory implements HistoryStore {
 
   list(query: HistoryQuery): readonly Place[] {
     return this.read((database) => database.list(query)) ?? [];
+  }
+
+  columns(after: Columns | undefined, limit: number): readonly Columns[] {
+    return this.read((database) => database.columns(after, limit)) ?? [];
   }
 
   after(epoch: number, serial: number, limit: number): readonly string[] {

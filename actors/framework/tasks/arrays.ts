@@ -270,6 +270,11 @@ export function requestOf({ id, request, array: progress }: Task, position: numb
   };
 }
 
+/** How many elements wait for their turn, and are no tasks yet. */
+export function toBeMade({ elements, next, unfinished }: ArrayProgress): number {
+  return elements.count - next - (unfinished.size - unfinished.countBelow(next));
+}
+
 export function arrayViewOf(progress: ArrayProgress): ArrayView {
   const { next, live, started, unfinished, elements } = progress;
   // Those that were killed before their turn have ended too.

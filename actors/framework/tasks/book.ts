@@ -24,7 +24,7 @@ export class TaskBook {
   private dirty: Changes = new Map();
   private orders = 0;
   /** Told of each task that is removed. */
-  removed: ((task: Task) => void) | undefined;
+  readonly removed: ((task: Task) => void)[] = [];
   /** Those that have left. */
   past: PastTasks | undefined;
 
@@ -117,7 +117,7 @@ export class TaskBook {
     this.endedTasks.delete(task);
     this.count(task.chart.state, -1);
     if (task.element !== undefined) task.element.array.array!.kept -= 1;
-    this.removed?.(task);
+    for (const tell of this.removed) tell(task);
   }
 
   /** The tree has it, and nobody else. */

@@ -1,10 +1,8 @@
 /** By what tasks are chosen for a list, wherever they are kept. */
 import { LOCAL_USER } from '../../../protocol/owners.ts';
-import { comparisons, type HistoryQuery, type TaskRecord } from '../../history-store.ts';
+import { type Columns, comparisons, type HistoryQuery } from '../../history-store.ts';
 import { namePattern } from './name-pattern.ts';
 import type { Task } from './task.ts';
-
-export type Columns = Omit<TaskRecord, 'epoch' | 'serial' | 'digest' | 'keyUntilMs' | 'body'>;
 
 export function columnsOf({
   id,

@@ -85,7 +85,7 @@ export class TaskLife {
       }),
     });
     this.shown = shown;
-    book.removed = (task) => shown.gone(task);
+    book.removed.push((task) => shown.gone(task));
   }
 
   /** The leadership is over. */

@@ -3,7 +3,7 @@
 import type { z } from 'zod';
 import { MesozooError } from '../../../protocol/errors.ts';
 import type { TaskReplies, taskRequests } from '../../../protocol/task-api.ts';
-import type { ArrayProgress } from './arrays.ts';
+import { toBeMade } from './arrays.ts';
 import type { TaskBook } from './book.ts';
 import { type ChangeParts, changeTask } from './change.ts';
 import { findTask } from './explain.ts';
@@ -18,7 +18,15 @@ const TOLD_MAX = 1000;
 /** A leader that stood still for all of them would lose its session. */
 const STEERED_A_TURN = 1000;
 
-interface SteeringParts extends ChangeParts {
+/** What is acted on, and as how many tasks that is told. */
+export interface Target {
+  readonly task: Task;
+  readonly count: number;
+  /** Of an array that is killed: only the elements that are no tasks yet. */
+  readonly isOnlyRest?: boolean;
+}
+
+export interface SteeringParts extends ChangeParts {
   readonly book: TaskBook;
   /** Once what has changed so far is decided; never, if the leadership ends first. */
   afterwards(effect: () => void): void;
@@ -30,7 +38,7 @@ export function steerMany(
   request: Many,
   respond: (reply: TaskReplies['many']) => void,
 ): void {
-  const { book, clock } = parts;
+  const { book } = parts;
   const matches = matcherOf({ ...request, order: 'id', limit: 0 });
   const tasks = [...book.all()].filter((task) => !task.chart.isFinal && matches(columnsOf(task)));
   // The newest first: what is killed has not failed for its dependency a moment before.
@@ -47,23 +55,35 @@ export function steerMany(
     });
   const rest = isRestMeant ? toBeMade(array.array!) : 0;
   if (rest > 0 && request.dryRun !== true) parts.arrays.stop(array!, () => undefined);
-  const act = (task: Task) => (request.dryRun ? task : steer(parts, task, request)).id;
-  const goOn = (before: TaskReplies['many']) => {
-    const next = tasks.splice(0, request.dryRun ? tasks.length : STEERED_A_TURN);
+  const targets = tasks.map((task) => ({ task, count: 1 }));
+  steerEach(parts, request, targets, (reply) => respond({ ...reply, count: reply.count + rest }));
+}
+
+/** Over several turns, where they are many. */
+export function steerEach(
+  parts: SteeringParts,
+  request: Many,
+  targets: Target[],
+  respond: (reply: TaskReplies['many']) => void,
+): void {
+  const act = ({ task, isOnlyRest }: Target) => {
+    if (request.dryRun) return task.id;
+    if (isOnlyRest) parts.arrays.stop(task, () => undefined);
+    else steer(parts, task, request);
+    return task.id;
+  };
+  const goOn = (before?: TaskReplies['many']) => {
+    const next = targets.splice(0, request.dryRun ? targets.length : STEERED_A_TURN);
     const reply = actOnEach(next, act, before);
-    if (tasks.length === 0) respond(reply);
+    if (targets.length === 0) respond(reply);
     else
       parts.afterwards(() => {
         goOn(reply);
         // An input of our own, so that there is a next turn.
-        clock.after(0, () => undefined);
+        parts.clock.after(0, () => undefined);
       });
   };
-  goOn({ count: rest, taskIds: [] });
-}
-
-function toBeMade({ elements, next, unfinished }: ArrayProgress): number {
-  return elements.count - next - (unfinished.size - unfinished.countBelow(next));
+  goOn();
 }
 
 function steer(parts: ChangeParts, task: Task, request: Many): Task {
@@ -73,25 +93,21 @@ function steer(parts: ChangeParts, task: Task, request: Many): Task {
 }
 
 /** What `act` refuses (a task that runs cannot be held) is left out, and said to be. */
-export function actOnEach(
-  tasks: readonly Task[],
-  act: (task: Task) => string,
+export function actOnEach<One extends Target>(
+  targets: readonly One[],
+  act: (target: One) => string,
   before: TaskReplies['many'] = { count: 0, taskIds: [] },
 ): TaskReplies['many'] {
-  const done: string[] = [];
-  let why = before.leftOut?.why;
-  for (const task of tasks)
+  let { count, leftOut } = before;
+  const taskIds = [...before.taskIds];
+  for (const target of targets)
     try {
-      done.push(act(task));
+      const id = act(target);
+      count += target.count;
+      if (taskIds.length < TOLD_MAX) taskIds.push(id);
     } catch (error) {
       if (!(error instanceof MesozooError)) throw error;
-      why ??= error.message;
+      leftOut = { count: (leftOut?.count ?? 0) + target.count, why: leftOut?.why ?? error.message };
     }
-  return {
-    count: before.count + done.length,
-    taskIds: [...before.taskIds, ...done].slice(0, TOLD_MAX),
-    ...(why !== undefined && {
-      leftOut: { count: (before.leftOut?.count ?? 0) + tasks.length - done.length, why },
-    }),
-  };
+  return { count, taskIds, ...(leftOut && { leftOut }) };
 }

@@ -22,7 +22,7 @@ import { findTask } from './explain.ts';
 import { madeBefore, suppliersOf } from './files.ts';
 import { idOfKey } from './identity.ts';
 import { pageOf } from './list.ts';
-import { actOnEach, type Many } from './many.ts';
+import { actOnEach, type Many, type Target } from './many.ts';
 import type { Submission } from './submit.ts';
 import { decodeTaskNode, submittedAs, type Task } from './task.ts';
 
@@ -37,7 +37,10 @@ export interface RetryParts {
 interface Wanted {
   readonly elements?: string | undefined;
   readonly idempotencyKey?: string | undefined;
+  /** Of the new task, where it is not the key of the request. */
+  readonly ownKey?: string | undefined;
 }
+export type RetryTarget = Target & Pick<Wanted, 'elements'>;
 type Contents = ReadonlyMap<Task, SealedBrought | undefined>;
 
 /** Refuses with BAD_REQUEST what has not ended, what has nothing left to run, and what would fail for a dependency. */
@@ -68,19 +71,13 @@ export function retryMany(
       `more than ${limit} tasks are meant: choose fewer, by name or time`,
     );
   if (array === undefined) {
-    const tasks = first
-      .flatMap(({ id }) => book.find(id as TaskId) ?? [])
-      .filter((task) => {
-        const successor = successorOf(book, task);
-        return (
-          !isMadeBy(task, request) && (successor === undefined || isMadeBy(successor, request))
-        );
-      });
-    if (dryRun) respond(actOnEach(tasks, ({ id }) => id));
-    else
-      withContents(parts, tasks, (contents) =>
-        respond(actOnEach(tasks, (task) => submitAgain(parts, task, request, contents).taskId)),
-      );
+    const tasks = first.flatMap(({ id }) => book.find(id as TaskId) ?? []);
+    retryEach(
+      parts,
+      request,
+      tasks.map((task) => ({ task, count: 1 })),
+      respond,
+    );
   } else if (dryRun || offered === 0) respond({ count: offered, taskIds: [] });
   else {
     const elements = first.map(({ id }) => id.slice(array.length + 1)).join(',');
@@ -88,6 +85,34 @@ export function retryMany(
       respond({ count: offered, taskIds: [taskId] }),
     );
   }
+}
+
+/** Leaves out what has been run again already. */
+export function retryEach(
+  parts: RetryParts,
+  request: Many,
+  meant: readonly RetryTarget[],
+  respond: (reply: TaskReplies['many']) => void,
+): void {
+  const targets = meant.filter(({ task }) => {
+    const successor = successorOf(parts.book, task);
+    return !isMadeBy(task, request) && (successor === undefined || isMadeBy(successor, request));
+  });
+  if (request.dryRun) {
+    respond(actOnEach(targets, ({ task }) => task.id));
+    return;
+  }
+  const { idempotencyKey: key } = request;
+  const again = ({ task, elements }: RetryTarget, contents: Contents) => {
+    // Some elements of several arrays become several tasks, which cannot share a key.
+    const ownKey = key && elements !== undefined ? `${key}/${task.order}` : key;
+    return submitAgain(parts, task, { elements, idempotencyKey: key, ownKey }, contents).taskId;
+  };
+  withContents(
+    parts,
+    targets.map(({ task }) => task),
+    (contents) => respond(actOnEach(targets, (target) => again(target, contents))),
+  );
 }
 
 /** Of an ended task only its znode has environment and files. */
@@ -127,7 +152,7 @@ function submitAgain(
   contents: Contents,
 ): TaskReplies['retry'] {
   const { id, chart, request } = task;
-  const { elements, idempotencyKey } = wanted;
+  const { elements, idempotencyKey, ownKey = idempotencyKey } = wanted;
   if (!chart.isFinal && elements === undefined)
     throw new MesozooError('BAD_REQUEST', `task ${id} has not ended: it is ${chart.state}`);
   const successor = successorOf(book, task);
@@ -141,7 +166,7 @@ function submitAgain(
       ...{ ...request, held: undefined, beginAtMs: undefined, deadlineAtMs: undefined, array },
       dependsOn: dependenciesAgain(book, task, array),
       labels: { ...request.labels, retryOf: id, retryKey: idempotencyKey ?? '' },
-      idempotencyKey: isWhole && successor === undefined ? successorKey(task) : idempotencyKey,
+      idempotencyKey: isWhole && successor === undefined ? successorKey(task) : ownKey,
     },
     made: madeBefore(task),
     brought: contents.get(task),

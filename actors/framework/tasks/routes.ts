@@ -11,6 +11,7 @@ import {
   taskRequests,
 } from '../../../protocol/task-api.ts';
 import type { TaskRequest } from '../../../protocol/task-request.ts';
+import type { Asker } from '../../asker.ts';
 import type { Route } from '../../bundled.ts';
 import { unpack } from './brought.ts';
 import { changeTask } from './change.ts';
@@ -24,6 +25,9 @@ import { listTasks } from './list.ts';
 import { steerMany } from './many.ts';
 import { planTask } from './plan.ts';
 import { retryMany, retryTask } from './retry.ts';
+import { retryFound, steerFound } from './search/deeds.ts';
+import type { Found } from './search/scan.ts';
+import type { Search } from './search/words.ts';
 import { signalTask } from './signal.ts';
 import { checkRepeat, type Submission, submitTask } from './submit.ts';
 import { type Task, viewOf } from './task.ts';
@@ -51,6 +55,7 @@ export function routesOf(framework: TasksFramework, subjects: Subjects): readonl
       request: Request<Name>,
       respond: ((value: TaskReplies[Name]) => void) & { readonly form: 'json' | 'msgpack' },
       refuse: (error: MesozooError) => void,
+      asker: Asker,
     ) => void,
     refused?: Route['refused'],
     more?: Partial<Route>,
@@ -111,6 +116,12 @@ export function routesOf(framework: TasksFramework, subjects: Subjects): readonl
       const warnings = health.warnings();
       respond({ ...listTasks(book, filter), ...(warnings.length > 0 && { warnings }) });
     }),
+    route('search', 'Tasks by words, counted and sorted.', (request, respond, refuse, asker) => {
+      const warnings = health.warnings();
+      const tell = (reply: TaskReplies['search']) =>
+        respond({ ...reply, ...(warnings.length > 0 && { warnings }) });
+      framework.searches.answer(request, asker.name, tell, refuse);
+    }),
     route('usage', 'What ended tasks have used.', (wanted, respond) =>
       respond(archive.accounts.usage(book.ended(), wanted)),
     ),
@@ -134,11 +145,19 @@ export function routesOf(framework: TasksFramework, subjects: Subjects): readonl
         respond,
       );
     }),
-    route('many', 'The same with many tasks.', (request, respond, refuse) => {
-      if (request.do !== 'retry')
-        return steerMany({ ...holding, book, afterwards: parts.afterwards }, request, respond);
-      refuseWhenFull();
-      retryMany({ book, client: parts.client, submit, refuse }, request, respond);
+    route('many', 'The same with many tasks.', (request, respond, refuse, asker) => {
+      const steering = { ...holding, book, afterwards: parts.afterwards };
+      const retrying = { book, client: parts.client, submit, refuse };
+      const isRetry = request.do === 'retry';
+      if (isRetry) refuseWhenFull();
+      if (request.search !== undefined) {
+        const act = (found: Found, search: Search) =>
+          isRetry
+            ? retryFound(retrying, request, found, search, respond)
+            : steerFound(steering, request, found, respond);
+        framework.searches.find(request.search, asker.name, act, refuse);
+      } else if (isRetry) retryMany(retrying, request, respond);
+      else steerMany(steering, request, respond);
     }),
     route('hold', 'Holds a task.', ({ taskId }, respond) => {
       const { id, chart } = holdTask(holding, findTask(book, taskId), true);

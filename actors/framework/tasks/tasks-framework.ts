@@ -43,6 +43,7 @@ import { defaultRetention, type Retention } from './options.ts';
 import { Output } from './output.ts';
 import { TaskRecovery } from './recovery.ts';
 import { routesOf } from './routes.ts';
+import { Searches } from './search/searches.ts';
 import { type Submission, submitTask } from './submit.ts';
 import { submittedAs, type Task } from './task.ts';
 import { whenAndWhere } from './translation.ts';
@@ -85,6 +86,7 @@ export class TasksFramework implements BundledFramework {
   readonly folders: TaskFolders;
   readonly schedules: Schedules;
   readonly waits: Waits;
+  readonly searches: Searches;
   private readonly notifications: Notifications;
   private readonly subjects: Subjects;
   readonly arrays: Arrays;
@@ -171,6 +173,7 @@ export class TasksFramework implements BundledFramework {
     this.schedules = new Schedules({ client: parts.client, clock, log, book, submit });
     this.notifications = new Notifications(book, submit);
     this.waits = new Waits(clock, book);
+    this.searches = new Searches({ book, scheduler, clock, random: parts.ports.random });
     this.routes = [...routesOf(this, this.subjects), ...routesOfSchedules(this, this.subjects)];
   }
 
@@ -272,6 +275,7 @@ export class TasksFramework implements BundledFramework {
     this.schedules.store.cancel();
     this.archive.end();
     this.life.end();
+    this.searches.end();
   }
 
   publishEvent(event: TaskEvent): void {

@@ -22,7 +22,8 @@ const tellings: Readonly<Record<string, Telling>> = {
   'task.exec': ofTask,
   'task.attach': ofTask,
   'task.files': ofTask,
-  'task.many': ({ changes: _, ...request }) => frequent(inWords(request)),
+  'task.many': ({ changes: _, ...request }) =>
+    request.dryRun ? undefined : frequent(inWords(request)),
   'task.history': (request) => (request.acceptLoss ? setting(request, {}) : undefined),
   'cron.add': ofName,
   'cron.remove': ofName,

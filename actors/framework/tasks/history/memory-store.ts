@@ -2,6 +2,7 @@
 import type { Saved } from '../../../actor.ts';
 import {
   bytesOf,
+  type Columns,
   comparisons,
   type HistoryChange,
   type HistoryQuery,
@@ -41,6 +42,16 @@ export class MemoryHistory implements HistoryStore {
       .filter(matcherOf(query))
       .sort(comparisons[query.order])
       .slice(0, query.limit);
+  }
+
+  columns(after: Columns | undefined, limit: number): readonly Columns[] {
+    const compare = (a: Columns, b: Columns) =>
+      a.array === b.array ? comparisons.newest(a, b) : a.array < b.array ? 1 : -1;
+    return [...this.tasks.values()]
+      .filter((task) => after === undefined || compare(task, after) > 0)
+      .sort(compare)
+      .slice(0, limit)
+      .map(({ epoch, serial, digest, keyUntilMs, body, ...columns }) => columns);
   }
 
   after(epoch: number, serial: number, limit: number): readonly string[] {

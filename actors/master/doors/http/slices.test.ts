@@ -1,6 +1,7 @@
 import { expect, test, vi } from 'vitest';
 import type { Steps } from '../../../../protocol/mesos/long-messages.ts';
-import { Slices, WAITING_MAX } from './slices.ts';
+import { WAITING_MAX } from '../../../sliced-work.ts';
+import { Slices } from './slices.ts';
 
 /** Each step takes a millisecond; a result is the time at which it was begun. */
 function sliced() {

@@ -1,0 +1,82 @@
+/** Tasks as lines of a list: each with a few words on what it does. */
+import { howItEnded } from '../../../../protocol/end-words.ts';
+import type { TaskLine } from '../../../../protocol/task-search.ts';
+import { arrayViewOf } from '../arrays.ts';
+import { type ExplainParts, explainTask } from '../explain.ts';
+import { columnsOf } from '../filter.ts';
+import { submittedAs, type Task } from '../task.ts';
+import { whenAndWhere } from '../translation.ts';
+
+/** Each costs a look at all agents, and at the line. */
+const KINDS_EXPLAINED_MAX = 16;
+
+/** For one answer: those that ask for the same wait for the same reason, which is looked for once. */
+export class Lines {
+  private readonly parts: ExplainParts;
+  private readonly reasons = new Map<string, string>();
+
+  constructor(parts: ExplainParts) {
+    this.parts = parts;
+  }
+
+  /** `found`: of an array, how many of its elements the list has. */
+  lineOf(task: Task, found: number): TaskLine {
+    const { id, number, name, owner, queue, state } = columnsOf(task);
+    return {
+      ...{ taskId: id, number, name, owner, role: queue, state },
+      what: task.array === undefined ? this.whatItDoes(task) : this.whyNextWaits(task),
+      resources: task.request.resources,
+      submittedAtMs: task.submittedAtMs,
+      startedAtMs: task.attempt?.startedAtMs,
+      endedAtMs: task.endedAtMs,
+      ...(task.array && { array: { ...arrayViewOf(task.array), found } }),
+      arrayId: task.element?.array.id,
+    };
+  }
+
+  private whatItDoes(task: Task): string {
+    const { chart, attempt, id, order, request } = task;
+    if (chart.isFinal)
+      return howItEnded({
+        ...{ ...task, taskId: id, number: order, name: request.name },
+        ...{ state: chart.state, array: undefined },
+      });
+    if (chart.value === 'queued') return this.whyQueued(task);
+    if (chart.isActive && chart.value !== 'unreachable') return `on ${attempt!.agentId}`;
+    return this.why(task);
+  }
+
+  private whyNextWaits(array: Task): string {
+    const { chart } = array;
+    if (chart.isFinal) return '';
+    if (array.array!.held) return 'it is held until somebody releases it';
+    if (!chart.isActive && chart.value !== 'queued' && array.array!.live.size === 0)
+      return chart.value === 'blocked' ? this.why(array) : 'its begin has not come';
+    for (const element of array.array!.live.values())
+      if (!element.chart.isActive) return this.whatItDoes(element);
+    const atOnce = array.request.array!.atOnce;
+    return atOnce !== undefined && arrayViewOf(array.array!).waiting > 0
+      ? `it runs ${atOnce} at a time`
+      : '';
+  }
+
+  private whyQueued(task: Task): string {
+    const { reasons } = this;
+    const wanted = whenAndWhere(task.request, submittedAs(task).folderAgents);
+    const isByName = wanted.constraints?.some((one) => 'unique' in one || 'atMost' in one);
+    const kind = JSON.stringify({ ...wanted, kind: isByName && wanted.kind });
+    if (!reasons.has(kind) && reasons.size < KINDS_EXPLAINED_MAX)
+      // How many are ahead is true of this one alone.
+      reasons.set(kind, this.why(task).replace(/[;:] \d+ ahead of it/, ''));
+    return reasons.get(kind) ?? '';
+  }
+
+  /** The master is in this process, and answers at once. */
+  private why(task: Task): string {
+    let why = '';
+    explainTask(this.parts, task, (reply) => {
+      why = reply.why;
+    });
+    return why;
+  }
+}

@@ -1,0 +1,177 @@
+/** Answers `mz.task.search` in slices, and keeps the lists that people are looking at (docs/decisions/0052). */
+import { MesozooError } from '../../../../protocol/errors.ts';
+import type { TaskId } from '../../../../protocol/ids.ts';
+import { limits } from '../../../../protocol/limits.ts';
+import type { Steps } from '../../../../protocol/mesos/long-messages.ts';
+import type { SearchReply, SearchRequest } from '../../../../protocol/task-search.ts';
+import type { Random, Timer } from '../../../actor.ts';
+import { SlicedWork } from '../../../sliced-work.ts';
+import type { ExplainParts } from '../explain.ts';
+import { freshId } from '../identity.ts';
+import { Lines } from './lines.ts';
+import { SearchList } from './list.ts';
+import { PastColumns } from './past.ts';
+import { type Found, scan } from './scan.ts';
+import { readSearch, type Search } from './words.ts';
+
+/** Who scrolls asks many times a second. */
+const COUNTS_TRUSTED_MS = 1_000;
+/** After the last search, all that was kept for searching is let go. */
+const KEPT_MS = 300_000;
+
+type Refuse = (error: MesozooError) => void;
+type Tally = Pick<SearchReply, 'counts' | 'found' | 'changed' | 'without'>;
+
+interface KeptList {
+  /** Who asked, for what, and in which order. */
+  readonly question: string;
+  readonly list: SearchList;
+  tally: Tally;
+  countedAtMs: number;
+}
+
+export class Searches {
+  private readonly past: PastColumns;
+  private readonly parts: ExplainParts & { readonly random: Random };
+  private readonly work: SlicedWork;
+  /** By id; the one that was used last is last. */
+  private readonly lists = new Map<string, KeptList>();
+  private underWay = 0;
+  private begun = 0;
+  private release: Timer | undefined;
+
+  constructor(parts: Searches['parts']) {
+    this.parts = parts;
+    this.past = new PastColumns(parts.book, parts.clock);
+    this.work = new SlicedWork(parts.clock);
+  }
+
+  /** `me`: who asks. Throws BAD_REQUEST for a wrong word, and TOO_MANY_REQUESTS; refuses with NO_HISTORY. */
+  answer(
+    request: SearchRequest,
+    me: string,
+    respond: (reply: SearchReply) => void,
+    refuse: Refuse,
+  ): void {
+    this.run(this.replyTo(request, this.read(request.search, me), me), respond, refuse);
+  }
+
+  /** The tasks that these words mean, for something to be done with them. Throws and refuses as `answer` does. */
+  find(
+    words: string,
+    me: string,
+    done: (found: Found, search: Search) => void,
+    refuse: Refuse,
+  ): void {
+    const search = this.read(words, me);
+    this.run(this.scan(search), (found) => done(found, search), refuse);
+  }
+
+  end(): void {
+    this.work.end();
+    this.release?.cancel();
+  }
+
+  private read(words: string, me: string): Search {
+    return readSearch(words, { me, nowMs: this.parts.clock.wallMs() });
+  }
+
+  private run<Result>(steps: Steps<Result>, done: (result: Result) => void, refuse: Refuse): void {
+    if (this.underWay >= limits.searchesUnderWay)
+      throw new MesozooError('TOO_MANY_REQUESTS', 'too many searches are under way: ask again');
+    this.underWay += 1;
+    this.work.add(String(this.begun++), refusing(steps, done, refuse), () => {
+      this.underWay -= 1;
+    });
+    this.release?.cancel();
+    this.release = this.parts.clock.after(KEPT_MS, () => {
+      this.lists.clear();
+      this.past.forget();
+    });
+  }
+
+  private *scan(search: Search): Steps<Found> {
+    return yield* scan(this.parts.book, yield* this.past.read(), search);
+  }
+
+  private *replyTo(request: SearchRequest, search: Search, me: string): Steps<SearchReply> {
+    if (request.limit === 0) {
+      const { counts, count, lines } = yield* this.scan(search);
+      return { counts, found: count, lineCount: lines.length, lines: [] };
+    }
+    const [listId, { list, tally }] = yield* this.listFor(request, search, me);
+    const { ids, lineCount } = yield* list.window(request);
+    const maker = new Lines(this.parts);
+    const lines: SearchReply['lines'][number][] = [];
+    for (const taskId of ids) {
+      const task = this.parts.book.find(taskId as TaskId);
+      lines.push(
+        task ? maker.lineOf(task, list.elementCount(taskId)) : { taskId, forgotten: true },
+      );
+      yield;
+    }
+    return { ...tally, listId, lineCount, lines };
+  }
+
+  private *listFor(request: SearchRequest, search: Search, me: string): Steps<[string, KeptList]> {
+    const { clock, random } = this.parts;
+    const { listId = '', sort, reverse, renew } = request;
+    const question = JSON.stringify([me, search.words, sort, reverse]);
+    const kept = this.lists.get(listId);
+    if (kept?.question === question && !renew) {
+      this.keep(listId, kept);
+      if (clock.monotonicMs() - kept.countedAtMs >= COUNTS_TRUSTED_MS) {
+        kept.countedAtMs = clock.monotonicMs();
+        const found = yield* this.scan(search);
+        const { counts, count } = found;
+        kept.tally = { ...kept.tally, counts, found: count, changed: kept.list.changeTo(found) };
+      }
+      return [listId, kept];
+    }
+    this.lists.delete(listId);
+    const found = yield* this.scan(search);
+    const list = yield* SearchList.of(found, request);
+    const without = found.count === 0 ? yield* this.wordTooMany(search, me) : undefined;
+    const tally = { counts: found.counts, found: found.count, without };
+    const made = { question, list, tally, countedAtMs: clock.monotonicMs() };
+    const id = freshId('list', random);
+    this.keep(id, made);
+    return [id, made];
+  }
+
+  private *wordTooMany({ words }: Search, me: string): Steps<SearchReply['without']> {
+    let best: SearchReply['without'];
+    // Each costs a search: only the last ones, which were typed last.
+    for (const word of words.slice(-3)) {
+      const others = words.filter((other) => other !== word).join(' ');
+      const { count } = yield* this.scan(this.read(others, me));
+      if (count > (best?.found ?? 0)) best = { word, found: count };
+    }
+    return best;
+  }
+
+  private keep(listId: string, kept: KeptList): void {
+    const { lists } = this;
+    lists.delete(listId);
+    let size = [...lists.values()].reduce((sum, { list }) => sum + list.size, kept.list.size);
+    for (const [id, { list }] of lists) {
+      if (lists.size < limits.searchLists && size <= limits.searchListLines) break;
+      lists.delete(id);
+      size -= list.size;
+    }
+    lists.set(listId, kept);
+  }
+}
+
+function* refusing<Result>(
+  steps: Steps<Result>,
+  done: (result: Result) => void,
+  refuse: Refuse,
+): Steps<void> {
+  try {
+    done(yield* steps);
+  } catch (error) {
+    if (!(error instanceof MesozooError)) throw error;
+    refuse(error);
+  }
+}

@@ -1,0 +1,149 @@
+/** What the words of a search mean. */
+import { MesozooError } from '../../../../protocol/errors.ts';
+import { limits } from '../../../../protocol/limits.ts';
+import { roleNamed } from '../../../../protocol/role-names.ts';
+import { stateGroups, statesCalled } from '../../../../protocol/task-groups.ts';
+import { type TaskState, taskStates } from '../../../../protocol/task-states.ts';
+import type { Columns } from '../../../history-store.ts';
+
+type Test = (task: Columns) => boolean;
+
+/** Whom `owner:me` means, and from when `since:` counts back (ms since 1970). */
+export interface Viewpoint {
+  readonly me: string;
+  readonly nowMs: number;
+}
+
+export interface Search {
+  readonly words: readonly string[];
+  /** Undefined without `state:`. Apart from the rest, since tasks of the other states are counted too. */
+  readonly states: ReadonlySet<TaskState> | undefined;
+  readonly holdsFor: Test;
+}
+
+const UNITS_MS: Readonly<Record<string, number>> = {
+  s: 1000,
+  m: 60_000,
+  h: 3_600_000,
+  d: 86_400_000,
+  w: 604_800_000,
+};
+
+/** For each key: the test that one of these values holds. */
+const keys = new Map<string, (values: readonly string[], viewpoint: Viewpoint) => Test>([
+  [
+    'role',
+    (values) => {
+      const roles = values.map((value) => roleNamed(value.replace(/\/$/, '')));
+      return ({ queue }) => roles.some((role) => isInRole(queue, role));
+    },
+  ],
+  [
+    'owner',
+    (values, { me }) => {
+      const owners = new Set(values.map((value) => (value === 'me' ? me : value)));
+      return ({ owner }) => owners.has(owner);
+    },
+  ],
+  [
+    'agent',
+    (values) => {
+      const agents = new Set(values);
+      return ({ agentId }) => agents.has(agentId);
+    },
+  ],
+  [
+    'since',
+    (values, { nowMs }) => {
+      const sinceMs = Math.min(...values.map((value) => momentOf(value, nowMs)));
+      return ({ endedAtMs }) => endedAtMs >= sinceMs;
+    },
+  ],
+  [
+    'id',
+    (values) => {
+      const ids = new Set(values);
+      return ({ id, array }) => ids.has(id) || ids.has(array);
+    },
+  ],
+]);
+
+/** Throws BAD_REQUEST, which names the word and what is known instead. */
+export function readSearch(text: string, viewpoint: Viewpoint): Search {
+  const words = text.split(/\s+/).filter((word) => word !== '');
+  if (words.length > limits.searchWords)
+    throw refusal(`A search has ${limits.searchWords} words at the most.`);
+  let states: ReadonlySet<TaskState> | undefined;
+  const tests: Test[] = [];
+  for (const word of words) {
+    const colon = word.indexOf(':');
+    if (colon < 0) {
+      tests.push(textTest(word));
+      continue;
+    }
+    const key = word.slice(0, colon).toLowerCase();
+    const testOf = keys.get(key);
+    if (testOf === undefined && key !== 'state')
+      throw refusal(`There is no "${key}:". Known are state, ${[...keys.keys()].join(', ')}.`);
+    const values = valuesOf(key, word.slice(colon + 1));
+    if (testOf !== undefined) tests.push(testOf(values, viewpoint));
+    else states = new Set(values.flatMap(statesOf).filter((state) => states?.has(state) ?? true));
+  }
+  return { words, states, holdsFor: (task) => tests.every((test) => test(task)) };
+}
+
+/** None is refused, not ignored: `owner:$UNSET` in a script must not mean everybody. */
+function valuesOf(key: string, text: string): readonly string[] {
+  const values = text.split(',').filter((value) => value !== '');
+  const countMax = key === 'id' ? limits.listPage : limits.searchWords;
+  if (values.length === 0) throw refusal(`"${key}:" needs a value.`);
+  if (values.length > countMax) throw refusal(`"${key}:" takes ${countMax} values at the most.`);
+  return values;
+}
+
+function statesOf(value: string): readonly TaskState[] {
+  const states = statesCalled(value);
+  if (states.length > 0) return states;
+  const single = taskStates.map((state) => state.slice('TASK_'.length).toLowerCase());
+  const known = [...new Set([...stateGroups, ...single])];
+  throw refusal(`There is no state "${value}". Known are ${known.join(', ')}.`);
+}
+
+function momentOf(value: string, nowMs: number): number {
+  const [, count, unit] = /^(\d{1,9}(?:\.\d+)?)([smhdw])$/.exec(value) ?? [];
+  if (unit !== undefined) return nowMs - Number(count) * UNITS_MS[unit]!;
+  // Without its zone a time would be read in the master's, which the asker may not share.
+  const atMs = /^\d{4}-\d\d-\d\dT[\d:.]+(Z|[+-]\d\d:\d\d)$/.test(value) ? Date.parse(value) : NaN;
+  if (Number.isNaN(atMs))
+    throw refusal(`"since:" takes 30m, 2h, 7d or 2027-01-31T08:00Z, not "${value}".`);
+  return atMs;
+}
+
+function isInRole(queue: string, role: string): boolean {
+  return queue.startsWith(role) && (queue.length === role.length || queue[role.length] === '/');
+}
+
+/** A part of an id does not count: its random digits would find strangers. `*` stands for any characters. */
+function textTest(word: string): Test {
+  const pieces = word.toLowerCase().split(/\*+/);
+  const number = /^\d+$/.test(word) ? Number(word) : undefined;
+  return (task) =>
+    task.number === number ||
+    hasInOrder(task.name.toLowerCase(), pieces) ||
+    task.id === word ||
+    task.array === word;
+}
+
+function hasInOrder(name: string, pieces: readonly string[]): boolean {
+  let from = 0;
+  for (const piece of pieces) {
+    const at = name.indexOf(piece, from);
+    if (at < 0) return false;
+    from = at + piece.length;
+  }
+  return true;
+}
+
+function refusal(message: string): MesozooError {
+  return new MesozooError('BAD_REQUEST', message);
+}

@@ -1,0 +1,221 @@
+/** Tasks found by words, on a whole master: what is counted is what is listed, and what is acted on. */
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { limits } from '../../protocol/limits.ts';
+import type { TaskReplies } from '../../protocol/task-api.ts';
+import type { SearchReply, TaskLine } from '../../protocol/task-search.ts';
+import type { FakeAgent } from './testing/fake-agent.ts';
+import { type RunningMaster, SmallCluster } from './testing/small-cluster.ts';
+
+let cluster: SmallCluster;
+let leader: RunningMaster;
+let agent: FakeAgent;
+
+/** Two cpus; what has ended leaves for the history at once. */
+beforeEach(() => {
+  cluster = new SmallCluster();
+  leader = cluster.master('m1', { retention: { count: 0 } });
+  cluster.lead(leader);
+  agent = cluster.agent('a1', leader, { cpus: 2 });
+  agent.onLaunch = ({ attemptId }) => agent.run(attemptId);
+});
+afterEach(() => expect(cluster.crashes).toEqual([]));
+
+const search = (words: string, more: object = {}) =>
+  cluster.ask('task.search', { search: words, ...more }) as unknown as SearchReply;
+const linesOf = (reply: SearchReply) => reply.lines as TaskLine[];
+const namesOf = (reply: SearchReply) =>
+  linesOf(reply)
+    .map(({ name, arrayId, taskId }) => (arrayId ? taskId.slice(arrayId.length) : name))
+    .join(' ');
+const many = (deed: string, words: string, more: object = {}) =>
+  cluster.ask('task.many', { do: deed, search: words, ...more }) as TaskReplies['many'];
+
+function end(id: string, state: 'TASK_FINISHED' | 'TASK_FAILED'): void {
+  cluster.world.runUntil(() => cluster.get(id).state === 'TASK_RUNNING');
+  agent.status(cluster.attempt(id), state, { exitCode: state === 'TASK_FAILED' ? 3 : 0 });
+  cluster.run(100);
+}
+
+function fiveTasks(): Record<'done' | 'broken' | 'runs' | 'large' | 'held', string> {
+  const done = cluster.submit({ name: 'Report-done', queue: 'team' });
+  end(done, 'TASK_FINISHED');
+  cluster.run(120_000);
+  const broken = cluster.submit({ name: 'report-broken', queue: 'team/night' });
+  end(broken, 'TASK_FAILED');
+  cluster.world.runUntil(() => cluster.stateInTree(broken) === undefined);
+  const runs = cluster.submit({ name: 'runs', queue: 'teams' });
+  const large = cluster.submit({ name: 'large', resources: { cpus: 64 } });
+  const held = cluster.submit({ name: 'held', held: true });
+  cluster.run(500);
+  return { done, broken, runs, large, held };
+}
+
+test('words choose among tasks of the tree and of the history', () => {
+  const { done, runs } = fiveTasks();
+  const rows = [
+    ['', 'held large runs report-broken Report-done'],
+    ['rePORT', 'report-broken Report-done'],
+    ['r*n', 'runs report-broken Report-done'],
+    ['port bro', 'report-broken'],
+    ['3', 'runs'],
+    [done, 'Report-done'],
+    [`id:${done},${runs}`, 'runs Report-done'],
+    ['role:team', 'report-broken Report-done'],
+    ['role:team/night,teams', 'runs report-broken'],
+    ['state:failed,running', 'runs report-broken'],
+    ['state:failed,running state:TASK_RUNNING', 'runs'],
+    ['agent:a1 since:1m', 'runs report-broken'],
+    ['owner:me state:waiting', 'held large'],
+    ['owner:ada', ''],
+  ];
+  expect(rows.map(([words]) => [words, namesOf(search(words!))])).toEqual(rows);
+});
+
+test('the other states are counted too, and each line says what its task does', () => {
+  fiveTasks();
+  expect(search('state:failed role:team')).toMatchObject({
+    counts: { failed: 1, running: 0, waiting: 0, killed: 0, finished: 1 },
+    found: 1,
+  });
+  expect(linesOf(search('')).map(({ what }) => what)).toEqual([
+    'it is held until somebody releases it',
+    expect.stringMatching(/^it asks for more than any agent has/),
+    'on a1',
+    'exit code 3',
+    '',
+  ]);
+  expect(search('role:team state:running report').without).toEqual({
+    word: 'state:running',
+    found: 2,
+  });
+});
+
+test('lines are sorted, the newest first among equals', () => {
+  fiveTasks();
+  const sorted = (sort: string, reverse = false) => namesOf(search('', { sort, reverse }));
+  expect(sorted('name')).toBe('held large report-broken Report-done runs');
+  expect(sorted('state')).toBe('report-broken runs held large Report-done');
+  expect(sorted('role')).toBe('held large Report-done report-broken runs');
+  expect(sorted('age', true)).toBe('Report-done report-broken runs large held');
+});
+
+test.each([
+  ['colour:red', 'There is no "colour:". Known are state, role, owner, agent, since, id.'],
+  ['constructor:x', 'There is no "constructor:"'],
+  ['state:asleep', 'There is no state "asleep". Known are failed, running'],
+  ['owner:', '"owner:" needs a value.'],
+  ['since:soon', '"since:" takes 30m'],
+  ['a '.repeat(limits.searchWords + 1), 'words at the most'],
+])('%s is refused, by a search and by a deed', (words, message) => {
+  expect(cluster.refusal('task.search', { search: words }).message).toContain(message);
+  expect(cluster.refusal('task.many', { do: 'kill', search: words }).message).toContain(message);
+});
+
+test('a list keeps its lines in their places, and says that there is a newer one', () => {
+  const { runs } = fiveTasks();
+  const words = 'state:running,waiting';
+  const { listId } = search(words);
+  cluster.run(1_000);
+  expect(search(words, { listId }).changed).toBeUndefined();
+  end(runs, 'TASK_FINISHED');
+  cluster.submit({ name: 'new' });
+  cluster.run(5_000);
+  const again = search(words, { listId, offset: 1 });
+  expect(again).toMatchObject({ listId, lineCount: 3, changed: { newLines: 1 } });
+  expect(linesOf(again).map(({ state }) => state)).toEqual(['TASK_QUEUED', 'TASK_FINISHED']);
+  expect(again.counts.finished).toBe(2);
+  expect(namesOf(search(words, { listId, renew: true }))).toBe('new held large');
+});
+
+test('a list that is not known, as after a failover, is made anew', () => {
+  cluster.submit({ name: 'held', held: true });
+  const { listId } = search('');
+  cluster.failOver(leader);
+  const reply = search('', { listId });
+  expect(reply.listId).not.toBe(listId);
+  expect(namesOf(reply)).toBe('held');
+});
+
+test('a task is found once at every moment of its way into the history', () => {
+  const ids = ['a', 'b'].map((name) => cluster.submit({ name }));
+  for (const id of ids) {
+    end(id, 'TASK_FINISHED');
+    for (let step = 0; step < 80; step++) {
+      expect(namesOf(search(''))).toBe('b a');
+      cluster.run(50);
+    }
+    expect(cluster.stateInTree(id)).toBeUndefined();
+  }
+});
+
+test('of the deeds each is counted for the tasks that it makes sense for', () => {
+  const { broken, held, large } = fiveTasks();
+  const counted = (words: string) =>
+    ['kill', 'hold', 'release', 'retry'].map((deed) => many(deed, words, { dryRun: true }).count);
+  expect(counted('')).toEqual([3, 1, 1, 1]);
+  expect(counted('state:finished')).toEqual([0, 0, 0, 1]);
+  expect(many('kill', `id:${held},${broken}`)).toEqual({ count: 1, taskIds: [held] });
+  expect(cluster.get(large).state).toBe('TASK_QUEUED');
+  expect(many('retry', 'state:failed').count).toBe(1);
+  expect(many('retry', 'state:failed').count).toBe(0);
+  expect(cluster.refusal('task.many', { do: 'kill', search: 'a', name: 'a' }).code).toBe(
+    'BAD_REQUEST',
+  );
+});
+
+describe('an array of 300, of which 1 has finished, 2 has failed, 3 and 4 run', () => {
+  let sweep: string;
+  beforeEach(() => {
+    cluster.submit({ name: 'before', held: true });
+    sweep = cluster.submit({ name: 'sweep', array: { indices: '1-300' } });
+    end(`${sweep}_1`, 'TASK_FINISHED');
+    end(`${sweep}_2`, 'TASK_FAILED');
+    cluster.run(5_000);
+  });
+
+  test('is one line, which opens to the elements that are found', () => {
+    const closed = search('');
+    expect(closed.counts).toEqual({ failed: 1, running: 2, waiting: 297, killed: 0, finished: 1 });
+    expect(namesOf(closed)).toBe('sweep before');
+    expect(linesOf(closed)[0]!.what).toMatch(
+      /^no agent has enough room at the moment; the nearest/,
+    );
+    const open = { open: [sweep] };
+    expect(namesOf(search('', { ...open, limit: 5 }))).toBe('sweep _2 _3 _4 _5');
+    expect(namesOf(search('', { ...open, offset: 259 }))).toBe('_260 _1 before');
+    expect(namesOf(search('agent:a1 state:failed,finished', open))).toBe('sweep _2 _1');
+    expect(namesOf(search('state:killed'))).toBe('');
+  });
+
+  test('loses what waits, also those to come, and what runs goes on', () => {
+    expect(many('kill', 'sweep state:waiting').count).toBe(296);
+    expect(cluster.get(sweep).array).toMatchObject({ running: 2, waiting: 0 });
+  });
+
+  test('loses only the elements that are named', () => {
+    expect(many('kill', `id:${sweep}_5,${sweep}_6`).count).toBe(2);
+    expect(cluster.get(sweep).array).toMatchObject({ running: 2, waiting: 294 });
+  });
+
+  test('is held, released and killed as a whole', () => {
+    expect(many('hold', 'sweep')).toEqual({ count: 296, taskIds: [sweep] });
+    expect(many('hold', 'sweep').count).toBe(0);
+    expect(many('release', 'sweep')).toEqual({ count: 296, taskIds: [sweep] });
+    expect(many('kill', 'sweep')).toEqual({ count: 298, taskIds: [sweep] });
+  });
+
+  test('runs what has failed again, once for one key', () => {
+    const reply = many('retry', 'state:failed', { idempotencyKey: 'k' });
+    expect(cluster.get(reply.taskIds[0]!).request.array).toEqual({ indices: '2' });
+    expect(many('retry', 'state:failed', { idempotencyKey: 'k' })).toEqual(reply);
+  });
+});
+
+test('an array that was killed before it began is found in the history', () => {
+  const id = cluster.submit({ name: 'sweep', array: { indices: '1-9' }, held: true });
+  expect(search('').counts.waiting).toBe(9);
+  many('kill', 'sweep');
+  cluster.world.runUntil(() => cluster.stateInTree(id) === undefined);
+  expect(namesOf(search('state:killed'))).toBe('sweep');
+  expect(many('retry', 'sweep').count).toBe(9);
+});
