@@ -54,7 +54,7 @@ export type ExecutorInfo = z.output<typeof executorInfo>;
 export const messageData = z.base64().max(limits.executorMessageBytes);
 
 /** What an executor adds to a status, for its framework alone. */
-const statusDetails = z.object({
+export const statusDetails = z.object({
   data: z.base64().optional(),
   labels: labels.optional(),
   healthy: z.boolean().optional(),

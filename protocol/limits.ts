@@ -148,6 +148,10 @@ export const limits = {
   arrayElements: 1_000_000,
   /** Of a request with the values of an array: it must fit a znode. */
   arrayRequestBytes: 800 * 1024,
+  /** One joined machine runs one agent; a new data directory makes another, while the former is still waited for. */
+  agentsPerMachine: 16,
+  /** What the agent of a joined machine says of itself, as JSON: it is repeated in every offer and list of agents. */
+  agentInfoBytes: 16 * 1024,
   /** Of a task as the tree keeps it, with sealed files and variables: it is written together with its first state. */
   keptTaskBytes: 960 * 1024,
   /** How often `{}` stands in one request: each is filled in for each element. */

@@ -45,6 +45,7 @@ const masterId = like<MasterId>(/^[A-Za-z0-9_-]{1,128}$/);
 const attemptId = like<AttemptId>(/^[A-Za-z0-9][A-Za-z0-9_-]{0,127}(\.[A-Za-z0-9]{1,16}){1,2}$/);
 const topic = like<TaskId>(/^[A-Za-z0-9][A-Za-z0-9_-]{0,127}$/);
 const requestId = text(128);
+const token = like(/^[A-Za-z0-9_-]{0,64}$/);
 const folderMark = like(folderMarkForm);
 const epoch = whole<Epoch>();
 const number = whole(1);
@@ -176,6 +177,9 @@ export type OrderBody = MessagesOf<typeof orders>[keyof typeof orders];
 /** Throws BAD_REQUEST for anything but an order. */
 export const readOrder = messageReader(orders, fromMaster);
 
+/** For agents that cannot see it in the tree. Throws BAD_REQUEST for anything else. */
+export const readLeading = messageReader({ leading: { hostname: words } }, fromMaster);
+
 // ── What agents tell ────────────────────────────────────────────────────────────────────────────────────────
 
 const attemptStates = [
@@ -277,16 +281,18 @@ const agentMessages = {
   /** Of a custom executor, for its framework. */
   message: { attemptId, data: messageData },
   volumeRemoved: { volumeId },
+  /** Of a joined machine, which has no session: what the leader is to write into its znode, beside its `info`. */
+  presence: { state: text(32), available: resources },
   /** `restarts`: its attempts run on, and it is expected back. */
   leaving: { epoch, restarts: optional(flag) },
   outputRead: { requestId, found: flag, data: bytes, offset: whole(), size: whole() },
   following: { requestId, found: flag, stdoutOffset: whole(), stderrOffset: whole() },
   /** `found`: it runs. `token`: of the subject on which the agent hears the client. */
-  attached: { requestId, found: flag, token: text(64) },
+  attached: { requestId, found: flag, token },
   /** One of the three; none where the attempt does not run. */
   executed: {
     requestId,
-    token: optional(text(64)),
+    token: optional(token),
     result: optional(
       record({
         exitCode: whole(),

@@ -3,6 +3,7 @@
  * `docs/reference/subjects.md` and NATS' permissions (permissions.ts) are made from this table.
  */
 import type { AgentRequestName } from './agent-api.ts';
+import { machineOf } from './agent-ids.ts';
 import type { CronRequestName } from './cron-api.ts';
 import { assert } from './errors.ts';
 import type { AgentId, Epoch, MasterId, MemberId, TaskId } from './ids.ts';
@@ -79,6 +80,14 @@ export const subjectTable: readonly SubjectRow[] = [
       'Standard input, signals and connections of one client for one task; the token is known to the two alone. `files-<agentId>`: questions about files, with a grant.',
   },
   {
+    pattern: 'task.at.*.*',
+    publishes: everyone,
+    listens: [],
+    kind: 'message',
+    description:
+      'The same for the agent of a joined machine, `<machine>.<token>`, which alone listens. It can answer only below `<inbox>.at.<machine>.`.',
+  },
+  {
     pattern: 'task.events.*',
     publishes: ['master'],
     listens: everyone,
@@ -87,14 +96,14 @@ export const subjectTable: readonly SubjectRow[] = [
   },
   {
     pattern: 'task.logs.*.stdout',
-    publishes: ['agent'],
+    publishes: ['master', 'agent'],
     listens: everyone,
     kind: 'event',
     description: 'What a followed task writes to stdout.',
   },
   {
     pattern: 'task.logs.*.stderr',
-    publishes: ['agent'],
+    publishes: ['master', 'agent'],
     listens: everyone,
     kind: 'event',
     description: 'What a followed task writes to stderr.',
@@ -261,6 +270,35 @@ export const subjectTable: readonly SubjectRow[] = [
     kind: 'message',
     description: 'Orders of a master to an agent; each carries the epoch.',
   },
+  {
+    pattern: 'agent.to.*.*',
+    publishes: ['master'],
+    listens: [],
+    kind: 'message',
+    description: 'The same to an agent of a joined machine, `<machine>.<id>`, which alone listens.',
+  },
+  {
+    pattern: 'agent.of.*.>',
+    publishes: [],
+    listens: ['master'],
+    kind: 'message',
+    description:
+      'All that the agent of a joined machine says, which alone publishes under its name: `to.<master>`, `seek` (who leads?), and `pass.<subject>` (output and inspection, which the leader checks and publishes).',
+  },
+  {
+    pattern: 'agent.all',
+    publishes: ['master'],
+    listens: [],
+    kind: 'event',
+    description: 'A new leader says who it is to the agents of joined machines.',
+  },
+  {
+    pattern: 'agent.ask.*',
+    publishes: ['agent'],
+    listens: ['master'],
+    kind: 'request',
+    description: 'What agents ask the leader, those of joined machines too.',
+  },
 ];
 
 /** What the table says of a pattern that stands in it. */
@@ -277,6 +315,32 @@ export const inboxPrefixes: Readonly<Record<Role, string>> = {
   agent: '_MZ_INBOX.agent',
   client: '_INBOX',
 };
+
+/** Where the agent of a joined machine listens for answers. */
+export function inboxOfMachine(machine: string): string {
+  return `_MZ_INBOX.machine.${machine}`;
+}
+
+/** Which machine alone hears what is sent to `inbox`; undefined for anybody else's. */
+export function machineOfInbox(inbox: string): string | undefined {
+  return /^_MZ_INBOX\.machine\.([^.]+)\./.exec(inbox)?.[1];
+}
+
+/** The joined machine whose agent listens on a subject that `task.files`, `task.attach` or `task.exec` has told. */
+export function machineAt(subject: string): string | undefined {
+  return /^[^.]+\.task\.at\.([^.]+)\.[^.]+$/.exec(subject)?.[1];
+}
+
+/** No machine has this name. */
+export const ANY_MACHINE = '_all';
+
+/**
+ * The part of a connection's inbox into which the agent of a joined machine may publish, or with ANY_MACHINE all of them.
+ * One more token must follow at least.
+ */
+export function inboxFor(inbox: string, machine: string | undefined): string {
+  return machine === undefined ? inbox : `${inbox}.at.${machine}`;
+}
 
 /**
  * A reply subject, or the subject for watch events, is chosen by the asker but published on with our rights:
@@ -316,6 +380,11 @@ export function outputTopic(taskId: string, rank: number): string {
   return rank === 0 ? taskId : `${taskId}_${rank}`;
 }
 
+function machineToken(agentId: string): string {
+  const machine = machineOf(agentId);
+  return machine === undefined ? '' : `${machine}.`;
+}
+
 /**
  * Builds the subjects of one cluster; `mz` by default. With `owner`: those on which he asks the master, and hears of
  * his tasks. `*` is for listeners: every owner but `local`.
@@ -323,6 +392,9 @@ export function outputTopic(taskId: string, rank: number): string {
 export function subjectsOf(cluster: string, owner: string = LOCAL_USER) {
   const token = owner === '*' ? owner : tokenOf(owner);
   const owned = owner === LOCAL_USER ? cluster : `${cluster}.as.${token}`;
+  const ofMachine = (machine: string) => `${cluster}.agent.of.${machine}`;
+  const taskAt = (agentId: string, token: string) =>
+    `${cluster}.task.at.${machineToken(agentId)}${token}`;
   return {
     /** Every request to the master: each has two tokens. */
     requests: () => `${owned}.*.*`,
@@ -331,8 +403,8 @@ export function subjectsOf(cluster: string, owner: string = LOCAL_USER) {
     taskEvents: (id: TaskId | '*') => `${owned}.task.events.${id}`,
     taskLogs: (id: TaskId | '*', stream: 'stdout' | 'stderr') =>
       `${owned}.task.logs.${id}.${stream}`,
-    filesAt: (agentId: string) => `${cluster}.task.at.files-${agentId}`,
-    taskAt: (token: string) => `${cluster}.task.at.${token}`,
+    filesAt: (agentId: string) => taskAt(agentId, `files-${agentId}`),
+    taskAt,
     cron: (name: CronRequestName) => `${owned}.cron.${name}`,
     znode: (name: ZnodeRequestName) => `${cluster}.znode.${name}`,
     session: (name: keyof SessionReplies) => `${cluster}.session.${name}`,
@@ -363,10 +435,21 @@ export function subjectsOf(cluster: string, owner: string = LOCAL_USER) {
     quorumMember: (member: MemberId) => `${cluster}.quorum.member.${member}`,
     quorumBulk: (member: MemberId) => `${cluster}.quorum.bulk.${member}`,
     quorumState: () => `${cluster}.quorum.state`,
-    toMaster: (id: MasterId) => `${cluster}.master.to.${id}`,
+    /** `machine`: from the agent of a joined one. */
+    toMaster: (id: MasterId, machine?: string) =>
+      machine === undefined ? `${cluster}.master.to.${id}` : `${ofMachine(machine)}.to.${id}`,
+    ofMachine,
+    /** All subjects of `toAgent`, and of `taskAt`, for the agents of one machine; undefined: for those of none. */
+    toMachine: (machine: string) => `${cluster}.agent.to.${machine}.*`,
+    atMachine: (machine: string | undefined) =>
+      `${cluster}.task.at.${machine === undefined ? '' : `${machine}.`}*`,
+    seekLeader: (machine: string) => `${ofMachine(machine)}.seek`,
+    passOn: (machine: string, subject: string) => `${ofMachine(machine)}.pass.${subject}`,
+    whoLeads: () => `${cluster}.agent.all`,
+    agentAsks: (name: 'inputs' | '*') => `${cluster}.agent.ask.${name}`,
     historyAll: () => `${cluster}.history.all`,
     historyTo: (id: MasterId) => `${cluster}.history.to.${id}`,
-    toAgent: (id: AgentId) => `${cluster}.agent.to.${id}`,
+    toAgent: (id: AgentId) => `${cluster}.agent.to.${machineToken(id)}${id}`,
   };
 }
 export type Subjects = ReturnType<typeof subjectsOf>;

@@ -129,6 +129,16 @@ function notAbove<Name extends string>(lower: Name, upper: Name) {
   ] as const;
 }
 
+function requireAgentSecrets(
+  config: Readonly<Record<string, unknown>>,
+  context: z.RefinementCtx,
+): void {
+  const needed = config.machine === undefined ? ['natsSecret', 'systemSecret'] : ['machineSecret'];
+  for (const field of needed)
+    if (config[field] === undefined)
+      context.addIssue({ code: 'custom', path: [field], message: 'is missing' });
+}
+
 const common = {
   cluster: token.default('mz'),
   nats: z.string().min(1).default('nats://127.0.0.1:4222'),
@@ -229,71 +239,82 @@ const schemas = {
     })
     .refine(...notAbove('offerTimeoutContendedSeconds', 'offerTimeoutSeconds'))
     .refine(...notAbove('refuseSeconds', 'refuseSecondsMax')),
-  agent: z.strictObject({
-    ...common,
-    ...pages,
-    port: port.default(5051),
-    /** Of that port, as other agents reach it, where that is not by `httpHost` or the host's name. */
-    url: z.url({ protocol: /^http$/ }).optional(),
-    /** Told to frameworks, as its own and its tasks'. Without it that of `httpHost`, or one of the machine. */
-    ip: z.union([z.ipv4(), z.ipv6()]).optional(),
-    name: token.optional(),
-    hostname: z.string().min(1).default(hostname()),
-    data: z.string().min(1),
-    cpus: amount.optional(),
-    mem: amount.optional(),
-    disk: amount.optional(),
-    /** Without it all that `nvidiaSmi` names. */
-    gpus: whole.min(0).max(1024).optional(),
-    nvidiaSmi: z.string().min(1).default('nvidia-smi'),
-    gpuDevices: z.string().min(1).default('/dev'),
-    /** Those that programs outside the cluster compute on. */
-    busyGpus: z.enum(['skip', 'give']).default('skip'),
-    ports: portRanges.optional(),
-    resources: ownResources.default({}),
-    /** `cleanup`: it ends the tasks that a former run has left, and exits. */
-    recover: z.enum(['reconnect', 'cleanup']).default('reconnect'),
-    /** On SIGTERM. `requeue` is for an agent whose tasks would die with it, as in a container. */
-    tasksAtStop: z.enum(['keep', 'requeue', 'end']).default('keep'),
-    /** What is found on the machine is shared by so many agents. */
-    agentsOnMachine: whole.min(1).max(1000).default(1),
-    /** Which of them this is: for its part of the GPUs. */
-    agentNumber: whole.min(1).max(1000).optional(),
-    attributes: attributes.default({}),
-    /** Of Docker's engine. */
-    dockerSocket: z
-      .string()
-      .regex(/^(\/.+|off)$/, 'the path of a socket, or off')
-      .default(/^unix:\/\/(.+)/.exec(process.env.DOCKER_HOST ?? '')?.[1] ?? '/var/run/docker.sock'),
-    /** What every account may mount into a container, beside what is its own. */
-    containerMounts: z
-      .string()
-      .regex(/^\/[^,:]*(:ro)?(,\/[^,:]*(:ro)?)*$/, 'folders such as /scratch,/data:ro')
-      .transform((text) =>
-        text.split(',').map((one) => ({ path: one.split(':')[0]!, readOnly: one.endsWith(':ro') })),
-      )
-      .optional(),
-    /** Limits are enforced as far as the machine can, or the agent does not start without all, or none is. */
-    isolation: z.enum(['auto', 'required', 'none']).default('auto'),
-    /** The cgroup in which it makes those of tasks, as /proc/self/cgroup would name it; else where it is itself. */
-    cgroupRoot: z
-      .string()
-      .regex(
-        /^(\/?[^/.\t\n][^/\t\n]*)?(\/[^/.\t\n][^/\t\n]*)*\/?$/,
-        'a cgroup, for example /batch/anna',
-      )
-      .optional(),
-    /** How long and how much of the sandboxes of ended tasks is kept; without a size, a quarter of `disk`. */
-    outputDays: days.default(7),
-    outputMib: amount.optional(),
-    /** So much of the end of a task's stdout is kept, and of its stderr. */
-    streamMib: whole.min(1).default(100),
-    /** Of the `uris` of one task: their size where it names no disk, their time, and the time without progress. */
-    fetchMib: whole.min(1).default(10_240),
-    fetchSeconds: whole.min(1).max(604_800).default(3600),
-    fetchStallSeconds: whole.min(1).max(604_800).default(60),
-    fetchCacheMib: whole.min(0).default(2048),
-  }),
+  agent: z
+    .strictObject({
+      ...common,
+      ...pages,
+      /** The name under which the machine has joined. With it `machineSecret` stands for the secrets that others share. */
+      machine: token.optional(),
+      machineSecret: secret.optional(),
+      natsSecret: secret.optional(),
+      systemSecret: secret.optional(),
+      port: port.default(5051),
+      /** Of that port, as other agents reach it, where that is not by `httpHost` or the host's name. */
+      url: z.url({ protocol: /^http$/ }).optional(),
+      /** Told to frameworks, as its own and its tasks'. Without it that of `httpHost`, or one of the machine. */
+      ip: z.union([z.ipv4(), z.ipv6()]).optional(),
+      name: token.optional(),
+      hostname: z.string().min(1).default(hostname()),
+      data: z.string().min(1),
+      cpus: amount.optional(),
+      mem: amount.optional(),
+      disk: amount.optional(),
+      /** Without it all that `nvidiaSmi` names. */
+      gpus: whole.min(0).max(1024).optional(),
+      nvidiaSmi: z.string().min(1).default('nvidia-smi'),
+      gpuDevices: z.string().min(1).default('/dev'),
+      /** Those that programs outside the cluster compute on. */
+      busyGpus: z.enum(['skip', 'give']).default('skip'),
+      ports: portRanges.optional(),
+      resources: ownResources.default({}),
+      /** `cleanup`: it ends the tasks that a former run has left, and exits. */
+      recover: z.enum(['reconnect', 'cleanup']).default('reconnect'),
+      /** On SIGTERM. `requeue` is for an agent whose tasks would die with it, as in a container. */
+      tasksAtStop: z.enum(['keep', 'requeue', 'end']).default('keep'),
+      /** What is found on the machine is shared by so many agents. */
+      agentsOnMachine: whole.min(1).max(1000).default(1),
+      /** Which of them this is: for its part of the GPUs. */
+      agentNumber: whole.min(1).max(1000).optional(),
+      attributes: attributes.default({}),
+      /** Of Docker's engine. */
+      dockerSocket: z
+        .string()
+        .regex(/^(\/.+|off)$/, 'the path of a socket, or off')
+        .default(
+          /^unix:\/\/(.+)/.exec(process.env.DOCKER_HOST ?? '')?.[1] ?? '/var/run/docker.sock',
+        ),
+      /** What every account may mount into a container, beside what is its own. */
+      containerMounts: z
+        .string()
+        .regex(/^\/[^,:]*(:ro)?(,\/[^,:]*(:ro)?)*$/, 'folders such as /scratch,/data:ro')
+        .transform((text) =>
+          text
+            .split(',')
+            .map((one) => ({ path: one.split(':')[0]!, readOnly: one.endsWith(':ro') })),
+        )
+        .optional(),
+      /** Limits are enforced as far as the machine can, or the agent does not start without all, or none is. */
+      isolation: z.enum(['auto', 'required', 'none']).default('auto'),
+      /** The cgroup in which it makes those of tasks, as /proc/self/cgroup would name it; else where it is itself. */
+      cgroupRoot: z
+        .string()
+        .regex(
+          /^(\/?[^/.\t\n][^/\t\n]*)?(\/[^/.\t\n][^/\t\n]*)*\/?$/,
+          'a cgroup, for example /batch/anna',
+        )
+        .optional(),
+      /** How long and how much of the sandboxes of ended tasks is kept; without a size, a quarter of `disk`. */
+      outputDays: days.default(7),
+      outputMib: amount.optional(),
+      /** So much of the end of a task's stdout is kept, and of its stderr. */
+      streamMib: whole.min(1).default(100),
+      /** Of the `uris` of one task: their size where it names no disk, their time, and the time without progress. */
+      fetchMib: whole.min(1).default(10_240),
+      fetchSeconds: whole.min(1).max(604_800).default(3600),
+      fetchStallSeconds: whole.min(1).max(604_800).default(60),
+      fetchCacheMib: whole.min(0).default(2048),
+    })
+    .superRefine(requireAgentSecrets, { when: () => true }),
 } as const;
 
 export type ProcessKind = keyof typeof schemas;
@@ -345,6 +366,7 @@ function explain(kind: ProcessKind, error: z.ZodError): string {
       const field = issue.path[0];
       if (field === undefined) return issue.message;
       if (field === 'natsSecret') return `MESOZOO_${kind.toUpperCase()}_SECRET: ${issue.message}`;
+      if (field === 'machineSecret') return `MESOZOO_MACHINE_SECRET: ${issue.message}`;
       if (field === 'systemSecret') return `MESOZOO_SYSTEM_SECRET: ${issue.message}`;
       return `${argumentOf(String(field))}: ${issue.message}`;
     })

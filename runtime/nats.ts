@@ -54,6 +54,8 @@ export interface ConnectOptions {
   readonly creds?: string;
   /** Paths of PEM files. Given, even empty, the server must speak TLS. */
   readonly tls?: { readonly ca?: string; readonly cert?: string; readonly key?: string };
+  /** Where it listens for answers, if not where its role does. */
+  readonly inboxPrefix?: string;
   /** What this connection publishes does not come back to it. */
   readonly noEcho?: boolean;
   readonly log: Logger;
@@ -114,7 +116,7 @@ async function firstConnection(options: ConnectOptions): Promise<NatsConnection>
         reconnectDelayHandler: () => RECONNECT_WAIT_MS + Math.random() * RECONNECT_JITTER_MS,
         // A server that starts again with its secrets not yet in place must not end us.
         ignoreAuthErrorAbort: true,
-        inboxPrefix: inboxPrefixes[options.role],
+        inboxPrefix: options.inboxPrefix ?? inboxPrefixes[options.role],
       });
     } catch (cause) {
       if (cause instanceof NatsError && cause.isAuthError()) {
@@ -186,7 +188,7 @@ class NatsTransport implements Transport {
     this.connection = connection;
     this.log = options.log;
     this.options = options;
-    this.inbox = `${inboxPrefixes[options.role]}.${Buffer.from(entropy(12)).toString('hex')}`;
+    this.inbox = `${options.inboxPrefix ?? inboxPrefixes[options.role]}.${Buffer.from(entropy(12)).toString('hex')}`;
     this.maxPayloadBytes = connection.info?.max_payload ?? limits.natsPayloadBytes;
     this.services = new ServiceRegistry({
       subscribe: (subject, handler) => this.subscribe(subject, handler),

@@ -1,14 +1,14 @@
-/** A connection of a process with the user and secret of its role. */
+/** A connection of a process with the user and secret of its role; the agent of a joined machine is a user of its own. */
 
 import type { Logger } from '../actors/actor.ts';
-import type { Role } from '../protocol/subjects.ts';
+import { inboxOfMachine, type Role } from '../protocol/subjects.ts';
 import { type ConnectedTransport, connectTransport } from './nats.ts';
 import { version } from './version.ts';
 
 export function connectRole(
   role: Exclude<Role, 'client'>,
   name: string,
-  config: { readonly nats: string; readonly natsSecret: string },
+  config: { readonly nats: string; readonly natsSecret?: string; readonly machine?: string },
   log: Logger,
   options: { noEcho?: boolean; firstConnectTimeoutMs?: number } = {},
 ): Promise<ConnectedTransport> {
@@ -16,8 +16,11 @@ export function connectRole(
     url: config.nats,
     role,
     name,
-    user: role,
-    pass: config.natsSecret,
+    ...(config.natsSecret !== undefined && {
+      user: config.machine ?? role,
+      pass: config.natsSecret,
+    }),
+    ...(config.machine !== undefined && { inboxPrefix: inboxOfMachine(config.machine) }),
     version,
     log,
     ...options,

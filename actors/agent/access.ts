@@ -21,6 +21,7 @@ export interface Access {
 
 interface AccessParts extends AgentPorts {
   readonly subjects: Subjects;
+  readonly agentId: string;
   readonly attempts: Attempts;
   readonly updates: StatusUpdates;
   readonly sandboxes: Sandboxes;

@@ -3,19 +3,15 @@
  *
  * Orders come from the leading master (orders.ts, registration.ts decides whether they may be obeyed) and reach the
  * attempts (attempts.ts); what becomes of those is noted in the journal (checkpoint/), told as status updates
- * (status-updates.ts), and shown in the tree (agent-znode.ts). At the end of each turn all that was noted goes to disk
+ * (status-updates.ts), and shown in the tree (presence/). At the end of each turn all that was noted goes to disk
  * in one append; what depends on it leaves when it is there.
  */
 
 import { pack } from '../../protocol/codec.ts';
 import type { AttemptId, MasterId } from '../../protocol/ids.ts';
 import { type AgentMessageBody, ORDERS_VERSION } from '../../protocol/orders.ts';
-import { treePaths } from '../../protocol/paths.ts';
 import { type Subjects, subjectsOf } from '../../protocol/subjects.ts';
 import type { Actor, Http, Logger, Ports, Storage } from '../actor.ts';
-import type { CoordClient, CoordClientOptions, Leader, LeaderWatch } from '../client/contract.ts';
-import { watchLeader } from '../client/leader-watch.ts';
-import { SessionClient } from '../client/session-client.ts';
 import type { MachineUse } from '../machine-use.ts';
 import { NO_PLANTED_BUGS, type PlantedBugs } from '../planted.ts';
 import type { Processes } from '../processes.ts';
@@ -25,7 +21,6 @@ import type { TaskFiles } from '../task-files.ts';
 import type { VolumeFolders } from '../volume-folders.ts';
 import { type Access, openAccess } from './access.ts';
 import { withAccount } from './account.ts';
-import { AgentZnode } from './agent-znode.ts';
 import { hasUris } from './attempt-files.ts';
 import { Attempts } from './attempts.ts';
 import {
@@ -46,7 +41,10 @@ import { Housekeeping } from './housekeeping.ts';
 import { agentFamilies } from './metrics.ts';
 import { type AgentOptions, type AgentTiming, defaultAgentTiming } from './options.ts';
 import { Orders } from './orders.ts';
-import { masterOf, Registration } from './registration.ts';
+import type { AgentPresence } from './presence/contract.ts';
+import { type OpenCoordClient, TreePresence } from './presence/in-tree.ts';
+import { MachinePresence } from './presence/of-machine.ts';
+import { Registration } from './registration.ts';
 import { Sandboxes } from './sandboxes.ts';
 import { StatusUpdates } from './status-updates.ts';
 import { Ties, type TiesParts } from './ties.ts';
@@ -59,8 +57,6 @@ export type AgentPorts = Ports & {
   readonly files?: TaskFiles;
   readonly volumes?: VolumeFolders;
 };
-/** Where a test puts a quorum of its own. */
-export type OpenCoordClient = (ports: Ports, options: CoordClientOptions) => CoordClient;
 
 export class AgentActor implements Actor {
   private readonly ports: AgentPorts;
@@ -69,7 +65,6 @@ export class AgentActor implements Actor {
   private readonly planted: PlantedBugs;
   private readonly log: Logger;
   private readonly subjects: Subjects;
-  private readonly client: CoordClient;
   private readonly journal: Journal;
   private readonly updates: StatusUpdates;
   private readonly attempts: Attempts;
@@ -79,16 +74,15 @@ export class AgentActor implements Actor {
   private readonly registration: Registration;
   private readonly devices: Devices;
   private readonly orders: Orders;
-  private readonly znode: AgentZnode;
+  private readonly presence: AgentPresence;
   private readonly identity: AgentIdentity;
   /** Undefined for a new agent. */
   private readonly replayed: Replayed | undefined;
-  private leaderWatch: LeaderWatch | undefined;
   private masterHostname: string | undefined;
   private httpDoor: { close(): void } | undefined;
   private departure: Departure | undefined;
 
-  constructor(ports: AgentPorts, options: AgentOptions, openClient: OpenCoordClient = openSession) {
+  constructor(ports: AgentPorts, options: AgentOptions, openClient?: OpenCoordClient) {
     const { clock, random, storage, processes } = ports;
     this.ports = ports;
     this.options = options;
@@ -96,8 +90,8 @@ export class AgentActor implements Actor {
     this.planted = options.planted ?? NO_PLANTED_BUGS;
     this.subjects = subjectsOf(options.cluster);
 
-    const known = readIdentity(storage, options.cluster, ports.log);
-    this.identity = known ?? newIdentity(random, options.cluster, options.name);
+    const known = readIdentity(storage, options, ports.log);
+    this.identity = known ?? newIdentity(random, options);
     const { agentId } = this.identity;
     this.log = ports.log.child({ agentId });
     this.journal = new Journal(storage, this.log, {
@@ -144,7 +138,7 @@ export class AgentActor implements Actor {
         return 'state' in task ? task : this.devices.give(task);
       },
       mayLaunch: () => this.registration.mayLaunch(),
-      changed: () => this.znode.changed(),
+      changed: () => this.presence.changed(),
       ended: (attempt, status) => {
         this.access.chronicle.ended(attempt, status);
         this.access.consoles.attemptEnded(attempt.attemptId, status);
@@ -157,6 +151,7 @@ export class AgentActor implements Actor {
     this.access = openAccess({
       ...{ ...ports, log: this.log, subjects: this.subjects, ownAccount: options.account?.name },
       ...{ attempts: this.attempts, updates: this.updates, sandboxes: this.sandboxes },
+      agentId,
       followIntervalMs: this.timing.followIntervalMs,
     });
     this.registration = new Registration({
@@ -184,7 +179,7 @@ export class AgentActor implements Actor {
         this.attempts.resume();
         this.updates.restartRetries(!complete);
       },
-      stateChanged: () => this.znode.changed(),
+      stateChanged: () => this.presence.changed(),
       settleAttempts: () => this.departure?.begin(),
       leave: () => this.leave(),
     });
@@ -210,25 +205,12 @@ export class AgentActor implements Actor {
       processes,
       say: (to, message) => this.say(to, message),
     });
-    this.client = openClient(ports, {
-      cluster: options.cluster,
-      timeoutMs: this.timing.sessionTimeoutMs,
-      digest: options.digest,
-      reopen: true,
-    });
-    const parts = { client: this.client, clock, random: ports.random, log: this.log };
-    this.znode = new AgentZnode(parts, {
-      agentId,
-      digest: options.digest,
-      intervalMs: this.timing.znodeIntervalMs,
-      describe: () => ({
-        hostname: options.hostname,
-        state: this.registration.lifecycle.state(),
-        attributes: options.attributes,
-        total: options.total,
-        available: this.attempts.available,
-      }),
-    });
+    const { machine } = options;
+    const parts = { ...ports, log, options, registration, attempts, timing: this.timing };
+    this.presence =
+      machine === undefined
+        ? new TreePresence(parts, openClient)
+        : new MachinePresence(parts, machine);
   }
 
   // ── Life ──────────────────────────────────────────────────────────────────────────────────────────────────
@@ -245,13 +227,10 @@ export class AgentActor implements Actor {
     transport.subscribe(this.subjects.toAgent(this.registration.agentId), (delivery) =>
       this.orders.receive(delivery),
     );
-    this.leaderWatch = watchLeader(
-      this.client,
-      { parent: treePaths.masters, prefix: treePaths.masterPrefix },
-      (leader) => this.leaderSeen(leader),
-    );
-    this.client.open();
-    this.znode.start();
+    this.presence.start((master) => {
+      this.masterHostname = master?.hostname;
+      this.registration.leaderSeen(master);
+    });
     this.openHttpDoor();
     this.housekeeping.start();
     this.journal.compact(this.attempts.records());
@@ -276,7 +255,7 @@ export class AgentActor implements Actor {
     this.departure ??= new Departure(parts, this.options.tasksAtStop?.() ?? 'keep');
     this.departure.whenGone(done);
     registration.lifecycle.offer({ type: 'STOP_ASKED' });
-    this.znode.changed();
+    this.presence.changed();
   }
 
   /** Undefined before a stop. */
@@ -331,16 +310,6 @@ export class AgentActor implements Actor {
     this.httpDoor = openHttpDoor(context, () => this.metricFamilies());
   }
 
-  private leaderSeen(leader: Leader | undefined): void {
-    const master = leader && masterOf(leader);
-    if (leader !== undefined && master === undefined) {
-      this.log.warn('the leading candidate is not a master of ours', { path: leader.path });
-      return;
-    }
-    this.masterHostname = master?.hostname;
-    this.registration.leaderSeen(master);
-  }
-
   private recovered(): void {
     if (!this.registration.lifecycle.matches('recovering')) return;
     this.log.info('recovered', { attempts: this.attempts.size, epoch: this.registration.epoch });
@@ -351,20 +320,18 @@ export class AgentActor implements Actor {
     this.journal.commit(true);
     const { restarts } = this.departure!;
     this.registration.sayToPartner((epoch) => ({ type: 'leaving', epoch, restarts }));
-    this.leaderWatch?.stop();
     this.housekeeping.stop();
     this.access.output.stop();
     this.access.attachments.stop();
     this.access.execs.stop();
     this.updates.stop();
     this.httpDoor?.close();
-    this.znode.close(() => this.departure?.gone());
+    this.presence.close(() => this.departure?.gone());
   }
 
   private say(to: MasterId, message: AgentMessageBody): void {
     const { agentId } = this.registration;
-    this.ports.transport.publish(this.subjects.toMaster(to), pack({ ...message, agentId }));
+    const subject = this.subjects.toMaster(to, this.options.machine);
+    this.ports.transport.publish(subject, pack({ ...message, agentId }));
   }
 }
-
-const openSession: OpenCoordClient = (ports, options) => new SessionClient(ports, options);

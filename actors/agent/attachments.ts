@@ -40,6 +40,7 @@ export interface AttachmentsParts {
   readonly log: Logger;
   readonly transport: Transport;
   readonly subjects: Subjects;
+  readonly agentId: string;
   readonly processes: Processes;
   readonly attempts: Pick<Attempts, 'running' | 'execution'>;
   readonly output: Pick<Output, 'hurry' | 'calm'>;
@@ -85,13 +86,13 @@ export class Attachments {
 
   /** For one client, which has to say a word soon. Not found: the attempt does not run yet, or any more. */
   attach(attemptId: AttemptId): { readonly found: boolean; readonly token: string } {
-    const { clock, random, transport, subjects, attempts } = this.parts;
+    const { clock, random, transport, subjects, agentId, attempts } = this.parts;
     if (attempts.running(attemptId) === undefined || this.clients.size >= CLIENTS_MAX)
       return { found: false, token: '' };
     const token = Buffer.from(random.bytes(TOKEN_BYTES)).toString('hex');
     const client: Client = {
       attemptId,
-      subscription: transport.subscribe(subjects.taskAt(token), ({ payload }) =>
+      subscription: transport.subscribe(subjects.taskAt(agentId, token), ({ payload }) =>
         this.receive(payload, client),
       ),
       connections: new Map(),

@@ -29,6 +29,7 @@ import { openVolumeFolders } from '../../runtime/volume-folders.ts';
 import { Seal } from '../seal.ts';
 import { type Ability, attributesOf, lineOf, requireIsolation } from './abilities.ts';
 import { AgentActor, type AgentPorts } from './agent.ts';
+import { throughLeader } from './presence/of-machine.ts';
 
 void runProcess({
   kind: 'agent',
@@ -56,14 +57,18 @@ void runProcess({
       : await guardedLikeNats(wanted, config.nats, log);
     removeStopNote(config.data);
     const http = openHttp();
-    const digest = `system:${config.systemSecret}`;
+    const { machine } = config;
+    const digest = machine === undefined ? `system:${config.systemSecret}` : config.machineSecret!;
     const url = config.url ?? urlOf(config.httpHost, config.port, config.hostname);
     const ip = config.ip ?? (await ownIp(config.httpHost, config.hostname));
     const common = {
       clock: systemClock,
       random: systemRandom,
       log,
-      transport: connected.transport,
+      transport:
+        machine === undefined
+          ? connected.transport
+          : throughLeader(connected.transport, config.cluster, machine),
     };
     const files = new LocalTaskFiles(common, {
       data: config.data,
@@ -94,6 +99,7 @@ void runProcess({
           hostname: config.hostname,
           ip,
           ...(config.name !== undefined && { name: config.name }),
+          ...(machine !== undefined && { machine }),
           account: { name: ownAccount(), uid: process.getuid!() },
           gpus,
           total,

@@ -23,7 +23,12 @@ export interface AgentOptions {
   readonly total: Resources;
   readonly attributes: Readonly<Record<string, string>>;
   readonly version: string;
-  /** `user:password` of the system for the scheme digest: guards the agent's znode. */
+  /** The name under which its machine has joined: it then speaks for that machine alone, and has no session. */
+  readonly machine?: string;
+  /**
+   * `user:password` of the system for the scheme digest, which guards the agent's znode and opens what is sealed. With
+   * `machine`, that machine's own secret.
+   */
   readonly digest: string;
   /** From "/" on; only shown. */
   readonly dataDirectory?: string;

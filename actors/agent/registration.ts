@@ -15,7 +15,6 @@ import type {
 } from '../../protocol/orders.ts';
 import type { Resources } from '../../protocol/resources/resources.ts';
 import type { Clock, Logger, Random, Storage, Timer } from '../actor.ts';
-import type { Leader } from '../client/contract.ts';
 import type { Inspection } from '../inspection.ts';
 import { Lifecycle } from '../lifecycle.ts';
 import { type AgentIdentity, saveIdentity } from './checkpoint/identity.ts';
@@ -280,20 +279,5 @@ export class Registration {
       pingTimeoutMs: this.pingTimeoutMs,
     });
     this.options.stateChanged();
-  }
-}
-
-/** The candidate's MasterInfo names the master; its znode's czxid is the epoch. */
-export function masterOf(leader: Leader): (LeadingMaster & { hostname?: string }) | undefined {
-  try {
-    const info = JSON.parse(new TextDecoder().decode(leader.data)) as Record<string, unknown>;
-    if (typeof info.id !== 'string' || !/^[A-Za-z0-9_-]{1,128}$/.test(info.id)) return undefined;
-    return {
-      masterId: info.id as MasterId,
-      ...(typeof info.hostname === 'string' && { hostname: info.hostname }),
-      epoch: leader.czxid as number as LeadingMaster['epoch'],
-    };
-  } catch {
-    return undefined;
   }
 }

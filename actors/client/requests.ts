@@ -8,6 +8,7 @@
 
 import { decode } from '../../protocol/codec.ts';
 import { type ErrorBody, MesozooError } from '../../protocol/errors.ts';
+import { inboxFor, machineAt } from '../../protocol/subjects.ts';
 import type { Delivery, Ports, Subscription, Timer } from '../actor.ts';
 
 export type Outcome =
@@ -45,6 +46,8 @@ export class Requests {
   private readonly ports: Pick<Ports, 'clock' | 'random' | 'transport'>;
   private readonly prefix: string;
   private readonly subscription: Subscription;
+  /** Where agents of joined machines answer: made when one is first asked. They learn nothing of `prefix`. */
+  private ofMachines: { readonly token: string; readonly subscription: Subscription } | undefined;
   private readonly calls = new Map<string, OpenCall>();
   private counter = 0;
   private sweepTimer: Timer | undefined;
@@ -55,7 +58,7 @@ export class Requests {
     this.ports = ports;
     this.prefix = `${ports.transport.inbox}.${randomToken(ports.random.bytes(8))}`;
     this.subscription = ports.transport.subscribe(`${this.prefix}.*`, (delivery) =>
-      this.receive(delivery),
+      this.receive(delivery.subject.slice(this.prefix.length + 1), delivery),
     );
   }
 
@@ -65,17 +68,22 @@ export class Requests {
 
   /**
    * Opens a call; `handler` is told one outcome, or with `expectMore` every one until `end`. Without a deadline the
-   * caller ends it.
+   * caller ends it. `machine`: the joined one whose agent is to answer, and which alone can.
    */
-  open(handler: OutcomeHandler, options: { deadlineMs?: number; expectMore?: boolean } = {}): Call {
-    const id = (this.counter++).toString(36);
+  open(
+    handler: OutcomeHandler,
+    options: { deadlineMs?: number; expectMore?: boolean; machine?: string | undefined } = {},
+  ): Call {
+    const { machine } = options;
+    const number = (this.counter++).toString(36);
+    const reply = `${machine === undefined ? this.prefix : this.prefixFor(machine)}.${number}`;
+    const id = machine === undefined ? number : reply;
     const deadlineAtMs =
       options.deadlineMs === undefined
         ? Number.POSITIVE_INFINITY
         : this.ports.clock.monotonicMs() + options.deadlineMs;
     this.calls.set(id, { handler, deadlineAtMs, expectMore: options.expectMore ?? false });
     this.sweepBy(deadlineAtMs);
-    const reply = `${this.prefix}.${id}`;
     return {
       send: (subject, payload) => this.ports.transport.publish(subject, payload, { reply }),
       end: () => {
@@ -86,7 +94,7 @@ export class Requests {
 
   /** One question, one outcome. Throws PAYLOAD_TOO_LARGE as the transport does. */
   ask(subject: string, payload: Uint8Array, deadlineMs: number, handler: OutcomeHandler): Call {
-    const call = this.open(handler, { deadlineMs });
+    const call = this.open(handler, { deadlineMs, machine: machineAt(subject) });
     call.send(subject, payload);
     return call;
   }
@@ -95,12 +103,25 @@ export class Requests {
   close(): void {
     this.closed = true;
     this.subscription.unsubscribe();
+    this.ofMachines?.subscription.unsubscribe();
     this.sweepTimer?.cancel();
     this.calls.clear();
   }
 
-  private receive(delivery: Delivery): void {
-    const id = delivery.subject.slice(this.prefix.length + 1);
+  private prefixFor(machine: string): string {
+    const { transport, random } = this.ports;
+    if (this.ofMachines === undefined) {
+      const token = randomToken(random.bytes(8));
+      const subscription = transport.subscribe(
+        `${inboxFor(transport.inbox, '*')}.${token}.*`,
+        (delivery) => this.receive(delivery.subject, delivery),
+      );
+      this.ofMachines = { token, subscription };
+    }
+    return `${inboxFor(transport.inbox, machine)}.${this.ofMachines.token}`;
+  }
+
+  private receive(id: string, delivery: Delivery): void {
     const call = this.calls.get(id);
     if (call === undefined) return; // an answer that came too late, or twice
     if (!call.expectMore) this.calls.delete(id);

@@ -4,8 +4,10 @@ import type { Clock, Logger, Ports, Random, Transport } from '../actor.ts';
 import type { CoordClient } from '../client/contract.ts';
 import type { Holding } from '../client/recipes/contender.ts';
 import { NO_PLANTED_BUGS } from '../planted.ts';
+import { Seal } from '../seal.ts';
 import { Agents } from './agents/agents.ts';
 import { Liveness } from './agents/liveness.ts';
+import { Machines } from './agents/machines.ts';
 import { AgentInbox } from './agents/messages.ts';
 import { Orders } from './agents/orders.ts';
 import { Registration } from './agents/registration.ts';
@@ -106,6 +108,8 @@ export class Kernel {
   readonly updates: StatusUpdates;
   readonly clusterMetrics: ClusterMetrics;
   readonly inbox: AgentInbox;
+  readonly machines: Machines;
+  readonly seal: Seal;
   /** Monotonic time at which agents could register. */
   begunAtMs = Number.POSITIVE_INFINITY;
   ended = false;
@@ -147,7 +151,8 @@ export class Kernel {
       (error) => parts.failed(`a write was not carried out: ${error.code}: ${error.message}`),
       () => clock.monotonicMs(),
     );
-    this.orders = new Orders(transport, this.subjects, options.masterId, this.epoch);
+    this.seal = new Seal(options.digest);
+    this.orders = new Orders(transport, this.subjects, options.masterId, this.epoch, this.seal);
     const { orders, writes, agents, allocator, ledger, launches, log, epoch, subjects } = this;
     const afterwards = (effect: () => void) => writes.afterwards(effect);
     const isHeard = () => this.isHeard();
@@ -248,7 +253,19 @@ export class Kernel {
       orderAgain: (agent) => this.liveness.orderAgain(agent, true),
       ended: () => this.ended,
     });
+    const machines = new Machines({
+      ...ports,
+      log,
+      client,
+      options,
+      subjects,
+      epoch,
+      agents,
+      launches,
+    });
+    this.machines = machines;
     this.relay = new OutputRelay({
+      machines,
       clock,
       subjects,
       agents,
@@ -273,6 +290,7 @@ export class Kernel {
       afterwards,
     });
     this.inbox = new AgentInbox({
+      machines,
       chronicle,
       schedule: this.schedule,
       log,
@@ -336,6 +354,7 @@ export class Kernel {
     this.volumes.tick();
     this.statuses.tick();
     this.relay.tick();
+    this.machines.tick();
     this.folders.tick();
     this.frameworks.tick();
     this.offerTimes.tick();

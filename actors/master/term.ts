@@ -10,7 +10,6 @@ import type { Subscription } from '../actor.ts';
 import { type BundledFramework, oneAfterAnother, type WriteGroup } from '../bundled.ts';
 import { systemAcl } from '../client/system-acl.ts';
 import { NO_PLANTED_BUGS } from '../planted.ts';
-import { Seal } from '../seal.ts';
 import { PLACED_A_TURN } from './allocator/allocator.ts';
 import { BundledLink } from './doors/in-process.ts';
 import { NatsDoor } from './doors/nats.ts';
@@ -52,11 +51,10 @@ export class Term {
     this.parts = parts;
     this.kernel = new Kernel(parts);
     const { clock, transport, log, epoch, subjects, writes } = this.kernel;
-    const { ledger, agents, offers, volumes, folders, people, audit } = this.kernel;
+    const { ledger, agents, offers, volumes, folders, people, audit, seal } = this.kernel;
     const afterwards = (effect: () => void) => writes.afterwards(effect);
     this.sinceMs = clock.wallMs();
     this.acl = systemAcl(options.digest);
-    const seal = new Seal(options.digest);
     this.bundled = options.bundled.map((make) => {
       const link = new BundledLink((framework, call, respond, refuse) =>
         this.kernel.calls.carryOut(
@@ -156,6 +154,7 @@ export class Term {
     kernel.ended = true;
     this.recovery.cancel();
     this.messages?.unsubscribe();
+    kernel.machines.end();
     kernel.writes.end();
     this.door.end();
     kernel.coords.end();
@@ -276,6 +275,7 @@ export class Term {
       kernel.subjects.toMaster(this.parts.options.masterId),
       (delivery) => kernel.inbox.receive(delivery),
     );
+    kernel.machines.begin((delivery, machine) => kernel.inbox.receive(delivery, machine));
     this.scheduleTick();
     this.parts.recovered();
   }

@@ -17,6 +17,7 @@ import {
   type TerminalSize,
 } from '../../protocol/attachment.ts';
 import { pack } from '../../protocol/codec.ts';
+import { inboxFor, machineAt } from '../../protocol/subjects.ts';
 import type { TaskReplies } from '../../protocol/task-api.ts';
 import type { Connection } from '../connection.ts';
 
@@ -76,7 +77,8 @@ export class Attachment {
     this.subject = subject;
     this.options = options;
     this.size = options.size;
-    this.inbox = `${transport.inbox}.attached.${subject.slice(subject.lastIndexOf('.') + 1)}`;
+    const token = subject.slice(subject.lastIndexOf('.') + 1);
+    this.inbox = `${inboxFor(transport.inbox, machineAt(subject))}.attached.${token}`;
     this.heardAtMs = clock.monotonicMs();
     this.subscription = transport.subscribe(this.inbox, ({ payload }) =>
       this.receive(readFromAgent(payload)),

@@ -1,4 +1,5 @@
 /** `mesozoo log-level [LEVEL] [PROCESS]`: how much running coords, masters and agents log. */
+
 import type { Command } from 'commander';
 import { decode, encode } from '../../protocol/codec.ts';
 import { MesozooError } from '../../protocol/errors.ts';
@@ -8,6 +9,7 @@ import {
   logLevelRequest,
 } from '../../protocol/log-api.ts';
 import { problemOf } from '../../protocol/problem.ts';
+import { ANY_MACHINE, inboxFor } from '../../protocol/subjects.ts';
 import { seconds } from '../arguments.ts';
 import type { Connection } from '../connection.ts';
 import { exitCodes } from '../exit-codes.ts';
@@ -63,7 +65,7 @@ function gather(
   request: LogLevelRequest,
 ): Promise<LogLevelReply[]> {
   const { transport, clock } = ports;
-  const reply = `${transport.inbox}.log.level`;
+  const reply = `${inboxFor(transport.inbox, ANY_MACHINE)}.log.level`;
   const replies: LogLevelReply[] = [];
   return new Promise((resolve) => {
     const end = () => {

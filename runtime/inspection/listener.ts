@@ -20,7 +20,7 @@ import {
   type SnapshotEvent,
 } from '../../protocol/inspection-api.ts';
 import { problemOf } from '../../protocol/problem.ts';
-import { type Subjects, subjectsOf } from '../../protocol/subjects.ts';
+import { ANY_MACHINE, inboxFor, type Subjects, subjectsOf } from '../../protocol/subjects.ts';
 import { STATELY_INSPECT_VERSION } from './form.ts';
 
 /** More often than the lease needs: the answers tell which processes live. */
@@ -73,7 +73,7 @@ export class InspectionListener {
     const { transport, random, cluster } = options;
     this.options = options;
     this.subjects = subjectsOf(cluster);
-    this.inbox = `${transport.inbox}.inspect-${Buffer.from(random.bytes(6)).toString('hex')}`;
+    this.inbox = `${inboxFor(transport.inbox, ANY_MACHINE)}.inspect-${Buffer.from(random.bytes(6)).toString('hex')}`;
     this.subscriptions = [
       transport.subscribe(options.subject ?? this.subjects.inspectAll(), (delivery) =>
         this.receive(delivery),

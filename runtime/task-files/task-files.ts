@@ -6,6 +6,7 @@ import type { HttpAnswer, Ports, Subscription } from '../../actors/actor.ts';
 import { type Asker, asker } from '../../actors/client/asker.ts';
 import type { Seal } from '../../actors/seal.ts';
 import type { Ending, TaskFiles, Transfer } from '../../actors/task-files.ts';
+import { machineOf } from '../../protocol/agent-ids.ts';
 import { formOf } from '../../protocol/codec.ts';
 import { type ErrorCode, MesozooError } from '../../protocol/errors.ts';
 import { finishPattern } from '../../protocol/file-patterns.ts';
@@ -248,8 +249,11 @@ export class LocalTaskFiles implements TaskFiles {
 
   /** Without a leader it waits, as everything does that is to start. */
   private async *sourcesOf(taskId: string, signal: AbortSignal): AsyncGenerator<InputSource> {
+    const { subjects } = this.options;
+    const isJoined = machineOf(this.opened!.agentId) !== undefined;
+    const subject = isJoined ? subjects.agentAsks('inputs') : subjects.task('inputs');
     for (let from: number | undefined = 0; from !== undefined; ) {
-      const ask = () => this.asker.ask(this.options.subjects.task('inputs'), { taskId, from });
+      const ask = () => this.asker.ask(subject, { taskId, from });
       const page: TaskReplies['inputs'] = await patiently(ask, Number.POSITIVE_INFINITY, signal);
       yield* page.sources;
       from = page.next;

@@ -3,6 +3,7 @@
  * A new data directory makes a new agent. So does a damaged file: without its epoch the agent could obey a master
  * that has been deposed, so nothing that ran under the old id is trusted.
  */
+import { machineOf, newAgentId } from '../../../protocol/agent-ids.ts';
 import { pack, unpack } from '../../../protocol/codec.ts';
 import { MesozooError } from '../../../protocol/errors.ts';
 import type { AgentId, Epoch } from '../../../protocol/ids.ts';
@@ -21,10 +22,16 @@ export interface AgentIdentity {
   readonly epoch: Epoch;
 }
 
-/** Undefined: none, or not readable. Throws WRONG_DATA_DIRECTORY for another cluster's or version's data. */
+interface Place {
+  readonly cluster: string;
+  readonly name?: string;
+  readonly machine?: string;
+}
+
+/** Undefined: none, not readable, or of another machine. Throws WRONG_DATA_DIRECTORY for another cluster's or version's data. */
 export function readIdentity(
   storage: Storage,
-  cluster: string,
+  { cluster, machine }: Place,
   log: Logger,
 ): AgentIdentity | undefined {
   if (!storage.list().some((file) => file.name === FILE)) return undefined;
@@ -44,15 +51,15 @@ export function readIdentity(
       'WRONG_DATA_DIRECTORY',
       `the agent's data belong to the cluster "${identity.cluster}", not "${cluster}": use another directory`,
     );
-  return identity;
+  if (machineOf(identity.agentId) === machine) return identity;
+  log.warn('the machine has joined anew: this becomes a new agent', { was: identity.agentId });
+  return undefined;
 }
 
-/** `name`: for people, in front of what makes the id unique. */
-export function newIdentity(random: Random, cluster: string, name?: string): AgentIdentity {
+export function newIdentity(random: Random, place: Place): AgentIdentity {
   const unique = [...random.bytes(8)].map((byte) => byte.toString(16).padStart(2, '0')).join('');
-  const readable = name?.replace(/[^A-Za-z0-9_-]+/g, '-').slice(0, 40);
-  const agentId = (readable ? `${readable}-${unique}` : unique) as AgentId;
-  return { format: FORMAT, cluster, agentId, epoch: NO_EPOCH };
+  const agentId = newAgentId(unique, place);
+  return { format: FORMAT, cluster: place.cluster, agentId, epoch: NO_EPOCH };
 }
 
 export function saveIdentity(storage: Storage, identity: AgentIdentity, saved: () => void): void {

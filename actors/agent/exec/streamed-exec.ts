@@ -26,6 +26,7 @@ export interface StreamedExecParts {
   readonly log: Logger;
   readonly transport: Transport;
   readonly subjects: Subjects;
+  readonly agentId: string;
   readonly attempts: Pick<Attempts, 'running' | 'execution'>;
 }
 
@@ -55,7 +56,7 @@ export class StreamedExec {
     this.parts = parts;
     this.options = options;
     this.size = options.spec.terminal;
-    const subject = parts.subjects.taskAt(options.token);
+    const subject = parts.subjects.taskAt(parts.agentId, options.token);
     this.subscription = parts.transport.subscribe(subject, ({ payload }) => this.receive(payload));
     this.timer = parts.clock.after(ATTACHED_WORD_MS, () => this.look());
   }

@@ -1,9 +1,11 @@
 /** Who has the files of which task, and grants for them. The files themselves never come here (decision 30). */
+
+import { machineOf } from '../../../protocol/agent-ids.ts';
 import { MesozooError } from '../../../protocol/errors.ts';
 import type { TaskId } from '../../../protocol/ids.ts';
 import { IndexSet, parseIndices } from '../../../protocol/index-ranges.ts';
 import { limits } from '../../../protocol/limits.ts';
-import type { Subjects } from '../../../protocol/subjects.ts';
+import { machineOfInbox, type Subjects } from '../../../protocol/subjects.ts';
 import type { TaskReplies } from '../../../protocol/task-api.ts';
 import type { FileAccess, Granted, InputSource } from '../../../protocol/task-files.ts';
 import type { Promised } from '../../../protocol/task-info.ts';
@@ -118,6 +120,15 @@ export function inputsOf(
   return { sources };
 }
 
+/** The answer goes to `inbox`, which one machine alone hears: the task must run there. Throws NO_AUTH. */
+export function requireRunsThere(book: TaskBook, taskId: unknown, inbox = ''): void {
+  const task = typeof taskId === 'string' ? book.get(taskId as TaskId) : undefined;
+  const parts = task?.chart.isActive ? (task.attempt!.parts ?? [task.attempt!]) : [];
+  const machine = machineOfInbox(inbox);
+  if (machine === undefined || !parts.some(({ agentId }) => machineOf(agentId) === machine))
+    throw new MesozooError('NO_AUTH', 'a machine gets the inputs of the tasks that it runs');
+}
+
 function makerOf(book: TaskBook, id: string): Task {
   const maker = book.find(id as TaskId);
   if (maker !== undefined) return maker;
@@ -155,7 +166,8 @@ function access(
   [agentId, hostname]: Agent,
   granted: Granted,
 ): FileAccess {
-  const grant = seal.sign({ ...granted, agentId, untilMs: clock.wallMs() + limits.fileGrantMs });
+  const untilMs = clock.wallMs() + limits.fileGrantMs;
+  const grant = seal.ofAgent(agentId).sign({ ...granted, agentId, untilMs });
   return { agentId, hostname, subject: subjects.filesAt(agentId), grant };
 }
 

@@ -16,7 +16,7 @@ import type { Route } from '../../bundled.ts';
 import { unpack } from './brought.ts';
 import { changeTask } from './change.ts';
 import { explainTask, findTask } from './explain.ts';
-import { accessTo, inputsOf } from './files.ts';
+import { accessTo, inputsOf, requireRunsThere } from './files.ts';
 import { checkFound } from './folders.ts';
 import { holdTask } from './hold.ts';
 import { freshId, idOfKey } from './identity.ts';
@@ -218,6 +218,17 @@ export function routesOf(framework: TasksFramework, subjects: Subjects): readonl
     ),
     route('inputs', 'Who has the files that a task gets.', ({ taskId, from }, respond) =>
       respond(inputsOf(granting, book, findTask(book, taskId), from)),
+    ),
+    route(
+      'inputs',
+      'The same for the agent of a joined machine, of a task that it is to start.',
+      ({ taskId, from }, respond) =>
+        respond(inputsOf(granting, book, findTask(book, taskId), from)),
+      undefined,
+      {
+        ...{ name: 'inputs-of-machine', subject: subjects.agentAsks('inputs') },
+        admit: ({ taskId }, reply) => requireRunsThere(book, taskId, reply),
+      },
     ),
     route('follow', 'Lease on the live output of a task.', ({ taskId, rank }, respond, refuse) =>
       output.follow(findTask(book, taskId), rank, respond as never, refuse),

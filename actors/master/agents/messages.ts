@@ -1,5 +1,6 @@
 /** What agents tell the leading master: read, and handed to whom it concerns. */
 
+import { machineOf } from '../../../protocol/agent-ids.ts';
 import type { Handlers } from '../../../protocol/checks.ts';
 import type { MesozooError } from '../../../protocol/errors.ts';
 import type { Epoch } from '../../../protocol/ids.ts';
@@ -19,6 +20,7 @@ import type { OutputRelay } from '../requests/relay.ts';
 import type { Volumes } from '../volumes/volumes.ts';
 import type { Agent, Agents } from './agents.ts';
 import type { Liveness } from './liveness.ts';
+import type { Machines } from './machines.ts';
 import type { Orders } from './orders.ts';
 import type { Registration } from './registration.ts';
 
@@ -28,6 +30,7 @@ export interface AgentInboxParts {
   readonly agents: Agents;
   readonly maintenance: Maintenance;
   readonly orders: Orders;
+  readonly machines: Machines;
   readonly liveness: Liveness;
   readonly registration: Registration;
   readonly updates: StatusUpdates;
@@ -51,7 +54,8 @@ export class AgentInbox {
     this.handlers = handlersOf(parts);
   }
 
-  receive({ payload }: Delivery): void {
+  /** `machine`: the joined one that the subject names. NATS vouches for that; all else is only the sender's word. */
+  receive({ payload }: Delivery, machine?: string): void {
     let message: AgentMessage;
     try {
       message = readAgentMessage(payload);
@@ -60,7 +64,16 @@ export class AgentInbox {
       this.parts.log.warn('message is not one of an agent', { problem, bytes: payload.length });
       return;
     }
-    const { chronicle, maintenance, schedule } = this.parts;
+    const { chronicle, maintenance, schedule, machines, log } = this.parts;
+    const problem =
+      machineOf(message.agentId) === machine
+        ? machine && machines.problemOf(message, machine)
+        : 'it speaks for an agent of another machine';
+    if (problem !== undefined) {
+      chronicle.counts.add('messages dropped');
+      log.warn('message of an agent refused', { machine, agentId: message.agentId, problem });
+      return;
+    }
     chronicle.agentMessages.add(message.type);
     const place = message.type === 'register' ? message.info : undefined;
     if (maintenance.isGone(message.agentId) || schedule.turnsAway(message.agentId, place))
@@ -113,6 +126,7 @@ function handlersOf(parts: AgentInboxParts): RegisteredHandlers {
     },
     message: (message) => parts.executors.messageFrom(message),
     volumeRemoved: ({ agentId, volumeId }) => parts.volumes.folderRemoved(agentId, volumeId),
+    presence: (message, agent) => parts.machines.present(agent, message),
     leaving: ({ restarts }, agent) => liveness.leaves(agent, restarts),
     outputRead: (message) => relay.answered(message),
     following: (message) => relay.answered(message),

@@ -3,23 +3,42 @@ import { pack } from '../../../protocol/codec.ts';
 import type { AgentId, Epoch, MasterId } from '../../../protocol/ids.ts';
 import type { OrderBody } from '../../../protocol/orders.ts';
 import type { Subjects } from '../../../protocol/subjects.ts';
+import type { TaskInfo } from '../../../protocol/task-info.ts';
 import type { Transport } from '../../actor.ts';
+import type { Seal } from '../../seal.ts';
 
 export class Orders {
   private readonly transport: Transport;
   private readonly subjects: Subjects;
   private readonly masterId: MasterId;
   private readonly epoch: Epoch;
+  private readonly seal: Seal;
 
-  constructor(transport: Transport, subjects: Subjects, masterId: MasterId, epoch: Epoch) {
+  constructor(
+    transport: Transport,
+    subjects: Subjects,
+    masterId: MasterId,
+    epoch: Epoch,
+    seal: Seal,
+  ) {
     this.transport = transport;
     this.subjects = subjects;
     this.masterId = masterId;
     this.epoch = epoch;
+    this.seal = seal;
   }
 
   send(agentId: AgentId, order: OrderBody): void {
     const { masterId, epoch } = this;
-    this.transport.publish(this.subjects.toAgent(agentId), pack({ ...order, masterId, epoch }));
+    const body =
+      order.type === 'launch' ? { ...order, info: this.sealedFor(agentId, order.info) } : order;
+    this.transport.publish(this.subjects.toAgent(agentId), pack({ ...body, masterId, epoch }));
+  }
+
+  private sealedFor(agentId: AgentId, info: TaskInfo): TaskInfo {
+    const { command } = info;
+    if (command?.sealed === undefined) return info;
+    const sealed = this.seal.passTo(this.seal.ofAgent(agentId), command.sealed);
+    return { ...info, command: { ...command, sealed } };
   }
 }

@@ -66,7 +66,10 @@ function eventFor({ takenBack, framework }: Launch, { state, details }: StatusUp
 
 export class StatusUpdates {
   /** Of this turn: one acknowledgement covers an attempt's updates up to its number. */
-  private acknowledgements = new Map<AttemptId, { agentId: AgentId; number: number }>();
+  private acknowledgements = new Map<
+    string,
+    { agentId: AgentId; attemptId: AttemptId; number: number }
+  >();
   private readonly parts: {
     readonly launches: LaunchBook;
     readonly agents: Agents;
@@ -135,7 +138,7 @@ export class StatusUpdates {
     const { acknowledgements } = this;
     this.acknowledgements = new Map();
     this.parts.writes.afterwards(() => {
-      for (const [attemptId, { agentId, number }] of acknowledgements)
+      for (const { agentId, attemptId, number } of acknowledgements.values())
         this.parts.orders.send(agentId, { type: 'acknowledge', attemptId, number });
     });
   }
@@ -143,8 +146,10 @@ export class StatusUpdates {
   private acknowledge(agentId: AgentId, { attemptId, number }: StatusUpdate): void {
     if (this.parts.planted.has('update-forgotten-before-acknowledgement'))
       this.parts.orders.send(agentId, { type: 'acknowledge', attemptId, number });
-    const before = this.acknowledgements.get(attemptId)?.number ?? 0;
-    this.acknowledgements.set(attemptId, { agentId, number: Math.max(before, number) });
+    // Another agent may name the same attempt.
+    const key = `${agentId} ${attemptId}`;
+    const before = this.acknowledgements.get(key)?.number ?? 0;
+    this.acknowledgements.set(key, { agentId, attemptId, number: Math.max(before, number) });
   }
 
   private giveUp(agentId: AgentId, { attemptId }: StatusUpdate): void {

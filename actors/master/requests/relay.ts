@@ -10,6 +10,7 @@ import type { Subjects } from '../../../protocol/subjects.ts';
 import type { Clock } from '../../actor.ts';
 import type { Respond } from '../../bundled.ts';
 import type { Agents } from '../agents/agents.ts';
+import type { Machines } from '../agents/machines.ts';
 import type { Orders } from '../agents/orders.ts';
 import type { Framework } from '../frameworks/framework.ts';
 import { attemptsOf } from '../launches/launch.ts';
@@ -18,6 +19,7 @@ export interface RelayParts {
   readonly clock: Clock;
   readonly agents: Agents;
   readonly orders: Orders;
+  readonly machines: Machines;
   readonly subjects: Subjects;
   readonly timeoutMs: number;
   readonly afterwards: (effect: () => void) => void;
@@ -36,6 +38,8 @@ type FollowOutput = Extract<FrameworkCall, { type: 'FOLLOW_OUTPUT' }>['follow_ou
 
 interface Pending {
   readonly framework: Framework;
+  /** Who was asked: no other is believed. */
+  readonly agentId: AgentId;
   readonly deadlineMs: number;
   readonly answered: (message: OutputRead | Following | Attached | Signalled | Executed) => void;
   readonly refuse: Refuse;
@@ -55,7 +59,7 @@ export class OutputRelay {
   /** Throws NO_OUTPUT when there is nobody to ask. */
   output(framework: Framework, asked: ReadOutput, respond: Respond, refuse: Refuse): void {
     const { attemptId, agentId } = this.whom(framework, asked);
-    const requestId = this.expect(framework, refuse, (message) => {
+    const requestId = this.expect(framework, agentId, refuse, (message) => {
       if (message.type !== 'outputRead' || !message.found) refuse(noneAt(agentId, asked));
       else respond(outputReply(message, respond.form));
     });
@@ -77,7 +81,7 @@ export class OutputRelay {
     // Names of task requests are for the bundled ones: nobody publishes under that of another's.
     const topic = ((framework.isBundled && asked.topic) ||
       attemptId.replaceAll('.', '-')) as TaskId;
-    const requestId = this.expect(framework, refuse, (message) => {
+    const requestId = this.expect(framework, agentId, refuse, (message) => {
       if (message.type !== 'following' || !message.found) {
         refuse(noneAt(agentId, asked));
         return;
@@ -90,6 +94,7 @@ export class OutputRelay {
       };
       respond(reply);
     });
+    this.parts.machines.allowOutput(agentId, topic, leaseMs);
     // After the launch, where that waits for its decision.
     this.parts.afterwards(() =>
       this.parts.orders.send(agentId, {
@@ -105,13 +110,15 @@ export class OutputRelay {
   /** The client speaks with the agent from then on: no master stands between them. Throws NO_OUTPUT. */
   attach(framework: Framework, asked: Attach, respond: Respond, refuse: Refuse): void {
     const { attemptId, agentId } = this.whom(framework, asked);
-    const requestId = this.expect(framework, refuse, (message) => {
+    const requestId = this.expect(framework, agentId, refuse, (message) => {
       if (message.type !== 'attached' || !message.found) {
         const { value } = asked.task_id;
         refuse(new MesozooError('NO_OUTPUT', `task ${value} does not run on agent ${agentId}`));
         return;
       }
-      const reply: CallReplies['ATTACH'] = { subject: this.parts.subjects.taskAt(message.token) };
+      const reply: CallReplies['ATTACH'] = {
+        subject: this.parts.subjects.taskAt(agentId, message.token),
+      };
       respond(reply);
     });
     this.parts.orders.send(agentId, { type: 'attach', requestId, attemptId });
@@ -125,11 +132,11 @@ export class OutputRelay {
     if (launch === undefined) throw notRunning();
     if (launch.membership?.isCustom)
       throw new MesozooError('BAD_REQUEST', 'a custom executor runs this task: send it a MESSAGE');
-    const requestId = this.expect(framework, refuse, (message) => {
+    const { attemptId, agentId } = launch;
+    const requestId = this.expect(framework, agentId, refuse, (message) => {
       if (message.type === 'signalled' && message.found) respond({});
       else refuse(notRunning());
     });
-    const { attemptId, agentId } = launch;
     this.parts.orders.send(agentId, { type: 'signal', requestId, attemptId, signal, to });
   }
 
@@ -145,14 +152,14 @@ export class OutputRelay {
     const whole = asked.stream ? undefined : { stdin, timeoutMs: timeoutSeconds * 1000 };
     const answered: Pending['answered'] = (message) => {
       const { token, result, failure } = message.type === 'executed' ? message : {};
-      if (token !== undefined) respond({ subject: this.parts.subjects.taskAt(token) });
+      if (token !== undefined) respond({ subject: this.parts.subjects.taskAt(agentId, token) });
       else if (result !== undefined) respond(result);
       else
         refuse(failure === undefined ? notRunning() : new MesozooError('LAUNCH_FAILED', failure));
     };
     // Not UNAVAILABLE, after which a client would have it run again.
     const silent: Refuse = ({ message }) => refuse(new MesozooError('TIMEOUT', message));
-    const requestId = this.expect(framework, silent, answered, whole?.timeoutMs);
+    const requestId = this.expect(framework, agentId, silent, answered, whole?.timeoutMs);
     const argv = asked.argv ?? ['/bin/sh', '-c', asked.command!];
     this.parts.orders.send(agentId, {
       ...{ type: 'exec', requestId, attemptId, argv, env },
@@ -163,8 +170,8 @@ export class OutputRelay {
 
   answered(message: OutputRead | Following | Attached | Signalled | Executed): void {
     const found = this.pending.get(message.requestId);
-    // Too late, or a repeat.
-    if (found === undefined) return;
+    // Too late, a repeat, or from one that was not asked.
+    if (found?.agentId !== message.agentId) return;
     this.settled(message.requestId, found);
     found.answered(message);
   }
@@ -217,6 +224,7 @@ export class OutputRelay {
 
   private expect(
     framework: Framework,
+    agentId: AgentId,
     refuse: Refuse,
     answered: Pending['answered'],
     takesMs = 0,
@@ -228,7 +236,7 @@ export class OutputRelay {
     this.waitingFor.set(framework, waiting + 1);
     const id = String(++this.lastId);
     const deadlineMs = this.parts.clock.monotonicMs() + this.parts.timeoutMs + takesMs;
-    this.pending.set(id, { framework, deadlineMs, answered, refuse });
+    this.pending.set(id, { framework, agentId, deadlineMs, answered, refuse });
     return id;
   }
 }

@@ -1,13 +1,13 @@
 /**
  * The agent in the tree: its ephemeral znode, for anyone who watches. The quorum may be away for as long as it likes; the
- * agent's tasks do not depend on it.
+ * agent's tasks do not depend on it. That of a joined machine is kept by the leading master.
  */
-import type { AgentId } from '../../protocol/ids.ts';
-import { treePaths } from '../../protocol/paths.ts';
-import type { Timer } from '../actor.ts';
-import type { RecipeParts } from '../client/recipes/parts.ts';
-import { Presence } from '../client/recipes/presence.ts';
-import { systemAcl } from '../client/system-acl.ts';
+import type { AgentId } from '../protocol/ids.ts';
+import { treePaths } from '../protocol/paths.ts';
+import type { Timer } from './actor.ts';
+import type { RecipeParts } from './client/recipes/parts.ts';
+import { Presence } from './client/recipes/presence.ts';
+import { systemAcl } from './client/system-acl.ts';
 
 export interface AgentZnodeOptions {
   readonly agentId: AgentId;
@@ -49,11 +49,10 @@ export class AgentZnode {
     });
   }
 
-  close(done: () => void): void {
+  stop(): void {
     this.timer?.cancel();
     this.presence?.stop();
     this.presence = undefined;
-    this.parts.client.close(done);
   }
 
   private write(): void {

@@ -1,0 +1,85 @@
+/** An agent that has the system's secret has a session: it watches the election, and keeps its znode itself. */
+import type { Epoch, MasterId } from '../../../protocol/ids.ts';
+import { treePaths } from '../../../protocol/paths.ts';
+import type { Ports } from '../../actor.ts';
+import { AgentZnode } from '../../agent-znode.ts';
+import type {
+  CoordClient,
+  CoordClientOptions,
+  Leader,
+  LeaderWatch,
+} from '../../client/contract.ts';
+import { watchLeader } from '../../client/leader-watch.ts';
+import { SessionClient } from '../../client/session-client.ts';
+import type { AgentPresence, PresenceParts, SeenMaster } from './contract.ts';
+
+/** Where a test puts a quorum of its own. */
+export type OpenCoordClient = (ports: Ports, options: CoordClientOptions) => CoordClient;
+
+const openSession: OpenCoordClient = (ports, options) => new SessionClient(ports, options);
+
+export class TreePresence implements AgentPresence {
+  private readonly parts: PresenceParts;
+  private readonly client: CoordClient;
+  private readonly znode: AgentZnode;
+  private leaderWatch: LeaderWatch | undefined;
+
+  constructor(parts: PresenceParts, openClient = openSession) {
+    const { options, timing, registration, attempts } = parts;
+    const { cluster, digest, hostname, attributes, total } = options;
+    this.parts = parts;
+    this.client = openClient(parts, {
+      cluster,
+      timeoutMs: timing.sessionTimeoutMs,
+      digest,
+      reopen: true,
+    });
+    this.znode = new AgentZnode(
+      { ...parts, client: this.client },
+      {
+        ...{ agentId: registration.agentId, digest, intervalMs: timing.znodeIntervalMs },
+        describe: () => {
+          const state = registration.lifecycle.state();
+          return { hostname, state, attributes, total, available: attempts.available };
+        },
+      },
+    );
+  }
+
+  start(leaderSeen: (master: SeenMaster | undefined) => void): void {
+    const election = { parent: treePaths.masters, prefix: treePaths.masterPrefix };
+    this.leaderWatch = watchLeader(this.client, election, (leader) => {
+      const master = leader && masterOf(leader);
+      if (leader === undefined || master !== undefined) leaderSeen(master);
+      else
+        this.parts.log.warn('the leading candidate is not a master of ours', { path: leader.path });
+    });
+    this.client.open();
+    this.znode.start();
+  }
+
+  changed(): void {
+    this.znode.changed();
+  }
+
+  close(done: () => void): void {
+    this.leaderWatch?.stop();
+    this.znode.stop();
+    this.client.close(done);
+  }
+}
+
+/** The candidate's MasterInfo names the master; its znode's czxid is the epoch. */
+function masterOf(leader: Leader): SeenMaster | undefined {
+  try {
+    const info = JSON.parse(new TextDecoder().decode(leader.data)) as Record<string, unknown>;
+    if (typeof info.id !== 'string' || !/^[A-Za-z0-9_-]{1,128}$/.test(info.id)) return undefined;
+    return {
+      masterId: info.id as MasterId,
+      ...(typeof info.hostname === 'string' && { hostname: info.hostname }),
+      epoch: leader.czxid as number as Epoch,
+    };
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,28 @@
+/**
+ * The id of an agent says whether it runs on a machine that has joined with a certificate, and on which. Subjects and keys
+ * follow from the id alone, so nobody has to look anything up to know whom an agent may speak for (decision 50).
+ */
+import type { AgentId } from './ids.ts';
+
+/** Of a joined machine. No name is given twice in a cluster: its key is derived from it. */
+export const machineNameForm = /^[A-Za-z0-9][A-Za-z0-9_-]{0,62}$/;
+
+const OF_MACHINE = /^([A-Za-z0-9][A-Za-z0-9_-]{0,62})-M[0-9a-f]{8}-S0$/;
+
+/** Undefined for an agent that has the system's secret. */
+export function machineOf(agentId: string): string | undefined {
+  return OF_MACHINE.exec(agentId)?.[1];
+}
+
+/**
+ * `unique`: 16 hexadecimal digits. `name` is for people; the agent of a machine has that of its machine. Ids end as those
+ * of Mesos do, since mesos-dns takes them apart.
+ */
+export function newAgentId(
+  unique: string,
+  { name, machine }: { readonly name?: string | undefined; readonly machine?: string | undefined },
+): AgentId {
+  if (machine !== undefined) return `${machine}-M${unique.slice(0, 8)}-S0` as AgentId;
+  const readable = name?.replace(/[^A-Za-z0-9_-]+/g, '-').slice(0, 40);
+  return `${readable ? `${readable}-` : ''}${unique}-S0` as AgentId;
+}
