@@ -31,6 +31,7 @@ const framework = {
   info: { user: '', name: 'tasks', failover_timeout: 0 } as FrameworkInfo,
   subscribedAtMs: 0,
   isTornDown: false,
+  operations: new Map(),
 } as Framework;
 
 export function agentIdOf(index: number): AgentId {
