@@ -82,6 +82,14 @@ export const limits = {
   httpArrivingBytes: 64 * 1024 * 1024,
   /** Of all answers and events that clients have not read: the `/state` of a large cluster has tens of megabytes. */
   httpUnreadBytes: 512 * 1024 * 1024,
+  /** WebSockets of the page at one master. */
+  pagesOpen: 256,
+  /** Of one request of a page: a submission fits. */
+  pageRequestBytes: 1024 * 1024,
+  /** Of one page at a time. */
+  pageRequestsUnderWay: 64,
+  /** A page that lets so much wait is cut off, and connects anew. */
+  pageUnreadBytes: 8 * 1024 * 1024,
   launchesPerAccept: 1000,
   /** Of one LAUNCH_GROUP: each names all others, and the tree gets them in one write. */
   tasksPerGroup: 64,

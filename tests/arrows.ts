@@ -119,7 +119,7 @@ const importRules: readonly {
     allows: (from, to) =>
       !to.startsWith('web/') ||
       (folderOf(from) === 'web' && (!isServerOfWeb(to) || isServerOfWeb(from))) ||
-      (folderOf(from) === 'cli' && isServerOfWeb(to)) ||
+      ((folderOf(from) === 'cli' || from === 'actors/master/main.ts') && isServerOfWeb(to)) ||
       ['tests', 'bench'].includes(folderOf(from)!),
   },
 ];

@@ -1,5 +1,6 @@
 /** What the page knows and shows. Components read these signals, and change them through the functions below. */
 import { computed, effect, signal } from '@preact/signals';
+import { around } from './live/around.ts';
 import { type Connection, type ConnectionState, connectLive } from './live/connection.ts';
 import { listActors, openAtOnceMax } from './model/actor-list.ts';
 import { readAddress, writeAddress } from './model/address.ts';
@@ -57,7 +58,7 @@ export function start(): void {
   const url = new URL('/live', location.href);
   url.protocol = url.protocol === 'https:' ? 'wss:' : 'ws:';
   live = connectLive({
-    url: url.href,
+    way: () => around?.way() ?? { url: url.href },
     onState: (state) => {
       lostAt =
         state.state === 'lost' || state.state === 'refused' ? (lostAt ?? serverNow()) : undefined;
@@ -71,6 +72,7 @@ export function start(): void {
     const hash = writeAddress(open.value);
     if (hash !== location.hash)
       globalThis.history.replaceState(null, '', hash || location.pathname);
+    around?.opened(open.value);
   });
   addEventListener('hashchange', () => {
     open.value = readAddress(location.hash);

@@ -16,6 +16,7 @@ import { systemRandom } from '../../runtime/random.ts';
 import { connectRole } from '../../runtime/role-connection.ts';
 import { runProcess } from '../../runtime/run.ts';
 import { version } from '../../runtime/version.ts';
+import { withPage } from '../../web/server/front.ts';
 import { bundledTasks } from '../framework/tasks/tasks-framework.ts';
 import { MasterActor } from './master.ts';
 
@@ -35,7 +36,10 @@ void runProcess({
     if (history === undefined) log.warn('history is kept in memory only: give --history DIR');
     const connected = await connectRole('master', config.id, config, log);
     const guarded = await guardedLikeNats(settings, config.nats, log);
-    const http = openHttp();
+    const http = withPage(openHttp(), {
+      ...{ transport: connected.transport, clock: systemClock, random: systemRandom, log },
+      ...{ cluster: config.cluster, version, masterId: config.id, secret: config.systemSecret },
+    });
     let actor: MasterActor | undefined;
     return {
       ports: {

@@ -61,6 +61,8 @@ export function tellWhatNext(
   const server =
     options.portOffset === 0 && options.nats === undefined ? '' : ` --nats ${cluster?.natsUrl}`;
   terminal.line();
+  const port = cluster?.pagePorts.masters[0];
+  if (port !== undefined) terminal.line(`Page   ${terminal.bold(`http://localhost:${port}`)}\n`);
   terminal.line(`NATS   ${cluster?.natsUrl}   (any client without credentials: mz.task.submit, …)`);
   if (cluster !== undefined)
     for (const line of [

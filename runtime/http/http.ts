@@ -27,13 +27,29 @@ export type HttpBounds = Readonly<
   Record<'httpConnections' | 'httpArrivingBytes' | 'httpUnreadBytes', number>
 >;
 
+/** Gets the connections that ask for a WebSocket at a path that it takes. No guard has looked at them. */
+export interface WebSockets {
+  takes(path: string): boolean;
+  open(request: IncomingMessage, socket: Socket, head: Buffer): void;
+}
+
+export interface NodeHttp extends Http {
+  listen(
+    address: HttpAddress,
+    handler: Handler,
+    failed: (reason: string) => void,
+    webSockets?: WebSockets,
+  ): { close(): void };
+  close(): void;
+}
+
 /** `bounds` hold for all its ports together. */
-export function openHttp(bounds: HttpBounds = limits): Http & { close(): void } {
+export function openHttp(bounds: HttpBounds = limits): NodeHttp {
   const closers = new Set<() => void>();
   const clients = new Clients(bounds);
   return {
-    listen(address, handler, failed) {
-      const server = clients.serverFor(address, handler);
+    listen(address, handler, failed, webSockets) {
+      const server = clients.serverFor(address, handler, webSockets);
       server.on('error', (error) => failed(error.message));
       server.listen({ host: address.host, port: address.port, backlog: limits.httpConnections });
       const close = () => {
@@ -65,11 +81,23 @@ class Clients {
     };
   }
 
-  serverFor(address: HttpAddress, handler: Handler): Server {
+  serverFor(address: HttpAddress, handler: Handler, webSockets?: WebSockets): Server {
     const receive = (request: IncomingMessage, response: ServerResponse) =>
       this.inItsTurn(request, response, () => this.receive(address, handler, request, response));
-    return createServer(serverOptions, receive)
+    // Java's client offers HTTP/2 in the same way, and expects an ordinary answer.
+    const shouldUpgradeCallback = ({ headers, url = '' }: IncomingMessage) =>
+      headers.upgrade?.toLowerCase() === 'websocket' &&
+      webSockets?.takes(url.split('?')[0]!) === true;
+    return createServer({ ...serverOptions, shouldUpgradeCallback }, receive)
       .on('checkContinue', receive)
+      .on('upgrade', (request, _, head) => {
+        const { socket } = request;
+        // Node has let go of it: who resets it must not end the process.
+        socket.on('error', () => socket.destroy());
+        this.haveAsked.add(socket);
+        this.connections.note(socket, 'answering');
+        webSockets!.open(request, socket, head);
+      })
       .on('connection', (socket) => this.admit(socket));
   }
 

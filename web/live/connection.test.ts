@@ -40,7 +40,7 @@ beforeEach(() => {
   Socket.made.length = 0;
   states = [];
   connection = connectLive({
-    url: 'ws://localhost/live',
+    way: () => ({ url: 'ws://localhost/live' }),
     onState: (state) => states.push(state),
     onMessage: () => undefined,
     watched: () => ['master.m'],

@@ -1,4 +1,5 @@
 /** The WebSocket to the server: kept open, opened again when it drops, and told which actors are watched. */
+import type { Way } from '../model/link-wire.ts';
 import { refusedCode, type ServerMessage, type WatchRequest } from '../model/wire.ts';
 import { backoffMs } from './backoff.ts';
 
@@ -11,7 +12,8 @@ export type ConnectionState =
   | { readonly state: 'refused'; readonly reason: string };
 
 export interface ConnectionParts {
-  readonly url: string;
+  /** Asked at every opening: where to, and what is said first. */
+  readonly way: () => Way;
   readonly onState: (state: ConnectionState) => void;
   readonly onMessage: (message: ServerMessage) => void;
   /** Asked at every opening: a new connection knows nothing of an older one. */
@@ -32,17 +34,22 @@ export function connectLive(parts: ConnectionParts): Connection {
 
   const open = () => {
     clearTimeout(timer);
-    const opening = new WebSocket(parts.url);
+    const { url, greeting } = parts.way();
+    const opening = new WebSocket(url);
     socket = opening;
     opening.addEventListener('open', () => {
       parts.onState({ state: 'open' });
-      watch(parts.watched());
+      if (greeting === undefined) watch(parts.watched());
+      else opening.send(JSON.stringify(greeting));
     });
     opening.addEventListener('message', ({ data }) => {
       // Not before: a server that closes what it has just accepted is no better than one that does not answer.
       failures = 0;
       parts.onMessage(JSON.parse(String(data)) as ServerMessage);
     });
+    // A master listens only once it has let the page in.
+    if (greeting !== undefined)
+      opening.addEventListener('message', () => watch(parts.watched()), { once: true });
     opening.addEventListener('close', ({ code, reason }) => {
       if (socket !== opening) return;
       socket = undefined;

@@ -3,7 +3,7 @@
  * blanked out; a few files of libraries come from node_modules, each by name, under `/lib/`. Nothing else is served.
  */
 import { createHash } from 'node:crypto';
-import { readFile, stat } from 'node:fs/promises';
+import { readdir, readFile, stat } from 'node:fs/promises';
 import { stripTypeScriptTypes } from 'node:module';
 import { extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -18,6 +18,7 @@ export interface ServedFile {
 }
 
 const webFolder = fileURLToPath(new URL('../', import.meta.url));
+const protocolFolder = fileURLToPath(new URL('../../protocol/', import.meta.url));
 const modulesFolder = fileURLToPath(new URL('../../node_modules/', import.meta.url));
 
 const types: Readonly<Record<string, string>> = {
@@ -39,6 +40,14 @@ export const libraryFiles: ReadonlySet<string> = new Set([
   'elkjs/lib/elk-api.js',
   'elkjs/lib/elk-worker.min.js',
   'elkjs/lib/elk.bundled.js',
+]);
+
+/** All that the page may load of protocol/: files that import no library. */
+export const sharedFiles: ReadonlySet<string> = new Set([
+  'task-states.ts',
+  'task-groups.ts',
+  'end-words.ts',
+  'explain-words.ts',
 ]);
 
 /** Lower-case names in folders of such names; not the server's own folder, nor tests and their helpers. */
@@ -67,14 +76,59 @@ export class PageFiles {
     return file;
   }
 
+  /** The paths of all that is served of one folder, with those below it. */
+  async list(folder: string): Promise<readonly string[]> {
+    const names = await readdir(join(this.folder, folder), { recursive: true });
+    const paths = names.map((name) => `${folder}/${name}`).filter((path) => OWN_FILE.test(path));
+    return paths.sort().map((path) => `/${path}`);
+  }
+
   private placeOf(path: string): string | undefined {
     if (path === '/') return join(this.folder, 'index.html');
+    if (path === '/cluster/') return join(this.folder, 'cluster', 'index.html');
+    if (path.startsWith('/protocol/')) {
+      const name = path.slice('/protocol/'.length);
+      return sharedFiles.has(name) ? join(protocolFolder, name) : undefined;
+    }
     if (path.startsWith('/lib/')) {
       const name = path.slice('/lib/'.length);
       return libraryFiles.has(name) ? join(modulesFolder, name) : undefined;
     }
     return OWN_FILE.test(path.slice(1)) ? join(this.folder, path.slice(1)) : undefined;
   }
+}
+
+export interface Allowed {
+  /** Where else it may open WebSockets: `ws://other:*`. */
+  readonly sockets?: readonly string[];
+  /** Our own pages may frame each other. */
+  readonly frames?: boolean;
+}
+
+/** Only what comes from here runs, nothing is sent anywhere else, and no foreign page may frame this one. */
+export function headersOf(file: ServedFile, allowed: Allowed = {}): Record<string, string> {
+  const framing = allowed.frames ? "'self'" : "'none'";
+  const policy = [
+    "default-src 'none'",
+    ["script-src 'self'", ...file.scriptHashes].join(' '),
+    "style-src 'self'",
+    "img-src 'self' data:",
+    ["connect-src 'self'", ...(allowed.sockets ?? [])].join(' '),
+    "worker-src 'self'",
+    "base-uri 'none'",
+    "form-action 'none'",
+    `frame-src ${framing}`,
+    `frame-ancestors ${framing}`,
+  ];
+  return {
+    etag: file.tag,
+    'cache-control': 'no-cache',
+    'content-security-policy': policy.join('; '),
+    'x-content-type-options': 'nosniff',
+    'referrer-policy': 'no-referrer',
+    'cross-origin-opener-policy': 'same-origin',
+    'cross-origin-resource-policy': 'same-origin',
+  };
 }
 
 async function stampOf(place: string): Promise<string | undefined> {

@@ -13,8 +13,9 @@ import { WebSocketServer } from 'ws';
 import type { Clock, Random, Transport } from '../../actors/actor.ts';
 import { MesozooError } from '../../protocol/errors.ts';
 import { refusalOf } from '../../runtime/http/guard.ts';
-import { PageFiles, type ServedFile } from './files.ts';
+import { headersOf, PageFiles, type ServedFile } from './files.ts';
 import { Live } from './live.ts';
+import { refuse } from './refuse.ts';
 
 export interface InspectionServerOptions {
   readonly transport: Transport;
@@ -114,14 +115,6 @@ function urlOf(request: IncomingMessage): URL {
   return URL.parse(path, 'http://localhost') ?? new URL('http://localhost/');
 }
 
-function refuse(socket: Duplex, status: string, why: string): void {
-  // The other side may never close its half.
-  socket.once('finish', () => socket.destroy());
-  socket.end(
-    `HTTP/1.1 ${status}\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n${why}\n`,
-  );
-}
-
 /** Answers a request for one of the files; tests serve them in the same way. */
 export async function answer(
   request: IncomingMessage,
@@ -147,30 +140,6 @@ export async function answer(
 
 function sendFile(request: IncomingMessage, response: ServerResponse, file: ServedFile): void {
   const isKnown = request.headers['if-none-match'] === file.tag;
-  response.writeHead(isKnown ? 304 : 200, {
-    'content-type': file.type,
-    etag: file.tag,
-    'cache-control': 'no-cache',
-    'content-security-policy': policy(file.scriptHashes),
-    'x-content-type-options': 'nosniff',
-    'referrer-policy': 'no-referrer',
-    'cross-origin-opener-policy': 'same-origin',
-    'cross-origin-resource-policy': 'same-origin',
-  });
+  response.writeHead(isKnown ? 304 : 200, { 'content-type': file.type, ...headersOf(file) });
   response.end(isKnown || request.method === 'HEAD' ? undefined : file.body);
-}
-
-/** Only what comes from here runs, nothing is sent anywhere else, and no other page may frame this one. */
-function policy(scriptHashes: readonly string[]): string {
-  return [
-    "default-src 'none'",
-    ["script-src 'self'", ...scriptHashes].join(' '),
-    "style-src 'self'",
-    "img-src 'self' data:",
-    "connect-src 'self'",
-    "worker-src 'self'",
-    "base-uri 'none'",
-    "form-action 'none'",
-    "frame-ancestors 'none'",
-  ].join('; ');
 }

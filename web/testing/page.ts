@@ -83,14 +83,18 @@ export async function openPage(browser: Browser, settings: PageSettings = {}): P
 }
 
 /** Until all of the page is there. */
-export async function load(page: Page, arrive: () => Promise<unknown>): Promise<void> {
+export async function load(
+  page: Page,
+  arrive: () => Promise<unknown>,
+  isThere = allIsThere,
+): Promise<void> {
   for (let tries = 0; tries < loadTriesMax; tries += 1) {
     await arrive().catch((error: Error) => {
       if (!error.message.includes(networkChanged)) throw error;
     });
     const deadlineAt = Date.now() + loadTimeoutMs;
     while (Date.now() < deadlineAt) {
-      if (await page.evaluate(allIsThere)) return;
+      if (await page.evaluate(isThere)) return;
       await new Promise((resolve) => setTimeout(resolve, 50));
     }
   }

@@ -1,5 +1,6 @@
 /** The whole of the page, and what it shows while there is nothing to show. */
 import type { VNode } from 'preact';
+import { around } from '../live/around.ts';
 import * as store from '../store.ts';
 import { ActorSidebar } from './actor-sidebar.ts';
 import { ChartPanels } from './chart-panels.ts';
@@ -14,7 +15,7 @@ export function App(): VNode {
   const open = store.open.value;
   return html`
     <div class="page">
-      <${Header} />
+      ${around === undefined && html`<${Header} />`}
       <${Notices} />
       <div class="page-middle">
         <${ActorSidebar} />

@@ -49,7 +49,7 @@ export function elk(): ELK {
 
 /** A worker that could not be loaded never answers: whoever waits for it is told, and the next chart has a new one. */
 function startWorker(): Worker {
-  const worker = new Worker('/lib/elkjs/lib/elk-worker.min.js');
+  const worker = new Worker('./lib/elkjs/lib/elk-worker.min.js');
   worker.addEventListener('error', () => {
     started = undefined;
     for (const [definition, layout] of layouts) {

@@ -10,6 +10,13 @@ export const theme = signal<Theme>(
   themes.find((name) => name === localStorage.getItem(storageKey)) ?? 'auto',
 );
 
+// From another tab, or between the cluster's page and the statecharts inside it.
+addEventListener('storage', ({ key, newValue }) => {
+  if (key !== storageKey) return;
+  theme.value = themes.find((name) => name === newValue) ?? 'auto';
+  applyTheme();
+});
+
 export function applyTheme(): void {
   document.documentElement.style.colorScheme = theme.value === 'auto' ? 'light dark' : theme.value;
 }

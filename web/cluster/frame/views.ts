@@ -1,0 +1,25 @@
+/** The views, by the first part of the address. */
+import type { VNode } from 'preact';
+import { Charts } from '../charts/charts.ts';
+
+export interface ViewRow {
+  readonly name: string;
+  readonly title: string;
+  /** Is mounted anew when the id in the address changes. */
+  readonly View: () => VNode;
+}
+
+export const views: readonly ViewRow[] = [{ name: 'charts', title: 'Statecharts', View: Charts }];
+
+/** The line at the top: name, title, and the views that belong to it beside its own. */
+export const navigation: readonly (readonly [name: string, title: string, ...others: string[]])[] =
+  [
+    ['now', 'Now'],
+    ['tasks', 'Tasks', 'task'],
+    ['agents', 'Agents'],
+    ['roles', 'Roles'],
+    ['frameworks', 'Frameworks'],
+    ['quorum', 'Quorum'],
+    ['znodes', 'Znodes'],
+    ['charts', 'Statecharts'],
+  ];

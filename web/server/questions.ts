@@ -1,0 +1,72 @@
+/** Requests in JSON over the master's own connection with NATS. Answers stay text: most are only passed on. */
+import type { Clock, Transport } from '../../actors/actor.ts';
+import { type ErrorCode, MesozooError } from '../../protocol/errors.ts';
+import { LOCAL_USER, originToken } from '../../protocol/owners.ts';
+import { subjectsOf } from '../../protocol/subjects.ts';
+import type { UserView } from '../../protocol/user-api.ts';
+
+export interface QuestionsParts {
+  readonly transport: Transport;
+  readonly clock: Clock;
+  readonly cluster: string;
+}
+
+const NO_RESPONDERS = 503;
+const PATIENCE_MS = 3_000;
+
+export class Questions {
+  private readonly parts: QuestionsParts;
+  private readonly inbox: string;
+  private readonly waiting = new Map<string, (text: string) => void>();
+  private count = 0;
+
+  constructor(parts: QuestionsParts) {
+    this.parts = parts;
+    this.inbox = `${parts.transport.inbox}.page`;
+    parts.transport.subscribe(`${this.inbox}.>`, ({ subject, payload, status }) =>
+      this.waiting.get(subject)?.(
+        status === NO_RESPONDERS ? errorText('UNAVAILABLE') : new TextDecoder().decode(payload),
+      ),
+    );
+  }
+
+  /** Never rejects: what goes wrong is an answer `{error}` as well. `from` is for the audit. */
+  ask(subject: string, body: object, timeoutMs: number, from = 'page'): Promise<string> {
+    const { transport, clock } = this.parts;
+    if (!transport.isConnected())
+      return Promise.resolve(errorText('UNAVAILABLE', 'this master does not reach NATS'));
+    const reply = `${this.inbox}.${++this.count}.${originToken(from)}`;
+    return new Promise((resolve) => {
+      const timer = clock.after(timeoutMs, () => end(errorText('TIMEOUT')));
+      const end = (text: string) => {
+        timer.cancel();
+        this.waiting.delete(reply);
+        resolve(text);
+      };
+      this.waiting.set(reply, end);
+      try {
+        transport.publish(subject, Buffer.from(JSON.stringify(body)), { reply });
+      } catch (error) {
+        // Too large, or nested too deeply to be written.
+        end(errorText(error instanceof MesozooError ? error.code : 'BAD_REQUEST'));
+      }
+    });
+  }
+
+  /** Undefined for an error. */
+  async read<Reply>(subject: string, body: object, timeoutMs: number): Promise<Reply | undefined> {
+    const reply = JSON.parse(await this.ask(subject, body, timeoutMs));
+    return 'error' in reply ? undefined : reply;
+  }
+
+  /** Undefined while nobody can say. */
+  async mayOperate(owner: string): Promise<boolean | undefined> {
+    if (owner === LOCAL_USER) return true;
+    const subject = subjectsOf(this.parts.cluster, owner).user('get');
+    return (await this.read<UserView>(subject, {}, PATIENCE_MS))?.isOperator;
+  }
+}
+
+export function errorText(code: ErrorCode, message?: string): string {
+  return JSON.stringify({ error: new MesozooError(code, message).toBody() });
+}
