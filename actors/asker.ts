@@ -21,3 +21,17 @@ export function demand(asker: Asker, right: Right, role?: string): void {
     `${asker.name} ${lack}: an operator allows it with "mesozoo grant ${asker.name} ${right}${option}"`,
   );
 }
+
+/** Whether he may see into it and steer it: it is his, he manages its role, or he is an operator. */
+export function mayManage(asker: Asker, owner: string, role: string): boolean {
+  return asker.name === owner || asker.may('manage', role);
+}
+
+/** `what`: "task 12", for the message. Throws NOT_ALLOWED. */
+export function demandToManage(asker: Asker, owner: string, role: string, what: string): void {
+  if (mayManage(asker, owner, role)) return;
+  throw new MesozooError(
+    'NOT_ALLOWED',
+    `${what} belongs to ${owner}: ask ${owner}, an operator, or somebody who manages the role "${role}"`,
+  );
+}

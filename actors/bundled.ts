@@ -66,23 +66,32 @@ export interface Route {
   /** The master is being stopped, and nothing more comes: what could be open for long is to be answered now. */
   readonly drained?: () => void;
   /** Told of a refusal that nobody waits for. */
-  readonly refused?: (input: Readonly<Record<string, unknown>>, error: MesozooError) => void;
+  readonly refused?: (
+    input: Readonly<Record<string, unknown>>,
+    error: MesozooError,
+    asker: Asker,
+  ) => void;
 }
+
+/** Agents look at it with the rights of `account`, or without one with their own. */
+export interface Folder {
+  readonly path: string;
+  readonly account?: string | undefined;
+}
+
+/** `asked`: how many agents. `problem`: why one of them could not look. */
+export type FolderFound = (agents: readonly AgentId[], asked: number, problem?: string) => void;
 
 /** Which agents have one certain folder, and not another one of the same name. */
 export interface FolderSearch {
   /**
    * `mark`: a file in it, or, where none can be made, what the folder looks like (see protocol/task-info.ts). `found` is
-   * called once, later, also with none, and says how many agents were asked; never, if the leadership ends first.
+   * called once, later, also with none; never, if the leadership ends first.
    */
-  find(
-    path: string,
-    mark: string,
-    found: (agents: readonly AgentId[], asked: number) => void,
-  ): void;
+  find(folder: Folder, mark: string, found: FolderFound): void;
   /** Further ones that have the same folder as these; `found` is called once, later, or never. */
   findMore(
-    path: string,
+    folder: Folder,
     known: readonly AgentId[],
     found: (agents: readonly AgentId[]) => void,
   ): void;
@@ -98,6 +107,12 @@ export interface BundledParts {
   readonly client: CoordClient;
   /** Of the system's znodes. */
   readonly acl: AclEntry[];
+  /** Of those that say what a task runs. */
+  readonly privateAcl: () => AclEntry[];
+  /** With the rights that he has now; one who is no user any more has none. */
+  readonly askerOf: (owner: string) => Asker;
+  /** That his tasks run as; undefined only for `local`, where that is root. */
+  readonly accountOf: (owner: string) => string | undefined;
   /** Runs once everything that was changed before is decided; never, if the leadership ends first. */
   readonly afterwards: (effect: () => void) => void;
   /** How many effects wait: what bounds how many requests are taken. */
@@ -106,7 +121,7 @@ export interface BundledParts {
   readonly seal: Seal;
   readonly folders: FolderSearch;
   /** Throws NO_VOLUME, or BAD_REQUEST where no one agent has them all. */
-  readonly checkVolumes: (named: NamedVolumes) => void;
+  readonly checkVolumes: (named: NamedVolumes, owner: string) => void;
   readonly planted: PlantedBugs;
 }
 
@@ -154,8 +169,8 @@ export interface BundledFramework {
   pastHoldings(): Iterable<PastHolding>;
   /** Sentences for operators: what is wrong, and what to do. */
   warnings(): readonly string[];
-  /** The id of one that names this volume and has not ended. */
-  taskWithVolume(name: string): string | undefined;
+  /** The id of one that names this volume of its owner and has not ended. */
+  taskWithVolume(name: string, owner: string): string | undefined;
   countByState(): Readonly<Record<TaskState, number>>;
   end(): void;
 }

@@ -318,8 +318,8 @@ export class Host<P extends HostedPorts> {
         ),
       probe: (target, done) => processes.probe(target, (result) => this.input(() => done(result))),
       connect: (port, handlers) => processes.connect(port, this.wrapPipe(handlers)),
-      lookAtFolder: (path, mark, seen) =>
-        processes.lookAtFolder(path, mark, (print) => this.input(() => seen(print))),
+      lookAtFolder: (look, seen) =>
+        processes.lookAtFolder(look, (found) => this.input(() => seen(found))),
       listSandboxes: () => processes.listSandboxes(),
       measureSandboxes: (sandboxes, measured) =>
         processes.measureSandboxes(sandboxes, (bytes) => this.input(() => measured(bytes))),

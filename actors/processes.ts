@@ -181,13 +181,13 @@ export interface Processes {
   /** To a port of this machine. One that nobody listens on is closed at once. */
   connect(port: number, handlers: PipeHandlers): Pipe;
   /**
-   * Which folder is there, by its print (see protocol/task-info.ts); undefined where there is none, or no file `mark` in
-   * it. `seen` is never called inside the call, and perhaps never, where a remote file system does not answer.
+   * Which folder is there, by its `print` (see protocol/task-info.ts); none where there is no folder, or no file `mark`
+   * in it, as far as `account` can see. `problem`: why the agent cannot look as that account.
+   * `seen` is never called inside the call, and perhaps never, where a remote file system does not answer.
    */
   lookAtFolder(
-    path: string,
-    mark: string | undefined,
-    seen: (print: string | undefined) => void,
+    look: { readonly path: string; readonly mark?: string; readonly account?: string },
+    seen: (found: { readonly print?: string; readonly problem?: string }) => void,
   ): void;
   /** The oldest first, as far as that is known. */
   listSandboxes(): readonly string[];

@@ -19,6 +19,7 @@ export interface AgentView {
   readonly drain?: DrainView;
 }
 export interface FrameworkView {
+  readonly owner: string;
   readonly frameworkId: string;
   readonly name: string;
   /** Of its chart. */

@@ -1,11 +1,20 @@
 /** Schedules as NATS clients keep them (public): `mz.cron.<name>`. A schedule submits one task request again and again. */
 import { z } from 'zod';
 import { limits } from './limits.ts';
+import { readOwnedName } from './owned-names.ts';
 import type { BroughtView } from './task-api.ts';
 import { submitRequest, type TaskRequest } from './task-request.ts';
 import type { TaskState } from './task-states.ts';
 
-const name = submitRequest.shape.name.describe('Of the schedule');
+const { name } = submitRequest.shape;
+const id = z
+  .string()
+  .max(256)
+  .refine(
+    (text) => name.safeParse(readOwnedName(text).name).success,
+    'the name of a schedule, or NAME@OWNER',
+  )
+  .describe("Of the schedule; another's is NAME@OWNER");
 
 /** They speak of one moment, one client or one other task. */
 const OF_ONE_RUN = [
@@ -19,7 +28,9 @@ const OF_ONE_RUN = [
 
 const add = z
   .strictObject({
-    name: name.optional().describe('Of the schedule, unique; without it that of its task'),
+    name: name
+      .optional()
+      .describe('Of the schedule, unique among those of its owner; without it that of its task'),
     schedule: z
       .string()
       .min(1)
@@ -57,23 +68,27 @@ export type ScheduleInput = z.input<typeof add>;
 
 export const cronRequests = {
   add,
-  get: z.strictObject({ name }),
+  get: z.strictObject({ name: id }),
   list: z.strictObject({
-    after: name.optional().describe('The last name of the page before'),
+    after: id.optional().describe('The last `id` of the page before'),
     limit: z.int().min(1).max(limits.listPage).default(100).describe('In a page, at most'),
   }),
-  remove: z.strictObject({ name }),
-  pause: z.strictObject({ name }),
-  resume: z.strictObject({ name }),
+  remove: z.strictObject({ name: id }),
+  pause: z.strictObject({ name: id }),
+  resume: z.strictObject({ name: id }),
 } as const;
 export type CronRequestName = keyof typeof cronRequests;
 
 /** Times are milliseconds since 1970. */
 export interface ScheduleView
   extends Pick<ScheduleRequest, 'schedule' | 'timeZone' | 'missed' | 'overlap'> {
+  /** By which the asker names it: his own by its name, another's as `name@owner`. */
+  readonly id: string;
   readonly name: string;
   readonly owner: string;
   readonly task: TaskRequest;
+  /** It is another's: `task` says only when and where it runs. */
+  readonly withheld?: true;
   readonly brought?: BroughtView;
   readonly addedAtMs: number;
   readonly paused: boolean;

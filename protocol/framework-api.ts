@@ -59,7 +59,7 @@ const request = z.object({
   /** The same as `role`, by its former name. */
   queue: z.string().min(1).max(128).optional(),
   role: roleName.optional(),
-  /** Who has submitted it: for bounds that roles have for each user. */
+  /** Who has submitted it: for bounds that roles have for each user. Of a user's framework it is always its owner. */
   user: z.string().min(1).max(128).optional(),
   /** That its task will run as: an agent without root takes only its own. */
   account: z.string().min(1).max(256).optional(),
@@ -209,10 +209,11 @@ export const frameworkCall = z.discriminatedUnion('type', [
   z.object({
     type: z.literal('FOLLOW_OUTPUT'),
     ...subscribed,
-    /** A bundled framework says under which name the output is published; others are told in the answer. */
+    /** A bundled framework says under which name and for which owners the output is published; others are told in the answer. */
     follow_output: z.object({
       task_id: id,
       agent_id: id.optional(),
+      listeners: z.array(z.string()).optional(),
       topic: z
         .string()
         .regex(/^[A-Za-z0-9][A-Za-z0-9_-]{0,127}$/)

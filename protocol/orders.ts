@@ -136,6 +136,8 @@ const orders = {
     origin: optional(origin),
     /** What is launched is a custom executor. */
     program: optional(check<ExecutorProgram>(isMap)),
+    /** Missing for `local`. */
+    owner: optional(words),
     /** Missing for root, who may be anybody: a task that names no account runs as the agent's own then. */
     ownerAccount: optional(words),
     frameworkAccount: optional(words),
@@ -154,8 +156,14 @@ const orders = {
     ...{ requestId, attemptId, stream: oneOf(['stdout', 'stderr']) },
     ...{ offset: whole(), length: whole(1) },
   },
-  /** What is written is published as the output of `taskId`. */
-  follow: { requestId, attemptId, taskId: topic, leaseMs: milliseconds },
+  /** What is written is published as the output of `taskId`, under the token of each of `listeners`, or for `local`. */
+  follow: {
+    requestId,
+    attemptId,
+    taskId: topic,
+    leaseMs: milliseconds,
+    listeners: optional(list(words)),
+  },
   /** A client wants to speak with the agent itself: protocol/attachment.ts. */
   attach: { requestId, attemptId },
   /** A further command inside it, once. With `whole` it is answered at its end, else streamed to a client. */
@@ -166,8 +174,13 @@ const orders = {
   },
   /** Carried out once, however often it comes. */
   signal: { requestId, attemptId, signal: oneOf([...taskSignals]), to: oneOf([...signalTargets]) },
-  /** Whether a folder is there, and in it the file `mark`, where one is named. */
-  lookAtFolder: { requestId, path: text(limits.pathBytes), mark: optional(folderMark) },
+  /** Whether a folder is there, and in it the file `mark`, where one is named: for `account`, or for the agent's own. */
+  lookAtFolder: {
+    requestId,
+    account: optional(words),
+    path: text(limits.pathBytes),
+    mark: optional(folderMark),
+  },
 };
 
 export type MasterOrders = MessagesOf<typeof orders, RecordOf<typeof fromMaster>>;
@@ -306,7 +319,7 @@ const agentMessages = {
   },
   signalled: { requestId, found: flag },
   /** Without a print it is not there. The same folder has the same one wherever it is seen, until something changes in it. */
-  folderSeen: { requestId, print: optional(text(128)) },
+  folderSeen: { requestId, print: optional(text(128)), problem: optional(words) },
 };
 
 export type AgentMessages = MessagesOf<typeof agentMessages, RecordOf<typeof fromAgent>>;

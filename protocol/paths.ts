@@ -34,6 +34,8 @@ export const treePaths = {
   /** State, attempt and history: small, rewritten. */
   taskState: (id: TaskId) => `/mesozoo/tasks/${bucketOf(id)}/${id}/state`,
   /** Made when it is first needed. */
+  /** There once only the system reads the znodes of tasks, schedules and launches. */
+  closed: '/mesozoo/closed',
   schedules: '/mesozoo/cron',
   schedule: (name: string) => `/mesozoo/cron/${name}`,
   scheduleState: (name: string) => `/mesozoo/cron/${name}/state`,

@@ -43,7 +43,7 @@ export function rolePermissions(role: Role, cluster: string): Permissions {
 /** Whether it travels below `as.<token>` for a user: what clients ask of masters, and the events and logs of tasks. */
 function isOwned({ kind, pattern, publishes, listens }: SubjectRow): boolean {
   if (kind === 'event') return pattern.startsWith('task.');
-  return kind === 'request' && publishes.includes('client') && listens.join() === 'master';
+  return publishes.includes('client') && listens.join() === 'master';
 }
 
 /** Who has all of a family gets `task.*`: a misspelt request is then told that nobody listens. */

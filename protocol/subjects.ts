@@ -192,6 +192,13 @@ export const subjectTable: readonly SubjectRow[] = [
     description: "A call of a framework, in Mesos' form: SUBSCRIBE, ACCEPT, DECLINE, KILL, …",
   },
   {
+    pattern: 'framework.alive.*',
+    publishes: everyone,
+    listens: ['master'],
+    kind: 'message',
+    description: "The reply subject of heartbeats to a user's framework.",
+  },
+  {
     pattern: 'log.level',
     publishes: everyone,
     listens: actors,
@@ -424,6 +431,7 @@ export function subjectsOf(cluster: string, owner: string = LOCAL_USER) {
     policy: (name: PolicyRequestName) => `${owned}.policy.${name}`,
     volume: (name: VolumeRequestName) => `${owned}.volume.${name}`,
     frameworkCall: () => `${owned}.framework.call`,
+    frameworkAlive: (streamId: string) => `${owned}.framework.alive.${streamId}`,
     logLevel: () => `${cluster}.log.level`,
     inspectStart: () => `${cluster}.inspect.start`,
     /** Ids may have dots, as those of attempts have; what no subject can hold is replaced. */

@@ -74,7 +74,10 @@ export const taskRequests = {
       .optional()
       .describe('Of an array: only these'),
   }),
-  /** One of these for all tasks that the filter names: that have not ended, or for `retry` that did not finish. */
+  /**
+   * One of these for all tasks that the filter names: that have not ended, or for `retry` that did not finish. A user
+   * means his own, unless he names an owner, an array, numbers, or a queue that he manages.
+   */
   many: z
     .strictObject({
       do: z.enum(['kill', 'hold', 'release', 'change', 'retry']),
@@ -242,6 +245,8 @@ export interface TaskView {
   readonly name: string;
   readonly state: TaskState;
   readonly request: TaskRequest;
+  /** It is another's: `request` says only when and where it runs, and there are no messages. */
+  readonly withheld?: true;
   readonly brought?: BroughtView;
   /** Of one that was submitted with `notify`. */
   readonly notification?: NotificationView;

@@ -41,7 +41,9 @@ const agentId = z.string().min(1).max(128);
 /** By the last token of the subject. Unknown fields are refused by name. */
 export const volumeRequests = {
   create: z.strictObject({
-    name: volumeName.describe('Unique in the cluster; the same request again changes nothing'),
+    name: volumeName.describe(
+      'Unique among those of its owner; the same request again changes nothing',
+    ),
     sizeMiB: z
       .number()
       .min(1)
@@ -56,7 +58,7 @@ export const volumeRequests = {
     limit: z.int().min(1).max(limits.listPage).default(100).describe('Volumes in a page, at most'),
   }),
   remove: z.strictObject({
-    name: z.string().min(1).max(200).describe('Its name, or its `id`'),
+    name: z.string().min(1).max(200).describe("Its name, NAME@OWNER for another's, or its `id`"),
   }),
 } as const;
 export type VolumeRequestName = keyof typeof volumeRequests;
@@ -66,6 +68,7 @@ export interface VolumeView {
   readonly id: string;
   /** Of a framework's volume: `disk.persistence.id`. */
   readonly name: string;
+  readonly owner: string;
   /** Only of a framework's volume. */
   readonly role?: string;
   readonly agentId: string;

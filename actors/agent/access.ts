@@ -20,6 +20,7 @@ export interface Access {
 }
 
 interface AccessParts extends AgentPorts {
+  readonly cluster: string;
   readonly subjects: Subjects;
   readonly agentId: string;
   readonly attempts: Attempts;

@@ -1,15 +1,16 @@
 /** Whom an attempt runs as: the account that it names, or else its framework's, or else its owner's. */
-import { type Account, canRunAs } from '../../protocol/accounts.ts';
+import { type Account, canRunAs, isRoot } from '../../protocol/accounts.ts';
 import type { MasterOrders } from '../../protocol/orders.ts';
 import type { Status } from './status-updates.ts';
 import type { OrderedTask } from './task-process.ts';
 
 /** The task with its account named, unless that is `own`, the agent's; or why it may not run here. */
 export function withAccount(
-  task: OrderedTask,
-  { ownerAccount, frameworkAccount }: MasterOrders['launch'],
+  ordered: OrderedTask,
+  { owner, ownerAccount, frameworkAccount }: MasterOrders['launch'],
   own: Account | undefined,
 ): OrderedTask | Status {
+  const task = owner === undefined ? ordered : { ...ordered, owner };
   const { command } = task.info;
   const user = command?.user ?? frameworkAccount ?? ownerAccount;
   if (user === undefined || command === undefined) return task;
@@ -18,7 +19,12 @@ export function withAccount(
       `the agent runs as "${own!.name}", and only one that runs as root can start a task as "${user}"`,
     );
   // Any other account may be a way to root, as one in the group of Docker is.
-  if (own?.uid === 0 && ownerAccount !== undefined && user !== ownerAccount)
+  // `local` may name the account of an agent without root: he has set that agent up.
+  if (
+    (own?.uid === 0 || owner !== undefined) &&
+    !isRoot(ownerAccount ?? 'root') &&
+    user !== ownerAccount
+  )
     return refused(
       `its owner is "${ownerAccount}", and only tasks of root may run as somebody else ("${user}")`,
     );

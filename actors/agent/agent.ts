@@ -152,6 +152,7 @@ export class AgentActor implements Actor {
       ...{ ...ports, log: this.log, subjects: this.subjects, ownAccount: options.account?.name },
       ...{ attempts: this.attempts, updates: this.updates, sandboxes: this.sandboxes },
       agentId,
+      cluster: options.cluster,
       followIntervalMs: this.timing.followIntervalMs,
     });
     this.registration = new Registration({

@@ -87,8 +87,8 @@ function handlersOf(parts: OrdersParts): Handlers<MasterOrders> {
       const read = output.read(attemptId, stream, offset, length);
       say(masterId, { type: 'outputRead', requestId, ...read });
     },
-    follow: ({ masterId, requestId, attemptId, taskId, leaseMs }) => {
-      const following = output.follow(attemptId, taskId, leaseMs);
+    follow: ({ masterId, requestId, attemptId, taskId, leaseMs, listeners }) => {
+      const following = output.follow(attemptId, taskId, leaseMs, listeners);
       say(masterId, { type: 'following', requestId, ...following });
     },
     attach: ({ masterId, requestId, attemptId }) =>
@@ -106,9 +106,9 @@ function handlersOf(parts: OrdersParts): Handlers<MasterOrders> {
       }
       say(masterId, { type: 'signalled', requestId, found: attempt !== undefined });
     },
-    lookAtFolder: ({ masterId, requestId, path, mark }) =>
-      processes.lookAtFolder(path, mark, (print) =>
-        say(masterId, { type: 'folderSeen', requestId, ...(print !== undefined && { print }) }),
+    lookAtFolder: ({ masterId, requestId, path, mark, account }) =>
+      processes.lookAtFolder({ path, mark, account }, (seen) =>
+        say(masterId, { type: 'folderSeen', requestId, ...seen }),
       ),
   };
 }

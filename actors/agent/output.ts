@@ -5,7 +5,8 @@
 import { dataForJson, encode, wholeCharacters } from '../../protocol/codec.ts';
 import type { AttemptId, TaskId } from '../../protocol/ids.ts';
 import { limits } from '../../protocol/limits.ts';
-import type { Subjects } from '../../protocol/subjects.ts';
+import { LOCAL_USER } from '../../protocol/owners.ts';
+import { type Subjects, subjectsOf } from '../../protocol/subjects.ts';
 import type { OutputChunk } from '../../protocol/task-api.ts';
 import type { Clock, Timer, Transport } from '../actor.ts';
 import type { Processes } from '../processes.ts';
@@ -24,7 +25,7 @@ export interface OutputOptions {
   readonly processes: Processes;
   readonly transport: Transport;
   readonly clock: Clock;
-  readonly subjects: Subjects;
+  readonly cluster: string;
   readonly followIntervalMs: number;
   /** Which attempt is meant: a master may ask for the latest one of a task (protocol/latest-attempt.ts). */
   readonly find: (asked: AttemptId) => AttemptId;
@@ -37,7 +38,8 @@ export interface OutputOptions {
 
 interface Followed {
   readonly taskId: TaskId;
-  leaseEndsMs: number;
+  /** By owner: when his lease ends. */
+  readonly leases: Map<string, { readonly subjects: Subjects; readonly endsMs: number }>;
   readonly offsets: Record<Stream, number>;
 }
 
@@ -77,9 +79,10 @@ export class Output {
     asked: AttemptId,
     taskId: TaskId,
     leaseMs: number,
+    listeners: readonly string[] = [LOCAL_USER],
   ): { found: boolean; stdoutOffset: number; stderrOffset: number } {
     const attemptId = this.options.find(asked);
-    const leaseEndsMs = this.options.clock.monotonicMs() + Math.min(leaseMs, limits.followLeaseMs);
+    const endsMs = this.options.clock.monotonicMs() + Math.min(leaseMs, limits.followLeaseMs);
     let followed = this.followed.get(attemptId);
     if (followed === undefined) {
       const sizes = {
@@ -91,11 +94,12 @@ export class Output {
       if (!found || this.followed.size >= FOLLOWED_MAX)
         return { found: false, stdoutOffset: 0, stderrOffset: 0 };
       const offsets = { stdout: sizes.stdout ?? 0, stderr: sizes.stderr ?? 0 };
-      followed = { taskId, leaseEndsMs, offsets };
+      followed = { taskId, leases: new Map(), offsets };
       this.followed.set(attemptId, followed);
       this.arm();
     }
-    followed.leaseEndsMs = leaseEndsMs;
+    for (const owner of listeners)
+      followed.leases.set(owner, { subjects: subjectsOf(this.options.cluster, owner), endsMs });
     return {
       found: true,
       stdoutOffset: followed.offsets.stdout,
@@ -141,7 +145,10 @@ export class Output {
   }
 
   private look(attemptId: AttemptId, followed: Followed): void {
-    if (this.options.clock.monotonicMs() > followed.leaseEndsMs) {
+    const nowMs = this.options.clock.monotonicMs();
+    for (const [owner, { endsMs }] of followed.leases)
+      if (nowMs > endsMs) followed.leases.delete(owner);
+    if (followed.leases.size === 0) {
       this.followed.delete(attemptId);
       return;
     }
@@ -185,8 +192,9 @@ export class Output {
   }
 
   private publish(followed: Followed, stream: Stream, chunk: OutputChunk): void {
-    const { transport, subjects } = this.options;
-    transport.publish(subjects.taskLogs(followed.taskId, stream), encode(chunk, 'json'));
+    const bytes = encode(chunk, 'json');
+    for (const { subjects } of followed.leases.values())
+      this.options.transport.publish(subjects.taskLogs(followed.taskId, stream), bytes);
   }
 
   /** In bytes; undefined where there is no such file. */

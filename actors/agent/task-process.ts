@@ -21,6 +21,8 @@ import type { GivenVolume } from './volumes/given.ts';
 export interface OrderedTask {
   readonly attemptId: AttemptId;
   readonly info: TaskInfo;
+  /** Missing for `local`. */
+  readonly owner?: string;
   readonly executor: ExecutorName | 'custom';
   readonly volumes?: readonly GivenVolume[];
   readonly origin?: Origin;

@@ -93,6 +93,7 @@ export class Kernel {
   readonly writes: Writes;
   readonly coords: CoordStates;
   readonly timing: MasterTiming;
+  readonly cluster: string;
   readonly subjects: Subjects;
   readonly orders: Orders;
   readonly offers: Offers;
@@ -131,9 +132,18 @@ export class Kernel {
     this.transport = transport;
     this.epoch = candidate.token as number as Epoch;
     this.log = ports.log.child({ epoch: this.epoch });
+    this.cluster = options.cluster;
     this.subjects = subjectsOf(options.cluster);
     const { digest, ownerAccount: localAccount } = options;
-    this.people = new People({ clock, random, log: this.log, digest, localAccount });
+    this.people = new People({
+      clock,
+      random,
+      log: this.log,
+      digest,
+      localAccount,
+      changed: () => this.frameworks.followRights(),
+    });
+    const { people } = this;
     this.audit = new Audit(clock, this.log);
     const policy = policies[options.policy ?? 'fcfs']({ roles: this.roles, isStrict: false });
     this.allocator = new Allocator(this.ledger, policy, settings.least);
@@ -187,13 +197,14 @@ export class Kernel {
       },
     });
     const { life } = this;
-    const volumes = new Volumes({ clock, random, log, ledger, agents, orders, afterwards });
+    const volumes = new Volumes({ people, clock, random, log, ledger, agents, orders, afterwards });
     const executors = new Executors({ clock, launches, life, orders, volumes, afterwards });
     this.volumes = volumes;
     this.reservationKeeper = new ReservationKeeper({ log, ledger, offers, volumes });
     this.executors = executors;
     this.preempting = new Preempting({ clock, log, allocator, ledger, offers, launches, life });
     this.frameworks = new Frameworks({
+      people,
       chronicle,
       clock,
       random,
@@ -226,7 +237,7 @@ export class Kernel {
       offers,
       life,
       orders,
-      ownerAccount: options.ownerAccount,
+      accountOf: (owner) => people.accountOf(owner),
       executor: options.executor ?? 'process',
       orderFields: (launch) => executors.orderFields(launch),
       isHeard,
@@ -265,6 +276,7 @@ export class Kernel {
     });
     this.machines = machines;
     this.relay = new OutputRelay({
+      cluster: options.cluster,
       machines,
       clock,
       subjects,
@@ -316,14 +328,15 @@ export class Kernel {
     const launching = new Launching({ clock, agents, ledger, launches, volumes, orderLaunch });
     this.calls = new Calls({
       // What no agent could run as the account that it names goes to any, which refuses it and says why.
-      accountOf: (named) => {
-        if (named === undefined) return options.ownerAccount;
+      accountOf: (named, owner) => {
+        if (named === undefined) return people.accountOf(owner);
         return isSettled() && agents.noneRunsAs(named) ? undefined : named;
       },
       clock,
+      people,
       allocator,
       frameworks,
-      accepting: new Accepting({ ...offering, volumes, launching, operations }),
+      accepting: new Accepting({ ...offering, people, volumes, launching, operations }),
       reconciling: new Reconciling({ clock, agents, maintenance }),
       inverseOffers: this.inverseOffers,
       offerTimes,

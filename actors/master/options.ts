@@ -17,7 +17,7 @@ export interface MasterOptions {
   readonly version: string;
   /** `user:password` of the system for the scheme digest: guards the system's znodes. */
   readonly digest: string;
-  /** Of the owner `local`, whose all tasks are; undefined for root. */
+  /** Of the owner `local`; undefined for root. */
   readonly ownerAccount?: string | undefined;
   /** How agents run attempts; `noop` ends at once and measures the scheduler. */
   readonly executor?: ExecutorName;

@@ -6,6 +6,7 @@
 import type { ClusterState, Metrics } from '../../protocol/cluster-api.ts';
 import { assert } from '../../protocol/errors.ts';
 import type { FrameworkId } from '../../protocol/ids.ts';
+import { LOCAL_USER } from '../../protocol/owners.ts';
 import type { Subscription } from '../actor.ts';
 import { type BundledFramework, oneAfterAnother, type WriteGroup } from '../bundled.ts';
 import { systemAcl } from '../client/system-acl.ts';
@@ -19,6 +20,7 @@ import { Kernel, type KernelParts } from './kernel.ts';
 import type { Launch } from './launches/launch.ts';
 import type { Counts, LeaderFacts } from './metrics/prometheus.ts';
 import { routesOfAgents, routesOfOperators, routesOfVolumes } from './operators/routes.ts';
+import { Privacy } from './people/privacy.ts';
 import { routesOfPeople } from './people/routes.ts';
 import { Recovery } from './recovery.ts';
 import { VolumeKeeper } from './volumes/volume-keeper.ts';
@@ -38,6 +40,7 @@ export class Term {
   readonly door: NatsDoor;
   private readonly parts: TermParts;
   private readonly recovery: Recovery;
+  private readonly privacy: Privacy;
   private readonly bundled: readonly Bundled[];
   private readonly acl: ReturnType<typeof systemAcl>;
   /** Wall time of the election. */
@@ -55,6 +58,8 @@ export class Term {
     const afterwards = (effect: () => void) => writes.afterwards(effect);
     this.sinceMs = clock.wallMs();
     this.acl = systemAcl(options.digest);
+    const privacy = new Privacy({ client, clock, log, people, acl: this.acl, afterwards });
+    this.privacy = privacy;
     this.bundled = options.bundled.map((make) => {
       const link = new BundledLink((framework, call, respond, refuse) =>
         this.kernel.calls.carryOut(
@@ -71,17 +76,28 @@ export class Term {
         link,
         client,
         acl: this.acl,
+        privateAcl: () => privacy.acl,
+        askerOf: (owner) => people.inNameOf(owner),
+        accountOf: (owner) => people.accountOf(owner),
         afterwards,
         backlog: () => writes.backlog(),
         seal,
-        checkVolumes: (named) => volumes.check(named),
+        checkVolumes: (named, owner) => volumes.check(named, owner),
         folders,
         planted,
       });
       return { framework, link };
     });
-    const taskWithVolume = (name: string) => this.mainFramework().taskWithVolume(name);
-    const volumeKeeper = new VolumeKeeper({ ledger, agents, offers, volumes, taskWithVolume });
+    const taskWithVolume = (name: string, owner: string) =>
+      this.mainFramework().taskWithVolume(name, owner);
+    const volumeKeeper = new VolumeKeeper({
+      ledger,
+      agents,
+      offers,
+      volumes,
+      people,
+      taskWithVolume,
+    });
     this.door = new NatsDoor({
       cluster: options.cluster,
       epoch,
@@ -105,7 +121,7 @@ export class Term {
       clock,
       log,
       frameworks: this.kernel.frameworks,
-      keepers: [this.kernel.operators, this.kernel.schedule, people, audit],
+      keepers: [this.kernel.operators, this.kernel.schedule, people, audit, privacy],
       reservations: ledger.reservations,
       isBundled: (id) => this.isBundled(id),
       done: (found) => this.recovered(found),
@@ -153,6 +169,7 @@ export class Term {
     const { kernel } = this;
     kernel.ended = true;
     this.recovery.cancel();
+    this.privacy.end();
     this.messages?.unsubscribe();
     kernel.machines.end();
     kernel.writes.end();
@@ -224,8 +241,9 @@ export class Term {
       kernel.ledger.reservations.takeChanges(this.acl),
       ...this.bundled.map(({ framework }) => framework.takeChanges()),
       frameworks.records,
-      kernel.launches.takeChanges(this.acl),
+      kernel.launches.takeChanges(this.privacy.acl),
       frameworks.ends,
+      this.privacy.takeChanges(),
     ]);
   }
 
@@ -263,6 +281,7 @@ export class Term {
     for (const { framework, link } of this.bundled)
       kernel.frameworks.subscribe(
         { framework_info: framework.info },
+        kernel.people.inNameOf(LOCAL_USER),
         (found) => {
           link.framework = found;
           return link;

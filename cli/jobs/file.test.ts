@@ -32,7 +32,9 @@ test.each(['utf8', 'utf16le'] as const)(
   async (encoding) => {
     const bytes = Buffer.from(`\ufeff${example.replaceAll('\n', '\r\n')}`, encoding);
     const { submitted } = await submit(bytes, '--notify', 'http://hook');
-    const [fetch, check, report] = submitted.map((one) => idOfKey(String(one.idempotencyKey)));
+    const [fetch, check, report] = submitted.map((one) =>
+      idOfKey(String(one.idempotencyKey), 'local'),
+    );
     expect(submitted).toMatchObject([
       { name: 'fetch', resources: { mem: 64 }, notify: 'http://hook' },
       { dependsOn: [{ taskId: fetch, elements: 'same' }] },

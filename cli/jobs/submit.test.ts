@@ -28,7 +28,7 @@ class Master {
     const error = this.refuse(request);
     if (error !== undefined) throw error;
     this.accepted.push(request.name);
-    return { taskId: idOfKey(request.idempotencyKey!), state: 'TASK_QUEUED' as const };
+    return { taskId: idOfKey(request.idempotencyKey!, 'local'), state: 'TASK_QUEUED' as const };
   };
   pause = async () => {
     this.pauses += 1;
@@ -43,7 +43,7 @@ test('each task gets the ids of those it depends on, and a key that makes a repe
   });
   const master = new Master();
   const submitted = await submitJob(job, 'run1', master);
-  const [a, b, c] = ['run1/a', 'run1/b', 'own'].map(idOfKey);
+  const [a, b, c] = ['run1/a', 'run1/b', 'own'].map((key) => idOfKey(key, 'local'));
   expect(
     master.requests.map(({ name, dependsOn, idempotencyKey }) => ({
       name,

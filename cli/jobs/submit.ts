@@ -4,6 +4,7 @@
  */
 import { idOfKey } from '../../actors/framework/tasks/identity.ts';
 import { MesozooError } from '../../protocol/errors.ts';
+import { LOCAL_USER } from '../../protocol/owners.ts';
 import type { TaskReplies } from '../../protocol/task-api.ts';
 import type { SubmitInput } from '../../protocol/task-request.ts';
 import type { TaskState } from '../../protocol/task-states.ts';
@@ -16,6 +17,8 @@ export interface SubmittedTask {
 }
 
 export interface SubmitParts {
+  /** Who submits: the ids of keys are his own. */
+  readonly owner?: string;
   submit(request: SubmitInput): Promise<TaskReplies['submit']>;
   /** Resolves for a task that has ended, too. */
   kill?(taskId: string): Promise<void>;
@@ -104,7 +107,9 @@ class JobSubmission {
         idempotencyKey: `${this.run}/${task.name}`,
         ...task.request,
         dependsOn: task.dependsOn.map(({ task: name, ...how }) => {
-          const taskId = this.submitted.get(name)?.taskId ?? idOfKey(`${this.run}/${name}`);
+          const taskId =
+            this.submitted.get(name)?.taskId ??
+            idOfKey(`${this.run}/${name}`, this.parts.owner ?? LOCAL_USER);
           return how.when === undefined ? taskId : { taskId, ...how };
         }),
       });

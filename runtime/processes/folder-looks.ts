@@ -1,8 +1,10 @@
-/** Looks whether a folder is on this machine, and which one it is. */
-import { lstat, stat, unlink } from 'node:fs';
-import { join } from 'node:path';
+/** Looks whether a folder is on this machine, and which one it is: for a user with his rights. */
+import type { Processes } from '../../actors/processes.ts';
+import { folderPrint, removeMark } from '../task-files/folder-marks.ts';
+import { Readers } from '../task-files/readers.ts';
 
-type Seen = (print: string | undefined) => void;
+type Look = Parameters<Processes['lookAtFolder']>[0];
+type Seen = Parameters<Processes['lookAtFolder']>[1];
 
 /**
  * A remote file system may never answer, and each question that waits for one holds one of Node's four threads: the others
@@ -14,49 +16,49 @@ const WAITING_MAX = 1000;
 const MARK_KEPT_MS = 600_000;
 
 export class FolderLooks {
+  private readonly readers = new Readers();
   private readonly waiting: (() => void)[] = [];
   private under = 0;
 
-  /** `seen` gets the print of protocol/task-info.ts, or undefined where the folder, or the file `mark` in it, is not there. */
-  look(path: string, mark: string | undefined, seen: Seen): void {
-    if (this.waiting.length >= WAITING_MAX) setImmediate(seen, undefined);
-    else this.waiting.push(() => this.begin(path, mark, seen));
+  look(look: Look, seen: Seen): void {
+    if (this.waiting.length >= WAITING_MAX) setImmediate(seen, {});
+    else this.waiting.push(() => this.begin(look, seen));
     this.next();
+  }
+
+  close(): void {
+    this.readers.close();
   }
 
   private next(): void {
     if (this.under < AT_ONE_TIME) this.waiting.shift()?.();
   }
 
-  private begin(path: string, mark: string | undefined, seen: Seen): void {
+  private begin(look: Look, seen: Seen): void {
     this.under += 1;
-    const end: Seen = (print) => {
-      this.under -= 1;
-      this.next();
-      seen(print);
-    };
-    if (mark === undefined) {
-      printOf(path, end);
-      return;
-    }
-    const file = join(path, mark);
-    lstat(file, (error) => {
-      if (error !== null) {
-        end(undefined);
-        return;
-      }
-      setTimeout(() => unlink(file, () => undefined), MARK_KEPT_MS).unref();
-      printOf(path, end);
-    });
+    void this.printOf(look)
+      .then(
+        (print) => (print === undefined ? {} : { print }),
+        (error: Error) => ({ problem: error.message }),
+      )
+      .then((found) => {
+        this.under -= 1;
+        this.next();
+        seen(found);
+      });
   }
-}
 
-function printOf(path: string, seen: Seen): void {
-  stat(path, { bigint: true }, (error, found) =>
-    seen(
-      error === null && found.isDirectory()
-        ? `${found.ino}:${found.ctimeNs}:${found.mtimeNs}`
-        : undefined,
-    ),
-  );
+  /** Rejects where the agent cannot become the account. */
+  private async printOf({ path, mark, account }: Look): Promise<string | undefined> {
+    const read = (await this.readers.otherUser(account)) && this.readers.as(account);
+    const print = await (read ? read('folderPrint', path, mark) : folderPrint(path, mark));
+    if (print === undefined || mark === undefined) return print;
+    const remove = async () => {
+      // Mostly it has gone, and that is not worth a process.
+      if ((await folderPrint(path, mark)) === undefined) return;
+      await (read ? read('removeMark', path, mark) : removeMark(path, mark));
+    };
+    setTimeout(() => remove().catch(() => undefined), MARK_KEPT_MS).unref();
+    return print;
+  }
 }

@@ -113,7 +113,9 @@ it('a folder that is gone is named, and nothing is started', async () => {
 
 it('a folder is known by a mark in it, and has one print wherever it is seen', async () => {
   const look = (path: string, mark?: string) =>
-    new Promise<string | undefined>((done) => processes.lookAtFolder(path, mark, done));
+    new Promise<string | undefined>((done) =>
+      processes.lookAtFolder({ path, mark }, ({ print }) => done(print)),
+    );
   const mark = `.mesozoo-${'a'.repeat(32)}`;
   expect(await look(folder, mark)).toBeUndefined();
   writeFileSync(join(folder, mark), '');

@@ -226,6 +226,7 @@ export class LinuxProcesses implements Processes {
     this.adopted.stop();
     for (const family of this.families.values()) family.close();
     this.wrappers.close();
+    this.folders.close();
   }
 
   // ── Launching ─────────────────────────────────────────────────────────────────────────────────────────────

@@ -4,6 +4,7 @@
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { type ErrorBody, MesozooError } from '../../protocol/errors.ts';
+import { ownAccount } from '../own-account.ts';
 import { type User, Users } from '../processes/users.ts';
 import { programStart } from '../programs.ts';
 import type { reading } from './reading.ts';
@@ -32,6 +33,7 @@ const HANGS_MS = 60_000;
 export class Readers {
   private readonly users = new Users();
   private readonly byUid = new Map<number | undefined, Reader>();
+  private readonly own = ownAccount();
   private isClosed = false;
 
   /** Without an account: as the agent's own. */
@@ -51,7 +53,8 @@ export class Readers {
 
   /** Undefined for the agent's own. Rejects with NO_FILE for one that it cannot become. */
   async otherUser(account: string | undefined): Promise<User | undefined> {
-    if (account === undefined) return undefined;
+    // Its own need not be in any list of accounts.
+    if (account === undefined || account === this.own) return undefined;
     const user = await new Promise<User | { failure: string }>((done) =>
       this.users.find(account, done),
     );

@@ -20,6 +20,7 @@ import { limits } from '../../protocol/limits.ts';
 import type { FileEntry, FilePiece, FileReplies } from '../../protocol/task-files.ts';
 import { droppedBytes } from '../processes/output-file.ts';
 import { isFull } from './failures.ts';
+import { folderPrint, removeMark } from './folder-marks.ts';
 import { listSandbox, readSandbox } from './sandbox-reading.ts';
 
 /** The task's folder, if it has one, and its sandbox: a path is looked for in this order. */
@@ -31,6 +32,9 @@ const PROBE_BYTES = 4096;
 
 /** Each rejects with NO_FILE, or with what the system says. */
 export const reading = {
+  folderPrint,
+  removeMark,
+
   async list(roots: Roots, path: string, after = ''): Promise<FileReplies['list']> {
     const found = await find(roots, path);
     const entry = entryOf(basename(path), await stat(found));

@@ -135,9 +135,9 @@ export class MachineProcesses {
         if (life.mayCall()) soon(() => handlers.ended({ exitCode: 127 }));
         return { ...closedPipe, resize: () => undefined, signal: () => undefined };
       },
-      lookAtFolder: (path, mark, seen) => {
+      lookAtFolder: ({ path, mark }, seen) => {
         const print = this.folders.get(mark === undefined ? path : `${path}/${mark}`);
-        soon(() => seen(print));
+        soon(() => seen({ print }));
       },
       listSandboxes: () => [...this.sandboxes.keys()].sort(),
       // Scripts write next to nothing.

@@ -293,9 +293,9 @@ export class FakeProcesses implements Processes {
     return pipe;
   }
 
-  lookAtFolder(path: string, mark: string | undefined, seen: (print?: string) => void): void {
+  lookAtFolder(...[{ path, mark }, seen]: Parameters<Processes['lookAtFolder']>): void {
     const print = this.folders.get(mark === undefined ? path : `${path}/${mark}`);
-    this.clock.soon(() => seen(print));
+    this.clock.soon(() => seen({ print }));
   }
 
   listSandboxes(): readonly string[] {

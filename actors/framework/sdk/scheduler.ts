@@ -258,14 +258,15 @@ export class Scheduler {
    * the topic; only a bundled framework chooses it.
    */
   followOutput(
-    of: { taskId: Id; agentId?: Id; topic?: string },
+    of: { taskId: Id; agentId?: Id; topic?: string; listeners?: string[] },
     answer: Answer<'FOLLOW_OUTPUT'>,
   ): void {
-    const { taskId, agentId, topic } = of;
+    const { taskId, agentId, topic, listeners } = of;
     const follow_output = {
       task_id: taskId,
       ...(agentId && { agent_id: agentId }),
       ...(topic && { topic }),
+      ...(listeners && { listeners }),
     };
     this.call({ type: 'FOLLOW_OUTPUT', follow_output }, answer);
   }

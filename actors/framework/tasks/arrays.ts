@@ -201,6 +201,7 @@ export class Arrays {
     const request = requestOf(array, position);
     const element: Task = {
       id: `${array.id}_${index}` as TaskId,
+      owner: array.owner,
       order: array.order,
       submittedAtMs: array.submittedAtMs,
       request,

@@ -10,6 +10,7 @@ let orders = 0;
 function taskOf(id: string, value: TaskPhase): Task {
   return {
     id: id as TaskId,
+    owner: 'local',
     order: ++orders,
     submittedAtMs: 0,
     request: submitRequest.parse({ name: 't', command: 'true' }),

@@ -4,11 +4,13 @@ import { MesozooError } from '../../../protocol/errors.ts';
 import type { TaskId } from '../../../protocol/ids.ts';
 import type { ExplainReply } from '../../../protocol/task-api.ts';
 import type { Clock } from '../../actor.ts';
+import type { Asker } from '../../asker.ts';
 import type { Scheduler } from '../sdk/scheduler.ts';
 import { arrayViewOf } from './arrays.ts';
 import type { TaskBook } from './book.ts';
 import { checksInWords } from './checks.ts';
 import { tellDependencies } from './dependencies.ts';
+import { mayLookInto } from './rights.ts';
 import { submittedAs, type Task } from './task.ts';
 import { missingFolder } from './translation.ts';
 
@@ -16,6 +18,7 @@ export interface ExplainParts {
   readonly book: TaskBook;
   readonly scheduler: Scheduler;
   readonly clock: Clock;
+  readonly asker: Asker;
 }
 type Explanation = Omit<ExplainReply, 'taskId' | 'state'>;
 
@@ -34,7 +37,8 @@ export function explainTask(
   const path = task.request.cwd ?? '';
   const isToStart = folderAgents !== undefined && !chart.isFinal && !chart.isActive;
   const folder = isToStart ? { path, agents: folderAgents } : undefined;
-  const common = { taskId: task.id, state: chart.state, ...(folder && { folder }) };
+  const isOpen = mayLookInto(parts.asker, task);
+  const common = { taskId: task.id, state: chart.state, ...(isOpen && folder && { folder }) };
   const of =
     task.chart.value === 'queued'
       ? { requestId: task.id }
@@ -47,11 +51,11 @@ export function explainTask(
       respond({
         ...common,
         ...known,
-        ...(result.ok && result.reply),
+        ...(result.ok && (isOpen ? result.reply : withoutPath(result.reply, path))),
         ...(folder &&
           result.ok &&
           isNowhere(missingFolder(path), result.reply) && {
-            why: `no agent that is there has the folder ${path}, in which it was submitted`,
+            why: `no agent that is there has the folder ${isOpen ? `${path}, ` : ''}in which it was submitted`,
           }),
         ...(result.ok && withoutExecutor(task, result.reply)),
       }),
@@ -81,6 +85,19 @@ function explainArray(
     );
 }
 
+/** The master quotes the reason that it was given for the constraint of the folder. */
+function withoutPath(reply: Partial<ExplainReply>, path: string): Partial<ExplainReply> {
+  const plain = (words: string) =>
+    words.replaceAll(missingFolder(path), 'it does not have its folder');
+  const { why, ruledOut, agents } = reply;
+  return {
+    ...reply,
+    ...(why !== undefined && { why: plain(why) }),
+    ...(ruledOut && { ruledOut: ruledOut.map((one) => ({ ...one, reason: plain(one.reason) })) }),
+    ...(agents && { agents: agents.map((one) => ({ ...one, lacks: one.lacks.map(plain) })) }),
+  };
+}
+
 function withoutExecutor({ request }: Task, reply: Partial<ExplainReply>) {
   const [needed] = containerConstraints(request);
   if (needed === undefined || !isNowhere(needed.because!, reply)) return undefined;
@@ -98,6 +115,7 @@ function isNowhere(because: string, { ruledOut = [], agentsSeen }: Partial<Expla
 
 function explanationOf(parts: ExplainParts, task: Task): Explanation {
   const { attempt } = task;
+  const isOpen = mayLookInto(parts.asker, task);
   const where =
     attempt && `attempt ${task.attempts} on agent ${attempt.agentId} (${attempt.hostname})`;
   switch (task.chart.value) {
@@ -138,7 +156,7 @@ function explanationOf(parts: ExplainParts, task: Task): Explanation {
         waitingFor: 'agent',
       };
     case 'running':
-      return { why: `${where} is running${checksInWords(task)}`, waitingFor: 'end' };
+      return { why: `${where} is running${isOpen ? checksInWords(task) : ''}`, waitingFor: 'end' };
     case 'killing':
       return { why: `${where} is being killed`, waitingFor: 'end' };
     case 'unreachable':
@@ -147,7 +165,7 @@ function explanationOf(parts: ExplainParts, task: Task): Explanation {
         waitingFor: 'agent',
       };
     default: {
-      const reason = task.message ?? task.reason;
+      const reason = (isOpen ? task.message : undefined) ?? task.reason;
       return { why: `it has ended${reason === undefined ? '' : `: ${reason}`}` };
     }
   }

@@ -11,6 +11,7 @@ import type { FileAccess, Granted, InputSource } from '../../../protocol/task-fi
 import type { Promised } from '../../../protocol/task-info.ts';
 import { type Dependency, dependenciesOf, SAME_ELEMENT } from '../../../protocol/task-request.ts';
 import type { Clock } from '../../actor.ts';
+import type { BundledParts } from '../../bundled.ts';
 import type { Seal } from '../../seal.ts';
 import type { TaskBook } from './book.ts';
 import { fileNameOf, outputFilesOf, type Run } from './file-names.ts';
@@ -21,6 +22,7 @@ export interface GrantParts {
   readonly clock: Clock;
   readonly seal: Seal;
   readonly subjects: Subjects;
+  readonly accountOf: BundledParts['accountOf'];
 }
 
 const PAGE_BYTES = 256 * 1024;
@@ -38,8 +40,9 @@ export function accessTo(parts: GrantParts, task: Task, rank: number): FileAcces
   const part = (attempt.parts ?? [attempt])[rank];
   if (part === undefined)
     throw new MesozooError('BAD_REQUEST', `rank: task ${id} has no part ${rank}`);
+  const user = request.user ?? parts.accountOf(task.owner);
   return access(parts, [part.agentId, part.hostname], {
-    ...{ to: 'attempt', attemptId: part.attemptId, user: request.user, folder: request.cwd },
+    ...{ to: 'attempt', attemptId: part.attemptId, user, folder: request.cwd },
     output: outputFilesOf({ number, request, attempt, rank }),
   });
 }

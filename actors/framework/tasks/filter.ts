@@ -1,11 +1,11 @@
 /** By what tasks are chosen for a list, wherever they are kept. */
-import { LOCAL_USER } from '../../../protocol/owners.ts';
 import { type Columns, comparisons, type HistoryQuery } from '../../history-store.ts';
 import { namePattern } from './name-pattern.ts';
 import type { Task } from './task.ts';
 
 export function columnsOf({
   id,
+  owner,
   order,
   element,
   request,
@@ -20,7 +20,7 @@ export function columnsOf({
     array: element?.array.id ?? '',
     name: request.name,
     queue: request.queue,
-    owner: LOCAL_USER,
+    owner,
     state: chart.state,
     agentId: attempt?.agentId ?? '',
     endedAtMs: chart.isFinal ? endedAtMs! : Number.POSITIVE_INFINITY,

@@ -5,16 +5,15 @@
  */
 import { MesozooError } from '../../../protocol/errors.ts';
 import type { AgentId } from '../../../protocol/ids.ts';
-import type { TaskRequest } from '../../../protocol/task-request.ts';
 import type { Clock } from '../../actor.ts';
-import type { FolderSearch } from '../../bundled.ts';
+import type { FolderFound, FolderSearch } from '../../bundled.ts';
 import { submittedAs, type Task } from './task.ts';
-
-type Found = (agents: readonly AgentId[], asked: number) => void;
 
 export interface FoldersParts {
   readonly clock: Clock;
   readonly search: FolderSearch;
+  /** With whose rights agents look for an owner's folder; undefined: with their own. */
+  readonly accountOf: (owner: string) => string | undefined;
   /** More agents have the folder of this waiting task. */
   readonly spread: (task: Task) => void;
 }
@@ -29,7 +28,7 @@ const FOLDERS_PER_LOOK = 16;
 export class TaskFolders {
   private readonly parts: FoldersParts;
   private readonly known = new Map<string, { agents: readonly AgentId[]; usedMs: number }>();
-  private readonly asked = new Map<string, Found[]>();
+  private readonly asked = new Map<string, FolderFound[]>();
   private lookedMs = 0;
 
   constructor(parts: FoldersParts) {
@@ -41,8 +40,8 @@ export class TaskFolders {
    * with how many were asked; then an error that it throws is for `refuse`.
    */
   whoHas(
-    { cwd, cwdMark }: TaskRequest,
-    found: (agents?: readonly AgentId[], asked?: number) => void,
+    { request: { cwd, cwdMark }, owner }: Pick<Task, 'request' | 'owner'>,
+    found: (agents?: readonly AgentId[], asked?: number, problem?: string) => void,
     refuse: (error: MesozooError) => void,
   ): void {
     if (cwd === undefined || cwdMark === undefined) {
@@ -50,16 +49,16 @@ export class TaskFolders {
       return;
     }
     const nowMs = this.parts.clock.monotonicMs();
-    const key = `${cwdMark} ${cwd}`;
+    const key = `${owner} ${cwdMark} ${cwd}`;
     const before = this.known.get(key);
     if (before !== undefined) {
       before.usedMs = nowMs;
       found(before.agents);
       return;
     }
-    const tell: Found = (agents, asked) => {
+    const tell: FolderFound = (...answer) => {
       try {
-        found(agents, asked);
+        found(...answer);
       } catch (error) {
         if (!(error instanceof MesozooError)) throw error;
         refuse(error);
@@ -72,10 +71,11 @@ export class TaskFolders {
     }
     const all = [tell];
     this.asked.set(key, all);
-    this.parts.search.find(cwd, cwdMark, (agents, asked) => {
+    const folder = { path: cwd, account: this.parts.accountOf(owner) };
+    this.parts.search.find(folder, cwdMark, (agents, asked, problem) => {
       this.asked.delete(key);
       if (agents.length > 0) this.known.set(key, { agents, usedMs: nowMs });
-      for (const each of all) each(agents, asked);
+      for (const each of all) each(agents, asked, problem);
     });
   }
 
@@ -90,7 +90,7 @@ export class TaskFolders {
     for (const task of inLine) {
       const { folderAgents } = submittedAs(task);
       if (folderAgents === undefined) continue;
-      const key = JSON.stringify([task.request.cwd, folderAgents]);
+      const key = JSON.stringify([task.owner, task.request.cwd, folderAgents]);
       const same = folders.get(key);
       if (same !== undefined) same.push(task);
       else if (folders.size < FOLDERS_PER_LOOK) folders.set(key, [task]);
@@ -99,8 +99,9 @@ export class TaskFolders {
   }
 
   private lookForMore(tasks: readonly Task[]): void {
-    const { request, folderAgents: known = [] } = submittedAs(tasks[0]!);
-    this.parts.search.findMore(request.cwd!, known, (more) => {
+    const { owner, request, folderAgents: known = [] } = submittedAs(tasks[0]!);
+    const folder = { path: request.cwd!, account: this.parts.accountOf(owner) };
+    this.parts.search.findMore(folder, known, (more) => {
       if (more.length === 0) return;
       for (const task of tasks) {
         submittedAs(task).folderAgents = [...known, ...more];
@@ -113,14 +114,20 @@ export class TaskFolders {
 /** Throws NO_FOLDER; UNAVAILABLE where there was nobody to ask, so that clients try again. */
 export function checkFound(
   path: string | undefined,
-  agents: readonly AgentId[] | undefined,
-  asked: number | undefined,
+  agents?: readonly AgentId[],
+  asked?: number,
+  problem?: string,
 ): void {
   if (agents?.length !== 0) return;
   if (asked === 0)
     throw new MesozooError(
       'UNAVAILABLE',
       `no agent is there yet that could have the folder ${path}`,
+    );
+  if (problem !== undefined)
+    throw new MesozooError(
+      'NO_FOLDER',
+      `no agent can enter the folder ${path} for you: ${problem}`,
     );
   throw new MesozooError(
     'NO_FOLDER',

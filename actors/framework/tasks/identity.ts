@@ -1,13 +1,18 @@
 /** Ids of tasks: derived from the idempotency key where there is one, else from the name. */
 import { createHash } from 'node:crypto';
 import type { AttemptId, TaskId } from '../../../protocol/ids.ts';
+import { LOCAL_USER } from '../../../protocol/owners.ts';
 import type { TaskRequest } from '../../../protocol/task-request.ts';
 import type { Random } from '../../actor.ts';
 import type { Task } from './task.ts';
 
-/** The same key makes the same id, under every leader. 64 bits tell the tasks that are kept apart; two keys of one id conflict. */
-export function idOfKey(idempotencyKey: string): TaskId {
-  const hash = createHash('sha256').update(idempotencyKey).digest('hex');
+/**
+ * The same key of the same owner makes the same id, under every leader. 64 bits tell the tasks that are kept apart; two
+ * keys of one id conflict.
+ */
+export function idOfKey(idempotencyKey: string, owner: string): TaskId {
+  const key = owner === LOCAL_USER ? idempotencyKey : `${owner}\0${idempotencyKey}`;
+  const hash = createHash('sha256').update(key).digest('hex');
   return `key-${hash.slice(0, 16)}` as TaskId;
 }
 
@@ -20,11 +25,11 @@ export function freshId(name: string, random: Random): TaskId {
 }
 
 export function taskIdOf(
-  request: TaskRequest,
+  { request, owner }: Pick<Task, 'request' | 'owner'>,
   random: Random,
   isTaken: (id: TaskId) => boolean,
 ): TaskId {
-  if (request.idempotencyKey !== undefined) return idOfKey(request.idempotencyKey);
+  if (request.idempotencyKey !== undefined) return idOfKey(request.idempotencyKey, owner);
   for (;;) {
     const id = freshId(request.name, random);
     if (!isTaken(id)) return id;

@@ -43,7 +43,7 @@ export interface LifeParts {
   readonly joinLine: (task: Task) => void;
   readonly leaveLine: (task: Task) => void;
   /** Publishes after everything so far is decided. */
-  readonly tell: (event: TaskEvent) => void;
+  readonly tell: (event: TaskEvent, owner: string) => void;
   readonly orderLaunch: (task: Task) => void;
   readonly orderKill: (task: Task) => void;
   readonly concluded: (task: Task) => void;
@@ -345,7 +345,7 @@ export class TaskLife {
 
   private tell(task: Task, fact: Fact, attemptId: string | undefined): void {
     const { healthy, ready } = (attemptId && task.attempt) || {};
-    this.parts.tell({
+    const event = {
       taskId: task.id,
       name: task.request.name,
       state: task.chart.state,
@@ -358,7 +358,8 @@ export class TaskLife {
       agentId: attemptId && task.attempt?.agentId,
       exitCode: fact.exitCode,
       signal: fact.signal,
-    });
+    };
+    this.parts.tell(event, task.owner);
   }
 }
 

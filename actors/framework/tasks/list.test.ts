@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import type { TaskId } from '../../../protocol/ids.ts';
 import { taskRequests } from '../../../protocol/task-api.ts';
 import { submitRequest } from '../../../protocol/task-request.ts';
+import { localAsker } from '../../master/testing/local-alone.ts';
 import { TaskBook } from './book.ts';
 import { newTaskChart } from './chart.ts';
 import { listTasks } from './list.ts';
@@ -12,6 +13,7 @@ function bookOf(...ids: string[]): TaskBook {
   for (const [index, id] of ids.entries())
     book.addRecovered({
       id: id as TaskId,
+      owner: 'local',
       order: index + 1,
       submittedAtMs: index,
       request: submitRequest.parse({ name: id, command: 'true' }),
@@ -28,7 +30,11 @@ function pages(book: TaskBook, filter: object): string[] {
   const found: string[] = [];
   let after: string | undefined;
   for (;;) {
-    const { tasks, more } = listTasks(book, taskRequests.list.parse({ ...filter, after }));
+    const { tasks, more } = listTasks(
+      book,
+      taskRequests.list.parse({ ...filter, after }),
+      localAsker,
+    );
     found.push(tasks.map(({ taskId }) => taskId).join(''));
     after = tasks.at(-1)?.taskId;
     if (!more) return found;
@@ -53,7 +59,9 @@ test('a page equals the beginning of the whole list, sorted', () => {
   const ids = Array.from({ length: 500 }, (_, index) => `t${(index * 7919) % 500}`);
   const book = bookOf(...ids);
   const firstOf = (order: string) =>
-    listTasks(book, taskRequests.list.parse({ order, limit: 40 })).tasks.map((t) => t.taskId);
+    listTasks(book, taskRequests.list.parse({ order, limit: 40 }), localAsker).tasks.map(
+      (t) => t.taskId,
+    );
   expect(firstOf('id')).toEqual([...ids].sort().slice(0, 40));
   expect(firstOf('oldest')).toEqual(ids.slice(0, 40));
   expect(firstOf('newest')).toEqual([...ids].reverse().slice(0, 40));
@@ -62,7 +70,9 @@ test('a page equals the beginning of the whole list, sorted', () => {
 test('a page after a task that is gone goes on by id, and is refused by submission', () => {
   const book = bookOf('a', 'c');
   const list = (order: string) =>
-    listTasks(book, taskRequests.list.parse({ order, after: 'b' })).tasks.map((t) => t.taskId);
+    listTasks(book, taskRequests.list.parse({ order, after: 'b' }), localAsker).tasks.map(
+      (t) => t.taskId,
+    );
   expect(list('id')).toEqual(['c']);
   expect(() => list('newest')).toThrow(/there is no task b any more/);
 });

@@ -6,10 +6,11 @@ import type { TaskId } from '../../../protocol/ids.ts';
 import { limits } from '../../../protocol/limits.ts';
 import type { TaskReplies, taskRequests } from '../../../protocol/task-api.ts';
 import { isFinal } from '../../../protocol/task-states.ts';
+import type { Asker } from '../../asker.ts';
 import { comparisons, type HistoryQuery, type Place } from '../../history-store.ts';
 import type { TaskBook } from './book.ts';
 import { columnsOf, matcherOf } from './filter.ts';
-import { viewOf } from './task.ts';
+import { viewFor } from './rights.ts';
 
 type Filter = z.output<(typeof taskRequests)['list']>;
 type Comparison = (a: Place, b: Place) => number;
@@ -18,7 +19,7 @@ type Comparison = (a: Place, b: Place) => number;
 const PAGE_BYTES = limits.natsPayloadBytes / 2;
 
 /** Throws NO_HISTORY, and NO_TASK where the page should begin after a task whose place is not known any more. */
-export function listTasks(book: TaskBook, filter: Filter): TaskReplies['list'] {
+export function listTasks(book: TaskBook, filter: Filter, asker: Asker): TaskReplies['list'] {
   const page = pageOf(book, { ...filter, after: placeAfter(book, filter) });
   const tasks: TaskReplies['list']['tasks'] = [];
   let bytes = 0;
@@ -26,7 +27,7 @@ export function listTasks(book: TaskBook, filter: Filter): TaskReplies['list'] {
     const task = book.find(id as TaskId);
     // The history is just forgetting it.
     if (task === undefined) continue;
-    const view = viewOf(task);
+    const view = viewFor(asker, task);
     bytes += JSON.stringify(view).length;
     if (tasks.length > 0 && bytes > PAGE_BYTES) return { tasks, more: true };
     tasks.push(view);

@@ -3,6 +3,7 @@
 import type { z } from 'zod';
 import { MesozooError } from '../../../protocol/errors.ts';
 import type { TaskReplies, taskRequests } from '../../../protocol/task-api.ts';
+import type { Asker } from '../../asker.ts';
 import { toBeMade } from './arrays.ts';
 import type { TaskBook } from './book.ts';
 import { type ChangeParts, changeTask } from './change.ts';
@@ -10,6 +11,7 @@ import { findTask } from './explain.ts';
 import { columnsOf, matcherOf } from './filter.ts';
 import { holdTask } from './hold.ts';
 import { killTask } from './kill.ts';
+import { openTo } from './rights.ts';
 import type { Task } from './task.ts';
 
 export type Many = z.output<(typeof taskRequests)['many']>;
@@ -28,22 +30,24 @@ export interface Target {
 
 export interface SteeringParts extends ChangeParts {
   readonly book: TaskBook;
+  readonly asker: Asker;
   /** Once what has changed so far is decided; never, if the leadership ends first. */
   afterwards(effect: () => void): void;
 }
 
-/** Of those that have not ended; an array counts as one, unless its elements are asked for. Throws NO_TASK. */
+/** Of those that have not ended; an array counts as one, unless its elements are asked for. Throws NO_TASK, NOT_ALLOWED. */
 export function steerMany(
   parts: SteeringParts,
   request: Many,
   respond: (reply: TaskReplies['many']) => void,
 ): void {
-  const { book } = parts;
+  const { book, asker } = parts;
   const matches = matcherOf({ ...request, order: 'id', limit: 0 });
   const tasks = [...book.all()].filter((task) => !task.chart.isFinal && matches(columnsOf(task)));
   // The newest first: what is killed has not failed for its dependency a moment before.
   if (request.do === 'kill') tasks.reverse();
-  const array = request.array === undefined ? undefined : findTask(book, request.array);
+  const array =
+    request.array === undefined ? undefined : openTo(asker, findTask(book, request.array));
   // Elements that are no tasks yet wait too, and would take the places of those that are killed.
   const isRestMeant =
     request.do === 'kill' &&
@@ -67,6 +71,7 @@ export function steerEach(
   respond: (reply: TaskReplies['many']) => void,
 ): void {
   const act = ({ task, isOnlyRest }: Target) => {
+    openTo(parts.asker, task);
     if (request.dryRun) return task.id;
     if (isOnlyRest) parts.arrays.stop(task, () => undefined);
     else steer(parts, task, request);
@@ -84,6 +89,15 @@ export function steerEach(
       });
   };
   goOn();
+}
+
+/** "All" are a user's own, unless he names others. */
+export function meantBy(asker: Asker, request: Many): Many {
+  const { owner, array, numbers, search, queue } = request;
+  const mayBeOthers =
+    (owner ?? array ?? numbers ?? search) !== undefined ||
+    (queue === undefined ? asker.may('operate') : asker.may('manage', queue));
+  return mayBeOthers ? request : { ...request, owner: asker.name };
 }
 
 function steer(parts: ChangeParts, task: Task, request: Many): Task {

@@ -12,6 +12,7 @@ const NOW = 10_000;
 function taskIn(value: TaskPhase, queue = 'default', more: Partial<Task> = {}): Task {
   return {
     id: 't' as TaskId,
+    owner: 'local',
     order: 1,
     submittedAtMs: 1000,
     request: submitRequest.parse({ name: 't', command: 'true', queue }),

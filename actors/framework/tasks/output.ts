@@ -8,16 +8,22 @@ import type { AttemptView, TaskReplies } from '../../../protocol/task-api.ts';
 import type { Clock } from '../../actor.ts';
 import type { Respond } from '../../bundled.ts';
 import type { Scheduler } from '../sdk/scheduler.ts';
-import type { Attempt, Task } from './task.ts';
+import type { Task } from './task.ts';
 import { tryOf } from './tries.ts';
 
 type Refuse = (error: MesozooError) => void;
+
+interface Lease {
+  readonly rank: number;
+  readonly follower: string;
+  readonly untilMs: number;
+}
 
 export class Output {
   private readonly clock: Clock;
   private readonly scheduler: Scheduler;
   /** Until when somebody follows a part of a task, so that an attempt that is launched meanwhile is followed from its start. */
-  private readonly leases = new Map<Task, Map<number, number>>();
+  private readonly leases = new Map<Task, Map<string, Lease>>();
 
   constructor(clock: Clock, scheduler: Scheduler) {
     this.clock = clock;
@@ -49,7 +55,12 @@ export class Output {
   }
 
   /** A task that waits is followed once it starts. Refuses with NO_OUTPUT when it has ended and there is nobody to ask. */
-  follow(task: Task, rank: number, respond: Respond, refuse: Refuse): void {
+  follow(
+    task: Task,
+    { rank, follower }: Omit<Lease, 'untilMs'>,
+    respond: Respond,
+    refuse: Refuse,
+  ): void {
     checkRank(task, rank);
     const leaseMs = limits.followLeaseMs;
     const { isFinal, isActive } = task.chart;
@@ -63,15 +74,16 @@ export class Output {
       respond(reply);
     };
     if (!isFinal) {
-      const ofTask = this.leases.get(task) ?? new Map<number, number>();
-      this.leases.set(task, ofTask.set(rank, this.clock.monotonicMs() + leaseMs));
+      const ofTask = this.leases.get(task) ?? new Map<string, Lease>();
+      const untilMs = this.clock.monotonicMs() + leaseMs;
+      this.leases.set(task, ofTask.set(`${rank} ${follower}`, { rank, follower, untilMs }));
     }
     if (task.attempt === undefined || (!isActive && !isFinal)) {
       if (isFinal) throw noOutput(task);
       answer(0, 0);
       return;
     }
-    this.scheduler.followOutput(followed(task, task.attempt, rank), (result) => {
+    this.scheduler.followOutput(followed(task, rank, follower), (result) => {
       if (result.ok) answer(result.reply.stdout_offset, result.reply.stderr_offset);
       // Launched a moment ago: the lease sees to it.
       else if (result.error.code === 'NO_OUTPUT' && task.chart.value === 'staging') answer(0, 0);
@@ -122,15 +134,15 @@ export class Output {
 
   /** Call after a launch. */
   launched(task: Task): void {
-    for (const [rank, untilMs] of this.leases.get(task) ?? [])
+    for (const { rank, follower, untilMs } of this.leases.get(task)?.values() ?? [])
       if (untilMs > this.clock.monotonicMs())
-        this.scheduler.followOutput(followed(task, task.attempt!, rank), () => undefined);
+        this.scheduler.followOutput(followed(task, rank, follower), () => undefined);
   }
 
   tick(): void {
     const nowMs = this.clock.monotonicMs();
     for (const [task, ofTask] of this.leases) {
-      for (const [rank, untilMs] of ofTask) if (untilMs <= nowMs) ofTask.delete(rank);
+      for (const [key, { untilMs }] of ofTask) if (untilMs <= nowMs) ofTask.delete(key);
       if (ofTask.size === 0 || task.chart.isFinal) this.leases.delete(task);
     }
   }
@@ -150,8 +162,10 @@ function whose(attempt: AttemptView, rank: number) {
   return { taskId: { value: attemptId }, agentId: { value: agentId } };
 }
 
-function followed(task: Task, attempt: Attempt, rank: number) {
-  return { ...whose(attempt, rank), topic: outputTopic(task.id, rank) };
+/** Whoever manages its role cannot listen to its owner's subjects: he is told on his own. */
+function followed({ id, owner, attempt }: Task, rank: number, follower: string) {
+  const listeners = follower === owner ? [owner] : [owner, follower];
+  return { ...whose(attempt!, rank), topic: outputTopic(id, rank), listeners };
 }
 
 function noOutput(task: Task): MesozooError {

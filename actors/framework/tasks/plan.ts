@@ -1,10 +1,10 @@
 import type { AgentId } from '../../../protocol/ids.ts';
 import type { PlanReply } from '../../../protocol/task-api.ts';
-import type { TaskRequest } from '../../../protocol/task-request.ts';
 import type { Clock } from '../../actor.ts';
 import type { Scheduler } from '../sdk/scheduler.ts';
 import type { TaskBook } from './book.ts';
 import { checkDependencies, tellDependencies } from './dependencies.ts';
+import type { Task } from './task.ts';
 import { whenAndWhere } from './translation.ts';
 
 export interface PlanParts {
@@ -16,13 +16,13 @@ export interface PlanParts {
 /** Throws NO_DEPENDENCY. */
 export function planTask(
   { book, scheduler, clock }: PlanParts,
-  request: TaskRequest,
+  { request, owner }: Pick<Task, 'request' | 'owner'>,
   respond: (reply: PlanReply) => void,
   folderAgents?: readonly AgentId[],
 ): void {
   checkDependencies(book, request);
   const { dependencies, open, whyNever } = tellDependencies(book, request);
-  scheduler.explain({ request: whenAndWhere(request, folderAgents) }, (result) => {
+  scheduler.explain({ request: whenAndWhere({ request, owner }, folderAgents) }, (result) => {
     if (!result.ok) throw result.error;
     const { would_run_on: place, why = 'it would wait for its turn', ...rest } = result.reply;
     const blocked = { runsNow: false, waitingFor: 'dependencies', dependencies } as const;

@@ -16,6 +16,7 @@ function bookOf(tasks: string): TaskBook {
     const value = kind === '-' ? 'running' : 'finished';
     const task: Task = {
       id: `t${index}` as TaskId,
+      owner: 'local',
       order: index,
       submittedAtMs: 0,
       request: submitRequest.parse({ name: 't', command: 'true' }),

@@ -1,5 +1,5 @@
 /**
- * Runs a task that has ended once more: as a new task, with the same request, in the same folder and with all that it
+ * Runs a task that has ended once more: as a new task of the same owner, with the same request, in the same folder and with all that it
  * brought along. Of an array only the elements that did not finish.
  *
  * The first retry of a task is its successor, whose id follows from the task's own. So nothing is written to what has
@@ -14,6 +14,7 @@ import { treePaths } from '../../../protocol/paths.ts';
 import type { TaskReplies } from '../../../protocol/task-api.ts';
 import { type Dependency, SAME_ELEMENT, type TaskRequest } from '../../../protocol/task-request.ts';
 import { finalTaskStates, isFinal } from '../../../protocol/task-states.ts';
+import type { Asker } from '../../asker.ts';
 import type { CoordClient } from '../../client/contract.ts';
 import type { TaskBook } from './book.ts';
 import type { SealedBrought } from './brought.ts';
@@ -23,11 +24,13 @@ import { madeBefore, suppliersOf } from './files.ts';
 import { idOfKey } from './identity.ts';
 import { pageOf } from './list.ts';
 import { actOnEach, type Many, type Target } from './many.ts';
+import { openTo } from './rights.ts';
 import type { Submission } from './submit.ts';
 import { decodeTaskNode, submittedAs, type Task } from './task.ts';
 
 export interface RetryParts {
   readonly book: TaskBook;
+  readonly asker: Asker;
   readonly client: Pick<CoordClient, 'request'>;
   /** Throws MesozooError. */
   readonly submit: (submission: Submission) => TaskReplies['submit'];
@@ -50,6 +53,7 @@ export function retryTask(
   wanted: Wanted,
   respond: (reply: TaskReplies['retry']) => void,
 ): void {
+  openTo(parts.asker, task);
   withContents(parts, [task], (contents) => respond(submitAgain(parts, task, wanted, contents)));
 }
 
@@ -59,8 +63,9 @@ export function retryMany(
   request: Many,
   respond: (reply: TaskReplies['many']) => void,
 ): void {
-  const { book } = parts;
+  const { book, asker } = parts;
   const { array, dryRun, idempotencyKey } = request;
+  if (array !== undefined) openTo(asker, findTask(book, array));
   const states =
     request.states?.filter(isFinal) ?? finalTaskStates.filter((state) => state !== 'TASK_FINISHED');
   const limit = limits.retriesPerRequest;
@@ -99,11 +104,12 @@ export function retryEach(
     return !isMadeBy(task, request) && (successor === undefined || isMadeBy(successor, request));
   });
   if (request.dryRun) {
-    respond(actOnEach(targets, ({ task }) => task.id));
+    respond(actOnEach(targets, ({ task }) => openTo(parts.asker, task).id));
     return;
   }
   const { idempotencyKey: key } = request;
   const again = ({ task, elements }: RetryTarget, contents: Contents) => {
+    openTo(parts.asker, task);
     // Some elements of several arrays become several tasks, which cannot share a key.
     const ownKey = key && elements !== undefined ? `${key}/${task.order}` : key;
     return submitAgain(parts, task, { elements, idempotencyKey: key, ownKey }, contents).taskId;
@@ -162,6 +168,7 @@ function submitAgain(
   const isWhole =
     chart.isFinal && (elements === undefined || array!.indices === unfinishedOf(task).toString());
   return submit({
+    owner: task.owner,
     request: {
       ...{ ...request, held: undefined, beginAtMs: undefined, deadlineAtMs: undefined, array },
       dependsOn: dependenciesAgain(book, task, array),
@@ -179,7 +186,7 @@ function successorKey({ id, order }: Task): string {
 }
 
 function successorOf(book: TaskBook, task: Task): Task | undefined {
-  return book.find(idOfKey(successorKey(task)));
+  return book.find(idOfKey(successorKey(task), task.owner));
 }
 
 /** By this very request, which was sent again. */

@@ -6,12 +6,14 @@ import type { AgentId, TaskId } from '../../../protocol/ids.ts';
 import { limits } from '../../../protocol/limits.ts';
 import type { Subjects } from '../../../protocol/subjects.ts';
 import {
+  type TaskEvent,
   type TaskReplies,
   type TaskRequestName,
   taskRequests,
 } from '../../../protocol/task-api.ts';
 import type { TaskRequest } from '../../../protocol/task-request.ts';
 import type { Asker } from '../../asker.ts';
+import { demand } from '../../asker.ts';
 import type { Route } from '../../bundled.ts';
 import { unpack } from './brought.ts';
 import { changeTask } from './change.ts';
@@ -22,15 +24,16 @@ import { holdTask } from './hold.ts';
 import { freshId, idOfKey } from './identity.ts';
 import { killTask, requeueTask } from './kill.ts';
 import { listTasks } from './list.ts';
-import { steerMany } from './many.ts';
+import { meantBy, steerMany } from './many.ts';
 import { planTask } from './plan.ts';
-import { retryMany, retryTask } from './retry.ts';
+import { type RetryParts, retryMany, retryTask } from './retry.ts';
+import { checkMove, checkSubmission, openTo, viewFor } from './rights.ts';
 import { retryFound, steerFound } from './search/deeds.ts';
 import type { Found } from './search/scan.ts';
 import type { Search } from './search/words.ts';
 import { signalTask } from './signal.ts';
 import { checkRepeat, type Submission, submitTask } from './submit.ts';
-import { type Task, viewOf } from './task.ts';
+import type { Task } from './task.ts';
 import type { TasksFramework } from './tasks-framework.ts';
 import { whenAndWhere } from './translation.ts';
 
@@ -41,9 +44,9 @@ export function routesOf(framework: TasksFramework, subjects: Subjects): readonl
   const { clock, random } = parts.ports;
   const holding = { clock, life, arrays: framework.arrays };
   /** The master is in this process, and answers at once. */
-  const whyNever = (request: TaskRequest, folderAgents?: readonly AgentId[]) => {
+  const whyNever = (wanted: Pick<Task, 'request' | 'owner'>, folderAgents?: readonly AgentId[]) => {
     let why: string | undefined;
-    scheduler.explain({ request: whenAndWhere(request, folderAgents) }, (result) => {
+    scheduler.explain({ request: whenAndWhere(wanted, folderAgents) }, (result) => {
       if (result.ok && result.reply.never === true) why = result.reply.why;
     });
     return why;
@@ -71,7 +74,8 @@ export function routesOf(framework: TasksFramework, subjects: Subjects): readonl
     ...more,
   });
   const submit = (submission: Submission) => {
-    const past = health.recordOfKey(submission.request.idempotencyKey);
+    const { owner, request, folderAgents } = submission;
+    const past = health.recordOfKey(request.idempotencyKey, owner);
     if (past !== undefined) {
       checkRepeat(past, submission);
       return { taskId: past.id, state: past.state };
@@ -80,158 +84,175 @@ export function routesOf(framework: TasksFramework, subjects: Subjects): readonl
       {
         ...{ clock, random, book, life },
         checkVolumes: parts.checkVolumes,
-        whyNever: (wanted) => whyNever(wanted, submission.folderAgents),
+        whyNever: (wanted) => whyNever({ request: wanted, owner }, folderAgents),
       },
       submission,
     );
     return { taskId: id, state: chart.state };
   };
-  const granting = { clock, seal: parts.seal, subjects };
+  const retrying = (asker: Asker, refuse: (error: MesozooError) => void): RetryParts => ({
+    ...{ book, client: parts.client, asker, refuse },
+    submit: (submission) => {
+      checkSubmission(parts, book, submission);
+      return submit(submission);
+    },
+  });
+  const granting = { clock, seal: parts.seal, subjects, accountOf: parts.accountOf };
   const refuseWhenFull = () => {
     if (parts.backlog() >= limits.operationsWaiting)
       throw new MesozooError('TOO_MANY_REQUESTS', 'too many changes wait for the quorum');
     keeper.count('submissions');
   };
+  /** Throws NO_TASK, NOT_ALLOWED. */
+  const own = (asker: Asker, taskId: string) => openTo(asker, findTask(book, taskId));
+  const stateOf = ({ id, chart }: Task) => ({ taskId: id, state: chart.state });
   return [
     route(
       'submit',
       'Submits a task; answered when the tree has it.',
-      (given, respond, refuse) => {
-        refuseWhenFull();
+      (given, respond, refuse, { name: owner }) => {
         const request = given as TaskRequest;
-        const goOn = (folderAgents?: readonly AgentId[], asked?: number) => {
-          checkFound(request.cwd, folderAgents, asked);
-          respond(submit({ ...unpack(request, parts.seal, random), folderAgents }));
+        checkSubmission(parts, book, { request, owner });
+        refuseWhenFull();
+        const goOn = (folderAgents?: readonly AgentId[], asked?: number, problem?: string) => {
+          checkFound(request.cwd, folderAgents, asked, problem);
+          respond(submit({ ...unpack(request, parts.seal, random), owner, folderAgents }));
         };
         const { idempotencyKey: key } = request;
         // A repeat need not find the folder again, which may be gone by now.
-        if (key !== undefined && (book.get(idOfKey(key)) ?? health.recordOfKey(key))) goOn();
-        else folders.whoHas(request, goOn, refuse);
+        if (key !== undefined && (book.get(idOfKey(key, owner)) ?? health.recordOfKey(key, owner)))
+          goOn();
+        else folders.whoHas({ request, owner }, goOn, refuse);
       },
-      (input, error) => tellRefusal(framework, input, error),
+      (input, error, asker) => tellRefusal(framework, input, error, asker.name),
       largeRequests,
     ),
-    route('get', 'One task.', ({ taskId }, respond) => respond(viewOf(findTask(book, taskId)))),
-    route('list', 'Tasks in pages, by filter.', (filter, respond) => {
+    route('get', 'One task.', ({ taskId }, respond, _, asker) =>
+      respond(viewFor(asker, findTask(book, taskId))),
+    ),
+    route('list', 'Tasks in pages, by filter.', (filter, respond, _, asker) => {
       const warnings = health.warnings();
-      respond({ ...listTasks(book, filter), ...(warnings.length > 0 && { warnings }) });
+      respond({ ...listTasks(book, filter, asker), ...(warnings.length > 0 && { warnings }) });
     }),
     route('search', 'Tasks by words, counted and sorted.', (request, respond, refuse, asker) => {
       const warnings = health.warnings();
       const tell = (reply: TaskReplies['search']) =>
         respond({ ...reply, ...(warnings.length > 0 && { warnings }) });
-      framework.searches.answer(request, asker.name, tell, refuse);
+      framework.searches.answer(request, asker, tell, refuse);
     }),
     route('usage', 'What ended tasks have used.', (wanted, respond) =>
       respond(archive.accounts.usage(book.ended(), wanted)),
     ),
-    route('history', 'The copies of the history.', ({ acceptLoss }, respond) => {
-      if (acceptLoss) archive.acceptLoss();
+    route('history', 'The copies of the history.', ({ acceptLoss }, respond, _, asker) => {
+      if (acceptLoss) {
+        demand(asker, 'operate');
+        archive.acceptLoss();
+      }
       respond(health.view());
     }),
-    route('kill', 'Kills a task.', ({ taskId, graceSeconds, elements }, respond) => {
-      const task = findTask(book, taskId);
+    route('kill', 'Kills a task.', ({ taskId, graceSeconds, elements }, respond, _, asker) => {
+      const task = own(asker, taskId);
       const kill = (one: Task) => void killTask({ clock, life }, one, graceSeconds);
       if (elements === undefined) kill(task);
       else framework.arrays.stopSome(task, elements, kill);
-      respond({ taskId: task.id, state: task.chart.state });
+      respond(stateOf(task));
     }),
-    route('retry', 'Runs an ended task again.', (request, respond, refuse) => {
+    route('retry', 'Runs an ended task again.', (request, respond, refuse, asker) => {
       refuseWhenFull();
-      retryTask(
-        { book, client: parts.client, submit, refuse },
-        findTask(book, request.taskId),
-        request,
-        respond,
-      );
+      retryTask(retrying(asker, refuse), findTask(book, request.taskId), request, respond);
     }),
-    route('many', 'The same with many tasks.', (request, respond, refuse, asker) => {
-      const steering = { ...holding, book, afterwards: parts.afterwards };
-      const retrying = { book, client: parts.client, submit, refuse };
+    route('many', 'The same with many tasks.', (given, respond, refuse, asker) => {
+      const request = meantBy(asker, given);
+      checkMove(asker, request.changes);
+      const steering = { ...holding, book, afterwards: parts.afterwards, asker };
       const isRetry = request.do === 'retry';
       if (isRetry) refuseWhenFull();
       if (request.search !== undefined) {
         const act = (found: Found, search: Search) =>
           isRetry
-            ? retryFound(retrying, request, found, search, respond)
+            ? retryFound(retrying(asker, refuse), request, found, search, respond)
             : steerFound(steering, request, found, respond);
         framework.searches.find(request.search, asker.name, act, refuse);
-      } else if (isRetry) retryMany(retrying, request, respond);
+      } else if (isRetry) retryMany(retrying(asker, refuse), request, respond);
       else steerMany(steering, request, respond);
     }),
-    route('hold', 'Holds a task.', ({ taskId }, respond) => {
-      const { id, chart } = holdTask(holding, findTask(book, taskId), true);
-      respond({ taskId: id, state: chart.state });
-    }),
-    route('release', 'Releases a held task.', ({ taskId }, respond) => {
-      const { id, chart } = holdTask(holding, findTask(book, taskId), false);
-      respond({ taskId: id, state: chart.state });
-    }),
-    route('change', 'Changes a task that waits.', ({ taskId, changes }, respond) => {
-      const { id, chart } = changeTask(holding, findTask(book, taskId), changes);
-      respond({ taskId: id, state: chart.state });
-    }),
-    route('requeue', 'A running task starts again.', ({ taskId }, respond) => {
-      const { id, chart } = requeueTask(holding, findTask(book, taskId));
-      respond({ taskId: id, state: chart.state });
-    }),
-    route('signal', 'Signals a running task.', (request, respond, refuse) =>
-      signalTask(scheduler, findTask(book, request.taskId), request, respond, refuse),
+    route('hold', 'Holds a task.', ({ taskId }, respond, _, asker) =>
+      respond(stateOf(holdTask(holding, own(asker, taskId), true))),
     ),
-    route('explain', 'Why a task is where it is.', ({ taskId }, respond) =>
-      explainTask({ book, scheduler, clock }, findTask(book, taskId), respond),
+    route('release', 'Releases a held task.', ({ taskId }, respond, _, asker) =>
+      respond(stateOf(holdTask(holding, own(asker, taskId), false))),
+    ),
+    route('change', 'Changes a task that waits.', ({ taskId, changes }, respond, _, asker) => {
+      checkMove(asker, changes);
+      respond(stateOf(changeTask(holding, own(asker, taskId), changes)));
+    }),
+    route('requeue', 'A running task starts again.', ({ taskId }, respond, _, asker) =>
+      respond(stateOf(requeueTask(holding, own(asker, taskId)))),
+    ),
+    route('signal', 'Signals a running task.', (request, respond, refuse, asker) =>
+      signalTask(scheduler, own(asker, request.taskId), request, respond, refuse),
+    ),
+    route('explain', 'Why a task is where it is.', ({ taskId }, respond, _, asker) =>
+      explainTask({ book, scheduler, clock, asker }, findTask(book, taskId), respond),
     ),
     route(
       'wait',
       'Answered when tasks have ended.',
-      (request, respond, refuse) => framework.waits.add(request, respond, refuse),
+      (request, respond, refuse, asker) => framework.waits.add(request, asker, respond, refuse),
       undefined,
       { bytesMax: limits.submissionBytes, drained: () => framework.waits.dismiss() },
     ),
     route(
       'plan',
       'What would become of a request.',
-      (given, respond, refuse) => {
-        const request = given as TaskRequest;
-        if (request.volumes !== undefined) parts.checkVolumes(request.volumes);
+      (given, respond, refuse, { name: owner }) => {
+        const wanted = { request: given as TaskRequest, owner };
+        checkSubmission(parts, book, wanted);
+        if (given.volumes !== undefined) parts.checkVolumes(given.volumes, owner);
         const plan = (folderAgents?: readonly AgentId[]) =>
-          planTask({ book, scheduler, clock }, request, respond, folderAgents);
-        folders.whoHas(request, plan, refuse);
+          planTask({ book, scheduler, clock }, wanted, respond, folderAgents);
+        folders.whoHas(wanted, plan, refuse);
       },
       undefined,
       largeRequests,
     ),
-    route('output', 'A piece of what a task has written.', (request, respond, refuse) =>
-      output.read(findTask(book, request.taskId), request, respond as never, refuse),
+    route('output', 'A piece of what a task has written.', (request, respond, refuse, asker) =>
+      output.read(own(asker, request.taskId), request, respond as never, refuse),
     ),
     route(
       'attach',
       'Where the agent of a running task hears a client.',
-      (request, respond, refuse) =>
-        output.attach(findTask(book, request.taskId), request.rank, respond, refuse),
+      (request, respond, refuse, asker) =>
+        output.attach(own(asker, request.taskId), request.rank, respond, refuse),
     ),
-    route('exec', 'A command inside a running task.', ({ taskId, ...what }, respond, refuse) =>
-      output.exec(findTask(book, taskId), what, respond, refuse),
+    route(
+      'exec',
+      'A command inside a running task.',
+      ({ taskId, ...what }, respond, refuse, asker) =>
+        output.exec(own(asker, taskId), what, respond, refuse),
     ),
-    route('files', 'A grant for the files of a task.', ({ taskId, rank }, respond) =>
-      respond(accessTo(granting, findTask(book, taskId), rank)),
+    route('files', 'A grant for the files of a task.', ({ taskId, rank }, respond, _, asker) =>
+      respond(accessTo(granting, own(asker, taskId), rank)),
     ),
-    route('inputs', 'Who has the files that a task gets.', ({ taskId, from }, respond) =>
-      respond(inputsOf(granting, book, findTask(book, taskId), from)),
+    route('inputs', 'Who has the files that a task gets.', ({ taskId, from }, respond, _, asker) =>
+      respond(inputsOf(granting, book, own(asker, taskId), from)),
     ),
     route(
       'inputs',
       'The same for the agent of a joined machine, of a task that it is to start.',
-      ({ taskId, from }, respond) =>
-        respond(inputsOf(granting, book, findTask(book, taskId), from)),
+      ({ taskId, from }, respond, _, asker) =>
+        respond(inputsOf(granting, book, own(asker, taskId), from)),
       undefined,
       {
         ...{ name: 'inputs-of-machine', subject: subjects.agentAsks('inputs') },
         admit: ({ taskId }, reply) => requireRunsThere(book, taskId, reply),
       },
     ),
-    route('follow', 'Lease on the live output of a task.', ({ taskId, rank }, respond, refuse) =>
-      output.follow(findTask(book, taskId), rank, respond as never, refuse),
+    route(
+      'follow',
+      'Lease on the live output of a task.',
+      ({ taskId, rank }, respond, refuse, asker) =>
+        output.follow(own(asker, taskId), { rank, follower: asker.name }, respond as never, refuse),
     ),
   ];
 }
@@ -252,6 +273,7 @@ function tellRefusal(
   framework: TasksFramework,
   input: Readonly<Record<string, unknown>>,
   error: MesozooError,
+  owner: string,
 ): void {
   const { book, parts } = framework;
   const { clock, random } = parts.ports;
@@ -260,18 +282,19 @@ function tellRefusal(
   const { idempotencyKey } = input;
   const taskId =
     typeof idempotencyKey === 'string' && idempotencyKey.length > 0
-      ? idOfKey(idempotencyKey)
+      ? idOfKey(idempotencyKey, owner)
       : freshId(name, random);
   // A task of the same key lives on: what is refused is the second request.
   const existing = book.findIfReadable(taskId as TaskId);
-  framework.publishEvent({
+  const event: TaskEvent = {
     taskId,
     name,
     state: existing?.chart.state ?? 'TASK_ERROR',
     atMs: clock.wallMs(),
     reason: 'REASON_TASK_INVALID',
     message: `${error.code}: ${error.message}`,
-  });
+  };
+  framework.publishEvent(event, owner);
 }
 
 function logRefusal(framework: TasksFramework, name: string): NonNullable<Route['refused']> {

@@ -10,15 +10,17 @@ const request = (more: Partial<SubmitInput> = {}) =>
   submitRequest.parse({ name: 'n', command: 'true', ...more });
 
 test('a master that is full refuses a new task, but still finds an old one', () => {
-  const old = { id: idOfKey('old'), request: request({ idempotencyKey: 'old' }) };
+  const old = { id: idOfKey('old', 'local'), request: request({ idempotencyKey: 'old' }) };
   const book = {
     liveCount: limits.tasksLive,
     get: (id: string) => (id === old.id ? old : undefined),
   } as unknown as TaskBook;
   const random = { next: () => 0.5, bytes: () => new Uint8Array() };
   const parts = { book, random } as unknown as SubmitParts;
-  expect(() => submitTask(parts, { request: request() })).toThrow(/200000 tasks wait or run/);
-  expect(submitTask(parts, { request: old.request })).toBe(old);
+  expect(() => submitTask(parts, { owner: 'local', request: request() })).toThrow(
+    /200000 tasks wait or run/,
+  );
+  expect(submitTask(parts, { owner: 'local', request: old.request })).toBe(old);
 });
 
 test.each([
@@ -35,7 +37,8 @@ test.each([
 });
 
 test('a key makes a short id, always the same, that another key does not have', () => {
-  expect(idOfKey('nightly')).toMatch(/^key-[0-9a-f]{16}$/);
-  expect(idOfKey('nightly')).toBe(idOfKey('nightly'));
-  expect(idOfKey('nightly')).not.toBe(idOfKey('daily'));
+  expect(idOfKey('nightly', 'local')).toMatch(/^key-[0-9a-f]{16}$/);
+  expect(idOfKey('nightly', 'local')).toBe(idOfKey('nightly', 'local'));
+  expect(idOfKey('nightly', 'local')).not.toBe(idOfKey('daily', 'local'));
+  expect(idOfKey('nightly', 'local')).not.toBe(idOfKey('nightly', 'ada'));
 });

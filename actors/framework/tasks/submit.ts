@@ -30,6 +30,7 @@ export interface SubmitParts {
 }
 
 export interface Submission extends Unpacked {
+  readonly owner: string;
   /** Of the retry of an array. */
   readonly made?: MadeByArray | undefined;
   /** Those that have the folder of its mark; undefined where any agent will do. */
@@ -43,10 +44,10 @@ export interface Submission extends Unpacked {
  */
 export function submitTask(
   parts: SubmitParts,
-  { request, brought, folderAgents, made }: Submission,
+  { owner, request, brought, folderAgents, made }: Submission,
 ): Task {
   const { book, clock, random, life } = parts;
-  const id = taskIdOf(request, random, (candidate) => book.get(candidate) !== undefined);
+  const id = taskIdOf({ request, owner }, random, (candidate) => book.get(candidate) !== undefined);
   const before = book.get(id);
   if (before !== undefined) {
     checkRepeat({ id, digest: digestOf(before) }, { request, brought });
@@ -55,9 +56,9 @@ export function submitTask(
   // A task can only depend on tasks that exist, so the only circle is a key's own derived id.
   if (dependenciesOf(request).some(({ taskId }) => taskId === id))
     throw new MesozooError('DEPENDENCY_CYCLE', `the task ${id} would depend on itself`);
-  checkSize({ request, brought, folderAgents, made });
+  checkSize({ owner, request, brought, folderAgents, made });
   checkDependencies(book, request);
-  if (request.volumes !== undefined) parts.checkVolumes?.(request.volumes);
+  if (request.volumes !== undefined) parts.checkVolumes?.(request.volumes, owner);
   if (book.liveCount >= limits.tasksLive)
     throw new MesozooError(
       'TOO_MANY_REQUESTS',
@@ -69,6 +70,7 @@ export function submitTask(
   checkTimes(request, atMs);
   const task: Task = {
     id,
+    owner,
     order: book.nextOrder(),
     submittedAtMs: atMs,
     request,

@@ -36,6 +36,8 @@ export interface Attempt extends AttemptView {
 
 export interface Task {
   readonly id: TaskId;
+  /** Said by the door alone. */
+  readonly owner: string;
   /** Grows with each submission, across leaders. */
   readonly order: number;
   readonly submittedAtMs: number;
@@ -80,6 +82,8 @@ export interface TaskNode {
   readonly submittedAtMs: number;
   /** Of an element it is that of its array, as what follows. */
   readonly request?: TaskRequest;
+  /** Missing for `local`. */
+  readonly owner?: string | undefined;
   readonly element?: { readonly array: TaskId; readonly position: number };
   readonly brought?: SealedBrought;
   /** When it was submitted: a new leader finds further ones itself. */
@@ -124,7 +128,8 @@ function encodeTaskNode(task: Task): Uint8Array {
 export function nodeOf(task: Task): TaskNode {
   const { order, submittedAtMs, element, brought, folderAgents } = task;
   const request = task.changed?.from ?? task.request;
-  if (element === undefined) return { order, submittedAtMs, request, brought, folderAgents };
+  const owner = task.owner === LOCAL_USER ? undefined : task.owner;
+  if (element === undefined) return { order, submittedAtMs, request, owner, brought, folderAgents };
   const { array, position } = element;
   return { order, submittedAtMs, element: { array: array.id, position } };
 }
@@ -189,6 +194,7 @@ export function recoveredTask(
   const { value, attemptsLeft, killRequested, held = false } = kept.chart;
   return {
     id,
+    owner: array?.owner ?? node.owner ?? LOCAL_USER,
     order,
     submittedAtMs,
     request: kept.changes ? withChanges(request, kept.changes) : request,
@@ -260,7 +266,7 @@ export function viewOf(task: Task): TaskView {
   return {
     taskId: task.id,
     number: task.order,
-    owner: LOCAL_USER,
+    owner: task.owner,
     name: task.request.name,
     state: task.chart.state,
     request: task.request,

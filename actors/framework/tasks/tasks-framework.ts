@@ -7,6 +7,7 @@ import { encode } from '../../../protocol/codec.ts';
 import { type FrameworkInfo, REQUESTED_OFFERS } from '../../../protocol/framework-api.ts';
 import type { FrameworkId, TaskId } from '../../../protocol/ids.ts';
 import { limits } from '../../../protocol/limits.ts';
+import { LOCAL_USER } from '../../../protocol/owners.ts';
 import { roleProblem } from '../../../protocol/role-names.ts';
 import { type Subjects, subjectsOf } from '../../../protocol/subjects.ts';
 import type { TaskEvent } from '../../../protocol/task-api.ts';
@@ -42,6 +43,7 @@ import { MetricsKeeper } from './metrics.ts';
 import { defaultRetention, type Retention } from './options.ts';
 import { Output } from './output.ts';
 import { TaskRecovery } from './recovery.ts';
+import { checkSubmission } from './rights.ts';
 import { routesOf } from './routes.ts';
 import { Searches } from './search/searches.ts';
 import { type Submission, submitTask } from './submit.ts';
@@ -99,6 +101,8 @@ export class TasksFramework implements BundledFramework {
   private requests = new Map<TaskId, RequestInput>();
   private withdrawn: TaskId[] = [];
   private isSuppressed = false;
+  /** Of the last event: the next one is mostly for the same owner. */
+  private told: { readonly owner: string; readonly subjects: Subjects } | undefined;
 
   constructor(parts: BundledParts, copy: HistoryCopy, retention: Retention) {
     const { clock, log } = parts.ports;
@@ -123,6 +127,8 @@ export class TasksFramework implements BundledFramework {
     this.folders = new TaskFolders({
       clock,
       search: parts.folders,
+      // He is an operator, and may name another account.
+      accountOf: (owner) => (owner === LOCAL_USER ? undefined : parts.accountOf(owner)),
       spread: (task) => {
         // It may have been launched or held meanwhile.
         if (this.asked.has(task.id)) this.joinLine(task);
@@ -133,7 +139,7 @@ export class TasksFramework implements BundledFramework {
       book,
       metrics,
       inspection: parts.ports.inspection,
-      tell: (event) => this.tell(event),
+      tell: (event, owner) => this.tell(event, owner),
       joinLine: (task) => this.joinLine(task),
       leaveLine: (task) => this.leaveLine(task),
       // Of an array its elements are launched.
@@ -170,7 +176,13 @@ export class TasksFramework implements BundledFramework {
     // Nobody is there to be told that a gang is too large: it waits, and `explain` says why.
     const submit = (submission: Submission) =>
       submitTask({ ...parts.ports, book, life: this.life, whyNever: () => undefined }, submission);
-    this.schedules = new Schedules({ client: parts.client, clock, log, book, submit });
+    this.schedules = new Schedules({
+      ...{ client: parts.client, clock, log, book },
+      submit: (submission) => {
+        checkSubmission(parts, book, submission);
+        return submit(submission);
+      },
+    });
     this.notifications = new Notifications(book, submit);
     this.waits = new Waits(clock, book);
     this.searches = new Searches({ book, scheduler, clock, random: parts.ports.random });
@@ -231,11 +243,11 @@ export class TasksFramework implements BundledFramework {
   }
 
   takeChanges(): Iterable<WriteGroup> {
-    const { acl } = this.parts;
+    const acl = this.parts.privateAcl();
     // The task of a run before the schedule that notes it.
     return oneAfterAnother([
       this.book.takeChanges(acl),
-      this.schedules.store.takeChanges(acl),
+      this.schedules.store.takeChanges(acl, this.parts.acl),
       this.archive.takeChanges(),
     ]);
   }
@@ -260,9 +272,10 @@ export class TasksFramework implements BundledFramework {
     }
   }
 
-  taskWithVolume(name: string): string | undefined {
-    for (const { id, chart, request } of this.book.all())
-      if (!chart.isFinal && request.volumes?.some((one) => one.name === name)) return id;
+  taskWithVolume(name: string, of: string): string | undefined {
+    for (const { id, owner, chart, request } of this.book.all())
+      if (!chart.isFinal && owner === of && request.volumes?.some((one) => one.name === name))
+        return id;
     return undefined;
   }
 
@@ -278,17 +291,20 @@ export class TasksFramework implements BundledFramework {
     this.searches.end();
   }
 
-  publishEvent(event: TaskEvent): void {
-    this.parts.ports.transport.publish(
-      this.subjects.taskEvents(event.taskId as TaskId),
-      encode(event, 'json'),
-    );
+  publishEvent(event: TaskEvent, owner: string): void {
+    this.parts.ports.transport.publish(this.subjectOf(event, owner), encode(event, 'json'));
   }
 
-  private tell(event: TaskEvent): void {
+  private tell(event: TaskEvent, owner: string): void {
     const bytes = encode(event, 'json');
-    const subject = this.subjects.taskEvents(event.taskId as TaskId);
+    const subject = this.subjectOf(event, owner);
     this.parts.afterwards(() => this.parts.ports.transport.publish(subject, bytes));
+  }
+
+  private subjectOf({ taskId }: TaskEvent, owner: string): string {
+    if (this.told?.owner !== owner)
+      this.told = { owner, subjects: subjectsOf(this.parts.cluster, owner) };
+    return this.told.subjects.taskEvents(taskId as TaskId);
   }
 
   /** Its elements may all have ended while nobody led. */
@@ -322,7 +338,7 @@ export class TasksFramework implements BundledFramework {
     this.asked.add(id);
     // Elements of one array stand one behind the other.
     const place = element === undefined ? order : order + element.position / limits.arrayElements;
-    const wanted = whenAndWhere(request, submittedAs(task).folderAgents);
+    const wanted = whenAndWhere(task, submittedAs(task).folderAgents);
     // All are of a kind of their own then, and near to nobody.
     if (this.parts.planted.has('kind-not-told')) wanted.kind = id;
     this.requests.set(id, { id, order: place, ...wanted });

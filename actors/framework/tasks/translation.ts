@@ -63,7 +63,7 @@ function limitsOf({ resources, limits }: TaskRequest): TaskRequest['limits'] {
 
 /** `folderAgents`: the only ones that have the folder in which it starts. */
 export function whenAndWhere(
-  request: TaskRequest,
+  { request, owner }: Pick<Task, 'request' | 'owner'>,
   folderAgents?: readonly AgentId[],
 ): RequestInput {
   const { resources, queue, priority, placement, name, gang, singleton, cwd = '' } = request;
@@ -88,6 +88,7 @@ export function whenAndWhere(
     queue,
     priority,
     constraints,
+    user: owner,
     account: request.user,
     kind: name,
     volumes: request.volumes?.map((one) => one.name),

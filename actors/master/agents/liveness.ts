@@ -5,13 +5,14 @@
 
 import type { AgentId } from '../../../protocol/ids.ts';
 import type { ExecutorName } from '../../../protocol/orders.ts';
+import { LOCAL_USER } from '../../../protocol/owners.ts';
 import { contains, NOTHING, type Resources } from '../../../protocol/resources/resources.ts';
 import type { TaskReason } from '../../../protocol/task-states.ts';
 import type { Clock, Logger } from '../../actor.ts';
 import type { Chronicle } from '../chronicle/chronicle.ts';
 import type { Executors } from '../executors/executors.ts';
 import type { Offers } from '../frameworks/offers.ts';
-import { killGraceMsOf, type Launch } from '../launches/launch.ts';
+import { killGraceMsOf, type Launch, ownerOf } from '../launches/launch.ts';
 import type { LaunchLife } from '../launches/life.ts';
 import type { Ledger } from '../ledger/ledger.ts';
 import type { MasterTiming } from '../options.ts';
@@ -30,7 +31,7 @@ export interface LivenessParts {
   readonly life: LaunchLife;
   readonly orders: Orders;
   readonly executor: ExecutorName;
-  readonly ownerAccount?: string | undefined;
+  readonly accountOf: (owner: string) => string | undefined;
   readonly orderFields: Executors['orderFields'];
   /** Connected, and still leading as far as the clock can tell: otherwise nothing is sent and nobody is lost. */
   readonly isHeard: () => boolean;
@@ -105,13 +106,15 @@ export class Liveness {
     if (!this.mayOrder(agentId)) return;
     launch.orderedAtMs = this.parts.clock.monotonicMs();
     const { orders, executor, orderFields } = this.parts;
-    const { ownerAccount } = this.parts;
+    const owner = ownerOf(launch);
+    const ownerAccount = this.parts.accountOf(owner);
     const frameworkAccount = launch.framework.info.user;
     orders.send(agentId, {
       type: 'launch',
       attemptId,
       info,
       executor,
+      ...(owner !== LOCAL_USER && { owner }),
       ...(ownerAccount && { ownerAccount }),
       ...(frameworkAccount && { frameworkAccount }),
       ...orderFields(launch),

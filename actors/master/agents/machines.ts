@@ -74,14 +74,14 @@ export class Machines {
     return isExcessive(message) ? 'it says more than an agent has to say' : undefined;
   }
 
-  /** For `leaseMs` the agent's word counts as the output of `topic`. */
-  allowOutput(agentId: AgentId, topic: TaskId, leaseMs: number): void {
+  /** For `leaseMs` the agent's word counts as the output of `topic`, for the owner of `to`. */
+  allowOutput(agentId: AgentId, to: Subjects, topic: TaskId, leaseMs: number): void {
     const { subjects, clock } = this.parts;
     const machine = machineOf(agentId);
     if (machine === undefined) return;
     for (const stream of ['stdout', 'stderr'] as const)
       this.outputs.set(
-        subjects.passOn(machine, subjects.taskLogs(topic, stream)),
+        subjects.passOn(machine, to.taskLogs(topic, stream)),
         clock.monotonicMs() + leaseMs + LEASE_SLACK_MS,
       );
   }

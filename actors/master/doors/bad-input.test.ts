@@ -159,7 +159,7 @@ test.each([Number.NaN, Number.POSITIVE_INFINITY])('%s, which MessagePack can car
 });
 
 test('a key whose task would depend on itself is a circle: its id can be derived', () => {
-  const dependsOn = [existing, idOfKey('circle')];
+  const dependsOn = [existing, idOfKey('circle', 'local')];
   const error = cluster.refusal('task.submit', { ...ok, dependsOn, idempotencyKey: 'circle' });
   expect(error.code).toBe('DEPENDENCY_CYCLE');
 });

@@ -18,6 +18,8 @@ export interface NatsStreamParts {
   readonly afterwards: (effect: () => void) => void;
   readonly id: string;
   readonly inbox: string;
+  /** Where it answers heartbeats; without it in an inbox of ours. */
+  readonly pulse?: string | undefined;
   readonly form: Form;
   /** Whether a silence is the framework's own: not while we are cut off. */
   readonly isHeard: () => boolean;
@@ -42,7 +44,7 @@ export class NatsStream implements EventStream {
     this.heardAtMs = parts.clock.monotonicMs();
     this.beatAtMs = this.heardAtMs;
     this.tickedAtMs = this.heardAtMs;
-    this.pulse = `${parts.transport.inbox}.framework-${parts.id}`;
+    this.pulse = parts.pulse ?? `${parts.transport.inbox}.framework-${parts.id}`;
     this.answers = parts.transport.subscribe(this.pulse, ({ status }) => {
       // NATS itself answers where nobody listens any more.
       if (status === undefined) this.heard();

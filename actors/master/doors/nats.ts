@@ -132,7 +132,7 @@ export class NatsDoor {
     let form = formOf(delivery.payload);
     let input: Record<string, unknown> = {};
     let request: unknown;
-    let asker: Asker;
+    let asker: Asker | undefined;
     try {
       const origin = originIn(reply);
       asker = this.parts.people.askerOf(owner, origin === undefined ? 'NATS' : `NATS ${origin}`);
@@ -147,7 +147,9 @@ export class NatsDoor {
       if (this.open.size >= limits.operationsWaiting) throw new MesozooError('TOO_MANY_REQUESTS');
     } catch (error) {
       // Nothing was read of what is being decided: need not wait for it.
-      this.refuseAtOnce(route, input, reply === undefined ? undefined : { reply, form }, error);
+      if (!(error instanceof MesozooError)) throw error;
+      if (reply !== undefined) this.publishError({ reply, form }, error.toBody());
+      else if (asker !== undefined) route?.refused?.(input, error, asker);
       return;
     }
     this.handle(route, asker, input, request, reply === undefined ? undefined : { reply, form });
@@ -171,7 +173,10 @@ export class NatsDoor {
     const refuse = (error: MesozooError) => {
       if (error.code === 'NOT_ALLOWED')
         audit.note(asker, refusedDeedOf(this.nameOf(route), request, error.message));
-      this.refuse(route, input, waiter, error);
+      this.parts.afterwards(() => {
+        if (waiter === undefined) route.refused?.(input, error, asker);
+        else if (this.open.delete(waiter)) this.publishError(waiter, error.toBody());
+      });
     };
     try {
       if (route.isForOperators) demand(asker, 'operate');
@@ -201,29 +206,6 @@ export class NatsDoor {
       if (!this.open.delete(waiter)) return;
       this.parts.transport.publish(waiter.reply, bytes);
     });
-  }
-
-  private refuse(
-    route: Route,
-    input: Record<string, unknown>,
-    waiter: Waiter | undefined,
-    error: MesozooError,
-  ): void {
-    this.parts.afterwards(() => {
-      if (waiter === undefined) route.refused?.(input, error);
-      else if (this.open.delete(waiter)) this.publishError(waiter, error.toBody());
-    });
-  }
-
-  private refuseAtOnce(
-    route: Route | undefined,
-    input: Record<string, unknown>,
-    waiter: Waiter | undefined,
-    error: unknown,
-  ): void {
-    if (!(error instanceof MesozooError)) throw error;
-    if (waiter === undefined) route?.refused?.(input, error);
-    else this.publishError(waiter, error.toBody());
   }
 
   private publishError({ reply, form }: Waiter, error: ErrorBody): void {

@@ -5,7 +5,9 @@ import { MesozooError } from '../../../protocol/errors.ts';
 import { type FrameworkCall, frameworkCall } from '../../../protocol/framework-api.ts';
 import { statsRequest } from '../../../protocol/inside-api.ts';
 import { limits } from '../../../protocol/limits.ts';
-import { isInbox, type Subjects } from '../../../protocol/subjects.ts';
+import { inboxPrefixOf, LOCAL_USER } from '../../../protocol/owners.ts';
+import { isInbox, type Subjects, subjectsOf } from '../../../protocol/subjects.ts';
+import type { Asker } from '../../asker.ts';
 import type { Respond, Route } from '../../bundled.ts';
 import type { EventStream } from '../frameworks/event-stream.ts';
 import type { Framework } from '../frameworks/framework.ts';
@@ -27,11 +29,16 @@ export function routesOf(term: Term, subjects: Subjects): readonly Route[] {
       schema: frameworkCall,
       admitAsker: (reply) => term.kernel.budgets.admitAsker(reply),
       admit: (call, reply) => term.kernel.budgets.admit(call, reply),
-      handle: ((call: FrameworkCall, respond: Respond, refuse: (error: MesozooError) => void) =>
+      handle: ((
+        call: FrameworkCall,
+        respond: Respond,
+        refuse: (error: MesozooError) => void,
+        asker: Asker,
+      ) =>
         call.type === 'SUBSCRIBE'
-          ? subscribe(term, call, respond, refuse)
+          ? subscribe(term, call, asker, respond, refuse)
           : term.kernel.calls.carryOut(
-              term.kernel.frameworks.ofCall(call.framework_id.value, call.stream_id),
+              term.kernel.frameworks.ofCall(call.framework_id.value, call.stream_id, asker),
               call,
               respond,
               refuse,
@@ -73,10 +80,11 @@ export function routesOf(term: Term, subjects: Subjects): readonly Route[] {
   ];
 }
 
-/** Throws BAD_REQUEST, NO_FRAMEWORK, NOT_SUBSCRIBED, TOO_MANY_REQUESTS; later refuses with FAILED_OVER. */
+/** Throws BAD_REQUEST, NO_FRAMEWORK, NOT_ALLOWED, NOT_SUBSCRIBED, TOO_MANY_REQUESTS; later refuses with FAILED_OVER. */
 function subscribe(
   term: Term,
   call: Extract<FrameworkCall, { type: 'SUBSCRIBE' }>,
+  asker: Asker,
   respond: Respond,
   superseded: (error: MesozooError) => void,
 ): void {
@@ -84,6 +92,12 @@ function subscribe(
     throw new MesozooError(
       'BAD_REQUEST',
       `the field "events" is no inbox: ${JSON.stringify(call.events)}`,
+    );
+  const isUser = asker.name !== LOCAL_USER;
+  if (isUser && !call.events.startsWith(`${inboxPrefixOf(asker.name)}.`))
+    throw new MesozooError(
+      'NOT_ALLOWED',
+      `the field "events" is no inbox of ${asker.name}: those begin with ${inboxPrefixOf(asker.name)}`,
     );
   const answer = (framework: Framework, stream: EventStream) =>
     respond({ framework_id: { value: framework.id }, stream_id: stream.id });
@@ -104,6 +118,7 @@ function subscribe(
   const id = call.framework_id ?? info.id;
   term.kernel.frameworks.subscribe(
     { ...call.subscribe, framework_info: { ...info, id } },
+    asker,
     (framework) => {
       const streamId = Buffer.from(term.kernel.random.bytes(16)).toString('hex');
       const stream = new NatsStream({
@@ -114,6 +129,10 @@ function subscribe(
         isHeard: () => term.kernel.isHeard(),
         id: streamId,
         inbox: call.events,
+        // A user may not answer into any inbox: he could speak with another's voice.
+        pulse: isUser
+          ? subjectsOf(term.kernel.cluster, asker.name).frameworkAlive(streamId)
+          : undefined,
         form: respond.form,
       });
       subscriptions.add(call.events, { framework, stream });

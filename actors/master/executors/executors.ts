@@ -93,8 +93,8 @@ export class Executors {
   }
 
   private tiesOf(launch: Launch): OrderFields | undefined {
-    const { agentId, info, membership, executor, framework } = launch;
-    const volumes = this.parts.volumes.usedBy(agentId, info);
+    const { membership, executor, framework } = launch;
+    const volumes = this.parts.volumes.usedBy(launch);
     if (executor !== undefined) {
       const framework_info = { ...framework.info, id: { value: framework.id } };
       return { volumes, program: { executor_info: executor, framework_info } };
@@ -102,7 +102,7 @@ export class Executors {
     if (membership === undefined) return volumes.length > 0 ? { volumes } : undefined;
     // A default executor has no sandbox in which its tasks could find them.
     const shared = membership.isCustom ? undefined : this.parts.launches.get(membership.executor);
-    if (shared !== undefined) volumes.push(...this.parts.volumes.usedBy(agentId, shared.info));
+    if (shared !== undefined) volumes.push(...this.parts.volumes.usedBy(shared));
     return { volumes, membership };
   }
 

@@ -5,6 +5,7 @@ import type { Operation } from '../../../protocol/operation-api.ts';
 import type { Clock } from '../../actor.ts';
 import type { Ledger } from '../ledger/ledger.ts';
 import type { OfferSettings } from '../options.ts';
+import type { People } from '../people/people.ts';
 import type { Volumes } from '../volumes/volumes.ts';
 import type { OfferProblem } from './causes.ts';
 import type { Framework } from './framework.ts';
@@ -19,6 +20,7 @@ export interface AcceptingParts {
   readonly ledger: Ledger;
   readonly offers: Offers;
   readonly volumes: Volumes;
+  readonly people: Pick<People, 'inNameOf'>;
   readonly launching: Launching;
   readonly operations: OperationStatuses;
   readonly settings: Pick<OfferSettings, 'refuseSeconds' | 'refuseSecondsMax'>;

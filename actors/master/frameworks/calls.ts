@@ -12,6 +12,7 @@ import { fromMesos } from '../../../protocol/resources/entries.ts';
 import { DEFAULT_ROLE, roleNamed } from '../../../protocol/role-names.ts';
 import { graceOf } from '../../../protocol/task-info.ts';
 import type { Clock } from '../../actor.ts';
+import { demand } from '../../asker.ts';
 import type { Respond } from '../../bundled.ts';
 import type { Allocator } from '../allocator/allocator.ts';
 import type { WaitingRequest } from '../allocator/contract.ts';
@@ -19,6 +20,7 @@ import type { Executors } from '../executors/executors.ts';
 import { killGraceMsOf } from '../launches/launch.ts';
 import type { LaunchLife } from '../launches/life.ts';
 import type { Statuses } from '../launches/statuses.ts';
+import type { People } from '../people/people.ts';
 import type { OutputRelay } from '../requests/relay.ts';
 import type { Volumes } from '../volumes/volumes.ts';
 import type { Acceptance, Accepting } from './accepting.ts';
@@ -51,7 +53,8 @@ export interface CallsParts {
   readonly volumes: Volumes;
   readonly budgets: CallBudgets;
   /** Which account an agent must be able to run it as; undefined: any agent will do. */
-  readonly accountOf: (named: string | undefined) => string | undefined;
+  readonly accountOf: (named: string | undefined, owner: string) => string | undefined;
+  readonly people: Pick<People, 'inNameOf'>;
 }
 
 type Unanswered = Exclude<FrameworkCall, { type: 'ACCEPT' | 'SIGNAL' | keyof CallReplies }>;
@@ -235,6 +238,9 @@ export class Calls {
         'BAD_REQUEST',
         'gang: only of task requests (mz.task.submit); a framework keeps the offers that it gets until they are enough',
       );
+    const owner = this.parts.people.inNameOf(framework.owner);
+    for (const wanted of requests)
+      if (wanted.id !== undefined) demand(owner, 'submit', roleOf(wanted));
     const newOnes = requests.filter(
       ({ id }) => id !== undefined && !framework.requests.has(requestIdOf(framework, id)),
     );
@@ -251,7 +257,13 @@ export class Calls {
       if (framework.requests.has(requestId)) allocator.requestLeaves(requestId);
       const order = framework.isBundled ? (wanted.order ?? 0) : this.lastOrder + 1;
       this.lastOrder = Math.max(this.lastOrder, order);
-      const waiting = waitingOf(this.parts, framework, requestId, this.atVolumes(wanted), order);
+      const waiting = waitingOf(
+        this.parts,
+        framework,
+        requestId,
+        this.atVolumes(framework, wanted),
+        order,
+      );
       framework.requests.set(requestId, waiting);
       allocator.requestWaits(waiting);
     }
@@ -272,9 +284,12 @@ export class Calls {
       );
   }
 
-  private atVolumes(wanted: ResourcesRequest): ResourcesRequest {
+  private atVolumes(framework: Framework, wanted: ResourcesRequest): ResourcesRequest {
     if (wanted.volumes === undefined) return wanted;
-    const more = this.parts.volumes.constraintsFor(wanted.volumes);
+    const more = this.parts.volumes.constraintsFor(
+      wanted.volumes,
+      framework.isBundled ? userOf(framework, wanted) : framework.owner,
+    );
     return { ...wanted, constraints: [...wanted.constraints, ...more] };
   }
 
@@ -284,7 +299,7 @@ export class Calls {
       this.parts,
       framework,
       'not made' as RequestId,
-      this.atVolumes(wanted),
+      this.atVolumes(framework, wanted),
       this.lastOrder + 1,
     );
   }
@@ -299,22 +314,34 @@ function waitingOf(
 ): WaitingRequest {
   const { constraints = [], agent_id: agentId, resources = [], port_count: ports = 0 } = wanted;
   const onAgent = agentId && { attribute: 'agentId', equals: agentId.value };
+  const user = userOf(framework, wanted);
+  const owner = framework.isBundled ? user : framework.owner;
   return {
     requestId,
     frameworkId: framework.id,
-    role: wanted.role ?? wanted.queue ?? DEFAULT_ROLE,
-    user: wanted.user ?? LOCAL_USER,
+    role: roleOf(wanted),
+    user,
     priority: wanted.priority ?? 0,
     order,
     resources: { ...fromMesos(resources), ports },
     constraints: onAgent === undefined ? constraints : [...constraints, onAgent],
     unnamed: wanted.unnamed,
-    account: accountOf(wanted.account ?? (framework.info.user || undefined)),
-    kind: wanted.kind,
+    account: accountOf(wanted.account ?? (framework.info.user || undefined), owner),
+    // Nobody keeps another's tasks away by taking their name.
+    kind: wanted.kind && (owner === LOCAL_USER ? wanted.kind : `${owner}/${wanted.kind}`),
     placement: wanted.placement,
     exclusive: wanted.exclusive,
     gang: wanted.gang,
   };
+}
+
+function roleOf({ role, queue }: ResourcesRequest): string {
+  return role ?? queue ?? DEFAULT_ROLE;
+}
+
+/** Only the cluster's own frameworks may ask in the name of others. */
+function userOf({ owner }: Framework, { user = LOCAL_USER }: ResourcesRequest): string {
+  return owner === LOCAL_USER ? user : owner;
 }
 
 /** How many tasks or requests a call is about: each costs as much as a call. */

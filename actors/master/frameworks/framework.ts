@@ -9,6 +9,7 @@ import {
 } from '../../../protocol/framework-api.ts';
 import type { AgentId, FrameworkId, RequestId } from '../../../protocol/ids.ts';
 import type { OperationStatus } from '../../../protocol/operation-api.ts';
+import { LOCAL_USER } from '../../../protocol/owners.ts';
 import type { Resources } from '../../../protocol/resources/resources.ts';
 import type { Lifecycle } from '../../lifecycle.ts';
 import type { WaitingRequest } from '../allocator/contract.ts';
@@ -24,6 +25,8 @@ export class Framework {
   readonly id: FrameworkId;
   /** Lives in the process of the leading master. */
   readonly isBundled: boolean;
+  /** Said by the door at its first subscription. The tasks of a bundled one have owners of their own. */
+  readonly owner: string;
   info: FrameworkInfo;
   /** Wall time of the last subscription. */
   subscribedAtMs: number;
@@ -58,12 +61,14 @@ export class Framework {
 
   constructor(
     id: FrameworkId,
+    owner: string,
     info: FrameworkInfo,
     isBundled: boolean,
     subscribedAtMs: number,
     filters: Filters,
   ) {
     this.id = id;
+    this.owner = owner;
     this.info = info;
     this.isBundled = isBundled;
     this.subscribedAtMs = subscribedAtMs;
@@ -128,6 +133,8 @@ export function checkUpdate({ id, info }: Framework, update: FrameworkInfo): voi
 
 /** Data of `/mesozoo/frameworks/<id>`. */
 export interface FrameworkNode {
+  /** Missing for `local`. */
+  readonly owner?: string | undefined;
   readonly info: FrameworkInfo;
   readonly subscribedAtMs: number;
   readonly registeredAtMs?: number | undefined;
@@ -142,6 +149,7 @@ export interface FrameworkNode {
 /** `over`: all that it had launched has ended. */
 export function encodeFramework(framework: Framework, over: boolean): Uint8Array {
   const node: FrameworkNode = {
+    owner: framework.owner === LOCAL_USER ? undefined : framework.owner,
     info: framework.info,
     subscribedAtMs: framework.subscribedAtMs,
     registeredAtMs: framework.registeredAtMs,

@@ -10,13 +10,16 @@ import type { FrameworkDescription } from '../../../protocol/framework-info.ts';
 import type { FrameworkId } from '../../../protocol/ids.ts';
 import { limits } from '../../../protocol/limits.ts';
 import type { AclEntry } from '../../../protocol/operations.ts';
+import { LOCAL_USER } from '../../../protocol/owners.ts';
 import { roleNamed } from '../../../protocol/role-names.ts';
 import type { Clock, Logger, Random } from '../../actor.ts';
+import type { Asker } from '../../asker.ts';
 import type { Inspection } from '../../inspection.ts';
 import { Lifecycle } from '../../lifecycle.ts';
 import type { Allocator } from '../allocator/allocator.ts';
 import type { Chronicle } from '../chronicle/chronicle.ts';
 import type { Ledger } from '../ledger/ledger.ts';
+import type { People } from '../people/people.ts';
 import { CHART_PREFIX, frameworkChart, takeAnything } from './chart.ts';
 import { type EventStream, HEARTBEAT_SECONDS } from './event-stream.ts';
 import { Filters } from './filters.ts';
@@ -24,6 +27,7 @@ import { checkUpdate, Framework, type FrameworkNode, sizeProblem } from './frame
 import { HeardClock } from './heard-clock.ts';
 import type { Offers } from './offers.ts';
 import { FrameworkRecords, type FrameworkWrites } from './records.ts';
+import { checkDescription, checkOwner, lostRight } from './rights.ts';
 import { Subscriptions } from './subscriptions.ts';
 import { Wishes } from './wishes.ts';
 
@@ -36,6 +40,7 @@ export interface FrameworksParts {
   readonly ledger: Ledger;
   readonly offers: Offers;
   readonly chronicle: Chronicle;
+  readonly people: Pick<People, 'inNameOf'>;
   readonly masterInfo: MasterInfo;
   readonly afterwards: (effect: () => void) => void;
   /** Whether a silence is the framework's own: not while we are cut off. */
@@ -84,9 +89,10 @@ export class Frameworks {
     return this.frameworks.values();
   }
 
-  /** Throws NO_FRAMEWORK, NOT_SUBSCRIBED. */
-  ofCall(id: string, streamId: string): Framework {
+  /** Throws NO_FRAMEWORK, NOT_ALLOWED, NOT_SUBSCRIBED. */
+  ofCall(id: string, streamId: string, asker: Asker): Framework {
     const framework = this.obtained(id);
+    checkOwner(asker, framework);
     // The bundled ones do not come by this door, nor those that have subscribed over HTTP.
     if (framework.isBundled || framework.stream?.id !== streamId || framework.stream.isPatient)
       throw new MesozooError('NOT_SUBSCRIBED');
@@ -96,7 +102,13 @@ export class Frameworks {
 
   /** Found in the tree by a new leader. */
   recover(id: FrameworkId, node: FrameworkNode, isBundled: boolean): Framework {
-    const framework = this.make(id, node.info, isBundled, node.subscribedAtMs);
+    const framework = this.make(
+      id,
+      node.owner ?? LOCAL_USER,
+      node.info,
+      isBundled,
+      node.subscribedAtMs,
+    );
     framework.registeredAtMs = node.registeredAtMs ?? node.subscribedAtMs;
     framework.tornDownAtMs = node.tornDownAtMs;
     this.records.recovered(framework, node);
@@ -117,28 +129,31 @@ export class Frameworks {
   }
 
   /**
-   * An id that is not known makes a new framework, as in Mesos. Throws NO_FRAMEWORK for one that was torn down, and
-   * TOO_MANY_REQUESTS. `told` is called when the
+   * An id that is not known makes a new framework, as in Mesos. Throws NO_FRAMEWORK for one that was torn down,
+   * NOT_ALLOWED and TOO_MANY_REQUESTS. `told` is called when the
    * subscription holds, before SUBSCRIBED is delivered; `superseded`, when another one came before it did.
    */
   subscribe(
     { framework_info: info, suppressed_roles = [], offer_constraints }: FrameworkDescription,
+    asker: Asker,
     stream: (framework: Framework) => EventStream,
     bundledAs: FrameworkId | undefined,
     told: (framework: Framework) => void,
     superseded: (error: MesozooError) => void,
   ): void {
+    checkDescription(asker, info);
     const framework =
       bundledAs !== undefined
-        ? (this.frameworks.get(bundledAs) ?? this.make(bundledAs, info, true, 0))
+        ? (this.frameworks.get(bundledAs) ?? this.make(bundledAs, asker.name, info, true, 0))
         : info.id === undefined
-          ? this.makeNew(info)
-          : this.ofId(info.id.value as FrameworkId, info);
+          ? this.makeNew(asker.name, info)
+          : this.ofId(info.id.value as FrameworkId, asker.name, info);
     if (framework.isBundled !== (bundledAs !== undefined))
       throw new MesozooError(
         'NO_FRAMEWORK',
         `the id ${framework.id} belongs to the cluster itself`,
       );
+    checkOwner(asker, framework);
     // As in Mesos what ran under the user goes on under it.
     const { user, checkpoint, principal = info.principal } = framework.info;
     const changed = { ...info, user, checkpoint, principal, id: { value: framework.id } };
@@ -177,10 +192,11 @@ export class Frameworks {
     });
   }
 
-  /** It describes itself anew. Throws BAD_REQUEST for what cannot change, PAYLOAD_TOO_LARGE. */
+  /** It describes itself anew. Throws BAD_REQUEST for what cannot change, NOT_ALLOWED, PAYLOAD_TOO_LARGE. */
   update(framework: Framework, description: FrameworkDescription): void {
     const { framework_info: info, suppressed_roles = [], offer_constraints } = description;
     checkUpdate(framework, info);
+    checkDescription(this.parts.people.inNameOf(framework.owner), info);
     framework.info = { ...info, id: { value: framework.id } };
     const failoverTimeoutMs = info.failover_timeout * 1000;
     framework.lifecycle.send({ type: 'UPDATED', failoverTimeoutMs });
@@ -205,11 +221,21 @@ export class Frameworks {
     takeAnything(this.parts, framework);
   }
 
-  disconnect(framework: Framework): void {
-    this.parts.log.warn('framework is disconnected', { frameworkId: framework.id });
-    this.endStream(framework);
+  /** `why` is told to it as an ERROR. */
+  disconnect(framework: Framework, why?: string): void {
+    this.parts.log.warn('framework is disconnected', { frameworkId: framework.id, why });
+    this.endStream(framework, why);
     framework.lifecycle.offer({ type: 'DISCONNECTED' });
     this.parts.chronicle.updated(framework);
+  }
+
+  /** After a change of users or grants: one whose owner has lost a right that it needs is sent away. */
+  followRights(): void {
+    for (const framework of [...this.frameworks.values()]) {
+      if (framework.stream === undefined) continue;
+      const why = lostRight(this.parts.people.inNameOf(framework.owner), framework);
+      if (why !== undefined) this.disconnect(framework, why);
+    }
   }
 
   tearDown(framework: Framework): void {
@@ -241,6 +267,7 @@ export class Frameworks {
     return [...this.frameworks.values()].map((framework) => ({
       frameworkId: framework.id,
       name: framework.info.name,
+      owner: framework.owner,
       state: framework.lifecycle.state(),
       tasks: framework.launches.size,
       offers: framework.offers.size,
@@ -321,10 +348,10 @@ export class Frameworks {
     return framework;
   }
 
-  private ofId(id: FrameworkId, info: FrameworkInfo): Framework {
+  private ofId(id: FrameworkId, owner: string, info: FrameworkInfo): Framework {
     if (this.frameworks.has(id)) return this.obtained(id);
     this.mayBeOneMore();
-    return this.make(id, info, false, this.parts.clock.wallMs());
+    return this.make(id, owner, info, false, this.parts.clock.wallMs());
   }
 
   private mayBeOneMore(): void {
@@ -335,7 +362,7 @@ export class Frameworks {
       );
   }
 
-  private makeNew(info: FrameworkInfo): Framework {
+  private makeNew(owner: string, info: FrameworkInfo): Framework {
     this.mayBeOneMore();
     const { clock, random } = this.parts;
     const name = info.name.replace(/[^A-Za-z0-9_-]/g, '-').slice(0, 60);
@@ -343,18 +370,19 @@ export class Frameworks {
       const suffix = Math.floor(random.next() * 2 ** 40).toString(36);
       const time = Math.floor(clock.wallMs()).toString(36);
       const id = `${/^[A-Za-z0-9]/.test(name) ? '' : 'f'}${name}-${time}${suffix}` as FrameworkId;
-      if (!this.frameworks.has(id)) return this.make(id, info, false, clock.wallMs());
+      if (!this.frameworks.has(id)) return this.make(id, owner, info, false, clock.wallMs());
     }
   }
 
   private make(
     id: FrameworkId,
+    owner: string,
     info: FrameworkInfo,
     isBundled: boolean,
     subscribedAtMs: number,
   ): Framework {
     const { clock, inspection } = this.parts;
-    const framework = new Framework(id, info, isBundled, subscribedAtMs, new Filters(clock));
+    const framework = new Framework(id, owner, info, isBundled, subscribedAtMs, new Filters(clock));
     const input = { failoverTimeoutMs: info.failover_timeout * 1000 };
     const options = { id: CHART_PREFIX + id, clock: this.heardClock, inspection, input };
     framework.lifecycle = new Lifecycle(this.chart, options);

@@ -156,7 +156,8 @@ export class Launching {
       const cause = { kind: 'wrongAgent', taskId, named, expected: agentId } as const;
       return invalid(`its agent is ${named}, but the offer is of ${agentId}`, cause);
     }
-    const problem = problemOfWhatRuns(plan) ?? this.parts.volumes.problemOf(agentId, info);
+    const owner = framework.isBundled ? answerTo(offer, plan.attemptId).user : framework.owner;
+    const problem = problemOfWhatRuns(plan) ?? this.parts.volumes.problemOf(agentId, info, owner);
     if (problem !== undefined) return invalid(problem);
     if (!framework.isBundled && !this.hasRoom(offer, info)) return TOO_MUCH;
     // A task request that names only a limit may be booked with more.
@@ -218,15 +219,9 @@ export class Launching {
    * by request.
    */
   private take(offer: Offer, attemptId: AttemptId, info: TaskInfo): readonly Holding[] {
-    const { holdings, requests, framework } = offer;
+    const { holdings, framework } = offer;
     if (framework.isBundled) {
-      const taskId: string = taskOfAttempt(attemptId);
-      // Parts of a gang may share an agent, and have the same there.
-      const index = requests.findIndex(
-        ({ requestId }, at) => requestId === taskId && holdings.has(offer.answers[at]!),
-      );
-      const holding = offer.answers[index];
-      assert(holding !== undefined, `${attemptId} was asked for`);
+      const holding = answerTo(offer, attemptId);
       holdings.delete(holding);
       return [holding];
     }
@@ -252,6 +247,18 @@ export class Launching {
       else this.parts.ledger.join(whole, holding);
     }
   }
+}
+
+/** What a bundled framework was offered for this task. */
+function answerTo({ requests, answers, holdings }: Offer, attemptId: AttemptId): Holding {
+  const taskId: string = taskOfAttempt(attemptId);
+  // Parts of a gang may share an agent, and have the same there.
+  const index = requests.findIndex(
+    ({ requestId }, at) => requestId === taskId && holdings.has(answers[at]!),
+  );
+  const holding = answers[index];
+  assert(holding !== undefined, `${attemptId} was asked for`);
+  return holding;
 }
 
 function tooMuch(offer: Offer, plans: readonly Plan[]): Refusal {

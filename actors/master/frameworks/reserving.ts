@@ -27,10 +27,12 @@ import {
 import { DEFAULT_ROLE } from '../../../protocol/role-names.ts';
 import { taskInfo } from '../../../protocol/task-info.ts';
 import type { Holder, Holding, Ledger } from '../ledger/ledger.ts';
+import type { People } from '../people/people.ts';
 import type { Volumes } from '../volumes/volumes.ts';
 import type { Malformed } from './accepting.ts';
 import type { Cause } from './causes.ts';
 import { entriesLeftOf, type Offer } from './offers.ts';
+import { reservingProblem } from './rights.ts';
 
 /** What is not reserved. */
 const COMMON = '';
@@ -39,6 +41,7 @@ type Room = Map<string, Resources>;
 interface Parts {
   readonly ledger: Ledger;
   readonly volumes: Volumes;
+  readonly people: Pick<People, 'inNameOf'>;
 }
 
 /** For the operations of one ACCEPT, in their order: what is wrong with each, in words. */
@@ -64,15 +67,21 @@ export function tasksOf(operation: Operation | Malformed): readonly unknown[] {
 
 /** Goes through the operations in their order, and changes nothing: the first that would not fit. */
 export function misfitAmong(
-  { ledger, volumes }: Parts,
+  { ledger, volumes, people }: Parts,
   offers: readonly Offer[],
   operations: readonly (Operation | Malformed)[],
 ): (Misfit & { readonly field: string }) | undefined {
   if (operations.every(({ type }) => type === 'LAUNCH')) return undefined;
   const room: Room = new Map();
-  const { agentId } = offers[0]!;
+  const { agentId, framework } = offers[0]!;
   const [ofVolume, ofBounds] = [volumeCheck(volumes, agentId), boundsCheck(ledger, agentId)];
-  const check: Check = (...one) => ofVolume(...one) ?? ofBounds(...one);
+  const ofRights: Check = (type, { reservation }) => {
+    const name = type === 'DESTROY' && reservation.volume?.persistence.id;
+    const volume = name ? volumes.find(agentId, reservation.role, name) : undefined;
+    const owner = people.inNameOf(framework.owner);
+    return reservingProblem(owner, reservation, type === 'UNRESERVE', volume?.owner);
+  };
+  const check: Check = (...one) => ofRights(...one) ?? ofVolume(...one) ?? ofBounds(...one);
   for (const { holdings } of offers)
     for (const { books, resources } of holdings) add(room, keyOf(books), resources);
   for (const [index, operation] of operations.entries()) {
@@ -220,7 +229,7 @@ export function carryOutReserving(
     }
     if (type === 'RESERVE') ledger.reserve(agentId, reservation, resources);
     else if (type === 'UNRESERVE') ledger.unreserve(agentId, reservation, resources);
-    else if (type === 'CREATE') volumes.create(agentId, reservation);
+    else if (type === 'CREATE') volumes.create(agentId, reservation, framework.owner);
     else volumes.destroy(volume!);
     const into = ledger.take(agentId, holder, resources, 0, target);
     const before = [...holdings].find(({ books }) => books === into.books);

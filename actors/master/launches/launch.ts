@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 import type { CheckResults } from '../../../protocol/check-results.ts';
 import type { ExecutorInfo } from '../../../protocol/executor-api.ts';
 import type { TaskInfo, TaskStatus } from '../../../protocol/framework-api.ts';
-import type { AgentId, AttemptId, FrameworkId, TaskId } from '../../../protocol/ids.ts';
+import type { AgentId, AttemptId, TaskId } from '../../../protocol/ids.ts';
 import type { AclEntry } from '../../../protocol/operations.ts';
 import type { AgentMessages, Membership, StatusUpdate } from '../../../protocol/orders.ts';
 import { LOCAL_USER } from '../../../protocol/owners.ts';
@@ -188,6 +188,10 @@ function pathOf({ framework, attemptId }: Launch): string {
   return treePaths.launch(framework.id, attemptId);
 }
 
+export function ownerOf({ framework, user }: Pick<Launch, 'framework' | 'user'>): string {
+  return framework.isBundled ? user : framework.owner;
+}
+
 /** The first part of an attempt's id: for the bundled framework the task that is tried. */
 export function taskOfAttempt(attemptId: AttemptId): TaskId {
   return attemptId.slice(0, attemptId.indexOf('.')) as TaskId;
@@ -198,23 +202,25 @@ const attemptForm = /^[A-Za-z0-9][A-Za-z0-9_-]{0,127}\.[A-Za-z0-9]{1,16}\.[A-Za-
 
 /** Undefined where a bundled framework's task id cannot be an attempt's. */
 export function attemptIdOf(
-  framework: { readonly id: FrameworkId; readonly isBundled: boolean },
+  framework: Pick<Framework, 'id' | 'owner' | 'isBundled'>,
   taskId: string,
   atMs: number,
   count: number,
 ): AttemptId | undefined {
   if (framework.isBundled) return attemptForm.test(taskId) ? (taskId as AttemptId) : undefined;
   const time = Math.floor(atMs).toString(36);
-  return `${attemptsOf(framework.id, taskId)}.${time}${count.toString(36)}.1` as AttemptId;
+  return `${attemptsOf(framework, taskId)}.${time}${count.toString(36)}.1` as AttemptId;
 }
 
 /**
  * What the ids of all attempts at a task of a framework elsewhere begin with, and no others: by it agents find what the
- * task has written. Ids of submitted tasks have fewer digits at their end.
+ * task has written. Ids of submitted tasks have fewer digits at their end. The id of a framework that is long over may
+ * become another owner's, who must not find them.
  */
-export function attemptsOf(frameworkId: FrameworkId, taskId: string): string {
-  const hash = createHash('sha256').update(`${frameworkId}/${taskId}`).digest('hex').slice(0, 20);
-  const plain = frameworkId.slice(0, 100).replace(/^[^A-Za-z0-9]|[^\w-]/g, 'x');
+export function attemptsOf({ id, owner }: Pick<Framework, 'id' | 'owner'>, taskId: string): string {
+  const whose = owner === LOCAL_USER ? id : `${owner}/${id}`;
+  const hash = createHash('sha256').update(`${whose}/${taskId}`).digest('hex').slice(0, 20);
+  const plain = id.slice(0, 100).replace(/^[^A-Za-z0-9]|[^\w-]/g, 'x');
   return `${plain}-${hash}`;
 }
 

@@ -5,6 +5,7 @@
 import { z } from 'zod';
 import type { AgentId } from '../../../protocol/ids.ts';
 import type { AclEntry } from '../../../protocol/operations.ts';
+import { LOCAL_USER } from '../../../protocol/owners.ts';
 import { treePaths } from '../../../protocol/paths.ts';
 import {
   mesosResources,
@@ -30,7 +31,9 @@ import { TreeRecords } from '../tree-records.ts';
 const volume = z.object({
   /** Of its folder. One that is made again under the same name has another, and so is empty. */
   id: z.string(),
+  /** Of those that people have made with its owner: protocol/owned-names.ts. */
   name: z.string(),
+  owner: z.string().default(LOCAL_USER),
   /** The default one for those that people have made: no framework can reserve for it. */
   role: z.string(),
   sizeMiB: z.number(),

@@ -1,5 +1,6 @@
 /** Reservations and volumes as operators change them: without an offer, of whatever no task holds. */
 import { MesozooError } from '../../../protocol/errors.ts';
+import { LOCAL_USER } from '../../../protocol/owners.ts';
 import {
   type MesosResource,
   type Reservation,
@@ -79,7 +80,7 @@ export class ReservationKeeper {
     offers.rescindOfAgent(agent.id);
     if (before.length > after.length) for (const volume of found) volumes.destroy(volume);
     else if (after.length > before.length)
-      for (const { reservation } of after) volumes.create(agent.id, reservation!);
+      for (const { reservation } of after) volumes.create(agent.id, reservation!, LOCAL_USER);
     else
       ledger.rearrange(agent.id, () => {
         move(from, -1);

@@ -55,9 +55,13 @@ export function routesOfAgents(keeper: AgentKeeper, subjects: Subjects): readonl
 export function routesOfVolumes(keeper: VolumeKeeper, subjects: Subjects): readonly Route[] {
   const { create, list, remove } = volumeRequests;
   return [
-    route('volume.create', subjects.volume('create'), create, (request) => keeper.create(request)),
+    route('volume.create', subjects.volume('create'), create, (request, asker) =>
+      keeper.create(request, asker),
+    ),
     route('volume.list', subjects.volume('list'), list, (request) => keeper.list(request)),
-    route('volume.remove', subjects.volume('remove'), remove, (request) => keeper.remove(request)),
+    route('volume.remove', subjects.volume('remove'), remove, (request, asker) =>
+      keeper.remove(request, asker),
+    ),
   ];
 }
 

@@ -30,6 +30,8 @@ export interface PeopleParts {
   readonly digest: string;
   /** Undefined for root. */
   readonly localAccount: string | undefined;
+  /** Somebody may have less rights than before. */
+  readonly changed: () => void;
 }
 
 type Request<Name extends keyof typeof userRequests> = z.output<(typeof userRequests)[Name]>;
@@ -53,7 +55,21 @@ export class People {
         'AUTH_FAILED',
         `${JSON.stringify(name.slice(0, 80))} is no user of this cluster: an operator adds one with "mesozoo user add"`,
       );
+    return this.inNameOf(name, from);
+  }
+
+  /** For what acts for an owner long after he has asked: a schedule, a framework. Once he is removed it may nothing. */
+  inNameOf(name: string, from = 'the cluster'): Asker {
     return { name, from, may: (right, role) => this.may(name, right, role) };
+  }
+
+  /** Whether there never was a user: then all that reach the tree are `local`. */
+  get isEmpty(): boolean {
+    return this.users.size === 0;
+  }
+
+  maySubmitSomewhere(name: string): boolean {
+    return name === LOCAL_USER || this.grantsOf(name).some(({ right }) => right !== 'manage');
   }
 
   has(name: string): boolean {
@@ -212,11 +228,13 @@ export class People {
     const saved = { ...record, isOperator: this.may(name, 'operate') };
     this.users.set(name, saved);
     this.kept.set(name, saved);
+    this.parts.changed();
   }
 
   private followGrants(): void {
     this.granted.clear();
     for (const [name, record] of this.users)
       if (record.isOperator !== this.may(name, 'operate')) this.save(name, record);
+    this.parts.changed();
   }
 }

@@ -7,7 +7,7 @@ import type { AgentId } from '../../../protocol/ids.ts';
 import type { AgentMessages } from '../../../protocol/orders.ts';
 import { folderMarkForm } from '../../../protocol/task-info.ts';
 import type { Clock } from '../../actor.ts';
-import type { FolderSearch } from '../../bundled.ts';
+import type { Folder, FolderFound, FolderSearch } from '../../bundled.ts';
 import type { Agents } from '../agents/agents.ts';
 import type { Orders } from '../agents/orders.ts';
 
@@ -20,7 +20,7 @@ export interface FoldersParts {
 }
 
 interface Look {
-  readonly path: string;
+  readonly folder: Folder;
   readonly mark?: string | undefined;
   readonly begunMs: number;
   readonly patienceMs: number;
@@ -28,6 +28,7 @@ interface Look {
   /** Asked, and no answer yet. */
   readonly open: Set<AgentId>;
   readonly prints: Map<AgentId, string>;
+  problem?: string | undefined;
   /** Also those that register while it lasts. */
   readonly asksAll: boolean;
   /** What was found so far is enough, if nothing more comes soon. */
@@ -55,7 +56,7 @@ interface Recent {
 export class Folders implements FolderSearch {
   private readonly parts: FoldersParts;
   private readonly looks = new Map<string, Look>();
-  /** By path. */
+  /** By `keyOf`. */
   private readonly recent = new Map<string, Recent>();
   private lastId = 0;
 
@@ -63,29 +64,25 @@ export class Folders implements FolderSearch {
     this.parts = parts;
   }
 
-  find(
-    path: string,
-    mark: string,
-    found: (agents: readonly AgentId[], asked: number) => void,
-  ): void {
+  find(folder: Folder, mark: string, found: FolderFound): void {
     const { agents } = this.parts;
-    const before = this.recent.get(path);
+    const before = this.recent.get(keyOf(folder));
     const active = [...agents.all()].filter(({ standing }) => standing === 'active').length;
     const first = before?.asked === active && before.agents.find((id) => agents.isActive(id));
     if (!first) {
-      this.findAll(path, mark, found);
+      this.findAll(folder, mark, found);
       return;
     }
     this.look(
       {
-        path,
+        folder,
         mark: fileOf(mark),
         patienceMs: SOON_MS,
         asksAll: false,
         hasFound: () => false,
         done: ({ prints }) => {
           if (having(mark, prints).length > 0) found(before.agents, before.asked);
-          else this.findAll(path, mark, found);
+          else this.findAll(folder, mark, found);
         },
       },
       [first],
@@ -93,7 +90,7 @@ export class Folders implements FolderSearch {
   }
 
   findMore(
-    path: string,
+    folder: Folder,
     known: readonly AgentId[],
     found: (agents: readonly AgentId[]) => void,
   ): void {
@@ -104,7 +101,7 @@ export class Folders implements FolderSearch {
     if (others.length === 0 || some.length === 0) return;
     this.look(
       {
-        path,
+        folder,
         patienceMs: PATIENCE_MS,
         asksAll: false,
         hasFound: () => false,
@@ -119,17 +116,18 @@ export class Folders implements FolderSearch {
     );
   }
 
-  answered({ agentId, requestId, print }: AgentMessages['folderSeen']): void {
+  answered({ agentId, requestId, print, problem }: AgentMessages['folderSeen']): void {
     const look = this.looks.get(requestId);
     if (look === undefined || !look.open.delete(agentId)) return;
     if (print !== undefined) look.prints.set(agentId, print);
+    look.problem ??= problem;
     this.settle(requestId, look);
   }
 
   tick(): void {
     const nowMs = this.parts.clock.monotonicMs();
-    for (const [path, { atMs }] of this.recent)
-      if (nowMs - atMs > RECENT_MS) this.recent.delete(path);
+    for (const [key, { atMs }] of this.recent)
+      if (nowMs - atMs > RECENT_MS) this.recent.delete(key);
     for (const [id, look] of this.looks) {
       if (look.asksAll) this.askAll(id, look);
       this.settle(id, look);
@@ -140,23 +138,19 @@ export class Folders implements FolderSearch {
     this.looks.clear();
   }
 
-  private findAll(
-    path: string,
-    mark: string,
-    found: (agents: readonly AgentId[], asked: number) => void,
-  ): void {
+  private findAll(folder: Folder, mark: string, found: FolderFound): void {
     this.look({
-      path,
+      folder,
       mark: fileOf(mark),
       patienceMs: PATIENCE_MS,
       asksAll: true,
       hasFound: (prints) => having(mark, prints).length > 0,
-      done: ({ prints, asked, open }) => {
+      done: ({ prints, asked, open, problem }) => {
         const agents = having(mark, prints);
         const atMs = this.parts.clock.monotonicMs();
         if (agents.length > 0 && open.size === 0)
-          this.recent.set(path, { agents, asked: asked.size, atMs });
-        found(agents, asked.size);
+          this.recent.set(keyOf(folder), { agents, asked: asked.size, atMs });
+        found(agents, asked.size, problem);
       },
     });
   }
@@ -188,11 +182,12 @@ export class Folders implements FolderSearch {
   private ask(requestId: string, look: Look, agentId: AgentId): void {
     look.asked.add(agentId);
     look.open.add(agentId);
-    const { path, mark } = look;
+    const { folder, mark } = look;
     this.parts.orders.send(agentId, {
       type: 'lookAtFolder',
       requestId,
-      path,
+      path: folder.path,
+      ...(folder.account !== undefined && { account: folder.account }),
       ...(mark !== undefined && { mark }),
     });
   }
@@ -206,6 +201,10 @@ export class Folders implements FolderSearch {
     this.looks.delete(id);
     look.done(look);
   }
+}
+
+function keyOf({ path, account = '' }: Folder): string {
+  return `${account}:${path}`;
 }
 
 function fileOf(mark: string): string | undefined {

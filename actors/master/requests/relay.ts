@@ -6,7 +6,7 @@ import type { AgentId, AttemptId, TaskId } from '../../../protocol/ids.ts';
 import { latestAttemptOf } from '../../../protocol/latest-attempt.ts';
 import { limits } from '../../../protocol/limits.ts';
 import type { AgentMessages } from '../../../protocol/orders.ts';
-import type { Subjects } from '../../../protocol/subjects.ts';
+import { type Subjects, subjectsOf } from '../../../protocol/subjects.ts';
 import type { Clock } from '../../actor.ts';
 import type { Respond } from '../../bundled.ts';
 import type { Agents } from '../agents/agents.ts';
@@ -20,6 +20,7 @@ export interface RelayParts {
   readonly agents: Agents;
   readonly orders: Orders;
   readonly machines: Machines;
+  readonly cluster: string;
   readonly subjects: Subjects;
   readonly timeoutMs: number;
   readonly afterwards: (effect: () => void) => void;
@@ -81,6 +82,7 @@ export class OutputRelay {
     // Names of task requests are for the bundled ones: nobody publishes under that of another's.
     const topic = ((framework.isBundled && asked.topic) ||
       attemptId.replaceAll('.', '-')) as TaskId;
+    const listeners = (framework.isBundled && asked.listeners) || [framework.owner];
     const requestId = this.expect(framework, agentId, refuse, (message) => {
       if (message.type !== 'following' || !message.found) {
         refuse(noneAt(agentId, asked));
@@ -94,7 +96,13 @@ export class OutputRelay {
       };
       respond(reply);
     });
-    this.parts.machines.allowOutput(agentId, topic, leaseMs);
+    for (const owner of listeners)
+      this.parts.machines.allowOutput(
+        agentId,
+        subjectsOf(this.parts.cluster, owner),
+        topic,
+        leaseMs,
+      );
     // After the launch, where that waits for its decision.
     this.parts.afterwards(() =>
       this.parts.orders.send(agentId, {
@@ -103,6 +111,7 @@ export class OutputRelay {
         attemptId,
         taskId: topic,
         leaseMs,
+        listeners,
       }),
     );
   }
@@ -199,7 +208,7 @@ export class OutputRelay {
     const runs = launch?.membership?.isCustom ? launch.membership.executor : launch?.attemptId;
     const attemptId = framework.isBundled
       ? (taskId as AttemptId)
-      : (runs ?? latestAttemptOf(attemptsOf(framework.id, taskId)));
+      : (runs ?? latestAttemptOf(attemptsOf(framework, taskId)));
     const agentId = launch?.agentId ?? (asked.agent_id?.value as AgentId | undefined);
     if (agentId === undefined)
       throw new MesozooError(

@@ -3,12 +3,16 @@ import type { z } from 'zod';
 import { MesozooError } from '../../../protocol/errors.ts';
 import type { AgentId } from '../../../protocol/ids.ts';
 import { limits } from '../../../protocol/limits.ts';
+import { keptName, ownedName, readOwnedName } from '../../../protocol/owned-names.ts';
 import { DEFAULT_ROLE } from '../../../protocol/role-names.ts';
 import type { VolumeReplies, VolumeView, volumeRequests } from '../../../protocol/volume-api.ts';
+import type { Asker } from '../../asker.ts';
+import { demand, demandToManage } from '../../asker.ts';
 import type { Agents } from '../agents/agents.ts';
 import type { Offers } from '../frameworks/offers.ts';
 import type { AgentBooks, Ledger } from '../ledger/ledger.ts';
 import type { Volume } from '../ledger/reservations.ts';
+import type { People } from '../people/people.ts';
 import type { Volumes } from './volumes.ts';
 
 export interface VolumeKeeperParts {
@@ -16,8 +20,9 @@ export interface VolumeKeeperParts {
   readonly agents: Agents;
   readonly offers: Offers;
   readonly volumes: Volumes;
+  readonly people: Pick<People, 'maySubmitSomewhere'>;
   /** The id of a submitted task that names it and has not ended. */
-  readonly taskWithVolume: (name: string) => string | undefined;
+  readonly taskWithVolume: (name: string, owner: string) => string | undefined;
 }
 
 type Request<Name extends keyof typeof volumeRequests> = z.output<(typeof volumeRequests)[Name]>;
@@ -29,10 +34,12 @@ export class VolumeKeeper {
     this.parts = parts;
   }
 
-  /** Throws VOLUME_EXISTS, NO_AGENT, NO_ROOM_FOR_VOLUME. */
-  create({ name, sizeMiB, agentId: wanted }: Request<'create'>): VolumeView {
-    const { ledger, offers, volumes } = this.parts;
-    const before = ledger.reservations.namedVolume(name);
+  /** Throws VOLUME_EXISTS, NO_AGENT, NO_ROOM_FOR_VOLUME, NOT_ALLOWED. */
+  create({ name, sizeMiB, agentId: wanted }: Request<'create'>, asker: Asker): VolumeView {
+    const { ledger, offers, volumes, people } = this.parts;
+    if (!people.maySubmitSomewhere(asker.name)) demand(asker, 'submit');
+    const keptAs = ownedName(name, asker.name);
+    const before = ledger.reservations.namedVolume(keptAs);
     if (before !== undefined) {
       if (before.sizeMiB === sizeMiB && before.agentId === (wanted ?? before.agentId))
         return this.viewOf(before);
@@ -45,8 +52,8 @@ export class VolumeKeeper {
     if (free.disk < sizeMiB) offers.rescindOfAgent(agentId);
     // It is never offered, so nobody sees this path: each task names its own.
     const volume = { container_path: 'volume', mode: 'RW' as const };
-    const disk = { persistence: { id: name }, volume, sizeMiB };
-    return this.viewOf(volumes.create(agentId, { role: DEFAULT_ROLE, volume: disk }));
+    const disk = { persistence: { id: keptAs }, volume, sizeMiB };
+    return this.viewOf(volumes.create(agentId, { role: DEFAULT_ROLE, volume: disk }, asker.name));
   }
 
   list({ after = '', limit }: Request<'list'>): VolumeReplies['list'] {
@@ -56,13 +63,20 @@ export class VolumeKeeper {
     return { volumes: page.map((one) => this.viewOf(one, users)), more: found.length > limit };
   }
 
-  /** Throws NO_VOLUME, VOLUME_IN_USE. */
-  remove({ name }: Request<'remove'>): VolumeView {
+  /** Throws NO_VOLUME, VOLUME_IN_USE, NOT_ALLOWED. */
+  remove({ name }: Request<'remove'>, asker: Asker): VolumeView {
     const { offers, volumes, taskWithVolume } = this.parts;
-    const volume = this.meantBy(name);
+    const volume = this.meantBy(name, asker);
     const isNamed = volume.role === DEFAULT_ROLE;
+    // One that people have made is in no role: it is not for who manages the default one.
+    if (isNamed && volume.owner !== asker.name && !asker.may('operate'))
+      throw new MesozooError(
+        'NOT_ALLOWED',
+        `the volume "${name}" belongs to ${volume.owner}: ask ${volume.owner} or an operator`,
+      );
+    demandToManage(asker, volume.owner, volume.role, `the volume "${name}"`);
     const user =
-      (isNamed ? taskWithVolume(volume.name) : undefined) ??
+      (isNamed ? taskWithVolume(readOwnedName(volume.name).name, volume.owner) : undefined) ??
       this.usersOn([volume.agentId]).get(volume.id);
     if (user !== undefined)
       throw new MesozooError(
@@ -75,12 +89,13 @@ export class VolumeKeeper {
   }
 
   /** A framework's only by its id: a request that is sent twice must not find another of the same name. */
-  private meantBy(word: string): Volume {
+  private meantBy(word: string, asker: Asker): Volume {
     const { reservations } = this.parts.ledger;
     const all = reservations.allVolumes();
-    const found = reservations.namedVolume(word) ?? all.find(({ id }) => id === word);
+    const found =
+      reservations.namedVolume(keptName(word, asker.name)) ?? all.find(({ id }) => id === word);
     if (found !== undefined) return found;
-    const other = all.find(({ name }) => name === word);
+    const other = all.find(({ name, role }) => name === word && role !== DEFAULT_ROLE);
     const hint = other && `; that of the role ${other.role} is removed by its id, ${other.id}`;
     throw new MesozooError('NO_VOLUME', `there is no volume "${word}"${hint ?? ''}`);
   }
@@ -114,14 +129,15 @@ export class VolumeKeeper {
     const { agents, volumes } = this.parts;
     const users = new Map<string, string>();
     for (const agentId of agentIds)
-      for (const { info } of agents.get(agentId)?.attempts.values() ?? [])
-        for (const { id } of volumes.usedBy(agentId, info)) users.set(id, info.task_id.value);
+      for (const launch of agents.get(agentId)?.attempts.values() ?? [])
+        for (const { id } of volumes.usedBy(launch)) users.set(id, launch.info.task_id.value);
     return users;
   }
 
   private viewOf({ role, ...volume }: Volume, users = this.usersOn([volume.agentId])): VolumeView {
     const use = users.has(volume.id) ? 'used' : 'free';
     const state = this.parts.agents.isActive(volume.agentId) ? use : 'away';
-    return { ...volume, ...(role !== DEFAULT_ROLE && { role }), state };
+    const naming = role === DEFAULT_ROLE ? { name: readOwnedName(volume.name).name } : { role };
+    return { ...volume, ...naming, state };
   }
 }

@@ -8,15 +8,20 @@ import { MesozooError } from '../../../protocol/errors.ts';
 import type { AgentId } from '../../../protocol/ids.ts';
 import { limits } from '../../../protocol/limits.ts';
 import type { OrderedVolume } from '../../../protocol/orders.ts';
+import { ownedName } from '../../../protocol/owned-names.ts';
 import { type Reservation, reservationOf } from '../../../protocol/resources/entries.ts';
 import { DEFAULT_ROLE } from '../../../protocol/role-names.ts';
 import type { TaskInfo } from '../../../protocol/task-info.ts';
 import { arePathsApart, type NamedVolumes } from '../../../protocol/volume-api.ts';
 import type { Clock, Logger, Random } from '../../actor.ts';
+import { mayManage } from '../../asker.ts';
 import type { Agents } from '../agents/agents.ts';
 import type { Orders } from '../agents/orders.ts';
+import type { Launch } from '../launches/launch.ts';
+import { ownerOf } from '../launches/launch.ts';
 import type { Ledger } from '../ledger/ledger.ts';
 import type { Volume } from '../ledger/reservations.ts';
+import type { People } from '../people/people.ts';
 
 export interface VolumesParts {
   readonly clock: Clock;
@@ -25,6 +30,7 @@ export interface VolumesParts {
   readonly ledger: Ledger;
   readonly agents: Agents;
   readonly orders: Orders;
+  readonly people: Pick<People, 'inNameOf'>;
   readonly afterwards: (effect: () => void) => void;
 }
 
@@ -53,13 +59,13 @@ export class Volumes {
   }
 
   /** Of disk that nobody holds, on an agent that is registered. */
-  create(agentId: AgentId, reservation: Reservation): Volume {
+  create(agentId: AgentId, reservation: Reservation, owner: string): Volume {
     const { ledger, agents, random, clock, log } = this.parts;
     const { persistence, sizeMiB } = reservation.volume!;
     const readable = persistence.id.replace(/[^A-Za-z0-9]+/g, '_').slice(0, 63);
     const volume = {
       id: `${readable}-${Buffer.from(random.bytes(8)).toString('hex')}`,
-      ...{ name: persistence.id, role: reservation.role, sizeMiB, agentId },
+      ...{ name: persistence.id, owner, role: reservation.role, sizeMiB, agentId },
       hostname: agents.get(agentId)!.info!.hostname,
       createdAtMs: clock.wallMs(),
     };
@@ -90,9 +96,9 @@ export class Volumes {
   }
 
   /** Throws NO_VOLUME, or BAD_REQUEST where no one agent has them all. */
-  check(named: NamedVolumes): void {
+  check(named: NamedVolumes, owner: string): void {
     const found = named.map(({ name }) => {
-      const volume = this.parts.ledger.reservations.namedVolume(name);
+      const volume = this.parts.ledger.reservations.namedVolume(ownedName(name, owner));
       if (volume === undefined) throw new MesozooError('NO_VOLUME', `there is no volume "${name}"`);
       return volume;
     });
@@ -105,30 +111,34 @@ export class Volumes {
   }
 
   /** One that is not there binds to no agent: the launch fails at once, and says why. */
-  constraintsFor(names: readonly string[]): Constraint[] {
+  constraintsFor(names: readonly string[], owner: string): Constraint[] {
     return names.flatMap((name) => {
-      const equals = this.parts.ledger.reservations.namedVolume(name)?.agentId;
+      const equals = this.parts.ledger.reservations.namedVolume(ownedName(name, owner))?.agentId;
       const because = `it does not have the volume ${name}`;
       return equals === undefined ? [] : [{ attribute: 'agentId', equals, because }];
     });
   }
 
   /** What keeps a task from getting its volumes there, in words. */
-  problemOf(agentId: AgentId, info: Wanting): string | undefined {
-    const wanted = wantedBy(info);
+  problemOf(agentId: AgentId, info: Wanting, owner: string): string | undefined {
+    const wanted = wantedBy(info, owner);
     if (wanted.length === 0) return undefined;
-    const missing = wanted.find(({ role, name }) => this.find(agentId, role, name) === undefined);
-    if (missing !== undefined)
-      return `there is no volume "${missing.name}" on the agent ${agentId}: create it first`;
+    for (const { role, name, keptAs } of wanted) {
+      const volume = this.find(agentId, role, keptAs);
+      if (volume === undefined)
+        return `there is no volume "${name}" on the agent ${agentId}: create it first`;
+      if (!mayManage(this.parts.people.inNameOf(owner), volume.owner, role))
+        return `the volume "${name}" belongs to ${volume.owner}`;
+    }
     if (!arePathsApart(wanted.map(({ path }) => path)))
       return 'each of its volumes needs a path of its own, none inside another';
     return undefined;
   }
 
   /** Of a launched task, as its agent is told. */
-  usedBy(agentId: AgentId, info: Wanting): OrderedVolume[] {
-    return wantedBy(info).flatMap(({ role, name, path }) => {
-      const volume = this.find(agentId, role, name);
+  usedBy(launch: Launch): OrderedVolume[] {
+    return wantedBy(launch.info, ownerOf(launch)).flatMap(({ role, name, keptAs, path }) => {
+      const volume = this.find(launch.agentId, role, keptAs);
       return volume === undefined ? [] : [{ id: volume.id, name, path, sizeMiB: volume.sizeMiB }];
     });
   }
@@ -140,13 +150,23 @@ export class Volumes {
   }
 }
 
-function wantedBy({ resources, volumes = [] }: Wanting) {
-  const wanted = volumes.map(({ name, path = name }) => ({ role: DEFAULT_ROLE, name, path }));
+function wantedBy({ resources, volumes = [] }: Wanting, owner: string) {
+  const wanted = volumes.map(({ name, path = name }) => ({
+    role: DEFAULT_ROLE,
+    name,
+    keptAs: ownedName(name, owner),
+    path,
+  }));
   for (const one of resources)
     if (one.disk) {
       const { persistence, volume } = one.disk;
       const { role } = reservationOf(one)!;
-      wanted.push({ role, name: persistence.id, path: volume.container_path });
+      wanted.push({
+        role,
+        name: persistence.id,
+        keptAs: persistence.id,
+        path: volume.container_path,
+      });
     }
   return wanted;
 }

@@ -63,6 +63,7 @@ export function runningTask(
   const states = ['TASK_QUEUED', 'TASK_STAGING', 'TASK_STARTING', 'TASK_RUNNING'] as const;
   const task: Task = {
     id,
+    owner: LOCAL_USER,
     order,
     submittedAtMs: atMs,
     request,

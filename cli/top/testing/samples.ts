@@ -33,6 +33,7 @@ export function frameworks(count: number): FrameworkView[] {
   return Array.from({ length: count }, (_, index) => ({
     frameworkId: index === 0 ? 'tasks' : `services-${index}`,
     name: index === 0 ? 'tasks' : 'services',
+    owner: 'local',
     state: 'subscribed.suppressed',
     tasks: index,
     offers: 0,

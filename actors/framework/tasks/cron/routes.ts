@@ -8,14 +8,16 @@ import {
 import type { MesozooError } from '../../../../protocol/errors.ts';
 import { limits } from '../../../../protocol/limits.ts';
 import { descriptionOf, type Subjects } from '../../../../protocol/subjects.ts';
+import type { Asker } from '../../../asker.ts';
 import type { Route } from '../../../bundled.ts';
 import { unpack } from '../brought.ts';
 import { checkFound } from '../folders.ts';
+import { checkSubmission } from '../rights.ts';
 import { checkSize } from '../size.ts';
 import type { TasksFramework } from '../tasks-framework.ts';
 
 export function routesOfSchedules(
-  { schedules, folders, parts }: TasksFramework,
+  { schedules, folders, parts, book }: TasksFramework,
   subjects: Subjects,
 ): readonly Route[] {
   const route = <Name extends CronRequestName>(
@@ -24,6 +26,7 @@ export function routesOfSchedules(
       request: z.output<(typeof cronRequests)[Name]>,
       respond: (value: CronReplies[Name]) => void,
       refuse: (error: MesozooError) => void,
+      asker: Asker,
     ) => void,
   ): Route => ({
     service: 'mesozoo-cron',
@@ -35,22 +38,30 @@ export function routesOfSchedules(
     handle: handle as Route['handle'],
   });
   return [
-    route('add', (request, respond, refuse) =>
+    route('add', (request, respond, refuse, asker) => {
+      const wanted = { request: request.task, owner: asker.name };
+      checkSubmission(parts, book, wanted);
       folders.whoHas(
-        request.task,
-        (folderAgents, asked) => {
-          checkFound(request.task.cwd, folderAgents, asked);
+        wanted,
+        (folderAgents, ...search) => {
+          checkFound(request.task.cwd, folderAgents, ...search);
           const unpacked = unpack(request.task, parts.seal, parts.ports.random);
-          checkSize({ ...unpacked, folderAgents });
-          respond(schedules.add(request, { ...unpacked, folderAgents }));
+          checkSize({ ...wanted, ...unpacked, folderAgents });
+          respond(schedules.add(request, { ...unpacked, folderAgents }, asker));
         },
         refuse,
-      ),
+      );
+    }),
+    route('get', ({ name }, respond, _, asker) => respond(schedules.get(name, asker))),
+    route('list', ({ after = '', limit }, respond, _, asker) =>
+      respond(schedules.list(after, limit, asker)),
     ),
-    route('get', ({ name }, respond) => respond(schedules.get(name))),
-    route('list', ({ after = '', limit }, respond) => respond(schedules.list(after, limit))),
-    route('remove', ({ name }, respond) => respond(schedules.remove(name))),
-    route('pause', ({ name }, respond) => respond(schedules.setPaused(name, true))),
-    route('resume', ({ name }, respond) => respond(schedules.setPaused(name, false))),
+    route('remove', ({ name }, respond, _, asker) => respond(schedules.remove(name, asker))),
+    route('pause', ({ name }, respond, _, asker) =>
+      respond(schedules.setPaused(name, true, asker)),
+    ),
+    route('resume', ({ name }, respond, _, asker) =>
+      respond(schedules.setPaused(name, false, asker)),
+    ),
   ];
 }

@@ -6,10 +6,13 @@ import type { CronReplies, ScheduleRequest, ScheduleView } from '../../../../pro
 import { MesozooError } from '../../../../protocol/errors.ts';
 import type { TaskId } from '../../../../protocol/ids.ts';
 import { limits } from '../../../../protocol/limits.ts';
-import { LOCAL_USER } from '../../../../protocol/owners.ts';
+import { keptName, ownedName, readOwnedName } from '../../../../protocol/owned-names.ts';
+import type { Asker } from '../../../asker.ts';
+import { demandToManage } from '../../../asker.ts';
 import type { TreeReaderParts } from '../../../client/tree-reader.ts';
 import type { TaskBook } from '../book.ts';
 import { canonical, idOfKey, isSameRequest } from '../identity.ts';
+import { mayLookInto, whatItHolds } from '../rights.ts';
 import type { Submission } from '../submit.ts';
 import type { Task } from '../task.ts';
 import { Calendar } from './calendar.ts';
@@ -40,7 +43,7 @@ export class Schedules {
   recovered(): void {
     for (const schedule of this.store.byName.values()) {
       const { nextAtMs } = schedule.progress;
-      const unnoted = this.parts.book.get(idOfKey(keyOfNextRun(schedule)));
+      const unnoted = this.parts.book.get(idOfKey(keyOfNextRun(schedule), ownerOf(schedule)));
       if (unnoted !== undefined) this.noteRun(schedule, nextAtMs ?? unnoted.submittedAtMs, unnoted);
       const last = this.lastTask(schedule);
       if (last?.chart.isFinal) this.ended(last);
@@ -48,8 +51,9 @@ export class Schedules {
   }
 
   /** The same again changes nothing. Throws BAD_REQUEST, SCHEDULE_EXISTS, TOO_MANY_SCHEDULES. */
-  add(request: ScheduleRequest, submission: Submission): ScheduleView {
-    const { task, name = task.name, replace, ...when } = request;
+  add(request: ScheduleRequest, submission: Definition['submission'], asker: Asker): ScheduleView {
+    const { task, name: given = task.name, replace, ...when } = request;
+    const name = ownedName(given, asker.name);
     const definition = { ...when, submission, addedAtMs: this.parts.clock.wallMs() };
     const calendar = new Calendar(when.schedule, when.timeZone);
     const before = this.store.byName.get(name);
@@ -62,10 +66,10 @@ export class Schedules {
         `the schedule ${JSON.stringify(when.schedule)} never comes: name a day that the calendar has; the fields are minute, hour, day, month and weekday`,
       );
     if (before !== undefined && !replace) {
-      if (isSameDefinition(before.definition, definition)) return this.viewOf(before);
+      if (isSameDefinition(before.definition, definition)) return this.viewOf(before, asker);
       throw new MesozooError(
         'SCHEDULE_EXISTS',
-        `there is another schedule called ${name}: give this one another --name, or say --replace`,
+        `there is another schedule called ${given}: give this one another --name, or say --replace`,
       );
     }
     if (before === undefined && this.store.byName.size >= limits.schedules)
@@ -75,43 +79,46 @@ export class Schedules {
       );
     this.store.put(schedule);
     if (!progress.paused) this.store.update(schedule, { nextAtMs });
-    return this.viewOf(schedule);
+    return this.viewOf(schedule, asker);
   }
 
-  /** Throws NO_SCHEDULE, as `remove` and `setPaused` do. */
-  get(name: string): ScheduleView {
-    return this.viewOf(this.find(name));
+  /** Throws NO_SCHEDULE, as `remove` and `setPaused` do, which throw NOT_ALLOWED too. */
+  get(id: string, asker: Asker): ScheduleView {
+    return this.viewOf(this.find(id, asker), asker);
   }
 
-  remove(name: string): ScheduleView {
-    const view = this.get(name);
-    this.store.remove(name);
-    return view;
+  remove(id: string, asker: Asker): ScheduleView {
+    const schedule = this.findToSteer(id, asker);
+    this.store.remove(schedule.name);
+    return this.viewOf(schedule, asker);
   }
 
   /** What was due in a pause is not made up. */
-  setPaused(name: string, paused: boolean): ScheduleView {
-    const schedule = this.find(name);
+  setPaused(id: string, paused: boolean, asker: Asker): ScheduleView {
+    const schedule = this.findToSteer(id, asker);
     if (schedule.progress.paused !== paused)
       this.store.update(schedule, {
         paused,
         nextAtMs: paused ? undefined : this.nextFromNow(schedule),
       });
-    return this.viewOf(schedule);
+    return this.viewOf(schedule, asker);
   }
 
-  /** In the order of the names; a page ends early where it would not fit a message. */
-  list(after: string, limit: number): CronReplies['list'] {
-    const names = [...this.store.byName.keys()].filter((name) => name > after).sort();
+  /** In the order of their ids; a page ends early where it would not fit a message. */
+  list(after: string, limit: number, asker: Asker): CronReplies['list'] {
+    const ids = [...this.store.byName.values()]
+      .map((one) => idOf(one, asker))
+      .filter((id) => id > after)
+      .sort();
     const schedules: ScheduleView[] = [];
     let bytes = 0;
-    for (const name of names.slice(0, limit)) {
-      const view = this.get(name);
+    for (const id of ids.slice(0, limit)) {
+      const view = this.get(id, asker);
       bytes += Buffer.byteLength(JSON.stringify(view));
       if (schedules.length > 0 && bytes > PAGE_BYTES) break;
       schedules.push(view);
     }
-    return { schedules, more: schedules.length < names.length };
+    return { schedules, more: schedules.length < ids.length };
   }
 
   tick(): void {
@@ -123,8 +130,8 @@ export class Schedules {
   }
 
   /** Of any task. A schedule remembers the end of its last one longer than the book does. */
-  ended({ id, request, chart }: Task): void {
-    const schedule = this.store.byName.get(request.env.MESOZOO_SCHEDULE ?? '');
+  ended({ id, owner, request, chart }: Task): void {
+    const schedule = this.store.byName.get(ownedName(request.env.MESOZOO_SCHEDULE ?? '', owner));
     const lastRun = schedule?.progress.lastRun;
     if (schedule !== undefined && lastRun?.taskId === id && lastRun.state !== chart.state)
       this.store.update(schedule, { lastRun: { ...lastRun, state: chart.state } });
@@ -170,31 +177,53 @@ export class Schedules {
     return lastRun && this.parts.book.get(lastRun.taskId as TaskId);
   }
 
-  private find(name: string): Schedule {
-    const schedule = this.store.byName.get(name);
-    if (schedule === undefined)
-      throw new MesozooError('NO_SCHEDULE', `there is no schedule ${name}`);
+  private find(id: string, asker: Asker): Schedule {
+    const schedule = this.store.byName.get(keptName(id, asker.name));
+    if (schedule === undefined) throw new MesozooError('NO_SCHEDULE', `there is no schedule ${id}`);
     return schedule;
   }
 
-  private viewOf(schedule: Schedule): ScheduleView {
-    const { name, definition, progress } = schedule;
+  private findToSteer(id: string, asker: Asker): Schedule {
+    const schedule = this.find(id, asker);
+    const { queue } = schedule.definition.submission.request;
+    demandToManage(asker, ownerOf(schedule), queue, `the schedule ${id}`);
+    return schedule;
+  }
+
+  private viewOf(schedule: Schedule, asker: Asker): ScheduleView {
+    const { definition, progress } = schedule;
+    const { name, owner } = readOwnedName(schedule.name);
     const { submission, ...when } = definition;
     const { request, brought } = submission;
     const { lastRun } = progress;
-    return {
+    const view = {
+      id: idOf(schedule, asker),
       name,
-      owner: LOCAL_USER,
+      owner,
       ...when,
       ...progress,
       lastRun: lastRun && {
         ...lastRun,
         state: this.lastTask(schedule)?.chart.state ?? lastRun.state,
       },
+    };
+    if (!mayLookInto(asker, { owner, request }))
+      return { ...view, lastSkipped: undefined, withheld: true, task: whatItHolds(request) };
+    return {
+      ...view,
       task: request,
       brought: brought && { variables: brought.variables, files: brought.files },
     };
   }
+}
+
+function ownerOf({ name }: Schedule): string {
+  return readOwnedName(name).owner;
+}
+
+function idOf(schedule: Schedule, asker: Asker): string {
+  const { name, owner } = readOwnedName(schedule.name);
+  return ownedName(name, owner, asker.name);
 }
 
 function keyOfNextRun({ name, definition, progress }: Schedule): string {
@@ -203,13 +232,14 @@ function keyOfNextRun({ name, definition, progress }: Schedule): string {
 
 function nextRunOf(schedule: Schedule, dueAtMs: number): Submission {
   const { submission } = schedule.definition;
+  const { name, owner } = readOwnedName(schedule.name);
   const env = {
     ...submission.request.env,
-    MESOZOO_SCHEDULE: schedule.name,
+    MESOZOO_SCHEDULE: name,
     MESOZOO_DUE_AT: new Date(dueAtMs).toISOString(),
   };
   const idempotencyKey = keyOfNextRun(schedule);
-  return { ...submission, request: { ...submission.request, env, idempotencyKey } };
+  return { ...submission, owner, request: { ...submission.request, env, idempotencyKey } };
 }
 
 /** As for an idempotency key, what is sealed is not compared. */

@@ -10,7 +10,8 @@ import { Calendar } from './calendar.ts';
 /** Data of `/mesozoo/cron/<name>`: written when it is added or replaced. */
 export interface Definition
   extends Pick<ScheduleView, 'schedule' | 'timeZone' | 'missed' | 'overlap' | 'addedAtMs'> {
-  readonly submission: Submission;
+  /** Its owner is in the name of the znode (protocol/owned-names.ts). */
+  readonly submission: Omit<Submission, 'owner'>;
 }
 
 /** Data of `/mesozoo/cron/<name>/state`: small, rewritten at each run. */
@@ -20,6 +21,7 @@ export type Progress = Pick<
 >;
 
 export interface Schedule {
+  /** As it is kept, with its owner. */
   readonly name: string;
   readonly definition: Definition;
   readonly calendar: Calendar;
@@ -80,10 +82,10 @@ export class ScheduleStore {
   }
 
   /** Encoded now, not when they are sent: by then a schedule could tell of a run whose task is not written yet. */
-  takeChanges(acl: AclEntry[]): WriteGroup[] {
+  takeChanges(acl: AclEntry[], rootAcl: AclEntry[]): WriteGroup[] {
     if (this.dirty.size === 0) return [];
     const groups = [...this.dirty].map((name) => this.writesOf(name, acl));
-    if (!this.hasRoot) groups.unshift([{ op: 'create', path: treePaths.schedules, acl }]);
+    if (!this.hasRoot) groups.unshift([{ op: 'create', path: treePaths.schedules, acl: rootAcl }]);
     this.hasRoot = true;
     this.dirty.clear();
     return groups;

@@ -54,11 +54,12 @@ export class Notifications {
 
   private owe(task: Task, senders = task.notification?.senders ?? 1): void {
     const key = `notify/${task.id}/${task.order}/${task.endedAtMs}/${senders}`;
-    const taskId = idOfKey(key);
+    const taskId = idOfKey(key, task.owner);
     task.notification = { state: 'sending', taskId, senders };
     task.pins += 1;
     this.owed.set(taskId, task);
     this.unsubmitted.set(taskId, {
+      owner: task.owner,
       request: senderRequest(summaryOf(viewOf(task)), task.request.user, key),
       brought: { variables: ['NOTIFY_URL'], files: [], sealed: task.brought!.notify },
     });

@@ -24,11 +24,11 @@ export class HistoryHealth {
    * What a key has made before; undefined where it is new, or the book has its task. Throws where that cannot be
    * known of a lasting key, or it could not be kept: UNAVAILABLE while the history is being fetched, else NO_HISTORY.
    */
-  recordOfKey(key: string | undefined): KeyRecord | undefined {
+  recordOfKey(key: string | undefined, owner: string): KeyRecord | undefined {
     const { copy, book, retention } = this.parts;
-    if (key === undefined || book.get(idOfKey(key)) !== undefined) return undefined;
+    if (key === undefined || book.get(idOfKey(key, owner)) !== undefined) return undefined;
     try {
-      const record = copy.store.get(idOfKey(key));
+      const record = copy.store.get(idOfKey(key, owner));
       if (record !== undefined || !isLasting(key)) return record;
     } catch (error) {
       if (isLasting(key) || !(error instanceof MesozooError)) throw error;

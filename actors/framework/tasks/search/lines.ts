@@ -4,6 +4,7 @@ import type { TaskLine } from '../../../../protocol/task-search.ts';
 import { arrayViewOf } from '../arrays.ts';
 import { type ExplainParts, explainTask } from '../explain.ts';
 import { columnsOf } from '../filter.ts';
+import { mayLookInto } from '../rights.ts';
 import { submittedAs, type Task } from '../task.ts';
 import { whenAndWhere } from '../translation.ts';
 
@@ -40,6 +41,7 @@ export class Lines {
       return howItEnded({
         ...{ ...task, taskId: id, number: order, name: request.name },
         ...{ state: chart.state, array: undefined },
+        message: mayLookInto(this.parts.asker, task) ? task.message : undefined,
       });
     if (chart.value === 'queued') return this.whyQueued(task);
     if (chart.isActive && chart.value !== 'unreachable') return `on ${attempt!.agentId}`;
@@ -62,7 +64,7 @@ export class Lines {
 
   private whyQueued(task: Task): string {
     const { reasons } = this;
-    const wanted = whenAndWhere(task.request, submittedAs(task).folderAgents);
+    const wanted = whenAndWhere(task, submittedAs(task).folderAgents);
     const isByName = wanted.constraints?.some((one) => 'unique' in one || 'atMost' in one);
     const kind = JSON.stringify({ ...wanted, kind: isByName && wanted.kind });
     if (!reasons.has(kind) && reasons.size < KINDS_EXPLAINED_MAX)

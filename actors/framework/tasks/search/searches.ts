@@ -5,6 +5,7 @@ import { limits } from '../../../../protocol/limits.ts';
 import type { Steps } from '../../../../protocol/mesos/long-messages.ts';
 import type { SearchReply, SearchRequest } from '../../../../protocol/task-search.ts';
 import type { Random, Timer } from '../../../actor.ts';
+import type { Asker } from '../../../asker.ts';
 import { SlicedWork } from '../../../sliced-work.ts';
 import type { ExplainParts } from '../explain.ts';
 import { freshId } from '../identity.ts';
@@ -32,7 +33,7 @@ interface KeptList {
 
 export class Searches {
   private readonly past: PastColumns;
-  private readonly parts: ExplainParts & { readonly random: Random };
+  private readonly parts: Omit<ExplainParts, 'asker'> & { readonly random: Random };
   private readonly work: SlicedWork;
   /** By id; the one that was used last is last. */
   private readonly lists = new Map<string, KeptList>();
@@ -46,14 +47,14 @@ export class Searches {
     this.work = new SlicedWork(parts.clock);
   }
 
-  /** `me`: who asks. Throws BAD_REQUEST for a wrong word, and TOO_MANY_REQUESTS; refuses with NO_HISTORY. */
+  /** Throws BAD_REQUEST for a wrong word, and TOO_MANY_REQUESTS; refuses with NO_HISTORY. */
   answer(
     request: SearchRequest,
-    me: string,
+    asker: Asker,
     respond: (reply: SearchReply) => void,
     refuse: Refuse,
   ): void {
-    this.run(this.replyTo(request, this.read(request.search, me), me), respond, refuse);
+    this.run(this.replyTo(request, this.read(request.search, asker.name), asker), respond, refuse);
   }
 
   /** The tasks that these words mean, for something to be done with them. Throws and refuses as `answer` does. */
@@ -94,14 +95,14 @@ export class Searches {
     return yield* scan(this.parts.book, yield* this.past.read(), search);
   }
 
-  private *replyTo(request: SearchRequest, search: Search, me: string): Steps<SearchReply> {
+  private *replyTo(request: SearchRequest, search: Search, asker: Asker): Steps<SearchReply> {
     if (request.limit === 0) {
       const { counts, count, lines } = yield* this.scan(search);
       return { counts, found: count, lineCount: lines.length, lines: [] };
     }
-    const [listId, { list, tally }] = yield* this.listFor(request, search, me);
+    const [listId, { list, tally }] = yield* this.listFor(request, search, asker.name);
     const { ids, lineCount } = yield* list.window(request);
-    const maker = new Lines(this.parts);
+    const maker = new Lines({ ...this.parts, asker });
     const lines: SearchReply['lines'][number][] = [];
     for (const taskId of ids) {
       const task = this.parts.book.find(taskId as TaskId);

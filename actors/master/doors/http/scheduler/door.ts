@@ -61,7 +61,15 @@ function subscribe(
     // The stream tells how it goes on: SUBSCRIBED, or an ERROR where another one comes first.
     const nothing = () => undefined;
     if (problem) stream.refuse(problem);
-    else frameworks.subscribe(description, (its) => stream.of(its), undefined, nothing, nothing);
+    else
+      frameworks.subscribe(
+        description,
+        context.term.kernel.people.inNameOf('local'),
+        (its) => stream.of(its),
+        undefined,
+        nothing,
+        nothing,
+      );
   } catch (error) {
     if (!(error instanceof MesozooError)) throw error;
     // After an ERROR frameworks give up.
