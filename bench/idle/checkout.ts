@@ -1,0 +1,64 @@
+/**
+ * A version of ours in a folder of its own, ready for `npm start`. It has copies of Node and nats-server: PSS divides
+ * the pages of a file among all processes of the machine that run it.
+ */
+import { execFileSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { dirname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { ensureNatsServer } from '../../cli/up/nats-server.ts';
+
+const root = fileURLToPath(new URL('../../', import.meta.url));
+/** What a start writes, and Node. */
+const NOT_SHARED = ['.bin', '.cache', '.mesozoo-stamp', 'node'];
+
+export interface Checkout {
+  readonly folder: string;
+  /** To stand first in the PATH: with nats-server, and with the Node on which npm runs. */
+  readonly bin: string;
+}
+
+/** `revision`: of git; without it the files as they are now. */
+export async function checkOut(folder: string, revision?: string): Promise<Checkout> {
+  mkdirSync(folder, { recursive: true });
+  if (revision === undefined) copyWorkingFiles(folder);
+  else execFileSync('tar', ['-x', '-C', folder], { input: git('archive', revision) });
+  const modules = join(folder, 'node_modules');
+  copy(process.execPath, join(modules, 'node', 'bin', 'node'));
+  mkdirSync(join(modules, '.bin'));
+  symlinkSync('../node/bin/node', join(modules, '.bin', 'node'));
+  for (const name of readdirSync(join(root, 'node_modules')))
+    if (!NOT_SHARED.includes(name))
+      symlinkSync(join(root, 'node_modules', name), join(modules, name));
+  // It runs with our packages, whatever its own lock file says: nothing is installed.
+  const lock = readFileSync(join(folder, 'package-lock.json'));
+  writeFileSync(join(modules, '.mesozoo-stamp'), createHash('sha256').update(lock).digest('hex'));
+  const bin = join(folder, 'bin');
+  copy((await ensureNatsServer(console.error)).path, join(bin, 'nats-server'));
+  copy(process.env.npm_node_execpath ?? process.execPath, join(bin, 'node'));
+  return { folder, bin };
+}
+
+function copyWorkingFiles(folder: string): void {
+  const listed = git('ls-files', '-z', '--cached', '--others', '--exclude-standard');
+  for (const file of listed.toString().split('\0'))
+    if (file !== '' && existsSync(join(root, file))) copy(join(root, file), join(folder, file));
+}
+
+function git(...args: string[]): Buffer {
+  return execFileSync('git', args, { cwd: root, maxBuffer: 1024 ** 3 });
+}
+
+function copy(from: string, to: string): void {
+  mkdirSync(dirname(to), { recursive: true });
+  copyFileSync(from, to);
+}
