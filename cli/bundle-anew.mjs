@@ -1,14 +1,12 @@
 /** `bundle-anew.mjs FOLDER PROGRAM`, for bundled.cjs. Ends with 1 where there is no bundle; the sources then say why. */
-import { existsSync } from 'node:fs';
-import { join } from 'node:path';
-import { ensureInstalled, root } from './setup.mjs';
+import { ensureInstalled } from './setup.mjs';
 
-// An image has no bundler, and is not to install one.
-if (!existsSync(join(root, 'node_modules', 'rolldown'))) process.exit(1);
-await ensureInstalled();
+const [folder, program] = process.argv.slice(2);
+// Only what a person has started installs: servers start several at once, and beside others that run.
+if (program === 'commands' || program === 'cli/main.ts') await ensureInstalled();
 try {
   const { bundleProgram } = await import('./bundle.ts');
-  await bundleProgram(...process.argv.slice(2));
+  await bundleProgram(folder, program);
 } catch {
   process.exit(1);
 }

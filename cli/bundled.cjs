@@ -42,7 +42,8 @@ function folderNameOf(program) {
 function bundleOf(program) {
   if (process.env.MESOZOO_FROM_SOURCES === '1') return undefined;
   const name = folderNameOf(program);
-  if (existsSync(shipped)) return entryOf(join(shipped, name), () => true);
+  // npm packs no lock file. A clone has dist/ only while it is packed.
+  if (!existsSync(join(root, 'package-lock.json'))) return entryOf(join(shipped, name), () => true);
   const fresh = () => entryOf(join(cache, name), isUnchanged);
   return fresh() ?? (bundleAnew(program) ? fresh() : undefined);
 }
@@ -63,6 +64,7 @@ function isUnchanged([path, mtimeMs]) {
 
 /** In another process: this one would keep the bundler in memory for as long as it lives. */
 function bundleAnew(program) {
+  if (!existsSync(join(root, 'node_modules', 'rolldown'))) return false;
   try {
     mkdirSync(cache, { recursive: true });
     accessSync(cache, constants.W_OK);
