@@ -3,13 +3,16 @@ import { encode } from '../../protocol/codec.ts';
 import { EXECUTOR_PATH } from '../../protocol/executor-api.ts';
 import { limits } from '../../protocol/limits.ts';
 import { readAgentMessage, readOrder } from '../../protocol/orders.ts';
+import { inboxOfMachine } from '../../protocol/subjects.ts';
 import type { Http, HttpReply } from '../actor.ts';
 import { AgentActor, type AgentPorts } from '../agent/agent.ts';
+import { throughLeader } from '../agent/presence/of-machine.ts';
 import { type FakeClock, FakeProcesses, FakeStorage } from '../agent/testing/fakes.ts';
 import type { Operation } from '../framework/sdk/scheduler.ts';
 import { TestFramework } from '../framework/testing/test-framework.ts';
 import { Host } from '../host.ts';
 import { SmallCluster } from '../master/testing/small-cluster.ts';
+import { machineSecretOf } from '../seal.ts';
 
 export class WholeWay {
   readonly cluster = new SmallCluster();
@@ -24,11 +27,14 @@ export class WholeWay {
   private host!: Host<AgentPorts>;
   private door!: Parameters<Http['listen']>[1];
   agent!: AgentActor;
+  private readonly machine: string | undefined;
   private starts = 0;
   private acknowledged = 0;
 
-  constructor() {
+  /** `machine`: the agent is that of a joined one. */
+  constructor(machine?: string) {
     const { cluster } = this;
+    this.machine = machine;
     // What cannot be sent or read would be sent again for ever.
     cluster.world.meddle = ({ from, subject, payload }) => {
       if (/^(m1|agent)/.test(from) && payload.length > limits.natsPayloadBytes)
@@ -94,9 +100,14 @@ export class WholeWay {
   }
 
   private startAgent(): void {
-    const { cluster, clock, storage, processes } = this;
+    const { cluster, clock, storage, processes, machine } = this;
+    const own = cluster.world.ports(`agent${++this.starts}`);
+    const inbox = machine && `${inboxOfMachine(machine)}.${this.starts}`;
     const ports: AgentPorts = {
-      ...{ ...cluster.world.ports(`agent${++this.starts}`), storage, processes },
+      ...{ ...own, storage, processes },
+      ...(machine && {
+        transport: throughLeader(Object.assign(own.transport, { inbox }), 'mz', machine),
+      }),
       http: {
         listen: (_, door) => {
           this.door = door;
@@ -116,6 +127,7 @@ export class WholeWay {
     this.host.start((hosted) => {
       this.agent = new AgentActor(hosted, {
         ...{ cluster: 'mz', hostname: 'host', version: '0', digest: 'system:secret' },
+        ...(machine && { machine, digest: machineSecretOf('secret', machine) }),
         total: { cpus: 8, mem: 4096, disk: 4096, gpus: 0, ports: [[31000, 31009]] },
         attributes: { docker: 'yes', sandbox: 'yes' },
         http: { host: '0.0.0.0', port: 5051 },

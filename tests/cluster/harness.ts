@@ -55,6 +55,7 @@ export interface TestCluster {
   kill(part: string): Promise<void>;
   start(part: string): void;
   pidOf(part: string): number | undefined;
+  readonly configureNats: Cluster['configureNats'];
   /** A bare client, which reconnects for ever. */
   client(): Promise<NatsConnection>;
   /** Everything at once, as when the machine fails; then all of it again. */
@@ -187,6 +188,7 @@ export async function startCluster(
     signal: (part, signal) => cluster.part(part).signal(signal),
     kill: (part) => cluster.part(part).kill(),
     start: (part) => cluster.part(part).start(),
+    configureNats: (...what) => cluster.configureNats(...what),
     pidOf: (part) => cluster.part(part).running?.pid,
     async client() {
       const client = await connect({

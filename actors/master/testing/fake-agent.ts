@@ -4,6 +4,7 @@
  */
 
 import type { Account } from '../../../protocol/accounts.ts';
+import { machineOf } from '../../../protocol/agent-ids.ts';
 import { pack, unpack } from '../../../protocol/codec.ts';
 import type { AgentId, AttemptId, Epoch, MasterId } from '../../../protocol/ids.ts';
 import { findAttempt } from '../../../protocol/latest-attempt.ts';
@@ -114,7 +115,7 @@ export class FakeAgent {
   send(message: AgentMessageBody): void {
     if (this.master === undefined || this.silent) return;
     this.ports.transport.publish(
-      subjects.toMaster(this.master),
+      subjects.toMaster(this.master, machineOf(this.agentId)),
       pack({ ...message, agentId: this.agentId }),
     );
   }
