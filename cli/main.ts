@@ -61,6 +61,8 @@ for (const stream of [process.stdout, process.stderr])
 const clusterCommands: CommandTable = {
   up: async () => (await import('./up/commands.ts')).addUp,
   down: async () => (await import('./up/commands.ts')).addDown,
+  join: async () => (await import('./commands/join.ts')).addJoin,
+  leave: async () => (await import('./commands/leave.ts')).addLeave,
 };
 
 // No await out here: the bundle is CommonJS.

@@ -42,6 +42,8 @@ const ownCommands: CommandTable = {
   agent: async () => (await import('./commands/agent.ts')).addAgent,
   volume: async () => (await import('./commands/volume.ts')).addVolume,
   coord: async () => (await import('./commands/coord.ts')).addCoord,
+  invite: async () => (await import('./commands/machines.ts')).addInvite,
+  machines: async () => (await import('./commands/machines.ts')).addMachines,
   role: async () => (await import('./commands/role.ts')).addRole,
   policy: async () => (await import('./commands/policy.ts')).addPolicy,
   user: async () => (await import('./commands/user.ts')).addUser,
@@ -108,6 +110,7 @@ Examples:
   mesozoo inspect                     watch the statecharts move
   mesozoo agent drain agent-2         nothing new for an agent
   mesozoo coord add                   one more coord, while everything runs
+  mesozoo invite                      a line that brings in another machine
   mesozoo role set batch --maximum 50%  a bound for a queue
   mesozoo zk ls /                     look into the tree
 ${exitCodesHelp}`,

@@ -182,6 +182,12 @@ export const errorCatalogue = {
     definite: true,
     meaning: 'the agent is gone for good: its id can never register again',
   },
+  NO_MACHINE: { definite: true, meaning: 'the cluster has no such machine' },
+  INVITATION_REFUSED: { definite: true, meaning: 'the invitation is unknown, used or too old' },
+  WRONG_CLUSTER_KEY: {
+    definite: true,
+    meaning: 'who answers there has not the key that the invitation names; nothing was sent',
+  },
   LAUNCH_FAILED: { definite: true, meaning: 'the process could not be started' },
   // disks
   DISK_FULL: {

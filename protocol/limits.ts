@@ -226,6 +226,12 @@ export const limits = {
   fetchedFilesPerTask: 1_000_000,
   /** On one agent; each is a process. Who waits for the cache is none. */
   fetchesAtOnce: 16,
+  /** Of a cluster, and open invitations: all of them are one znode. */
+  machines: 1000,
+  /** So long an invitation holds, by the cluster's clock. */
+  invitationMs: 60 * 60 * 1000,
+  /** The first invitation packs what the other machine will install. */
+  inviteDeadlineMs: 120_000,
   inspectLeaseMs: 10_000,
   /** Leases that one process holds at a time: each is looked at when another begins or ends. */
   inspectLeases: 512,

@@ -20,11 +20,16 @@ export interface NatsSettings {
 
 export interface NatsLogin {
   readonly user: string;
-  /** Without one the user is the name in a certificate. */
-  readonly password?: string | Variable;
+  readonly password: string | Variable;
   readonly permissions: Permissions;
   /** Is known to the server and never let in; who is connected is thrown out at the reload. */
   readonly isShut?: boolean;
+}
+
+/** A machine, which proves that it has this key. */
+export interface KeyLogin {
+  readonly nkey: string;
+  readonly permissions: Permissions;
 }
 
 export const roles: readonly Role[] = ['coord', 'master', 'agent', 'client'];
@@ -58,15 +63,22 @@ export function roleLogins(
 }
 
 /** A whole file for nats-server. */
-export function natsConfigText(settings: NatsSettings, logins: readonly NatsLogin[]): string {
+export function natsConfigText(
+  settings: NatsSettings,
+  logins: readonly (NatsLogin | KeyLogin)[],
+): string {
   const authorization = { timeout: LOGIN_SECONDS, users: logins.map(userSettings) };
   return `${linesOf({ ...settings, authorization }).join('\n')}\n`;
 }
 
-function userSettings({ user, password, permissions, isShut }: NatsLogin): NatsSettings {
+function userSettings(
+  login: Partial<NatsLogin & KeyLogin> & Pick<NatsLogin, 'permissions'>,
+): NatsSettings {
+  const { user, password, nkey, permissions, isShut } = login;
   return {
     user,
     password,
+    nkey,
     permissions: {
       publish: allowing(permissions.publish),
       subscribe: allowing(permissions.subscribe),

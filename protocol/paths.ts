@@ -18,6 +18,10 @@ export const treePaths = {
   users: '/mesozoo/users',
   grants: '/mesozoo/grants',
   audit: '/mesozoo/audit',
+  /** The machines that have joined, and invitations for more; made with the first invitation. */
+  roster: '/mesozoo/roster',
+  /** Written to learn the cluster's time from its Stat. */
+  clock: '/mesozoo/clock',
   /** When machines are to be maintained; made when it is first needed. */
   machines: '/mesozoo/machines',
   /** Agents that were stopped with tasks running, and are waited for; made when it is first needed. */

@@ -7,6 +7,7 @@ import { machineOf } from './agent-ids.ts';
 import type { CronRequestName } from './cron-api.ts';
 import { assert } from './errors.ts';
 import type { AgentId, Epoch, MasterId, MemberId, TaskId } from './ids.ts';
+import type { MachineRequestName } from './machine-api.ts';
 import { LOCAL_USER, tokenOf } from './owners.ts';
 import type { PolicyRequestName, RoleRequestName } from './role-api.ts';
 import type { TaskRequestName } from './task-api.ts';
@@ -43,6 +44,7 @@ const volume = requestsOf<VolumeRequestName>('volume', 'master');
 const policy = requestsOf<PolicyRequestName>('policy', 'master');
 const cluster = requestsOf<AgentRequestName>('cluster', 'master');
 const user = requestsOf<UserRequestName>('user', 'master');
+const machine = requestsOf<MachineRequestName>('machine', 'master');
 const znode = requestsOf<ZnodeRequestName>('znode', 'coord');
 const session = requestsOf<keyof SessionReplies>('session', 'coord');
 
@@ -167,6 +169,9 @@ export const subjectTable: readonly SubjectRow[] = [
   volume('remove', 'Destroys a volume that no task needs, with all that is in it.'),
   policy('get', 'By which policy resources are given.'),
   policy('set', 'Another policy, from now on; what runs, waits and is offered stays.'),
+  machine('invite', 'An invitation for one more machine, which holds for an hour.'),
+  machine('list', 'The machines of the cluster, and what each runs.'),
+  machine('leave', 'Takes a machine out when its tasks have ended, and revokes its key.'),
   user('add', 'Adds a user, or changes his account and groups.'),
   user('remove', 'A user may do nothing any more; his tasks go on.'),
   user('list', 'Users in pages.'),
@@ -255,6 +260,13 @@ export const subjectTable: readonly SubjectRow[] = [
     listens: ['master'],
     kind: 'message',
     description: 'Registration, status updates and usage of agents to a master.',
+  },
+  {
+    pattern: 'supervisors.*',
+    publishes: ['master'],
+    listens: ['master'],
+    kind: 'request',
+    description: 'What the leading master was asked about machines, to `any` supervisor or `all`.',
   },
   {
     pattern: 'history.all',
@@ -368,6 +380,7 @@ export function isInbox(subject: string): boolean {
  */
 export const queues = {
   coords: 'coords',
+  supervisors: 'supervisors',
   leadingMaster: (epoch: Epoch) => `leading-master-${epoch}`,
 } as const;
 
@@ -455,6 +468,8 @@ export function subjectsOf(cluster: string, owner: string = LOCAL_USER) {
     passOn: (machine: string, subject: string) => `${ofMachine(machine)}.pass.${subject}`,
     whoLeads: () => `${cluster}.agent.all`,
     agentAsks: (name: 'inputs' | '*') => `${cluster}.agent.ask.${name}`,
+    machine: (name: MachineRequestName) => `${owned}.machine.${name}`,
+    supervisors: (which: 'any' | 'all') => `${cluster}.supervisors.${which}`,
     historyAll: () => `${cluster}.history.all`,
     historyTo: (id: MasterId) => `${cluster}.history.to.${id}`,
     toAgent: (id: AgentId) => `${cluster}.agent.to.${machineToken(id)}${id}`,

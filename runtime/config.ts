@@ -246,6 +246,9 @@ const schemas = {
       /** The name under which the machine has joined. With it `machineSecret` stands for the secrets that others share. */
       machine: token.optional(),
       machineSecret: secret.optional(),
+      /** Paths of PEM files: the key of that machine, by which NATS knows it, and the authority of its cluster. */
+      natsKey: z.string().min(1).optional(),
+      natsCa: z.string().min(1).optional(),
       natsSecret: secret.optional(),
       systemSecret: secret.optional(),
       port: port.default(5051),

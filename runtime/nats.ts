@@ -52,6 +52,11 @@ export interface ConnectOptions {
   readonly token?: string;
   /** Path of a file with a JWT and its seed, read at each connection. */
   readonly creds?: string;
+  /**
+   * Of a machine: answers a server's challenge with its key. A refusal is waited out, since each server learns of a new
+   * machine by itself; and any server with a certificate of the authority will do, under whichever name.
+   */
+  readonly prove?: (nonce?: string) => { nkey: string; sig: string };
   /** Paths of PEM files. Given, even empty, the server must speak TLS. */
   readonly tls?: { readonly ca?: string; readonly cert?: string; readonly key?: string };
   /** Where it listens for answers, if not where its role does. */
@@ -119,7 +124,7 @@ async function firstConnection(options: ConnectOptions): Promise<NatsConnection>
         inboxPrefix: options.inboxPrefix ?? inboxPrefixes[options.role],
       });
     } catch (cause) {
-      if (cause instanceof NatsError && cause.isAuthError()) {
+      if (cause instanceof NatsError && cause.isAuthError() && options.prove === undefined) {
         throw new MesozooError('AUTH_FAILED', `${options.url} refuses ${identityText(options)}`, {
           cause,
         });
@@ -139,13 +144,15 @@ async function firstConnection(options: ConnectOptions): Promise<NatsConnection>
   }
 }
 
-function identityOf({ user, pass, token, creds, tls }: ConnectOptions): ConnectionOptions {
+function identityOf({ user, pass, token, creds, prove, tls }: ConnectOptions): ConnectionOptions {
   return {
     ...(user !== undefined && { user, pass: pass ?? '' }),
     ...(token !== undefined && { token }),
     ...(creds !== undefined && { authenticator: credsAuthenticator(() => readFileSync(creds)) }),
+    ...(prove !== undefined && { authenticator: prove }),
     ...(tls !== undefined && {
       tls: {
+        ...(prove !== undefined && { servername: 'localhost' }),
         ...(tls.ca !== undefined && { caFile: tls.ca }),
         ...(tls.cert !== undefined && { certFile: tls.cert }),
         ...(tls.key !== undefined && { keyFile: tls.key }),

@@ -5,10 +5,18 @@ import { inboxOfMachine, type Role } from '../protocol/subjects.ts';
 import { type ConnectedTransport, connectTransport } from './nats.ts';
 import { version } from './version.ts';
 
-export function connectRole(
+interface RoleConfig {
+  readonly nats: string;
+  readonly natsSecret?: string;
+  readonly machine?: string;
+  readonly natsKey?: string;
+  readonly natsCa?: string;
+}
+
+export async function connectRole(
   role: Exclude<Role, 'client'>,
   name: string,
-  config: { readonly nats: string; readonly natsSecret?: string; readonly machine?: string },
+  config: RoleConfig,
   log: Logger,
   options: { noEcho?: boolean; firstConnectTimeoutMs?: number } = {},
 ): Promise<ConnectedTransport> {
@@ -21,6 +29,10 @@ export function connectRole(
       pass: config.natsSecret,
     }),
     ...(config.machine !== undefined && { inboxPrefix: inboxOfMachine(config.machine) }),
+    ...(config.natsCa !== undefined && { tls: { ca: config.natsCa } }),
+    ...(config.natsKey !== undefined && {
+      prove: (await import('./tls/machine-key.ts')).nkeyProver(config.natsKey),
+    }),
     version,
     log,
     ...options,

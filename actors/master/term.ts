@@ -23,6 +23,7 @@ import { routesOfAgents, routesOfOperators, routesOfVolumes } from './operators/
 import { Privacy } from './people/privacy.ts';
 import { routesOfPeople } from './people/routes.ts';
 import { Recovery } from './recovery.ts';
+import { Supervisors } from './requests/supervisors.ts';
 import { VolumeKeeper } from './volumes/volume-keeper.ts';
 
 export interface TermParts extends KernelParts {
@@ -39,6 +40,7 @@ export class Term {
   readonly kernel: Kernel;
   readonly door: NatsDoor;
   private readonly parts: TermParts;
+  private readonly supervisors: Supervisors;
   private readonly recovery: Recovery;
   private readonly privacy: Privacy;
   private readonly bundled: readonly Bundled[];
@@ -98,6 +100,7 @@ export class Term {
       people,
       taskWithVolume,
     });
+    this.supervisors = new Supervisors(this.kernel);
     this.door = new NatsDoor({
       cluster: options.cluster,
       epoch,
@@ -114,6 +117,7 @@ export class Term {
         ...routesOfVolumes(volumeKeeper, subjects),
         ...routesOfAgents(this.kernel.agentKeeper, subjects),
         ...routesOfPeople(people, audit, subjects),
+        ...this.supervisors.routes(),
       ],
     });
     this.recovery = new Recovery({
@@ -174,6 +178,7 @@ export class Term {
     kernel.machines.end();
     kernel.writes.end();
     this.door.end();
+    this.supervisors.end();
     kernel.coords.end();
     kernel.folders.end();
     for (const { framework } of this.bundled) framework.end();

@@ -3,7 +3,7 @@ import { MesozooError } from '../../protocol/errors.ts';
 import type { Connection } from '../connection.ts';
 import type { Context } from '../context.ts';
 import { isRunning, joined, type LocalCluster, lockCoords, withOneMore, without } from './local.ts';
-import { askConfiguration, type ConfiguredCoord } from './members.ts';
+import { askConfiguration, type ConfiguredCoord, serverLineOf } from './members.ts';
 import { reconfigure } from './reconfigure.ts';
 
 export type ConfiguredRole = 'participant' | 'observer';
@@ -19,8 +19,6 @@ const JOIN_MS = 60_000;
 const LEAVE_MS = 15_000;
 const STOPPED_MS = 20_000;
 const LOOK_MS = 50;
-/** As coords without a zoo.cfg tell clients; the two are ports that ZooKeeper's clients expect to read. */
-const PORTS_OF_MEMBERS = '2888:3888';
 const LOOPBACK = '127.0.0.1';
 
 /** Repeated after anything that came between, it goes on where it was. */
@@ -39,7 +37,7 @@ export async function addLocal(
     data.recordCoords(record);
     context.note(`coord ${coord} starts, and learns what there is …`);
     try {
-      const members = await join(connection, line);
+      const members = await bringIn(connection, line);
       data.recordCoords(joined(record));
       return { coord, members: numbersOf(members) };
     } catch (error) {
@@ -69,11 +67,12 @@ export async function addServer(context: Context, line: string): Promise<Changed
       'BAD_ARGUMENT',
       '--server: expected server.N=HOST:PORT:PORT;HOST:PORT, for example "server.4=coord-4:2888:3888;coord-4:2181"',
     );
-  const members = await join(context.connection, line);
+  const members = await bringIn(context.connection, line);
   return { coord: Number(match[1]), members: numbersOf(members) };
 }
 
-function join(connection: Connection, line: string): Promise<ConfiguredCoord[]> {
+/** The membership alone; `line` as ZooKeeper names a server. Again: changes nothing. */
+export function bringIn(connection: Connection, line: string): Promise<ConfiguredCoord[]> {
   const untilMs = connection.ports.clock.monotonicMs() + JOIN_MS;
   const passing = ['NEW_CONFIG_NO_QUORUM', 'RECONFIG_IN_PROGRESS'] as const;
   return reconfigure(connection, { joining: line }, { untilMs, passing });
@@ -92,7 +91,7 @@ export async function removeCoord(
   const unlock = local === undefined ? undefined : await lockCoords(local.data);
   try {
     const isHere = local?.data.coords().present.includes(coord) === true;
-    const members = await leave(context.connection, coord, isHere);
+    const members = await takeOut(context.connection, coord, isHere);
     if (local !== undefined && isHere) {
       local.data.recordCoords(without(local.data.coords(), coord));
       await untilStopped(local, coord);
@@ -103,16 +102,17 @@ export async function removeCoord(
   }
 }
 
-async function leave(
+/** The membership alone. `mayBeOut`: one that is no member is no mistake. */
+export async function takeOut(
   connection: Connection,
   coord: number,
-  isHere: boolean,
+  mayBeOut: boolean,
 ): Promise<readonly number[]> {
   const configured = await askConfiguration(connection);
   const known = numbersOf(configured);
   if (known.length > 0 && !known.includes(coord)) {
     // Taken out before, or never a member: its process alone is left.
-    if (isHere) return known;
+    if (mayBeOut) return known;
     throw new MesozooError(
       'BAD_REQUEST',
       `there is no coord ${coord}: the members are ${known.join(', ')}`,
@@ -160,7 +160,7 @@ function serverLine(
   const [other] = others;
   const host = other?.host ?? LOOPBACK;
   const clientHost = other?.clients.slice(0, other.clients.lastIndexOf(':')) ?? LOOPBACK;
-  return `server.${coord}=${host}:${PORTS_OF_MEMBERS}:${role};${clientHost}:${port}`;
+  return serverLineOf(coord, role, host, `${clientHost}:${port}`);
 }
 
 function numbersOf(members: readonly ConfiguredCoord[]): number[] {

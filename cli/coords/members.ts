@@ -29,6 +29,14 @@ export interface CoordSeen {
 
 const SERVER_LINE = /^server\.(\d+)=(.+):\d+:\d+:(participant|observer);(.+)$/gm;
 
+/** As coords without a zoo.cfg tell clients; the two are ports that ZooKeeper's clients expect to read. */
+const PORTS_OF_MEMBERS = '2888:3888';
+
+/** `clients`: `HOST:PORT`. */
+export function serverLineOf(coord: number, role: string, host: string, clients: string): string {
+  return `server.${coord}=${host}:${PORTS_OF_MEMBERS}:${role};${clients}`;
+}
+
 /** Empty until all members have said where they are. */
 export function readConfiguration(text: string): ConfiguredCoord[] {
   return [...text.matchAll(SERVER_LINE)].map(([, number, host = '', role, clients = '']) => ({

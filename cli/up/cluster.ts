@@ -14,7 +14,8 @@ import {
   portArguments,
 } from './member-ports.ts';
 import { NatsConfiguration, type NatsSection } from './nats/configuration.ts';
-import { type NatsServer, natsServerCommand } from './nats-server.ts';
+import { NatsServers } from './nats/servers.ts';
+import type { NatsServer } from './nats-server.ts';
 import { pagePort, pagePorts } from './page-ports.ts';
 import { Part, type PartDeath } from './part.ts';
 import { serverCommand } from './server-command.ts';
@@ -38,7 +39,8 @@ export interface ClusterOptions {
   readonly record: ClusterRecord;
   /** Those that run, where these are not the ones that founded the cluster. */
   readonly coords?: readonly number[];
-  readonly secrets: Secrets;
+  /** None on a machine that runs only an agent: `env` has what stands for them. */
+  readonly secrets: Secrets | undefined;
   readonly masters: number;
   /** In the first election: people give their clients its port, and not every client follows a redirect. */
   readonly prefersFirstMaster?: boolean;
@@ -54,6 +56,8 @@ export interface ClusterOptions {
   readonly natsUrlOfCoord?: (member: number) => string;
   /** Without it the coords are generous to ZooKeeper's clients. */
   readonly zooCfg?: ZooCfgFile;
+  /** Asked for at each start of an agent, with its HTTP port; they overrule the usual ones. */
+  readonly agentArguments?: (port: number) => readonly string[];
   readonly logLevel?: string;
   /** For the processes of ours, not for nats-server. */
   readonly env?: Readonly<Record<string, string>>;
@@ -73,6 +77,7 @@ export class Cluster {
   readonly natsConfiguration: NatsConfiguration | undefined;
   readonly natsUrl: string;
   readonly natsPort: number;
+  private readonly natsServers: NatsServers | undefined;
   private readonly options: ClusterOptions;
   private readonly events: ClusterEvents;
   private parts: { readonly kind: PartKind; readonly part: Part }[] = [];
@@ -92,14 +97,13 @@ export class Cluster {
     this.checkPorts(this.coords);
     if ('server' in options.nats) {
       const { server } = options.nats;
-      const configuration = new NatsConfiguration(options.data, options.secrets);
-      const run = { port: this.natsPort, name: `nats-${options.record.clusterId}` };
-      const command = () => {
-        configuration.write();
-        return natsServerCommand(server, configuration.path, run);
-      };
-      this.natsConfiguration = configuration;
-      this.add('nats', 'nats', command, NATS_ENV);
+      this.natsConfiguration = new NatsConfiguration(options.data, options.secrets);
+      this.natsServers = new NatsServers({
+        ...{ server, configuration: this.natsConfiguration, port: this.natsPort },
+        ...{ name: `nats-${options.record.clusterId}`, stopGraceMs: stopGraceMs.nats },
+        addPart: (name, command) => this.add('nats', name, command, NATS_ENV),
+        isOn: () => this.hasStarted && !this.isStopping,
+      });
     }
     for (const member of this.coords) this.addCoord(member);
     for (let number = 1; number <= options.masters; number += 1)
@@ -152,22 +156,24 @@ export class Cluster {
     this.hasStarted = true;
   }
 
-  /**
-   * Replaces a section of the configuration of our own server, and has it read: logins and certificates by a reload,
-   * addresses and ports by a restart. Call it before `start`, or once the server accepts connections: until then SIGHUP
-   * ends it. Rejects with what the disk throws.
-   */
-  async configureNats(
-    name: string,
-    section: NatsSection,
-    how: 'reload' | 'restart' = 'reload',
-  ): Promise<void> {
-    if (this.natsConfiguration?.set(name, section) !== true) return;
-    const part = this.part('nats');
-    if (part.running === undefined) return;
-    if (how === 'reload') return part.signal('SIGHUP');
-    await part.stop(stopGraceMs.nats);
-    if (!this.isStopping) part.start();
+  /** Replaces a section of the configuration of our own servers, and has it read. Rejects with what the disk throws. */
+  async configureNats(name: string, section: NatsSection): Promise<void> {
+    await this.natsServers?.configure(name, section);
+  }
+
+  /** With the arguments of now. Their tasks go on. */
+  async restartAgents(): Promise<void> {
+    const restart = async ({ part }: { part: Part }) => {
+      await part.stop(stopGraceMs.agent);
+      if (!this.isStopping) part.start();
+    };
+    if (this.hasStarted && !this.isStopping)
+      await Promise.all(this.parts.filter(({ kind }) => kind === 'agent').map(restart));
+  }
+
+  /** Where clients of ZooKeeper reach the coord of this number. */
+  clientsOf(member: number): { readonly host: string; readonly port: number } {
+    return { host: this.memberHosts.client, port: this.zooKeeperPorts(member).client };
   }
 
   /** From now on these coords are not told to create the cluster. */
@@ -281,12 +287,14 @@ export class Cluster {
 
   private agentCommand(number: number): readonly string[] {
     const [first, last] = portShare(number, this.options.agents);
-    const { portOffset, taskPorts } = this.options;
+    const { portOffset, taskPorts, agentArguments } = this.options;
+    const port = pagePort('agent', number, portOffset);
     return this.nodeCommand('agent', this.natsUrl, [
       ...['--name', `agent-${number}`, '--data', this.options.data.of(`agent-${number}`)],
-      ...['--port', String(pagePort('agent', number, portOffset))],
+      ...['--port', String(port)],
       ...['--ports', taskPorts ?? `${first + portOffset}-${last + portOffset}`],
       ...['--agents-on-machine', String(this.options.agents), '--agent-number', String(number)],
+      ...(agentArguments?.(port) ?? []),
     ]);
   }
 
@@ -301,9 +309,10 @@ export class Cluster {
   }
 
   private env(role: 'coord' | 'master' | 'agent'): Readonly<Record<string, string>> {
-    const { secrets } = this.options;
+    const { secrets, env = {} } = this.options;
+    if (secrets === undefined) return env;
     return {
-      ...this.options.env,
+      ...env,
       [`MESOZOO_${role.toUpperCase()}_SECRET`]: secrets[role],
       MESOZOO_SYSTEM_SECRET: secrets.system,
     };

@@ -1,23 +1,42 @@
 /** `mesozoo up` and `mesozoo down`, for the command line's table of commands. */
 import { fileURLToPath } from 'node:url';
 import type { Command } from 'commander';
+import { upOptionsFor } from '../machines/up-options.ts';
 import { type CommandPlace, linkCommand } from './command-link.ts';
 import { detachedReady, detachedWrite, isDetached, startDetached } from './detach.ts';
 import { stopCluster } from './down.ts';
 import { runExample } from './example.ts';
 import { dataDirectoryOf, readUpOptions, type UpOptions } from './options.ts';
 import { Supervisor } from './supervisor.ts';
-import { createTerminal, wantsColour } from './terminal.ts';
+import { createTerminal, type Terminal, wantsColour } from './terminal.ts';
 
 export function addUp(program: Command): void {
-  program
+  const up = program
     .command('up')
     .description('start a cluster on this machine, run the example, and stay')
     .option('--no-example', 'everything but the example job')
     .option('--data <dir>', 'where everything lies (default: .mesozoo)')
     .option('--coords <n>', 'members of the quorum, at the first start (default: 3)')
     .option('--masters <n>', 'masters, of which one leads (default: 2)')
-    .option('--agents <n>', 'divide the machine among so many agents, to try failures (default: 1)')
+    .option(
+      '--agents <n>',
+      'divide the machine among so many agents, to try failures (default: 1)',
+    );
+  addMachineOptions(up)
+    .option('--nats <url>', 'use a running NATS server or cluster')
+    .option('--zoo-cfg <file>', 'settings for ZooKeeper clients, as ZooKeeper has them')
+    .option('--credentials <file>', 'passwords for the HTTP ports of Mesos, as Mesos has them')
+    .option('--detach', 'come back when the cluster is ready; stop it with "mesozoo down"')
+    .addHelpText(
+      'after',
+      '\nExamples:\n  mesozoo up --no-example\n  mesozoo up --coords 5 --agents 3 --data /var/tmp/five --port-offset 100\n  mesozoo up --detach && mesozoo status',
+    )
+    .action((given: Record<string, unknown>) => runUp(given));
+}
+
+/** Those that `join` takes too. */
+export function addMachineOptions(command: Command): Command {
+  return command
     .option(
       '--isolation <mode>',
       'limits of tasks: required, none, or as far as possible (default: auto)',
@@ -25,32 +44,23 @@ export function addUp(program: Command): void {
     .option('--docker-socket <path>', "of Docker's engine, or off (default: /var/run/docker.sock)")
     .option('--container-mounts <folders>', 'that all accounts may mount: /scratch,/data:ro')
     .option('--port-offset <n>', 'added to every port, for several clusters on one machine')
-    .option('--nats <url>', 'use a running NATS server or cluster')
-    .option('--zoo-cfg <file>', 'settings for ZooKeeper clients, as ZooKeeper has them')
-    .option('--credentials <file>', 'passwords for the HTTP ports of Mesos, as Mesos has them')
     .option('--log-level <level>', 'debug, info, warn or error (default: info)')
-    .option('--no-link', 'leave the folders of the PATH alone: no link to this command there')
-    .option('--detach', 'come back when the cluster is ready; stop it with "mesozoo down"')
-    .addHelpText(
-      'after',
-      '\nExamples:\n  mesozoo up --no-example\n  mesozoo up --coords 5 --agents 3 --data /var/tmp/five --port-offset 100\n  mesozoo up --detach && mesozoo status',
-    )
-    .action(async (given: Record<string, unknown>) => {
-      const options = readUpOptions(given);
-      const data = dataDirectoryOf(options);
-      if (options.detach && !isDetached()) process.exit(await startDetached(data));
-      // Whoever watched may have gone, terminal and all: the cluster is kept, and stopped in order, all the same.
-      for (const stream of [process.stdout, process.stderr])
-        stream.removeAllListeners('error').on('error', () => undefined);
-      const write = isDetached() ? detachedWrite : (text: string) => process.stdout.write(text);
-      const terminal = createTerminal(write, wantsColour(process.stdout));
-      process.exit(
-        await new Supervisor(options, data, terminal, placeOf(options)).run(
-          runExample,
-          detachedReady,
-        ),
-      );
-    });
+    .option('--no-link', 'leave the folders of the PATH alone: no link to this command there');
+}
+
+/** `args`: the same as a command line, for the background, where this one is another. */
+export async function runUp(given: Record<string, unknown>, args?: string[]): Promise<void> {
+  const data = dataDirectoryOf(readUpOptions(given));
+  const options = upOptionsFor(data, given);
+  if (options.detach && !isDetached()) process.exit(await startDetached(data, args));
+  // Whoever watched may have gone, terminal and all: the cluster is kept, and stopped in order, all the same.
+  for (const stream of [process.stdout, process.stderr])
+    stream.removeAllListeners('error').on('error', () => undefined);
+  const write = isDetached() ? detachedWrite : (text: string) => process.stdout.write(text);
+  const terminal = createTerminal(write, wantsColour(process.stdout));
+  process.exit(
+    await new Supervisor(options, data, terminal, placeOf(options)).run(runExample, detachedReady),
+  );
 }
 
 /** Only for a person who looks on: neither tests nor scripts change what the machine has on its PATH. */
@@ -69,10 +79,10 @@ export function addDown(program: Command): void {
     .option('--data <dir>', 'where it lies (default: .mesozoo)')
     .addHelpText('after', '\nExamples:\n  mesozoo down\n  mesozoo down --data /var/tmp/five')
     .action(async (given: { data?: string }) => {
-      const terminal = createTerminal(
-        (text) => process.stdout.write(text),
-        wantsColour(process.stdout),
-      );
-      await stopCluster(dataDirectoryOf(given), terminal);
+      await stopCluster(dataDirectoryOf(given), plainTerminal());
     });
+}
+
+export function plainTerminal(): Terminal {
+  return createTerminal((text) => process.stdout.write(text), wantsColour(process.stdout));
 }

@@ -29,8 +29,8 @@ const clusterFile = z.object({
   format: z.int(),
   version: z.string(),
   clusterId: z.string(),
-  /** Those that founded it; `coords.json` says which there are. */
-  coords: z.array(z.int().min(1).max(255)).min(1),
+  /** Those that founded it, if they are of this machine; `coords.json` says which there are. */
+  coords: z.array(z.int().min(1).max(255)),
   /**
    * Coords that were seen at work once: they have their data, and are never told to create the cluster again. One that
    * was never seen has promised nothing to anybody, and is to begin as the others did, whoever leads by then.
@@ -42,9 +42,9 @@ export type ClusterRecord = z.infer<typeof clusterFile>;
 /** Written by `mesozoo coord`, and by nobody else; followed by the supervisor, which starts and stops what it says. */
 const coordsFile = z.object({
   /** Those that run here, whether they are members already, still, or not. */
-  present: z.array(z.int().min(1).max(255)).min(1),
+  present: z.array(z.int().min(1).max(255)),
   /** The greatest number that was ever given: none is given again, since it stands for the promises of one disk. */
-  given: z.int().min(1).max(255),
+  given: z.int().min(0).max(255),
   /** Was started and is to become a member: who repeats the command goes on with it. */
   joining: z.int().optional(),
 });
@@ -112,6 +112,13 @@ export class DataDirectory {
           'start it without --coords, or give a new directory with --data DIR',
       );
     return found;
+  }
+
+  /** Of a machine that has joined a cluster, with no coord or one that is to become a member. Again: changes nothing. */
+  adoptCluster(clusterId: string, coords: readonly number[]): void {
+    if (this.exists()) return;
+    this.recordCoords({ present: [...coords], given: coords[0] ?? 0, joining: coords[0] });
+    this.write('cluster.json', { format: FORMAT, version, clusterId, coords: [] });
   }
 
   /** For as long as the process lives. */

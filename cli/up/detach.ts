@@ -12,11 +12,11 @@ export function isDetached(): boolean {
   return process.env[MARK] === '1' && process.send !== undefined;
 }
 
-/** Resolves with the exit code of this process. */
-export function startDetached(data: DataDirectory): Promise<number> {
+/** `args`: of the command in the background. Resolves with the exit code of this process. */
+export function startDetached(data: DataDirectory, args = process.argv.slice(2)): Promise<number> {
   mkdirSync(data.of('logs'), { recursive: true, mode: 0o700 });
   const log = openSync(data.logOf('supervisor'), 'a', 0o600);
-  const child = fork(process.argv[1] as string, process.argv.slice(2), {
+  const child = fork(process.argv[1] as string, args, {
     detached: true,
     stdio: ['ignore', log, log, 'ipc'],
     env: { ...process.env, [MARK]: '1' },

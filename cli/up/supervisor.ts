@@ -12,6 +12,8 @@ import { EXIT_INTERNAL } from '../../runtime/exit-codes.ts';
 import { createLogger } from '../../runtime/log.ts';
 import { type ConnectedTransport, connectTransport } from '../../runtime/nats.ts';
 import { version } from '../../runtime/version.ts';
+import { loneAgentVariables } from '../machines/enrolment.ts';
+import { ThisMachine } from '../machines/this-machine.ts';
 import { Cluster } from './cluster.ts';
 import { type ClusterSight, ClusterSighting } from './cluster-sight.ts';
 import type { CommandPlace } from './command-link.ts';
@@ -30,8 +32,10 @@ import {
   mastersDetail,
   shown,
   tellWhatNext,
+  tellWhatNextOnJoined,
 } from './telling.ts';
 import type { Terminal } from './terminal.ts';
+import { openTreeSession } from './tree-session.ts';
 import { readZooCfgFile } from './zoo-cfg-file.ts';
 
 const CLUSTER = 'mz';
@@ -52,6 +56,7 @@ export class Supervisor {
   private readonly terminal: Terminal;
   private readonly command: CommandPlace | undefined;
   private readonly record: ProcessRecord;
+  private readonly machine: ThisMachine;
   private readonly startedMs = performance.now();
   private cluster: Cluster | undefined;
   private connection: ConnectedTransport | undefined;
@@ -69,11 +74,12 @@ export class Supervisor {
     this.terminal = terminal;
     this.command = command;
     this.record = new ProcessRecord(data, terminal, options.portOffset);
+    this.machine = new ThisMachine(options, data, terminal);
   }
 
   /** Resolves with the exit code, after everything has been stopped. `ready` is called when the cluster is up and everything has been told. */
   async run(runExample: RunExample, ready: () => void): Promise<number> {
-    const stopAsked = Promise.race([this.whenAsked(), this.whenBroken()]);
+    const stopAsked = Promise.race([this.whenAsked(), this.whenBroken(), this.whenLeft()]);
     const { terminal } = this;
     terminal.line(
       `${terminal.bold(`mesozoo ${version}`)} ${terminal.dim(`data in ${this.data.path}`)}`,
@@ -90,7 +96,9 @@ export class Supervisor {
         if (this.options.example) await Promise.race([this.example(runExample), stopAsked]);
         if (!this.stopping) {
           const paths = { data: this.data.path, logs: this.data.of('logs') };
-          tellWhatNext(terminal, this.options, this.cluster, paths, this.command);
+          const { joinedAs } = this.machine;
+          if (joinedAs !== undefined) tellWhatNextOnJoined(terminal, joinedAs, paths, this.command);
+          else tellWhatNext(terminal, this.options, this.cluster, paths, this.command);
         }
         ready();
         await stopAsked;
@@ -108,7 +116,7 @@ export class Supervisor {
 
   /** Ctrl-C may come at any point: after each wait it is looked at, so that nothing is started any more. */
   private async start(): Promise<void> {
-    const { options, data, terminal } = this;
+    const { options, data, terminal, machine } = this;
     const zooCfg = options.zooCfg === undefined ? undefined : readZooCfgFile(options.zooCfg);
     for (const remark of zooCfg?.remarks ?? []) terminal.busy(remark);
     const credentials = options.credentials && credentialsPath(options.credentials);
@@ -116,6 +124,7 @@ export class Supervisor {
     if (credentials) readCredentials(credentials);
     await lockForSupervisor(data);
     if (this.stopping) return;
+    machine.open();
     const record = data.openCluster(options.coords);
     const former = data.processes().parts;
     this.note(former);
@@ -128,20 +137,22 @@ export class Supervisor {
     }
     this.note([]);
     await retireAgents(terminal, data, options.agents);
-    const secrets = withEnvironment(data.secrets());
+    // A machine that runs only an agent has neither.
+    const secrets = machine.natsUrl === undefined ? withEnvironment(data.secrets()) : undefined;
+    const url = machine.natsUrl ?? options.nats;
     const server =
-      options.nats === undefined
-        ? await ensureNatsServer((what) => terminal.busy(`${what} …`))
-        : undefined;
+      url === undefined ? await ensureNatsServer((what) => terminal.busy(`${what} …`)) : undefined;
     if (this.stopping) return;
-    const nats = server === undefined ? { url: options.nats ?? '' } : { server };
+    const nats = server === undefined ? { url: url ?? '' } : { server };
     const { masters, agents, portOffset, logLevel } = options;
     const cluster = new Cluster(
       {
         ...{ data, record, secrets, nats, masters, agents, portOffset, logLevel },
         ...{ coords: data.coords().present, prefersFirstMaster: true },
         ...(zooCfg !== undefined && { zooCfg }),
+        agentArguments: (port) => machine.agentArguments(port),
         env: {
+          ...loneAgentVariables(data),
           ...agentVariables(options),
           ...(credentials && { MESOZOO_CREDENTIALS: credentials }),
         },
@@ -153,12 +164,14 @@ export class Supervisor {
     );
     if (server !== undefined) await assertPortFree(cluster.natsPort);
     // Before anything is started that would only wait for it.
-    else this.connection = await this.connect(cluster.natsUrl, secrets);
+    else if (secrets !== undefined) this.connection = await this.connect(cluster.natsUrl, secrets);
+    await machine.prepare(cluster, server);
     await assertClientPortsFree(cluster.memberPorts, cluster.memberHosts);
     if (this.stopping) return;
     this.cluster = cluster;
     this.zooCfgPath = zooCfg?.path;
     cluster.start();
+    if (secrets === undefined) return;
     if (server !== undefined) {
       while (!this.stopping && !(await acceptsConnections(cluster.natsPort))) await pause();
       if (this.stopping) return;
@@ -166,6 +179,8 @@ export class Supervisor {
     }
     this.connection ??= await this.connect(cluster.natsUrl, secrets);
     this.sighting = new ClusterSighting(this.connection.transport, CLUSTER);
+    if (server !== undefined)
+      machine.serve(openTreeSession(this.connection.transport, secrets.system), secrets);
     void this.noteBegun();
     this.followCoords(cluster);
   }
@@ -216,6 +231,11 @@ export class Supervisor {
     const failed = new Promise<never>((_, reject) => {
       this.hopeless = reject;
     });
+    if (this.machine.joinedAs !== undefined) {
+      await Promise.race([this.machine.untilReady(), failed]);
+      this.hopeless = undefined;
+      return;
+    }
     const told = new Set<string>();
     const once = (what: string, detail: string | undefined) => {
       if (detail === undefined || told.has(what)) return;
@@ -269,6 +289,7 @@ export class Supervisor {
       if (this.stopping) return;
       try {
         await cluster.followCoords(this.data.coords().present);
+        this.machine.coordsChanged();
       } catch (error) {
         if (!(error instanceof MesozooError)) throw error;
         if (this.toldCoords !== error.message) this.terminal.problem(error.message);
@@ -282,8 +303,13 @@ export class Supervisor {
     followInTurn();
   }
 
-  private look(): Promise<ClusterSight> {
-    return this.sighting?.look() ?? Promise.resolve({ agents: [], liveTasks: 0 });
+  /** With the agents of this machine alone. */
+  private async look(): Promise<ClusterSight> {
+    const sight = (await this.sighting?.look()) ?? { agents: [], liveTasks: 0 };
+    return {
+      ...sight,
+      agents: sight.agents.filter(({ agentId }) => this.machine.isOwnAgent(agentId)),
+    };
   }
 
   private async example(runExample: RunExample): Promise<void> {
@@ -320,7 +346,7 @@ export class Supervisor {
 
   /** After a death: who leads now, once all is well again. */
   private async tellWhenWell(): Promise<void> {
-    if (this.watching || this.cluster === undefined) return;
+    if (this.watching || this.cluster === undefined || this.sighting === undefined) return;
     this.watching = true;
     const sinceMs = performance.now();
     const parts = this.cluster.running().length + 1;
@@ -347,6 +373,7 @@ export class Supervisor {
 
   private async stop(): Promise<void> {
     this.stopping = true;
+    this.machine.stop();
     const { cluster, terminal } = this;
     if (cluster !== undefined) {
       const sinceMs = Date.now();
@@ -364,6 +391,12 @@ export class Supervisor {
       terminal.done('stopped', `data stay in ${shown(this.data.path)}`);
     }
     await this.connection?.close();
+    await this.machine.stopped();
+  }
+
+  private async whenLeft(): Promise<void> {
+    await this.machine.whenLeft;
+    this.stopping = true;
   }
 
   private onTaskEnd(handler: (event: TaskEvent) => void): void {

@@ -2,6 +2,7 @@
 import { spawn } from 'node:child_process';
 import { closeSync, existsSync, openSync, readdirSync } from 'node:fs';
 import { readStopNote } from '../../runtime/machine/stop-note.ts';
+import { loneAgentVariables } from '../machines/enrolment.ts';
 import type { DataDirectory } from './data-directory.ts';
 import { serverCommand } from './server-command.ts';
 import type { Terminal } from './terminal.ts';
@@ -74,9 +75,13 @@ function mayHaveTasks(data: DataDirectory, name: string): boolean {
   return readdirSync(sandboxes).some((sandbox) => !sandbox.startsWith('.'));
 }
 
-async function cleanUp(data: DataDirectory, name: string, env: object): Promise<void> {
+function sharedVariables(data: DataDirectory) {
   const { agent, system } = data.secrets();
-  const own = { MESOZOO_NATS: NO_NATS, MESOZOO_AGENT_SECRET: agent, MESOZOO_SYSTEM_SECRET: system };
+  return { MESOZOO_NATS: NO_NATS, MESOZOO_AGENT_SECRET: agent, MESOZOO_SYSTEM_SECRET: system };
+}
+
+async function cleanUp(data: DataDirectory, name: string, env: object): Promise<void> {
+  const own = loneAgentVariables(data) ?? sharedVariables(data);
   const args = ['--name', name, '--data', data.of(name), '--http', 'off', '--recover', 'cleanup'];
   const log = openSync(data.logOf(name), 'a', 0o600);
   const [node, ...start] = serverCommand('agent');

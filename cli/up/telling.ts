@@ -4,7 +4,7 @@ import type { Cluster } from './cluster.ts';
 import type { ClusterSight } from './cluster-sight.ts';
 import type { CommandPlace } from './command-link.ts';
 import { addressLines, LOOPBACK } from './member-ports.ts';
-import type { UpOptions } from './options.ts';
+import { dataDirectoryOf, type UpOptions } from './options.ts';
 import type { PartDeath } from './part.ts';
 import type { Terminal } from './terminal.ts';
 
@@ -87,6 +87,25 @@ export function tellWhatNext(
   const down = `${name} down${options.data === '.mesozoo' ? '' : ` --data ${shown(paths.data)}`}`;
   terminal.line(
     terminal.dim(`${options.detach ? down : 'Ctrl-C'} stops the cluster; its data stay.`),
+  );
+}
+
+/** The same on a machine that has joined a cluster under this name. */
+export function tellWhatNextOnJoined(
+  terminal: Terminal,
+  machine: string,
+  paths: { readonly data: string; readonly logs: string },
+  command?: CommandPlace,
+): void {
+  const data = paths.data === dataDirectoryOf({}).path ? '' : ` --data ${shown(paths.data)}`;
+  terminal.line();
+  terminal.line(`This machine is ${terminal.bold(machine)}, and takes tasks.`);
+  terminal.line(`Logs   ${shown(paths.logs)}/`);
+  if (command !== undefined) terminal.line(`Type   ${command.told}`);
+  terminal.line(
+    terminal.dim(
+      `"mesozoo down${data}" stops it, "up" starts it again, "leave" takes it out of the cluster.`,
+    ),
   );
 }
 

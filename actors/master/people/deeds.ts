@@ -41,6 +41,8 @@ const tellings: Readonly<Record<string, Telling>> = {
   'cluster.undrain': setting,
   'cluster.gone': setting,
   'cluster.unreserve': setting,
+  'machine.invite': setting,
+  'machine.leave': setting,
   'role.set': setting,
   'role.remove': setting,
   'policy.set': setting,

@@ -4,6 +4,7 @@
  */
 import { mkdirSync } from 'node:fs';
 import {
+  type KeyLogin,
   type NatsLogin,
   type NatsSettings,
   natsConfigText,
@@ -21,10 +22,16 @@ export interface NatsSection {
   readonly settings?: NatsSettings;
   /** Why nobody gets in without credentials, for people: `another machine has joined`. */
   readonly refusesAnonymous?: string;
+  /** For the server that other machines reach, which runs once it has settings. It takes `logins` too, and no role but `client`. */
+  readonly outer?: {
+    readonly settings?: NatsSettings & { readonly host: string; readonly port: number };
+    readonly logins?: readonly KeyLogin[];
+  };
 }
 
 const SECTIONS = 'nats/sections.json';
 const CONFIG = 'nats/nats.conf';
+const OUTER_CONFIG = 'nats/outer.conf';
 /** A login of its own, which can be shut: the server reloads no change of `no_auth_user`. */
 const ANONYMOUS = 'anonymous';
 
@@ -49,6 +56,14 @@ export class NatsConfiguration {
     return Object.values(this.sections).find((each) => each.refusesAnonymous)?.refusesAnonymous;
   }
 
+  /** The file of the server for other machines, and where that listens; undefined while this machine is alone. */
+  get outer(): { readonly path: string; readonly host: string; readonly port: number } | undefined {
+    const settings = this.outerSettings();
+    return (
+      settings && { path: this.data.of(OUTER_CONFIG), host: settings.host, port: settings.port }
+    );
+  }
+
   /** Replaces a section. Whether the server has something new to read; throws what the disk does. */
   set(name: string, section: NatsSection): boolean {
     this.sections = { ...this.sections, [name]: section };
@@ -63,8 +78,27 @@ export class NatsConfiguration {
     mkdirSync(this.data.of('nats'), { recursive: true, mode: 0o700 });
     this.data.write(SECTIONS, this.sections);
     this.data.writeText(CONFIG, text);
+    this.writeOuter();
     this.written = content;
     return true;
+  }
+
+  private outerSettings() {
+    return Object.values(this.sections).find(({ outer }) => outer?.settings)?.outer?.settings;
+  }
+
+  private writeOuter(): void {
+    const settings = this.outerSettings();
+    if (settings === undefined) return;
+    const roles = roleLogins(DEFAULT_CLUSTER, (role) => this.secrets[role]);
+    const text = natsConfigText({ ...serverSettings, ...settings }, [
+      ...roles.filter(({ user }) => user === 'client'),
+      ...Object.values(this.sections).flatMap(({ logins = [], outer }) => [
+        ...logins,
+        ...(outer?.logins ?? []),
+      ]),
+    ]);
+    this.data.writeText(OUTER_CONFIG, text, false);
   }
 
   private text(): string {

@@ -1,0 +1,40 @@
+/** A machine that runs only an agent has no NATS on loopback: its command line finds the cluster by a context. */
+import { readConfigFile, writeConfigFile } from '../config/config-file.ts';
+import type { Config } from '../config/config-schema.ts';
+import type { DataDirectory } from '../up/data-directory.ts';
+import { type Enrolment, tlsPathsOf } from './enrolment.ts';
+import { natsUrlOf } from './ports.ts';
+
+/** Called as the machine is; in use, unless another one is. Rejects with BAD_ARGUMENT. */
+export function addContext(data: DataDirectory, enrolment: Enrolment): Promise<void> {
+  const { name, servers } = enrolment;
+  const context = { nats: natsUrlOf(servers).split(','), tls: { ca: tlsPathsOf(data).ca } };
+  return change(enrolment, ({ current = name, contexts }) => ({
+    current,
+    contexts: { ...contexts, [name]: context },
+  }));
+}
+
+/** With the servers of now, and the credentials that somebody has put in; one that he has removed stays away. */
+export function renewContext(enrolment: Enrolment): Promise<void> {
+  const { name, servers } = enrolment;
+  return change(enrolment, (config) => {
+    const former = config.contexts[name];
+    const nats = natsUrlOf(servers).split(',');
+    return former && { ...config, contexts: { ...config.contexts, [name]: { ...former, nats } } };
+  });
+}
+
+export function removeContext(enrolment: Enrolment): Promise<void> {
+  return change(
+    enrolment,
+    ({ current, contexts: { [enrolment.name]: removed, ...contexts } }) =>
+      removed && { contexts, ...(current !== enrolment.name && { current }) },
+  );
+}
+
+async function change({ joined }: Enrolment, edit: (config: Config) => Config | undefined) {
+  if (joined?.configFile === undefined) return;
+  const edited = edit((await readConfigFile(joined.configFile)) ?? { contexts: {} });
+  if (edited !== undefined) writeConfigFile(joined.configFile, edited);
+}

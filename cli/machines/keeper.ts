@@ -1,0 +1,244 @@
+/**
+ * What the supervisor of a machine with a coord or master does for the cluster's machines: it follows the roster with its
+ * door, its NATS servers and its coords, sees leaving machines out, and answers what the leading master passes on. Loaded
+ * with the first request about machines.
+ */
+import { createPublicKey, randomBytes } from 'node:crypto';
+import { EventEmitter, once } from 'node:events';
+import { hostname } from 'node:os';
+import type { CoordClient } from '../../actors/client/contract.ts';
+import { MesozooError } from '../../protocol/errors.ts';
+import { limits } from '../../protocol/limits.ts';
+import type { MachineReplies, MachineRequest } from '../../protocol/machine-api.ts';
+import { CONFIG_PATH, treePaths } from '../../protocol/paths.ts';
+import { ownIp } from '../../runtime/machine/own-ip.ts';
+import { publicTextOf } from '../../runtime/tls/machine-key.ts';
+import type { Connection } from '../connection.ts';
+import type { Cluster } from '../up/cluster.ts';
+import type { DataDirectory, Secrets } from '../up/data-directory.ts';
+import type { Terminal } from '../up/terminal.ts';
+import { askAgents, clearOut, viewOf } from './departure.ts';
+import type { Standing } from './door-api.ts';
+import { type Enrolment, nameFromHost, ownKey, writeCertificates } from './enrolment.ts';
+import { agentMachinesSection } from './nats-sections.ts';
+import { settleCoords } from './own-coords.ts';
+import { assertPortsFree } from './ports.ts';
+import { Reception } from './reception.ts';
+import { Repeated } from './repeated.ts';
+import {
+  type Machine,
+  serverSchema,
+  stateOf,
+  withChanged,
+  withLeaving,
+  without,
+} from './roster.ts';
+import { type KnownRoster, noRoster, RosterStore, rosterFrom } from './roster-store.ts';
+import { standingOf } from './standing.ts';
+
+export interface KeeperParts {
+  readonly data: DataDirectory;
+  readonly terminal: Terminal;
+  readonly secrets: Secrets;
+  readonly cluster: Cluster;
+  readonly connection: Connection;
+  readonly tree: Pick<CoordClient, 'follow'>;
+  readonly portOffset: number;
+  readonly masters: number;
+  enrolment(): Enrolment | undefined;
+  enrol(enrolment: Enrolment): void;
+  /** Resolves when the routes are as it says. */
+  stands(standing: Standing): Promise<void>;
+}
+
+export class Keeper {
+  private readonly parts: KeeperParts;
+  private readonly store: RosterStore;
+  private readonly reception: Reception;
+  private readonly changes = new EventEmitter().setMaxListeners(0);
+  /** Apart, since the last two may wait for long. */
+  private readonly following: Repeated;
+  private readonly settling: Repeated;
+  private readonly seeingOut: Repeated;
+  private roster = noRoster();
+  private watches: { stop(): void }[] = [];
+  private inviting: Promise<unknown> = Promise.resolve();
+  private closing: NodeJS.Timeout | undefined;
+
+  constructor(parts: KeeperParts) {
+    this.parts = parts;
+    this.store = new RosterStore(parts.connection, parts.secrets.system);
+    this.reception = new Reception({
+      ...{ ...parts, store: this.store, roster: () => this.roster },
+      whenChanged: (signal) => once(this.changes, 'change', { signal }),
+      follow: (roster) => this.follow(roster),
+    });
+    const tell = (text: string) => parts.terminal.problem(text);
+    this.following = new Repeated(() => this.followRoster(), tell);
+    this.settling = new Repeated(() => this.settle(), tell);
+    this.seeingOut = new Repeated(() => this.seeOut(), tell);
+    if (parts.enrolment() !== undefined) this.watch();
+  }
+
+  /** Which coords run here has changed. */
+  coordsChanged(): void {
+    void this.settling.run();
+  }
+
+  stop(): void {
+    for (const work of [this.following, this.settling, this.seeingOut]) work.stop();
+    clearTimeout(this.closing);
+    this.reception.close();
+    for (const watch of this.watches) watch.stop();
+  }
+
+  invite(request: MachineRequest<'invite'>): Promise<MachineReplies['invite']> {
+    const invited = this.inviting.then(async () => {
+      const own = await this.prepare(request.address);
+      return this.reception.invite(request, own, own.address);
+    });
+    this.inviting = invited.catch(() => undefined);
+    return invited;
+  }
+
+  async list(): Promise<MachineReplies['list']> {
+    const { machines, invitations } = await this.store.read();
+    if (machines.length === 0) return { machines: [], invitations: 0 };
+    const agents = await askAgents(this.parts.connection);
+    const unused = invitations.filter(({ isUsed }) => !isUsed);
+    const nowMs = unused.length === 0 ? 0 : await this.store.nowMs();
+    return {
+      machines: machines.map((machine) => viewOf(machine, agents)),
+      invitations: unused.filter((each) => stateOf(each, nowMs) === 'open').length,
+    };
+  }
+
+  async leave({ name, now }: MachineRequest<'leave'>): Promise<MachineReplies['leave']> {
+    await this.follow(await this.store.change((roster) => withLeaving(roster, name, now)));
+    return {};
+  }
+
+  /** The first machine enters itself at its first invitation; its address may change until another has joined. */
+  private async prepare(address: string | undefined): Promise<Enrolment> {
+    const { data, portOffset, masters, enrolment, enrol } = this.parts;
+    const former = enrolment();
+    const isSettled = (await this.store.read()).hasJoined;
+    if (former !== undefined && isSettled) {
+      if (address === undefined || address === former.address) return former;
+      throw new MesozooError(
+        'BAD_REQUEST',
+        `--address: the other machines know this one as ${former.address}, and that stays`,
+      );
+    }
+    const name = former?.name ?? nameFromHost(hostname());
+    const key = ownKey(data);
+    const own: Enrolment = {
+      id: former?.id ?? `${name}-${randomBytes(3).toString('hex')}`,
+      address: address ?? former?.address ?? (await ownIp('0.0.0.0', hostname())),
+      ...{ name, portOffset, publicKey: publicTextOf(key) },
+      ...{ clusterKey: this.reception.clusterKey, servers: [], version: -1 },
+    };
+    await assertPortsFree(own, ['nats', 'innerRoutes', 'outerRoutes']);
+    await this.reception.open(own);
+    const { authority } = this.reception;
+    const certificate = await authority.issue({
+      ...{ name: own.id, publicKey: createPublicKey(key), serverAt: own.address },
+    });
+    writeCertificates(data, certificate, await authority.certificate());
+    enrol(own);
+    const { present: coords, given } = data.coords();
+    const machines = [{ ...serverSchema.parse(own), name, isTrusted: true, coords, masters }];
+    await this.store.change((roster) =>
+      roster.hasJoined ? roster : { ...roster, machines, coordsGiven: given },
+    );
+    this.watch();
+    return own;
+  }
+
+  private watch(): void {
+    if (this.watches.length > 0) return;
+    const { tree } = this.parts;
+    this.watches = [
+      tree.follow('get', treePaths.roster, (answer) => {
+        if (answer.ok && answer.value.kind === 'get')
+          void this.follow(rosterFrom(answer.value.data, answer.value.version));
+      }),
+      tree.follow('get', CONFIG_PATH, () => this.coordsChanged()),
+    ];
+  }
+
+  private async follow(roster: KnownRoster): Promise<void> {
+    if (roster.version > this.roster.version) {
+      this.roster = roster;
+      this.changes.emit('change');
+    }
+    await this.following.run();
+    void this.settling.run();
+    void this.seeingOut.run();
+  }
+
+  private async followRoster(): Promise<void> {
+    const { roster } = this;
+    const own = this.parts.enrolment();
+    // A member that is behind may tell of the time before this machine.
+    if (own === undefined || roster.version < Math.max(0, own.version)) return;
+    if (!roster.hasJoined) return this.openWhileInvited(own);
+    clearTimeout(this.closing);
+    await this.parts.cluster.configureNats('machines', agentMachinesSection(roster));
+    await this.parts.stands(standingOf(roster, own.publicKey));
+    await this.reception.open(own);
+  }
+
+  /** An invitation that nobody uses leaves nothing open. */
+  private async openWhileInvited(own: Enrolment): Promise<void> {
+    const ends = this.roster.invitations.map(({ expiresAtMs }) => expiresAtMs);
+    const leftMs = Math.max(0, ...ends) - (await this.store.nowMs());
+    clearTimeout(this.closing);
+    if (leftMs <= 0) return this.reception.close();
+    this.closing = setTimeout(() => this.following.run(), Math.min(leftMs, limits.invitationMs));
+    await this.reception.open(own);
+  }
+
+  private async settle(): Promise<void> {
+    const { data, cluster, masters } = this.parts;
+    const own = this.own();
+    if (own === undefined || own.leaving !== undefined) return;
+    const { present: coords, given } = data.coords();
+    const roster = await this.store.change((former) => ({
+      ...withChanged(former, own.id, { coords, masters }),
+      coordsGiven: Math.max(former.coordsGiven, given),
+    }));
+    if (!roster.hasJoined) return;
+    const clientsOf = (coord: number) => cluster.clientsOf(coord);
+    await settleCoords({ ...this.parts, clientsOf }, roster, { ...own, coords });
+  }
+
+  private async seeOut(): Promise<'again' | undefined> {
+    const { connection, terminal } = this.parts;
+    const leaving = this.roster.machines.filter((each) => each.leaving && each !== this.own());
+    if (leaving.length === 0) return undefined;
+    const agents = await askAgents(connection);
+    for (const machine of leaving) {
+      let problem: string | undefined;
+      const isClear = await clearOut(connection, machine, agents).catch((error: unknown) => {
+        if (!(error instanceof MesozooError)) throw error;
+        problem = error.message;
+      });
+      if (!isClear && problem === machine.leaving?.problem) continue;
+      await this.follow(
+        await this.store.change((roster) => {
+          const now = roster.machines.some(({ id, leaving }) => id === machine.id && leaving?.now);
+          return isClear
+            ? without(roster, machine.id)
+            : withChanged(roster, machine.id, { leaving: { now, problem } });
+        }),
+      );
+      if (isClear) terminal.done('left', machine.name);
+    }
+    return 'again';
+  }
+
+  private own(): Machine | undefined {
+    return this.roster.machines.find(({ id }) => id === this.parts.enrolment()?.id);
+  }
+}

@@ -1,0 +1,263 @@
+/**
+ * The supervisor's side of being one of several machines. A machine that is alone pays a subscription for it: the rest is
+ * loaded with the first request about machines.
+ */
+import { setTimeout as pause } from 'node:timers/promises';
+import type { Delivery, Transport } from '../../actors/actor.ts';
+import { decode, encode } from '../../protocol/codec.ts';
+import { MesozooError } from '../../protocol/errors.ts';
+import type { MachineRequest, MachineRequestName } from '../../protocol/machine-api.ts';
+import { queues, subjectsOf } from '../../protocol/subjects.ts';
+import { DEFAULT_CLUSTER } from '../config/cluster-name.ts';
+import { connectionOver } from '../connection.ts';
+import type { Cluster } from '../up/cluster.ts';
+import type { DataDirectory, Secrets } from '../up/data-directory.ts';
+import type { NatsServer } from '../up/nats-server.ts';
+import type { UpOptions } from '../up/options.ts';
+import type { Terminal } from '../up/terminal.ts';
+import type { TreeSession } from '../up/tree-session.ts';
+import { renewContext } from './context.ts';
+import type { Standing } from './door-api.ts';
+import { type Enrolment, readEnrolment, tlsPathsOf, writeEnrolment } from './enrolment.ts';
+import type { Keeper } from './keeper.ts';
+import { markLeft } from './left.ts';
+import { hostAndPort, listenHostOf, natsUrlOf } from './ports.ts';
+import { isAgentOf } from './roster.ts';
+import type { Doors } from './standing.ts';
+
+const LOOK_MS = 100;
+/** After that it is said what is missing. */
+const PATIENCE_MS = 10_000;
+
+export class ThisMachine {
+  /** Resolves when the cluster has taken this machine out. */
+  readonly whenLeft: Promise<void>;
+  private readonly options: UpOptions;
+  private readonly data: DataDirectory;
+  private readonly terminal: Terminal;
+  private readonly stopping = new AbortController();
+  private enrolment: Enrolment | undefined;
+  private left!: () => void;
+  private hasLeft = false;
+  private hasHeardOfLeaving = false;
+  private cluster: Cluster | undefined;
+  private server: NatsServer | undefined;
+  private keeper: Promise<Keeper> | undefined;
+  private doors: Promise<Doors> | undefined;
+  private isListening = false;
+
+  constructor(options: UpOptions, data: DataDirectory, terminal: Terminal) {
+    this.options = options;
+    this.data = data;
+    this.terminal = terminal;
+    this.whenLeft = new Promise((resolve) => {
+      this.left = resolve;
+    });
+  }
+
+  /** Once the data directory is ours. Throws WRONG_DATA_DIRECTORY. */
+  open(): void {
+    this.enrolment = readEnrolment(this.data);
+    const joined = this.enrolment?.joined;
+    if (joined !== undefined) this.data.adoptCluster(joined.clusterId, joined.coords);
+  }
+
+  /** Its name, where it has joined a cluster that another has begun. */
+  get joinedAs(): string | undefined {
+    return this.enrolment?.joined && this.enrolment.name;
+  }
+
+  /** Of the cluster's servers, on a machine that runs only an agent. */
+  get natsUrl(): string | undefined {
+    return this.enrolment?.machineSecret && natsUrlOf(this.enrolment.servers);
+  }
+
+  isOwnAgent(agentId: string): boolean {
+    const { enrolment } = this;
+    return enrolment === undefined || isAgentOf(enrolment, !enrolment.joined, agentId);
+  }
+
+  /** Asked for at each start of an agent. Other agents fetch the files of its tasks from `port`. */
+  agentArguments(port: number): readonly string[] {
+    const { enrolment, natsUrl } = this;
+    if (enrolment === undefined || enrolment.servers.length === 0) return [];
+    const { address, id, joined } = enrolment;
+    return [
+      ...(process.env.MESOZOO_HTTP_HOST ? [] : ['--http-host', listenHostOf(address)]),
+      ...['--url', `http://${hostAndPort(address, port)}`],
+      ...(joined === undefined ? [] : ['--name', id]),
+      ...(natsUrl === undefined ? [] : ['--nats', natsUrl]),
+    ];
+  }
+
+  /** Before its parts start. `server`: its own nats-server, if it has one. Rejects with MISSING_PROGRAM. */
+  async prepare(cluster: Cluster, server: NatsServer | undefined): Promise<void> {
+    this.cluster = cluster;
+    this.server = server;
+    await this.configureRoutes();
+    this.listenAtDoors();
+  }
+
+  /** With each new connection of the supervisor, on a machine with a coord or master. */
+  serve(tree: TreeSession, secrets: Secrets): void {
+    void this.keeper?.then((keeper) => keeper.stop());
+    this.keeper = undefined;
+    const keeper = () => (this.keeper ??= this.loadKeeper(tree, secrets));
+    if (this.enrolment !== undefined) void keeper();
+    const { transport } = tree.ports;
+    const { supervisors } = subjectsOf(DEFAULT_CLUSTER);
+    const receive = (delivery: Delivery) => void this.answer(transport, delivery, keeper);
+    transport.subscribe(supervisors('any'), receive, { queue: queues.supervisors });
+    transport.subscribe(supervisors('all'), receive);
+  }
+
+  coordsChanged(): void {
+    void this.keeper?.then((keeper) => keeper.coordsChanged());
+  }
+
+  /** On a machine that has joined: until the leading master has its agent, and the quorum its coord. */
+  async untilReady(): Promise<void> {
+    const { signal } = this.stopping;
+    let tellsAtMs = performance.now() + PATIENCE_MS;
+    while (!signal.aborted) {
+      const missing = await this.whatIsMissing();
+      if (missing === undefined) return this.terminal.done('agent', 'registered');
+      if (performance.now() > tellsAtMs && !signal.aborted) {
+        this.terminal.busy(`waiting for ${missing}; logs in ${this.data.of('logs')}`);
+        tellsAtMs = Number.POSITIVE_INFINITY;
+      }
+      await pause(LOOK_MS);
+    }
+  }
+
+  stop(): void {
+    this.stopping.abort();
+    void this.keeper?.then((keeper) => keeper.stop());
+  }
+
+  /** When nothing runs any more. */
+  async stopped(): Promise<void> {
+    if (this.hasLeft) await markLeft(this.data);
+  }
+
+  private async whatIsMissing(): Promise<string | undefined> {
+    try {
+      const doors = await this.loadDoors();
+      if (!(await doors.ask('agent', {}, this.stopping)).isRegistered) return 'its agent';
+      return this.data.coords().joining === undefined ? undefined : 'its coord to catch up';
+    } catch (error) {
+      if (!(error instanceof MesozooError)) throw error;
+      return `the cluster: ${error.message}`;
+    }
+  }
+
+  private async answer(
+    transport: Transport,
+    { payload, reply }: Delivery,
+    keeper: () => Promise<Keeper>,
+  ): Promise<void> {
+    // The leading master has checked it.
+    const { name, request } = decode(payload).value as {
+      name: MachineRequestName;
+      request: MachineRequest<'invite'> & MachineRequest<'leave'>;
+    };
+    if (reply === undefined || this.isForAnother(request.address)) return;
+    try {
+      if (name === 'invite') this.assertOwnServer();
+      transport.publish(reply, encode(await (await keeper())[name](request), 'msgpack'));
+    } catch (thrown) {
+      const isOurs = thrown instanceof MesozooError;
+      if (!isOurs) this.terminal.problem((thrown as Error).stack ?? String(thrown));
+      const error = (isOurs ? thrown : new MesozooError('INTERNAL', String(thrown))).toBody();
+      transport.publish(reply, encode({ error }, 'msgpack'), { error });
+    }
+  }
+
+  /** Every supervisor hears a request with an address; one that no machine has is refused by all. */
+  private isForAnother(address: string | undefined): boolean {
+    const { enrolment } = this;
+    if (address === undefined || enrolment === undefined) return false;
+    const [meant] = enrolment.servers.filter((server) => server.address === address);
+    return meant !== undefined && meant.id !== enrolment.id;
+  }
+
+  private assertOwnServer(): NatsServer {
+    if (this.server?.kind === 'program') return this.server;
+    throw new MesozooError(
+      'MISSING_PROGRAM',
+      'several machines need a nats-server that is installed here and run by "mesozoo up": neither --nats nor Docker will do',
+    );
+  }
+
+  private async loadKeeper(tree: TreeSession, secrets: Secrets): Promise<Keeper> {
+    const { Keeper } = await import('./keeper.ts');
+    const { data, terminal, options } = this;
+    return new Keeper({
+      ...{ data, terminal, secrets, cluster: this.cluster!, tree: tree.client },
+      ...{ portOffset: options.portOffset, masters: options.masters },
+      connection: connectionOver(tree.ports, DEFAULT_CLUSTER, () => Promise.resolve()),
+      enrolment: () => this.enrolment,
+      enrol: (enrolment) => this.enrol(enrolment),
+      stands: (standing) => this.stands(standing),
+    });
+  }
+
+  private enrol(enrolment: Enrolment): void {
+    writeEnrolment(this.data, enrolment);
+    this.enrolment = enrolment;
+  }
+
+  private async stands({ state, servers, version }: Standing): Promise<void> {
+    const former = this.enrolment!;
+    if (version < former.version || this.stopping.signal.aborted) return;
+    if (state === 'left') {
+      if (!this.hasLeft) this.terminal.done('left', 'the cluster has taken this machine out');
+      this.hasLeft = true;
+      return this.left();
+    }
+    if (state === 'leaving' && !this.hasHeardOfLeaving) {
+      this.terminal.busy('this machine leaves the cluster when its tasks have ended');
+      this.hasHeardOfLeaving = true;
+    }
+    const isSame = JSON.stringify(servers) === JSON.stringify(former.servers);
+    if (!isSame) this.enrol({ ...former, servers: [...servers], version });
+    await this.configureRoutes();
+    if (isSame) return;
+    await renewContext(this.enrolment!).catch((error: Error) =>
+      this.terminal.problem(error.message),
+    );
+    // Until now they have listened on loopback. Their tasks go on.
+    if (former.servers.length === 0) await this.cluster?.restartAgents();
+    this.listenAtDoors();
+  }
+
+  private async configureRoutes(): Promise<void> {
+    const own = this.enrolment;
+    if (own === undefined || own.servers.length === 0 || this.natsUrl !== undefined) return;
+    const { version } = this.assertOwnServer();
+    const { routesSection } = await import('./nats-sections.ts');
+    const { servers } = this.enrolment!;
+    await this.cluster?.configureNats(
+      'routes',
+      routesSection({ own, servers, version, tls: tlsPathsOf(this.data) }),
+    );
+  }
+
+  /** Also with a coord of its own: one that was away, or has been taken out, is not let in to read the tree. */
+  private listenAtDoors(): void {
+    const { enrolment } = this;
+    if (this.isListening || !enrolment?.servers.some(({ id }) => id !== enrolment.id)) return;
+    this.isListening = true;
+    void this.loadDoors().then(async (doors) => {
+      for await (const standing of doors.standings(this.stopping.signal))
+        await this.stands(standing).catch((error: Error) => this.terminal.problem(error.message));
+    });
+  }
+
+  private loadDoors(): Promise<Doors> {
+    this.doors ??= import('./standing.ts').then(
+      ({ Doors }) => new Doors(this.data, () => this.enrolment!),
+    );
+    return this.doors;
+  }
+}
