@@ -1,6 +1,7 @@
 /** Reads the values of options, and says what was meant where one is wrong. */
 import { InvalidArgumentError } from 'commander';
 import { type TaskState, taskStates } from '../protocol/task-states.ts';
+import { mebibytesIn, SIZE_EXPECTED, secondsIn, TIME_EXPECTED } from '../protocol/typed-values.ts';
 import { didYouMean } from './nearest.ts';
 
 export function numberValue(text: string): number {
@@ -21,36 +22,18 @@ export function countValue(text: string): number {
   return count;
 }
 
-const unitMebibytes: Readonly<Record<string, number>> = {
-  '': 1,
-  k: 1 / 1024,
-  m: 1,
-  g: 1024,
-  t: 1024 * 1024,
-};
-
-/** `512` and `512m` are MiB, `1.5g` is 1536. */
 export function sizeMebibytes(text: string): number {
-  const match = /^(\d+(?:\.\d+)?)\s*([kmgt]?)(?:i?b)?$/i.exec(text.trim());
-  if (match === null)
-    throw new InvalidArgumentError('Expected a size such as 512 (MiB), 64m or 1.5g.');
-  return Number(match[1]) * unitMebibytes[match[2]!.toLowerCase()]!;
+  return expected(mebibytesIn(text), SIZE_EXPECTED);
 }
 
-const unitSeconds: Readonly<Record<string, number>> = {
-  '': 1,
-  ms: 0.001,
-  s: 1,
-  m: 60,
-  h: 3600,
-  d: 86_400,
-};
-
-/** `90`, `90s`, `1.5h`. */
 export function seconds(text: string): number {
-  const match = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)?$/.exec(text.trim());
-  if (match === null) throw new InvalidArgumentError('Expected a time such as 30, 90s, 5m or 1h.');
-  return Number(match[1]) * unitSeconds[match[2] ?? '']!;
+  return expected(secondsIn(text), TIME_EXPECTED);
+}
+
+/** Throws InvalidArgumentError with these words where there is no value. */
+export function expected<Value>(value: Value | undefined, words: string): Value {
+  if (value === undefined) throw new InvalidArgumentError(words);
+  return value;
 }
 
 /** Collects `K=V`; `K` alone takes the value from the environment. */

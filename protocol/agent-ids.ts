@@ -26,3 +26,8 @@ export function newAgentId(
   const readable = name?.replace(/[^A-Za-z0-9_-]+/g, '-').slice(0, 40);
   return `${readable ? `${readable}-` : ''}${unique}-S0` as AgentId;
 }
+
+/** What people call it: its id without the random end. Agents that follow each other on one machine have the same. */
+export function agentNameOf(agentId: string): string {
+  return /^(.+)-(?:M[0-9a-f]{8}|[0-9a-f]{16})-S0$/.exec(agentId)?.[1] ?? agentId;
+}

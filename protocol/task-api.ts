@@ -247,6 +247,8 @@ export interface TaskView {
   readonly request: TaskRequest;
   /** It is another's: `request` says only when and where it runs, and there are no messages. */
   readonly withheld?: true;
+  /** It does not start until it is released; of an array `array.held` says so. */
+  readonly held?: true;
   readonly brought?: BroughtView;
   /** Of one that was submitted with `notify`. */
   readonly notification?: NotificationView;

@@ -10,7 +10,7 @@ export const searchWords = z
   .string()
   .max(limits.searchCharacters)
   .describe(
-    'Words that all must hold: `state:failed,waiting` `role:team` (and below) `owner:me` `agent:a1` `since:2h` `id:ID`, where a comma means "or"; any other word is a part of the name, a number or an id',
+    'Words that all must hold: `state:failed,waiting` `role:team` (and below) `owner:me` `agent:NAME` (or its id) `since:2h` `id:ID`, where a comma means "or"; any other word is a part of the name, a number or an id',
   );
 
 export const searchSorts = ['age', 'name', 'state', 'role', 'owner', 'ended'] as const;

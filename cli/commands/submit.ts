@@ -1,10 +1,10 @@
 /** `mesozoo submit -- COMMAND…` and `mesozoo submit -f JOB.json`: runs tasks, and waits for them. */
 
-import { basename } from 'node:path';
 import type { Command } from 'commander';
 import { howItEnded } from '../../protocol/end-words.ts';
 import type { PlanReply } from '../../protocol/task-api.ts';
 import type { SubmitInput } from '../../protocol/task-request.ts';
+import { nameFor } from '../../protocol/typed-values.ts';
 import {
   countValue,
   environment,
@@ -291,16 +291,6 @@ function gangOf({ nodes, tasksPerNode }: SubmitOptions): SubmitInput['gang'] {
   if (nodes === undefined && tasksPerNode === undefined) return undefined;
   const perAgent = tasksPerNode ?? 1;
   return { parts: (nodes ?? 1) * perAgent, perAgent };
-}
-
-/** The program's name, with what a task's name may have. */
-export function nameFor(words: readonly string[]): string {
-  const first = words[0]?.trim().split(/\s+/)[0] ?? '';
-  const name = basename(first)
-    .replace(/[^A-Za-z0-9._-]+/g, '-')
-    .replace(/^[^A-Za-z0-9]+/, '')
-    .slice(0, 63);
-  return name === '' ? 'task' : name;
 }
 
 async function submitFile(

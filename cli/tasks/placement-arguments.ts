@@ -3,16 +3,15 @@ import { InvalidArgumentError } from 'commander';
 import type { Constraint } from '../../protocol/constraints.ts';
 import { MesozooError } from '../../protocol/errors.ts';
 import { isOwnName } from '../../protocol/resources/names.ts';
-
-const EXAMPLES =
-  'Expected for example rack=r1, rack=r1,r2, rack!=r1, host~web.*, rack (has one), rack:unique or rack:2.';
+import { constraintIn, RULE_EXPECTED } from '../../protocol/typed-values.ts';
+import { expected } from '../arguments.ts';
 
 /** `rack=r1` and the like; collects several. What the rules themselves refuse is said by checkConstraints. */
 export function constraintValue(
   text: string,
   before: readonly Constraint[] = [],
 ): readonly Constraint[] {
-  return [...before, meaningOf(text)];
+  return [...before, expected(constraintIn(text), RULE_EXPECTED)];
 }
 
 /** Rejects with BAD_ARGUMENT. Apart, since the rules and their patterns take longer to load than all else of `submit`. */
@@ -23,30 +22,8 @@ export async function checkConstraints(constraints: readonly Constraint[]): Prom
     if (error !== undefined)
       throw new MesozooError(
         'BAD_ARGUMENT',
-        `--constraint: ${error.issues[0]?.message ?? ''}. ${EXAMPLES}`,
+        `--constraint: ${error.issues[0]?.message ?? ''}. ${RULE_EXPECTED}`,
       );
-  }
-}
-
-function meaningOf(text: string): Constraint {
-  const match = /^([^=!~:\s]+)(?:(!=|=|~|:)(.*))?$/.exec(text.trim());
-  if (match === null) throw new InvalidArgumentError(EXAMPLES);
-  const [, name, sign, value = ''] = match;
-  const attribute = name === 'host' ? 'hostname' : name!;
-  const values = value.split(',');
-  switch (sign) {
-    case '=':
-      return values.length === 1 ? { attribute, equals: value } : { attribute, in: values };
-    case '!=':
-      return { attribute, not: value };
-    case '~':
-      return { attribute, like: value };
-    case ':':
-      if (value === 'unique') return { attribute, unique: true };
-      if (!/^\d{1,7}$/.test(value)) throw new InvalidArgumentError(EXAMPLES);
-      return { attribute, atMost: Number(value) };
-    default:
-      return { attribute, exists: true };
   }
 }
 

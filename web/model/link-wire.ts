@@ -7,6 +7,8 @@ import type { ErrorBody } from '../../protocol/errors.ts';
 export const linkPath = '/web/link';
 export const livePath = '/web/live';
 
+export const sandboxPath = '/web/sandbox';
+
 export const closeCodes = { malformed: 4400, unknownPerson: 4401 } as const;
 
 export interface Greeting {
@@ -27,6 +29,8 @@ export interface Session {
   readonly version: string;
   /** Whom the door has recognised. */
   readonly owner: string;
+  /** On which he would submit a task himself. */
+  readonly submitSubject: string;
   /** The one that is connected. */
   readonly masterId: string;
   readonly nowMs: number;

@@ -48,6 +48,10 @@ export const sharedFiles: ReadonlySet<string> = new Set([
   'task-groups.ts',
   'end-words.ts',
   'explain-words.ts',
+  'typed-values.ts',
+  'history-api.ts',
+  'agent-ids.ts',
+  'owners.ts',
 ]);
 
 /** Lower-case names in folders of such names; not the server's own folder, nor tests and their helpers. */

@@ -11,9 +11,10 @@ import type { HttpAnswer, HttpRequest, Logger, Timer } from '../../actors/actor.
 import { textAnswer } from '../../actors/http/answers.ts';
 import { isLoopback } from '../../actors/http/server.ts';
 import { limits } from '../../protocol/limits.ts';
+import { subjectsOf } from '../../protocol/subjects.ts';
 import { refusalOf } from '../../runtime/http/guard.ts';
 import { endsOf } from '../../runtime/tcp-ends.ts';
-import { linkPath, livePath, type Session } from '../model/link-wire.ts';
+import { linkPath, livePath, type Session, sandboxPath } from '../model/link-wire.ts';
 import { refusedCode } from '../model/wire.ts';
 import { headersOf, PageFiles, type ServedFile } from './files.ts';
 import { Live, type LiveOptions } from './live.ts';
@@ -21,6 +22,7 @@ import { Masters } from './masters.ts';
 import { Questions } from './questions.ts';
 import { refuse } from './refuse.ts';
 import { Relay } from './relay.ts';
+import { sandboxAnswer } from './sandbox.ts';
 import { type Door, greet, type Visitor } from './visitor.ts';
 
 export interface MasterPageOptions extends LiveOptions {
@@ -63,6 +65,7 @@ export class MasterPage {
   /** Of a GET. Addresses are the paths in the sources, so that imports hold for browser and compiler alike. */
   async answer(request: HttpRequest): Promise<HttpAnswer> {
     const { path, headers } = request;
+    if (path === sandboxPath) return sandboxAnswer;
     const file =
       path === '/' ? await this.index() : await this.files.read(path.replace(/^\/web\//, '/'));
     if (file === undefined) return textAnswer(404, `there is no ${path}`);
@@ -132,6 +135,7 @@ export class MasterPage {
       await this.masters.look();
       return {
         ...{ cluster, version, masterId, owner: visitor.owner, nowMs: clock.wallMs() },
+        submitSubject: subjectsOf(cluster, visitor.owner).task('submit'),
         masters: this.masters.seenFrom(asked.host, asked.isNear),
         pass: this.passOf(asked.origin ?? `http://${asked.host}`),
       };

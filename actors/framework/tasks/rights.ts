@@ -63,10 +63,10 @@ export function viewFor(asker: Asker, task: Task): TaskView {
   const view = viewOf(task);
   if (mayLookInto(asker, task)) return view;
   const { taskId, number, owner, name, state, submittedAtMs, endedAtMs } = view;
-  const { reason, exitCode, signal, attempts, array } = view;
+  const { reason, exitCode, signal, attempts, array, held } = view;
   return {
     ...{ taskId, number, owner, name, state, submittedAtMs, endedAtMs },
-    ...{ reason, exitCode, signal, attempts, array },
+    ...{ reason, exitCode, signal, attempts, array, held },
     withheld: true,
     request: whatItHolds(view.request),
     attempt: view.attempt && withoutMessages(view.attempt),

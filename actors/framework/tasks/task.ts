@@ -270,6 +270,7 @@ export function viewOf(task: Task): TaskView {
     name: task.request.name,
     state: task.chart.state,
     request: task.request,
+    ...(task.chart.context.held && !task.chart.isFinal && !task.array && { held: true }),
     brought: task.brought && { variables: task.brought.variables, files: task.brought.files },
     ...(task.brought?.notify !== undefined && {
       notification: task.chart.isFinal ? task.notification : { state: 'waiting' },

@@ -1,6 +1,9 @@
 /** The views, by the first part of the address. */
 import type { VNode } from 'preact';
 import { Charts } from '../charts/charts.ts';
+import { Tasks } from '../tasks/list/tasks.ts';
+import { Submit } from '../tasks/submit/submit.ts';
+import { Task } from '../tasks/task/task.ts';
 
 export interface ViewRow {
   readonly name: string;
@@ -9,7 +12,12 @@ export interface ViewRow {
   readonly View: () => VNode;
 }
 
-export const views: readonly ViewRow[] = [{ name: 'charts', title: 'Statecharts', View: Charts }];
+export const views: readonly ViewRow[] = [
+  { name: 'tasks', title: 'Tasks', View: Tasks },
+  { name: 'task', title: 'Task', View: Task },
+  { name: 'submit', title: 'Submit', View: Submit },
+  { name: 'charts', title: 'Statecharts', View: Charts },
+];
 
 /** The line at the top: name, title, and the views that belong to it beside its own. */
 export const navigation: readonly (readonly [name: string, title: string, ...others: string[]])[] =

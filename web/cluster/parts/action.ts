@@ -13,18 +13,20 @@ export interface ActionProps {
   readonly run: () => Promise<string | undefined>;
   /** Who may, where this person may not: the button stays, off. */
   readonly denied?: string | undefined;
+  /** Off without a word: there is nothing to do, or the view says why. */
+  readonly isIdle?: boolean;
   /** Is asked before it is done. */
   readonly confirm?: string | undefined;
   readonly kind?: 'main' | 'harm';
 }
 
-export function Action({ label, run, denied, confirm, kind }: ActionProps): VNode {
+export function Action({ label, run, denied, isIdle = false, confirm, kind }: ActionProps): VNode {
   const [stage, setStage] = useState<'ready' | 'asking' | 'running'>('ready');
   const [outcome, setOutcome] = useState<{ text?: string; isBad?: boolean }>({});
   const button = useRef<HTMLButtonElement>(null);
   const id = useId();
   const isCutOff = !isLive.value || leaderlessSinceMs.value !== undefined;
-  const isOff = denied !== undefined || isCutOff || stage === 'running';
+  const isOff = denied !== undefined || isIdle || isCutOff || stage === 'running';
   const press = async () => {
     if (isOff) return;
     setOutcome({});

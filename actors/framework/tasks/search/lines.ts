@@ -1,5 +1,7 @@
 /** Tasks as lines of a list: each with a few words on what it does. */
+import { agentNameOf } from '../../../../protocol/agent-ids.ts';
 import { howItEnded } from '../../../../protocol/end-words.ts';
+import type { TaskId } from '../../../../protocol/ids.ts';
 import type { TaskLine } from '../../../../protocol/task-search.ts';
 import { arrayViewOf } from '../arrays.ts';
 import { type ExplainParts, explainTask } from '../explain.ts';
@@ -44,7 +46,8 @@ export class Lines {
         message: mayLookInto(this.parts.asker, task) ? task.message : undefined,
       });
     if (chart.value === 'queued') return this.whyQueued(task);
-    if (chart.isActive && chart.value !== 'unreachable') return `on ${attempt!.agentId}`;
+    if (chart.isActive && chart.value !== 'unreachable')
+      return `on ${agentNameOf(attempt!.agentId)}`;
     return this.why(task);
   }
 
@@ -78,6 +81,9 @@ export class Lines {
     let why = '';
     explainTask(this.parts, task, (reply) => {
       why = reply.why;
+      // People know tasks by name; `explain` names no more than a few.
+      for (const { taskId } of reply.dependencies?.filter((one) => why.includes(one.taskId)) ?? [])
+        why = why.replace(taskId, this.parts.book.get(taskId as TaskId)?.request.name ?? taskId);
     });
     return why;
   }

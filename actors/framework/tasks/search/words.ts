@@ -1,4 +1,5 @@
 /** What the words of a search mean. */
+import { agentNameOf } from '../../../../protocol/agent-ids.ts';
 import { MesozooError } from '../../../../protocol/errors.ts';
 import { limits } from '../../../../protocol/limits.ts';
 import { roleNamed } from '../../../../protocol/role-names.ts';
@@ -48,8 +49,12 @@ const keys = new Map<string, (values: readonly string[], viewpoint: Viewpoint) =
   [
     'agent',
     (values) => {
-      const agents = new Set(values);
-      return ({ agentId }) => agents.has(agentId);
+      const verdicts = new Map<string, boolean>();
+      const isMeant = (id: string) => values.includes(id) || values.includes(agentNameOf(id));
+      return ({ agentId }) => {
+        if (!verdicts.has(agentId)) verdicts.set(agentId, isMeant(agentId));
+        return verdicts.get(agentId)!;
+      };
     },
   ],
   [
@@ -111,12 +116,8 @@ function statesOf(value: string): readonly TaskState[] {
 
 function momentOf(value: string, nowMs: number): number {
   const [, count, unit] = /^(\d{1,9}(?:\.\d+)?)([smhdw])$/.exec(value) ?? [];
-  if (unit !== undefined) return nowMs - Number(count) * UNITS_MS[unit]!;
-  // Without its zone a time would be read in the master's, which the asker may not share.
-  const atMs = /^\d{4}-\d\d-\d\dT[\d:.]+(Z|[+-]\d\d:\d\d)$/.test(value) ? Date.parse(value) : NaN;
-  if (Number.isNaN(atMs))
-    throw refusal(`"since:" takes 30m, 2h, 7d or 2027-01-31T08:00Z, not "${value}".`);
-  return atMs;
+  if (unit === undefined) throw refusal(`"since:" takes 30m, 2h or 7d, not "${value}".`);
+  return nowMs - Number(count) * UNITS_MS[unit]!;
 }
 
 function isInRole(queue: string, role: string): boolean {
