@@ -97,6 +97,28 @@ export interface FolderSearch {
   ): void;
 }
 
+/** Where the secrets of tasks are kept: on the disks of the masters. */
+export interface SecretKeeping {
+  /**
+   * `done` gets the id of the set, or DISK_FULL or DISK_FAILED, when the masters that run have it: at once or later; never,
+   * if the leadership ends first. Throws TOO_MANY_REQUESTS.
+   */
+  keep(
+    owner: string,
+    variables: Readonly<Record<string, string>>,
+    done: (result: string | MesozooError) => void,
+  ): void;
+  /** Once, after recovery: from then on sets are removed that have not been in use for their time. */
+  watchUse(inUse: SecretsInUse): void;
+}
+
+export interface SecretsInUse {
+  /** `endedToo`: also by tasks that have ended and are still in the tree. */
+  ids(which: { readonly endedToo: boolean }): ReadonlySet<string>;
+  /** For so long after it has left the tree a task can be run again. */
+  readonly keptMs: number;
+}
+
 export interface BundledParts {
   /** Its transport is the master's. */
   readonly ports: Ports;
@@ -119,6 +141,7 @@ export interface BundledParts {
   readonly backlog: () => number;
   /** For what agents alone may read. */
   readonly seal: Seal;
+  readonly secrets: SecretKeeping;
   readonly folders: FolderSearch;
   /** Throws NO_VOLUME, or BAD_REQUEST where no one agent has them all. */
   readonly checkVolumes: (named: NamedVolumes, owner: string) => void;

@@ -37,6 +37,8 @@ const TAG_BYTES = 16;
 const SIGNATURE_BYTES = 32;
 const PURPOSE = 'mesozoo: what tasks bring along';
 const GRANT_PURPOSE = 'mesozoo: grants for files';
+const NAME_PURPOSE = 'mesozoo: names of secrets';
+const NAME_BYTES = 16;
 const MACHINE_PURPOSE = 'mesozoo: the secret of the machine ';
 /** Anybody may name a machine in a request. */
 const MACHINES_REMEMBERED = 4096;
@@ -81,6 +83,12 @@ export class Seal {
     const opened = other === this ? undefined : this.decrypt(sealed);
     // Under another key the nonce is new again.
     return opened === undefined ? sealed : other.encrypt(opened.nonce, opened.packed);
+  }
+
+  /** 32 hexadecimal digits: the same for the same text, of which they tell nothing without this secret. */
+  nameOf(text: string): string {
+    const key = new Uint8Array(hkdfSync('sha256', this.secret, '', NAME_PURPOSE, KEY_BYTES));
+    return createHmac('sha256', key).update(text).digest().toString('hex', 0, NAME_BYTES);
   }
 
   /** Its holder can read it, and not change it. */

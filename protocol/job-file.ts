@@ -18,6 +18,12 @@ export const jobDependencies = z
     'Names of tasks of this file that must have finished first; `{task, when, elements}` for another end, or elements of an array',
   );
 
+/** No values: files are shared. */
+export const jobSecrets = z
+  .array(z.string(), { error: 'expected a list of names, as for --secret: [TOKEN, KEY=@key.pem]' })
+  .default([])
+  .describe("As for --secret: `NAME` takes the submitter's variable, `NAME=@FILE` a file");
+
 /** Keys at the top that mean nothing: a place for the anchors of YAML, as in Docker Compose. */
 export const extensionKey = /^x-/;
 
@@ -35,6 +41,7 @@ export function jobJsonSchema(): object {
       ...submitRequest.shape,
       name: name.describe('Unique in this file'),
       dependsOn: jobDependencies,
+      secrets: jobSecrets,
     })
     .meta(submitRequest.meta()!);
   return {

@@ -156,6 +156,11 @@ export const limits = {
   arrayElements: 1_000_000,
   /** Of a request with the values of an array: it must fit a znode. */
   arrayRequestBytes: 800 * 1024,
+  /** Of all secrets of one task, as JSON: they are variables, and travel with each launch. */
+  secretsBytes: 64 * 1024,
+  /** Different sets of secrets, and their sealed size: every master has all in memory, and names all in one message. */
+  secretSets: 10_000,
+  secretSetsBytes: 32 * 1024 * 1024,
   /** One joined machine runs one agent; a new data directory makes another, while the former is still waited for. */
   agentsPerMachine: 16,
   /** What the agent of a joined machine says of itself, as JSON: it is repeated in every offer and list of agents. */

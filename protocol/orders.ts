@@ -85,7 +85,7 @@ function arePorts(ranges: readonly unknown[]): boolean {
 export type ExecutorName = 'process' | 'noop';
 
 /** Grows when an agent of before could not carry out what is ordered now: it is then given nothing to launch. */
-export const ORDERS_VERSION = 5;
+export const ORDERS_VERSION = 6;
 
 const volumeId = like(/^\w{1,63}-[0-9a-f]{16}$/);
 const messageData = text(limits.executorMessageBytes);

@@ -28,7 +28,7 @@ function sentenceOf(issue: z.core.$ZodIssue, input: unknown): string {
   const value = valueAt(input, issue.path);
   if (value === undefined) return `the field ${name} is missing: ${expectedOf(issue)}`;
   // Refusals may be events, which everybody hears.
-  const isSecret = issue.path.includes('sealedEnv') || issue.path.includes('notify');
+  const isSecret = ['sealedEnv', 'secrets', 'notify'].some((field) => issue.path.includes(field));
   const given = isSecret ? '' : ` (given: ${shown(value)})`;
   return `the field ${name} is not valid: ${issue.message}${given}`;
 }

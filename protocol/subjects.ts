@@ -283,6 +283,13 @@ export const subjectTable: readonly SubjectRow[] = [
     description: 'A master fetches from another what its history lacks.',
   },
   {
+    pattern: 'secrets.all',
+    publishes: ['master'],
+    listens: ['master'],
+    kind: 'message',
+    description: 'Masters hand each other the sealed secrets of tasks.',
+  },
+  {
     pattern: 'agent.to.*',
     publishes: ['master'],
     listens: ['agent'],
@@ -470,6 +477,7 @@ export function subjectsOf(cluster: string, owner: string = LOCAL_USER) {
     agentAsks: (name: 'inputs' | '*') => `${cluster}.agent.ask.${name}`,
     machine: (name: MachineRequestName) => `${owned}.machine.${name}`,
     supervisors: (which: 'any' | 'all') => `${cluster}.supervisors.${which}`,
+    secrets: () => `${cluster}.secrets.all`,
     historyAll: () => `${cluster}.history.all`,
     historyTo: (id: MasterId) => `${cluster}.history.to.${id}`,
     toAgent: (id: AgentId) => `${cluster}.agent.to.${machineToken(id)}${id}`,

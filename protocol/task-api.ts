@@ -230,6 +230,8 @@ export interface ArrayView {
 /** What a task has from whoever submitted it, beside its request: values and contents are for its agent alone. */
 export interface BroughtView {
   readonly variables: readonly string[];
+  /** Names. */
+  readonly secrets?: readonly string[] | undefined;
   readonly files: readonly {
     readonly path: string;
     readonly bytes: number;

@@ -12,6 +12,7 @@ import { text, unlessEmpty } from './process-text.ts';
 import { labels, mesosResources } from './resources/entries.ts';
 import { signalTargets, taskSignals } from './signals.ts';
 import { taskLimits } from './task-limits.ts';
+import { secretsIdForm } from './task-secrets.ts';
 import { commandUris } from './uris.ts';
 import { namedVolumes } from './volume-api.ts';
 
@@ -141,6 +142,9 @@ export const taskInfo = z
         inputs: z.literal(true).optional(),
         /** Ours: further variables, and files for its sandbox, which only agents can read (actors/seal.ts). */
         sealed: z.base64().max(limits.znodeDataBytes).optional(),
+        /** Of task requests alone: names its secrets. Only the order to its agent has `secrets`, sealed like the above. */
+        secrets_id: z.string().regex(secretsIdForm).optional(),
+        secrets: z.base64().max(limits.znodeDataBytes).optional(),
       })
       .optional(),
     container: z

@@ -124,6 +124,12 @@ export const submitRequest = z
       .describe(
         'More of them, which are kept encrypted and shown by name only, and which an idempotency key does not compare; those of `env` win',
       ),
+    secrets: z
+      .record(variableName, inherited)
+      .optional()
+      .describe(
+        'Variables whose values stand in no znode, listing or log, but sealed on the disks of the masters; an idempotency key does not compare them',
+      ),
     cwd: folder
       .optional()
       .describe('The folder in which it starts, as its agent sees it; without it its sandbox'),

@@ -45,6 +45,7 @@ import {
   neverRanHere,
   notUnderstood,
   overLongSince,
+  secretsLost,
   statusOfNeverStarted,
 } from './refusals.ts';
 import type { Uptime } from './run-time.ts';
@@ -368,6 +369,7 @@ export class Attempts {
 
   private refusalOf(info: OrderedTask['info']): Status | undefined {
     if (this.leaving) return neverRanHere;
+    if (info.command?.secrets_id && !info.command.secrets) return secretsLost;
     const asked = fromMesos(info.resources);
     if (!contains(this.available, asked))
       return doesNotFit(

@@ -45,6 +45,14 @@ export function doesNotFit(why: string): Status {
   };
 }
 
+/** The leader has looked for them in vain. */
+export const secretsLost: Status = {
+  state: 'TASK_FAILED',
+  reason: 'REASON_TASK_INVALID',
+  message:
+    'It never ran: no master that runs has its secrets. Start the master that took it and retry, or submit it again',
+};
+
 /** Nor would any other agent of this version. */
 export function notUnderstood(problem: string): Status {
   return {

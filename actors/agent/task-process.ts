@@ -10,6 +10,7 @@ import { limits } from '../../protocol/limits.ts';
 import type { ExecutorName, Membership, Origin } from '../../protocol/orders.ts';
 import { fromMesos } from '../../protocol/resources/entries.ts';
 import { type TaskInfo, taskInfo } from '../../protocol/task-info.ts';
+import { SECRET_NAMES_VARIABLE } from '../../protocol/task-secrets.ts';
 import type { LaunchSpec } from '../processes.ts';
 import type { Brought, Seal } from '../seal.ts';
 import { boundsOf } from './bounds.ts';
@@ -50,8 +51,8 @@ export function readTask(info: unknown, seal: Seal): TaskInfo | { readonly probl
   if (read.success) {
     const problem = containerProblem(read.data);
     if (problem !== undefined) return { problem };
-    const sealed = read.data.command?.sealed;
-    return sealed === undefined || seal.open(sealed) !== undefined
+    const { sealed, secrets } = read.data.command!;
+    return [secrets, sealed].every((text) => text === undefined || seal.open(text) !== undefined)
       ? read.data
       : { problem: 'command.sealed: it was not sealed with the secret of this cluster' };
   }
@@ -64,14 +65,21 @@ export function processOf(
   hostname: string,
   seal: Seal,
 ): LaunchSpec {
-  const { user, working_directory: folder, umask, sealed } = info.command!;
+  const { user, working_directory: folder, umask, sealed, secrets } = info.command!;
+  const hidden = secrets === undefined ? undefined : seal.open(secrets)?.variables;
   const brought = sealed === undefined ? undefined : seal.open(sealed);
   const rlimits = rlimitsOf(info);
   const input = inputOf(info);
   const spec: LaunchSpec = {
     sandbox: attemptId,
     argv: argvOf(info),
-    env: environmentOf(attemptId, info, hostname, { ...brought?.variables, ...mesosVariables }),
+    env: environmentOf(
+      attemptId,
+      info,
+      hostname,
+      { ...brought?.variables, ...mesosVariables },
+      hidden,
+    ),
     ...(user !== undefined && { user }),
     ...(folder !== undefined && { folder }),
     ...(umask !== undefined && { umask }),
@@ -140,7 +148,8 @@ function environmentOf(
   attemptId: AttemptId,
   { task_id, command, resources, container }: TaskInfo,
   hostname: string,
-  brought: Brought['variables'] = {},
+  brought: Brought['variables'],
+  secrets: Brought['variables'] | undefined,
 ): Record<string, string> {
   const variables = command?.environment?.variables ?? [];
   const ports = fromMesos(resources)
@@ -154,6 +163,7 @@ function environmentOf(
     ...Object.fromEntries(
       Object.entries(brought).filter(([name]) => !OF_ANOTHER_PROCESS.test(name)),
     ),
+    ...(secrets && { ...secrets, [SECRET_NAMES_VARIABLE]: Object.keys(secrets).join(',') }),
     ...Object.fromEntries(variables.map(({ name, value }) => [name, value ?? ''])),
     HOSTNAME: container?.hostname ?? hostname,
     // Each try of a task that was submitted is a task of its own: people know the first part of its id.

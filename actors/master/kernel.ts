@@ -53,6 +53,8 @@ import { CoordStates } from './requests/coords.ts';
 import { Folders } from './requests/folders.ts';
 import { OutputRelay } from './requests/relay.ts';
 import { Roles } from './roles/roles.ts';
+import type { SecretsCopy } from './secrets/copy.ts';
+import { SecretKeeper } from './secrets/keeper.ts';
 import { Volumes } from './volumes/volumes.ts';
 import { Writes } from './writes.ts';
 
@@ -61,6 +63,7 @@ export interface KernelParts {
   readonly options: MasterOptions;
   readonly client: CoordClient;
   readonly candidate: Holding;
+  readonly secrets: SecretsCopy;
   readonly mayLead: () => boolean;
   /** Told once: the leadership cannot go on. */
   readonly failed: (why: string) => void;
@@ -111,6 +114,7 @@ export class Kernel {
   readonly inbox: AgentInbox;
   readonly machines: Machines;
   readonly seal: Seal;
+  readonly secrets: SecretKeeper;
   /** Monotonic time at which agents could register. */
   begunAtMs = Number.POSITIVE_INFINITY;
   ended = false;
@@ -162,6 +166,10 @@ export class Kernel {
       () => clock.monotonicMs(),
     );
     this.seal = new Seal(options.digest);
+    this.secrets = new SecretKeeper({
+      ...{ clock, random, client },
+      ...{ log: this.log, seal: this.seal, copy: parts.secrets },
+    });
     this.orders = new Orders(transport, this.subjects, options.masterId, this.epoch, this.seal);
     const { orders, writes, agents, allocator, ledger, launches, log, epoch, subjects } = this;
     const afterwards = (effect: () => void) => writes.afterwards(effect);
@@ -228,6 +236,7 @@ export class Kernel {
       killLaunches: (framework) => this.calls.killAll(framework),
     });
     this.liveness = new Liveness({
+      secrets: this.secrets,
       chronicle,
       clock,
       log,

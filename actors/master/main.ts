@@ -1,11 +1,13 @@
 /** The process of one master: `node actors/master/main.ts --history DIR`. Its options: runtime/config.ts. */
 
 import { hostname } from 'node:os';
+import { join } from 'node:path';
 import { isRoot } from '../../protocol/accounts.ts';
 import { DAY_MS } from '../../protocol/history-api.ts';
 import { systemClock } from '../../runtime/clock.ts';
 import { countBuffersAsHeap } from '../../runtime/collector.ts';
 import { lockDirectory } from '../../runtime/directory-lock.ts';
+import { openFiles } from '../../runtime/files.ts';
 import { SqliteHistory } from '../../runtime/history/store.ts';
 import { openHttp } from '../../runtime/http/http.ts';
 import { guardedLikeNats, httpSettingsOf, isOnlyAtLocalhost } from '../../runtime/http/settings.ts';
@@ -33,6 +35,7 @@ void runProcess({
     const { history: directory, historyMib = directory === undefined ? 32 : 1024 } = config;
     const unlock = directory === undefined ? undefined : await lockDirectory(directory);
     const history = directory === undefined ? undefined : new SqliteHistory(directory, log);
+    const storage = directory === undefined ? undefined : openFiles(join(directory, 'secrets'));
     if (history === undefined) log.warn('history is kept in memory only: give --history DIR');
     const connected = await connectRole('master', config.id, config, log);
     const guarded = await guardedLikeNats(settings, config.nats, log);
@@ -49,6 +52,7 @@ void runProcess({
         transport: connected.transport,
         http,
         ...(history && { history }),
+        ...(storage && { storage }),
       },
       create(ports) {
         const { account = ownAccount() } = config;
@@ -98,7 +102,7 @@ void runProcess({
         /^(contending|elected\.(recovering|leading\.serving))$/.test(actor?.state() ?? ''),
       async close() {
         http.close();
-        await Promise.all([connected.drain(), history?.close()]);
+        await Promise.all([connected.drain(), history?.close(), storage?.close()]);
         unlock?.();
       },
     };

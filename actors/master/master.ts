@@ -5,7 +5,7 @@
 import { masterMachine } from '../../machines/master.ts';
 import type { Epoch } from '../../protocol/ids.ts';
 import { treePaths } from '../../protocol/paths.ts';
-import type { Actor, Http, Ports } from '../actor.ts';
+import type { Actor, Http, Ports, Storage } from '../actor.ts';
 import { candidateAt } from '../client/recipes/candidacy.ts';
 import type { Entered, Holding } from '../client/recipes/contender.ts';
 import { SessionClient } from '../client/session-client.ts';
@@ -16,6 +16,7 @@ import { HttpDoor } from './doors/http/door.ts';
 import { masterInfo } from './master-info.ts';
 import { masterFamilies } from './metrics/prometheus.ts';
 import { defaultTiming, type MasterOptions } from './options.ts';
+import { SecretsCopy } from './secrets/copy.ts';
 import { awaitOtherCandidate, awaitSystemTree } from './system-tree.ts';
 import { Term } from './term.ts';
 
@@ -24,12 +25,13 @@ export type { MasterOptions } from './options.ts';
 /** Between two looks whether what was under way is answered. */
 const LEAVE_LOOK_MS = 10;
 
-export type MasterPorts = Ports & { readonly http?: Http };
+export type MasterPorts = Ports & { readonly http?: Http; readonly storage?: Storage };
 
 export class MasterActor implements Actor {
   private readonly ports: MasterPorts;
   private readonly options: MasterOptions;
   private readonly client: SessionClient;
+  private readonly secrets: SecretsCopy;
   private readonly tickMs: number;
   private readonly leavePatienceMs: number;
   private readonly standsBackUntilMs: number;
@@ -49,6 +51,7 @@ export class MasterActor implements Actor {
     const timing = { ...defaultTiming, ...options.timing };
     this.ports = { ...ports, log: ports.log.child({ masterId }) };
     this.options = options;
+    this.secrets = new SecretsCopy(this.ports, options);
     this.tickMs = timing.tickMs;
     this.leavePatienceMs = timing.leavePatienceMs;
     this.standsBackUntilMs = ports.clock.monotonicMs() + (options.standBackMs ?? 0);
@@ -66,6 +69,7 @@ export class MasterActor implements Actor {
   }
 
   start(): void {
+    this.secrets.start();
     this.lifecycle = new Lifecycle(
       masterMachine.provide({
         actions: {
@@ -239,6 +243,7 @@ export class MasterActor implements Actor {
       options: this.options,
       client: this.client,
       candidate: this.holding!,
+      secrets: this.secrets,
       mayLead: () => this.mayLead,
       recovered: () => this.send({ type: 'RECOVERED' }),
       failed: (why) => {

@@ -84,6 +84,7 @@ export class Term {
         afterwards,
         backlog: () => writes.backlog(),
         seal,
+        secrets: this.kernel.secrets,
         checkVolumes: (named, owner) => volumes.check(named, owner),
         folders,
         planted,
@@ -176,6 +177,7 @@ export class Term {
     this.privacy.end();
     this.messages?.unsubscribe();
     kernel.machines.end();
+    kernel.secrets.end();
     kernel.writes.end();
     this.door.end();
     this.supervisors.end();

@@ -85,7 +85,7 @@ export interface SubmitOptions
 const PARTS_SHOWN = 16;
 /** Options that mean something for a whole job. */
 const WITH_FILE = [
-  ...['file', 'detach', 'dryRun', 'notify', 'export', 'cwd', 'include'],
+  ...['file', 'detach', 'dryRun', 'notify', 'export', 'secret', 'cwd', 'include'],
   ...['nats', 'cluster', 'context', 'config', 'json'],
 ];
 
@@ -136,6 +136,11 @@ export function addSubmit(program: Command, parts: CommandParts): void {
       environment(parts.surroundings.env),
     )
     .option('--export <names>', 'your variables that it gets: ALL, NONE, or names (ALL)')
+    .option(
+      '--secret <variable>',
+      'NAME of yours, or NAME=@FILE: its value is in no znode, listing or log; may be repeated',
+      (word: string, before: readonly string[] = []) => [...before, word],
+    )
     .option('--cwd <dir>', 'where it starts, by that name on any agent (where you are)')
     .option('--no-cwd', 'it starts in an empty folder of its own, on any agent')
     .option('--include <file...>', 'small files that it finds there');

@@ -24,7 +24,10 @@ export async function checkedJob(
     try {
       const task = {
         ...read,
-        request: world.of({ ...(notify !== undefined && { notify }), ...read.request }),
+        request: world.of(
+          { ...(notify !== undefined && { notify }), ...read.request },
+          read.secrets,
+        ),
       };
       const { idempotencyKey: key, beginAtMs = 0, deadlineAtMs, gang } = task.request;
       if (key !== undefined && keys.has(key)) throw wrong('another task has its idempotencyKey');
@@ -46,7 +49,7 @@ export async function checkedJob(
 /** With an environment it may be larger, and was measured when it got that. */
 function isLarge({ request }: JobTask): boolean {
   return (
-    request.sealedEnv === undefined &&
+    (request.sealedEnv ?? request.secrets) === undefined &&
     Buffer.byteLength(JSON.stringify(request)) > limits.taskRequestBytes
   );
 }

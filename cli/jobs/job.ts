@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs';
 import { parseDocument } from 'yaml';
 import { z } from 'zod';
 import { MesozooError } from '../../protocol/errors.ts';
-import { extensionKey, jobDependencies, jobFileOf } from '../../protocol/job-file.ts';
+import { extensionKey, jobDependencies, jobFileOf, jobSecrets } from '../../protocol/job-file.ts';
 import { type Dependency, type SubmitInput, submitRequest } from '../../protocol/task-request.ts';
 import { didYouMean } from '../nearest.ts';
 
@@ -19,6 +19,8 @@ export interface JobTask {
   readonly name: string;
   readonly request: Omit<SubmitInput, 'dependsOn'>;
   readonly dependsOn: readonly JobDependency[];
+  /** As for `--secret`. */
+  readonly secrets?: readonly string[];
 }
 
 export interface Job {
@@ -82,13 +84,16 @@ function valueIn(text: string, source: string): unknown {
 }
 
 function readTask(raw: Record<string, unknown>, where: string): JobTask {
-  const { dependsOn, ...request } = raw;
+  const { dependsOn, secrets, ...request } = raw;
   const parsed = submitRequest.safeParse(request);
   const named = `${where} (${JSON.stringify(raw.name)})`;
   if (!parsed.success) throw wrong(`${named}: ${explain(parsed.error)}`);
   const dependencies = jobDependencies.safeParse(dependsOn);
   if (!dependencies.success) throw wrong(`${named}: dependsOn: ${explain(dependencies.error)}`);
+  const wanted = jobSecrets.safeParse(secrets);
+  if (!wanted.success) throw wrong(`${named}: secrets: ${explain(wanted.error)}`);
   return {
+    ...(wanted.data.length > 0 && { secrets: wanted.data }),
     name: parsed.data.name,
     request: request as unknown as JobTask['request'],
     dependsOn: dependencies.data.map((one) => (typeof one === 'string' ? { task: one } : one)),

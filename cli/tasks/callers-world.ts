@@ -5,9 +5,11 @@ import { basename, isAbsolute, join, normalize, resolve } from 'node:path';
 import { MesozooError } from '../../protocol/errors.ts';
 import { limits } from '../../protocol/limits.ts';
 import type { SubmitInput } from '../../protocol/task-request.ts';
+import { SECRET_NAMES_VARIABLE } from '../../protocol/task-secrets.ts';
 import { entropy } from '../../runtime/entropy.ts';
 import type { Surroundings } from '../context.ts';
 import { exitCodeOfSignal } from '../exit-codes.ts';
+import { exposedIn, secretsOf } from './secrets.ts';
 
 /** Where the command line was started. */
 export interface Place {
@@ -22,14 +24,16 @@ export interface WorldOptions {
   readonly include?: readonly string[];
   /** `ALL`, `NONE`, or names with commas between them, as Slurm has it. */
   readonly export?: string;
+  /** `NAME` or `NAME=@FILE`. */
+  readonly secret?: readonly string[];
 }
 
 type Environment = Readonly<Record<string, string | undefined>>;
 type File = NonNullable<SubmitInput['files']>[number];
 
 export interface CallersWorld {
-  /** The request with all of it; what the request says itself counts. */
-  of<Request extends Partial<SubmitInput>>(request: Request): Request;
+  /** The request with all of it; what the request says itself counts. `secrets`: more of them, for this one. */
+  of<Request extends Partial<SubmitInput>>(request: Request, secrets?: readonly string[]): Request;
   /** To be called when all requests are answered. */
   leave(): void;
 }
@@ -39,6 +43,10 @@ export function callersWorld(surroundings: Surroundings, options: WorldOptions):
   const place = surroundings.place?.();
   const files = options.include?.map((path) => fileAt(path, place));
   const env = exported(surroundings.env, options.export);
+  const secretsIn = (words: readonly string[] = []) =>
+    secretsOf(words, surroundings.env, (file) => pathOf(file, place));
+  // Once: the file may be a pipe.
+  const common = secretsIn(options.secret);
   let mark: Mark | undefined;
   const where = () => {
     if (typeof options.cwd === 'string') return { cwd: pathOf(options.cwd, place) };
@@ -48,7 +56,13 @@ export function callersWorld(surroundings: Surroundings, options: WorldOptions):
     return { cwd: folder, cwdMark: mark.name };
   };
   return {
-    of: (request) => {
+    of: (request, own) => {
+      const secrets = { ...common, ...secretsIn(own) };
+      const exposed = exposedIn(request, secrets);
+      if (exposed !== undefined)
+        surroundings.stderr.write(
+          `mesozoo: the value of ${exposed} stands in the task itself, where it is no secret: write '$${exposed}' in single quotes\n`,
+        );
       const hasImage = request.image !== undefined;
       // The command of an image expects the folder of the image.
       const isImages = hasImage && (request.command ?? request.argv ?? options.cwd) === undefined;
@@ -58,6 +72,7 @@ export function callersWorld(surroundings: Surroundings, options: WorldOptions):
       const whole = {
         ...(place !== undefined && { umask: place.umask.toString(8).padStart(3, '0') }),
         ...(Object.keys(variables).length > 0 && { sealedEnv: variables }),
+        ...(Object.keys(secrets).length > 0 && { secrets }),
         ...(files !== undefined && { files }),
         ...request,
       };
@@ -150,6 +165,9 @@ export function exported(env: Environment, choice = 'ALL'): Record<string, strin
   for (const [name, value] of Object.entries(env))
     if (value !== undefined && !isOurs(name, value) && (isNamed('ALL') || words.includes(name)))
       taken[name] = value;
+  // It says which of them are secrets.
+  const marks = env[SECRET_NAMES_VARIABLE];
+  if (marks !== undefined) taken[SECRET_NAMES_VARIABLE] = marks;
   for (const word of words) {
     const equals = word.indexOf('=');
     if (equals > 0) taken[word.slice(0, equals)] = word.slice(equals + 1);

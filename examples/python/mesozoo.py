@@ -67,6 +67,7 @@ class Request(TypedDict, total=False):
     argv: Sequence[str]
     env: Mapping[str, str]
     sealedEnv: Mapping[str, str]
+    secrets: Mapping[str, str]
     cwd: str
     umask: str
     files: Sequence[Mapping[str, str | bool]]

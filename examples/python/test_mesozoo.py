@@ -30,6 +30,11 @@ class OnACluster(unittest.IsolatedAsyncioTestCase):
             self.assertEqual(os.listdir(), ["who"])
             self.assertEqual(Path("who").read_text(), "ann\n")
 
+    async def test_secrets(self) -> None:
+        task = await self.cluster.submit(name="key", command="echo $KEY", secrets={"KEY": "hush"})
+        await self.cluster.wait(task)
+        self.assertEqual(await self.cluster.output(task), b"hush\n")
+
     async def test_an_array_that_finds_no_room(self) -> None:
         task = await self.cluster.submit(
             name="huge", command="true", resources={"cpus": 9999}, array={"indices": "1-120"}

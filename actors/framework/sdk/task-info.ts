@@ -41,6 +41,7 @@ export interface TaskDescription extends CheckRequests, Readonly<ContainerReques
   readonly output?: OutputFiles;
   /** Of a bundled framework: what agents alone read (actors/seal.ts). */
   readonly sealed?: string;
+  readonly secretsId?: string;
   /** Of task requests alone: protocol/task-info.ts. */
   readonly makes?: Promised;
   readonly inputs?: boolean;
@@ -106,6 +107,7 @@ function commandOf({
   cwd,
   umask,
   sealed,
+  secretsId,
   output,
   makes,
   uris,
@@ -130,6 +132,7 @@ function commandOf({
     ...(makes !== undefined && { makes }),
     ...(inputs === true && { inputs }),
     ...(sealed !== undefined && { sealed }),
+    ...(secretsId !== undefined && { secrets_id: secretsId }),
   };
 }
 

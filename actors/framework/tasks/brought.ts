@@ -11,6 +11,8 @@ export interface SealedBrought extends BroughtView {
   readonly sealed?: string;
   /** The URL that is told of its end, sealed by itself: for the task that sends there, not for this one. */
   readonly notify?: string;
+  /** Of the values of `secrets`, which masters keep. */
+  readonly secretsId?: string;
 }
 
 /** `request` is what is kept, shown and compared. */
@@ -63,6 +65,15 @@ function unpackWorld(given: TaskRequest, seal: Seal, random: Random): Unpacked {
       sealed,
     },
   };
+}
+
+export function viewOfBrought({ variables, files, secrets }: SealedBrought): BroughtView {
+  return { variables, files, ...(secrets && { secrets }) };
+}
+
+/** Whether something of it is in its znode alone. */
+export function lacksContent({ sealed, variables, files }: SealedBrought): boolean {
+  return sealed === undefined && variables.length + files.length > 0;
 }
 
 export function withoutContent({ sealed, ...rest }: SealedBrought): SealedBrought {

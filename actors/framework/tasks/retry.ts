@@ -17,7 +17,7 @@ import { finalTaskStates, isFinal } from '../../../protocol/task-states.ts';
 import type { Asker } from '../../asker.ts';
 import type { CoordClient } from '../../client/contract.ts';
 import type { TaskBook } from './book.ts';
-import type { SealedBrought } from './brought.ts';
+import { lacksContent, type SealedBrought } from './brought.ts';
 import { Condition, conditionsOf } from './dependencies.ts';
 import { findTask } from './explain.ts';
 import { madeBefore, suppliersOf } from './files.ts';
@@ -128,7 +128,7 @@ function withContents(
   goOn: (contents: Contents) => void,
 ): void {
   const contents = new Map(tasks.map((task) => [task, submittedAs(task).brought]));
-  const unread = [...contents].filter(([, brought]) => brought && brought.sealed === undefined);
+  const unread = [...contents].filter(([, brought]) => brought && lacksContent(brought));
   const next = () => {
     const [task] = unread.pop() ?? [];
     if (task === undefined) return goOn(contents);

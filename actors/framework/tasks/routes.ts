@@ -15,7 +15,7 @@ import type { TaskRequest } from '../../../protocol/task-request.ts';
 import type { Asker } from '../../asker.ts';
 import { demand } from '../../asker.ts';
 import type { Route } from '../../bundled.ts';
-import { unpack } from './brought.ts';
+import type { Unpacked } from './brought.ts';
 import { changeTask } from './change.ts';
 import { explainTask, findTask } from './explain.ts';
 import { accessTo, inputsOf, requireRunsThere } from './files.ts';
@@ -31,6 +31,7 @@ import { checkMove, checkSubmission, openTo, viewFor } from './rights.ts';
 import { retryFound, steerFound } from './search/deeds.ts';
 import type { Found } from './search/scan.ts';
 import type { Search } from './search/words.ts';
+import { unpackWithSecrets } from './secrets.ts';
 import { signalTask } from './signal.ts';
 import { checkRepeat, type Submission, submitTask } from './submit.ts';
 import type { Task } from './task.ts';
@@ -116,7 +117,9 @@ export function routesOf(framework: TasksFramework, subjects: Subjects): readonl
         refuseWhenFull();
         const goOn = (folderAgents?: readonly AgentId[], asked?: number, problem?: string) => {
           checkFound(request.cwd, folderAgents, asked, problem);
-          respond(submit({ ...unpack(request, parts.seal, random), owner, folderAgents }));
+          const take = (unpacked: Unpacked) =>
+            respond(submit({ ...unpacked, owner, folderAgents }));
+          unpackWithSecrets(parts, { request, owner }, take, refuse);
         };
         const { idempotencyKey: key } = request;
         // A repeat need not find the folder again, which may be gone by now.
@@ -260,9 +263,9 @@ export function routesOf(framework: TasksFramework, subjects: Subjects): readonl
 /** Only the values of an array, dependencies, and what a task brings along, may need more than all others. */
 const largeRequests: Partial<Route> = {
   bytesMax: limits.arrayRequestBytes,
-  bytesMaxOf: ({ array, sealedEnv, files, dependsOn }) => {
+  bytesMaxOf: ({ array, sealedEnv, secrets, files, dependsOn }) => {
     if (array !== undefined) return limits.arrayRequestBytes;
-    return (sealedEnv ?? files ?? dependsOn) === undefined
+    return (sealedEnv ?? secrets ?? files ?? dependsOn) === undefined
       ? limits.taskRequestBytes
       : limits.submissionBytes;
   },

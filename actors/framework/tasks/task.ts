@@ -11,7 +11,7 @@ import type { TaskChanges, TaskRequest } from '../../../protocol/task-request.ts
 import type { TaskReason, TaskState } from '../../../protocol/task-states.ts';
 import type { WriteGroup } from '../../bundled.ts';
 import { type ArrayNode, ArrayProgress, arrayViewOf, type Element, requestOf } from './arrays.ts';
-import type { SealedBrought } from './brought.ts';
+import { type SealedBrought, viewOfBrought } from './brought.ts';
 import { withChanges } from './change.ts';
 import { type TaskChart, type TaskPhase, taskChart } from './chart.ts';
 import type { Condition } from './dependencies.ts';
@@ -271,7 +271,7 @@ export function viewOf(task: Task): TaskView {
     state: task.chart.state,
     request: task.request,
     ...(task.chart.context.held && !task.chart.isFinal && !task.array && { held: true }),
-    brought: task.brought && { variables: task.brought.variables, files: task.brought.files },
+    brought: task.brought && viewOfBrought(task.brought),
     ...(task.brought?.notify !== undefined && {
       notification: task.chart.isFinal ? task.notification : { state: 'waiting' },
     }),

@@ -46,6 +46,7 @@ import { TaskRecovery } from './recovery.ts';
 import { checkSubmission } from './rights.ts';
 import { routesOf } from './routes.ts';
 import { Searches } from './search/searches.ts';
+import { secretIdsOf } from './secrets.ts';
 import { type Submission, submitTask } from './submit.ts';
 import { submittedAs, type Task } from './task.ts';
 import { whenAndWhere } from './translation.ts';
@@ -101,6 +102,7 @@ export class TasksFramework implements BundledFramework {
   private requests = new Map<TaskId, RequestInput>();
   private withdrawn: TaskId[] = [];
   private isSuppressed = false;
+  private readonly historyMs: number;
   /** Of the last event: the next one is mostly for the same owner. */
   private told: { readonly owner: string; readonly subjects: Subjects } | undefined;
 
@@ -109,6 +111,7 @@ export class TasksFramework implements BundledFramework {
     const { book } = this;
     const metrics = new MetricsKeeper(clock);
     this.keeper = metrics;
+    this.historyMs = copy.bounds.timeMs;
     this.parts = parts;
     book.past = new PastTasks(copy.store, (id) => book.get(id));
     const archiving = { bundled: parts, book, copy, retention, metrics };
@@ -207,6 +210,10 @@ export class TasksFramework implements BundledFramework {
       for (const task of tasks)
         if (task.array !== undefined && task.chart.isActive) this.resumeArray(task);
       this.life.recovered();
+      this.parts.secrets.watchUse({
+        keptMs: this.historyMs,
+        ids: ({ endedToo }) => this.secretIds(endedToo),
+      });
       this.parts.ports.log.info('tasks recovered', {
         tasks: this.book.size,
         live: this.book.liveCount,
@@ -318,6 +325,12 @@ export class TasksFramework implements BundledFramework {
     this.arrays.stop(array, (element) =>
       killTask({ clock, life: this.life }, element, array.array!.killGraceSeconds),
     );
+  }
+
+  private secretIds(endedToo: boolean): Set<string> {
+    const tasks = [...this.book.all()].filter(({ chart }) => endedToo || !chart.isFinal);
+    const schedules = [...this.schedules.store.byName.values()];
+    return secretIdsOf([...tasks, ...schedules.map(({ definition }) => definition.submission)]);
   }
 
   private *inLine(): Generator<Task> {

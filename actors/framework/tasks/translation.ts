@@ -33,6 +33,7 @@ export function whatRuns(
   const { attemptId, resources } = attempt.parts?.[rank] ?? attempt;
   // Only the first part of a gang: there is one client, and it has one input.
   const { stdin, terminal } = rank === 0 ? task.request : {};
+  const { sealed, secretsId } = submittedAs(task).brought ?? {};
   const run = { number: task.order, request: task.request, attempt, rank };
   return taskInfo({
     output: outputFilesOf(run),
@@ -52,7 +53,7 @@ export function whatRuns(
       ...(task.attempts > 1 && { MESOZOO_RESTARTS: String(task.attempts - 1) }),
       ...(isGang(attempt) && variablesOf(attempt, rank)),
     },
-    ...{ killGraceSeconds, timeoutSeconds, cwd, umask, sealed: submittedAs(task).brought?.sealed },
+    ...{ killGraceSeconds, timeoutSeconds, cwd, umask, sealed, secretsId },
   });
 }
 

@@ -16,6 +16,7 @@ import { killGraceMsOf, type Launch, ownerOf } from '../launches/launch.ts';
 import type { LaunchLife } from '../launches/life.ts';
 import type { Ledger } from '../ledger/ledger.ts';
 import type { MasterTiming } from '../options.ts';
+import type { SecretKeeper } from '../secrets/keeper.ts';
 import type { Agent, Agents } from './agents.ts';
 import type { Orders } from './orders.ts';
 import { Removal } from './removal.ts';
@@ -30,6 +31,7 @@ export interface LivenessParts {
   readonly chronicle: Chronicle;
   readonly life: LaunchLife;
   readonly orders: Orders;
+  readonly secrets: Pick<SecretKeeper, 'withValues'>;
   readonly executor: ExecutorName;
   readonly accountOf: (owner: string) => string | undefined;
   readonly orderFields: Executors['orderFields'];
@@ -102,10 +104,13 @@ export class Liveness {
   /** Call when the attempt is decided. One that is to be killed meanwhile is not to begin any more. */
   launch(launch: Launch): void {
     if (launch.chart.value === 'killing' || launch.executor?.type === 'DEFAULT') return;
-    const { agentId, attemptId, info } = launch;
+    const { agentId, attemptId } = launch;
     if (!this.mayOrder(agentId)) return;
     launch.orderedAtMs = this.parts.clock.monotonicMs();
-    const { orders, executor, orderFields } = this.parts;
+    const { orders, executor, orderFields, secrets } = this.parts;
+    const info = secrets.withValues(launch.info);
+    // It is ordered again, as if this order had been lost.
+    if (info === undefined) return;
     const owner = ownerOf(launch);
     const ownerAccount = this.parts.accountOf(owner);
     const frameworkAccount = launch.framework.info.user;

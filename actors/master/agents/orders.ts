@@ -37,8 +37,13 @@ export class Orders {
 
   private sealedFor(agentId: AgentId, info: TaskInfo): TaskInfo {
     const { command } = info;
-    if (command?.sealed === undefined) return info;
-    const sealed = this.seal.passTo(this.seal.ofAgent(agentId), command.sealed);
-    return { ...info, command: { ...command, sealed } };
+    const { sealed, secrets } = command ?? {};
+    if (command === undefined || (sealed ?? secrets) === undefined) return info;
+    const pass = (text: string) => this.seal.passTo(this.seal.ofAgent(agentId), text);
+    const anew = {
+      ...(sealed && { sealed: pass(sealed) }),
+      ...(secrets && { secrets: pass(secrets) }),
+    };
+    return { ...info, command: { ...command, ...anew } };
   }
 }

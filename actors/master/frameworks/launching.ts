@@ -157,7 +157,10 @@ export class Launching {
       return invalid(`its agent is ${named}, but the offer is of ${agentId}`, cause);
     }
     const owner = framework.isBundled ? answerTo(offer, plan.attemptId).user : framework.owner;
-    const problem = problemOfWhatRuns(plan) ?? this.parts.volumes.problemOf(agentId, info, owner);
+    const problem =
+      (framework.isBundled ? undefined : problemOfSeals(info)) ??
+      problemOfWhatRuns(plan) ??
+      this.parts.volumes.problemOf(agentId, info, owner);
     if (problem !== undefined) return invalid(problem);
     if (!framework.isBundled && !this.hasRoom(offer, info)) return TOO_MUCH;
     // A task request that names only a limit may be booked with more.
@@ -277,6 +280,12 @@ function readTask(input: unknown): TaskInfo | string {
   if (parsed.success) return parsed.data;
   const { path, message } = parsed.error.issues[0]!;
   return `the field ${path.join('.')} is not valid: ${message}`;
+}
+
+/** With what it has copied from the task of another, its own task would be given that one's variables. */
+function problemOfSeals({ command }: TaskInfo): string | undefined {
+  if ((command?.sealed ?? command?.secrets ?? command?.secrets_id) === undefined) return undefined;
+  return 'only submitted tasks bring sealed variables or secrets along: give it an environment';
 }
 
 function problemOfWhatRuns({ info, executor, membership }: Plan): string | undefined {

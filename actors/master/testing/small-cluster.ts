@@ -10,6 +10,7 @@ import type { StandardResources } from '../../../protocol/resources/resources.ts
 import { subjectsOf } from '../../../protocol/subjects.ts';
 import type { TaskEvent, TaskView } from '../../../protocol/task-api.ts';
 import type { SubmitInput } from '../../../protocol/task-request.ts';
+import type { Storage } from '../../actor.ts';
 import { FakeCoord } from '../../client/testing/fake-coord.ts';
 import { type VirtualTransport, VirtualWorld } from '../../client/testing/virtual-world.ts';
 import { attemptIdOf } from '../../framework/tasks/identity.ts';
@@ -60,10 +61,11 @@ export class SmallCluster {
       retention,
       bounds,
       history,
+      storage,
       ...options
-    }: Partial<MasterOptions & TasksOptions & { history: HistoryStore }> = {},
+    }: Partial<MasterOptions & TasksOptions & { history: HistoryStore; storage: Storage }> = {},
   ): RunningMaster {
-    const ports = { ...this.world.ports(id), history };
+    const ports = { ...this.world.ports(id), history, storage };
     const host = new Host(ports, {
       name: id,
       defer: (run) => void this.world.clock.after(0, run),

@@ -10,9 +10,10 @@ import { limits } from '../../../../protocol/limits.ts';
 import { descriptionOf, type Subjects } from '../../../../protocol/subjects.ts';
 import type { Asker } from '../../../asker.ts';
 import type { Route } from '../../../bundled.ts';
-import { unpack } from '../brought.ts';
+import type { Unpacked } from '../brought.ts';
 import { checkFound } from '../folders.ts';
 import { checkSubmission } from '../rights.ts';
+import { unpackWithSecrets } from '../secrets.ts';
 import { checkSize } from '../size.ts';
 import type { TasksFramework } from '../tasks-framework.ts';
 
@@ -45,9 +46,11 @@ export function routesOfSchedules(
         wanted,
         (folderAgents, ...search) => {
           checkFound(request.task.cwd, folderAgents, ...search);
-          const unpacked = unpack(request.task, parts.seal, parts.ports.random);
-          checkSize({ ...wanted, ...unpacked, folderAgents });
-          respond(schedules.add(request, { ...unpacked, folderAgents }, asker));
+          const add = (unpacked: Unpacked) => {
+            checkSize({ ...wanted, ...unpacked, folderAgents });
+            respond(schedules.add(request, { ...unpacked, folderAgents }, asker));
+          };
+          unpackWithSecrets(parts, wanted, add, refuse);
         },
         refuse,
       );

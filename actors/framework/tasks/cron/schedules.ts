@@ -11,6 +11,7 @@ import type { Asker } from '../../../asker.ts';
 import { demandToManage } from '../../../asker.ts';
 import type { TreeReaderParts } from '../../../client/tree-reader.ts';
 import type { TaskBook } from '../book.ts';
+import { viewOfBrought } from '../brought.ts';
 import { canonical, idOfKey, isSameRequest } from '../identity.ts';
 import { mayLookInto, whatItHolds } from '../rights.ts';
 import type { Submission } from '../submit.ts';
@@ -212,7 +213,7 @@ export class Schedules {
     return {
       ...view,
       task: request,
-      brought: brought && { variables: brought.variables, files: brought.files },
+      brought: brought && viewOfBrought(brought),
     };
   }
 }
@@ -242,9 +243,9 @@ function nextRunOf(schedule: Schedule, dueAtMs: number): Submission {
   return { ...submission, owner, request: { ...submission.request, env, idempotencyKey } };
 }
 
-/** As for an idempotency key, what is sealed is not compared. */
+/** As for an idempotency key, what is sealed is not compared; but a new secret must not be passed over. */
 function isSameDefinition(a: Definition, b: Definition): boolean {
   const rest = ({ submission: { brought }, addedAtMs, ...when }: Definition) =>
-    canonical([when, brought?.files ?? [], brought?.notify !== undefined]);
+    canonical([when, brought?.files ?? [], brought?.notify !== undefined, brought?.secretsId]);
   return rest(a) === rest(b) && isSameRequest(a.submission.request, b.submission.request);
 }
