@@ -110,6 +110,8 @@ export interface Endpoint {
 export interface Transport {
   /** Subject prefix (without a final dot) under which only this actor may listen. Unique to this connection. */
   readonly inbox: string;
+  /** Of a client's connection: whose login it has, and so on whose subjects it asks. `local` without it. */
+  readonly owner?: string | undefined;
   readonly maxPayloadBytes: number;
   /** Never throws for a lost connection: the message is then lost or sent later, as NATS does. Throws PAYLOAD_TOO_LARGE. */
   publish(subject: string, payload: Uint8Array, options?: PublishOptions): void;

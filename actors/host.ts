@@ -192,6 +192,7 @@ export class Host<P extends HostedPorts> {
     });
     return {
       inbox: transport.inbox,
+      owner: transport.owner,
       maxPayloadBytes: transport.maxPayloadBytes,
       publish: (subject, payload, options) => transport.publish(subject, payload, options),
       isConnected: () => transport.isConnected(),

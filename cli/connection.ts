@@ -1,14 +1,16 @@
-/** The command line's connection to a cluster: an ordinary client, made when a command first needs it. */
+/** The command line's connection to a cluster: a client that speaks as its user, made when a command first needs it. */
 
 import { ErrorCode, NatsError } from 'nats/lib/nats-base-client/internal_mod.js';
 import type { Logger, Ports, Timer } from '../actors/actor.ts';
 import { type Asker, asker } from '../actors/client/asker.ts';
 import { MesozooError } from '../protocol/errors.ts';
+import type { Login } from '../protocol/logins.ts';
+import { LOCAL_USER } from '../protocol/owners.ts';
 import { type Subjects, subjectsOf } from '../protocol/subjects.ts';
 import { systemClock } from '../runtime/clock.ts';
 import { entropy } from '../runtime/entropy.ts';
-import { connectTransport } from '../runtime/nats.ts';
-import { type Credentials, identityOf } from '../runtime/servers.ts';
+import type { Credentials } from '../runtime/servers.ts';
+import { connectUser, wantedOwnerOf } from '../runtime/user-connection.ts';
 import { version } from '../runtime/version.ts';
 
 export interface ClusterAddress {
@@ -30,7 +32,13 @@ export interface TlsFiles {
 export interface Connection {
   readonly ports: Ports;
   readonly cluster: string;
+  /** As whom it asks; `subjects` are his. */
+  readonly owner: string;
   readonly subjects: Subjects;
+  /** With which it has logged in, given or proven: it holds for HTTP too. */
+  readonly login?: Login | undefined;
+  /** Resolves with the reason when the server does not take the login any more; `ask` rejects with it from then on. */
+  readonly thrownOut?: Promise<MesozooError>;
   /** Waits for a leader where there is none for a moment. Rejects with MesozooError. */
   ask<Reply>(subject: string, request: object, options?: AskOptions): Promise<Reply>;
   close(): Promise<void>;
@@ -68,15 +76,17 @@ export async function connectCluster(
   options: { readonly timeoutMs?: number } = {},
 ): Promise<Connection> {
   const { url, cluster, credentials, tls } = address;
-  const connected = await connectTransport({
+  const { promise: thrownOut, resolve: throwOut } = Promise.withResolvers<MesozooError>();
+  const connected = await connectUser({
     url,
-    role: 'client',
+    credentials,
+    wantedOwner: wantedOwnerOf(process.env),
+    thrownOut: throwOut,
     name: 'mesozoo-cli',
     log: quiet,
     firstConnectTimeoutMs: options.timeoutMs ?? CONNECT_MS,
     version,
     ...(tls !== undefined && { tls }),
-    ...identityOf(credentials),
   }).catch((cause: unknown) => {
     if (cause instanceof MesozooError && cause.code === 'UNAVAILABLE')
       throw new NoConnection(
@@ -91,7 +101,24 @@ export async function connectCluster(
     transport: connected.transport,
     log: quiet,
   };
-  return connectionOver(ports, cluster, () => connected.close(), tell);
+  const connection = connectionOver(ports, cluster, () => connected.close(), tell);
+  const refusals = new Set<(error: MesozooError) => void>();
+  let refusal: MesozooError | undefined;
+  void thrownOut.then((error) => {
+    refusal = error;
+    for (const refuse of refusals) refuse(error);
+  });
+  return {
+    ...{ ...connection, login: connected.login, thrownOut },
+    // Not a race with `thrownOut`, which would keep every answer for as long as the connection lives.
+    ask: (subject, request, how) =>
+      new Promise((resolve, reject) => {
+        if (refusal !== undefined) return reject(refusal);
+        refusals.add(reject);
+        const asked = connection.ask<never>(subject, request, how);
+        void asked.then(resolve, reject).finally(() => refusals.delete(reject));
+      }),
+  };
 }
 
 /** A connection over ports that are there already. */
@@ -102,6 +129,7 @@ export function connectionOver(
   tell: (text: string) => void = nothing,
 ): Connection {
   const asking = asker(ports);
+  const { owner = LOCAL_USER } = ports.transport;
   let told = false;
   /** Of questions that wait: none keeps this process when the connection is closed. */
   const silences = new Set<Timer>();
@@ -112,7 +140,8 @@ export function connectionOver(
   return {
     ports,
     cluster,
-    subjects: subjectsOf(cluster),
+    owner,
+    subjects: subjectsOf(cluster, owner),
     ask: async (subject, request, options = {}) => {
       const silence = ports.clock.after(SILENCE_MS, () => options.isSlow || tellSilence(subject));
       silences.add(silence);

@@ -46,6 +46,7 @@ const ownCommands: CommandTable = {
   machines: async () => (await import('./commands/machines.ts')).addMachines,
   role: async () => (await import('./commands/role.ts')).addRole,
   policy: async () => (await import('./commands/policy.ts')).addPolicy,
+  whoami: async () => (await import('./commands/whoami.ts')).addWhoami,
   user: async () => (await import('./commands/user.ts')).addUser,
   grant: async () => (await import('./commands/grant.ts')).addGrant,
   revoke: async () => (await import('./commands/grant.ts')).addRevoke,

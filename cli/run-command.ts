@@ -22,7 +22,10 @@ export async function runWithCluster(
   for (const warning of warnings) tell(warning);
   const connection = await surroundings.connect(address, tell);
   try {
-    parts.ended(await run(contextOf(surroundings, connection, json)));
+    // A command that only listens would never learn of it.
+    const thrownOut = connection.thrownOut?.then((error) => Promise.reject(error));
+    const running = run(contextOf(surroundings, connection, json));
+    parts.ended(await (thrownOut ? Promise.race([running, thrownOut]) : running));
   } finally {
     await connection.close();
   }

@@ -80,7 +80,7 @@ function userSettings(
     password,
     nkey,
     permissions: {
-      publish: allowing(permissions.publish),
+      publish: { deny: permissions.neverPublish, ...allowing(permissions.publish) },
       subscribe: allowing(permissions.subscribe),
       allow_responses: permissions.mayAnswer ? { max: 1, expires: '10s' } : undefined,
     },

@@ -1,10 +1,13 @@
 /** What each login may publish and listen to on NATS, derived from the table of subjects. */
-import { inboxPrefixes, type Role, type SubjectRow, subjectTable } from './subjects.ts';
+import { inboxPrefixOf, tokenOf } from './owners.ts';
+import { inboxPrefixes, type Role, type SubjectRow, subjectsOf, subjectTable } from './subjects.ts';
 
 export interface Permissions {
   /** Subjects, with NATS' wildcards. */
   readonly publish: readonly string[];
   readonly subscribe: readonly string[];
+  /** Of what `publish` allows. */
+  readonly neverPublish?: readonly string[];
   /** A framework answers heartbeats, on the subject that each names: one answer, and soon. */
   readonly mayAnswer?: boolean;
 }
@@ -12,6 +15,8 @@ export interface Permissions {
 const ALL_INBOXES = ['_INBOX.>', '_MZ_INBOX.>'];
 /** Discovery of the services: clients ask, actors answer. */
 const SERVICES = '$SRV.>';
+/** No master stands behind these to judge who asks. */
+const FOR_OPERATORS = /^(znode\.reconfig|log\.level|inspect\.)/;
 
 /** `cluster`: the first token of every subject. */
 export function rolePermissions(role: Role, cluster: string): Permissions {
@@ -37,6 +42,35 @@ export function rolePermissions(role: Role, cluster: string): Permissions {
       ...(isClient ? [] : [SERVICES]),
     ],
     ...(isClient && { mayAnswer: true }),
+  };
+}
+
+/**
+ * Of one who is not `local`. He may not answer: a subject that he is given for an answer may be anybody's. For the same
+ * reason he hears nothing on which he may publish.
+ */
+export function userPermissions(cluster: string, user: string, isOperator: boolean): Permissions {
+  const isHis = (row: SubjectRow) => isOperator || !FOR_OPERATORS.test(row.pattern);
+  const publishes = subjectTable.filter((row) => row.publishes.includes('client') && isHis(row));
+  const listens = subjectTable.filter((row) => row.listens.includes('client'));
+  const own = `${cluster}.as.${tokenOf(user)}`;
+  const heard = isOperator
+    ? [
+        ...heardPatternsOf(listens, cluster),
+        ...heardPatternsOf(listens.filter(isOwned), `${cluster}.as.*`),
+      ]
+    : heardPatternsOf(listens.filter(isOwned), own);
+  return {
+    publish: [
+      ...patternsOf(publishes.filter(isOwned), own),
+      ...patternsOf(
+        publishes.filter((row) => !isOwned(row)),
+        cluster,
+      ),
+      SERVICES,
+    ],
+    ...(!isOperator && { neverPublish: [subjectsOf(cluster).atAnyHolder('reconfig')] }),
+    subscribe: [...heard, `${inboxPrefixOf(user)}.>`],
   };
 }
 

@@ -444,6 +444,7 @@ export function subjectsOf(cluster: string, owner: string = LOCAL_USER) {
     holder: (member: MemberId, run: string, token: string) =>
       `${cluster}.session.at.${member}-${run}.${token}`,
     atHolder: (holder: string, name: ZnodeRequestName | 'ping') => `${holder}.${name}`,
+    atAnyHolder: (name: ZnodeRequestName) => `${cluster}.session.at.*.*.${name}`,
     clusterState: () => `${owned}.cluster.state`,
     agents: (name: AgentRequestName) => `${owned}.cluster.${name}`,
     metrics: () => `${owned}.metrics.get`,

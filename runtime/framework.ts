@@ -1,14 +1,14 @@
 /**
- * The way in for programs of users (`import … from 'mesozoo/framework'`): a connection to NATS as an ordinary client,
+ * The way in for programs of users (`import … from 'mesozoo/framework'`): a connection to NATS as its user,
  * and all that a framework needs on it.
  */
 import type { Logger, Ports } from '../actors/actor.ts';
 import { Framework, type SubscribeOptions } from '../actors/framework/sdk/promises.ts';
 import { systemClock } from './clock.ts';
 import { createLogger } from './log.ts';
-import { connectTransport } from './nats.ts';
 import { systemRandom } from './random.ts';
-import { identityOf, readServers } from './servers.ts';
+import { readServers } from './servers.ts';
+import { connectUser, wantedOwnerOf } from './user-connection.ts';
 import { version } from './version.ts';
 
 export { type CoordSession, connect as openSession } from '../actors/client/promises.ts';
@@ -61,9 +61,9 @@ export async function connectNats(options: NatsOptions): Promise<UserConnection>
     options.nats === undefined
       ? readServers(process.env.MESOZOO_NATS || DEFAULT_URL, 'MESOZOO_NATS')
       : readServers(options.nats, 'nats');
-  const connected = await connectTransport({
-    ...{ url, role: 'client', name: options.name, log, version },
-    ...identityOf(credentials),
+  const connected = await connectUser({
+    ...{ url, credentials, name: options.name, log, version },
+    wantedOwner: wantedOwnerOf(process.env),
     ...(secure && { tls: {} }),
     firstConnectTimeoutMs: FIRST_CONNECT_MS,
   });

@@ -7,10 +7,12 @@ import type {
   Msg,
   NatsConnection,
   Subscription as NatsSubscription,
+  Status,
 } from 'nats';
 import {
   credsAuthenticator,
   DebugEvents,
+  ErrorCode,
   Events,
   NatsError,
   headers as newHeaders,
@@ -25,8 +27,10 @@ import type {
 } from '../actors/actor.ts';
 import { MesozooError } from '../protocol/errors.ts';
 import { limits } from '../protocol/limits.ts';
+import { inboxPrefixOf, originToken } from '../protocol/owners.ts';
 import { inboxPrefixes, type Role } from '../protocol/subjects.ts';
 import { entropy } from './entropy.ts';
+import { Refusals } from './nats-refusals.ts';
 import { ServiceRegistry } from './nats-services.ts';
 import { connectHard } from './nats-socket.ts';
 import { serviceErrorNumber, serviceErrorText } from './service-error.ts';
@@ -61,6 +65,13 @@ export interface ConnectOptions {
   readonly tls?: { readonly ca?: string; readonly cert?: string; readonly key?: string };
   /** Where it listens for answers, if not where its role does. */
   readonly inboxPrefix?: string;
+  /** Of a client: the user whose login this is. He has inboxes of his own. */
+  readonly owner?: string;
+  /** Of a client: where it is, for the audit. */
+  readonly origin?: string;
+  readonly pingIntervalMs?: number;
+  /** The server does not take the login any more. Unless the connection is closed now, it is tried for ever. */
+  thrownOut?(error: MesozooError): void;
   /** What this connection publishes does not come back to it. */
   readonly noEcho?: boolean;
   readonly log: Logger;
@@ -114,14 +125,14 @@ async function firstConnection(options: ConnectOptions): Promise<NatsConnection>
         ...identityOf(options),
         noEcho: options.noEcho ?? false,
         timeout: Math.min(DIAL_TIMEOUT_MS, options.firstConnectTimeoutMs ?? DIAL_TIMEOUT_MS),
-        pingInterval: PING_INTERVAL_MS,
+        pingInterval: options.pingIntervalMs ?? PING_INTERVAL_MS,
         maxPingOut: PINGS_OUT_MAX,
         reconnect: true,
         maxReconnectAttempts: -1,
         reconnectDelayHandler: () => RECONNECT_WAIT_MS + Math.random() * RECONNECT_JITTER_MS,
         // A server that starts again with its secrets not yet in place must not end us.
         ignoreAuthErrorAbort: true,
-        inboxPrefix: options.inboxPrefix ?? inboxPrefixes[options.role],
+        inboxPrefix: inboxPrefixIn(options),
       });
     } catch (cause) {
       if (cause instanceof NatsError && cause.isAuthError() && options.prove === undefined) {
@@ -142,6 +153,10 @@ async function firstConnection(options: ConnectOptions): Promise<NatsConnection>
       await pause(RECONNECT_WAIT_MS);
     }
   }
+}
+
+function inboxPrefixIn({ inboxPrefix, owner, role }: ConnectOptions): string {
+  return inboxPrefix ?? (owner === undefined ? inboxPrefixes[role] : inboxPrefixOf(owner));
 }
 
 function identityOf({ user, pass, token, creds, prove, tls }: ConnectOptions): ConnectionOptions {
@@ -182,12 +197,14 @@ async function endConnection(end: () => Promise<void>): Promise<void> {
 
 class NatsTransport implements Transport {
   readonly inbox: string;
+  readonly owner: string | undefined;
   readonly maxPayloadBytes: number;
   private readonly connection: NatsConnection;
   private readonly log: Logger;
   private readonly services: ServiceRegistry;
   private readonly connectionHandlers: ((connected: boolean) => void)[] = [];
   private readonly options: ConnectOptions;
+  private readonly refusals: Refusals | undefined;
   private connected = true;
   private endAsked = false;
 
@@ -195,7 +212,10 @@ class NatsTransport implements Transport {
     this.connection = connection;
     this.log = options.log;
     this.options = options;
-    this.inbox = `${options.inboxPrefix ?? inboxPrefixes[options.role]}.${Buffer.from(entropy(12)).toString('hex')}`;
+    const origin = options.origin === undefined ? '' : originToken(options.origin);
+    this.inbox = `${inboxPrefixIn(options)}.${Buffer.from(entropy(12)).toString('hex')}${origin}`;
+    this.owner = options.owner;
+    this.refusals = options.role === 'client' ? new Refusals(identityText(options)) : undefined;
     this.maxPayloadBytes = connection.info?.max_payload ?? limits.natsPayloadBytes;
     this.services = new ServiceRegistry({
       subscribe: (subject, handler) => this.subscribe(subject, handler),
@@ -218,6 +238,7 @@ class NatsTransport implements Transport {
     this.services.published(subject, options?.error?.code);
     // Lost, as it would be a moment later: the package would keep it without a bound.
     if (!this.connected || this.connection.isClosed() || this.connection.isDraining()) return;
+    if (options?.reply !== undefined) this.refusals?.published(subject, options.reply);
     if (options === undefined) this.connection.publish(subject, payload);
     else this.publishWith(subject, payload, options);
   }
@@ -234,10 +255,12 @@ class NatsTransport implements Transport {
         else deliver(message, handler);
       },
     });
+    const forget = subject.startsWith(this.inbox) && this.refusals?.listen(subject, handler);
     let unsubscribed = false;
     return {
       unsubscribe: () => {
         unsubscribed = true;
+        if (forget) forget();
         if (!subscription.isClosed()) subscription.unsubscribe();
       },
       drain: (drained) =>
@@ -300,11 +323,21 @@ class NatsTransport implements Transport {
     for await (const status of this.connection.status()) {
       if (status.type === Events.Disconnect) this.changed(false);
       else if (status.type === Events.Reconnect) this.changed(true);
-      else if (status.type === Events.Error)
-        this.log.warn('NATS error', { code: status.data, context: status.permissionContext });
+      else if (status.type === Events.Error) this.serverComplained(status);
       else if (status.type === DebugEvents.StaleConnection)
         this.log.warn('NATS server does not answer');
     }
+  }
+
+  private serverComplained({ data: code, permissionContext: context }: Status): void {
+    const { options } = this;
+    if (code === ErrorCode.AuthorizationViolation && options.thrownOut !== undefined) {
+      const why = `${options.url} does not take ${identityText(options)} any more`;
+      options.thrownOut(new MesozooError('AUTH_FAILED', why));
+      return;
+    }
+    this.log.warn('NATS error', { code, context });
+    if (context?.operation === 'publish') this.refusals?.refused(context.subject);
   }
 
   endIsAsked(): void {

@@ -61,7 +61,7 @@ export function readTask(info: unknown, seal: Seal): TaskInfo | { readonly probl
 }
 
 export function processOf(
-  { attemptId, info, gpus, mesosVariables }: OrderedTask,
+  { attemptId, info, gpus, mesosVariables, owner }: OrderedTask,
   hostname: string,
   seal: Seal,
 ): LaunchSpec {
@@ -73,13 +73,17 @@ export function processOf(
   const spec: LaunchSpec = {
     sandbox: attemptId,
     argv: argvOf(info),
-    env: environmentOf(
-      attemptId,
-      info,
-      hostname,
-      { ...brought?.variables, ...mesosVariables },
-      hidden,
-    ),
+    env: {
+      ...environmentOf(
+        attemptId,
+        info,
+        hostname,
+        { ...brought?.variables, ...mesosVariables },
+        hidden,
+      ),
+      // As whom the commands that it calls ask the door of this machine.
+      ...(owner !== undefined && { MESOZOO_OWNER: owner }),
+    },
     ...(user !== undefined && { user }),
     ...(folder !== undefined && { folder }),
     ...(umask !== undefined && { umask }),

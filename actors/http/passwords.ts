@@ -1,5 +1,6 @@
 /** HTTP Basic (RFC 7617) with the principals and secrets of Mesos' credentials file. */
 import { createHash } from 'node:crypto';
+import type { Login } from '../../protocol/logins.ts';
 
 export interface Credential {
   readonly principal: string;
@@ -18,9 +19,20 @@ export class Passwords {
 
   /** Whom the value of an Authorization header proves, if anybody. */
   principalOf(authorization = ''): string | undefined {
-    const encoded = /^Basic +([A-Za-z0-9+/]+=*)$/i.exec(authorization)?.[1];
-    return encoded && this.principals.get(hashOf(Buffer.from(encoded, 'base64')));
+    const pair = pairIn(authorization);
+    return pair && this.principals.get(hashOf(pair));
   }
+}
+
+/** Of the value of an Authorization header. */
+export function loginIn(authorization = ''): Login | undefined {
+  const [, user, password] = /^([^:]*):(.*)$/.exec(pairIn(authorization)?.toString() ?? '') ?? [];
+  return user === undefined || password === undefined ? undefined : { user, password };
+}
+
+function pairIn(authorization: string): Buffer | undefined {
+  const encoded = /^Basic +([A-Za-z0-9+/]+=*)$/i.exec(authorization)?.[1];
+  return encoded === undefined ? undefined : Buffer.from(encoded, 'base64');
 }
 
 function hashOf(pair: string | Uint8Array): string {

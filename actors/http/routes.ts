@@ -6,6 +6,8 @@ export interface RoutedRequest extends HttpRequest {
   readonly route: string;
   /** Whose password came with it; undefined where none is asked for. */
   readonly principal: string | undefined;
+  /** Whose rights it has. On an open route nobody's: what needs none must not look at it. */
+  readonly owner: string;
 }
 
 /** A MesozooError that it throws before it has answered is answered with 400 and its message. */

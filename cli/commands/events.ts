@@ -2,12 +2,14 @@
 
 import type { Command } from 'commander';
 import { healthInWords } from '../../protocol/check-results.ts';
+import { MesozooError } from '../../protocol/errors.ts';
 import type { TaskEvent } from '../../protocol/task-api.ts';
 import { isFinal } from '../../protocol/task-states.ts';
 import { interrupted } from '../context.ts';
 import { exitCodeOfSignal, exitCodes } from '../exit-codes.ts';
 import { foreignText } from '../foreign-text.ts';
 import { addClusterOptions } from '../options.ts';
+import { isOperator } from '../own-rights.ts';
 import { type CommandParts, runWithCluster } from '../run-command.ts';
 import { findTask } from '../tasks/lookup.ts';
 import { watchTaskEvents } from '../tasks/stream.ts';
@@ -17,22 +19,29 @@ import { localClock } from '../times.ts';
 export function addEvents(program: Command, parts: CommandParts): void {
   const command = program
     .command('events')
-    .description('changes of state of tasks, as they are decided, until Ctrl-C')
+    .description('changes of state of your tasks (for operators: of all), until Ctrl-C')
     .argument('[task]', 'only of this one, to its end: id, beginning of an id, or name')
     .addHelpText('after', '\nExamples:\n  mesozoo events\n  mesozoo events report --json');
   addClusterOptions(command).action(async (word: string | undefined) =>
     runWithCluster(parts, command, async (context) => {
       const { connection } = context;
       const task = word === undefined ? undefined : await findTask(connection, word);
+      const hearsAll = await isOperator(connection);
+      if (!hearsAll && task !== undefined && task.owner !== connection.owner)
+        throw new MesozooError(
+          'NOT_ALLOWED',
+          `the events of ${task.taskId} are for its owner and operators: "mesozoo wait" tells its end`,
+        );
       let ended: (() => void) | undefined;
       const end = new Promise<'ended'>((resolve) => {
         ended = () => resolve('ended');
       });
-      const watching = watchTaskEvents(connection, task?.taskId, (event) => {
+      const tell = (event: TaskEvent) => {
         if (context.json) context.printJson(event, 'line');
         else context.print(`${eventLine(event, context.coloured)}\n`);
         if (task !== undefined && isFinal(event.state)) ended?.();
-      });
+      };
+      const watching = watchTaskEvents(connection, task?.taskId, tell, hearsAll);
       if (task !== undefined && isFinal(task.state)) {
         context.note(`${task.name} ${task.taskId} has already ended: ${task.state}`);
         ended?.();

@@ -8,6 +8,7 @@ import { serve } from '../inspect/serve.ts';
 import { feedStately } from '../inspect/stately.ts';
 import { didYouMean } from '../nearest.ts';
 import { addClusterOptions } from '../options.ts';
+import { isOperator } from '../own-rights.ts';
 import { type CommandParts, runWithCluster } from '../run-command.ts';
 
 interface Given {
@@ -52,7 +53,9 @@ Examples:
   addClusterOptions(command).action(async (wanted: Inspected | undefined) => {
     const given = command.opts<Given>();
     const url = given.stately === undefined ? undefined : receiverUrl(given.stately);
-    await runWithCluster(parts, command, (context) => {
+    await runWithCluster(parts, command, async (context) => {
+      if (!(await isOperator(context.connection)))
+        throw new MesozooError('NOT_ALLOWED', 'only operators inspect the actors');
       if (url !== undefined) return feedStately(context, url, wanted === undefined ? [] : [wanted]);
       if (given.serve) return serve(context, { ...given, open: given.open === true });
       return printEvents(context, wanted, given.full === true || wanted?.id !== undefined);

@@ -2,7 +2,7 @@
 
 import type { Command } from 'commander';
 import { decode, encode } from '../../protocol/codec.ts';
-import { MesozooError } from '../../protocol/errors.ts';
+import { type ErrorBody, MesozooError } from '../../protocol/errors.ts';
 import {
   type LogLevelReply,
   type LogLevelRequest,
@@ -67,14 +67,16 @@ function gather(
   const { transport, clock } = ports;
   const reply = `${inboxFor(transport.inbox, ANY_MACHINE)}.log.level`;
   const replies: LogLevelReply[] = [];
-  return new Promise((resolve) => {
+  return new Promise((resolve, reject) => {
     const end = () => {
       listening.unsubscribe();
       resolve(replies.sort((a, b) => a.process.localeCompare(b.process)));
     };
     let timer = clock.after(FIRST_ANSWER_MS, end);
     const listening = transport.subscribe(reply, ({ payload, status }) => {
-      if (status === undefined) replies.push(decode(payload).value as unknown as LogLevelReply);
+      const answer = status === undefined ? decode(payload).value : undefined;
+      if (answer?.error !== undefined) reject(MesozooError.fromBody(answer.error as ErrorBody));
+      else if (answer !== undefined) replies.push(answer as unknown as LogLevelReply);
       timer.cancel();
       timer = clock.after(NEXT_ANSWER_MS, end);
     });

@@ -60,6 +60,7 @@ export function submitTasks(
   signal?: AbortSignal,
 ): Promise<SubmittedTask[]> {
   return submitJob(job, newRun(), {
+    owner: connection.owner,
     signal,
     submit: (request) => submitTask(connection, request, SUBMIT_MANY),
     kill: (taskId) =>

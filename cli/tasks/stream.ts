@@ -7,7 +7,8 @@
 import type { Timer } from '../../actors/actor.ts';
 import { readEvent } from '../../actors/client/asker.ts';
 import { type ErrorCode, MesozooError } from '../../protocol/errors.ts';
-import { outputTopic } from '../../protocol/subjects.ts';
+import { LOCAL_USER } from '../../protocol/owners.ts';
+import { outputTopic, subjectsOf } from '../../protocol/subjects.ts';
 import type {
   OutputChunk,
   TaskEvent,
@@ -107,9 +108,7 @@ class TaskStream {
     if (options.fromNow === true) for (const stream of options.streams) this.skipped.add(stream);
     const { transport } = connection.ports;
     const { subjects } = connection;
-    this.subscriptions.push(
-      transport.subscribe(subjects.taskEvents(taskId as never), () => this.rouse()),
-    );
+    this.subscriptions.push(watchTaskEvents(connection, taskId, () => this.rouse()));
     if (!options.untilEnd) return;
     for (const stream of options.streams)
       this.subscriptions.push(
@@ -286,14 +285,23 @@ export function bytesOf(reply: {
   return Buffer.from(reply.data ?? '');
 }
 
-/** Told of every change of state of every task, or of one. */
+/** Told of every change of state of every task, or of one: of one's own, and with `hearsAll`, which is for operators, of everybody's. */
 export function watchTaskEvents(
   connection: Connection,
   taskId: string | undefined,
   handler: (event: TaskEvent) => void,
+  hearsAll = connection.owner === LOCAL_USER,
 ): { unsubscribe(): void } {
-  const subject = connection.subjects.taskEvents((taskId ?? '*') as never);
-  return connection.ports.transport.subscribe(subject, ({ payload }) =>
-    handler(readEvent<TaskEvent>(payload)),
-  );
+  const { cluster, owner, ports } = connection;
+  const listen = (whose: string) =>
+    ports.transport.subscribe(
+      subjectsOf(cluster, whose).taskEvents((taskId ?? '*') as never),
+      ({ payload }) => handler(readEvent<TaskEvent>(payload)),
+    );
+  const all = (hearsAll ? [LOCAL_USER, '*'] : [owner]).map(listen);
+  return {
+    unsubscribe() {
+      for (const each of all) each.unsubscribe();
+    },
+  };
 }

@@ -98,6 +98,7 @@ export class FakeCluster {
     const log = { debug: nothing, info: nothing, warn: nothing, error: nothing, child: () => log };
     return {
       cluster,
+      owner: 'local',
       subjects: subjectsOf(cluster),
       ports: {
         clock: systemClock,

@@ -1,6 +1,6 @@
 /** `mesozoo up` and `mesozoo down`, for the command line's table of commands. */
 import { fileURLToPath } from 'node:url';
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { upOptionsFor } from '../machines/up-options.ts';
 import { type CommandPlace, linkCommand } from './command-link.ts';
 import { detachedReady, detachedWrite, isDetached, startDetached } from './detach.ts';
@@ -26,6 +26,12 @@ export function addUp(program: Command): void {
     .option('--nats <url>', 'use a running NATS server or cluster')
     .option('--zoo-cfg <file>', 'settings for ZooKeeper clients, as ZooKeeper has them')
     .option('--credentials <file>', 'passwords for the HTTP ports of Mesos, as Mesos has them')
+    .addOption(
+      new Option(
+        '--anonymous <mode>',
+        'clients without credentials: on, off, or while nobody else can log in here (default: auto)',
+      ).env('MESOZOO_ANONYMOUS'),
+    )
     .option('--detach', 'come back when the cluster is ready; stop it with "mesozoo down"')
     .addHelpText(
       'after',

@@ -25,6 +25,7 @@ const schema = z.strictObject({
   portOffset: count(0, PORT_OFFSET_MAX).default(0),
   nats: z.string().min(1).optional(),
   credentials: z.string().min(1).optional(),
+  anonymous: z.enum(['auto', 'on', 'off']).default('auto'),
   zooCfg: z.string().min(1).optional(),
   isolation: z.enum(['auto', 'required', 'none']).optional(),
   dockerSocket: z.string().min(1).optional(),

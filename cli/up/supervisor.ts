@@ -19,6 +19,7 @@ import { type ClusterSight, ClusterSighting } from './cluster-sight.ts';
 import type { CommandPlace } from './command-link.ts';
 import type { DataDirectory, PartRecord, Secrets } from './data-directory.ts';
 import { endLeftovers, findLeftovers, lockForSupervisor } from './leftovers.ts';
+import { Logins } from './logins/logins.ts';
 import { assertClientPortsFree } from './member-ports.ts';
 import { acceptsConnections, assertPortFree, ensureNatsServer } from './nats-server.ts';
 import { agentVariables, type UpOptions } from './options.ts';
@@ -35,7 +36,7 @@ import {
   tellWhatNextOnJoined,
 } from './telling.ts';
 import type { Terminal } from './terminal.ts';
-import { openTreeSession } from './tree-session.ts';
+import { openTreeSession, type TreeSession } from './tree-session.ts';
 import { readZooCfgFile } from './zoo-cfg-file.ts';
 
 const CLUSTER = 'mz';
@@ -61,6 +62,9 @@ export class Supervisor {
   private cluster: Cluster | undefined;
   private connection: ConnectedTransport | undefined;
   private sighting: ClusterSighting | undefined;
+  /** Both only with a nats-server of our own. */
+  private logins: Logins | undefined;
+  private tree: TreeSession | undefined;
   private stopping = false;
   private watching = false;
   private zooCfgPath: string | undefined;
@@ -98,7 +102,7 @@ export class Supervisor {
           const paths = { data: this.data.path, logs: this.data.of('logs') };
           const { joinedAs } = this.machine;
           if (joinedAs !== undefined) tellWhatNextOnJoined(terminal, joinedAs, paths, this.command);
-          else tellWhatNext(terminal, this.options, this.cluster, paths, this.command);
+          else tellWhatNext(terminal, this.options, this.cluster, paths, this.command, this.logins);
         }
         ready();
         await stopAsked;
@@ -162,7 +166,11 @@ export class Supervisor {
         changed: (parts) => this.note(parts),
       },
     );
-    if (server !== undefined) await assertPortFree(cluster.natsPort);
+    if (server !== undefined && secrets !== undefined) {
+      await assertPortFree(cluster.natsPort);
+      this.logins = new Logins({ data, cluster, secrets, terminal, anonymous: options.anonymous });
+      await this.logins.open();
+    }
     // Before anything is started that would only wait for it.
     else if (secrets !== undefined) this.connection = await this.connect(cluster.natsUrl, secrets);
     await machine.prepare(cluster, server);
@@ -178,11 +186,18 @@ export class Supervisor {
       terminal.done('NATS', `nats-server ${server.version} at ${cluster.natsUrl}`);
     }
     this.connection ??= await this.connect(cluster.natsUrl, secrets);
-    this.sighting = new ClusterSighting(this.connection.transport, CLUSTER);
-    if (server !== undefined)
-      machine.serve(openTreeSession(this.connection.transport, secrets.system), secrets);
+    this.watchOver(this.connection, secrets);
     void this.noteBegun();
     this.followCoords(cluster);
+  }
+
+  private watchOver({ transport }: ConnectedTransport, secrets: Secrets): void {
+    this.sighting = new ClusterSighting(transport, CLUSTER);
+    if (this.logins === undefined) return;
+    this.tree?.client.close();
+    this.tree = openTreeSession(transport, secrets.system);
+    this.logins.follow(this.tree);
+    this.machine.serve(this.tree, secrets);
   }
 
   /** As a master: the only role that may ask the quorum how it stands. */
@@ -215,7 +230,7 @@ export class Supervisor {
       if (this.stopping) return;
       try {
         this.connection = await this.connect(url, secrets);
-        this.sighting = new ClusterSighting(this.connection.transport, CLUSTER);
+        this.watchOver(this.connection, secrets);
         return;
       } catch (refused) {
         // Told once above; the parts that are refused as well tell by ending.
@@ -382,6 +397,7 @@ export class Supervisor {
       });
       await cluster.stop(async (kind, count) => {
         if (kind === 'master') tellEndedTasks(terminal, this.data, agentsOf(this.data), sinceMs);
+        if (kind === 'coord') this.tree?.client.close();
         if (kind === 'nats') await this.connection?.close();
         terminal.busy(
           `stopping ${kind === 'nats' ? 'NATS' : `${count} ${kind}${count === 1 ? '' : 's'}`}`,
@@ -390,6 +406,7 @@ export class Supervisor {
       this.record.clear();
       terminal.done('stopped', `data stay in ${shown(this.data.path)}`);
     }
+    this.logins?.close();
     await this.connection?.close();
     await this.machine.stopped();
   }
@@ -400,10 +417,11 @@ export class Supervisor {
   }
 
   private onTaskEnd(handler: (event: TaskEvent) => void): void {
-    this.connection?.transport.subscribe(subjectsOf(CLUSTER).taskEvents('*'), ({ payload }) => {
-      const event = decode(payload).value as unknown as TaskEvent;
-      if (isFinal(event.state)) handler(event);
-    });
+    for (const subjects of [subjectsOf(CLUSTER), subjectsOf(CLUSTER, '*')])
+      this.connection?.transport.subscribe(subjects.taskEvents('*'), ({ payload }) => {
+        const event = decode(payload).value as unknown as TaskEvent;
+        if (isFinal(event.state)) handler(event);
+      });
   }
 
   /** An exception of ours that nobody caught: rejects, so that the cluster is stopped and the exception told. */

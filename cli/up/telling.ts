@@ -1,8 +1,10 @@
 /** What the supervisor says of the cluster, in words for people. */
 import { relative } from 'node:path';
+import type { Login } from '../../protocol/logins.ts';
 import type { Cluster } from './cluster.ts';
 import type { ClusterSight } from './cluster-sight.ts';
 import type { CommandPlace } from './command-link.ts';
+import type { Logins } from './logins/logins.ts';
 import { addressLines, LOOPBACK } from './member-ports.ts';
 import { dataDirectoryOf, type UpOptions } from './options.ts';
 import type { PartDeath } from './part.ts';
@@ -56,14 +58,24 @@ export function tellWhatNext(
   cluster: Cluster | undefined,
   paths: { readonly data: string; readonly logs: string },
   command?: CommandPlace,
+  logins?: Logins,
 ): void {
   const name = command?.name ?? 'npx mesozoo';
   const server =
     options.portOffset === 0 && options.nats === undefined ? '' : ` --nats ${cluster?.natsUrl}`;
   terminal.line();
   const port = cluster?.pagePorts.masters[0];
-  if (port !== undefined) terminal.line(`Page   ${terminal.bold(`http://localhost:${port}`)}\n`);
-  terminal.line(`NATS   ${cluster?.natsUrl}   (any client without credentials: mz.task.submit, …)`);
+  // Only before a person's eyes: what a service prints goes to a journal that others read.
+  const needsLogin = logins?.whyNotAnonymous !== undefined;
+  const login = needsLogin && process.stdout.isTTY ? `/#login=${basicOf(logins.local)}` : '';
+  const how = needsLogin && login === '' ? `   ("${name} page" prints it with your login)` : '';
+  if (port !== undefined)
+    terminal.line(`Page   ${terminal.bold(`http://localhost:${port}${login}`)}${how}\n`);
+  const clients = !needsLogin
+    ? 'any client without credentials: mz.task.submit, …'
+    : `other clients need what "${name} whoami --credentials" shows`;
+  terminal.line(`NATS   ${cluster?.natsUrl}   (${clients})`);
+  if (logins !== undefined) terminal.line(`Logins ${logins.inWords}`);
   if (cluster !== undefined)
     for (const line of [
       ...addressLines(cluster.memberPorts, cluster.memberHosts),
@@ -107,6 +119,10 @@ export function tellWhatNextOnJoined(
       `"mesozoo down${data}" stops it, "up" starts it again, "leave" takes it out of the cluster.`,
     ),
   );
+}
+
+function basicOf({ user, password }: Login): string {
+  return Buffer.from(`${user}:${password}`).toString('base64');
 }
 
 function mesosLine({ pagePorts, memberPorts }: Cluster): string {

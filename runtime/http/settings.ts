@@ -1,12 +1,10 @@
 /** Where a master or an agent listens for HTTP, and who gets in, from the options of its process. */
 import type { Logger } from '../../actors/actor.ts';
 import type { HttpSettings } from '../../actors/http/server.ts';
-import { MesozooError } from '../../protocol/errors.ts';
 import type { ProcessConfig } from '../config.ts';
 import { readCredentials } from '../credentials.ts';
 import { addressesOf } from '../machine/own-ip.ts';
-import { connectTransport } from '../nats.ts';
-import { version } from '../version.ts';
+import { Stranger } from './stranger.ts';
 
 type Config = ProcessConfig<'master' | 'agent'>;
 
@@ -29,7 +27,7 @@ export async function httpSettingsOf(config: Config): Promise<HttpSettings | und
 }
 
 /**
- * Where nothing says who gets in, this machine does only if NATS too lets it in without credentials: HTTP runs commands,
+ * Where nothing says who gets in, this machine does only while NATS too lets it in without credentials: HTTP runs commands,
  * and must not open a cluster that has been locked. Waits for NATS.
  */
 export async function guardedLikeNats(
@@ -38,21 +36,10 @@ export async function guardedLikeNats(
   log: Logger,
 ): Promise<HttpSettings | undefined> {
   if (settings === undefined || settings.credentials || settings.anonymous) return settings;
-  try {
-    const connected = await connectTransport({
-      url,
-      role: 'client',
-      name: 'stranger',
-      version,
-      log,
-    });
-    await connected.close();
-    return { ...settings, anonymous: 'loopback' };
-  } catch (error) {
-    if (!(error instanceof MesozooError)) throw error;
-    log.info('NATS asks for credentials, so HTTP is closed: open it with --credentials FILE');
-    return { ...settings, anonymous: 'none' };
-  }
+  const stranger = new Stranger(url, log);
+  await stranger.tryToEnter();
+  const anonymousNow = () => (stranger.isLetIn() ? 'loopback' : 'none');
+  return { ...settings, anonymous: anonymousNow(), anonymousNow };
 }
 
 /** Debian calls 127.0.1.1 by the machine's name. */

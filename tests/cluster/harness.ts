@@ -6,15 +6,21 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect, type NatsConnection } from 'nats';
+import { type Connection, connectCluster } from '../../cli/connection.ts';
 import { Cluster } from '../../cli/up/cluster.ts';
 import { type ClusterSight, ClusterSighting } from '../../cli/up/cluster-sight.ts';
 import { DataDirectory } from '../../cli/up/data-directory.ts';
+import { Logins } from '../../cli/up/logins/logins.ts';
 import { firstPorts, type MemberPorts } from '../../cli/up/member-ports.ts';
 import { ensureNatsServer } from '../../cli/up/nats-server.ts';
 import { pagePorts } from '../../cli/up/page-ports.ts';
 import type { PartDeath } from '../../cli/up/part.ts';
+import { createTerminal } from '../../cli/up/terminal.ts';
+import { openTreeSession } from '../../cli/up/tree-session.ts';
 import { readZooCfgFile } from '../../cli/up/zoo-cfg-file.ts';
 import { decode, encode } from '../../protocol/codec.ts';
+import { assert } from '../../protocol/errors.ts';
+import { type Login, loginNameOf } from '../../protocol/logins.ts';
 import { createLogger } from '../../runtime/log.ts';
 import { connectTransport } from '../../runtime/nats.ts';
 import { accepts, freePort, freePortOffset } from '../support/nats-server.ts';
@@ -58,6 +64,8 @@ export interface TestCluster {
   readonly configureNats: Cluster['configureNats'];
   /** A bare client, which reconnects for ever. */
   client(): Promise<NatsConnection>;
+  /** With `people`: adds the user where he is not there. `login` of the connection has his password. */
+  connectAs(name: string): Promise<Connection>;
   /** Everything at once, as when the machine fails; then all of it again. */
   crashAndRestart(): Promise<void>;
   stop(): Promise<void>;
@@ -81,6 +89,8 @@ export async function startCluster(
     /** Masters and agents listen for HTTP. */
     pages?: boolean;
     taskPorts?: string;
+    /** NATS follows the users of the tree, and accounts prove themselves, as under `npm start`. */
+    people?: boolean;
   } = {},
 ): Promise<TestCluster> {
   const { coords = 3, masters = 2, agents = 3, executor = 'process', env = {} } = size;
@@ -120,6 +130,13 @@ export async function startCluster(
       { died: (death) => deaths.push(death), changed: () => undefined },
     );
   let cluster = parts();
+  const logins = size.people
+    ? new Logins({
+        ...{ data, cluster, secrets, anonymous: 'on' },
+        terminal: createTerminal((text) => process.stderr.write(text), false),
+      })
+    : undefined;
+  await logins?.open();
   cluster.start();
   const sighting = await connectTransport({
     ...{ url: cluster.natsUrl, role: 'master', user: 'master', pass: secrets.master },
@@ -127,7 +144,10 @@ export async function startCluster(
     log: createLogger({ level: 'silent', fields: {} }),
   });
   const sight = new ClusterSighting(sighting.transport, 'mz');
+  const tree = logins && openTreeSession(sighting.transport, secrets.system);
+  if (tree !== undefined) logins?.follow(tree);
   const clients: NatsConnection[] = [];
+  const connections: Connection[] = [];
 
   const untilWell = async () => {
     for (;;) {
@@ -198,7 +218,18 @@ export async function startCluster(
       clients.push(client);
       return client;
     },
+    async connectAs(name) {
+      const local = await connectCluster({ url: cluster.natsUrl, cluster: 'mz' });
+      await local.ask(local.subjects.user('add'), { name });
+      const { password } = await local.ask<Login>(local.subjects.user('password'), { name });
+      await local.close();
+      const credentials = { kind: 'user', user: loginNameOf(name), password } as const;
+      const connection = await connectCluster({ url: cluster.natsUrl, cluster: 'mz', credentials });
+      connections.push(connection);
+      return connection;
+    },
     async crashAndRestart() {
+      assert(logins === undefined, 'the logins follow the first set of parts alone');
       await cluster.crash();
       cluster = parts();
       cluster.start();
@@ -206,6 +237,9 @@ export async function startCluster(
     },
     async stop() {
       await Promise.all(clients.map((client) => client.close()));
+      await Promise.all(connections.map((connection) => connection.close()));
+      logins?.close();
+      tree?.client.close();
       await sighting.close();
       await cluster.stop(() => undefined);
       for (const relay of relays) relay.close();

@@ -110,7 +110,7 @@ export class NatsLink implements SchedulerLink {
     this.options = options;
     this.info = options.info;
     this.log = ports.log.child({ part: 'subscription' });
-    this.subject = subjectsOf(options.cluster).frameworkCall();
+    this.subject = subjectsOf(options.cluster, ports.transport.owner).frameworkCall();
     this.form = options.form ?? 'msgpack';
     this.frameworkId = options.info.id?.value ?? newId(options.info.name, ports);
     this.requests = new Requests(ports);

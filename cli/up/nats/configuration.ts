@@ -3,6 +3,7 @@
  * sections that follow the tree. These are kept, since the server must run before the tree can be read.
  */
 import { mkdirSync } from 'node:fs';
+import { ANONYMOUS } from '../../../protocol/logins.ts';
 import {
   type KeyLogin,
   type NatsLogin,
@@ -32,8 +33,6 @@ export interface NatsSection {
 const SECTIONS = 'nats/sections.json';
 const CONFIG = 'nats/nats.conf';
 const OUTER_CONFIG = 'nats/outer.conf';
-/** A login of its own, which can be shut: the server reloads no change of `no_auth_user`. */
-const ANONYMOUS = 'anonymous';
 
 export class NatsConfiguration {
   /** Of the file for nats-server. */
@@ -77,7 +76,8 @@ export class NatsConfiguration {
     if (content === this.written) return false;
     mkdirSync(this.data.of('nats'), { recursive: true, mode: 0o700 });
     this.data.write(SECTIONS, this.sections);
-    this.data.writeText(CONFIG, text);
+    // Not synced: it is written anew at each start.
+    this.data.writeText(CONFIG, text, false);
     this.writeOuter();
     this.written = content;
     return true;
@@ -103,6 +103,7 @@ export class NatsConfiguration {
 
   private text(): string {
     const sections = Object.values(this.sections);
+    // A login of its own, which can be shut: the server reloads no change of `no_auth_user`.
     const anonymous: NatsLogin = {
       user: ANONYMOUS,
       password: this.secrets.client,

@@ -14,7 +14,7 @@ import { emptyAnswer, statusAnswer, textAnswer } from '../../../http/answers.ts'
 import { acceptedType, expecting, readCall } from '../../../http/calls.ts';
 import { openRecords } from '../../../http/records.ts';
 import type { Route } from '../../../http/routes.ts';
-import type { HttpSettings } from '../../../http/server.ts';
+import { anonymousOf, type HttpSettings } from '../../../http/server.ts';
 import type { Caller, EventStream, ExecutorService } from '../../executors/custom/door.ts';
 
 type Call = Mesos<'executor.Call'>;
@@ -33,7 +33,7 @@ const refusals: Partial<Record<ErrorCode, Partial<HttpAnswer>>> = {
 
 /** No password opens it: an executor has proofs of its own. */
 export function executorRoute(service: ExecutorService, settings: HttpSettings): Route {
-  const isLocked = settings.credentials !== undefined || settings.anonymous === 'none';
+  const isLocked = () => settings.credentials !== undefined || anonymousOf(settings) === 'none';
   const handle = (request: HttpRequest, reply: HttpReply) => {
     const call = readCall('executor.Call', request, reply);
     if (call === undefined) return;
@@ -47,7 +47,7 @@ export function executorRoute(service: ExecutorService, settings: HttpSettings):
     const read = executorCall.safeParse(call);
     if (!read.success) return reply(invalid(problemOf(read.error, call).message));
     try {
-      service.receive(read.data, callerOf(request, isLocked), {
+      service.receive(read.data, callerOf(request, isLocked()), {
         open: (gone) => streamTo(reply, mediaType, gone),
         taken: () => reply(emptyAnswer(202)),
       });

@@ -17,6 +17,7 @@ import { addressIn, type MasterAddress } from '../../master-info.ts';
 import type { LeaderPart, MasterContext } from './contract.ts';
 import { ownRoutes } from './endpoints/reads.ts';
 import { Lobby } from './lobby.ts';
+import { MasterLogins } from './logins.ts';
 import { operatorPart } from './operator/part.ts';
 import { schedulerApi } from './scheduler/door.ts';
 import { TermDoor } from './term-door.ts';
@@ -33,6 +34,7 @@ export class HttpDoor {
   private readonly context: MasterContext;
   private readonly server: { close(): void };
   private readonly lobby: Lobby;
+  private readonly logins: MasterLogins;
   private termDoor: TermDoor | undefined;
   private leaderWatch: LeaderWatch | undefined;
   private leader: MasterAddress | undefined;
@@ -53,12 +55,18 @@ export class HttpDoor {
     ];
     const { hostname } = context.options;
     const { log } = context.ports;
-    this.server = serveHttp({ kind: 'master', http, settings, hostname, log, routes, metrics });
+    const logins = new MasterLogins(context.ports.clock, context.options.digest);
+    this.logins = logins;
+    this.server = serveHttp({
+      ...{ kind: 'master', http, settings, hostname, log },
+      ...{ routes, logins, metrics },
+    });
   }
 
   /** For each session anew. */
   followLeader(client: CoordClient): void {
     this.forgetLeader();
+    this.logins.follow(client);
     const place = { parent: treePaths.masters, prefix: treePaths.masterPrefix };
     this.leaderWatch = watchLeader(client, place, (leader) => {
       this.leader = leader && addressIn(leader.data);
@@ -66,6 +74,7 @@ export class HttpDoor {
   }
 
   forgetLeader(): void {
+    this.logins.stop();
     this.leaderWatch?.stop();
     this.leaderWatch = undefined;
     this.leader = undefined;

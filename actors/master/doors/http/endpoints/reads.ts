@@ -55,7 +55,7 @@ export function ownRoutes(context: MasterContext): readonly Route[] {
       path: '/flags',
       handle: (request, reply) => reply(jsonAnswer(request, { flags: flagsView(context) })),
     },
-    global('/whoami', (request, reply) => reply(jsonAnswer(request, { owner: 'local' }))),
+    global('/whoami', (request, reply) => reply(jsonAnswer(request, { owner: request.owner }))),
     global('/files/debug', (request, reply) => reply(jsonAnswer(request, {}))),
     ...['browse', 'read', 'download'].map((name) => global(`/files/${name}`, noFile)),
   ];
