@@ -1,5 +1,7 @@
 /** Tasks found by words, on a whole master: what is counted is what is listed, and what is acted on. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { newAgentId } from '../../protocol/agent-ids.ts';
+import { encode } from '../../protocol/codec.ts';
 import { limits } from '../../protocol/limits.ts';
 import type { TaskReplies } from '../../protocol/task-api.ts';
 import type { SearchReply, TaskLine } from '../../protocol/task-search.ts';
@@ -218,4 +220,61 @@ test('an array that was killed before it began is found in the history', () => {
   cluster.world.runUntil(() => cluster.stateInTree(id) === undefined);
   expect(namesOf(search('state:killed'))).toBe('sweep');
   expect(many('retry', 'sweep').count).toBe(9);
+});
+
+test('an agent is found by its name, which is no beginning of other names', () => {
+  for (const name of ['gpu-1', 'gpu-10']) {
+    const agentId = newAgentId('0123456789abcdef', { name });
+    const named = cluster.agent(agentId, leader);
+    named.onLaunch = ({ attemptId }) => named.run(attemptId);
+    cluster.submit({ name, constraints: [{ attribute: 'agentId', equals: agentId }] });
+  }
+  cluster.run(1_000);
+  expect(linesOf(search('agent:gpu-1'))).toMatchObject([{ name: 'gpu-1', what: 'on gpu-1' }]);
+});
+
+test('a user finds all tasks, his own as owner:me, and acts on no others', () => {
+  cluster.ask('user.add', { name: 'ada' });
+  const first = cluster.submit({ name: 'first', held: true });
+  cluster.ask('as.ada.task.submit', { name: 'hers', command: 'true', dependsOn: [first] });
+  const hers = (name: string, request: object) => cluster.ask(`as.ada.task.${name}`, request);
+  expect(hers('search', { search: 'owner:me' }).lines).toMatchObject([
+    { name: 'hers', what: 'it depends on first, which must finish first' },
+  ]);
+  expect(hers('search', {}).found).toBe(2);
+  for (const dryRun of [true, false])
+    expect(hers('many', { do: 'kill', search: '*', dryRun })).toMatchObject({
+      count: 1,
+      leftOut: { count: 1 },
+    });
+  expect(cluster.get(first).held).toBe(true);
+});
+
+test('more searches at once than the master takes are refused, and the others answered', () => {
+  const count = limits.searchesUnderWay + 1;
+  const sent = Array.from({ length: count }, () => cluster.send('task.search', encode({}, 'json')));
+  cluster.run(1_000);
+  const refused = sent.filter(({ answer }) => answer?.found === undefined);
+  expect(refused.map(({ answer }) => answer?.error)).toMatchObject([{ code: 'TOO_MANY_REQUESTS' }]);
+  expect(search('').found).toBe(0);
+});
+
+test('of more lists than are kept, the one that was not looked at for longest goes', () => {
+  const [used, idle] = [search('').listId, search('').listId];
+  for (let count = 2; count <= limits.searchLists; count++) {
+    search('', { listId: used });
+    search('');
+  }
+  expect(search('', { listId: used }).listId).toBe(used);
+  expect(search('', { listId: idle }).listId).not.toBe(idle);
+});
+
+test('what the history forgets leaves the searches of somebody who keeps looking', () => {
+  cluster = new SmallCluster();
+  cluster.lead(cluster.master('m1', { retention: { count: 0 }, bounds: { timeMs: 30_000 } }));
+  const taskId = cluster.submit({ name: 'old', held: true });
+  const { listId } = search('');
+  cluster.ask('task.kill', { taskId });
+  cluster.run(130_000);
+  expect(search('', { listId })).toMatchObject({ found: 0, lines: [{ taskId, forgotten: true }] });
 });

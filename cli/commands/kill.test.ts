@@ -77,3 +77,13 @@ describe('kill', () => {
     expect(await clusterWith([]).run('kill')).toMatchObject({ exitCode: 2 });
   });
 });
+
+test('--search sends its words, and is refused when it is empty or not alone', async () => {
+  const cluster = clusterWith(running(3));
+  expect(await cluster.run('hold', '--search', 'sim owner:me', '--yes')).toMatchObject({
+    exitCode: 0,
+  });
+  for (const wrong of [[' '], ['sim', '--all'], ['sim', 'other']])
+    expect((await cluster.run('hold', '--search', ...wrong)).stderr).toContain('--search takes');
+  expect(asked(cluster, 'task.many')).toEqual([{ do: 'hold', search: 'sim owner:me' }]);
+});

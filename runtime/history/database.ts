@@ -28,8 +28,6 @@ const TASK = [
     'body',
   ] as const),
 ];
-/** In the order of `columnsOf`: objects of one shape are searched faster. */
-const COLUMNS = 'id number position array name queue owner state agentId endedAtMs'.split(' ');
 const ADD_KEY = `INSERT INTO keys VALUES (${KEY.map(() => '?')})`;
 const ADD_TASK = `INSERT INTO tasks VALUES (${TASK.map(() => '?')})`;
 const bytesOf = (row: string) => `(octet_length(${row}.body) + ${RECORD_OVERHEAD_BYTES})`;
@@ -121,17 +119,20 @@ export class HistoryDatabase {
     );
   }
 
-  /** As one text of JSON: node:sqlite takes three times as long to make the objects. */
   columns(after: Columns | undefined, limit: number): readonly Columns[] {
+    const page = this.sql(
+      `SELECT id, number, position, array, name, queue, owner, state, agentId, endedAtMs
+       FROM tasks INDEXED BY tasks_by_number WHERE (array, number, position) < (?, ?, ?)
+       ORDER BY array DESC, number DESC, position DESC LIMIT ?`,
+    );
+    // The objects that node:sqlite makes take longer to make and to search.
+    page.setReturnArrays(true);
     // No character of an id comes behind "~".
-    const { array = '~', number = 0, position = 0 } = after ?? {};
-    const { page } = this.sql(
-      `SELECT json_group_array(json_object(${COLUMNS.map((name) => `'${name}', ${name}`)})) AS page
-       FROM (SELECT ${COLUMNS} FROM tasks INDEXED BY tasks_by_number
-         WHERE (array, number, position) < (?, ?, ?)
-         ORDER BY array DESC, number DESC, position DESC LIMIT ?)`,
-    ).get(array, number, position, limit)!;
-    return JSON.parse(page as string) as Columns[];
+    const rows = page.all(after?.array ?? '~', after?.number ?? 0, after?.position ?? 0, limit);
+    return (rows as unknown as unknown[][]).map(
+      ([id, number, position, array, name, queue, owner, state, agentId, endedAtMs]) =>
+        ({ id, number, position, array, name, queue, owner, state, agentId, endedAtMs }) as Columns,
+    );
   }
 
   after(epoch: number, serial: number, limit: number): readonly string[] {

@@ -1,8 +1,10 @@
 /** Numbers in words: each has its unit. */
 
+const numbers = new Intl.NumberFormat('en', { maximumFractionDigits: 2 });
+
 /** `31,540` */
 export function count(number: number): string {
-  return number.toLocaleString('en', { maximumFractionDigits: 2 });
+  return numbers.format(number);
 }
 
 /** `1 task`, `2 tasks` */

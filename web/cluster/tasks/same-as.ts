@@ -4,7 +4,8 @@ import { inboxPrefixOf, LOCAL_USER } from '../../../protocol/owners.ts';
 import type { SubmitInput } from '../../../protocol/task-request.ts';
 import type { Session } from '../../model/link-wire.ts';
 
-const LINE_LENGTH = 52;
+/** Fits a phone. */
+const LINE_LENGTH = 42;
 
 /** What the master fills in, and says nothing. */
 const defaults: Readonly<Record<string, unknown>> = {

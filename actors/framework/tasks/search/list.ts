@@ -2,24 +2,24 @@
 import type { Steps } from '../../../../protocol/mesos/long-messages.ts';
 import { groupOfState, stateGroups } from '../../../../protocol/task-groups.ts';
 import type { SearchReply, SearchRequest, SearchSort } from '../../../../protocol/task-search.ts';
+import { taskStates } from '../../../../protocol/task-states.ts';
 import type { Columns } from '../../../history-store.ts';
 import { type Found, inSteps } from './scan.ts';
 
 type Order = Pick<SearchRequest, 'sort' | 'reverse'>;
-type Comparison = (a: Columns, b: Columns) => number;
 
-const SORTED_A_STEP = 4096;
+const SORTED_A_STEP = 2048;
 
-const rankOf = ({ state }: Columns) => stateGroups.indexOf(groupOfState[state]);
-const ascending = <Value>(a: Value, b: Value) => (a < b ? -1 : a > b ? 1 : 0);
-const newest: Comparison = (a, b) => b.number - a.number;
-const comparisons: Readonly<Record<SearchSort, Comparison>> = {
-  age: newest,
-  name: (a, b) => ascending(a.name.toLowerCase(), b.name.toLowerCase()) || newest(a, b),
-  state: (a, b) => rankOf(a) - rankOf(b) || newest(a, b),
-  role: (a, b) => ascending(a.queue, b.queue) || newest(a, b),
-  owner: (a, b) => ascending(a.owner, b.owner) || newest(a, b),
-  ended: (a, b) => ascending(b.endedAtMs, a.endedAtMs) || newest(a, b),
+const ranks = new Map(taskStates.map((state) => [state, stateGroups.indexOf(groupOfState[state])]));
+const rankOf = ({ state }: Columns) => ranks.get(state)!;
+const newest = (a: Columns, b: Columns) => b.number - a.number;
+/** The least comes first. */
+const keys: Readonly<Record<Exclude<SearchSort, 'age'>, (line: Columns) => string | number>> = {
+  name: ({ name }) => name.toLowerCase(),
+  state: rankOf,
+  role: ({ queue }) => queue,
+  owner: ({ owner }) => owner,
+  ended: ({ endedAtMs }) => -endedAtMs,
 };
 
 export class SearchList {
@@ -32,7 +32,7 @@ export class SearchList {
   private readonly print: Print;
 
   static *of(found: Found, order: Order): Steps<SearchList> {
-    const lines = yield* sorted(found.lines, comparisons[order.sort]);
+    const lines = yield* sortedBy(order.sort, found.lines);
     if (order.reverse) lines.reverse();
     return new SearchList(lines, found, order);
   }
@@ -115,8 +115,29 @@ function printOf({ lines, elements }: Found, { sort }: Order): Print {
   return { sum, newest };
 }
 
+/** The newest first among equals. */
+function* sortedBy(sort: SearchSort, lines: readonly Columns[]): Steps<Columns[]> {
+  const byAge = yield* sorted(lines, newest);
+  if (sort === 'age') return byAge;
+  // Most lines share their key with many others.
+  const groups = new Map<string | number, Columns[]>();
+  yield* inSteps(byAge, (line) => {
+    const key = keys[sort](line);
+    if (groups.get(key)?.push(line) === undefined) groups.set(key, [line]);
+  });
+  const inOrder = yield* sorted([...groups.keys()], (a, b) => (a < b ? -1 : 1));
+  const byKey: Columns[] = [];
+  yield* inSteps(inOrder, (key) => {
+    for (const line of groups.get(key)!) byKey.push(line);
+  });
+  return byKey;
+}
+
 /** Short runs are sorted at one stroke each, and then merged. */
-function* sorted(items: readonly Columns[], compare: Comparison): Steps<Columns[]> {
+function* sorted<Item>(
+  items: readonly Item[],
+  compare: (a: Item, b: Item) => number,
+): Steps<Item[]> {
   if (items.length <= SORTED_A_STEP) {
     yield;
     return items.toSorted(compare);
@@ -127,7 +148,7 @@ function* sorted(items: readonly Columns[], compare: Comparison): Steps<Columns[
   // By age they mostly come in order, or against it.
   if (compare(right.at(-1)!, left[0]!) < 0) return right.concat(left);
   if (compare(left.at(-1)!, right[0]!) <= 0) return left.concat(right);
-  const merged: Columns[] = [];
+  const merged: Item[] = [];
   let [inLeft, inRight] = [0, 0];
   yield* inSteps(items, () => {
     const isLeft =

@@ -2,6 +2,7 @@
 import type { VNode } from 'preact';
 import type { SearchSort } from '../../../../protocol/task-search.ts';
 import { classes, html } from '../../../view/html.ts';
+import { memo } from '../../../view/memo.ts';
 import { hrefOf, setQuery } from '../../frame/address.ts';
 import { Clock, Since } from '../../parts/time.ts';
 import { count, resources } from '../../parts/words.ts';
@@ -50,6 +51,11 @@ export function Head({ question, isAllChosen, chooseAll }: HeadProps): VNode {
   </div>`;
 }
 
+export interface RowDeeds {
+  choose(index: number, isRange: boolean): void;
+  fold(index: number, isOpen: boolean): void;
+}
+
 export interface RowProps {
   readonly index: number;
   /** Undefined while it is being fetched. */
@@ -59,14 +65,14 @@ export interface RowProps {
   readonly isChosen: boolean;
   /** With all, or with its array: it cannot be left out alone. */
   readonly isImplied: boolean;
-  readonly choose: (event: MouseEvent) => void;
-  readonly fold: () => void;
+  /** The same object each time, so that a line is drawn again only when it has changed. */
+  readonly deeds: { readonly current: RowDeeds };
 }
 
 export const rowIdOf = (index: number) => `task-row-${index}`;
 
-export function Row(props: RowProps): VNode {
-  const { index, line, isHere, isOpen, isChosen, isImplied } = props;
+export const Row = memo((props: RowProps): VNode => {
+  const { index, line, isHere, isOpen, isChosen, isImplied, deeds } = props;
   const common = {
     role: 'row',
     id: rowIdOf(index),
@@ -84,12 +90,12 @@ export function Row(props: RowProps): VNode {
     aria-expanded=${opens ? isOpen : undefined}>
     <span role="gridcell" class="choice"><label>
       <input type="checkbox" tabindex="-1" aria-label=${`Choose ${title}`} checked=${isChosen}
-        disabled=${isImplied} onClick=${props.choose} />
+        disabled=${isImplied} onClick=${({ shiftKey }: MouseEvent) => deeds.current.choose(index, shiftKey)} />
     </label></span>
     <span role="gridcell" class="name">
       ${
         opens
-          ? html`<button type="button" class="fold" tabindex="-1" onClick=${props.fold}
+          ? html`<button type="button" class="fold" tabindex="-1" onClick=${() => deeds.current.fold(index, !isOpen)}
             aria-label=${`${isOpen ? 'Close' : 'Open'} ${title}`}></button>`
           : html`<${StateMark} state=${state} />`
       }
@@ -103,4 +109,4 @@ export function Row(props: RowProps): VNode {
     <span role="gridcell" class="ended">${endedAtMs && html`<${Clock} atMs=${endedAtMs} />`}</span>
     <span role="gridcell" class="age"><${Since} atMs=${line.submittedAtMs} /></span>
   </div>`;
-}
+});

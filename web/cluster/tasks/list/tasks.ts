@@ -7,7 +7,7 @@ import { useSight } from '../../../view/virtual-list.ts';
 import { address, go, hrefOf, setQuery } from '../../frame/address.ts';
 import { useKeys } from '../../frame/keys.ts';
 import { Deeds } from './deeds.ts';
-import { Head, Row, rowIdOf, sorts } from './rows.ts';
+import { Head, Row, type RowDeeds, rowIdOf, sorts } from './rows.ts';
 import { Nothing, SearchBar } from './search-bar.ts';
 import { type Choice, finishedWords, wordsFor } from './search-text.ts';
 import { type Question, useList } from './use-list.ts';
@@ -138,6 +138,11 @@ export function Tasks(): VNode {
     gridKeys[event.key]!();
   };
 
+  const rowDeeds = useRef<RowDeeds>(undefined);
+  rowDeeds.current = {
+    choose: (index, isRange) => choose(isRange ? here : index, index),
+    fold: (index, isOpen) => setOpen(taskAt(index), isOpen),
+  };
   const first = Math.min(sight.first, lineCount);
   const end = part === undefined ? first : Math.min(sight.end, lineCount);
   const rows = Array.from({ length: end - first }, (_, at) => {
@@ -146,9 +151,7 @@ export function Tasks(): VNode {
     const isOpen = part!.open.includes(line?.taskId ?? '');
     const isImplied = isChosen(line?.arrayId);
     return html`<${Row} key=${index} index=${index} line=${lineAt(index)} isHere=${index === here}
-      isOpen=${isOpen} isImplied=${isImplied} isChosen=${isImplied || isChosen(line?.taskId)}
-      choose=${({ shiftKey }: MouseEvent) => choose(shiftKey ? here : index, index)}
-      fold=${() => setOpen(line, !isOpen)} />`;
+      isOpen=${isOpen} isImplied=${isImplied} isChosen=${isImplied || isChosen(line?.taskId)} deeds=${rowDeeds} />`;
   });
   const isEmpty = part === undefined || lineCount === 0;
   return html`<div class="tasks">

@@ -169,5 +169,5 @@ function Sandboxed({ title, page }: { title: string; page: string }): VNode {
     isSent.current = true;
   };
   return html`<iframe sandbox="allow-scripts" src=${sandboxPath} title=${title} onLoad=${send}></iframe>
-    <footer>The task made this page. It is cut off from the cluster and the network: type no password into it.</footer>`;
+    <footer>The task made this page. It cannot reach the cluster. Type no password into it.</footer>`;
 }

@@ -53,9 +53,12 @@ export function Output({ task, rank }: { task: TaskView; rank: number }): VNode 
   const { value: sizes } = useLoaded(`${which} ${isOver}`, measure, {
     everyMs: isOver ? 0 : SIZES_MS,
   });
-  const isAllOnStderr = isOver && sizes?.stdout === 0 && sizes.stderr > 0;
+  // Not for who has been reading stdout while the task ran.
+  const [wasOver] = useState(isOver);
+  const hasFailed = attempt < attempts || task.state !== 'TASK_FINISHED';
+  const isNewsOnStderr = wasOver && sizes?.stderr && (hasFailed || sizes.stdout === 0);
   const stream =
-    (query.stream ?? (isAllOnStderr ? 'stderr' : '')) === 'stderr' ? 'stderr' : 'stdout';
+    query.stream === 'stderr' || (!query.stream && isNewsOnStderr) ? 'stderr' : 'stdout';
   const read = useMemo(() => readOf(stream), [which, stream]);
   const find = query.find ?? '';
   const command = `mesozoo logs ${taskId} --try ${attempt}${stream === 'stderr' ? ' --stderr' : ''}${rank > 0 ? ` --rank ${rank}` : ''}`;

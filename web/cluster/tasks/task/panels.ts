@@ -31,6 +31,8 @@ import { Switches } from '../switches.ts';
 type Props = { readonly task: TaskView };
 
 const LINES_SHOWN = 12;
+/** Of a shorter try the start of its processes would be told as its use. */
+const MEASURED_MS = 1_000;
 /** The first of them; a search names no more. */
 const DEPENDENCIES_SHOWN = 100;
 
@@ -82,7 +84,8 @@ export function Use({ task }: Props): VNode {
   const sum = (field: 'cpus' | 'memMiB') =>
     looks.length === 0 ? undefined : looks.reduce((all, look) => all + (look[field] ?? 0), 0);
   const { cpus, mem, ...others } = request.resources;
-  const meanCpus = used && wallMs ? used.cpuSeconds / (wallMs / 1000) : undefined;
+  const meanCpus =
+    used && wallMs && wallMs >= MEASURED_MS ? used.cpuSeconds / (wallMs / 1000) : undefined;
   const row = (
     title: string,
     name: string,
@@ -168,7 +171,8 @@ export function Dependencies({ task }: Props): VNode {
 }
 
 export function Elements({ task }: Props): VNode {
-  const { taskId, array } = task;
+  const { taskId, array, request } = task;
+  const atOnce = array!.waiting > 0 ? request.array!.atOnce : undefined;
   const search = `id:${taskId}`;
   const asked = useAsked<SearchReply>(
     'task.search',
@@ -182,6 +186,7 @@ export function Elements({ task }: Props): VNode {
     <div class="pad">
       <${ProgressBar} array=${array} />
       <p class="cause"><${ProgressWords} array=${array} />.</p>
+      ${atOnce !== undefined && html`<p>It runs ${count(atOnce)} at a time.</p>`}
       <p class="by-state">${stateGroups
         .filter((group) => counts?.[group])
         .map(

@@ -31,7 +31,9 @@ async function load(taskId: string): Promise<Known> {
   const { state, array } = task;
   const waits = groupOfState[state] === 'waiting' || (array?.waiting ?? 0) > 0;
   if (isFinal(state) || !(waits || state === 'TASK_UNREACHABLE')) return { task };
-  return { task, explanation: await ask<ExplainReply>('task.explain', { taskId }) };
+  const explanation = await ask<ExplainReply>('task.explain', { taskId });
+  // Of an array that only waits for its own elements, their panel says all.
+  return explanation.waitingFor === 'end' ? { task } : { task, explanation };
 }
 
 export function Task(): VNode {

@@ -1,0 +1,45 @@
+/** Fills a cluster with separate tasks of many names and roles: the first end, and leave for the history; the others wait. */
+import { setTimeout as pause } from 'node:timers/promises';
+import type { NatsConnection } from 'nats';
+import { subjectsOf } from '../../protocol/subjects.ts';
+import type { TaskReplies } from '../../protocol/task-api.ts';
+import { ask } from '../load/znode-load.ts';
+
+const OUTSTANDING = 500;
+const PATIENCE_MS = 120_000;
+/** So many ended tasks stay in the tree. */
+const IN_TREE = 10_000;
+const kinds = ['unit-tests', 'train', 'align', 'render', 'report'];
+
+export function askTasks<Name extends keyof TaskReplies>(
+  connection: NatsConnection,
+  name: Name,
+  request: object,
+): Promise<TaskReplies[Name]> {
+  return ask(connection, subjectsOf('mz').task(name), { ...request }, PATIENCE_MS) as never;
+}
+
+export async function fill(
+  connection: NatsConnection,
+  tasks: number,
+  ended: number,
+): Promise<void> {
+  let next = 0;
+  const submit = async () => {
+    for (let index = next++; index < tasks; index = next++)
+      await askTasks(connection, 'submit', {
+        name: `${kinds[index % kinds.length]}-${((index * 7919) % tasks).toString(16)}`,
+        queue: `team-${index % 7}/project-${index % 3}`,
+        command: 'true',
+        resources: index < ended ? { cpus: 0.001, mem: 0.001 } : { cpus: 4, gpus: 1 + (index % 4) },
+        limits: index < ended ? { mem: 32 } : undefined,
+      });
+  };
+  await Promise.all(Array.from({ length: OUTSTANDING }, submit));
+  // Not by a search: the first view is to meet a master that has never searched.
+  for (;;) {
+    const { tasksInTree, copies } = await askTasks(connection, 'history', {});
+    if (tasksInTree <= IN_TREE && tasksInTree + (copies[0]?.tasks ?? 0) >= ended) return;
+    await pause(250);
+  }
+}
