@@ -37,7 +37,7 @@ export function isPresent({ state, total }: AgentEntry): boolean {
 export function viewOf(machine: Machine, all: readonly AgentEntry[]): MachineView {
   const { name, address, coords, masters, joined, leaving } = machine;
   const agents = agentsOn(machine, all);
-  const isAway = !agents.some(isPresent) && (agents.length > 0 || joined !== undefined);
+  const isAway = machine.agents > 0 && !agents.some(isPresent);
   return {
     ...{ name, address, coords, masters },
     state: leaving !== undefined ? 'leaving' : isAway ? 'away' : 'up',

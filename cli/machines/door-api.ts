@@ -18,6 +18,7 @@ export const doorRequests = {
     insistsOnName: z.boolean(),
     address: machineAddress,
     portOffset: z.int().min(0).max(30_000),
+    portProblem: z.string().max(300).optional(),
   }),
   /** With `known`, the digest of a standing, it is answered when that has changed. */
   standing: z.object({ known: z.string().max(64).optional() }),

@@ -8,8 +8,10 @@ import type { InvitationToken } from '../../protocol/invitation.ts';
 import { makePassable } from '../../runtime/passable.ts';
 import { publicTextOf } from '../../runtime/tls/machine-key.ts';
 import { version } from '../../runtime/version.ts';
+import { ports } from '../up/cluster.ts';
 import type { DataDirectory } from '../up/data-directory.ts';
 import { lockForSupervisor } from '../up/leftovers.ts';
+import { whyNotFree } from '../up/port-probe.ts';
 import { addContext } from './context.ts';
 import { type DoorReplies, proofText } from './door-api.ts';
 import { askDoor } from './door-client.ts';
@@ -21,6 +23,7 @@ import {
   writeCertificates,
   writeEnrolment,
 } from './enrolment.ts';
+import { portsOf } from './ports.ts';
 import { invitationIdOf } from './roster.ts';
 
 export interface JoinOptions {
@@ -83,9 +86,19 @@ export async function enrol(
   }
 }
 
+async function whyNotServing({ portOffset }: JoinOptions): Promise<string | undefined> {
+  const taken: number[] = [];
+  for (const port of [ports.nats + portOffset, ...Object.values(portsOf({ portOffset }))])
+    if ((await whyNotFree(port, '127.0.0.1')) !== undefined) taken.push(port);
+  if (taken.length === 0) return undefined;
+  return `a coord or master needs port ${taken.join(', ')} here: stop what uses it, or take other ports with --port-offset 100`;
+}
+
 async function knock(data: DataDirectory, token: InvitationToken, options: JoinOptions) {
   const key = ownKey(data);
   const publicKey = publicTextOf(key);
+  // Only the door knows whether this machine is to serve others; once it is entered, its ports are fixed.
+  const portProblem = await whyNotServing(options);
   let address = '';
   const request = (ownAddress: string) => {
     address = options.address ?? ownAddress;
@@ -93,6 +106,7 @@ async function knock(data: DataDirectory, token: InvitationToken, options: JoinO
       ...{ version, secret: token.secret, publicKey, address, portOffset: options.portOffset },
       proof: sign(null, proofText(token.secret), key).toString('base64url'),
       name: options.name ?? nameFromHost(hostname()),
+      portProblem,
       insistsOnName: options.name !== undefined,
     };
   };

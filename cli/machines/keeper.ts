@@ -27,7 +27,9 @@ import { Reception } from './reception.ts';
 import { Repeated } from './repeated.ts';
 import {
   type Machine,
+  type Server,
   serverSchema,
+  serversOf,
   stateOf,
   withChanged,
   withLeaving,
@@ -45,6 +47,7 @@ export interface KeeperParts {
   readonly tree: Pick<CoordClient, 'follow'>;
   readonly portOffset: number;
   readonly masters: number;
+  readonly agents: number;
   enrolment(): Enrolment | undefined;
   enrol(enrolment: Enrolment): void;
   /** Resolves when the routes are as it says. */
@@ -119,22 +122,33 @@ export class Keeper {
   }
 
   /** The first machine enters itself at its first invitation; its address may change until another has joined. */
-  private async prepare(address: string | undefined): Promise<Enrolment> {
-    const { data, portOffset, masters, enrolment, enrol } = this.parts;
+  private async prepare(address: string | undefined): Promise<Server> {
+    const { portOffset, enrolment } = this.parts;
     const former = enrolment();
-    const isSettled = (await this.store.read()).hasJoined;
-    if (former !== undefined && isSettled) {
-      if (address === undefined || address === former.address) return former;
+    const { hasJoined, machines: entered } = await this.store.read();
+    const own = entered.find(({ id }) => id === former?.id);
+    if (own?.portOffset === portOffset && (address ?? own.address) === own.address) return own;
+    if (hasJoined) {
       throw new MesozooError(
         'BAD_REQUEST',
-        `--address: the other machines know this one as ${former.address}, and that stays`,
+        `--address: expected that of a machine with a coord or master (${serversOf({
+          machines: entered,
+        })
+          .map((each) => each.address)
+          .join(', ')})`,
       );
     }
+    return this.enter(address ?? former?.address ?? (await ownIp('0.0.0.0', hostname())));
+  }
+
+  private async enter(address: string): Promise<Server> {
+    const { data, portOffset, masters, agents, enrolment, enrol } = this.parts;
+    const former = enrolment();
     const name = former?.name ?? nameFromHost(hostname());
     const key = ownKey(data);
     const own: Enrolment = {
       id: former?.id ?? `${name}-${randomBytes(3).toString('hex')}`,
-      address: address ?? former?.address ?? (await ownIp('0.0.0.0', hostname())),
+      address,
       ...{ name, portOffset, publicKey: publicTextOf(key) },
       ...{ clusterKey: this.reception.clusterKey, servers: [], version: -1 },
     };
@@ -147,7 +161,9 @@ export class Keeper {
     writeCertificates(data, certificate, await authority.certificate());
     enrol(own);
     const { present: coords, given } = data.coords();
-    const machines = [{ ...serverSchema.parse(own), name, isTrusted: true, coords, masters }];
+    const machines = [
+      { ...serverSchema.parse(own), name, isTrusted: true, coords, masters, agents },
+    ];
     await this.store.change((roster) =>
       roster.hasJoined ? roster : { ...roster, machines, coordsGiven: given },
     );
@@ -200,17 +216,18 @@ export class Keeper {
   }
 
   private async settle(): Promise<void> {
-    const { data, cluster, masters } = this.parts;
+    const { data, cluster, masters, agents, enrolment } = this.parts;
     const own = this.own();
     if (own === undefined || own.leaving !== undefined) return;
     const { present: coords, given } = data.coords();
     const roster = await this.store.change((former) => ({
-      ...withChanged(former, own.id, { coords, masters }),
+      ...withChanged(former, own.id, { coords, masters, agents }),
       coordsGiven: Math.max(former.coordsGiven, given),
     }));
     if (!roster.hasJoined) return;
+    const cameWith = enrolment()?.joined?.coords ?? [];
     const clientsOf = (coord: number) => cluster.clientsOf(coord);
-    await settleCoords({ ...this.parts, clientsOf }, roster, { ...own, coords });
+    await settleCoords({ ...this.parts, clientsOf, cameWith }, roster, { ...own, coords });
   }
 
   private async seeOut(): Promise<'again' | undefined> {

@@ -41,7 +41,7 @@ export function routesSection({ own, servers, tls, version }: RoutesOptions): Na
     ),
   );
   // An older server has one rate for routes and clients. It costs the clients that compute for seconds their connection.
-  const pingsRoutesAlone = version.localeCompare('2.12', 'en', { numeric: true }) >= 0;
+  const pingsRoutesAlone = version.localeCompare('2.11', 'en', { numeric: true }) >= 0;
   const settings = (name: string, port: number, twinPort: number, more = {}): NatsSettings => ({
     server_name: `${own.id}-${name}`,
     ...(!pingsRoutesAlone && others.length > 0 && pings),

@@ -12,13 +12,15 @@ export interface OwnCoordsParts {
   readonly data: DataDirectory;
   readonly terminal: Terminal;
   readonly connection: Connection;
+  /** Those that its invitation has brought: any other is for `mesozoo coord add` to bring in. */
+  readonly cameWith: readonly number[];
   /** Where clients of ZooKeeper reach the coord of this number. */
   clientsOf(coord: number): { readonly host: string; readonly port: number };
 }
 
 /** Rejects with MesozooError, also while `mesozoo coord` is at work here: it is to be tried again. */
 export async function settleCoords(
-  { data, terminal, connection, clientsOf }: OwnCoordsParts,
+  { data, terminal, connection, clientsOf, cameWith }: OwnCoordsParts,
   roster: Roster,
   own: Machine,
 ): Promise<void> {
@@ -28,7 +30,7 @@ export async function settleCoords(
     // `mesozoo coord add` takes the next number.
     if (given < roster.coordsGiven)
       data.recordCoords({ ...data.coords(), given: roster.coordsGiven });
-    if (joining !== undefined && own.joined !== undefined) {
+    if (joining !== undefined && cameWith.includes(joining)) {
       const { host, port } = clientsOf(joining);
       const clients = hostAndPort(host === '0.0.0.0' || host === '::' ? own.address : host, port);
       const line = serverLineOf(joining, 'participant', bracketed(own.address), clients);

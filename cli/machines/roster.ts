@@ -4,6 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
+import { machineOf } from '../../protocol/agent-ids.ts';
 import { MesozooError } from '../../protocol/errors.ts';
 import { limits } from '../../protocol/limits.ts';
 import { machineAddress, machineName } from '../../protocol/machine-api.ts';
@@ -30,6 +31,7 @@ const machineSchema = serverSchema.extend({
   isTrusted: z.boolean(),
   coords: z.array(z.int()),
   masters: z.int(),
+  agents: z.int().default(1),
   /** Absent for the first machine. */
   joined: z.object({ atMs: z.number(), invitation: z.string() }).optional(),
   leaving: z.object({ now: z.boolean(), problem: z.string().optional() }).optional(),
@@ -86,13 +88,15 @@ export interface Applicant extends Omit<Server, 'id'> {
   readonly name: string;
   /** Somebody has chosen the name: it is not replaced by a free one. */
   readonly insistsOnName: boolean;
+  /** Why it could not run a coord or master. */
+  readonly portProblem?: string | undefined;
   /** For its id. */
   readonly random: string;
 }
 
 /**
  * With the machine entered and its invitation used up; unchanged for one that has done so before, and lost the answer.
- * Throws INVITATION_REFUSED, BAD_REQUEST.
+ * Throws INVITATION_REFUSED, BAD_REQUEST, PORT_TAKEN.
  */
 export function withApplicant(roster: Roster, applicant: Applicant, nowMs: number): Roster {
   const { address, portOffset, publicKey } = applicant;
@@ -110,13 +114,17 @@ export function withApplicant(roster: Roster, applicant: Applicant, nowMs: numbe
     throw refused(`the cluster has ${limits.machines} machines, and takes no more`);
   if (invitation.coord && roster.coordsGiven >= COORD_MAX)
     throw refused(`all numbers of coords up to ${COORD_MAX} were given once`);
+  const isTrusted = invitation.coord || invitation.master;
+  if (isTrusted && applicant.portProblem !== undefined)
+    throw new MesozooError('PORT_TAKEN', `${applicant.portProblem}. The invitation still holds`);
   const name = freeName(roster, applicant);
   const coordsGiven = roster.coordsGiven + (invitation.coord ? 1 : 0);
   const machine: Machine = {
     ...{ id: `${name}-${applicant.random}`, name, address, portOffset, publicKey },
-    isTrusted: invitation.coord || invitation.master,
+    isTrusted,
     coords: invitation.coord ? [coordsGiven] : [],
     masters: invitation.master ? 1 : 0,
+    agents: 1,
     joined: { atMs: nowMs, invitation: invitation.id },
   };
   return {
@@ -176,13 +184,14 @@ export function machineWithKey({ machines }: Roster, publicKey: string): Machine
   return machines.find((each) => each.publicKey === publicKey);
 }
 
-export function serversOf({ machines }: Roster): Server[] {
+export function serversOf({ machines }: Pick<Roster, 'machines'>): Server[] {
   return machines.filter(({ isTrusted }) => isTrusted).map((each) => serverSchema.parse(each));
 }
 
 /** An agent's id is its name and a random part: the first machine calls its agents `agent-N`, the others by their id. */
 export function isAgentOf({ id }: { id: string }, isFirst: boolean, agentId: string): boolean {
-  return isFirst ? /^agent-\d+-[0-9a-f]{16}-S0$/.test(agentId) : agentId.startsWith(`${id}-`);
+  const name = machineOf(agentId) ?? /^(.+)-[0-9a-f]{16}-S0$/.exec(agentId)?.[1] ?? '';
+  return isFirst ? /^agent-\d+$/.test(name) : name === id;
 }
 
 function refused(why: string): MesozooError {

@@ -2,6 +2,7 @@
  * The supervisor's side of being one of several machines. A machine that is alone pays a subscription for it: the rest is
  * loaded with the first request about machines.
  */
+import { isIP } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Delivery, Transport } from '../../actors/actor.ts';
 import { decode, encode } from '../../protocol/codec.ts';
@@ -77,13 +78,20 @@ export class ThisMachine {
     return enrolment === undefined || isAgentOf(enrolment, !enrolment.joined, agentId);
   }
 
-  /** Asked for at each start of an agent. Other agents fetch the files of its tasks from `port`. */
-  agentArguments(port: number): readonly string[] {
+  /**
+   * Asked for at each start of one. Its HTTP `port` is opened when others need it: agents fetch the files of tasks from each
+   * other, and a master sends the clients of Mesos to the one that leads.
+   */
+  argumentsOf(kind: 'master' | 'agent', port: number): readonly string[] {
     const { enrolment, natsUrl } = this;
-    if (enrolment === undefined || enrolment.servers.length === 0) return [];
+    if (enrolment === undefined || !isNeededByOthers(kind, enrolment)) return [];
     const { address, id, joined } = enrolment;
+    const listening = process.env.MESOZOO_HTTP_HOST ? [] : ['--http-host', listenHostOf(address)];
+    if (kind === 'master')
+      return [...listening, '--hostname', address, ...(isIP(address) ? ['--ip', address] : [])];
     return [
-      ...(process.env.MESOZOO_HTTP_HOST ? [] : ['--http-host', listenHostOf(address)]),
+      ...listening,
+      ...(isIP(address) ? ['--ip', address] : []),
       ...['--url', `http://${hostAndPort(address, port)}`],
       ...(joined === undefined ? [] : ['--name', id]),
       ...(natsUrl === undefined ? [] : ['--nats', natsUrl]),
@@ -194,7 +202,7 @@ export class ThisMachine {
     const { data, terminal, options } = this;
     return new Keeper({
       ...{ data, terminal, secrets, cluster: this.cluster!, tree: tree.client },
-      ...{ portOffset: options.portOffset, masters: options.masters },
+      ...{ portOffset: options.portOffset, masters: options.masters, agents: options.agents },
       connection: connectionOver(tree.ports, DEFAULT_CLUSTER, () => Promise.resolve()),
       enrolment: () => this.enrolment,
       enrol: (enrolment) => this.enrol(enrolment),
@@ -226,8 +234,9 @@ export class ThisMachine {
     await renewContext(this.enrolment!).catch((error: Error) =>
       this.terminal.problem(error.message),
     );
-    // Until now they have listened on loopback. Their tasks go on.
-    if (former.servers.length === 0) await this.cluster?.restartAgents();
+    for (const kind of ['agent', 'master'] as const)
+      if (isNeededByOthers(kind, this.enrolment!) && !isNeededByOthers(kind, former))
+        void this.cluster?.restart(kind);
     this.listenAtDoors();
   }
 
@@ -260,4 +269,8 @@ export class ThisMachine {
     );
     return this.doors;
   }
+}
+
+function isNeededByOthers(kind: 'master' | 'agent', { servers }: Enrolment): boolean {
+  return servers.length > (kind === 'agent' ? 0 : 1);
 }

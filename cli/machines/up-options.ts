@@ -15,8 +15,11 @@ export function upOptionsFor(data: DataDirectory, given: Given): UpOptions {
       `the machine of ${data.path} has left its cluster: join with a new invitation, or give another directory with --data DIR`,
     );
   if (enrolment === undefined || enrolment.servers.length === 0) return readUpOptions(given);
-  const { portOffset, joined } = enrolment;
-  const fixed = { portOffset, ...(joined && { agents: 1, masters: joined.masters }) };
+  const { portOffset, joined, machineSecret } = enrolment;
+  const fixed = {
+    ...(machineSecret === undefined && { portOffset }),
+    ...(joined && { agents: 1, masters: joined.masters }),
+  };
   for (const [name, value] of Object.entries({ ...fixed, nats: undefined }))
     if (given[name] !== undefined && String(given[name]) !== String(value))
       throw new MesozooError(

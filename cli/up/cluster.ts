@@ -56,8 +56,8 @@ export interface ClusterOptions {
   readonly natsUrlOfCoord?: (member: number) => string;
   /** Without it the coords are generous to ZooKeeper's clients. */
   readonly zooCfg?: ZooCfgFile;
-  /** Asked for at each start of an agent, with its HTTP port; they overrule the usual ones. */
-  readonly agentArguments?: (port: number) => readonly string[];
+  /** Asked for at each start of one, with its HTTP port; they overrule the usual ones. */
+  readonly argumentsOf?: (kind: 'master' | 'agent', port: number) => readonly string[];
   readonly logLevel?: string;
   /** For the processes of ours, not for nats-server. */
   readonly env?: Readonly<Record<string, string>>;
@@ -161,14 +161,13 @@ export class Cluster {
     await this.natsServers?.configure(name, section);
   }
 
-  /** With the arguments of now. Their tasks go on. */
-  async restartAgents(): Promise<void> {
-    const restart = async ({ part }: { part: Part }) => {
-      await part.stop(stopGraceMs.agent);
+  /** One after the other, with the arguments of now. Tasks go on. */
+  async restart(kind: 'master' | 'agent'): Promise<void> {
+    for (const { part } of this.parts.filter((each) => each.kind === kind)) {
+      if (!this.hasStarted || this.isStopping) return;
+      await part.stop(stopGraceMs[kind]);
       if (!this.isStopping) part.start();
-    };
-    if (this.hasStarted && !this.isStopping)
-      await Promise.all(this.parts.filter(({ kind }) => kind === 'agent').map(restart));
+    }
   }
 
   /** Where clients of ZooKeeper reach the coord of this number. */
@@ -273,28 +272,25 @@ export class Cluster {
 
   private masterCommand(number: number): readonly string[] {
     const id = `master-${number}-${randomBytes(4).toString('hex')}`;
-    const identity = [
-      '--id',
-      id,
-      '--port',
-      String(pagePort('master', number, this.options.portOffset)),
-    ];
+    const port = pagePort('master', number, this.options.portOffset);
+    const identity = ['--id', id, '--port', String(port)];
+    const more = this.options.argumentsOf?.('master', port) ?? [];
     const history = ['--history', this.options.data.of(`master-${number}`)];
     const standsBack = this.options.prefersFirstMaster && number > 1 && !this.hasStarted;
     const order = standsBack ? ['--stand-back-seconds', '5'] : [];
-    return this.nodeCommand('master', this.natsUrl, [...identity, ...history, ...order]);
+    return this.nodeCommand('master', this.natsUrl, [...identity, ...history, ...order, ...more]);
   }
 
   private agentCommand(number: number): readonly string[] {
     const [first, last] = portShare(number, this.options.agents);
-    const { portOffset, taskPorts, agentArguments } = this.options;
+    const { portOffset, taskPorts, argumentsOf } = this.options;
     const port = pagePort('agent', number, portOffset);
     return this.nodeCommand('agent', this.natsUrl, [
       ...['--name', `agent-${number}`, '--data', this.options.data.of(`agent-${number}`)],
       ...['--port', String(port)],
       ...['--ports', taskPorts ?? `${first + portOffset}-${last + portOffset}`],
       ...['--agents-on-machine', String(this.options.agents), '--agent-number', String(number)],
-      ...(agentArguments?.(port) ?? []),
+      ...(argumentsOf?.('agent', port) ?? []),
     ]);
   }
 

@@ -154,7 +154,7 @@ export class Supervisor {
         ...{ data, record, secrets, nats, masters, agents, portOffset, logLevel },
         ...{ coords: data.coords().present, prefersFirstMaster: true },
         ...(zooCfg !== undefined && { zooCfg }),
-        agentArguments: (port) => machine.agentArguments(port),
+        argumentsOf: (kind, port) => machine.argumentsOf(kind, port),
         env: {
           ...loneAgentVariables(data),
           ...agentVariables(options),

@@ -133,7 +133,9 @@ export class AgentKeeper {
   list({ after = '', limit }: Request<'agents'>): AgentReplies['agents'] {
     const { agents, maintenance } = this.parts;
     const ids = new Set<AgentId>();
-    for (const agent of agents.all()) if (agent.info !== undefined) ids.add(agent.id);
+    // Also one that this leader has not heard yet, and that has tasks by the tree.
+    for (const agent of agents.all())
+      if (agent.info !== undefined || agent.attempts.size > 0) ids.add(agent.id);
     for (const [agentId] of maintenance.all()) ids.add(agentId);
     const found = [...ids].filter((id) => id > after).sort();
     return {
