@@ -72,6 +72,8 @@ export interface ConnectOptions {
   readonly pingIntervalMs?: number;
   /** The server does not take the login any more. Unless the connection is closed now, it is tried for ever. */
   thrownOut?(error: MesozooError): void;
+  /** It does not go over to the other servers that this one names. */
+  readonly staysWithUrl?: boolean;
   /** What this connection publishes does not come back to it. */
   readonly noEcho?: boolean;
   readonly log: Logger;
@@ -124,6 +126,7 @@ async function firstConnection(options: ConnectOptions): Promise<NatsConnection>
         name: options.name,
         ...identityOf(options),
         noEcho: options.noEcho ?? false,
+        ignoreClusterUpdates: options.staysWithUrl ?? false,
         timeout: Math.min(DIAL_TIMEOUT_MS, options.firstConnectTimeoutMs ?? DIAL_TIMEOUT_MS),
         pingInterval: options.pingIntervalMs ?? PING_INTERVAL_MS,
         maxPingOut: PINGS_OUT_MAX,

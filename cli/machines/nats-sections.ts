@@ -12,48 +12,42 @@ import { hostAndPort, listenHostOf, portsOf } from './ports.ts';
 import type { Roster, Server } from './roster.ts';
 
 /** Of a handshake: a machine that is busy, far away. */
-const HANDSHAKE_SECONDS = 5;
-/**
- * Until a route to a machine that is gone is closed, its coord keeps its share of the requests, and answers none; by
- * nats-server's own pings that takes minutes.
- */
-const pings = { ping_interval: '1s', ping_max: 4 };
+export const HANDSHAKE_SECONDS = 5;
 
 export interface RoutesOptions {
   readonly own: Server;
-  /** This one too. */
-  readonly servers: readonly Server[];
+  readonly others: readonly Server[];
+  /** Ids of those among them whose keys do not count for the moment. */
+  readonly shut: ReadonlySet<string>;
   /** Paths of PEM files. */
   readonly tls: { readonly key: string; readonly cert: string; readonly ca: string };
-  /** Of nats-server: `2.9.10`. */
-  readonly version: string;
+  /** A server looks at the keys of its open routes only when its list has changed: another number changes it. */
+  readonly round: number;
 }
 
-export function routesSection({ own, servers, tls, version }: RoutesOptions): NatsSection {
+export function routesSection({ own, others, shut, tls, round }: RoutesOptions): NatsSection {
   const ports = portsOf(own);
   const host = listenHostOf(own.address);
   const files = { cert_file: tls.cert, key_file: tls.key, timeout: HANDSHAKE_SECONDS };
-  const others = servers.filter(({ id }) => id !== own.id);
-  const keys = [own, ...others].map(({ publicKey }) => publicKeyFrom(publicKey));
+  const pins = [own, ...others]
+    .filter(({ id }) => !shut.has(id))
+    .map(({ publicKey }) => fingerprintOf(publicKeyFrom(publicKey)).toString('hex'));
+  const ofNoKey = String(round).padStart(64, '0');
   const routesToOthers = others.flatMap((other) =>
     [portsOf(other).innerRoutes, portsOf(other).outerRoutes].map((port) =>
       hostAndPort(other.address, port),
     ),
   );
-  // An older server has one rate for routes and clients. It costs the clients that compute for seconds their connection.
-  const pingsRoutesAlone = version.localeCompare('2.11', 'en', { numeric: true }) >= 0;
   const settings = (name: string, port: number, twinPort: number, more = {}): NatsSettings => ({
     server_name: `${own.id}-${name}`,
-    ...(!pingsRoutesAlone && others.length > 0 && pings),
     cluster: {
       ...{ name: 'mesozoo', host, port, advertise: hostAndPort(own.address, port), ...more },
-      ...(pingsRoutesAlone && pings),
       routes: [hostAndPort(ownEnd(host), twinPort), ...routesToOthers].map(
         (each) => `nats-route://${each}`,
       ),
       tls: {
         ...{ ...files, ca_file: tls.ca },
-        pinned_certs: keys.map((key) => fingerprintOf(key).toString('hex')),
+        pinned_certs: [...pins, ofNoKey],
       },
     },
   });

@@ -24,6 +24,7 @@ import type { Keeper } from './keeper.ts';
 import { markLeft } from './left.ts';
 import { hostAndPort, listenHostOf, natsUrlOf } from './ports.ts';
 import { isAgentOf } from './roster.ts';
+import type { Routes } from './routes.ts';
 import type { Doors } from './standing.ts';
 
 const LOOK_MS = 100;
@@ -44,6 +45,7 @@ export class ThisMachine {
   private cluster: Cluster | undefined;
   private server: NatsServer | undefined;
   private keeper: Promise<Keeper> | undefined;
+  private routes: Routes | undefined;
   private doors: Promise<Doors> | undefined;
   private isListening = false;
 
@@ -189,8 +191,8 @@ export class ThisMachine {
     return meant !== undefined && meant.id !== enrolment.id;
   }
 
-  private assertOwnServer(): NatsServer {
-    if (this.server?.kind === 'program') return this.server;
+  private assertOwnServer(): void {
+    if (this.server?.kind === 'program') return;
     throw new MesozooError(
       'MISSING_PROGRAM',
       'several machines need a nats-server that is installed here and run by "mesozoo up": neither --nats nor Docker will do',
@@ -243,13 +245,14 @@ export class ThisMachine {
   private async configureRoutes(): Promise<void> {
     const own = this.enrolment;
     if (own === undefined || own.servers.length === 0 || this.natsUrl !== undefined) return;
-    const { version } = this.assertOwnServer();
-    const { routesSection } = await import('./nats-sections.ts');
-    const { servers } = this.enrolment!;
-    await this.cluster?.configureNats(
-      'routes',
-      routesSection({ own, servers, version, tls: tlsPathsOf(this.data) }),
-    );
+    this.assertOwnServer();
+    const { Routes } = await import('./routes.ts');
+    this.routes ??= new Routes({
+      ...{ own, tls: tlsPathsOf(this.data), cluster: this.cluster! },
+      ...{ clientSecret: this.data.secrets().client, stopping: this.stopping.signal },
+      problem: (text) => this.terminal.problem(text),
+    });
+    await this.routes.follow(this.enrolment!.servers);
   }
 
   /** Also with a coord of its own: one that was away, or has been taken out, is not let in to read the tree. */
