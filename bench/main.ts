@@ -6,6 +6,7 @@ import { parseArgs } from 'node:util';
 import { measureFailover } from './measure/failover.ts';
 import { measureInspectedTransition } from './measure/inspected-transition.ts';
 import { measureInspection } from './measure/inspection.ts';
+import { measureOwners } from './measure/owners.ts';
 import { measurePage } from './measure/page.ts';
 import { measureStart } from './measure/start.ts';
 import { measureTasks } from './measure/tasks.ts';
@@ -25,6 +26,7 @@ const seconds = Number(values.seconds);
 const measures = {
   znodes: () => measureZnodes({ rounds, seconds }),
   tasks: () => measureTasks({ rounds, tasks: seconds * 1000 }),
+  owners: () => measureOwners({ rounds, tasks: seconds * 1000 }),
   start: () => measureStart({ rounds }),
   failover: () => measureFailover({ rounds }),
   transition: () => measureInspectedTransition({ rounds }),

@@ -76,7 +76,8 @@ export const taskRequests = {
   }),
   /**
    * One of these for all tasks that the filter names: that have not ended, or for `retry` that did not finish. A user
-   * means his own, unless he names an owner, an array, numbers, or a queue that he manages.
+   * means his own, unless he names an owner, an array, numbers, a search, or a queue that he manages; an operator means
+   * everybody's, unless he chooses by name alone.
    */
   many: z
     .strictObject({

@@ -2,7 +2,7 @@
 import { MesozooError } from '../../protocol/errors.ts';
 import { parseDurationMs } from '../../protocol/mesos/durations.ts';
 import type { HttpAnswer, HttpRequest, ProcessFacts } from '../actor.ts';
-import { emptyAnswer, jsonAnswer, textAnswer } from './answers.ts';
+import { emptyAnswer, jsonAnswer, methodNotAllowed, textAnswer } from './answers.ts';
 import type { Route } from './routes.ts';
 
 /** `/system/stats.json` and `/logging/toggle`; with `metrics`, `/metrics/snapshot` too. */
@@ -40,7 +40,7 @@ export function checkTimeout({ query }: HttpRequest): void {
   if (timeout !== undefined) durationMsOf(timeout, `Invalid timeout '${timeout}': `);
 }
 
-function toggle(own: ProcessFacts | undefined, { query }: HttpRequest): HttpAnswer {
+function toggle(own: ProcessFacts | undefined, { method, query }: HttpRequest): HttpAnswer {
   const [level, duration] = [query.get('level'), query.get('duration')];
   const refusal = (why: string) => textAnswer(400, `${why}.\n`);
   if ((level ?? duration) === undefined) return textAnswer(200, `${own?.verbosity() ?? 0}\n`);
@@ -49,7 +49,9 @@ function toggle(own: ProcessFacts | undefined, { query }: HttpRequest): HttpAnsw
   if (!/^[+-]?\d{1,9}$/.test(level)) return refusal(`Failed to convert '${level}' to number`);
   if (Number(level) < 0) return refusal(`Invalid level '${level}'`);
   const durationMs = durationMsOf(duration, '');
-  own?.setVerbosity(Number(level), durationMs);
+  // Mesos takes a GET, which a link in a mail makes too.
+  if (method === 'POST') own?.setVerbosity(Number(level), durationMs);
+  else if (Number(level) !== (own?.verbosity() ?? 0)) return methodNotAllowed(['POST'], method);
   return emptyAnswer(200);
 }
 

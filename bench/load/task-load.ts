@@ -1,6 +1,9 @@
 /** Load of task requests: submitted with a number outstanding, timed from the submission to the event of the final state. */
 import { connect } from 'nats';
 import { decode } from '../../protocol/codec.ts';
+import type { Login } from '../../protocol/logins.ts';
+import { ownerOfLogin } from '../../protocol/logins.ts';
+import { inboxPrefixOf } from '../../protocol/owners.ts';
 import { subjectsOf } from '../../protocol/subjects.ts';
 import type { TaskEvent } from '../../protocol/task-api.ts';
 import { isFinal } from '../../protocol/task-states.ts';
@@ -10,6 +13,8 @@ import { ask } from './znode-load.ts';
 export interface TaskLoadOptions {
   readonly url: string;
   readonly cluster: string;
+  /** Of a user; without it as `local`. */
+  readonly login?: Login | undefined;
   readonly tasks: number;
   readonly outstanding: number;
 }
@@ -20,9 +25,24 @@ export interface TaskLoadResult {
   readonly states: Readonly<Record<string, number>>;
 }
 
+export async function connectLoad({
+  url,
+  cluster,
+  login,
+}: Pick<TaskLoadOptions, 'url' | 'cluster' | 'login'>) {
+  const owner = ownerOfLogin(login);
+  const inboxPrefix = inboxPrefixOf(owner);
+  const connection = await connect({
+    servers: url,
+    user: login?.user,
+    pass: login?.password,
+    inboxPrefix,
+  });
+  return { connection, subjects: subjectsOf(cluster, owner) };
+}
+
 export async function taskLoad(options: TaskLoadOptions): Promise<TaskLoadResult> {
-  const connection = await connect({ servers: options.url });
-  const subjects = subjectsOf(options.cluster);
+  const { connection, subjects } = await connectLoad(options);
   const latency = new Histogram();
   const states: Record<string, number> = {};
   const submittedAt = new Map<string, number>();

@@ -50,7 +50,10 @@ Examples:
     request: 'get' | 'remove' | 'pause' | 'resume',
     text: (view: ScheduleView) => string,
   ) => {
-    const command = addClusterOptions(cron.command(word)).argument('<schedule>', 'its name');
+    const command = addClusterOptions(cron.command(word)).argument(
+      '<schedule>',
+      "its name; another's is NAME@USER",
+    );
     return command.action((name: string) =>
       runWithCluster(parts, command, async (context) => {
         const { ask, subjects } = context.connection;
@@ -62,7 +65,7 @@ Examples:
   addNamed('show', 'get', details).description('all about one, and why a run was skipped');
   addNamed('pause', 'pause', standing).description('no runs until it is resumed');
   addNamed('resume', 'resume', standing).description('go on with its next time');
-  addNamed('rm', 'remove', ({ name }) => `${name} is removed\n`)
+  addNamed('rm', 'remove', ({ id }) => `${id} is removed\n`)
     .alias('remove')
     .description('remove one; a run that has begun goes on');
 }
@@ -142,7 +145,7 @@ async function list(context: Context): Promise<number> {
   const all: ScheduleView[] = [];
   for (let more = true; more; ) {
     const last = all.at(-1);
-    const request = last === undefined ? {} : { after: last.name };
+    const request = last === undefined ? {} : { after: last.id };
     const page = await ask<CronReplies['list']>(subjects.cron('list'), request, {
       repeatable: true,
     });
@@ -155,7 +158,7 @@ async function list(context: Context): Promise<number> {
     context.print(
       table(
         [
-          { title: 'NAME', value: ({ name }) => name },
+          { title: 'NAME', value: ({ id }) => id },
           { title: 'SCHEDULE', value: ({ schedule }) => schedule },
           { title: 'ZONE', value: ({ timeZone }) => timeZone },
           { title: 'NEXT', value: nextText },
@@ -177,17 +180,17 @@ function tell(context: Context, view: ScheduleView, text: (view: ScheduleView) =
 
 function standing(view: ScheduleView): string {
   return view.paused
-    ? `${view.name} is paused\n`
-    : `${view.name} (${view.schedule}, ${view.timeZone}) runs next: ${nextText(view)}\n`;
+    ? `${view.id} is paused\n`
+    : `${view.id} (${view.schedule}, ${view.timeZone}) runs next: ${nextText(view)}\n`;
 }
 
 function details(view: ScheduleView): string {
   const { lastRun: last, lastSkipped: skipped } = view;
   return pairs([
-    ['name', view.name],
+    ['name', view.id],
     ['schedule', `${view.schedule} (${view.timeZone})`],
     ['command', commandText(view)],
-    ['folder', view.task.cwd ?? 'an empty one'],
+    ['folder', view.withheld ? '-' : (view.task.cwd ?? 'an empty one')],
     ['missed runs', view.missed === 'once' ? 'made up once' : 'skipped'],
     ['overlap', view.overlap ? 'yes' : 'no'],
     ['runs', String(view.runs)],
@@ -202,7 +205,8 @@ function nextText({ paused, nextAtMs }: ScheduleView): string {
   return nextAtMs === undefined ? 'never' : localTime(nextAtMs);
 }
 
-function commandText({ task }: ScheduleView): string {
+function commandText({ task, withheld, owner }: ScheduleView): string {
+  if (withheld) return `(${owner}'s)`;
   return task.command ?? task.argv?.join(' ') ?? task.image!;
 }
 

@@ -2,6 +2,7 @@
 import type { Command } from 'commander';
 import { healthInWords } from '../../protocol/check-results.ts';
 import { howItEnded } from '../../protocol/end-words.ts';
+import { LOCAL_USER } from '../../protocol/owners.ts';
 import type { TaskView, Used } from '../../protocol/task-api.ts';
 import { isFinal, type TaskState, taskStates } from '../../protocol/task-states.ts';
 import { countValue, states } from '../arguments.ts';
@@ -58,6 +59,7 @@ CPUS and MEM were asked for; TOOK is the wall time of the last try, USED its cpu
 Examples:
   mesozoo ps
   mesozoo ps --all --name report
+  mesozoo ps --user ada
   mesozoo ps --since yesterday --state failed
   mesozoo ps 'sweep_[1-5]'
   mesozoo ps sweep --state failed,lost --json`,
@@ -129,10 +131,12 @@ function taskTable(tasks: readonly TaskView[], nowMs: number, coloured: boolean)
     value: (task: TaskView) => healthInWords(task.attempt) || undefined,
   };
   const isChecked = tasks.some(({ request }) => request.healthCheck ?? request.readinessCheck);
+  const hasUsers = tasks.some(({ owner }) => owner !== LOCAL_USER);
   return table(
     [
       { title: 'TASK', value: (task) => task.taskId },
       { title: 'NAME', value: (task) => task.name },
+      ...(hasUsers ? [{ title: 'USER', value: (task: TaskView) => task.owner }] : []),
       {
         title: 'STATE',
         value: (task) => task.state,

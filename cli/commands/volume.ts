@@ -1,6 +1,7 @@
 /** `mesozoo volume create|ls|rm`: folders on an agent that outlive their tasks. */
 import type { Command } from 'commander';
 import { limits } from '../../protocol/limits.ts';
+import { LOCAL_USER } from '../../protocol/owners.ts';
 import type { VolumeReplies, VolumeView } from '../../protocol/volume-api.ts';
 import { findAgent } from '../agent-lookup.ts';
 import { sizeMebibytes } from '../arguments.ts';
@@ -75,7 +76,7 @@ function addRemove(volume: Command, parts: CommandParts): void {
   const command = volume
     .command('rm')
     .description('destroys one that no task needs, with all that is in it')
-    .argument('<volume>', 'its name, or its id')
+    .argument('<volume>', "its name (another's is NAME@USER), or its id")
     .addHelpText('after', '\nExamples:\n  mesozoo volume rm cache');
   addClusterOptions(command).action(async (name: string) =>
     runWithCluster(parts, command, async (context) => {
@@ -107,9 +108,11 @@ async function allVolumes({ ask, subjects }: Connection): Promise<readonly Volum
 }
 
 function volumesTable(volumes: readonly VolumeView[]): string {
+  const hasUsers = volumes.some(({ owner }) => owner !== LOCAL_USER);
   return table<VolumeView>(
     [
       { title: 'NAME', value: ({ name }) => name },
+      ...(hasUsers ? [{ title: 'USER', value: ({ owner }: VolumeView) => owner }] : []),
       { title: 'SIZE', value: ({ sizeMiB }) => mebibytes(sizeMiB) },
       { title: 'STATE', value: ({ state }) => state },
       { title: 'AGENT', value: ({ agentId }) => agentId },

@@ -90,9 +90,10 @@ export class Job {
     return this.label('command') ?? (command ?? argv?.[0] ?? '').replace(/\p{Cc}/gu, ' ');
   }
 
-  /** What belongs to the local owner is everybody's own, so that `squeue -u $USER` shows it. */
+  /** On a machine of one person what belongs to the local owner is his. */
   get user(): string {
-    return this.task.owner === LOCAL_USER ? ownUser() : this.task.owner;
+    const { owner, withheld } = this.task;
+    return owner === LOCAL_USER && !withheld ? ownUser() : owner;
   }
 
   get partition(): string {
@@ -234,8 +235,8 @@ function likelyWait({ state, request }: TaskView): Job['waitingFor'] {
   return request.dependsOn.length > 0 ? 'dependencies' : 'release';
 }
 
-/** By the options that squeue, sacct and scancel share. Throws BAD_ARGUMENT. */
-export function jobFilter(options: Options): (job: Job) => boolean {
+/** By the options that squeue, sacct and scancel share. `me`: the owner who asks. Throws BAD_ARGUMENT. */
+export function jobFilter(options: Options): (job: Job, me: string) => boolean {
   const states = options.list('state', 'states')?.flatMap(statesNamed);
   const users = options.has('me')
     ? [ownUser()]
@@ -245,10 +246,10 @@ export function jobFilter(options: Options): (job: Job) => boolean {
   const partitions = options.list('partition');
   const accounts = options.list('account', 'accounts');
   const hosts = options.read('nodelist', hostList);
-  return (job) =>
+  return (job, me) =>
     ![
       states?.includes(job.state),
-      users?.includes(job.user),
+      users?.some((user) => job.task.owner === (user === ownUser() ? me : user)),
       partitions?.includes(job.partition),
       accounts?.includes(job.label('account') ?? ''),
       hosts?.some((host) => job.places.some((place) => isCalled(place, host))),

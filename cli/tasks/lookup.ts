@@ -9,14 +9,14 @@ import { didYouMean } from '../nearest.ts';
 /** Never taken for the beginning of an id: `kill 12` must not hit `key-12ab…` when task 12 is gone. */
 const NUMBER = /^[1-9]\d{0,5}$/;
 
-/** Names are not unique: of several tasks the one that was submitted last is meant. Throws NO_TASK. */
+/** Names are not unique: of several tasks one's own is meant, and of those the one that was submitted last. Throws NO_TASK. */
 export async function findTask(connection: Connection, word: string): Promise<TaskView> {
   const exact = await getTask(connection, word);
   if (exact !== undefined) return exact;
   // A week's history is long: only first pages are asked for.
   const some = async (filter: object) => (await pageOf(connection, filter)).tasks;
   if (/^[\w.-]{1,128}$/.test(word)) {
-    const [last] = await some({ name: word, order: 'newest', limit: 1 });
+    const last = await lastNamed(connection, word);
     if (last !== undefined) return last;
   }
   for (const idPrefix of /^[A-Za-z0-9][\w-]{0,120}$/.test(word) && !NUMBER.test(word)
@@ -78,9 +78,13 @@ export async function findLiveTask(connection: Connection, word: string): Promis
   const exact = await getTask(connection, word);
   if (exact !== undefined) return exact;
   const live = taskStates.filter((state) => !isFinal(state));
-  const [task, ...others] = /^[A-Za-z0-9._-]+$/.test(word)
+  const named = /^[A-Za-z0-9._-]+$/.test(word)
     ? await listTasks(connection, { name: word, states: live })
     : [];
+  const isOwn = ({ owner }: TaskView) => owner === connection.owner;
+  // An operator whose own has just ended must not hit another's of the same name.
+  const meansOwn = named.every(isOwn) || isOwn((await lastNamed(connection, word)) ?? named[0]!);
+  const [task, ...others] = meansOwn ? named.filter(isOwn) : named;
   if (others.length > 0)
     throw new MesozooError(
       'NO_TASK',
@@ -90,6 +94,14 @@ export async function findLiveTask(connection: Connection, word: string): Promis
         .join(', ')}; name one by its id, or all with --all`,
     );
   return task ?? findTask(connection, word);
+}
+
+/** Another's only where one has none of that name. */
+async function lastNamed(connection: Connection, name: string): Promise<TaskView | undefined> {
+  const filter = { name, order: 'newest', limit: 1 };
+  const [last] = (await pageOf(connection, filter)).tasks;
+  if (last === undefined || last.owner === connection.owner) return last;
+  return (await pageOf(connection, { ...filter, owner: connection.owner })).tasks[0] ?? last;
 }
 
 /** All pages. */

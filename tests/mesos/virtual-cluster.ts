@@ -51,7 +51,7 @@ export class VirtualCluster {
   /** Each with 2 cpus, 1024 MiB of memory and 4096 of disk. */
   readonly agents: readonly (Server<AgentActor> & { readonly machine: MachineProcesses })[];
   private readonly client = new Life('client');
-  private readonly nats = new SimulatedConnection(this.world.server, this.client, {
+  readonly nats = new SimulatedConnection(this.world.server, this.client, {
     ...{ node: 'client', inbox: `${inboxPrefixes.client}.client` },
   });
   private questions = 0;

@@ -91,12 +91,12 @@ export function steerEach(
   goOn();
 }
 
-/** "All" are a user's own, unless he names others. */
+/** "All" are a user's own, unless he names others; a name is everybody's own, an operator's too. */
 export function meantBy(asker: Asker, request: Many): Many {
-  const { owner, array, numbers, search, queue } = request;
+  const { owner, array, numbers, search, queue, name } = request;
   const mayBeOthers =
     (owner ?? array ?? numbers ?? search) !== undefined ||
-    (queue === undefined ? asker.may('operate') : asker.may('manage', queue));
+    (queue === undefined ? name === undefined && asker.may('operate') : asker.may('manage', queue));
   return mayBeOthers ? request : { ...request, owner: asker.name };
 }
 

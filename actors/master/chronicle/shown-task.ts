@@ -1,4 +1,4 @@
-/** What everybody may see of a launch: neither its command nor its environment. */
+/** What Mesos' endpoints show of a launch: neither its command nor its environment. */
 import type { TaskStatus } from '../../../protocol/framework-api.ts';
 import type { TaskInfo } from '../../../protocol/task-info.ts';
 import type { TaskState } from '../../../protocol/task-states.ts';
@@ -12,7 +12,7 @@ type Description = 'labels' | 'discovery' | 'container' | 'health_check' | 'kill
 
 /** A task at one moment. */
 export interface ShownTask {
-  readonly launch: Pick<Launch, Place | 'framework' | 'role' | 'stagedAtMs' | 'checks'> & {
+  readonly launch: Pick<Launch, Place | 'framework' | 'user' | 'role' | 'stagedAtMs' | 'checks'> & {
     readonly info: Pick<TaskInfo, 'name' | 'task_id' | 'resources' | Description> & {
       readonly command?: { readonly user?: string | undefined } | undefined;
     };
@@ -46,6 +46,7 @@ export function completedOf(launch: Launch): ShownTask & { readonly characters: 
       pid: launch.pid,
       membership: launch.membership,
       container: launch.container,
+      user: launch.user,
       role: launch.role,
       stagedAtMs: launch.stagedAtMs,
       info: {

@@ -8,7 +8,7 @@ import type { BoundMet } from '../allocator/bounds.ts';
 import type { WaitingRequest } from '../allocator/contract.ts';
 import type { AgentBooks, Ledger } from '../ledger/ledger.ts';
 import { ALONE } from '../placement/gang.ts';
-import { type Lack, lacksOf, TOO_NEAR } from '../placement/reasons.ts';
+import { type Lack, lacksOf, OTHER_ACCOUNT, TOO_NEAR } from '../placement/reasons.ts';
 import { requestIdOf } from './calls.ts';
 import type { Framework } from './framework.ts';
 
@@ -126,6 +126,13 @@ export class Explain {
       ...(never && { never }),
     };
     const isShort = (test: (lack: Lack) => boolean) => seen.every((one) => one.lacks.some(test));
+    if (isShort(({ reason }) => reason.startsWith(OTHER_ACCOUNT)))
+      return {
+        why: `no agent can run tasks as the account ${request.account}`,
+        waitingFor: 'agents',
+        remedy: `an agent that runs as ${request.account}, or as root`,
+        ...common,
+      };
     if (isShort(({ reason }) => reason.startsWith('not allowed')))
       return {
         why: 'its constraints hold for no agent',

@@ -10,6 +10,9 @@ const setting: Telling = (request) => ({ target: inWords(request) });
 const ofTask: Telling = (request, answer) => frequent(request.taskId ?? answer.taskId);
 const ofName: Telling = (request) => frequent(request.name);
 
+/** Of frameworks, at either door. */
+export const AUDITED_CALLS: readonly string[] = ['SUBSCRIBE', 'TEARDOWN', 'KILL', 'SHUTDOWN'];
+
 const tellings: Readonly<Record<string, Telling>> = {
   'task.submit': (request, answer) => frequent(answer.taskId ?? request.name),
   'task.kill': ofTask,
@@ -32,8 +35,7 @@ const tellings: Readonly<Record<string, Telling>> = {
   'volume.create': ofName,
   'volume.remove': ofName,
   'framework.call': (call, answer) => {
-    if (!['SUBSCRIBE', 'TEARDOWN', 'KILL', 'SHUTDOWN'].includes(call.type as string))
-      return undefined;
+    if (!AUDITED_CALLS.includes(call.type as string)) return undefined;
     const id = (call.framework_id ?? answer.framework_id) as { value: string } | undefined;
     return frequent(`${call.type} ${id?.value ?? ''}`);
   },

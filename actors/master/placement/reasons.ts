@@ -30,6 +30,9 @@ type Wants = Pick<
 /** With this the reason begins where others of its kind keep it away. */
 export const TOO_NEAR = 'too near to others';
 
+/** And with this where the agent cannot become the account. */
+export const OTHER_ACCOUNT = 'not allowed: it runs neither as';
+
 /** For one request, agent after agent. */
 export function lacksOf(
   wants: Wants,
@@ -47,7 +50,7 @@ export function lacksOf(
       lacks.push({ reason: words, words, missing: 1 });
     }
     if (!canRunAs(agent.account, wants.account)) {
-      const words = `not allowed: it runs neither as ${wants.account} nor as root`;
+      const words = `${OTHER_ACCOUNT} ${wants.account} nor as root`;
       lacks.push({ reason: words, words, missing: 1 });
     }
     const crowded = near && constraints.crowded(agent, near);

@@ -45,10 +45,12 @@ export const sacct: SlurmCommand = {
       // A raw id is never a range: Snakemake looks for each element.
       unfolds: options.has('array') || wanted.some((word) => /^jobidraw/i.test(word)),
     });
+    const { owner } = await call.connect();
     const jobs = found
       .map(asAccounted)
       .filter(
-        (job) => isWanted(job) && (untilMs === undefined || job.task.submittedAtMs <= untilMs),
+        (job) =>
+          isWanted(job, owner) && (untilMs === undefined || job.task.submittedAtMs <= untilMs),
       );
     if (wanted.some((word) => /^reason/i.test(word))) await explainWaiting(call, jobs);
     call.print(table(jobs));

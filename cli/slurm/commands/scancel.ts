@@ -73,12 +73,15 @@ async function jobsOf(
   const hasElements = ids.some(({ elements }) => elements !== undefined);
   if (!hasElements && !options.last(...FILTERS))
     return [...tasks.values()].map((task) => new Job(task));
+  const { owner } = await call.connect();
+  // As in Slurm a filter passes over the jobs of others, unless they are named.
+  const areOthersNamed = operands.length > 0 || options.last('user');
   const jobs = (
     await findJobs(call, {
       ...(operands.length > 0 && { ids }),
       names: options.list('name', 'jobname'),
     })
-  ).filter(isWanted);
+  ).filter((job) => isWanted(job, owner) && (areOthersNamed || !job.task.withheld));
   if (hasElements || options.last('state', 'nodelist')) return jobs;
   // An array is ended as a whole, by one request.
   const meant = await tasksByNumber(

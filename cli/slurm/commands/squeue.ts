@@ -116,8 +116,9 @@ async function show(call: Call, options: Options, operands: readonly string[]): 
   });
   if (ids?.length === 1 && found.length === 0 && (await tasksByNumber(call, ids)).size === 0)
     refuse('Invalid job id specified');
+  const { owner } = await call.connect();
   const jobs = found.filter(
-    (job) => isWanted(job) && (!options.has('start') || job.state === 'PENDING'),
+    (job) => isWanted(job, owner) && (!options.has('start') || job.state === 'PENDING'),
   );
   if (fieldsIn(format).some(([, name]) => name.startsWith('Reason')))
     await explainWaiting(call, jobs);

@@ -2,6 +2,7 @@
 
 import { expect, test } from 'vitest';
 import { Snapshot } from '../../../actors/master/doors/http/views/snapshot.ts';
+import { localAsker } from '../../../actors/master/testing/local-alone.ts';
 import { limits } from '../../../protocol/limits.ts';
 import { decodeMessage, PROTOBUF_TYPE } from '../../../protocol/mesos/codec.ts';
 import { fromJson } from '../../../protocol/mesos/json-reader.ts';
@@ -157,7 +158,7 @@ test('a snapshot shows tasks as they were at its first step', () => {
   const { cluster, agent_id } = operated();
   const web = new HttpFramework(cluster, 'web');
   web.accept(web.offers, launch(task('a', { agent_id }, { command: { value: 'sleep 2' } })));
-  const steps = Snapshot.take((cluster.leader.process.actor as Json).term.kernel);
+  const steps = Snapshot.take((cluster.leader.process.actor as Json).term.kernel, localAsker);
   let step = steps.next();
   web.run(3_000);
   while (!step.done) step = steps.next();

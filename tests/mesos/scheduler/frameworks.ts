@@ -98,18 +98,30 @@ export abstract class Framework {
 export class HttpFramework extends Framework {
   stream!: Answer;
   private readonly constraints: Json;
+  private readonly headers: Readonly<Record<string, string>>;
   private taken = 0;
 
-  constructor(cluster: VirtualCluster, name: string, info: object = {}, constraints?: Json) {
+  constructor(
+    cluster: VirtualCluster,
+    name: string,
+    info: object = {},
+    constraints?: Json,
+    headers = {},
+  ) {
     super(cluster, name, info);
     this.constraints = constraints;
+    this.headers = { 'Content-Type': 'application/json', ...headers };
     this.subscribe();
     this.run(500);
   }
 
   subscribe(): void {
     const subscribe = { framework_info: this.info, offer_constraints: this.constraints };
-    this.stream = this.cluster.ask({ path, body: this.bodyOf('SUBSCRIBE', subscribe) });
+    this.stream = this.cluster.ask({
+      path,
+      body: this.bodyOf('SUBSCRIBE', subscribe),
+      headers: this.headers,
+    });
     this.taken = 0;
   }
 
@@ -126,7 +138,7 @@ export class HttpFramework extends Framework {
     return this.cluster.ask({
       path,
       body,
-      headers: { 'Content-Type': contentType, 'Mesos-Stream-Id': streamId },
+      headers: { ...this.headers, 'Content-Type': contentType, 'Mesos-Stream-Id': streamId },
     });
   }
 

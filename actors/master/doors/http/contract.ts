@@ -1,6 +1,7 @@
 /** What the parts of a master's HTTP door get, and what they give. */
-import type { Ports } from '../../../actor.ts';
-import type { Handler } from '../../../http/routes.ts';
+import type { HttpReply, Ports } from '../../../actor.ts';
+import type { Asker } from '../../../asker.ts';
+import type { RoutedRequest } from '../../../http/routes.ts';
 import type { MasterOptions } from '../../options.ts';
 import type { Term } from '../../term.ts';
 
@@ -18,6 +19,10 @@ export interface LeaderContext extends MasterContext {
   readonly term: Term;
 }
 
+export interface AskedContext extends LeaderContext {
+  readonly asker: Asker;
+}
+
 /** Paths that only the leader answers; other masters redirect there. */
 export interface LeaderPart {
   readonly paths: readonly string[];
@@ -30,7 +35,7 @@ export interface OpenedPart {
    * An answer leaves when all that was changed before it is decided (writes.ts), and is 503 if the leadership ends
    * first. A stream begins and writes at once, so its events go through `writes.afterwards`; it ends with the leadership.
    */
-  readonly handle: Handler;
+  handle(request: RoutedRequest, reply: HttpReply, asker: Asker): void;
   /** The leadership is over: for timers. */
   end?(): void;
 }

@@ -48,7 +48,7 @@ export class HttpDoor {
         ...{ path: '/redirect', isExact: true, isOpen: true },
         handle: (request, reply) => reply(this.redirect(request, '')),
       },
-      ...ownRoutes(context),
+      ...ownRoutes(context, (owner) => this.logins.isOperator(owner)),
       ...leaderParts.flatMap((part) =>
         part.paths.map((path): Route => ({ path, handle: this.receive.bind(this, part) })),
       ),

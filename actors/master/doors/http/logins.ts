@@ -42,6 +42,10 @@ export class MasterLogins implements HttpLogins {
     else this.afterFirstRead(judge);
   }
 
+  isOperator(owner: string): boolean {
+    return owner === LOCAL_USER || this.users?.get(owner)?.isOperator === true;
+  }
+
   private afterFirstRead(judge: () => void): void {
     const answer = () => {
       timer.cancel();

@@ -5,6 +5,7 @@ import { textAnswer } from '../../../http/answers.ts';
 import type { RoutedRequest } from '../../../http/routes.ts';
 import { handleOrRefuse } from '../../../http/server.ts';
 import type { LeaderContext, LeaderPart, OpenedPart } from './contract.ts';
+import { placeOf } from './judging.ts';
 
 const nothing = () => undefined;
 const endedStream: HttpStream = { waitingBytes: 0, write: nothing, end: nothing, cutOff: nothing };
@@ -24,10 +25,17 @@ export class TermDoor {
       reply(textAnswer(503, 'Too many requests wait for an answer: ask again later'));
       return;
     }
+    const { people } = this.context.term.kernel;
+    // He may have been removed while the request waited.
+    if (!people.has(request.owner)) {
+      reply(textAnswer(403, `${request.owner} is no user of this cluster any more`));
+      return;
+    }
+    const asker = people.askerOf(request.owner, placeOf(request));
     const opened = this.parts.get(part) ?? part.open(this.context);
     this.parts.set(part, opened);
     this.unanswered.add(reply);
-    handleOrRefuse((...asked) => opened.handle(...asked), request, this.behindWrites(reply));
+    handleOrRefuse((...asked) => opened.handle(...asked, asker), request, this.behindWrites(reply));
   }
 
   /** Everything that it has taken is answered. */

@@ -4,6 +4,7 @@ import { excerpt, parseJson } from '../../../../../protocol/mesos/json-syntax.ts
 import { writeJson } from '../../../../../protocol/mesos/json-writer.ts';
 import type { Mesos, MessageName } from '../../../../../protocol/mesos/messages.ts';
 import type { HttpAnswer } from '../../../../actor.ts';
+import type { Asker } from '../../../../asker.ts';
 import { jsonAnswer, writtenJsonAnswer } from '../../../../http/answers.ts';
 import type { RoutedRequest } from '../../../../http/routes.ts';
 import type { Kernel } from '../../../kernel.ts';
@@ -19,16 +20,18 @@ import { createVolumes, destroyVolumes, reserve, unreserve } from '../operator/r
 import { removeQuota, setQuota, updateWeights } from '../operator/roles.ts';
 import { quotaView, weightsView } from '../views/roles.ts';
 
-type Endpoint = (kernel: Kernel, request: RoutedRequest) => HttpAnswer;
+type Endpoint = (kernel: Kernel, request: RoutedRequest, asker: Asker) => HttpAnswer;
 
-/** By path and method. */
+/** By path and method. GET only shows. */
 export const changes: Readonly<Record<string, Readonly<Record<string, Endpoint>>>> = {
   '/weights': {
     GET: (kernel, request) => jsonAnswer(request, weightsView(kernel)),
     PUT: putWeights,
   },
   '/quota': { GET: showing('quota.QuotaStatus', quotaView), POST: postQuota, DELETE: deleteQuota },
-  '/teardown': { POST: (kernel, request) => tearDown(kernel, fieldOf(request, 'frameworkId')) },
+  '/teardown': {
+    POST: (kernel, request, asker) => tearDown(kernel, fieldOf(request, 'frameworkId'), asker),
+  },
   '/reserve': {
     POST: (kernel, request) => reserve(kernel, callOf(request, 'resources'), request.principal),
   },

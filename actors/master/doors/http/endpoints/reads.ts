@@ -4,7 +4,8 @@ import type { HttpReply } from '../../../../actor.ts';
 import { jsonAnswer, textAnswer, writtenJsonAnswer } from '../../../../http/answers.ts';
 import { checkTimeout, processRoutes } from '../../../../http/process.ts';
 import type { Handler, Route, RoutedRequest } from '../../../../http/routes.ts';
-import type { LeaderContext, MasterContext } from '../contract.ts';
+import type { AskedContext, MasterContext } from '../contract.ts';
+import { placeOf } from '../judging.ts';
 import { Slices } from '../slices.ts';
 import { flagsView } from '../views/flags.ts';
 import { metricsView } from '../views/metrics.ts';
@@ -18,7 +19,7 @@ type Read<Context> = readonly [
 ];
 
 /** By path. Other parameters, as those against caches, keep nobody from sharing an answer. */
-export const reads: Readonly<Record<string, Read<LeaderContext>>> = {
+export const reads: Readonly<Record<string, Read<AskedContext>>> = {
   '/state': [state],
   '/state-summary': [stateSummary],
   '/slaves': [slaves, 'slave_id'],
@@ -27,23 +28,29 @@ export const reads: Readonly<Record<string, Read<LeaderContext>>> = {
   '/roles': [({ term }) => rolesView(term.kernel)],
 };
 
-export function readerOf<Context>(context: Context, slices: Slices) {
+/** Only those of the same `sight` share an answer. */
+export function readerOf<Context>(context: Context, slices: Slices, sight = '') {
   return ([view, ...parameters]: Read<Context>, request: RoutedRequest, reply: HttpReply) => {
     const query = Object.fromEntries(parameters.map((name) => [name, request.query.get(name)]));
     function* write() {
       return yield* writeLong(yield* view(context, query));
     }
-    const key = request.route + JSON.stringify(query);
+    const key = request.route + JSON.stringify(query) + sight;
     slices.make(key, write(), (json) => reply(writtenJsonAnswer(request, json)), reply);
   };
 }
 
 /** What a master answers itself, whether it leads or not. */
-export function ownRoutes(context: MasterContext): readonly Route[] {
+export function ownRoutes(
+  context: MasterContext,
+  isOperator: (owner: string) => boolean,
+): readonly Route[] {
   const read = readerOf(context, new Slices(context.ports.clock));
   const global = (path: string, handle: Handler): Route => ({ path, isGlobal: true, handle });
   return [
-    ...processRoutes(context.ports.ownProcess),
+    ...processRoutes(context.ports.ownProcess).map((route) =>
+      route.path === '/logging/toggle' ? changedByOperators(route, context, isOperator) : route,
+    ),
     {
       path: '/metrics/snapshot',
       handle: (request, reply) => {
@@ -59,6 +66,28 @@ export function ownRoutes(context: MasterContext): readonly Route[] {
     global('/files/debug', (request, reply) => reply(jsonAnswer(request, {}))),
     ...['browse', 'read', 'download'].map((name) => global(`/files/${name}`, noFile)),
   ];
+}
+
+/** Also at a master that does not lead, which knows who is an operator, and keeps no audit. */
+function changedByOperators(
+  route: Route,
+  { servingTerm }: MasterContext,
+  isOperator: (owner: string) => boolean,
+): Route {
+  const handle: Handler = (request, reply) => {
+    const { method, owner, query } = request;
+    if (method !== 'POST') return route.handle(request, reply);
+    const refused = isOperator(owner) ? undefined : `${owner} is no operator`;
+    const deed = {
+      what: `mesos.POST ${route.path}`,
+      target: `level=${query.get('level')}`,
+      refused,
+    };
+    servingTerm()?.kernel.audit.note({ name: owner, from: placeOf(request) }, deed);
+    if (refused === undefined) route.handle(request, reply);
+    else reply(textAnswer(403, refused));
+  };
+  return { ...route, handle };
 }
 
 function* metrics(context: MasterContext): Steps<Long> {

@@ -2,7 +2,7 @@
 import { Long, type Steps } from '../../../../../protocol/mesos/long-messages.ts';
 import { MASTER_CAPABILITIES, versionInfo } from '../../../../http/version.ts';
 import { Counter } from '../../../chronicle/activity.ts';
-import type { LeaderContext } from '../contract.ts';
+import type { AskedContext } from '../contract.ts';
 import { agentInfoView, agentView, isActive } from '../views/agents.ts';
 import { flagsView } from '../views/flags.ts';
 import { masterInfoView } from '../views/master-info.ts';
@@ -17,9 +17,9 @@ import {
 
 export type Query = Readonly<Record<string, string | undefined>>;
 
-export function* state(context: LeaderContext): Steps<Long> {
-  const { term, options, startedAtMs } = context;
-  const snapshot = yield* Snapshot.withUsage(term.kernel);
+export function* state(context: AskedContext): Steps<Long> {
+  const { term, options, startedAtMs, asker } = context;
+  const snapshot = yield* Snapshot.withUsage(term.kernel, asker);
   const { agents, awaited, unreachable, frameworks, completed } = snapshot;
   const { id, pid, port, hostname } = masterInfoView(options);
   const { maintenance } = term.kernel.operators;
@@ -45,8 +45,8 @@ export function* state(context: LeaderContext): Steps<Long> {
   });
 }
 
-export function* slaves({ term }: LeaderContext, { slave_id }: Query): Steps<Long> {
-  const snapshot = yield* Snapshot.withUsage(term.kernel);
+export function* slaves({ term, asker }: AskedContext, { slave_id }: Query): Steps<Long> {
+  const snapshot = yield* Snapshot.withUsage(term.kernel, asker);
   const isMeant = ({ id }: { id: string }) => id === (slave_id ?? id);
   const [agents, awaited] = [snapshot.agents.filter(isMeant), snapshot.awaited.filter(isMeant)];
   return new Long({
@@ -55,8 +55,8 @@ export function* slaves({ term }: LeaderContext, { slave_id }: Query): Steps<Lon
   });
 }
 
-export function* frameworks({ term }: LeaderContext, { framework_id }: Query): Steps<Long> {
-  const snapshot = yield* Snapshot.withUsage(term.kernel);
+export function* frameworks({ term, asker }: AskedContext, { framework_id }: Query): Steps<Long> {
+  const snapshot = yield* Snapshot.withUsage(term.kernel, asker);
   const isMeant = ({ framework: { id } }: ShownFramework) => id === (framework_id ?? id);
   return new Long({
     frameworks: snapshot.frameworks.values().filter(isMeant).map(oldFramework),
@@ -88,8 +88,8 @@ class Summaries {
   }
 }
 
-export function* stateSummary({ term, options }: LeaderContext): Steps<Long> {
-  const snapshot = yield* Snapshot.withUsage(term.kernel);
+export function* stateSummary({ term, options, asker }: AskedContext): Steps<Long> {
+  const snapshot = yield* Snapshot.withUsage(term.kernel, asker);
   const [ofAgents, ofFrameworks] = [new Summaries(), new Summaries()];
   for (const shown of snapshot.frameworks)
     for (const { launch, state } of shown.allTasks()) {

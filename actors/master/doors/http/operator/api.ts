@@ -5,6 +5,8 @@ import { Long, type Steps, writeLong } from '../../../../../protocol/mesos/long-
 import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
 import { shapeOf } from '../../../../../protocol/mesos/shapes.ts';
 import type { HttpAnswer, HttpReply } from '../../../../actor.ts';
+import type { Asker } from '../../../../asker.ts';
+import { demand } from '../../../../asker.ts';
 import { emptyAnswer, statusAnswer, textAnswer } from '../../../../http/answers.ts';
 import {
   acceptedType,
@@ -15,7 +17,9 @@ import {
 } from '../../../../http/calls.ts';
 import type { RoutedRequest } from '../../../../http/routes.ts';
 import { versionInfo } from '../../../../http/version.ts';
+import type { Audit } from '../../../people/audit.ts';
 import type { LeaderContext } from '../contract.ts';
+import { audited } from '../judging.ts';
 import { formProblem } from '../scheduler/resource-problems.ts';
 import type { Slices } from '../slices.ts';
 import { flagsView } from '../views/flags.ts';
@@ -31,6 +35,7 @@ import {
   stateView,
   tasksView,
 } from '../views/state.ts';
+import { sightOf } from '../views/withheld.ts';
 import { OperatorEvents } from './events.ts';
 import {
   maintenanceStatus,
@@ -59,27 +64,34 @@ import { removeQuota, setQuota, updateQuota, updateWeights } from './roles.ts';
 type Call = Required<Mesos<'master.Call'>>;
 type Read = Extract<Call['type'], `GET_${string}`>;
 type Reads = {
-  readonly [Type in Read]: () => Mesos<'master.Response'>[Lowercase<Type>] | Steps<Long>;
+  readonly [Type in Read]: (
+    asker: Asker,
+  ) => Mesos<'master.Response'>[Lowercase<Type>] | Steps<Long>;
 };
 type Others = Record<
   Exclude<Call['type'], Read | 'SUBSCRIBE'>,
-  (call: Call, principal: string | undefined) => HttpAnswer
+  (call: Call, principal: string | undefined, asker: Asker) => HttpAnswer
 >;
+
+/** Of the others. Whose framework it is decides about TEARDOWN; the rest is for operators. */
+const CHANGE_NOTHING: readonly Call['type'][] = ['UNKNOWN', 'LIST_FILES', 'READ_FILE'];
 
 export class OperatorApi {
   readonly events: OperatorEvents;
+  private readonly audit: Audit;
   private readonly slices: Slices;
   private readonly reads: Reads;
   private readonly others: Others;
 
   constructor(context: LeaderContext, slices: Slices) {
+    this.audit = context.term.kernel.audit;
     this.slices = slices;
     this.events = new OperatorEvents(context.term.kernel, slices);
     this.reads = readsOf(context);
     this.others = othersOf(context);
   }
 
-  handle(request: RoutedRequest, reply: HttpReply): void {
+  handle(request: RoutedRequest, reply: HttpReply, asker: Asker): void {
     const call = readCall('master.Call', request, reply);
     if (call === undefined) return;
     const problem = problemOf(call);
@@ -90,20 +102,36 @@ export class OperatorApi {
     const mediaType = acceptedType(request, reply);
     if (mediaType === undefined) return;
     const type = call.type!;
-    if (type === 'SUBSCRIBE') this.events.subscribe(mediaType, reply);
-    else if (isRead(type)) this.read(type, mediaType, reply);
-    else reply(this.others[type](call as Call, request.principal));
+    if (type === 'SUBSCRIBE') this.events.subscribe(mediaType, reply, asker);
+    else if (isRead(type)) this.read(type, mediaType, reply, asker);
+    else reply(this.change(type, call as Call, request.principal, asker));
   }
 
-  private read(type: Read, mediaType: MediaType, reply: HttpReply): void {
-    const [field, found] = [type.toLowerCase(), this.reads[type]()];
+  private change(
+    type: keyof Others,
+    call: Call,
+    principal: string | undefined,
+    asker: Asker,
+  ): HttpAnswer {
+    const carryOut = () => this.others[type](call, principal, asker);
+    if (CHANGE_NOTHING.includes(type)) return carryOut();
+    const target = JSON.stringify(call[type.toLowerCase() as keyof Call]) ?? '';
+    const deed = { what: `mesos.${type}`, target, isFrequent: type === 'TEARDOWN' };
+    return audited(this.audit, asker, deed, () => {
+      if (type !== 'TEARDOWN') demand(asker, 'operate');
+      return carryOut();
+    });
+  }
+
+  private read(type: Read, mediaType: MediaType, reply: HttpReply, asker: Asker): void {
+    const [field, found] = [type.toLowerCase(), this.reads[type](asker)];
     function* write(steps: Steps<Long>): Steps<HttpAnswer> {
       const message = new Long({ type, [field]: yield* steps });
       const body = yield* writeLong(message, 'master.Response', mediaType);
       return { status: 200, contentType: mediaType, body };
     }
     if (found !== undefined && 'next' in found)
-      this.slices.make(`${type} ${mediaType}`, write(found), reply, reply);
+      this.slices.make(`${type} ${mediaType} ${sightOf(asker)}`, write(found), reply, reply);
     else reply(messageAnswer('master.Response', { type, [field]: found }, mediaType));
   }
 }
@@ -137,12 +165,12 @@ function readsOf(context: LeaderContext): Reads {
     *GET_METRICS() {
       return new Long({ metrics: (yield* metricsView(context)).map(pair) });
     },
-    GET_STATE: () => ofSnapshot(kernel, stateView),
-    GET_AGENTS: () => ofSnapshot(kernel, agentsView),
-    GET_FRAMEWORKS: () => ofSnapshot(kernel, frameworksView),
-    GET_EXECUTORS: () => ofSnapshot(kernel, executorsView),
-    GET_OPERATIONS: () => ofSnapshot(kernel, operationsView),
-    GET_TASKS: () => ofSnapshot(kernel, tasksView),
+    GET_STATE: (asker) => ofSnapshot(kernel, asker, stateView),
+    GET_AGENTS: (asker) => ofSnapshot(kernel, asker, agentsView),
+    GET_FRAMEWORKS: (asker) => ofSnapshot(kernel, asker, frameworksView),
+    GET_EXECUTORS: (asker) => ofSnapshot(kernel, asker, executorsView),
+    GET_OPERATIONS: (asker) => ofSnapshot(kernel, asker, operationsView),
+    GET_TASKS: (asker) => ofSnapshot(kernel, asker, tasksView),
     GET_ROLES: () => rolesView(kernel, roleMessage),
     GET_WEIGHTS: () => {
       const weight_infos = weightsView(kernel);
@@ -182,6 +210,6 @@ function othersOf({ term: { kernel }, ports }: LeaderContext): Others {
     DEACTIVATE_AGENT: (call) => deactivateAgent(kernel, call.deactivate_agent),
     REACTIVATE_AGENT: (call) => reactivateAgent(kernel, call.reactivate_agent),
     MARK_AGENT_GONE: (call) => markAgentGone(kernel, call.mark_agent_gone),
-    TEARDOWN: (call) => tearDown(kernel, call.teardown.framework_id.value),
+    TEARDOWN: (call, _, asker) => tearDown(kernel, call.teardown.framework_id.value, asker),
   };
 }

@@ -9,10 +9,12 @@ import {
 } from '../../../../../protocol/mesos/long-messages.ts';
 import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
 import type { HttpReply, Timer } from '../../../../actor.ts';
+import type { Asker } from '../../../../asker.ts';
 import { encodeRecord, openRecords, type RecordStream } from '../../../../http/records.ts';
 import type { News } from '../../../chronicle/chronicle.ts';
 import { shownOf } from '../../../chronicle/shown-task.ts';
 import type { Kernel } from '../../../kernel.ts';
+import type { Launch } from '../../../launches/launch.ts';
 import type { Slices } from '../slices.ts';
 import { agentView, timeOf } from '../views/agents.ts';
 import { frameworkInfoView, frameworkView } from '../views/frameworks.ts';
@@ -20,6 +22,7 @@ import type { RegisteredAgent } from '../views/snapshot.ts';
 import { ofSnapshot, stateView } from '../views/state.ts';
 import { statusViews, taskView } from '../views/tasks.ts';
 import { Usage } from '../views/usage.ts';
+import { mayLookInto, sightOf, withheld } from '../views/withheld.ts';
 
 const HEARTBEAT_SECONDS = 15;
 
@@ -27,11 +30,13 @@ type Stream = RecordStream<'master.Event'>;
 
 /** SUBSCRIBED, and the events between its moment and the time when it was written. */
 interface Beginning {
+  readonly asker: Asker;
   readonly mediaType: MediaType;
   readonly records: Uint8Array[];
 }
 
 interface Subscriber {
+  readonly asker: Asker;
   readonly mediaType: MediaType;
   /** Once all of its beginning is decided. */
   stream?: Stream;
@@ -50,20 +55,25 @@ export class OperatorEvents {
     this.slices = slices;
   }
 
-  subscribe(mediaType: MediaType, reply: HttpReply): void {
-    const admit = (beginning: Beginning) => this.admit(beginning, reply);
-    this.slices.make(`SUBSCRIBE ${mediaType}`, this.begin(mediaType), admit, reply);
+  subscribe(mediaType: MediaType, reply: HttpReply, asker: Asker): void {
+    const admit = (beginning: Beginning) => this.admit({ ...beginning, asker }, reply);
+    this.slices.make(
+      `SUBSCRIBE ${mediaType} ${sightOf(asker)}`,
+      this.begin(mediaType, asker),
+      admit,
+      reply,
+    );
   }
 
   end(): void {
     for (const { heartbeat } of this.subscribers) heartbeat?.cancel();
   }
 
-  private *begin(mediaType: MediaType): Steps<Beginning> {
-    const beginning: Beginning = { mediaType, records: [] };
+  private *begin(mediaType: MediaType, asker: Asker): Steps<Beginning> {
+    const beginning: Beginning = { asker, mediaType, records: [] };
     this.beginnings.add(beginning);
     this.listen();
-    const get_state = yield* ofSnapshot(this.kernel, stateView);
+    const get_state = yield* ofSnapshot(this.kernel, asker, stateView);
     const subscribed = new Long({ get_state, heartbeat_interval_seconds: HEARTBEAT_SECONDS });
     const event = new Long({ type: 'SUBSCRIBED', subscribed });
     const record = yield* longRecord(yield* writeLong(event, 'master.Event', mediaType));
@@ -75,8 +85,8 @@ export class OperatorEvents {
     return beginning;
   }
 
-  private admit({ mediaType, records }: Beginning, reply: HttpReply): void {
-    const subscriber: Subscriber = { mediaType };
+  private admit({ asker, mediaType, records }: Beginning, reply: HttpReply): void {
+    const subscriber: Subscriber = { asker, mediaType };
     this.subscribers = [...this.subscribers, subscriber];
     this.listen();
     this.kernel.writes.afterwards(() => {
@@ -84,8 +94,10 @@ export class OperatorEvents {
       subscriber.stream = openRecords(reply, { name: 'master.Event', mediaType, gone });
       for (const record of records) subscriber.stream.sendRecord(record);
       this.beat(subscriber);
-      // As in Mesos the oldest makes room: it may be one whose machine has long gone.
-      if (this.subscribers.length > limits.operatorStreams) this.drop(this.subscribers[0]!);
+      // As in Mesos the oldest makes room: it may be one whose machine has long gone. A user pushes out nobody else's.
+      if (this.subscribers.length <= limits.operatorStreams) return;
+      const own = this.subscribers.find((one) => one.asker.name === asker.name) ?? subscriber;
+      this.drop(asker.may('operate') ? this.subscribers[0]! : own);
     });
   }
 
@@ -112,28 +124,40 @@ export class OperatorEvents {
   }
 
   private tell(news: News): void {
-    const event = eventOf(this.kernel, news);
-    if (event === undefined) return;
-    const written: Partial<Record<MediaType, Uint8Array>> = {};
-    const recordIn = (mediaType: MediaType) => {
-      written[mediaType] ??= encodeRecord('master.Event', event, mediaType);
-      return written[mediaType];
+    const { kernel } = this;
+    for (const one of this.subscribers) if (!kernel.people.has(one.asker.name)) this.drop(one);
+    const written = new Map<string, Uint8Array | undefined>();
+    const recordFor = ({ asker, mediaType }: Subscriber | Beginning) => {
+      const isOpen = !('launch' in news) || mayLookInto(asker, news.launch);
+      const key = `${mediaType} ${isOpen}`;
+      if (!written.has(key)) {
+        const event = eventOf(kernel, news, isOpen);
+        written.set(key, event && encodeRecord('master.Event', event, mediaType));
+      }
+      return written.get(key);
     };
-    for (const { records, mediaType } of this.beginnings) records.push(recordIn(mediaType));
+    for (const beginning of this.beginnings) {
+      const record = recordFor(beginning);
+      if (record !== undefined) beginning.records.push(record);
+    }
     const { subscribers } = this;
-    this.kernel.writes.afterwards(() => {
-      for (const { stream, mediaType } of subscribers) stream?.sendRecord(recordIn(mediaType));
+    const records = subscribers.map(recordFor);
+    kernel.writes.afterwards(() => {
+      for (const [index, record] of records.entries())
+        if (record !== undefined) subscribers[index]!.stream?.sendRecord(record);
     });
   }
 }
 
-function eventOf(kernel: Kernel, news: News): Mesos<'master.Event'> | undefined {
+/** `isOpen`: for one who may look into the task. */
+function eventOf(kernel: Kernel, news: News, isOpen: boolean): Mesos<'master.Event'> | undefined {
   const { type } = news;
+  const shown = (launch: Launch) => (isOpen ? shownOf(launch) : withheld(shownOf(launch)));
   switch (type) {
     case 'TASK_ADDED':
-      return { type, task_added: { task: taskView(shownOf(news.launch)) } };
+      return { type, task_added: { task: taskView(shown(news.launch)) } };
     case 'TASK_UPDATED': {
-      const task = shownOf(news.launch);
+      const task = shown(news.launch);
       const status = statusViews({ ...task, history: task.history.slice(-1) })[0]!;
       const framework_id = { value: news.launch.framework.id };
       return { type, task_updated: { framework_id, status, state: status.state } };

@@ -1,7 +1,9 @@
 /** Takes agents and frameworks out of use. Each function throws BAD_REQUEST with Mesos' text. */
 import type { AgentId, FrameworkId } from '../../../../../protocol/ids.ts';
 import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
+import type { Asker } from '../../../../asker.ts';
 import { emptyAnswer, textAnswer } from '../../../../http/answers.ts';
+import { checkTeardown } from '../../../frameworks/rights.ts';
 import type { Kernel } from '../../../kernel.ts';
 import { refuse } from './refusals.ts';
 
@@ -43,12 +45,13 @@ export function markAgentGone({ agents, operators, agentKeeper }: Kernel, call: 
   return emptyAnswer(200);
 }
 
-export function tearDown({ frameworks }: Kernel, id: string) {
+export function tearDown({ frameworks }: Kernel, id: string, asker: Asker) {
   const framework = frameworks.get(id as FrameworkId);
   if (framework === undefined || framework.isTornDown)
     refuse('No framework found with specified ID');
   if (framework.isBundled)
     refuse(`Framework ${id} belongs to the cluster itself: end its tasks with 'mesozoo kill'`);
+  checkTeardown(asker, framework);
   frameworks.tearDown(framework);
   return emptyAnswer(200);
 }

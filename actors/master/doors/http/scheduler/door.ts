@@ -6,7 +6,11 @@ import type { HttpAnswer, HttpReply } from '../../../../actor.ts';
 import { emptyAnswer, statusAnswer, textAnswer } from '../../../../http/answers.ts';
 import { acceptedType, invalidCall, readCall } from '../../../../http/calls.ts';
 import type { RoutedRequest } from '../../../../http/routes.ts';
-import type { LeaderContext, LeaderPart } from '../contract.ts';
+import type { Framework } from '../../../frameworks/framework.ts';
+import { checkOwner } from '../../../frameworks/rights.ts';
+import type { Deed } from '../../../people/audit.ts';
+import { AUDITED_CALLS } from '../../../people/deeds.ts';
+import type { AskedContext, LeaderPart } from '../contract.ts';
 import { callProblem, translateCall } from './calls.ts';
 import { otherPrincipal, principalProblem, readDescription } from './description.ts';
 import { SchedulerStream } from './stream.ts';
@@ -17,10 +21,12 @@ const STREAM_ID = 'mesos-stream-id';
 
 export const schedulerApi: LeaderPart = {
   paths: ['/api/v1/scheduler'],
-  open: (context) => ({ handle: (request, reply) => receive(context, request, reply) }),
+  open: (context) => ({
+    handle: (request, reply, asker) => receive({ ...context, asker }, request, reply),
+  }),
 };
 
-function receive(context: LeaderContext, request: RoutedRequest, reply: HttpReply): void {
+function receive(context: AskedContext, request: RoutedRequest, reply: HttpReply): void {
   const call = readCall('scheduler.Call', request, reply);
   if (call === undefined) return;
   const problem = callProblem(call, request.principal);
@@ -39,7 +45,7 @@ function receive(context: LeaderContext, request: RoutedRequest, reply: HttpRepl
 }
 
 function subscribe(
-  context: LeaderContext,
+  context: AskedContext,
   subscription: Mesos<'scheduler.Call.Subscribe'>,
   request: RoutedRequest,
   reply: HttpReply,
@@ -50,28 +56,28 @@ function subscribe(
     reply(textAnswer(400, "Subscribe calls should not include the 'Mesos-Stream-Id' header"));
     return;
   }
-  const { frameworks, budgets } = context.term.kernel;
+  const { asker } = context;
+  const { frameworks, budgets, audit } = context.term.kernel;
   const stream = new SchedulerStream(context, reply, mediaType);
   try {
     budgets.admit({ type: 'SUBSCRIBE' }, undefined);
     const description = readDescription(subscription, request.principal);
     const { framework_info: info } = description;
     const known = info.id && frameworks.get(info.id.value as FrameworkId);
+    if (known && !known.isTornDown && !known.isBundled) checkOwner(asker, known);
     const problem = known && !known.isTornDown && principalProblem(known.info, info);
     // The stream tells how it goes on: SUBSCRIBED, or an ERROR where another one comes first.
     const nothing = () => undefined;
+    const told = ({ id }: Framework) => audit.note(asker, deedOf('SUBSCRIBE', id));
     if (problem) stream.refuse(problem);
     else
-      frameworks.subscribe(
-        description,
-        context.term.kernel.people.inNameOf('local'),
-        (its) => stream.of(its),
-        undefined,
-        nothing,
-        nothing,
-      );
+      frameworks.subscribe(description, asker, (its) => stream.of(its), undefined, told, nothing);
   } catch (error) {
     if (!(error instanceof MesozooError)) throw error;
+    if (error.code === 'NOT_ALLOWED') {
+      const deed = deedOf('SUBSCRIBE', subscription.framework_info.id?.value ?? '');
+      audit.note(asker, { ...deed, refused: error.message });
+    }
     // After an ERROR frameworks give up.
     if (error.code === 'TOO_MANY_REQUESTS') reply(textAnswer(503, error.message));
     else
@@ -81,14 +87,19 @@ function subscribe(
 
 /** Of the caller; or why the call is nobody's. */
 function streamOf(
-  { term }: LeaderContext,
-  { framework_id }: Call,
+  { term, asker }: AskedContext,
+  call: Call,
   { headers, principal }: RoutedRequest,
 ): SchedulerStream | HttpAnswer {
-  const framework = term.kernel.frameworks.get(framework_id!.value as FrameworkId);
+  const framework = term.kernel.frameworks.get(call.framework_id!.value as FrameworkId);
   if (framework === undefined || framework.isTornDown)
     return textAnswer(400, 'Framework cannot be found');
   const { stream, info } = framework;
+  if (framework.owner !== asker.name) {
+    const refused = `Framework ${framework.id} belongs to ${framework.owner}`;
+    term.kernel.audit.note(asker, { ...deedOf(call.type!, framework.id), refused });
+    return textAnswer(403, refused);
+  }
   if (principal !== undefined && principal !== info.principal)
     return textAnswer(400, otherPrincipal(principal, info.principal ?? ''));
   if (stream === undefined) return textAnswer(403, 'Framework is not subscribed');
@@ -105,7 +116,7 @@ function streamOf(
 }
 
 /** Carries it out. While it waited for its turn the subscription may have ended. */
-function answer(context: LeaderContext, call: Call, request: RoutedRequest): HttpAnswer {
+function answer(context: AskedContext, call: Call, request: RoutedRequest): HttpAnswer {
   const stream = streamOf(context, call, request);
   if (!(stream instanceof SchedulerStream)) return stream;
   if (call.type === 'UNKNOWN') return statusAnswer(501);
@@ -117,7 +128,14 @@ function answer(context: LeaderContext, call: Call, request: RoutedRequest): Htt
     if (ours !== undefined) kernel.calls.change(framework, ours);
   } catch (error) {
     if (!(error instanceof MesozooError)) throw error;
-    return textAnswer(400, error.message);
+    return textAnswer(error.code === 'NOT_ALLOWED' ? 403 : 400, error.message);
   }
+  if (AUDITED_CALLS.includes(call.type!))
+    kernel.audit.note(context.asker, deedOf(call.type!, framework.id));
   return emptyAnswer(call.type === 'UPDATE_FRAMEWORK' ? 200 : 202);
+}
+
+/** As that of the same call over NATS. */
+function deedOf(type: string, frameworkId: string): Deed {
+  return { what: 'framework.call', target: `${type} ${frameworkId}`, isFrequent: true };
 }

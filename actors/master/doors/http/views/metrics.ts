@@ -6,6 +6,7 @@
 import type { Steps } from '../../../../../protocol/mesos/long-messages.ts';
 import { mesosRole } from '../../../../../protocol/mesos/resource-forms.ts';
 import { shapeOf } from '../../../../../protocol/mesos/shapes.ts';
+import { LOCAL_USER } from '../../../../../protocol/owners.ts';
 import { dominantShare, inUnits } from '../../../../../protocol/resources/quantities.ts';
 import { scalarNames } from '../../../../../protocol/resources/resources.ts';
 import { systemMetrics } from '../../../../http/process.ts';
@@ -37,7 +38,7 @@ const stateOf = (word: string) => `TASK_${word.toUpperCase()}`;
 
 export function* metricsView({ ports, startedAtMs, servingTerm }: MasterContext): Steps<Metrics> {
   const kernel = servingTerm()?.kernel;
-  const snapshot = kernel && (yield* Snapshot.take(kernel));
+  const snapshot = kernel && (yield* Snapshot.take(kernel, kernel.people.inNameOf(LOCAL_USER)));
   const chronicle = kernel?.chronicle ?? new Chronicle();
   const [sum, active] = [new Activity(), new Counter()];
   const parts: Metrics[] = [];

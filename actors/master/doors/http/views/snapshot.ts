@@ -6,6 +6,7 @@ import type { Offer as OfferMessage } from '../../../../../protocol/framework-ap
 import type { AgentId } from '../../../../../protocol/ids.ts';
 import type { Steps } from '../../../../../protocol/mesos/long-messages.ts';
 import type { AgentInfo } from '../../../../../protocol/orders.ts';
+import type { Asker } from '../../../../asker.ts';
 import type { Agent } from '../../../agents/agents.ts';
 import { type ShownTask, shownOf } from '../../../chronicle/shown-task.ts';
 import type { Framework } from '../../../frameworks/framework.ts';
@@ -13,6 +14,7 @@ import type { Kernel } from '../../../kernel.ts';
 import type { Launch } from '../../../launches/launch.ts';
 import type { Holding } from '../../../ledger/ledger.ts';
 import { Usage } from './usage.ts';
+import { executorFor, taskFor } from './withheld.ts';
 
 const LAUNCHES_A_STEP = 64;
 
@@ -29,10 +31,15 @@ export class ShownFramework {
   readonly usage = new Usage();
   /** Tasks and executors. */
   readonly launches: readonly Launch[];
+  private readonly asker: Asker;
 
-  constructor(framework: Framework) {
+  constructor(framework: Framework, asker: Asker) {
     this.framework = framework;
-    this.completed = framework.activity.completed.slice();
+    this.asker = asker;
+    const { completed } = framework.activity;
+    this.completed = asker.may('manage')
+      ? completed.slice()
+      : completed.map((task) => taskFor(asker, task));
     const launches = [...framework.launches.values()];
     for (const ofAgent of framework.executors.values()) launches.push(...ofAgent.values());
     this.launches = launches;
@@ -42,10 +49,10 @@ export class ShownFramework {
     let count = 0;
     for (const launch of this.launches) {
       if (++count % LAUNCHES_A_STEP === 0) yield;
-      const task = changed.get(launch) ?? shownOf(launch);
+      const task = taskFor(this.asker, changed.get(launch) ?? shownOf(launch));
       const isReached = task.state !== 'TASK_UNREACHABLE';
       if (launch.executor === undefined) (isReached ? this.tasks : this.unreachable).push(task);
-      else if (isReached) this.executors.push(launch);
+      else if (isReached) this.executors.push(executorFor(this.asker, launch));
     }
   }
 
@@ -64,9 +71,9 @@ export class Snapshot {
   readonly completed: ShownFramework[] = [];
   private readonly byAgent = new Map<AgentId, Usage>();
 
-  /** Its moment is that of the first step. */
-  static *take(kernel: Kernel): Steps<Snapshot> {
-    const [snapshot, changed] = [new Snapshot(kernel), new Map<Launch, ShownTask>()];
+  /** Its moment is that of the first step. It has what `asker` may see. */
+  static *take(kernel: Kernel, asker: Asker): Steps<Snapshot> {
+    const [snapshot, changed] = [new Snapshot(kernel, asker), new Map<Launch, ShownTask>()];
     kernel.chronicle.moments.add(changed);
     for (const shown of snapshot.frameworks) {
       yield;
@@ -77,11 +84,11 @@ export class Snapshot {
   }
 
   /** With offers, and sums of resources. */
-  static *withUsage(kernel: Kernel): Steps<Snapshot> {
-    return yield* (yield* Snapshot.take(kernel)).addUp();
+  static *withUsage(kernel: Kernel, asker: Asker): Steps<Snapshot> {
+    return yield* (yield* Snapshot.take(kernel, asker)).addUp();
   }
 
-  private constructor(kernel: Kernel) {
+  private constructor(kernel: Kernel, asker: Asker) {
     this.kernel = kernel;
     for (const agent of kernel.agents.all())
       if (isRegistered(agent)) this.agents.push(agent);
@@ -91,7 +98,7 @@ export class Snapshot {
     for (const framework of all)
       if (framework.registeredAtMs !== undefined)
         (framework.isTornDown ? this.completed : this.frameworks).push(
-          new ShownFramework(framework),
+          new ShownFramework(framework, asker),
         );
   }
 

@@ -1,6 +1,7 @@
 /** The long answers of the operator's API. */
 import { Long, type Steps } from '../../../../../protocol/mesos/long-messages.ts';
 import { portsFirst } from '../../../../../protocol/mesos/resource-forms.ts';
+import type { Asker } from '../../../../asker.ts';
 import type { Kernel } from '../../../kernel.ts';
 import { agentInfoView, agentView } from './agents.ts';
 import { frameworkView } from './frameworks.ts';
@@ -9,8 +10,12 @@ import { type ShownFramework, Snapshot } from './snapshot.ts';
 import { executorView, taskView } from './tasks.ts';
 
 /** The snapshot is taken in the first step. */
-export function* ofSnapshot(kernel: Kernel, view: (snapshot: Snapshot) => Long): Steps<Long> {
-  return view(yield* Snapshot.withUsage(kernel));
+export function* ofSnapshot(
+  kernel: Kernel,
+  asker: Asker,
+  view: (snapshot: Snapshot) => Long,
+): Steps<Long> {
+  return view(yield* Snapshot.withUsage(kernel, asker));
 }
 
 export function stateView(snapshot: Snapshot): Long {

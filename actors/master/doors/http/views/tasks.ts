@@ -3,16 +3,20 @@ import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
 import { resourcesInForm } from '../../../../../protocol/mesos/resource-forms.ts';
 import { executorSettings, taskSettings } from '../../../../../protocol/mesos/shown-settings.ts';
 import { statusInForm } from '../../../../../protocol/mesos/status-form.ts';
+import { LOCAL_USER } from '../../../../../protocol/owners.ts';
 import { containerStatusOf } from '../../../../container-status.ts';
 import type { ShownTask } from '../../../chronicle/shown-task.ts';
-import type { Launch } from '../../../launches/launch.ts';
+import { type Launch, ownerOf } from '../../../launches/launch.ts';
 
 export function taskView(task: ShownTask): Mesos<'Task'> {
   const { info, framework, membership, agentId, role } = task.launch;
   const statuses = statusViews(task);
   const told = statuses.findLast(({ uuid }) => uuid !== undefined);
+  const owner = ownerOf(task.launch);
   return {
     ...taskSettings(info, framework.isBundled),
+    // Mesos has no other field that could say whose it is.
+    ...(owner !== LOCAL_USER && { user: info.command?.user ?? owner }),
     framework_id: { value: framework.id },
     executor_id: membership && { value: membership.executorId },
     agent_id: { value: agentId },

@@ -1,0 +1,137 @@
+/** Two users with the command line, on real processes: as root each has an account that every Debian has. */
+import {
+  chmodSync,
+  chownSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import type { Connection } from '../../cli/connection.ts';
+import type { TaskReplies } from '../../protocol/task-api.ts';
+import { commandsOn } from './command-run.ts';
+import { startCluster, type TestCluster } from './harness.ts';
+
+const isRoot = process.getuid?.() === 0;
+const DAEMON = 1;
+let cluster: TestCluster;
+let folder: string;
+const users: Record<string, Connection> = {};
+
+/** Exit code and output. */
+const commands = Object.fromEntries(
+  ['daemon', 'nobody', 'ghost'].map((name) => {
+    const { mesozoo } = commandsOn(() =>
+      cluster.natsUrl.replace('//', `//${name}:${users[name]!.login!.password}@`),
+    );
+    const run = async (...args: string[]) => {
+      const started = mesozoo('ignore', ...args);
+      return { code: await started.exit, output: started.output };
+    };
+    return [name, run];
+  }),
+);
+const [daemon, nobody, ghost] = [commands.daemon!, commands.nobody!, commands.ghost!];
+
+beforeAll(async () => {
+  cluster = await startCluster({ coords: 1, masters: 1, agents: 1, people: true });
+  for (const name of Object.keys(commands)) users[name] = await cluster.connectAs(name);
+  folder = mkdtempSync(join(tmpdir(), 'mesozoo-accounts-'));
+  chmodSync(folder, 0o755);
+});
+
+afterAll(async () => {
+  await cluster?.stop();
+  rmSync(folder, { recursive: true, force: true });
+});
+
+/** In a folder that only `daemon` may enter. */
+function submitFromHome(name: string) {
+  const [cwd, cwdMark] = [join(folder, 'home'), `.mesozoo-${'a'.repeat(32)}`];
+  mkdirSync(cwd, { mode: 0o700, recursive: true });
+  if (isRoot) chownSync(cwd, DAEMON, DAEMON);
+  writeFileSync(join(cwd, cwdMark), '');
+  const { ask, subjects } = users[name]!;
+  const request = { name: 'home', command: 'id -un', cwd, cwdMark, output: { stdout: 'out' } };
+  return ask<TaskReplies['submit']>(subjects.task('submit'), request);
+}
+
+it('a task is refused with the reason where the agent cannot become its owner', async () => {
+  const why = isRoot ? /"ghost" does not exist/ : /only an agent that runs as root/;
+  await expect(submitFromHome('ghost')).rejects.toThrow(why);
+  await ghost('submit', '--no-cwd', '--detach', '--name', 'nowhere', '--', 'true');
+  await expect
+    .poll(async () => (await ghost('explain', 'nowhere')).output)
+    .toMatch(isRoot ? why : /no agent can run tasks as the account ghost/);
+});
+
+it.runIf(isRoot)('each runs as his account, and cannot reach what the other runs', async () => {
+  const script = 'umask 022; echo private > note; pwd; id -un; sleep 600';
+  await daemon('submit', '--no-cwd', '--detach', '--name', 'job', '--', 'sh', '-c', script);
+  await expect.poll(async () => (await daemon('logs', 'job')).output).toMatch(/\ndaemon\n/);
+  const sandbox = (await daemon('logs', 'job')).output.split('\n')[0]!;
+  const [ps, ...refused] = await Promise.all([
+    nobody('ps', '--user', 'daemon'),
+    nobody('logs', 'job'),
+    nobody('exec', 'job', '--', 'id'),
+    nobody('cp', 'job:note', join(folder, 'stolen')),
+    nobody('kill', 'job'),
+  ]);
+  expect(ps!.output).toMatch(/job +daemon +\S*RUNNING/);
+  for (const { code, output } of refused)
+    expect([code !== 0, output]).toEqual([true, expect.stringMatching(/belongs to daemon/)]);
+  const prying = `id -un; cat ${sandbox}/note ${sandbox}/stdout`;
+  const { output } = await nobody('submit', '--no-cwd', '--name', 'job', '--', 'sh', '-c', prying);
+  expect(output).toMatch(/nobody\n/);
+  expect(output).not.toMatch(/private|daemon\n/);
+  expect((await daemon('exec', 'job', '--', 'id', '-un')).output).toBe('daemon\n');
+  expect((await daemon('kill', 'job')).code).toBe(0);
+});
+
+it.runIf(isRoot)(
+  "folders are looked at, and files written and read, with the owner's rights",
+  async () => {
+    await expect(submitFromHome('nobody')).rejects.toMatchObject({ code: 'NO_FOLDER' });
+    await submitFromHome('daemon');
+    expect((await daemon('wait', 'home')).code).toBe(0);
+    expect(statSync(join(folder, 'home/out')).uid).toBe(DAEMON);
+
+    writeFileSync(join(folder, 'of-root'), 'private', { mode: 0o600 });
+    await nobody('submit', '--cwd', folder, '--name', 'near', '--', 'true');
+    const [copy, written, logs] = [
+      await nobody('cp', 'near:of-root', join(folder, 'stolen')),
+      await nobody('submit', '--cwd', folder, '--name', 'over', '-o', 'of-root', '--', 'true'),
+      await nobody('logs', 'over'),
+    ];
+    expect([copy.code === 0, written.code === 0]).toEqual([false, false]);
+    expect(logs.output).not.toContain('private');
+    expect([existsSync(join(folder, 'stolen')), statSync(join(folder, 'of-root')).size]).toEqual([
+      false,
+      7,
+    ]);
+  },
+);
+
+it.runIf(isRoot)('each has a volume of the same name for himself', async () => {
+  const note = 'id -un >> "$MESOZOO_VOLUME_DATA/who"; cat "$MESOZOO_VOLUME_DATA/who"';
+  for (const name of ['daemon', 'nobody']) {
+    const { ask, subjects } = users[name]!;
+    await ask(subjects.volume('create'), { name: 'data', sizeMiB: 1 });
+    const { output } = await commands[name]!(
+      'submit',
+      '--no-cwd',
+      '--volume',
+      'data',
+      '--',
+      'sh',
+      '-c',
+      note,
+    );
+    expect(output.match(/^(daemon|nobody)$/gm)).toEqual([name]);
+  }
+});

@@ -1,0 +1,214 @@
+/** Every path and call at the master's HTTP door, by one who has no business with it, and by one without a password. */
+import { describe, expect, test } from 'vitest';
+import { shapeOf } from '../../protocol/mesos/shapes.ts';
+import type { Json, Request } from '../mesos/answer.ts';
+import { machines, reserved, schedule, volume } from '../mesos/operator/calls.ts';
+import { group, launch, task } from '../mesos/scheduler/frameworks.ts';
+import { MESSAGE, People, SECRET, thingsOfAda } from './people.ts';
+
+type Rule = 'open' | 'everybody' | 'owner' | 'operators';
+type Row = readonly [name: string, rule: Rule, request: Request];
+
+const people = new People({ master: { http: { host: '127.0.0.1', anonymous: 'none' } } });
+thingsOfAda(people);
+const web = people.framework('ada', 'web');
+const { agent_id } = web.offers[0];
+const labels = { labels: [{ key: 'note', value: SECRET }] };
+const personal = (id: string, value: string) =>
+  task(id, { agent_id }, { labels, command: { value } });
+const small = { resources: [{ name: 'cpus', type: 'SCALAR', scalar: { value: 0.1 } }] };
+web.accept(
+  web.offers,
+  launch(personal('runs', 'sleep 1000'), { ...personal('fails', SECRET), ...small }),
+  group([personal('member', 'sleep 1000')], { labels }),
+);
+
+const get = (path: string, rule: Rule = 'everybody'): Row => [path, rule, { path }];
+const change = (method: string, path: string, body: unknown = '[]'): Row => [
+  path.replace(/^\/quota.*|\?.*/, (match) => (match.startsWith('?') ? '' : '/quota')),
+  'operators',
+  { method, path, body },
+];
+const call = (type: string, rule: Rule, payload?: object): Row => [
+  type,
+  rule,
+  { path: '/api/v1', body: { type, [type.toLowerCase()]: payload } },
+];
+const typesOf = (name: 'master.Call' | 'scheduler.Call') =>
+  Object.keys(shapeOf(name).byName.get('type')!.values!);
+const none = { agent_id: { value: 'none' } };
+
+/** A new path or call needs a row here. */
+const paths: readonly Row[] = [
+  ...['/', '/help', '/health', '/version', '/redirect'].map((path) => get(path, 'open')),
+  // Sums for Prometheus, as without users.
+  get('/metrics', 'open'),
+  ...[
+    ...['/state', '/state-summary', '/slaves', '/frameworks', '/tasks', '/roles', '/flags'],
+    ...['/metrics/snapshot', '/system/stats.json', '/logging/toggle', '/whoami'],
+    ...['/files/debug', '/files/browse', '/files/read', '/files/download'],
+    ...['/weights', '/quota', '/maintenance/status', '/maintenance/schedule'],
+  ].map((path) => get(path)),
+  change('POST', '/logging/toggle?level=1&duration=1secs'),
+  change('PUT', '/weights'),
+  change('POST', '/quota'),
+  change('DELETE', '/quota/lab'),
+  ...[
+    ...['/reserve', '/unreserve', '/create-volumes', '/destroy-volumes'],
+    ...['/maintenance/schedule', '/machine/down', '/machine/up'],
+  ].map((path) => change('POST', path)),
+];
+const calls: readonly Row[] = [
+  ...typesOf('master.Call')
+    .filter((type) => type.startsWith('GET_'))
+    .map((type) => call(type, 'everybody', type === 'GET_METRICS' ? {} : undefined)),
+  call('SUBSCRIBE', 'everybody'),
+  call('UNKNOWN', 'everybody'),
+  call('LIST_FILES', 'everybody', { path: '/' }),
+  call('READ_FILE', 'everybody', { path: '/', offset: 0 }),
+  ...Object.entries({
+    SET_LOGGING_LEVEL: { level: 1, duration: { nanoseconds: 1 } },
+    UPDATE_WEIGHTS: { weight_infos: [{ role: 'lab', weight: 2 }] },
+    UPDATE_QUOTA: { quota_configs: [] },
+    SET_QUOTA: { quota_request: { role: 'a' } },
+    REMOVE_QUOTA: { role: 'a' },
+    RESERVE_RESOURCES: { ...none, resources: reserved({ cpus: 1 }) },
+    UNRESERVE_RESOURCES: { ...none, resources: reserved({ cpus: 1 }) },
+    CREATE_VOLUMES: { ...none, volumes: [volume(1)] },
+    DESTROY_VOLUMES: { ...none, volumes: [volume(1)] },
+    GROW_VOLUME: { ...none, volume: volume(1), addition: reserved({ disk: 1 })[0] },
+    SHRINK_VOLUME: { ...none, volume: volume(2), subtract: { value: 1 } },
+    START_MAINTENANCE: { machines },
+    STOP_MAINTENANCE: { machines },
+    UPDATE_MAINTENANCE_SCHEDULE: { schedule },
+    ...{ DRAIN_AGENT: none, DEACTIVATE_AGENT: none, REACTIVATE_AGENT: none, MARK_AGENT_GONE: none },
+  }).map(([type, payload]) => call(type, 'operators', payload)),
+];
+const teardowns: readonly Row[] = [
+  ['/teardown', 'owner', { path: '/teardown', body: 'frameworkId=web' }],
+  call('TEARDOWN', 'owner', { framework_id: { value: 'web' } }),
+];
+
+test('every path and every call of operators has a rule', () => {
+  const there = [...people.cluster.ask({ path: '/help' }).text.matchAll(/href="(.*?)"/g)];
+  const names = [...paths, ...calls, ...teardowns].map(([name]) => name);
+  expect(new Set([...names, '/api/v1', '/api/v1/scheduler'])).toEqual(
+    new Set([...there.map(([, path]) => path), ...typesOf('master.Call')]),
+  );
+});
+
+test('what is withheld is there for its owner and her manager, also in an answer at the same moment', () => {
+  for (const asked of [{ path: '/state' }, { path: '/tasks' }, call('GET_STATE', 'everybody')[2]]) {
+    const answers = ['ada', 'eve', 'mia'].map((who) =>
+      people.cluster.send({
+        ...asked,
+        headers: { 'Content-Type': 'application/json', ...people.authorization(who) },
+      }),
+    );
+    people.cluster.until(() => answers.every(({ isEnded }) => isEnded));
+    expect(answers.map(({ text }) => text.includes(SECRET))).toEqual([true, false, true]);
+  }
+  const { tasks } = people.http('eve', { path: '/tasks' }).json;
+  expect(new Set(tasks.map(({ user }: Json) => user))).toEqual(new Set(['ada']));
+});
+
+test('events of tasks are told to each as he may see them, and to a removed user no more', () => {
+  const streams = ['ada', 'eve'].map((who) => people.http(who, call('SUBSCRIBE', 'everybody')[2]));
+  web.run(1_000);
+  web.accept(web.offers, launch({ ...personal('later', SECRET), ...small }));
+  expect(streams.map((stream) => stream.events('TASK_ADDED').length)).toEqual([1, 1]);
+  const later = streams.map((stream) => JSON.stringify(stream.events().slice(1)));
+  expect(later.map((text) => text.includes(SECRET))).toEqual([true, false]);
+  const { password } = people.do('local', 'user.add', { name: 'tom' });
+  people.cluster.run(500);
+  const toms = people.cluster.ask({
+    ...call('SUBSCRIBE', 'everybody')[2],
+    headers: {
+      'Content-Type': 'application/json',
+      Authorization: `Basic ${btoa(`tom:${password}`)}`,
+    },
+  });
+  people.do('local', 'user.remove', { name: 'tom' });
+  web.accept(web.offers, launch({ ...personal('last', 'true'), ...small }));
+  expect(toms).toMatchObject({ status: 200, isEnded: true });
+});
+
+test.each([...paths, ...calls].filter(([, rule]) => rule !== 'operators'))(
+  '%s tells a stranger no secret',
+  (_, rule, asked) => {
+    const answer = people.http('nil', asked);
+    people.cluster.run(100);
+    expect([401, 403]).not.toContain(answer.status);
+    expect(answer.text).not.toMatch(new RegExp(`${SECRET}|${MESSAGE}`));
+    expect(people.cluster.ask(asked).status === 401).toBe(rule !== 'open');
+  },
+);
+
+test('GET changes nothing', () => {
+  const entries = () => people.do('local', 'user.audit').entries;
+  const before = entries();
+  for (const [, rule, asked] of [...paths, ...calls, ...teardowns])
+    if (rule === 'operators' || rule === 'owner') people.http('oli', { ...asked, method: 'GET' });
+  expect(entries()).toEqual(before);
+  expect(people.http('oli', { path: '/logging/toggle?level=1&duration=1secs' }).status).toBe(405);
+});
+
+describe('the scheduler API', () => {
+  const path = '/api/v1/scheduler';
+  const [id, uuid] = [{ value: 'runs' }, 'AAAAAAAAQACAAAAAAAAAAA=='];
+  const framework_info = { ...web.info, principal: undefined };
+  const payloads: Record<string, object | undefined> = {
+    ...{ UNKNOWN: undefined, TEARDOWN: undefined, REVIVE: {}, SUPPRESS: {}, REQUEST: {} },
+    ...{ ACCEPT: {}, DECLINE: {}, ACCEPT_INVERSE_OFFERS: {}, DECLINE_INVERSE_OFFERS: {} },
+    ...{ RECONCILE: {}, RECONCILE_OPERATIONS: {}, KILL: { task_id: id } },
+    SHUTDOWN: { agent_id, executor_id: id },
+    MESSAGE: { agent_id, executor_id: id, data: '' },
+    ACKNOWLEDGE: { agent_id, task_id: id, uuid },
+    ACKNOWLEDGE_OPERATION_STATUS: { agent_id, operation_id: id, uuid },
+    UPDATE_FRAMEWORK: { framework_info },
+  };
+
+  test.each(typesOf('scheduler.Call').filter((type) => type !== 'SUBSCRIBE'))(
+    "%s is its owner's alone, even for who knows its stream",
+    (type) => {
+      expect(payloads).toHaveProperty(type);
+      const headers = { 'Mesos-Stream-Id': web.stream.headers['mesos-stream-id']! };
+      const asked = { path, body: web.bodyOf(type, payloads[type]) };
+      for (const who of ['eve', 'mia', 'oli'])
+        expect(people.http(who, { ...asked, headers }).text).toBe('Framework web belongs to ada');
+      expect(people.cluster.ask(asked).status).toBe(401);
+    },
+  );
+
+  test('nobody subscribes in its place, or in a role that is not his', () => {
+    const refusalOf = (...own: Parameters<People['framework']>) =>
+      people.framework(...own).heard('ERROR')[0]?.message;
+    for (const who of ['eve', 'oli']) expect(refusalOf(who, 'web')).toMatch(/belongs to ada/);
+    expect(refusalOf('eve', 'other', { roles: ['lab', 'top'] })).toMatch(/may not submit in "top"/);
+    expect(web.stream.isEnded).toBe(false);
+    expect(people.do('local', 'user.audit', { who: 'eve', what: 'framework' }).entries).not.toEqual(
+      [],
+    );
+  });
+});
+
+test.each([...teardowns, ...[...paths, ...calls].filter(([, rule]) => rule === 'operators')])(
+  '%s is refused to strangers and to nobody',
+  (_, rule, asked) => {
+    const refused = rule === 'owner' ? ['nil', 'eve'] : ['nil', 'eve', 'ada', 'mia'];
+    for (const who of refused) expect(people.http(who, asked).status, who).toBe(403);
+    expect(people.cluster.ask(asked).status).toBe(401);
+    expect(web.stream.isEnded).toBe(false);
+    if (rule === 'operators') expect([401, 403]).not.toContain(people.http('oli', asked).status);
+  },
+);
+
+test('who manages its roles ends a framework, and the audit has that and the refusals', () => {
+  expect(people.http('mia', teardowns[1]![2]).status).toBe(200);
+  const { entries } = people.do('local', 'user.audit', { what: 'mesos.TEARDOWN' });
+  expect(entries.map(({ who, refused }: Json) => [who, refused !== undefined])).toEqual([
+    ['mia', false],
+    ['eve', true],
+    ['nil', true],
+  ]);
+});

@@ -1,0 +1,154 @@
+/** Every request at the master's door on NATS, by one who has no business with it, and by one who is nobody. */
+import { describe, expect, test, vi } from 'vitest';
+import { SimulatedConnection } from '../../simulation/network/connection.ts';
+import { CLUSTER } from '../../simulation/nodes/node.ts';
+import { MESSAGE, People, request, SECRET, thingsOfAda } from './people.ts';
+
+/** Who is refused with NOT_ALLOWED, and who is not. ada is the owner of all that is asked about. */
+const rules = {
+  everybody: { refused: [], allowed: ['nil', 'eve'] },
+  submitters: { refused: ['nil', 'mia'], allowed: ['eve'] },
+  owner: { refused: ['nil', 'eve'], allowed: ['ada', 'mia', 'oli'] },
+  ownerOrOperator: { refused: ['nil', 'eve', 'mia'], allowed: ['ada', 'oli'] },
+  ownerAlone: { refused: ['nil', 'eve', 'mia', 'oli'], allowed: ['ada'] },
+  operators: { refused: ['nil', 'eve', 'mia', 'ada'], allowed: ['oli'] },
+} as const;
+type Row = readonly [name: string, rule: keyof typeof rules, request: object];
+
+const served = vi.spyOn(SimulatedConnection.prototype, 'serve');
+const people = new People();
+const routes = served.mock.calls
+  .filter(([{ queue }]) => queue?.startsWith('leading-master'))
+  .map(([{ subject }]) => subject.slice(CLUSTER.length + 1));
+const { running, failed, waiting, array } = thingsOfAda(people);
+const all = [running, failed, waiting, array];
+const subscription = (who: string, id: string) => ({
+  type: 'SUBSCRIBE',
+  subscribe: {
+    framework_info: {
+      user: '',
+      name: id,
+      id: { value: id },
+      roles: ['lab'],
+      failover_timeout: 9999,
+      capabilities: [{ type: 'REQUESTED_OFFERS' }],
+    },
+  },
+  events: `_MZ_INBOX.user.${who}.${id}`,
+});
+const { framework_id, stream_id } = people.do('ada', 'framework.call', subscription('ada', 'fw'));
+const agentId = 'none';
+const grant = { to: 'nil', right: 'manage', role: 'elsewhere' };
+
+/** A new route needs a row here. Those that take something away come last. */
+const rows: readonly Row[] = [
+  ['framework.call', 'ownerAlone', { type: 'REVIVE', framework_id, stream_id }],
+  ['task.submit', 'submitters', request()],
+  ['task.plan', 'submitters', request()],
+  ['task.submit', 'submitters', request({ dependsOn: [waiting] })],
+  ...all.map((taskId): Row => ['task.get', 'everybody', { taskId }]),
+  ...all.map((taskId): Row => ['task.explain', 'everybody', { taskId }]),
+  ['task.list', 'everybody', {}],
+  ['task.search', 'everybody', {}],
+  ['task.wait', 'everybody', { taskIds: all, timeoutSeconds: 0 }],
+  ['task.usage', 'everybody', {}],
+  ['task.stats', 'everybody', {}],
+  ['task.history', 'everybody', {}],
+  ['task.history', 'operators', { acceptLoss: true }],
+  ...['output', 'follow', 'files', 'inputs', 'attach'].map(
+    (name): Row => [`task.${name}`, 'owner', { taskId: running }],
+  ),
+  ['task.exec', 'owner', { taskId: waiting, command: 'true' }],
+  ['task.signal', 'owner', { taskId: waiting, signal: 'SIGUSR1' }],
+  ['task.hold', 'owner', { taskId: waiting }],
+  ['task.release', 'owner', { taskId: waiting }],
+  ['task.change', 'owner', { taskId: waiting, changes: { priority: 1 } }],
+  ['task.change', 'operators', { taskId: waiting, changes: { queue: 'lab2' } }],
+  ['task.retry', 'owner', { taskId: failed }],
+  ['task.many', 'owner', { do: 'retry', array }],
+  ['task.many', 'owner', { do: 'kill', array }],
+  ['task.requeue', 'owner', { taskId: running }],
+  ['task.kill', 'owner', { taskId: running }],
+  ['cron.add', 'submitters', { schedule: '@yearly', task: request({ name: 'nightly' }) }],
+  ['cron.get', 'everybody', { name: 'nightly@ada' }],
+  ['cron.list', 'everybody', {}],
+  ['cron.pause', 'owner', { name: 'nightly@ada' }],
+  ['cron.resume', 'owner', { name: 'nightly@ada' }],
+  ['cron.remove', 'owner', { name: 'nightly@ada' }],
+  ['volume.create', 'submitters', { name: 'data', sizeMiB: 2 }],
+  ['volume.list', 'everybody', {}],
+  ['volume.remove', 'ownerOrOperator', { name: 'data@ada' }],
+  ['cluster.state', 'everybody', {}],
+  ['cluster.agents', 'everybody', {}],
+  ['metrics.get', 'everybody', {}],
+  ['cluster.drain', 'operators', { agentId }],
+  ['cluster.undrain', 'operators', { agentId }],
+  ['cluster.gone', 'operators', { agentId }],
+  ['cluster.unreserve', 'operators', { agentId, role: 'lab' }],
+  ['machine.list', 'everybody', {}],
+  ['machine.invite', 'operators', {}],
+  ['machine.leave', 'operators', { name: 'none' }],
+  ['role.list', 'everybody', {}],
+  ['role.set', 'operators', { role: 'lab', weight: 2 }],
+  ['role.remove', 'operators', { role: 'lab' }],
+  ['policy.get', 'everybody', {}],
+  ['policy.set', 'operators', { policy: 'drf' }],
+  ['user.list', 'everybody', {}],
+  ['user.get', 'everybody', { name: 'ada' }],
+  ['user.grants', 'everybody', {}],
+  ['user.password', 'ownerOrOperator', { name: 'ada' }],
+  ['user.audit', 'ownerOrOperator', { who: 'ada' }],
+  ['user.add', 'operators', { name: 'new' }],
+  ['user.grant', 'operators', grant],
+  ['user.revoke', 'operators', grant],
+  ['user.remove', 'operators', { name: 'new' }],
+];
+
+/** Of agents of joined machines: no owner's subject leads there. */
+const forNoUser = ['agent.ask.inputs'];
+
+test('every route of the master has a rule', () => {
+  expect(new Set([...rows.map(([name]) => name), ...forNoUser])).toEqual(new Set(routes));
+});
+
+test('what is withheld is there for its owner, and nowhere in the tree for others', () => {
+  const told = (name: string, asked: object) => JSON.stringify(people.do('ada', name, asked));
+  for (const taskId of all) expect(told('task.get', { taskId })).toContain(SECRET);
+  expect(told('task.explain', { taskId: waiting })).toContain(SECRET);
+  expect(told('task.explain', { taskId: failed })).toContain(MESSAGE);
+  expect(told('task.wait', { taskIds: [failed] })).toContain(MESSAGE);
+  expect(told('cron.get', { name: 'nightly' })).toContain(SECRET);
+  expect(JSON.stringify([...people.readableTree()])).not.toContain(SECRET);
+});
+
+describe.each(rows)('%s (%s) %j', (name, rule, asked) => {
+  const seen = () =>
+    ['task.list', 'cron.list', 'volume.list', 'role.list', 'policy.get', 'user.list'].map((each) =>
+      people.do('local', each),
+    );
+
+  test('is refused to strangers and to nobody, and changes nothing', () => {
+    people.cluster.run(200);
+    const before = seen();
+    expect(people.codeOf('nobody', name, asked)).toBe('AUTH_FAILED');
+    for (const who of rules[rule].refused) {
+      const { error } = people.ask(who, name, asked);
+      expect(error?.code, who).toBe('NOT_ALLOWED');
+      expect(error.message).not.toContain(SECRET);
+    }
+    expect(seen()).toEqual(before);
+  });
+
+  test('is carried out for the others, and tells strangers no secret', () => {
+    for (const who of rules[rule].allowed) {
+      const answer = people.ask(who, name, asked);
+      expect(answer.error?.code ?? 'none', who).not.toMatch(
+        /NOT_ALLOWED|AUTH_FAILED|UNKNOWN_FIELD/,
+      );
+      if (who !== 'nil' && who !== 'eve') continue;
+      // Machines are a supervisor's, and there is none.
+      if (name !== 'machine.list') expect(answer.error).toBeUndefined();
+      expect(JSON.stringify(answer)).not.toMatch(new RegExp(`${SECRET}|${MESSAGE}`));
+    }
+  });
+});
