@@ -1,6 +1,7 @@
 /** Who asks, as a door of the master has made sure. Nothing behind a door takes that from a request. */
 import { MesozooError } from '../protocol/errors.ts';
-import type { Right } from '../protocol/user-api.ts';
+import { rolesDownTo } from '../protocol/role-names.ts';
+import type { Grant, Right } from '../protocol/user-api.ts';
 
 export interface Asker {
   /** The owner of what he makes. */
@@ -9,6 +10,17 @@ export interface Asker {
   readonly from: string;
   /** As it is granted at this moment. Without `role`: for all roles. An operator may do everything. */
   may(right: Right, role?: string): boolean;
+}
+
+/** Without `role`: for all roles. */
+export function allows(grants: readonly Grant[], right: Right, role?: string): boolean {
+  return grants.some(
+    (grant) =>
+      grant.right === 'operate' ||
+      (grant.right === right &&
+        (grant.role === undefined ||
+          (role !== undefined && rolesDownTo(role).includes(grant.role)))),
+  );
 }
 
 /** Throws NOT_ALLOWED, with the command that would allow it. */

@@ -114,6 +114,9 @@ const origin = record({
 });
 export type Origin = Checked<typeof origin>;
 
+/** While the cluster has no users, an agent need not ask who somebody of its credentials file is. */
+const ofPeople = { hasUsers: optional(flag) };
+
 const fromMaster = { masterId, epoch };
 
 const orders = {
@@ -122,10 +125,11 @@ const orders = {
     pingIntervalMs: milliseconds,
     pingTimeoutMs: numberIn(1, 86_400_000),
     giveUp: list(attemptId),
+    ...ofPeople,
   },
   /** The master does not know the agent (any more): register again. */
   registerAgain: {},
-  ping: {},
+  ping: ofPeople,
   /** `info` is read with its own schema when the agent comes to run it: what it does not understand is refused by an update. */
   launch: {
     attemptId,
@@ -294,6 +298,11 @@ const agentMessages = {
   /** Of a custom executor, for its framework. */
   message: { attemptId, data: messageData },
   volumeRemoved: { volumeId },
+  /** For the audit: what somebody has done at its HTTP door. */
+  deed: {
+    ...{ who: text(256), from: text(128), attemptId },
+    what: oneOf(['LAUNCH_CONTAINER', 'KILL_CONTAINER', 'ATTACH_CONTAINER']),
+  },
   /** Of a joined machine, which has no session: what the leader is to write into its znode, beside its `info`. */
   presence: { state: text(32), available: resources },
   /** `restarts`: its attempts run on, and it is expected back. */

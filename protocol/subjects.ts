@@ -323,7 +323,8 @@ export const subjectTable: readonly SubjectRow[] = [
     publishes: ['agent'],
     listens: ['master'],
     kind: 'request',
-    description: 'What agents ask the leader, those of joined machines too.',
+    description:
+      'What agents ask the leader, those of joined machines too: `inputs` of their tasks, and whose a `login` at their HTTP port is.',
   },
 ];
 
@@ -475,7 +476,7 @@ export function subjectsOf(cluster: string, owner: string = LOCAL_USER) {
     seekLeader: (machine: string) => `${ofMachine(machine)}.seek`,
     passOn: (machine: string, subject: string) => `${ofMachine(machine)}.pass.${subject}`,
     whoLeads: () => `${cluster}.agent.all`,
-    agentAsks: (name: 'inputs' | '*') => `${cluster}.agent.ask.${name}`,
+    agentAsks: (name: 'inputs' | 'login' | '*') => `${cluster}.agent.ask.${name}`,
     machine: (name: MachineRequestName) => `${owned}.machine.${name}`,
     supervisors: (which: 'any' | 'all') => `${cluster}.supervisors.${which}`,
     secrets: () => `${cluster}.secrets.all`,

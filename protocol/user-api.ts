@@ -132,3 +132,11 @@ export interface UserReplies {
   /** The newest first. */
   audit: { readonly entries: readonly AuditEntry[]; readonly more: boolean };
 }
+
+/** Of an agent, about somebody at its HTTP port. Without a hash he has shown a password of its credentials file. */
+export const agentLoginRequest = z.strictObject({
+  name: z.string().max(256),
+  passwordSha256: z.string().length(64).optional(),
+});
+/** Without `owner` he is nobody. */
+export type AgentLoginReply = { readonly owner?: string; readonly grants?: readonly Grant[] };

@@ -9,7 +9,7 @@ import type { Status, StatusUpdates } from './status-updates.ts';
 import type { OrderedTask } from './task-process.ts';
 
 export interface AttemptRecord
-  extends Pick<OrderedTask, 'attemptId' | 'membership' | 'program' | 'origin'> {
+  extends Pick<OrderedTask, 'attemptId' | 'membership' | 'program' | 'origin' | 'owner'> {
   /** Without its data, and of its command only the words and the account. */
   readonly info: TaskInfo;
   /** The latest of each state, in order. */
@@ -55,7 +55,7 @@ export class Chronicle {
   }
 
   private recordOf({ attemptId, task }: Attempt, end?: Status): AttemptRecord {
-    const { membership, program, origin, forExecutor } = task!;
+    const { membership, program, origin, owner, forExecutor } = task!;
     const { shell, value, arguments: argv, user } = task!.info.command!;
     const command = { shell, value, arguments: argv, user };
     const info = { ...(forExecutor ?? task!.info), command, data: undefined, executor: undefined };
@@ -64,6 +64,7 @@ export class Chronicle {
       membership,
       program,
       origin,
+      owner,
       info,
       updates: this.updates.history(attemptId),
       end,

@@ -48,6 +48,8 @@ export interface RegistrationOptions {
 
 export class Registration {
   readonly lifecycle: Lifecycle<typeof agentMachine>;
+  /** As a leader has last said; undefined before one has. */
+  hasUsers: boolean | undefined;
   private readonly options: RegistrationOptions;
   private identity: AgentIdentity;
   /** On its way to the disk, or the one that is there. */
@@ -165,6 +167,7 @@ export class Registration {
   registered(order: MasterOrders['registered']): void {
     const { epoch, pingTimeoutMs, giveUp } = order;
     this.pingTimeoutMs = pingTimeoutMs;
+    this.hasUsers = order.hasUsers === true;
     if (epoch <= this.epoch) {
       this.epochStored(epoch, giveUp);
       return;
@@ -184,7 +187,8 @@ export class Registration {
     this.options.stateChanged();
   }
 
-  ping(order: MasterOrder, taken: Resources | undefined): void {
+  ping(order: MasterOrders['ping'], taken: Resources | undefined): void {
+    this.hasUsers = order.hasUsers === true;
     this.say(order.masterId, { type: 'pong', epoch: order.epoch, ...(taken && { taken }) });
     if (this.lifecycle.matches('leaving')) this.sayDraining();
   }

@@ -235,7 +235,9 @@ export class Kernel {
       },
       killLaunches: (framework) => this.calls.killAll(framework),
     });
+    const hasUsers = () => !this.people.isEmpty;
     this.liveness = new Liveness({
+      hasUsers,
       secrets: this.secrets,
       chronicle,
       clock,
@@ -258,6 +260,7 @@ export class Kernel {
     const ofUpdates = { launches, agents, life, orders, writes, chronicle, planted };
     this.updates = new StatusUpdates(ofUpdates);
     const registration = new Registration({
+      hasUsers,
       chronicle,
       clock,
       log,
@@ -311,6 +314,8 @@ export class Kernel {
       afterwards,
     });
     this.inbox = new AgentInbox({
+      people: this.people,
+      audit: this.audit,
       machines,
       chronicle,
       schedule: this.schedule,

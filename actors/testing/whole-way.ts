@@ -6,6 +6,7 @@ import { readAgentMessage, readOrder } from '../../protocol/orders.ts';
 import { inboxOfMachine } from '../../protocol/subjects.ts';
 import type { Http, HttpReply } from '../actor.ts';
 import { AgentActor, type AgentPorts } from '../agent/agent.ts';
+import type { AgentOptions } from '../agent/options.ts';
 import { throughLeader } from '../agent/presence/of-machine.ts';
 import { type FakeClock, FakeProcesses, FakeStorage } from '../agent/testing/fakes.ts';
 import type { Operation } from '../framework/sdk/scheduler.ts';
@@ -13,6 +14,7 @@ import { TestFramework } from '../framework/testing/test-framework.ts';
 import { Host } from '../host.ts';
 import { SmallCluster } from '../master/testing/small-cluster.ts';
 import { machineSecretOf } from '../seal.ts';
+import type { TaskFiles } from '../task-files.ts';
 
 export class WholeWay {
   readonly cluster = new SmallCluster();
@@ -25,16 +27,17 @@ export class WholeWay {
   readonly framework: TestFramework;
   private master = this.cluster.master('m1');
   private host!: Host<AgentPorts>;
-  private door!: Parameters<Http['listen']>[1];
+  door!: Parameters<Http['listen']>[1];
   agent!: AgentActor;
-  private readonly machine: string | undefined;
+  private readonly options: Partial<AgentOptions>;
+  private readonly files: TaskFiles | undefined;
   private starts = 0;
   private acknowledged = 0;
 
-  /** `machine`: the agent is that of a joined one. */
-  constructor(machine?: string) {
+  constructor(options: Partial<AgentOptions> = {}, files?: TaskFiles) {
     const { cluster } = this;
-    this.machine = machine;
+    this.options = options;
+    this.files = files;
     // What cannot be sent or read would be sent again for ever.
     cluster.world.meddle = ({ from, subject, payload }) => {
       if (/^(m1|agent)/.test(from) && payload.length > limits.natsPayloadBytes)
@@ -100,11 +103,13 @@ export class WholeWay {
   }
 
   private startAgent(): void {
-    const { cluster, clock, storage, processes, machine } = this;
+    const { cluster, clock, storage, processes, files, options } = this;
+    const { machine } = options;
     const own = cluster.world.ports(`agent${++this.starts}`);
     const inbox = machine && `${inboxOfMachine(machine)}.${this.starts}`;
     const ports: AgentPorts = {
       ...{ ...own, storage, processes },
+      ...(files && { files }),
       ...(machine && {
         transport: throughLeader(Object.assign(own.transport, { inbox }), 'mz', machine),
       }),
@@ -127,10 +132,11 @@ export class WholeWay {
     this.host.start((hosted) => {
       this.agent = new AgentActor(hosted, {
         ...{ cluster: 'mz', hostname: 'host', version: '0', digest: 'system:secret' },
-        ...(machine && { machine, digest: machineSecretOf('secret', machine) }),
+        ...(machine && { digest: machineSecretOf('secret', machine) }),
         total: { cpus: 8, mem: 4096, disk: 4096, gpus: 0, ports: [[31000, 31009]] },
         attributes: { docker: 'yes', sandbox: 'yes' },
         http: { host: '0.0.0.0', port: 5051 },
+        ...options,
       });
       return this.agent;
     });

@@ -20,6 +20,7 @@ import { ask, pause, startCluster, type TestCluster } from './harness.ts';
 let cluster: TestCluster;
 let far: ChildProcess;
 let farId: string;
+let farPort: number;
 let client: NatsConnection;
 let evil: NatsConnection;
 let evilSeal: Seal;
@@ -48,6 +49,7 @@ beforeAll(async () => {
     for await (const { permissionContext: what } of evil.status())
       if (what !== undefined) refused.add(`${what.operation} ${what.subject}`);
   })();
+  farPort = await freePort();
   const [program, ...args] = serverCommand('agent');
   far = spawn(program!, args, {
     stdio: 'ignore',
@@ -55,7 +57,11 @@ beforeAll(async () => {
       ...{ PATH: process.env.PATH, MESOZOO_NATS: cluster.natsUrl, MESOZOO_AGENT_SECRET: 'p_far' },
       ...{ MESOZOO_MACHINE: 'far', MESOZOO_MACHINE_SECRET: machineSecretOf(system, 'far') },
       ...{ MESOZOO_DATA: join(cluster.directory, 'far'), MESOZOO_HOSTNAME: 'far' },
-      ...{ MESOZOO_PORT: String(await freePort()), MESOZOO_TASKS_AT_STOP: 'end' },
+      ...{
+        MESOZOO_PORT: String(farPort),
+        MESOZOO_HTTP_ANONYMOUS: 'none',
+        MESOZOO_TASKS_AT_STOP: 'end',
+      },
     },
   });
   client = await cluster.client();
@@ -125,6 +131,18 @@ describe('the agent of a joined machine', { timeout: 120_000 }, () => {
     const path = `/mesozoo/agents/${farId}`;
     const data = await eventually(async () => (await ask(client, 'mz.znode.get', { path })).data);
     expect(JSON.parse(data as string)).toMatchObject({ hostname: 'far', state: 'registered' });
+  });
+
+  it('asks the leader who is at its HTTP port', async () => {
+    const { password } = await ask(client, 'mz.user.add', { name: 'ada' });
+    const stateFor = (login: string) =>
+      fetch(`http://127.0.0.1:${farPort}/state`, {
+        headers: { Authorization: `Basic ${btoa(login)}` },
+      });
+    expect((await stateFor(`ada:u_${'0'.repeat(40)}`)).status).toBe(401);
+    expect(await (await stateFor(`ada:${password}`)).json()).toMatchObject({ frameworks: [] });
+    await ask(client, 'mz.user.grant', { to: 'ada', right: 'manage' });
+    expect(await (await stateFor(`ada:${password}`)).json()).toMatchObject({ frameworks: [{}] });
   });
 });
 

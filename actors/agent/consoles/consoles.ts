@@ -74,6 +74,11 @@ export class Consoles {
     return console;
   }
 
+  /** That a container is, or is nested in. */
+  attemptOf(id: ContainerId): AttemptId | undefined {
+    return (this.nested.get(nameOf(id)) ?? this.recordOf(id))?.attemptId;
+  }
+
   runningNested(): ContainerId[] {
     return [...this.nested.values()].flatMap(({ id, console }) => (console.end ? [] : [id]));
   }
@@ -85,7 +90,7 @@ export class Consoles {
   launch(id: Required<ContainerId>, command: NestedCommand): Console | undefined {
     const { attempts, execs, ownAccount } = this.parts;
     const above = this.nested.get(nameOf(id.parent));
-    const attemptId = (above ?? this.recordOf(id.parent))?.attemptId;
+    const attemptId = this.attemptOf(id.parent);
     const attempt = attemptId && attempts.running(attemptId);
     if (!attempt || above?.console.end !== undefined) return undefined;
     const account = attempt.task!.info.command!.user ?? ownAccount;

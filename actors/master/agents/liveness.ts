@@ -31,6 +31,7 @@ export interface LivenessParts {
   readonly chronicle: Chronicle;
   readonly life: LaunchLife;
   readonly orders: Orders;
+  readonly hasUsers: () => boolean;
   readonly secrets: Pick<SecretKeeper, 'withValues'>;
   readonly executor: ExecutorName;
   readonly accountOf: (owner: string) => string | undefined;
@@ -176,7 +177,7 @@ export class Liveness {
   private ping(agent: Agent, nowMs: number): void {
     if (nowMs - agent.pingedAtMs < this.parts.timing.pingIntervalMs) return;
     agent.pingedAtMs = nowMs;
-    this.parts.orders.send(agent.id, { type: 'ping' });
+    this.parts.orders.send(agent.id, { type: 'ping', hasUsers: this.parts.hasUsers() });
   }
 
   private loseContact(agent: Agent, reason: TaskReason, why: string): void {

@@ -167,7 +167,7 @@ describe('the real agent of a joined machine', () => {
   };
 
   test('has no session, follows the leader, and is in the tree all the same', () => {
-    const way = new WholeWay('far');
+    const way = new WholeWay({ machine: 'far' });
     const { cluster } = way;
     const taskId = cluster.submit({ name: 'a', sealedEnv: { KEY: 'v' }, resources: { cpus: 3 } });
     way.framework.scheduler.suppress();
@@ -191,7 +191,7 @@ describe('the real agent of a joined machine', () => {
   });
 
   test('finds a leader whose word it has missed', () => {
-    const way = new WholeWay('far');
+    const way = new WholeWay({ machine: 'far' });
     way.cluster.world.meddle = ({ subject }) => (subject === 'mz.agent.all' ? 'lose' : 'deliver');
     way.failOver();
     expect(way.cluster.ask('cluster.agents', {}).agents).toEqual([]);

@@ -15,6 +15,8 @@ import type { Executors } from '../executors/executors.ts';
 import type { StatusUpdates } from '../launches/updates.ts';
 import type { Maintenance } from '../operators/maintenance.ts';
 import type { Schedule } from '../operators/schedule.ts';
+import type { Audit } from '../people/audit.ts';
+import type { People } from '../people/people.ts';
 import type { Folders } from '../requests/folders.ts';
 import type { OutputRelay } from '../requests/relay.ts';
 import type { Volumes } from '../volumes/volumes.ts';
@@ -31,6 +33,8 @@ export interface AgentInboxParts {
   readonly maintenance: Maintenance;
   readonly orders: Orders;
   readonly machines: Machines;
+  readonly people: Pick<People, 'has'>;
+  readonly audit: Audit;
   readonly liveness: Liveness;
   readonly registration: Registration;
   readonly updates: StatusUpdates;
@@ -126,6 +130,12 @@ function handlersOf(parts: AgentInboxParts): RegisteredHandlers {
     },
     message: (message) => parts.executors.messageFrom(message),
     volumeRemoved: ({ agentId, volumeId }) => parts.volumes.folderRemoved(agentId, volumeId),
+    deed: ({ agentId, who, from, what, attemptId }, agent) => {
+      // It is only that agent's word, and says so.
+      if (!parts.people.has(who) || !agent.attempts.has(attemptId)) return;
+      const deed = { what: `agent.${what}`, target: attemptId, isFrequent: true };
+      parts.audit.note({ name: who, from: `${from} at ${agentId}` }, deed);
+    },
     presence: (message, agent) => parts.machines.present(agent, message),
     leaving: ({ restarts }, agent) => liveness.leaves(agent, restarts),
     outputRead: (message) => relay.answered(message),

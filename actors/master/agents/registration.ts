@@ -41,6 +41,7 @@ export interface RegistrationParts {
   readonly life: LaunchLife;
   readonly updates: StatusUpdates;
   readonly orders: Orders;
+  readonly hasUsers: () => boolean;
   readonly writes: Writes;
   /** Sends what the agent's attempts still need: launches that were not heard of, kills. */
   readonly orderAgain: (agent: Agent) => void;
@@ -199,6 +200,7 @@ export class Registration {
         pingIntervalMs,
         pingTimeoutMs,
         giveUp,
+        hasUsers: this.parts.hasUsers(),
       }),
     );
   }

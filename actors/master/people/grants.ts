@@ -3,8 +3,7 @@ import { MesozooError } from '../../../protocol/errors.ts';
 import { limits } from '../../../protocol/limits.ts';
 import type { AclEntry } from '../../../protocol/operations.ts';
 import { treePaths } from '../../../protocol/paths.ts';
-import { rolesDownTo } from '../../../protocol/role-names.ts';
-import { EVERYBODY, type Grant, grantsRecord, type Right } from '../../../protocol/user-api.ts';
+import { EVERYBODY, type Grant, grantsRecord } from '../../../protocol/user-api.ts';
 import type { Logger } from '../../actor.ts';
 import type { WriteGroup } from '../../bundled.ts';
 import type { TreeReader } from '../../client/tree-reader.ts';
@@ -78,17 +77,6 @@ export class Grants {
     this.isDirty ||= left.length < this.list.length;
     this.list = left;
   }
-}
-
-/** Without `role`: for all roles. */
-export function allows(grants: readonly Grant[], right: Right, role?: string): boolean {
-  return grants.some(
-    (grant) =>
-      grant.right === 'operate' ||
-      (grant.right === right &&
-        (grant.role === undefined ||
-          (role !== undefined && rolesDownTo(role).includes(grant.role)))),
-  );
 }
 
 function isSame(one: Grant, other: Grant): boolean {

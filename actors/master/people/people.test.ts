@@ -4,11 +4,11 @@ import { encode } from '../../../protocol/codec.ts';
 import { limits } from '../../../protocol/limits.ts';
 import { originIn, originToken, textOfToken, tokenOf } from '../../../protocol/owners.ts';
 import type { AuditEntry, Grant, Right } from '../../../protocol/user-api.ts';
+import { allows } from '../../asker.ts';
 import { VirtualWorld } from '../../client/testing/virtual-world.ts';
 import { passwordSha256 } from '../../user-password.ts';
 import { type RunningMaster, SmallCluster } from '../testing/small-cluster.ts';
 import { Audit } from './audit.ts';
-import { allows } from './grants.ts';
 
 let cluster: SmallCluster;
 let master: RunningMaster;

@@ -6,6 +6,8 @@ import type { AclEntry } from '../../../protocol/operations.ts';
 import { LOCAL_USER } from '../../../protocol/owners.ts';
 import { treePaths } from '../../../protocol/paths.ts';
 import {
+  type AgentLoginReply,
+  type agentLoginRequest,
   EVERYBODY,
   type Grant,
   type Right,
@@ -16,12 +18,12 @@ import {
   type userRequests,
 } from '../../../protocol/user-api.ts';
 import type { Clock, Logger, Random } from '../../actor.ts';
-import type { Asker } from '../../asker.ts';
+import { type Asker, allows } from '../../asker.ts';
 import type { WriteGroup } from '../../bundled.ts';
 import type { TreeReader } from '../../client/tree-reader.ts';
 import { passwordOf, passwordSha256 } from '../../user-password.ts';
 import { TreeRecords } from '../tree-records.ts';
-import { allows, Grants } from './grants.ts';
+import { Grants } from './grants.ts';
 
 export interface PeopleParts {
   readonly clock: Clock;
@@ -70,6 +72,18 @@ export class People {
 
   maySubmitSomewhere(name: string): boolean {
     return name === LOCAL_USER || this.grantsOf(name).some(({ right }) => right !== 'manage');
+  }
+
+  /** Who has shown this at an agent's port; see `agentLoginRequest`. */
+  loginOf({ name, passwordSha256: proof }: z.output<typeof agentLoginRequest>): AgentLoginReply {
+    const record = this.users.get(name);
+    if (record === undefined) {
+      const ofLocal = passwordSha256(passwordOf(this.parts.digest, LOCAL_USER, ''));
+      const isLocal = proof === undefined || (name === LOCAL_USER && proof === ofLocal);
+      return isLocal ? { owner: LOCAL_USER } : {};
+    }
+    if (record.isRemoved || (proof ?? record.passwordSha256) !== record.passwordSha256) return {};
+    return { owner: name, grants: this.grantsOf(name) };
   }
 
   has(name: string): boolean {

@@ -1,13 +1,17 @@
 /** Where the leading master answers about people. */
 import type { Subjects } from '../../../protocol/subjects.ts';
-import { userRequests as requests } from '../../../protocol/user-api.ts';
+import { agentLoginRequest, userRequests as requests } from '../../../protocol/user-api.ts';
 import { demand } from '../../asker.ts';
 import type { Route } from '../../bundled.ts';
 import { forOperators, route } from '../operators/routes.ts';
 import type { Audit } from './audit.ts';
 import type { People } from './people.ts';
 
-export function routesOfPeople(people: People, audit: Audit, { user }: Subjects): readonly Route[] {
+export function routesOfPeople(
+  people: People,
+  audit: Audit,
+  { user, agentAsks }: Subjects,
+): readonly Route[] {
   return [
     ...forOperators(
       route('user.add', user('add'), requests.add, (request) => people.add(request)),
@@ -15,6 +19,12 @@ export function routesOfPeople(people: People, audit: Audit, { user }: Subjects)
       route('user.grant', user('grant'), requests.grant, (grant) => people.grant(grant)),
       route('user.revoke', user('revoke'), requests.revoke, (grant) => people.revoke(grant)),
     ),
+    {
+      ...route('agent.ask.*', agentAsks('login'), agentLoginRequest, (login) =>
+        people.loginOf(login),
+      ),
+      name: 'login-at-agent',
+    },
     route('user.list', user('list'), requests.list, (request) => people.list(request)),
     route('user.grants', user('grants'), requests.grants, () => ({ grants: people.allGrants() })),
     route('user.get', user('get'), requests.get, ({ name }, asker) =>

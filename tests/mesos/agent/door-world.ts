@@ -14,6 +14,8 @@ import { assert } from '../../../protocol/errors.ts';
 import type { AttemptId } from '../../../protocol/ids.ts';
 import { Answer, completed, type Request } from '../answer.ts';
 
+type Door = Parameters<Http['listen']>[1];
+
 export const idOf = (attemptId: string) => containerIdOf({ attemptId: attemptId as AttemptId });
 
 /** With what the network would do in the test's hands. */
@@ -26,7 +28,7 @@ class Asked extends Answer {
 
 export class DoorWorld extends AgentWorld {
   peerAddress = '127.0.0.1';
-  private door: Parameters<Http['listen']>[1] | undefined;
+  private door: Door | undefined;
 
   constructor(http: Partial<AgentOptions['http']> = {}) {
     super({ http: { host: '0.0.0.0', port: 5051, ...http }, account: { name: 'root', uid: 0 } });
@@ -47,43 +49,50 @@ export class DoorWorld extends AgentWorld {
     this.run(20);
   }
 
-  /** An upload stays open behind its body. */
   ask(request: Request): Asked {
-    const { method, path, headers, body } = completed(request);
-    const { pathname, searchParams } = new URL(path, 'http://localhost');
-    const asked: Asked = new Asked(() => {
-      if (!asked.isEnded) {
-        asked.stream?.gone();
-        asked.upload?.end(false);
-      }
-      this.run(0);
-    });
-    const upload = {
-      read: (handlers: HttpUploadHandlers) => Object.assign(asked, { upload: handlers }),
-      pause: () => Object.assign(asked, { isPaused: true }),
-      resume: () => Object.assign(asked, { isPaused: false }),
-    };
-    this.door!(
-      {
-        ...{ method, path: pathname, query: new Map(searchParams), body },
-        headers: new Map(
-          Object.entries(headers).map(([name, value]) => [name.toLowerCase(), value]),
-        ),
-        upload: headers['Content-Type'] === 'application/recordio' ? upload : undefined,
-        connection: {
-          peerAddress: this.peerAddress,
-          peerPort: 1,
-          ownAddress: '127.0.0.1',
-          ownPort: 5051,
-        },
-      },
-      replyTo(asked),
-    );
-    this.run(0);
-    asked.upload?.data(body);
-    this.run(0);
-    return asked;
+    return askDoor(this.door!, request, () => this.run(0), this.peerAddress);
   }
+}
+
+/** An upload stays open behind its body. */
+export function askDoor(
+  door: Door,
+  request: Request,
+  settle: () => void,
+  peerAddress = '127.0.0.1',
+): Asked {
+  const { method, path, headers, body } = completed(request);
+  const { pathname, searchParams } = new URL(path, 'http://localhost');
+  const asked: Asked = new Asked(() => {
+    if (!asked.isEnded) {
+      asked.stream?.gone();
+      asked.upload?.end(false);
+    }
+    settle();
+  });
+  const upload = {
+    read: (handlers: HttpUploadHandlers) => Object.assign(asked, { upload: handlers }),
+    pause: () => Object.assign(asked, { isPaused: true }),
+    resume: () => Object.assign(asked, { isPaused: false }),
+  };
+  door(
+    {
+      ...{ method, path: pathname, query: new Map(searchParams), body },
+      headers: new Map(Object.entries(headers).map(([name, value]) => [name.toLowerCase(), value])),
+      upload: headers['Content-Type'] === 'application/recordio' ? upload : undefined,
+      connection: {
+        peerAddress,
+        peerPort: 1,
+        ownAddress: '127.0.0.1',
+        ownPort: 5051,
+      },
+    },
+    replyTo(asked),
+  );
+  settle();
+  asked.upload?.data(body);
+  settle();
+  return asked;
 }
 
 function replyTo(asked: Asked): HttpReply {

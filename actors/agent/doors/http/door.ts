@@ -4,10 +4,12 @@ import { statusAnswer } from '../../../http/answers.ts';
 import type { Route } from '../../../http/routes.ts';
 import { serveHttp } from '../../../http/server.ts';
 import type { MetricFamily } from '../../../prometheus.ts';
-import type { AgentContext, AgentParts } from './contract.ts';
+import type { AgentParts, ContextOf } from './contract.ts';
 import { endpointRoutes } from './endpoints/routes.ts';
 import { executorRoute } from './executor.ts';
+import { AgentLogins } from './logins.ts';
 import { operatorRoute } from './operator/route.ts';
+import { seenBy } from './sight.ts';
 import { StreamSlots } from './stream-slots.ts';
 
 /** Undefined for an agent without HTTP. */
@@ -20,17 +22,34 @@ export function openHttpDoor(
   const context = { ...parts, started, slots: new StreamSlots() };
   const { http: settings, hostname } = context.options;
   if (http === undefined || settings === undefined) return undefined;
+  const logins = new AgentLogins(parts);
+  const contextOf: ContextOf = (request) => seenBy(context, logins.askerOf(request));
   const routes: Route[] = [
     executorRoute(context.attempts.ties.custom, settings),
     taskFilesRoute(context),
-    operatorRoute(context),
-    ...endpointRoutes(context),
+    operatorRoute(contextOf),
+    ...endpointRoutes(context, contextOf),
   ];
-  return serveHttp({ kind: 'agent', http, settings, hostname, log, routes, metrics });
+  const server = serveHttp({
+    kind: 'agent',
+    http,
+    settings,
+    hostname,
+    log,
+    routes,
+    logins,
+    metrics,
+  });
+  return {
+    close() {
+      server.close();
+      logins.close();
+    },
+  };
 }
 
 /** What such a request carries is its proof. */
-function taskFilesRoute({ ports: { files } }: AgentContext): Route {
+function taskFilesRoute({ ports: { files } }: AgentParts): Route {
   return {
     ...{ path: FILES_PATH, isGlobal: true, isExact: true, isOpen: true },
     handle: ({ method, body }, reply) => {

@@ -5,17 +5,17 @@ import { limits } from '../../../../../protocol/limits.ts';
 import type { HttpAnswer, HttpReply, HttpRequest } from '../../../../actor.ts';
 import type { Route } from '../../../../http/routes.ts';
 import type { FileRefusal, SandboxPiece } from '../../../../sandbox-files.ts';
-import type { AgentContext } from '../contract.ts';
+import type { AgentContext, ContextOf } from '../contract.ts';
 import { locate, pathIn, refusalAnswer, sandboxPaths } from '../sandbox-paths.ts';
 import { WINDOW_BYTES } from '../stream-slots.ts';
 
 const BUSY_PAUSE_MS = 1000;
 
-export function fileRoutes(context: AgentContext): Route[] {
+export function fileRoutes(contextOf: ContextOf): Route[] {
   return Object.entries({ browse, read, download, debug }).map(([name, answer]) => ({
     path: `/files/${name}`,
     isGlobal: true,
-    handle: (request, reply) => answer(context, request, reply),
+    handle: (request, reply) => answer(contextOf(request), request, reply),
   }));
 }
 

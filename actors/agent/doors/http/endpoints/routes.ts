@@ -1,27 +1,42 @@
 /** The endpoints of before v1, which most tools poll. */
 import type { HttpRequest } from '../../../../actor.ts';
-import { jsonAnswer } from '../../../../http/answers.ts';
+import { jsonAnswer, textAnswer } from '../../../../http/answers.ts';
 import { processRoutes } from '../../../../http/process.ts';
 import type { Route } from '../../../../http/routes.ts';
-import type { AgentContext } from '../contract.ts';
+import type { AgentContext, ContextOf, WholeAgent } from '../contract.ts';
 import { flagsView, metricsView } from '../views/agent.ts';
 import { containersView, type ShownContainer } from '../views/containers.ts';
 import { fileRoutes } from './files.ts';
 import { stateView } from './state.ts';
 
-export function endpointRoutes(context: AgentContext): Route[] {
-  const route = (path: string, view: (request: HttpRequest) => unknown): Route => ({
+export function endpointRoutes(whole: WholeAgent, contextOf: ContextOf): Route[] {
+  const route = (
+    path: string,
+    view: (context: AgentContext, request: HttpRequest) => unknown,
+  ): Route => ({
     path,
-    handle: (request, reply) => reply(jsonAnswer(request, view(request))),
+    handle: (request, reply) => reply(jsonAnswer(request, view(contextOf(request), request))),
   });
   return [
-    route('/state', () => stateView(context)),
-    route('/flags', () => ({ flags: flagsView(context) })),
-    route('/containers', (request) => containers(context, request)),
-    route('/monitor/statistics', () => containersView(context, false).map(oldStatistics)),
-    ...fileRoutes(context),
-    ...processRoutes(context.ports.ownProcess, () => metricsView(context)),
+    route('/state', stateView),
+    route('/flags', (context) => ({ flags: flagsView(context) })),
+    route('/containers', containers),
+    route('/monitor/statistics', (context) => containersView(context, false).map(oldStatistics)),
+    ...fileRoutes(contextOf),
+    ...processRoutes(whole.ports.ownProcess, () => metricsView(whole)).map((each) =>
+      each.path === '/logging/toggle' ? forOperators(each, contextOf) : each,
+    ),
   ];
+}
+
+function forOperators(route: Route, contextOf: ContextOf): Route {
+  return {
+    ...route,
+    handle: (request, reply) =>
+      contextOf(request).asker.may('operate')
+        ? route.handle(request, reply)
+        : reply(textAnswer(403, 'Only operators change how much an agent logs')),
+  };
 }
 
 function containers(context: AgentContext, { query }: HttpRequest) {

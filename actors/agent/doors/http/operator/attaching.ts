@@ -13,12 +13,14 @@ const NO_STREAMS = 'I/O switchboard server was disabled for this container';
 
 /** A session, or what has a terminal; else the refusal. */
 export function attachable(
-  { consoles }: AgentContext,
+  { consoles, audit }: AgentContext,
   id: Mesos<'ContainerID'>,
 ): Console | HttpAnswer {
   const console = consoles.find(id);
   if (console === undefined) return notFound(id);
-  return console.streams === 'none' ? textAnswer(500, NO_STREAMS) : console;
+  if (console.streams === 'none') return textAnswer(500, NO_STREAMS);
+  audit('ATTACH_CONTAINER', id);
+  return console;
 }
 
 export function notFound(id: Mesos<'ContainerID'>): HttpAnswer {

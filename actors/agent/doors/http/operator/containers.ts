@@ -45,7 +45,7 @@ function launch(exchange: Exchange, asked: Launch): void {
 
 /** Undefined where it has answered that this one runs already. */
 function start(
-  { context: { consoles }, reply }: Exchange,
+  { context: { consoles, audit }, reply }: Exchange,
   asked: Launch,
   isSession: boolean,
 ): Console | undefined {
@@ -63,6 +63,7 @@ function start(
   const console = consoles.launch({ parent, value }, command);
   if (console === undefined)
     throw new MesozooError('BAD_REQUEST', `Parent container ${nameOf(parent)} does not exist`);
+  audit('LAUNCH_CONTAINER', parent);
   return console;
 }
 
@@ -126,6 +127,7 @@ function kill(
   else {
     context.ports.log.info('signal for a container', { container: nameOf(container_id), signal });
     console.signal(signal);
+    context.audit('KILL_CONTAINER', container_id);
     reply(emptyAnswer(200));
   }
 }

@@ -1,5 +1,6 @@
 /** The calls about the agent as a whole. */
 import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
+import { demand } from '../../../../asker.ts';
 import { emptyAnswer } from '../../../../http/answers.ts';
 import { systemMetrics } from '../../../../http/process.ts';
 import { versionInfo } from '../../../../http/version.ts';
@@ -24,7 +25,7 @@ export const readingCalls: CallHandlers = {
   GET_FLAGS: read((context) => ({ get_flags: { flags: pairsOf(flagsView(context)) } })),
   GET_METRICS: read((context) => {
     const metrics = pairsOf({
-      ...metricsView(context),
+      ...metricsView(context.whole),
       ...systemMetrics(context.ports.ownProcess),
     });
     return { get_metrics: { metrics } };
@@ -33,6 +34,7 @@ export const readingCalls: CallHandlers = {
     get_logging_level: { level: ports.ownProcess?.verbosity() ?? 0 },
   })),
   SET_LOGGING_LEVEL: ({ context, reply }, call) => {
+    demand(context.asker, 'operate');
     const { level, duration } = call.set_logging_level!;
     context.ports.ownProcess?.setVerbosity(level, duration.nanoseconds / 1e6);
     reply(emptyAnswer(200));

@@ -3,7 +3,7 @@ import { type ErrorCode, MesozooError } from '../../../../../protocol/errors.ts'
 import { RECORDIO_TYPE } from '../../../../../protocol/mesos/codec.ts';
 import { statusAnswer, textAnswer } from '../../../../http/answers.ts';
 import type { Route } from '../../../../http/routes.ts';
-import type { AgentContext } from '../contract.ts';
+import type { ContextOf } from '../contract.ts';
 import { containerCalls } from './containers.ts';
 import { type CallHandlers, type Exchange, mediaTypesOf } from './exchange.ts';
 import { fileCalls } from './files.ts';
@@ -14,16 +14,18 @@ import { validCall } from './validation.ts';
 const handlers: CallHandlers = { ...readingCalls, ...fileCalls, ...containerCalls };
 const statuses: Partial<Record<ErrorCode, number>> = {
   NO_AUTH: 403,
+  NOT_ALLOWED: 403,
   UNIMPLEMENTED: 501,
   TOO_MANY_REQUESTS: 503,
 };
 
-export function operatorRoute(context: AgentContext): Route {
+export function operatorRoute(contextOf: ContextOf): Route {
   return {
     path: '/api/v1',
     handle: (request, reply) => {
       const types = mediaTypesOf(request);
       if ('status' in types) return reply(types);
+      const context = contextOf(request);
       const exchange = { ...types, context, request, reply };
       try {
         if (request.upload === undefined) answer(exchange);

@@ -6,7 +6,7 @@ import { resourcesText } from '../../../../../protocol/mesos/resource-forms.ts';
 import { toMesos, toMesosAttributes } from '../../../../../protocol/resources/entries.ts';
 import { RECOVERY_TIMEOUT } from '../../../executors/custom/translation.ts';
 import { defaultAgentTiming } from '../../../options.ts';
-import type { AgentContext } from '../contract.ts';
+import type { AgentContext, WholeAgent } from '../contract.ts';
 import { executorsOf, frameworksOf } from './executors.ts';
 import { stateOf } from './tasks.ts';
 
@@ -43,7 +43,7 @@ export function flagsView({ options }: AgentContext): Record<string, string> {
   };
 }
 
-export function metricsView(context: AgentContext): Record<string, number> {
+export function metricsView(context: WholeAgent): Record<string, number> {
   const { options, chronicle, attempts, registration, ports, started } = context;
   const executors = executorsOf(chronicle.live());
   const states = executors.flatMap(({ tasks }) => tasks.map(stateOf));

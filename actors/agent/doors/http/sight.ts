@@ -1,0 +1,40 @@
+/**
+ * The agent as one person sees it: with his own attempts, and those of the roles that he manages. Others are not there,
+ * for lists, paths and containers alike, so no handler has to think of rights.
+ */
+import type { ContainerId } from '../../../../protocol/container-info.ts';
+import { LOCAL_USER } from '../../../../protocol/owners.ts';
+import { DEFAULT_ROLE } from '../../../../protocol/role-names.ts';
+import { type Asker, mayManage } from '../../../asker.ts';
+import type { AttemptRecord } from '../../chronicle.ts';
+import type { AgentContext, WholeAgent } from './contract.ts';
+
+export function seenBy(whole: WholeAgent, asker: Asker): AgentContext {
+  const { chronicle, consoles, registration } = whole;
+  const sees = ({ owner = LOCAL_USER, origin }: AttemptRecord) =>
+    mayManage(asker, owner, origin?.role ?? DEFAULT_ROLE);
+  const reaches = (id: ContainerId) => {
+    if (asker.may('operate')) return true;
+    const attemptId = consoles.attemptOf(id);
+    return chronicle.all().some((record) => record.attemptId === attemptId && sees(record));
+  };
+  return {
+    ...{ ...whole, whole, asker },
+    chronicle: {
+      all: () => chronicle.all().filter(sees),
+      live: () => chronicle.live().filter(sees),
+    },
+    consoles: {
+      find: (id) => (reaches(id) ? consoles.find(id) : undefined),
+      runningNested: () => consoles.runningNested().filter(reaches),
+      launch: (id, command) => (reaches(id.parent) ? consoles.launch(id, command) : undefined),
+      remove: (id, done) => (reaches(id) ? consoles.remove(id, done) : done()),
+    },
+    audit: (what, id) => {
+      const attemptId = consoles.attemptOf(id);
+      if (attemptId === undefined) return;
+      const { name: who, from } = asker;
+      registration.sayToPartner(() => ({ type: 'deed', who, from, what, attemptId }));
+    },
+  };
+}
