@@ -8,6 +8,8 @@ import type { AgentMessage, StatusUpdate } from '../../../protocol/orders.ts';
 
 /** Of an update beside its message, which is cut, and the data and labels of an executor. */
 const UPDATE_BYTES = 4096;
+/** Sums of what tasks have used must stay numbers. */
+const CPU_SECONDS_MAX = 1e12;
 /** The longest name that DNS has. */
 const HOSTNAME_MAX = 253;
 
@@ -38,6 +40,7 @@ export function isExcessive(message: AgentMessage): boolean {
 }
 
 function isOdd({ message, ...update }: StatusUpdate): boolean {
+  if ((update.used?.cpuSeconds ?? 0) > CPU_SECONDS_MAX) return true;
   if (bytesOf(update) > limits.statusDetailsBytes + UPDATE_BYTES) return true;
   return update.details !== undefined && !statusDetails.strict().safeParse(update.details).success;
 }
