@@ -7,16 +7,17 @@ import { commandsFolder } from './call.ts';
 /** Into `folder`, unless one of `searched` has a command of such a name that is not ours. Gives one line that says which. */
 export function linkSlurmCommands(folder: string, searched: readonly string[]): string {
   const names = readdirSync(commandsFolder);
-  const ours = targetOf(join(commandsFolder, 'sbatch'));
+  const isOurs = (path: string, name: string) =>
+    targetOf(path) === targetOf(join(commandsFolder, name));
   const other = searched
     .flatMap((each) => names.map((name) => ({ name, path: join(each, name) })))
     .find(
       ({ name, path }) =>
-        isThere(path) && targetOf(path) !== ours && !isLeftOver(path, `/cli/slurm/bin/${name}`),
+        isThere(path) && !isOurs(path, name) && !isLeftOver(path, `/cli/slurm/bin/${name}`),
     );
   if (other !== undefined) return `mesozoo slurm sbatch, and so on (${other.path} is another one)`;
   const isLinked = (name: string) =>
-    targetOf(join(folder, name)) === ours ||
+    isOurs(join(folder, name), name) ||
     makeLink(join(commandsFolder, name), join(folder, name), false);
   return names.every(isLinked)
     ? `sbatch, srun, squeue and others of Slurm: links in ${folder}`
