@@ -41,7 +41,7 @@ function runNode(file, args) {
     env: { ...process.env, NODE_COMPILE_CACHE: compileCache },
   });
   // Ctrl-C reaches the child as well, but a signal to this process alone does not.
-  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'])
     process.on(signal, () => child.kill(signal));
   child.on('exit', (code, signal) => {
     if (signal === null) process.exit(code ?? 1);

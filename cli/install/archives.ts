@@ -44,7 +44,12 @@ export async function makeArchives(folder: string): Promise<Archives> {
     linked('node', { 'node/bin/node': process.execPath }),
     addon && linked('addon', addon),
   ]);
-  return { package: packed, node, addon: library, addonVersion: manifest.optionalDependencies.koffi };
+  return {
+    package: packed,
+    node,
+    addon: library,
+    addonVersion: manifest.optionalDependencies.koffi,
+  };
 }
 
 /** By the name in the archive: where it lies here. */

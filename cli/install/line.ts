@@ -68,5 +68,8 @@ function word(value: string | number, mayQuote = false): string {
   const text = String(value);
   if (/^[\w.:@=+^-]*$/.test(text)) return text;
   if (mayQuote && /^[\w.:@=[\]-]*$/.test(text)) return `'${text}'`;
-  throw new MesozooError('BAD_ARGUMENT', 'an address has letters, digits, dots, colons and hyphens only');
+  throw new MesozooError(
+    'BAD_ARGUMENT',
+    'an address has letters, digits, dots, colons and hyphens only',
+  );
 }

@@ -34,6 +34,11 @@ export type PartKind = keyof typeof stopGraceMs;
 /** In the order in which they stop. */
 export const partKinds: readonly PartKind[] = ['agent', 'master', 'coord', 'nats'];
 
+/** Tasks that go on are found by the next agent process. */
+export type TasksAtStop = 'tasksGoOn' | 'tasksEnd';
+/** A supervisor stops, and leaves the tasks running: for an upgrade. */
+export const KEEP_TASKS_SIGNAL = 'SIGQUIT';
+
 export interface ClusterOptions {
   readonly data: DataDirectory;
   readonly record: ClusterRecord;
@@ -188,16 +193,20 @@ export class Cluster {
     return coords.every((each) => begunCoords.includes(each) || !this.coords.includes(each));
   }
 
-  /** Agents with their tasks, masters, coords, NATS. `before` is told what comes next. */
-  async stop(before: (kind: PartKind, count: number) => Promise<void> | void): Promise<void> {
+  /** Agents with their tasks or without, masters, coords, NATS. `before` is told what comes next. */
+  async stop(
+    before: (kind: PartKind, count: number) => Promise<void> | void,
+    tasks: TasksAtStop = 'tasksEnd',
+  ): Promise<void> {
     this.isStopping = true;
     for (const kind of partKinds) {
       const parts = this.parts.filter((entry) => entry.kind === kind);
       if (parts.length === 0) continue;
       await before(kind, parts.length);
-      const signal = kind === 'agent' ? END_TASKS_SIGNAL : 'SIGTERM';
+      const endsTasks = kind === 'agent' && tasks === 'tasksEnd';
+      const signal = endsTasks ? END_TASKS_SIGNAL : 'SIGTERM';
       await Promise.all(parts.map(({ part }) => part.stop(stopGraceMs[kind], signal)));
-      if (kind !== 'agent') continue;
+      if (!endsTasks) continue;
       const env = { ...this.env('agent'), MESOZOO_NATS: this.natsUrl };
       await endLeftTasks(
         this.options.data,

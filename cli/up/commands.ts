@@ -2,11 +2,13 @@
 import { fileURLToPath } from 'node:url';
 import { type Command, Option } from 'commander';
 import { upOptionsFor } from '../machines/up-options.ts';
+import { noteReady, startAtBoot, stopAtBoot } from './boot/at-boot.ts';
 import { type CommandPlace, linkCommand } from './command-link.ts';
 import { detachedReady, detachedWrite, isDetached, startDetached } from './detach.ts';
 import { stopCluster } from './down.ts';
 import { runExample } from './example.ts';
 import { dataDirectoryOf, readUpOptions, type UpOptions } from './options.ts';
+import { isAlive } from './process-identity.ts';
 import { Supervisor } from './supervisor.ts';
 import { createTerminal, type Terminal, wantsColour } from './terminal.ts';
 
@@ -51,13 +53,23 @@ export function addMachineOptions(command: Command): Command {
     .option('--container-mounts <folders>', 'that all accounts may mount: /scratch,/data:ro')
     .option('--port-offset <n>', 'added to every port, for several clusters on one machine')
     .option('--log-level <level>', 'debug, info, warn or error (default: info)')
+    .option(
+      '--at-boot',
+      'let systemd run it, now and after each reboot; a restart leaves tasks running',
+    )
     .option('--no-link', 'leave the folders of the PATH alone: no link to this command there');
 }
 
 /** `args`: the same as a command line, for the background, where this one is another. */
 export async function runUp(given: Record<string, unknown>, args?: string[]): Promise<void> {
-  const data = dataDirectoryOf(readUpOptions(given));
-  const options = upOptionsFor(data, given);
+  const data = dataDirectoryOf(given);
+  const options = upOptionsFor(data, given.atBoot ? { ...given, detach: true } : given);
+  if (options.atBoot && !isDetached()) {
+    placeOf(options);
+    if (await startAtBoot(data, given, plainTerminal())) return;
+    const { supervisor } = data.processes();
+    if (supervisor !== undefined && isAlive(supervisor)) return;
+  }
   if (options.detach && !isDetached()) process.exit(await startDetached(data, args));
   // Whoever watched may have gone, terminal and all: the cluster is kept, and stopped in order, all the same.
   for (const stream of [process.stdout, process.stderr])
@@ -65,7 +77,10 @@ export async function runUp(given: Record<string, unknown>, args?: string[]): Pr
   const write = isDetached() ? detachedWrite : (text: string) => process.stdout.write(text);
   const terminal = createTerminal(write, wantsColour(process.stdout));
   process.exit(
-    await new Supervisor(options, data, terminal, placeOf(options)).run(runExample, detachedReady),
+    await new Supervisor(options, data, terminal, placeOf(options)).run(runExample, () => {
+      noteReady(data);
+      detachedReady();
+    }),
   );
 }
 
@@ -83,9 +98,12 @@ export function addDown(program: Command): void {
       'stop the cluster of a data directory: running tasks, agents, masters, coords, NATS',
     )
     .option('--data <dir>', 'where it lies (default: .mesozoo)')
+    .option('--not-at-boot', 'also remove the unit that "up --at-boot" has written')
     .addHelpText('after', '\nExamples:\n  mesozoo down\n  mesozoo down --data /var/tmp/five')
-    .action(async (given: { data?: string }) => {
-      await stopCluster(dataDirectoryOf(given), plainTerminal());
+    .action(async (given: { data?: string; notAtBoot?: boolean }) => {
+      const [data, terminal] = [dataDirectoryOf(given), plainTerminal()];
+      await stopCluster(data, terminal);
+      stopAtBoot(data, given.notAtBoot === true, terminal);
     });
 }
 

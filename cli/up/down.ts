@@ -11,15 +11,7 @@ const LOOK_AGAIN_MS = 50;
 
 export async function stopCluster(data: DataDirectory, terminal: Terminal): Promise<void> {
   const sinceMs = Date.now();
-  const { supervisor } = data.processes();
-  const lived = supervisor !== undefined && signalRecorded(supervisor, 'SIGTERM');
-  if (supervisor !== undefined && lived) {
-    terminal.busy(`stopping the cluster of ${data.path}`);
-    const deadline = performance.now() + SUPERVISOR_MS;
-    while (isAlive(supervisor) && performance.now() < deadline)
-      await new Promise((resolve) => setTimeout(resolve, LOOK_AGAIN_MS));
-    if (isAlive(supervisor)) signalRecorded(supervisor, 'SIGKILL');
-  }
+  const lived = await stopSupervisor(data, 'SIGTERM', terminal);
   const left = findLeftovers(data.processes());
   if (left.length > 0) {
     terminal.busy(`stopping ${left.map(({ name }) => name).join(', ')}`);
@@ -32,4 +24,20 @@ export async function stopCluster(data: DataDirectory, terminal: Terminal): Prom
   tellEndedTasks(terminal, data, agents, sinceMs);
   data.recordProcesses({ parts: [] });
   terminal.done('stopped', `data stay in ${data.path}`);
+}
+
+/** Resolves, when it is gone, with whether there was one. */
+export async function stopSupervisor(
+  data: DataDirectory,
+  signal: NodeJS.Signals,
+  terminal: Terminal,
+): Promise<boolean> {
+  const { supervisor } = data.processes();
+  if (supervisor === undefined || !signalRecorded(supervisor, signal)) return false;
+  terminal.busy(`stopping the cluster of ${data.path}`);
+  const deadline = performance.now() + SUPERVISOR_MS;
+  while (isAlive(supervisor) && performance.now() < deadline)
+    await new Promise((resolve) => setTimeout(resolve, LOOK_AGAIN_MS));
+  if (isAlive(supervisor)) signalRecorded(supervisor, 'SIGKILL');
+  return true;
 }

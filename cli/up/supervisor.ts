@@ -14,7 +14,7 @@ import { type ConnectedTransport, connectTransport } from '../../runtime/nats.ts
 import { version } from '../../runtime/version.ts';
 import { loneAgentVariables } from '../machines/enrolment.ts';
 import { ThisMachine } from '../machines/this-machine.ts';
-import { Cluster } from './cluster.ts';
+import { Cluster, KEEP_TASKS_SIGNAL, type TasksAtStop } from './cluster.ts';
 import { type ClusterSight, ClusterSighting } from './cluster-sight.ts';
 import type { CommandPlace } from './command-link.ts';
 import type { DataDirectory, PartRecord, Secrets } from './data-directory.ts';
@@ -66,6 +66,7 @@ export class Supervisor {
   private logins: Logins | undefined;
   private tree: TreeSession | undefined;
   private stopping = false;
+  private tasksAtStop: TasksAtStop = 'tasksEnd';
   private watching = false;
   private zooCfgPath: string | undefined;
   private toldCoords = '';
@@ -396,14 +397,17 @@ export class Supervisor {
         terminal.line(`    ${event.name} ${terminal.dim(event.taskId)} ${event.state}`);
       });
       await cluster.stop(async (kind, count) => {
-        if (kind === 'master') tellEndedTasks(terminal, this.data, agentsOf(this.data), sinceMs);
+        if (kind === 'master' && this.tasksAtStop === 'tasksEnd')
+          tellEndedTasks(terminal, this.data, agentsOf(this.data), sinceMs);
         if (kind === 'coord') this.tree?.client.close();
         if (kind === 'nats') await this.connection?.close();
         terminal.busy(
           `stopping ${kind === 'nats' ? 'NATS' : `${count} ${kind}${count === 1 ? '' : 's'}`}`,
         );
-      });
+      }, this.tasksAtStop);
       this.record.clear();
+      if (this.tasksAtStop === 'tasksGoOn')
+        terminal.line('    tasks go on; the next start finds them');
       terminal.done('stopped', `data stay in ${shown(this.data.path)}`);
     }
     this.logins?.close();
@@ -439,8 +443,9 @@ export class Supervisor {
   private whenAsked(): Promise<'stop'> {
     return new Promise((resolve) => {
       let askedMs: number | undefined;
-      const asked = () => {
+      const asked = (signal: NodeJS.Signals) => {
         if (askedMs === undefined) {
+          if (signal === KEEP_TASKS_SIGNAL) this.tasksAtStop = 'tasksGoOn';
           askedMs = performance.now();
           this.stopping = true;
           this.terminal.line();
@@ -450,7 +455,8 @@ export class Supervisor {
           process.exit(130);
         }
       };
-      for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, asked);
+      for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', KEEP_TASKS_SIGNAL] as const)
+        process.on(signal, asked);
     });
   }
 
