@@ -15,18 +15,24 @@ if (major < 20) {
   );
   process.exit(1);
 }
-const { compileCache, ensureInstalled, root, runsOnNeededNode } = await import('./setup.mjs');
+const { compileCache, ensureInstalled, isPackage, root, runsOnNeededNode } = await import(
+  './setup.mjs'
+);
 
 const node = await ensureInstalled();
 const given = process.argv.slice(2);
 const command = join(root, 'cli', 'quick.cjs');
 
 if (given[0] === 'run') runFile(given[1], given.slice(2));
-else if (!runsOnNeededNode()) runNode(command, given);
+else if (!runsOnNeededNode()) runNode([command, ...given]);
 else await import(pathToFileURL(command).href);
 
 function runFile(file, args) {
-  if (file !== undefined && existsSync(resolve(file))) return runNode(resolve(file), args);
+  const hooks = isPackage
+    ? ['--import', pathToFileURL(join(root, 'cli', 'register.mjs')).href]
+    : [];
+  if (file !== undefined && existsSync(resolve(file)))
+    return runNode([...hooks, resolve(file), ...args]);
   console.error(
     file === undefined || file.startsWith('-')
       ? 'usage: mesozoo run FILE [ARGUMENTS]\n\nRuns a TypeScript file of the repository, for example a framework:\n  mesozoo run examples/hello-framework.ts'
@@ -35,8 +41,8 @@ function runFile(file, args) {
   process.exit(file === '--help' || file === '-h' ? 0 : 2);
 }
 
-function runNode(file, args) {
-  const child = spawn(node, [file, ...args], {
+function runNode(args) {
+  const child = spawn(node, args, {
     stdio: 'inherit',
     env: { ...process.env, NODE_COMPILE_CACHE: compileCache },
   });

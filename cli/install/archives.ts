@@ -6,12 +6,15 @@ import { mkdir, mkdtemp, rename, rm, symlink, utimes, writeFile } from 'node:fs/
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
+import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { MesozooError } from '../../protocol/errors.ts';
+import { lockDirectory } from '../../runtime/directory-lock.ts';
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
 const PACK_MS = 110_000;
+const LOCK_AGAIN_MS = 250;
 
 export interface Archive {
   /** SHA-256 in hex, and the name of its file. */
@@ -29,18 +32,49 @@ export interface Archives {
   readonly addonVersion: string;
 }
 
+/**
+ * Where they lie. The clusters of a clone share them, as they do its bundles; a package may not be writable, so there each
+ * has them in its `own` folder.
+ */
+export function archivesFolder(own: string): string {
+  return isClone() ? join(root, 'node_modules', '.cache', 'mesozoo-archives') : own;
+}
+
+const isClone = () => existsSync(join(root, 'package-lock.json'));
+
 /** Makes those that `folder` has not yet, which takes some seconds. Rejects with MISSING_PROGRAM where npm cannot pack. */
 export async function makeArchives(folder: string): Promise<Archives> {
+  const unlock = await lockInTurn(folder);
+  try {
+    return await makeMissing(folder);
+  } finally {
+    unlock();
+  }
+}
+
+/** Two of `npm pack` at once would take each other's dist/ away. */
+async function lockInTurn(folder: string): Promise<() => void> {
+  const deadlineMs = performance.now() + PACK_MS;
+  for (;;) {
+    try {
+      return await lockDirectory(folder);
+    } catch (error) {
+      if (!(error instanceof MesozooError) || performance.now() > deadlineMs) throw error;
+      await pause(LOCK_AGAIN_MS);
+    }
+  }
+}
+
+async function makeMissing(folder: string): Promise<Archives> {
   const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   const addon = addonFolders();
   const linked = (kind: string, links: Links) =>
     kept(folder, kind, Object.values(links), (work) => archiveOf(links, work));
-  const isClone = existsSync(join(root, 'package-lock.json'));
   const sources = ['package.json', 'package-lock.json', ...(manifest.files as string[])]
     .filter((name) => !name.startsWith('!') && name !== 'dist')
     .map((name) => join(root, name));
   const [packed, node, library] = await Promise.all([
-    kept(folder, 'package', sources, isClone ? npmPack : packAgain),
+    kept(folder, 'package', sources, isClone() ? npmPack : packAgain),
     linked('node', { 'node/bin/node': process.execPath }),
     addon && linked('addon', addon),
   ]);
@@ -97,6 +131,7 @@ async function kept(
 function stampOf(paths: readonly string[]): string {
   const hash = createHash('sha256');
   const add = (path: string) => {
+    if (/(\.test\.ts|\/testing|\/__pycache__)$/.test(path)) return;
     const found = statSync(path, { throwIfNoEntry: false });
     if (found?.isDirectory()) for (const name of readdirSync(path)) add(join(path, name));
     else hash.update(`${path} ${found?.size} ${found?.ctimeMs}\n`);

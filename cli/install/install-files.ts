@@ -2,7 +2,7 @@
 import { mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import type { Server } from 'node:net';
 import { join } from 'node:path';
-import type { Archives } from './archives.ts';
+import { type Archives, archivesFolder, makeArchives } from './archives.ts';
 import { frontOf, type Offered } from './front.ts';
 import { digestOf, type Invitation, installerOf, lineOf } from './line.ts';
 
@@ -22,8 +22,9 @@ export class InstallFiles {
   /** What lies in `folder` holds for the next process too. Tests make archives of their own. */
   constructor(folder: string, make?: MakeArchives) {
     this.installers = join(folder, 'installers');
-    this.archives = join(folder, 'archives');
-    this.make = make ?? (async (into) => (await import('./archives.ts')).makeArchives(into));
+    const own = join(folder, 'archives');
+    this.archives = make === undefined ? archivesFolder(own) : own;
+    this.make = make ?? makeArchives;
   }
 
   /** The line to paste. The first one packs, for some seconds. Rejects with MISSING_PROGRAM or BAD_ARGUMENT. */
