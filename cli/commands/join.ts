@@ -40,7 +40,7 @@ async function run(text: string | undefined, given: Record<string, unknown>): Pr
   const token = readToken(text ?? process.env.MESOZOO_INVITATION ?? '');
   // No part of the cluster is to inherit it.
   delete process.env.MESOZOO_INVITATION;
-  const { name, address, foreground, start, data: _, link, ...kept } = given;
+  const { name, address, foreground, start, data: _, link, atBoot, ...kept } = given;
   const data = dataDirectoryOf(given);
   const terminal = plainTerminal();
   const enrolment = await enrol(data, token, {
@@ -52,9 +52,9 @@ async function run(text: string | undefined, given: Record<string, unknown>): Pr
   });
   terminal.done('joined', `the cluster at ${token.host}, as ${enrolment.name}`);
   const { supervisor } = data.processes();
-  if (!start || (supervisor !== undefined && isAlive(supervisor))) return;
+  if (!start || (!atBoot && supervisor !== undefined && isAlive(supervisor))) return;
   const args = ['up', '--data', data.path, '--detach', ...(link ? [] : ['--no-link'])];
-  await runUp({ data: data.path, link, detach: !foreground }, args);
+  await runUp({ data: data.path, link, atBoot, detach: !foreground }, args);
 }
 
 function checked(option: string, schema: z.ZodType<string>, value: unknown): string | undefined {

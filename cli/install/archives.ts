@@ -11,6 +11,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { MesozooError } from '../../protocol/errors.ts';
 import { lockDirectory } from '../../runtime/directory-lock.ts';
+import { isPackage } from '../../runtime/version.ts';
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
 const PACK_MS = 110_000;
@@ -37,10 +38,8 @@ export interface Archives {
  * has them in its `own` folder.
  */
 export function archivesFolder(own: string): string {
-  return isClone() ? join(root, 'node_modules', '.cache', 'mesozoo-archives') : own;
+  return isPackage() ? own : join(root, 'node_modules', '.cache', 'mesozoo-archives');
 }
-
-const isClone = () => existsSync(join(root, 'package-lock.json'));
 
 /** Makes those that `folder` has not yet, which takes some seconds. Rejects with MISSING_PROGRAM where npm cannot pack. */
 export async function makeArchives(folder: string): Promise<Archives> {
@@ -74,7 +73,7 @@ async function makeMissing(folder: string): Promise<Archives> {
     .filter((name) => !name.startsWith('!') && name !== 'dist')
     .map((name) => join(root, name));
   const [packed, node, library] = await Promise.all([
-    kept(folder, 'package', sources, isClone() ? npmPack : packAgain),
+    kept(folder, 'package', sources, isPackage() ? packAgain : npmPack),
     linked('node', { 'node/bin/node': process.execPath }),
     addon && linked('addon', addon),
   ]);

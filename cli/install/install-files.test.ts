@@ -21,7 +21,7 @@ import type { Archive } from './archives.ts';
 import { CONNECTIONS_MAX, type InvitationState } from './front.ts';
 import { InstallFiles } from './install-files.ts';
 
-const TOKEN = 'mz1.secret.key@[::1]:4224';
+const TOKEN = 'mz1.secret.key@::1:4224';
 /** All that the line may count on. */
 const ESSENTIAL =
   'bash cat cut df env gzip head ln mkdir mktemp mv rm sha256sum sleep sort tar timeout tr uname wc';
@@ -103,6 +103,17 @@ test('installs with what every Debian has, and joins with what was written behin
   expect(seen.join()).not.toContain('secret');
   expect((await paste()).stdout).toMatch(/already[\s\S]*called join --data \S+mesozoo with/);
   expect(seen).toHaveLength(4);
+});
+
+test('with --install-only it replaces a former version, and does not join', async () => {
+  const { line, paste, prefix } = await world();
+  script(join(prefix, 'lib/mesozoo/former'), '');
+  expect(await paste()).toMatchObject(refusal('was not installed by this line'));
+  writeFileSync(join(prefix, 'lib/mesozoo/.digest'), 'another');
+  const { code, stdout } = await paste(`${line} --install-only`);
+  expect(code).toBe(0);
+  expect(stdout).not.toContain('called');
+  expect(readdirSync(join(prefix, 'lib/mesozoo'))).toEqual(['.digest', 'cli', 'node_modules']);
 });
 
 test("brings no Node where the machine's own is new enough", async () => {

@@ -29,11 +29,15 @@ main() {
   fi
   link_command
   rm -rf "$work"
-  case " $* " in *' --data '* | *' --data='*) ;; *) set -- --data "$data" "$@" ;; esac
+  case " $* " in
+    *' --install-only '*) exit ;;
+    *' --data '* | *' --data='*) ;;
+    *) set -- --data "$data" "$@" ;;
+  esac
   exec "$home/cli/mesozoo" join "$@"
 }
 
-# As usualDataDirectory of cli/up/options.ts has it.
+# The data directory is the one that commands find without --data (cli/up/options.ts).
 choose_places() {
   if [ "$EUID" = 0 ]; then
     prefix=/usr/local data=/var/lib/mesozoo
@@ -78,7 +82,7 @@ fetch() {
 fetch_from() {
   local answer have=$4 piece
   # Bash itself would wait minutes for a machine that is silent.
-  timeout "$STALL_SECONDS" bash -c ': <>"/dev/tcp/$0/$1"' "$host" "$port" 2>/dev/null || return
+  timeout "$STALL_SECONDS" bash --norc -c ': <>"/dev/tcp/$0/$1"' "$host" "$port" 2>/dev/null || return
   { exec 3<>"/dev/tcp/$host/$port"; } 2>/dev/null || return
   echo "install $1 $invitation $4" >&3
   read -r -n 20 -t "$STALL_SECONDS" answer <&3 2>/dev/null
@@ -133,6 +137,7 @@ put_in_place() {
   if [ -e "$home" ]; then
     [ -e "$home/.digest" ] || fail "$home is there, and was not installed by this line: move it away, or put MESOZOO_PREFIX=FOLDER before the line."
     mv "$home" "$work/former"
+    say "What runs here goes on with the former version until it is started again."
   fi
   mv "$work/package" "$home" || fail "$home cannot be made."
   say "mesozoo $version is in $home."

@@ -48,7 +48,7 @@ export function installerOf(invitation: Invitation, archives: Archives): string 
 
 /**
  * One command for any shell, with or without `sudo` before it; what is written behind it goes to `mesozoo join`. The token
- * is in the environment, since other accounts may read arguments. Throws BAD_ARGUMENT as `installerOf` does.
+ * is in the environment, since other accounts may read arguments; without `--norc` bash reads .bashrc under ssh. Throws BAD_ARGUMENT as `installerOf` does.
  */
 export function lineOf({ host, port, token }: Invitation, installerDigest: string): string {
   const door = `${word(host)}:${port}`;
@@ -56,18 +56,16 @@ export function lineOf({ host, port, token }: Invitation, installerDigest: strin
   const fail = (why: string) => `{ echo "mesozoo: ${why}" >&2; exit 1; }`;
   const steps = [
     `d=${installerDigest}`,
-    `s=$(timeout ${ANSWER_SECONDS} bash -c "${fetch}") || ${fail(`no answer from ${door}: is the cluster up, and that port open?`)}`,
+    `s=$(timeout ${ANSWER_SECONDS} bash --norc -c "${fetch}") || ${fail(`no answer from ${door}: is the cluster up, and that port open?`)}`,
     `[[ $(sha256sum <<<"$s") = $d* ]] || ${fail(`wrong key: ${door} is not the cluster that made this line, or the line is old or changed. Nothing was run.`)}`,
     'eval "$s"',
   ];
-  return `env ${word(`MESOZOO_INVITATION=${token}`, true)} bash -c '${steps.join('; ')}' mesozoo`;
+  return `env MESOZOO_INVITATION=${word(token)} bash --norc -c '${steps.join('; ')}' mesozoo`;
 }
 
-/** Brackets, as around an address of IPv6, are a pattern to a shell. */
-function word(value: string | number, mayQuote = false): string {
+function word(value: string | number): string {
   const text = String(value);
-  if (/^[\w.:@=+^-]*$/.test(text)) return text;
-  if (mayQuote && /^[\w.:@=[\]-]*$/.test(text)) return `'${text}'`;
+  if (/^[\w.:@+^-]*$/.test(text)) return text;
   throw new MesozooError(
     'BAD_ARGUMENT',
     'an address has letters, digits, dots, colons and hyphens only',

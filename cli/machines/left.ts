@@ -1,5 +1,6 @@
 /** What stays of a machine that has left: what its tasks have written. Keys and the cluster's secrets do not. */
 import { rmSync } from 'node:fs';
+import { removeUnit } from '../up/boot/at-boot.ts';
 import type { DataDirectory } from '../up/data-directory.ts';
 import { removeContext } from './context.ts';
 import { readEnrolment, writeEnrolment } from './enrolment.ts';
@@ -12,4 +13,5 @@ export async function markLeft(data: DataDirectory): Promise<void> {
   for (const name of ['secrets.json', 'nats', 'tls'])
     rmSync(data.of(name), { recursive: true, force: true });
   await removeContext(enrolment);
+  removeUnit(data);
 }

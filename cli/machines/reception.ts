@@ -1,7 +1,7 @@
 /** Invites machines and lets them in: the keys, the door and its answers, on a machine with a coord or master. */
 import { createPublicKey, randomBytes, verify } from 'node:crypto';
 import { once } from 'node:events';
-import { createServer, type Server as NetServer } from 'node:net';
+import type { Server as NetServer } from 'node:net';
 import { machineSecretOf } from '../../actors/seal.ts';
 import { MesozooError } from '../../protocol/errors.ts';
 import { tokenOf } from '../../protocol/invitation.ts';
@@ -11,6 +11,7 @@ import { Authority } from '../../runtime/tls/authority.ts';
 import { fingerprintOf, publicKeyFrom } from '../../runtime/tls/machine-key.ts';
 import { version } from '../../runtime/version.ts';
 import type { Connection } from '../connection.ts';
+import { InstallFiles } from '../install/install-files.ts';
 import type { DataDirectory, Secrets } from '../up/data-directory.ts';
 import type { Terminal } from '../up/terminal.ts';
 import { agentsOn, askAgents, isPresent } from './departure.ts';
@@ -23,6 +24,7 @@ import {
   machineWithKey,
   type Roster,
   type Server,
+  stateOf,
   withApplicant,
   withInvitation,
   withLeaving,
@@ -49,10 +51,12 @@ export class Reception {
   /** As a token has it. */
   readonly clusterKey: string;
   private readonly parts: ReceptionParts;
+  private readonly files: InstallFiles;
   private door: { readonly host: string; readonly server: NetServer } | undefined;
 
   constructor(parts: ReceptionParts) {
     this.parts = parts;
+    this.files = new InstallFiles(parts.data.of('install'));
     this.authority = new Authority(parts.secrets.system);
     this.clusterKey = fingerprintOf(this.authority.doorKey).toString('base64url');
   }
@@ -74,7 +78,7 @@ export class Reception {
       this.handlers(),
       (error) => this.parts.terminal.problem(error.stack ?? error.message),
     );
-    const server = createServer((socket) => secure.emit('connection', socket));
+    const server = this.files.inFrontOf(secure, (id) => this.stateOfInvitation(id));
     await once(server.listen(port, host), 'listening').catch((cause: NodeJS.ErrnoException) => {
       throw new MesozooError(
         'PORT_TAKEN',
@@ -97,8 +101,9 @@ export class Reception {
   ): Promise<MachineReplies['invite']> {
     const { store, follow } = this.parts;
     const secret = randomBytes(16).toString('base64url');
-    const token = tokenOf({ secret, key: this.clusterKey, host, port: portsOf(own).door });
-    const line = `mesozoo join ${token}`;
+    const port = portsOf(own).door;
+    const token = tokenOf({ secret, key: this.clusterKey, host, port });
+    const line = await this.files.line({ host, port, token, invitationId: invitationIdOf(secret) });
     const nowMs = await store.nowMs();
     const expiresAtMs = nowMs + limits.invitationMs;
     const invitation = { id: invitationIdOf(secret), coord, master, expiresAtMs, isUsed: false };
@@ -109,6 +114,13 @@ export class Reception {
       ),
     );
     return { line, token, expiresAtMs };
+  }
+
+  private async stateOfInvitation(id: string) {
+    const invitation = this.parts.roster().invitations.find((each) => each.id === id);
+    const state = stateOf(invitation, Date.now());
+    // This machine's clock may be ahead; the cluster's costs a write. One that is behind is caught by `join`.
+    return state === 'expired' ? stateOf(invitation, await this.parts.store.nowMs()) : state;
   }
 
   private handlers(): DoorHandlers {

@@ -1,6 +1,7 @@
 /** Puts the command `mesozoo` on the PATH of whoever starts a cluster: a link, in a folder where programs of his belong. */
 import { lstatSync, realpathSync } from 'node:fs';
 import { dirname, isAbsolute, join } from 'node:path';
+import { isPackage } from '../../runtime/version.ts';
 import { linkSlurmCommands } from '../slurm/links.ts';
 import { isLeftOver, isThere, makeLink, targetOf } from './links.ts';
 
@@ -11,6 +12,11 @@ export interface CommandPlace {
   readonly told: string;
   /** The same of Slurm's commands, which are put beside a link. */
   readonly toldOfSlurm?: string;
+}
+
+/** What to type where no link was made. Outside a clone npx would ask the registry for a package of this name. */
+export function usualCommand(): string {
+  return isPackage() ? 'mesozoo' : 'npx mesozoo';
 }
 
 /** Never replaces what is not ours. `program` is the file that is to be started: cli/mesozoo. */
@@ -47,8 +53,9 @@ export function linkCommand(
         toldOfSlurm: linkSlurmCommands(folder, folders),
       };
   }
+  const name = isPackage() ? program : usualCommand();
   return {
-    name: 'npx mesozoo',
-    told: `npx mesozoo; from any folder after: export PATH="$PATH:${dirname(program)}"`,
+    name,
+    told: `${name}; from any folder after: export PATH="$PATH:${dirname(program)}"`,
   };
 }

@@ -7,7 +7,7 @@ import { type CommandPlace, linkCommand } from './command-link.ts';
 import { detachedReady, detachedWrite, isDetached, startDetached } from './detach.ts';
 import { stopCluster } from './down.ts';
 import { runExample } from './example.ts';
-import { dataDirectoryOf, readUpOptions, type UpOptions } from './options.ts';
+import { dataDirectoryOf, type UpOptions } from './options.ts';
 import { isAlive } from './process-identity.ts';
 import { Supervisor } from './supervisor.ts';
 import { createTerminal, type Terminal, wantsColour } from './terminal.ts';

@@ -7,6 +7,7 @@ import { MesozooError } from '../../protocol/errors.ts';
 import { lockDirectory } from '../../runtime/directory-lock.ts';
 import { END_TASKS_SIGNAL } from '../../runtime/machine/stop-note.ts';
 import { type PartKind, partKinds, stopGraceMs, type TasksAtStop } from './cluster.ts';
+import { usualCommand } from './command-link.ts';
 import type { DataDirectory, PartRecord, ProcessesRecord } from './data-directory.ts';
 import { isAlive, signalRecorded } from './process-identity.ts';
 
@@ -34,7 +35,7 @@ export function assertNoSupervisor(data: DataDirectory): void {
     throw new MesozooError(
       'WRONG_DATA_DIRECTORY',
       `a cluster is running from ${data.path} already (supervisor is process ${supervisor.pid}): ` +
-        `stop it with "npx mesozoo down --data ${data.path}", or start another one with --data DIR --port-offset 100`,
+        `stop it with "${usualCommand()} down --data ${data.path}", or start another one with --data DIR --port-offset 100`,
     );
 }
 

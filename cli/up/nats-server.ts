@@ -14,13 +14,14 @@ import { homedir, tmpdir } from 'node:os';
 import { basename, delimiter, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { MesozooError } from '../../protocol/errors.ts';
+import { isPackage } from '../../runtime/version.ts';
 import { whyNotFree } from './port-probe.ts';
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
 /** Where a server that needed no administrator is kept. A package may not be writable, and is replaced by the next. */
-const ownPrograms = existsSync(join(root, 'package-lock.json'))
-  ? join(root, '.mesozoo', 'bin')
-  : join(homedir(), '.local', 'share', 'mesozoo', 'bin');
+const ownPrograms = isPackage()
+  ? join(homedir(), '.local', 'share', 'mesozoo', 'bin')
+  : join(root, '.mesozoo', 'bin');
 /** Debian puts the server where only an administrator's PATH looks. */
 const usualPlaces = ['/usr/sbin', '/usr/local/sbin', '/usr/local/bin', '/opt/homebrew/bin'];
 const dockerImage = 'nats:2.10-alpine';

@@ -1,10 +1,16 @@
 /** What `mesozoo up` can be told. */
+import { existsSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { join } from 'node:path';
 import { z } from 'zod';
 import { MesozooError } from '../../protocol/errors.ts';
+import { isPackage } from '../../runtime/version.ts';
 import { DataDirectory } from './data-directory.ts';
 
 /** Task ports are moved by the offset too: all must stay below 65536. */
 const PORT_OFFSET_MAX = 30_000;
+
+const DATA = '.mesozoo';
 
 /** A number in words; `Number` alone would take "" and "0x3". */
 const count = (least: number, most: number) => {
@@ -18,7 +24,7 @@ const count = (least: number, most: number) => {
 
 const schema = z.strictObject({
   example: z.boolean().default(true),
-  data: z.string().min(1).default('.mesozoo'),
+  data: z.string().min(1).default(DATA),
   coords: count(1, 7).optional(),
   masters: count(1, 9).default(2),
   agents: count(0, 100).default(1),
@@ -53,7 +59,15 @@ export function readUpOptions(given: Readonly<Record<string, unknown>>): UpOptio
 }
 
 export function dataDirectoryOf(options: { readonly data?: string | undefined }): DataDirectory {
-  return new DataDirectory(options.data ?? '.mesozoo');
+  return new DataDirectory(options.data ?? usualData());
+}
+
+/** A machine that the line of `mesozoo invite` has set up (cli/install/install.sh) is found from any folder. */
+function usualData(): string {
+  if (!isPackage() || existsSync(DATA)) return DATA;
+  const joined =
+    process.getuid?.() === 0 ? '/var/lib/mesozoo' : join(homedir(), '.local/state/mesozoo');
+  return existsSync(join(joined, 'machine.json')) ? joined : DATA;
 }
 
 /** The options that are the agents', as these read them (runtime/config.ts). */

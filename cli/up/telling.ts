@@ -3,7 +3,7 @@ import { relative } from 'node:path';
 import type { Login } from '../../protocol/logins.ts';
 import type { Cluster } from './cluster.ts';
 import type { ClusterSight } from './cluster-sight.ts';
-import type { CommandPlace } from './command-link.ts';
+import { type CommandPlace, usualCommand } from './command-link.ts';
 import type { Logins } from './logins/logins.ts';
 import { addressLines, LOOPBACK } from './member-ports.ts';
 import { dataDirectoryOf, type UpOptions } from './options.ts';
@@ -60,7 +60,7 @@ export function tellWhatNext(
   command?: CommandPlace,
   logins?: Logins,
 ): void {
-  const name = command?.name ?? 'npx mesozoo';
+  const name = command?.name ?? usualCommand();
   const server =
     options.portOffset === 0 && options.nats === undefined ? '' : ` --nats ${cluster?.natsUrl}`;
   terminal.line();

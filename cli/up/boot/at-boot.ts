@@ -13,7 +13,7 @@ import { which } from '../nats-server.ts';
 import { isAlive } from '../process-identity.ts';
 import type { Terminal } from '../terminal.ts';
 import { Systemd } from './systemd.ts';
-import { environmentText, unitText } from './unit.ts';
+import { environmentText, targetOf, unitText } from './unit.ts';
 
 const program = fileURLToPath(new URL('../../mesozoo', import.meta.url));
 const ENVIRONMENT_FILE = 'at-boot.env';
@@ -75,19 +75,27 @@ export function stopAtBoot(data: DataDirectory, forGood: boolean, terminal: Term
   const systemd = new Systemd();
   const unit = systemd.unitOf(data.path);
   if (unit === undefined) return;
-  const isRunning = systemd.isRunning();
   // It may be waiting to try again.
-  if (isRunning) systemd.systemctl('stop', '--no-block', unit);
-  if (!forGood) {
+  if (systemd.isRunning()) systemd.systemctl('stop', unit);
+  if (forGood) {
+    removeUnit(data);
+    terminal.done('removed', join(systemd.folder, unit));
+  } else {
     const start = systemd.command('systemctl', 'start', unit);
     terminal.line(`It starts again at boot, or with "${start}"; --not-at-boot ends that.`);
-    return;
   }
-  systemd.systemctl('disable', '--no-reload', unit);
-  rmSync(join(systemd.folder, unit));
-  if (isRunning) systemd.systemctl('daemon-reload');
+}
+
+/** Where there is one; stops nothing. Throws MISSING_PROGRAM where systemctl fails. */
+export function removeUnit(data: DataDirectory): void {
+  const systemd = new Systemd();
+  const unit = systemd.unitOf(data.path);
+  if (unit === undefined) return;
+  // A supervisor whose machine has left does this too, perhaps at the same time.
+  rmSync(join(systemd.folder, `${targetOf(systemd.scope)}.wants`, unit), { force: true });
+  rmSync(join(systemd.folder, unit), { force: true });
   for (const name of [ENVIRONMENT_FILE, READY_FILE]) rmSync(data.of(name), { force: true });
-  terminal.done('removed', join(systemd.folder, unit));
+  if (systemd.isRunning()) systemd.systemctl('daemon-reload');
 }
 
 /** The words of `up` for a start from any folder with nobody looking on. */

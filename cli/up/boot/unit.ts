@@ -39,9 +39,14 @@ export function unitText({ scope, data, environmentFile, command }: UnitSpec): s
     'RestartSec=3',
     '',
     '[Install]',
-    `WantedBy=${isSystem ? 'multi-user' : 'default'}.target`,
+    `WantedBy=${targetOf(scope)}`,
     '',
   ].join('\n');
+}
+
+/** That wants the unit. */
+export function targetOf(scope: UnitSpec['scope']): string {
+  return scope === 'system' ? 'multi-user.target' : 'default.target';
 }
 
 /** The first line of the unit, by which it is found again. */
