@@ -173,6 +173,10 @@ async function archiveOf(
   const file = join(work, 'archive.tgz');
   // The strongest packing takes three times as long, for a tenth less.
   const options = { file, cwd: work, follow: true, portable: true, gzip: { level: 1 }, filter };
-  await create(options, Object.keys(links));
+  // A name that begins with @ would be read as another archive.
+  await create(
+    options,
+    Object.keys(links).map((name) => name.replace(/^@/, './@')),
+  );
   return file;
 }

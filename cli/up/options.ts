@@ -36,7 +36,7 @@ const schema = z.strictObject({
   isolation: z.enum(['auto', 'required', 'none']).optional(),
   dockerSocket: z.string().min(1).optional(),
   containerMounts: z.string().min(1).optional(),
-  atBoot: z.boolean().default(false),
+  atBoot: z.boolean().optional(),
   detach: z.boolean().default(false),
   link: z.boolean().default(true),
   logLevel: z.enum(['debug', 'info', 'warn', 'error']).default('info'),
