@@ -83,6 +83,7 @@ await step('a kernel with cgroups of version 2, to test with', node, [
 const slurmTools = step('tools made for Slurm, to test with', node, [
   join(root, 'tests', 'cluster', 'slurm', 'ensure-python-tools.ts'),
 ]);
+await step('npm pack', node, [join(root, 'tests', 'support', 'ensure-package.ts')]);
 await step('types', join(bin, 'tsc'), ['--noEmit']);
 await step('types of the page', join(bin, 'tsc'), ['--noEmit', '-p', 'web']);
 await step('lint and format', join(bin, 'biome'), ['check', '.']);
