@@ -157,6 +157,8 @@ export type TaskMetrics = Pick<
 export type Outcomes = {
   readonly ended: number;
   readonly finished: number;
+  /** Neither finished nor killed. */
+  readonly failed: number;
   /** Of those that ended after running. */
   readonly runSeconds: number;
   readonly sinceSubmissionSeconds: number;
@@ -188,6 +190,8 @@ export interface BundledFramework {
   metrics(): TaskMetrics;
   /** `Outcomes` by role with those below it, and under `''` of all: of late, or of all tasks that are still known. */
   outcomes(span?: Span): Sums;
+  /** Those of all in each minute of the last hour, the oldest first. */
+  outcomesByMinute(): readonly Partial<Outcomes>[];
   /** After `recover`: what tasks that have ended held, as far as the tree still has it. */
   pastHoldings(): Iterable<PastHolding>;
   /** Sentences for operators: what is wrong, and what to do. */

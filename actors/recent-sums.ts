@@ -37,6 +37,11 @@ export class RecentSums {
     return this.rings[span].sums(nowMs);
   }
 
+  /** Of the last hour, the oldest first, from `beginningOf` on: what each minute has, by key. */
+  minutes(nowMs: number): readonly Sums[] {
+    return this.rings.lastHour.inOrder(nowMs);
+  }
+
   /** When the span begins. */
   beginningOf(span: Span, nowMs: number): number {
     return this.rings[span].beginning(nowMs);
@@ -114,6 +119,15 @@ class Ring {
       for (const [key, amounts] of piece.sums) addTo(sums, key, amounts);
     }
     return sums;
+  }
+
+  inOrder(nowMs: number): readonly Sums[] {
+    const { length } = this.pieces;
+    return this.pieces.map((_, index) => {
+      const number = this.numberAt(nowMs) - length + 1 + index;
+      const piece = this.pieces[number % length];
+      return piece?.number === number ? piece.sums : new Map();
+    });
   }
 
   private numberAt(atMs: number): number {

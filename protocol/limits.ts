@@ -185,6 +185,10 @@ export const limits = {
   /** Linux' own default of fs.nr_open. */
   openFilesMax: 1_048_576,
   listPage: 500,
+  /** Of the drawing of agents in `cluster.overview`. */
+  overviewColumns: 120,
+  /** In one `role.apply`. */
+  rolesPerChange: 64,
   /** Of a search: enough to name a page of tasks by their ids. */
   searchCharacters: 48_000,
   /** Each is tested against every task. */

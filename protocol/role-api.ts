@@ -79,24 +79,6 @@ const settableRole = roleName.superRefine((name, context) => {
   if (message !== undefined) context.addIssue({ code: 'custom', message });
 });
 
-export const roleRequests = {
-  set: z.strictObject({
-    role: settableRole.describe('Parts between slashes: `team/a` lies in `team`'),
-    ...roleSettingFields,
-    force: z
-      .boolean()
-      .default(false)
-      .describe('Also a guarantee that the agents known now could not keep'),
-  }),
-  remove: z.strictObject({ role: roleName }),
-  list: z.strictObject({
-    after: z.string().optional().describe('The last role of the page before'),
-    limit: z.int().min(1).max(limits.listPage).default(100).describe('Roles in a page, at most'),
-  }),
-} as const;
-export type RoleRequestName = keyof typeof roleRequests;
-export type SetRole = z.output<typeof roleRequests.set>;
-
 export const policyRequests = {
   get: z.strictObject({}),
   set: z
@@ -110,6 +92,33 @@ export const policyRequests = {
     }),
 } as const;
 export type PolicyRequestName = keyof typeof policyRequests;
+
+const setRole = z.strictObject({
+  role: settableRole.describe('Parts between slashes: `team/a` lies in `team`'),
+  ...roleSettingFields,
+  force: z
+    .boolean()
+    .default(false)
+    .describe('Also a guarantee that the agents known now could not keep'),
+});
+const roleChanges = z.strictObject({
+  roles: z.array(setRole).max(limits.rolesPerChange).default([]).describe('Judged together'),
+  policy: policyRequests.set.optional(),
+});
+export type RoleChanges = z.output<typeof roleChanges>;
+
+export const roleRequests = {
+  set: setRole,
+  remove: z.strictObject({ role: roleName }),
+  list: z.strictObject({
+    after: z.string().optional().describe('The last role of the page before'),
+    limit: z.int().min(1).max(limits.listPage).default(100).describe('Roles in a page, at most'),
+  }),
+} as const;
+/** Of several roles and the policy at once. */
+export const roleChangeRequests = { preview: roleChanges, apply: roleChanges } as const;
+export type RoleRequestName = keyof typeof roleRequests | keyof typeof roleChangeRequests;
+export type SetRole = z.output<typeof roleRequests.set>;
 
 /** Bounds are texts that can be given back as they are. */
 export interface RoleSettingsView {
@@ -136,6 +145,14 @@ export interface RoleView {
   /** Requests for resources. */
   readonly waiting: number;
 }
+export interface RoleOutlook {
+  readonly guaranteed: Amounts;
+  /**
+   * An estimate of what it would hold in the end, if all went on wanting what they hold and wait for now. Missing under
+   * fcfs and lrf, which do not rank roles, and with hundreds of busy roles.
+   */
+  readonly settled?: Amounts | undefined;
+}
 /** `notes`: what to know of it, such as a setting that the present policy does not look at. */
 export interface RoleReplies {
   set: {
@@ -143,6 +160,17 @@ export interface RoleReplies {
     readonly settings: RoleSettingsView;
     readonly notes: readonly string[];
   };
+  /** The roles that are named, and then those for which something would be otherwise. */
+  preview: {
+    readonly roles: readonly {
+      readonly role: string;
+      readonly settings: RoleSettingsView;
+      readonly before: RoleOutlook;
+      readonly after: RoleOutlook;
+    }[];
+    readonly notes: readonly string[];
+  };
+  apply: { readonly notes: readonly string[] };
   remove: { readonly role: string };
   list: { readonly roles: readonly RoleView[]; readonly more: boolean };
 }

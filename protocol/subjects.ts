@@ -8,6 +8,7 @@ import type { CronRequestName } from './cron-api.ts';
 import { assert } from './errors.ts';
 import type { AgentId, Epoch, MasterId, MemberId, TaskId } from './ids.ts';
 import type { MachineRequestName } from './machine-api.ts';
+import type { OverviewRequestName } from './overview-api.ts';
 import { LOCAL_USER, tokenOf } from './owners.ts';
 import type { PolicyRequestName, RoleRequestName } from './role-api.ts';
 import type { TaskRequestName } from './task-api.ts';
@@ -42,7 +43,7 @@ const cron = requestsOf<CronRequestName>('cron', 'master');
 const role = requestsOf<RoleRequestName>('role', 'master');
 const volume = requestsOf<VolumeRequestName>('volume', 'master');
 const policy = requestsOf<PolicyRequestName>('policy', 'master');
-const cluster = requestsOf<AgentRequestName>('cluster', 'master');
+const cluster = requestsOf<AgentRequestName | OverviewRequestName>('cluster', 'master');
 const user = requestsOf<UserRequestName>('user', 'master');
 const machine = requestsOf<MachineRequestName>('machine', 'master');
 const znode = requestsOf<ZnodeRequestName>('znode', 'coord');
@@ -150,6 +151,13 @@ export const subjectTable: readonly SubjectRow[] = [
     description: 'Agents, masters, coords and counts of tasks.',
   },
   cluster('agents', 'Agents in pages, with those that are drained or gone for good.'),
+  cluster(
+    'overview',
+    'How full the cluster is, what needs a look, and the last hour by the minute.',
+  ),
+  cluster('search', 'Agents by words and state, counted and sorted, with what they hold and use.'),
+  cluster('frameworks', 'Frameworks in pages; or one, with its offers and tasks.'),
+  cluster('quorum', 'The leading master, and how each coord is.'),
   cluster('drain', 'An agent gets nothing new; what runs there may end within a time.'),
   cluster('undrain', 'A drained agent gets tasks again.'),
   cluster('unreserve', 'What frameworks have reserved on an agent for a role is free again.'),
@@ -164,6 +172,8 @@ export const subjectTable: readonly SubjectRow[] = [
   role('set', 'Changes settings of a role; it is made where it is not there.'),
   role('remove', 'Takes the settings of a role away.'),
   role('list', 'Roles in pages: settings, guarantee, what is held, runs and waits.'),
+  role('preview', 'What changes of roles and policy would come to; nothing is changed.'),
+  role('apply', 'Changes several roles and the policy: all, or nothing.'),
   volume('create', 'Makes a volume: a folder on one agent that outlives its tasks.'),
   volume('list', 'Volumes in pages, those of frameworks too.'),
   volume('remove', 'Destroys a volume that no task needs, with all that is in it.'),
@@ -448,6 +458,7 @@ export function subjectsOf(cluster: string, owner: string = LOCAL_USER) {
     atAnyHolder: (name: ZnodeRequestName) => `${cluster}.session.at.*.*.${name}`,
     clusterState: () => `${owned}.cluster.state`,
     agents: (name: AgentRequestName) => `${owned}.cluster.${name}`,
+    overview: (name: OverviewRequestName) => `${owned}.cluster.${name}`,
     metrics: () => `${owned}.metrics.get`,
     role: (name: RoleRequestName) => `${owned}.role.${name}`,
     policy: (name: PolicyRequestName) => `${owned}.policy.${name}`,

@@ -34,6 +34,7 @@ export const searchRequest = z.strictObject({
     .optional()
     .describe('Of the answer before: the lines keep their places, whatever has become of them'),
   renew: z.boolean().default(false).describe('That list is given up for a new one'),
+  byRole: z.boolean().default(false).describe('With `limit` 0: also how many wait in each role'),
   offset: z.int().min(0).default(0).describe('The first line that is told, from 0'),
   limit: z.int().min(0).max(limits.listPage).default(100).describe('With 0 tasks are only counted'),
 });
@@ -80,6 +81,10 @@ export interface SearchReply {
   readonly changed?: { readonly newLines: number };
   /** Where nothing is found: the word without which most would be. */
   readonly without?: { readonly word: string; readonly found: number };
+  /** Of `counts.waiting`, each role with those below it; the most first. */
+  readonly waitingByRole?:
+    | readonly { readonly role: string; readonly waiting: number }[]
+    | undefined;
   /** Why ended tasks may be missing. */
   readonly warnings?: readonly string[];
 }

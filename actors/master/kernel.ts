@@ -297,7 +297,7 @@ export class Kernel {
       timeoutMs: timing.relayTimeoutMs,
       afterwards,
     });
-    const isSettled = () => clock.monotonicMs() - this.begunAtMs > SETTLED_MS;
+    const isSettled = () => this.isSettled();
     this.folders = new Folders({ clock, agents, orders, isSettled });
     const { liveness, updates, relay, folders } = this;
     const { maintenance } = this.operators;
@@ -389,6 +389,11 @@ export class Kernel {
     this.operations.tick();
     this.clusterMetrics.tick();
     this.pauses.tick();
+  }
+
+  /** The agents that are there have had time to register with this leader. */
+  isSettled(): boolean {
+    return this.clock.monotonicMs() - this.begunAtMs > SETTLED_MS;
   }
 
   /** Connected, and still leading as far as the clock can tell. */

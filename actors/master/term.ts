@@ -19,7 +19,13 @@ import { nameOfRequest } from './frameworks/calls.ts';
 import { Kernel, type KernelParts } from './kernel.ts';
 import type { Launch } from './launches/launch.ts';
 import type { Counts, LeaderFacts } from './metrics/prometheus.ts';
-import { routesOfAgents, routesOfOperators, routesOfVolumes } from './operators/routes.ts';
+import {
+  routesOfAgents,
+  routesOfChanges,
+  routesOfOperators,
+  routesOfVolumes,
+} from './operators/routes.ts';
+import { routesOfOverview } from './overview/routes.ts';
 import { Privacy } from './people/privacy.ts';
 import { routesOfPeople } from './people/routes.ts';
 import { Recovery } from './recovery.ts';
@@ -116,6 +122,8 @@ export class Term {
         ...routesOf(this, subjects),
         ...routesOfOperators(this.kernel.operators, subjects),
         ...routesOfVolumes(volumeKeeper, subjects),
+        ...routesOfChanges(this.kernel, subjects),
+        ...routesOfOverview(this, () => this.mainFramework(), subjects),
         ...routesOfAgents(this.kernel.agentKeeper, subjects),
         ...routesOfPeople(people, audit, subjects),
         ...this.supervisors.routes(),
@@ -188,11 +196,14 @@ export class Term {
     kernel.frameworks.end();
   }
 
+  get leader(): ClusterState['leader'] {
+    return { masterId: this.parts.options.masterId, epoch: this.kernel.epoch, since: this.sinceMs };
+  }
+
   clusterState(): Omit<ClusterState, 'coords'> {
-    const { cluster, masterId } = this.parts.options;
     return {
-      cluster,
-      leader: { masterId, epoch: this.kernel.epoch, since: this.sinceMs },
+      cluster: this.parts.options.cluster,
+      leader: this.leader,
       agents: this.kernel.agents.views(),
       frameworks: this.kernel.frameworks.views(),
       warnings: this.mainFramework().warnings(),

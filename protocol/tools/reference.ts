@@ -10,7 +10,8 @@ import { inspectStart } from '../inspection-api.ts';
 import { jobJsonSchema } from '../job-file.ts';
 import { limits } from '../limits.ts';
 import { logLevelRequest } from '../log-api.ts';
-import { policyRequests, roleRequests } from '../role-api.ts';
+import { overviewRequests } from '../overview-api.ts';
+import { policyRequests, roleChangeRequests, roleRequests } from '../role-api.ts';
 import { subjectTable } from '../subjects.ts';
 import { taskRequests } from '../task-api.ts';
 import { userRequests } from '../user-api.ts';
@@ -66,7 +67,7 @@ function subjectsPage(): string {
     ...Object.entries(sessionRequests).map(([name, schema]) =>
       requestSection(`mz.session.${name}`, schema),
     ),
-    ...Object.entries(roleRequests).map(([name, schema]) =>
+    ...Object.entries({ ...roleRequests, ...roleChangeRequests }).map(([name, schema]) =>
       requestSection(`mz.role.${name}`, schema),
     ),
     ...Object.entries(volumeRequests).map(([name, schema]) =>
@@ -75,7 +76,7 @@ function subjectsPage(): string {
     ...Object.entries(policyRequests).map(([name, schema]) =>
       requestSection(`mz.policy.${name}`, schema),
     ),
-    ...Object.entries(agentRequests).map(([name, schema]) =>
+    ...Object.entries({ ...agentRequests, ...overviewRequests }).map(([name, schema]) =>
       requestSection(`mz.cluster.${name}`, schema),
     ),
     ...Object.entries(userRequests).map(([name, schema]) =>

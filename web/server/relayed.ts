@@ -19,11 +19,11 @@ export function requestsOf(subjects: Subjects): (name: string) => string | undef
   ) => names.map((name) => [`${family}.${name}`, subjectOf(name)] as const);
   const table = new Map<string, string>([
     ...named('task', ofTasks, subjects.task),
-    ...named('cluster', ['agents', 'drain', 'undrain'], subjects.agents),
-    ...named('role', ['list', 'set', 'remove'], subjects.role),
-    ...named('policy', ['get', 'set'], subjects.policy),
+    ...named('cluster', ['drain', 'undrain'], subjects.agents),
+    ...named('cluster', ['overview', 'search', 'frameworks', 'quorum'], subjects.overview),
+    ...named('role', ['list', 'preview', 'apply'], subjects.role),
+    ...named('policy', ['get'], subjects.policy),
     ...named('znode', ['get', 'children', 'acl.get'], subjects.znode),
-    ['cluster.state', subjects.clusterState()],
     ['user.get', subjects.user('get')],
     ['metrics.get', subjects.metrics()],
   ]);

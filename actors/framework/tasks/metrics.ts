@@ -10,6 +10,7 @@
 import { add, type Tally } from '../../../protocol/resources/quantities.ts';
 import type { Resources } from '../../../protocol/resources/resources.ts';
 import { rolesDownTo } from '../../../protocol/role-names.ts';
+import { groupOfState } from '../../../protocol/task-groups.ts';
 import type { TaskState } from '../../../protocol/task-states.ts';
 import type { Clock } from '../../actor.ts';
 import type { Outcomes, TaskMetrics } from '../../bundled.ts';
@@ -121,6 +122,7 @@ export class MetricsKeeper {
       {
         ended: 1,
         finished: task.chart.state === 'TASK_FINISHED' ? 1 : 0,
+        failed: groupOfState[task.chart.state] === 'failed' ? 1 : 0,
         ...(hasRun && {
           runSeconds: Math.max(0, endedAtMs - startedAtMs) / 1000,
           sinceSubmissionSeconds: Math.max(0, endedAtMs - task.submittedAtMs) / 1000,
@@ -168,6 +170,14 @@ export class MetricsKeeper {
     for (const [queue, outcomes] of ofQueues)
       for (const role of ['', ...rolesDownTo(queue)]) addTo(sums, role, outcomes);
     return sums;
+  }
+
+  outcomesByMinute(): readonly Partial<Outcomes>[] {
+    return this.recent.minutes(this.clock.wallMs()).map((byQueue) => {
+      const sum: Tally = {};
+      for (const outcomes of byQueue.values()) add(sum, outcomes);
+      return sum;
+    });
   }
 
   private happened(task: Task, outcomes: Partial<Outcomes>, atMs: number): void {

@@ -271,6 +271,10 @@ export class TasksFramework implements BundledFramework {
     return this.keeper.outcomes(span);
   }
 
+  outcomesByMinute() {
+    return this.keeper.outcomesByMinute();
+  }
+
   *pastHoldings(): Generator<PastHolding> {
     for (const { request, attempt, endedAtMs } of this.book.ended()) {
       if (attempt === undefined) continue;

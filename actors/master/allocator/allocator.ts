@@ -201,6 +201,11 @@ export class Allocator implements LedgerListener {
     return this.waits.byRole();
   }
 
+  /** All that wait, those that want the same together. */
+  waitingGroups(): IteratorObject<Group> {
+    return this.waits.lines.values().flatMap(({ groups }) => groups.values());
+  }
+
   /** Of a request that waits. In line stand those that lack nothing but room. */
   ahead(requestId: RequestId): Ahead {
     const standsInLine = ({ line, shape, first }: Group) =>

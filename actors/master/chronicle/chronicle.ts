@@ -19,6 +19,8 @@ export type News =
     }
   | { readonly type: 'AGENT_ADDED' | 'AGENT_REMOVED'; readonly agent: Agent };
 
+const VANISHED_KEPT = 20;
+
 export class Chronicle {
   /** Told at once, before it is decided. */
   listener: ((news: News) => void) | undefined;
@@ -33,6 +35,8 @@ export class Chronicle {
   recoveryMs = 0;
   /** For each snapshot that is being taken: the tasks that have changed since its moment, as they were then. */
   readonly moments = new Set<Map<Launch, ShownTask>>();
+  /** The last agents that fell silent, were given up, and have not come back. */
+  readonly vanished = new Map<AgentId, Agent>();
   private readonly present = new Set<AgentId>();
 
   launched(launch: Launch): void {
@@ -91,6 +95,7 @@ export class Chronicle {
   agentRegistered(agent: Agent): void {
     const isNew = agent.registration === 1 && agent.attempts.size === 0;
     this.counts.add(isNew ? 'agents registered' : 'agents returned');
+    this.vanished.delete(agent.id);
     if (this.present.has(agent.id)) return;
     this.present.add(agent.id);
     this.listener?.({ type: 'AGENT_ADDED', agent });
@@ -98,6 +103,9 @@ export class Chronicle {
 
   agentLost(agent: Agent, how: 'left' | 'unreachable' | 'removed'): void {
     if (agent.standing === 'awaited') this.counts.add('agents awaited in vain');
+    if (how === 'removed' && agent.standing === 'unreachable') this.vanished.set(agent.id, agent);
+    if (this.vanished.size > VANISHED_KEPT)
+      this.vanished.delete(this.vanished.keys().next().value!);
     if (!this.present.delete(agent.id)) return;
     this.counts.add(`agents ${how}`);
     this.listener?.({ type: 'AGENT_REMOVED', agent });

@@ -7,6 +7,7 @@
 
 import type { Metrics, Ratios } from '../../../protocol/cluster-api.ts';
 import { limits } from '../../../protocol/limits.ts';
+import type { Minute } from '../../../protocol/overview-api.ts';
 import {
   add,
   dominantShare,
@@ -22,6 +23,7 @@ import { addTo, RecentSums, type Span, type Sums, times } from '../../recent-sum
 import { ratiosOf, type Whole } from './ratios.ts';
 import { ALL, type Kind, nameOf, presentUse, type UseParts } from './use.ts';
 
+const MINUTE_MS = 60_000;
 const LOOK_MS = 1_000;
 /** And so much later for each agent and offer: a look costs a microsecond or two for each. */
 const LOOK_LATER_MS = 0.2;
@@ -108,6 +110,29 @@ export class ClusterMetrics {
       rolesLeftOut: names.size - roles.length,
     };
     return { metrics, use };
+  }
+
+  /** Of all roles together. */
+  minutes(tasks: BundledFramework): readonly Minute[] {
+    const nowMs = this.parts.clock.wallMs();
+    const beginningMs = this.recent.beginningOf('lastHour', nowMs);
+    const outcomes = tasks.outcomesByMinute();
+    return this.recent.minutes(nowMs).map((sums, index) => {
+      const atMs = beginningMs + index * MINUTE_MS;
+      const use = sums.get(ALL);
+      const seen = resourcesOf('total', use);
+      const beforeMs =
+        Math.min(atMs + MINUTE_MS, this.beganAtMs) - Math.max(atMs, this.knownSinceMs);
+      const total = times(this.parts.ledger.roles.whole, Math.max(0, beforeMs) / 1000);
+      add(total, seen);
+      const { finished = 0, failed = 0 } = outcomes[index]!;
+      return {
+        atMs,
+        finished,
+        failed,
+        ...ratiosOf({ ...use, ...outcomes[index] }, { total, seen }),
+      };
+    });
   }
 
   private over(span: Span, total: Quantities, tasks: BundledFramework): Told {

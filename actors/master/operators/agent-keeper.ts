@@ -131,17 +131,23 @@ export class AgentKeeper {
   }
 
   list({ after = '', limit }: Request<'agents'>): AgentReplies['agents'] {
+    const { agents } = this.parts;
+    const found = [...this.ids()].filter((id) => id > after).sort();
+    return {
+      agents: found.slice(0, limit).map((id) => this.entry(id, agents.get(id))),
+      more: found.length > limit,
+    };
+  }
+
+  /** Of those that have registered with this leader, or of which an operator has said something. */
+  ids(): ReadonlySet<AgentId> {
     const { agents, maintenance } = this.parts;
     const ids = new Set<AgentId>();
     // Also one that this leader has not heard yet, and that has tasks by the tree.
     for (const agent of agents.all())
       if (agent.info !== undefined || agent.attempts.size > 0) ids.add(agent.id);
     for (const [agentId] of maintenance.all()) ids.add(agentId);
-    const found = [...ids].filter((id) => id > after).sort();
-    return {
-      agents: found.slice(0, limit).map((id) => this.entry(id, agents.get(id))),
-      more: found.length > limit,
-    };
+    return ids;
   }
 
   /** Ends what has had its time. */
@@ -186,7 +192,7 @@ export class AgentKeeper {
       throw new MesozooError('AGENT_GONE', `the agent "${agentId}" is gone for good`);
   }
 
-  private entry(agentId: AgentId, agent: Agent | undefined): AgentEntry {
+  entry(agentId: AgentId, agent: Agent | undefined): AgentEntry {
     const record = this.parts.maintenance.get(agentId);
     const view = agent && this.parts.agents.viewOf(agent);
     if (view === undefined || record?.state === 'gone') return away(agentId, agent, record);

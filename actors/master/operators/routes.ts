@@ -2,14 +2,21 @@
 import type { z } from 'zod';
 import { agentRequests } from '../../../protocol/agent-api.ts';
 import { limits } from '../../../protocol/limits.ts';
-import { policyNames, policyRequests, roleRequests } from '../../../protocol/role-api.ts';
+import {
+  policyNames,
+  policyRequests,
+  roleChangeRequests,
+  roleRequests,
+} from '../../../protocol/role-api.ts';
 import { descriptionOf, type Subjects } from '../../../protocol/subjects.ts';
 import { volumeRequests } from '../../../protocol/volume-api.ts';
 import type { Asker } from '../../asker.ts';
 import type { Route } from '../../bundled.ts';
+import type { Kernel } from '../kernel.ts';
 import type { VolumeKeeper } from '../volumes/volume-keeper.ts';
 import type { AgentKeeper } from './agent-keeper.ts';
 import type { Operators } from './operators.ts';
+import { notesOn, preview } from './preview.ts';
 
 export function routesOfOperators(
   { roles, policy }: Pick<Operators, 'roles' | 'policy'>,
@@ -31,6 +38,23 @@ export function routesOfOperators(
       route('policy.set', subjects.policy('set'), policyRequests.set, (request) =>
         policy.set(request),
       ),
+    ),
+  ];
+}
+
+/** Several changes as one: tried first, then made. */
+export function routesOfChanges(kernel: Kernel, subjects: Subjects): readonly Route[] {
+  const { roles, policy } = kernel.operators;
+  return [
+    route('role.preview', subjects.role('preview'), roleChangeRequests.preview, (changes) =>
+      preview(kernel, changes),
+    ),
+    ...forOperators(
+      route('role.apply', subjects.role('apply'), roleChangeRequests.apply, (changes) => {
+        roles.setAll(changes.roles);
+        if (changes.policy !== undefined) policy.set(changes.policy);
+        return { notes: notesOn(policy.present.policy, changes) };
+      }),
     ),
   ];
 }

@@ -46,6 +46,7 @@ const tellings: Readonly<Record<string, Telling>> = {
   'machine.invite': setting,
   'machine.leave': setting,
   'role.set': setting,
+  'role.apply': setting,
   'role.remove': setting,
   'policy.set': setting,
   'user.add': setting,

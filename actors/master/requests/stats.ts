@@ -21,7 +21,7 @@ function isOf(launch: Launch, taskId: string): boolean {
   return own === taskId || (launch.framework.isBundled && own.replace(/_\d+$/, '') === taskId);
 }
 
-function taskIdOf({ framework, attemptId, info }: Launch): string {
+export function taskIdOf({ framework, attemptId, info }: Launch): string {
   return framework.isBundled ? taskOfAttempt(attemptId) : info.task_id.value;
 }
 

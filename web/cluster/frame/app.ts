@@ -27,8 +27,18 @@ export function App(): VNode {
   useEffect(() => {
     document.title = [id, title, cluster, 'mesozoo'].filter(Boolean).join(' · ');
   }, [id, title, cluster]);
-  useEffect(() => void scrollTo(0, 0), [view, id]);
-  const View = isStranger ? Login : (row?.View ?? NoView);
+  useEffect(() => {
+    // On a phone the line of views is longer than the screen.
+    document
+      .querySelector('.top [aria-current]')
+      ?.scrollIntoView({ inline: 'center', block: 'nearest' });
+    scrollTo(0, 0);
+  }, [view, id]);
+  const View = isStranger
+    ? Login
+    : session.value === undefined
+      ? Connecting
+      : (row?.View ?? NoView);
   return html`
     <button class="skip button" onClick=${() => document.querySelector('main')!.focus()}>
       Skip to the view
@@ -50,6 +60,10 @@ function Guarded({ children }: { children: Content }): Content {
   return html`<p class="panel empty" role="alert">
     This view cannot be shown: ${String(error)}. <button class="link" onClick=${retry}>Try again</button>
   </p>`;
+}
+
+function Connecting(): VNode {
+  return html`<p class="empty">Connecting …</p>`;
 }
 
 function NoView(): VNode {

@@ -1,10 +1,18 @@
 /** `g`: a few letters lead to a view, a task, an agent or a role. */
+
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
+import { agentNameOf } from '../../../protocol/agent-ids.ts';
+import type { OverviewReplies } from '../../../protocol/overview-api.ts';
+import type { RoleReplies } from '../../../protocol/role-api.ts';
+import type { SearchReply } from '../../../protocol/task-search.ts';
 import { html } from '../../view/html.ts';
+import { type Asked, useAsked } from '../link/use-asked.ts';
 import { go, hrefOf } from './address.ts';
 import { Dialog, dialog } from './dialogs.ts';
 import { navigation } from './views.ts';
+
+const EACH_MAX = 4;
 
 interface Place {
   readonly kind: string;
@@ -59,9 +67,40 @@ function usePlaces(text: string): readonly Place[] {
   const views = [...navigation, ['submit', 'Submit'] as const]
     .filter(([, title]) => has(title))
     .map(([name, title]) => ({ kind: 'view', name: title, href: hrefOf(name) }));
+  const asking = (body: object) => (text === '' ? undefined : body);
+  const once = { everyMs: 0 };
+  const tasks = useAsked<SearchReply>(
+    'task.search',
+    asking({ search: text, limit: EACH_MAX }),
+    once,
+  );
+  const agents = useAsked<OverviewReplies['search']>(
+    'cluster.search',
+    asking({ search: text, limit: EACH_MAX }),
+    once,
+  );
+  const roles =
+    useAsked<RoleReplies['list']>('role.list', { limit: 500 }, once).value?.roles.filter(
+      ({ role }) => has(role),
+    ) ?? [];
   if (text === '') return views;
+  // Enter must not lead to what was found for fewer letters.
+  const fresh = <Value>({ value, isStale }: Asked<Value>) => (isStale ? undefined : value);
   return [
     ...views,
+    ...roles
+      .slice(0, EACH_MAX)
+      .map(({ role }) => ({ kind: 'role', name: role, href: hrefOf('roles', '', { role }) })),
+    ...(fresh(agents)?.agents ?? []).map(({ agentId, hostname }) => ({
+      kind: `agent on ${hostname}`,
+      name: agentNameOf(agentId),
+      href: hrefOf('agents', agentId),
+    })),
+    ...(fresh(tasks)?.lines ?? []).flatMap((line) =>
+      'name' in line
+        ? [{ kind: `task ${line.number}`, name: line.name, href: hrefOf('task', line.taskId) }]
+        : [],
+    ),
     { kind: 'search', name: `Tasks with “${text}”`, href: hrefOf('tasks', '', { q: text }) },
   ];
 }

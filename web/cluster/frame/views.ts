@@ -1,6 +1,12 @@
 /** The views, by the first part of the address. */
 import type { VNode } from 'preact';
+import { Agents } from '../agents/agents.ts';
 import { Charts } from '../charts/charts.ts';
+import { Frameworks } from '../frameworks/frameworks.ts';
+import { Now } from '../now/now.ts';
+import { Quorum } from '../quorum/quorum.ts';
+import { Znodes } from '../quorum/znodes.ts';
+import { Roles } from '../roles/roles.ts';
 import { Tasks } from '../tasks/list/tasks.ts';
 import { Submit } from '../tasks/submit/submit.ts';
 import { Task } from '../tasks/task/task.ts';
@@ -16,6 +22,12 @@ export const views: readonly ViewRow[] = [
   { name: 'tasks', title: 'Tasks', View: Tasks },
   { name: 'task', title: 'Task', View: Task },
   { name: 'submit', title: 'Submit', View: Submit },
+  { name: 'now', title: 'Now', View: Now },
+  { name: 'agents', title: 'Agents', View: Agents },
+  { name: 'roles', title: 'Roles', View: Roles },
+  { name: 'frameworks', title: 'Frameworks', View: Frameworks },
+  { name: 'quorum', title: 'Quorum', View: Quorum },
+  { name: 'znodes', title: 'Znodes', View: Znodes },
   { name: 'charts', title: 'Statecharts', View: Charts },
 ];
 

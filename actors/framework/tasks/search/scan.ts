@@ -28,6 +28,8 @@ export class Found {
   /** By the id of their array. */
   readonly elements = new Map<string, FoundElements>();
   readonly counts = { failed: 0, running: 0, waiting: 0, killed: 0, finished: 0 };
+  /** Of `counts.waiting`, by role without those below it. */
+  readonly waiting = new Map<string, number>();
   count = 0;
   private readonly search: Search;
 
@@ -37,7 +39,7 @@ export class Found {
 
   addTask(task: Columns): void {
     if (!this.search.holdsFor(task)) return;
-    const isFound = this.countAs(task.state, 1);
+    const isFound = this.countAs(task.state, 1, task);
     if (task.array === '') {
       if (isFound) this.lines.push(task);
       return;
@@ -54,18 +56,20 @@ export class Found {
     let isFound = ofArray.elements.length > 0;
     if (this.search.holdsFor(array)) {
       const rest = live === undefined || isFinal(state) ? 0 : toBeMade(live.array!);
-      if (rest > 0 && this.countAs(live!.chart.isActive ? 'TASK_QUEUED' : state, rest)) {
+      if (rest > 0 && this.countAs(live!.chart.isActive ? 'TASK_QUEUED' : state, rest, array)) {
         ofArray.toBeMade = rest;
         isFound = true;
       }
       ofArray.standsForElements =
-        isFinal(state) && !ofArray.groups.has(groupOfState[state]) && this.countAs(state, 1);
+        isFinal(state) && !ofArray.groups.has(groupOfState[state]) && this.countAs(state, 1, array);
       isFound ||= ofArray.standsForElements;
     }
     if (isFound) this.lines.push(array);
   }
 
-  private countAs(state: TaskState, count: number): boolean {
+  private countAs(state: TaskState, count: number, { queue }: Columns): boolean {
+    if (groupOfState[state] === 'waiting')
+      this.waiting.set(queue, (this.waiting.get(queue) ?? 0) + count);
     this.counts[groupOfState[state]] += count;
     if (this.search.states?.has(state) === false) return false;
     this.count += count;

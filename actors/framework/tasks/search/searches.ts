@@ -3,6 +3,7 @@ import { MesozooError } from '../../../../protocol/errors.ts';
 import type { TaskId } from '../../../../protocol/ids.ts';
 import { limits } from '../../../../protocol/limits.ts';
 import type { Steps } from '../../../../protocol/mesos/long-messages.ts';
+import { rolesDownTo } from '../../../../protocol/role-names.ts';
 import type { SearchReply, SearchRequest } from '../../../../protocol/task-search.ts';
 import type { Random, Timer } from '../../../actor.ts';
 import type { Asker } from '../../../asker.ts';
@@ -97,8 +98,9 @@ export class Searches {
 
   private *replyTo(request: SearchRequest, search: Search, asker: Asker): Steps<SearchReply> {
     if (request.limit === 0) {
-      const { counts, count, lines } = yield* this.scan(search);
-      return { counts, found: count, lineCount: lines.length, lines: [] };
+      const { counts, count, lines, waiting } = yield* this.scan(search);
+      const waitingByRole = request.byRole ? withThoseBelow(waiting) : undefined;
+      return { counts, found: count, lineCount: lines.length, lines: [], waitingByRole };
     }
     const [listId, { list, tally }] = yield* this.listFor(request, search, asker.name);
     const { ids, lineCount } = yield* list.window(request);
@@ -162,6 +164,15 @@ export class Searches {
     }
     lists.set(listId, kept);
   }
+}
+
+/** Those in which most wait. */
+function withThoseBelow(counts: ReadonlyMap<string, number>): SearchReply['waitingByRole'] {
+  const sums = new Map<string, number>();
+  for (const [queue, count] of counts)
+    for (const role of rolesDownTo(queue)) sums.set(role, (sums.get(role) ?? 0) + count);
+  const most = [...sums].sort((a, b) => b[1] - a[1]).slice(0, limits.listPage);
+  return most.map(([role, waiting]) => ({ role, waiting }));
 }
 
 function* refusing<Result>(
