@@ -1,14 +1,18 @@
-/** The page of a real cluster in a real browser: a leading master is killed, and the next one is seen to rise. */
+/** The masters' page, and that of `mesozoo inspect --serve`, on one real cluster in a real browser. */
 import type { Browser, Page } from 'puppeteer-core';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { systemClock } from '../../runtime/clock.ts';
 import { createLogger } from '../../runtime/log.ts';
 import { connectTransport } from '../../runtime/nats.ts';
 import { systemRandom } from '../../runtime/random.ts';
 import { type InspectionServer, serveInspection } from '../../web/server/server.ts';
+import { openClusterPage } from '../../web/testing/cluster-page.ts';
 import { load } from '../../web/testing/page.ts';
 import { browserMissing, launchBrowser } from '../support/browser.ts';
-import { startCluster, type TestCluster } from './harness.ts';
+import { ask, patientMasters, startCluster, type TestCluster } from './harness.ts';
+import { clusterCases, failoverCase } from './page/cluster-cases.ts';
+import { doorCases } from './page/door-cases.ts';
+import type { World } from './page/world.ts';
 
 if (browserMissing !== undefined) console.log(browserMissing);
 
@@ -18,8 +22,9 @@ describe.skipIf(browserMissing !== undefined)('the page of a cluster', () => {
   let cluster: TestCluster;
   let server: InspectionServer;
   let browser: Browser;
+  let world: World;
   beforeAll(async () => {
-    cluster = await startCluster({ agents: 1 });
+    cluster = await startCluster({ agents: 1, pages: true, env: patientMasters });
     const { transport } = await connectTransport({
       ...{ url: cluster.natsUrl, role: 'client', name: 'page' },
       log: createLogger({ level: 'silent', fields: {} }),
@@ -29,12 +34,33 @@ describe.skipIf(browserMissing !== undefined)('the page of a cluster', () => {
       ...{ host: '127.0.0.1', port: 0 },
     });
     browser = await launchBrowser();
+    const client = await cluster.client();
+    world = {
+      cluster,
+      async open(hash, settings) {
+        const url = `http://localhost:${cluster.pagePorts.masters[0]}/${hash}`;
+        const opened = await openClusterPage(browser, url, settings);
+        onTestFinished(async () => {
+          await opened.close();
+          expect(opened.errors).toEqual([]);
+        });
+        return opened;
+      },
+      async ask(name, request = {}) {
+        const reply = await ask(client, `mz.${name}`, request);
+        expect(reply.error).toBeUndefined();
+        return reply as never;
+      },
+    };
   }, 120_000);
   afterAll(async () => {
     await browser?.close();
     await server?.close();
     await cluster?.stop();
   });
+
+  doorCases(() => world);
+  clusterCases(() => world);
 
   test('shows a leader die and the next one rise', { timeout: 180_000 }, async () => {
     const page = await browser.newPage();
@@ -52,7 +78,10 @@ describe.skipIf(browserMissing !== undefined)('the page of a cluster', () => {
     await page.waitForSelector(`[data-session="${leads}"] .state-gone`, { timeout });
     await page.waitForSelector(`[data-session="${follows}"] ${lit('serving')}`, { timeout });
     expect(errors).toEqual([]);
+    await page.close();
   });
+
+  failoverCase(() => world);
 });
 
 const lit = (state: string) => `.state.is-lit[data-path$="${state}"]`;
