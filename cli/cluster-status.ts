@@ -37,7 +37,11 @@ export async function readStatus(connection: Connection, options: AskOptions): P
   return { state, metrics, masters: masters ?? [], coordsAnswer: masters !== undefined };
 }
 
-async function readMasters(connection: Connection, options: AskOptions): Promise<MasterSeen[]> {
+/** In the order in which they lead. */
+export async function readMasters(
+  connection: Connection,
+  options: AskOptions,
+): Promise<MasterSeen[]> {
   const { subjects } = connection;
   const { children } = await connection.ask<ZnodeReplies['children']>(
     subjects.znode('children'),

@@ -37,6 +37,7 @@ const ownCommands: CommandTable = {
   history: async () => (await import('./commands/history.ts')).addHistory,
   metrics: async () => (await import('./commands/metrics.ts')).addMetrics,
   top: async () => (await import('./commands/top.ts')).addTop,
+  page: async () => (await import('./commands/page.ts')).addPage,
   inspect: async () => (await import('./commands/inspect.ts')).addInspect,
   'log-level': async () => (await import('./commands/log-level.ts')).addLogLevel,
   agent: async () => (await import('./commands/agent.ts')).addAgent,

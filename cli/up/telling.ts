@@ -1,6 +1,6 @@
 /** What the supervisor says of the cluster, in words for people. */
 import { relative } from 'node:path';
-import type { Login } from '../../protocol/logins.ts';
+import { pageLink } from '../page-link.ts';
 import type { Cluster } from './cluster.ts';
 import type { ClusterSight } from './cluster-sight.ts';
 import { type CommandPlace, usualCommand } from './command-link.ts';
@@ -67,10 +67,11 @@ export function tellWhatNext(
   const port = cluster?.pagePorts.masters[0];
   // Only before a person's eyes: what a service prints goes to a journal that others read.
   const needsLogin = logins?.whyNotAnonymous !== undefined;
-  const login = needsLogin && process.stdout.isTTY ? `/#login=${basicOf(logins.local)}` : '';
-  const how = needsLogin && login === '' ? `   ("${name} page" prints it with your login)` : '';
+  const login = needsLogin && process.stdout.isTTY ? logins.local : undefined;
+  const how =
+    needsLogin && login === undefined ? `   ("${name} page" prints it with your login)` : '';
   if (port !== undefined)
-    terminal.line(`Page   ${terminal.bold(`http://localhost:${port}${login}`)}${how}\n`);
+    terminal.line(`Page   ${terminal.bold(pageLink(`localhost:${port}`, login))}${how}\n`);
   const clients = !needsLogin
     ? 'any client without credentials: mz.task.submit, …'
     : `other clients need what "${name} whoami --credentials" shows`;
@@ -119,10 +120,6 @@ export function tellWhatNextOnJoined(
       `"mesozoo down${data}" stops it, "up" starts it again, "leave" takes it out of the cluster.`,
     ),
   );
-}
-
-function basicOf({ user, password }: Login): string {
-  return Buffer.from(`${user}:${password}`).toString('base64');
 }
 
 function mesosLine({ pagePorts, memberPorts }: Cluster): string {

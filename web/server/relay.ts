@@ -67,7 +67,7 @@ export class Relay {
     if (ask === sessionRequest) return JSON.stringify(await this.parts.session());
     const subject = this.subjectOf(ask);
     if (subject === undefined) return errorText('BAD_REQUEST', `a page cannot ask for "${ask}"`);
-    return this.parts.questions.ask(subject, body, timeoutMs, `page ${this.parts.visitor.address}`);
+    return this.parts.questions.ask(subject, body, timeoutMs, `page:${this.parts.visitor.address}`);
   }
 
   private send(id: number, reply: string): void {

@@ -8,6 +8,7 @@ export interface ClusterPage {
   readonly page: Page;
   /** What it has thrown, and what its policy has refused: to be empty. */
   readonly errors: readonly string[];
+  reload(): Promise<void>;
   /** Waits until it stands there, within `selector` if that is given. */
   see(text: string, selector?: string): Promise<void>;
   /** Waits for the button or link with just this text to be on, and clicks it. */
@@ -17,6 +18,9 @@ export interface ClusterPage {
   close(): Promise<void>;
 }
 
+/** Runs in the page: it is there, and so are the statecharts where it shows one. */
+const isWhole = `document.querySelector('.top') !== null && (!location.hash.startsWith('#/charts?') ||
+  document.querySelector('iframe.charts')?.contentDocument?.querySelector('.state') != null)`;
 const waiting = { timeout: 30_000, polling: 50 };
 
 export async function openClusterPage(
@@ -33,7 +37,9 @@ export async function openClusterPage(
   await page.setViewport({ width, height });
   await page.emulateMediaFeatures([{ name: 'prefers-color-scheme', value: colors }]);
   await page.bringToFront();
-  await load(page, () => page.goto(url), `document.querySelector('.top') !== null`);
+  const reload = () => load(page, () => page.reload(), isWhole);
+  // To its own address with a "#" a browser goes without loading anything.
+  await load(page, () => (page.url() === 'about:blank' ? page.goto(url) : page.reload()), isWhole);
   const missing = (what: string) => async (cause: unknown) => {
     const shown = await page.evaluate('document.body.innerText');
     throw new Error(`the page has no "${what}":\n${shown}\n${errors.join('\n')}`, { cause });
@@ -41,6 +47,7 @@ export async function openClusterPage(
   return {
     page,
     errors,
+    reload,
     async see(text, selector = 'body') {
       const isThere = `[...document.querySelectorAll(${JSON.stringify(selector)})]
         .some((each) => each.innerText.replace(/\\s+/g, ' ').includes(${JSON.stringify(text)}))`;

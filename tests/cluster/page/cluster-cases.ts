@@ -1,12 +1,13 @@
 /** The views of the cluster, used as a person would. */
 import { expect, onTestFinished, test } from 'vitest';
+import { pageLink } from '../../../cli/page-link.ts';
 import type { AgentReplies } from '../../../protocol/agent-api.ts';
 import { patient, type World } from './world.ts';
 
 export function clusterCases(world: () => World): void {
   test('Now says what needs a look, and leads there; Back and keys work', patient, async () => {
     const { ask, open } = world();
-    const { page, see, press } = await open('');
+    const { page, see, press, reload } = await open('');
     await see('of 1 agent serves', '.figures');
     await ask('task.submit', { name: 'breaks', command: 'exit 3' });
     await see('breaks has failed', '.look');
@@ -22,6 +23,8 @@ export function clusterCases(world: () => World): void {
     await page.keyboard.press('Enter');
     await see('It serves');
     await press('Statechart');
+    await page.waitForSelector('iframe');
+    await reload();
     const charts = await page.waitForFrame((frame) => frame.url().includes('/web/#open=agent.'));
     await charts.waitForSelector('.state.is-lit[data-path*="registered"]');
   });
@@ -48,7 +51,7 @@ export function clusterCases(world: () => World): void {
       onTestFinished(async () => void (await ask('role.remove', { role: 'team' })));
       const present = async () => JSON.stringify([await ask('role.list'), await ask('policy.get')]);
       const before = await present();
-      const { page, see, press } = await open('#/roles');
+      const { page, see, press, reload } = await open('#/roles');
       const give = async (text: string) => {
         await page.locator('[aria-label="Maximum of team"]').fill(text);
         await page.keyboard.press('Enter');
@@ -57,7 +60,7 @@ export function clusterCases(world: () => World): void {
       await see('This cannot be applied');
       await give('cpus=1');
       await press('Smallest share DRF');
-      await page.reload();
+      await reload();
       await see('mesozoo role set team --maximum cpus=1 mesozoo policy drf');
       expect(await present()).toBe(before);
       await press('Apply');
@@ -67,6 +70,29 @@ export function clusterCases(world: () => World): void {
       await press('Apply');
       await see('team: maximum cpus=1 → none', '[role=status]');
       expect(await present()).toBe(before);
+    },
+  );
+
+  test(
+    'a user comes by his link, sees what he may not do, and is out when he is removed',
+    patient,
+    async () => {
+      const { ask, open } = world();
+      const { password } = await ask<{ password: string }>('user.add', { name: 'ada' });
+      const { page, see, press } = await open(
+        new URL(pageLink('any', { user: 'ada', password })).hash,
+      );
+      await see('ada', '.who');
+      expect(page.url()).not.toContain('login');
+      expect(await page.evaluate('[document.cookie, localStorage.length]')).toEqual(['', 0]);
+      await see('You have no task yet');
+      await press('Agents');
+      await page.locator('[data-row]').click();
+      await see('Only operators', '.action:has([aria-disabled=true])');
+      await press('Statecharts');
+      await see('Only operators may see the statecharts');
+      await ask('user.remove', { name: 'ada' });
+      await see('This cluster asks who you are');
     },
   );
 

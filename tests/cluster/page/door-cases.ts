@@ -5,6 +5,8 @@ import { expect, onTestFinished, test } from 'vitest';
 import { type ClientOptions, WebSocket } from 'ws';
 import { limits } from '../../../protocol/limits.ts';
 import { closeCodes, type Session } from '../../../web/model/link-wire.ts';
+import { refusedCode } from '../../../web/model/wire.ts';
+import { patiently } from '../harness.ts';
 import { patient, type World } from './world.ts';
 
 export function doorCases(world: () => World): void {
@@ -16,14 +18,14 @@ export function doorCases(world: () => World): void {
     return socket;
   }
 
-  async function link(master = 0, query = '', options?: ClientOptions) {
+  async function link(master = 0, query = '', options?: ClientOptions, greeting = {}) {
     const socket = socketTo(master, `/web/link${query}`, options);
     await once(socket, 'open');
     const say = async (message: object) => {
       socket.send(JSON.stringify(message));
       return JSON.parse(String((await once(socket, 'message'))[0])).reply;
     };
-    const session: Session = await say({});
+    const session: Session = await say(greeting);
     return {
       socket,
       session,
@@ -96,6 +98,41 @@ export function doorCases(world: () => World): void {
         expect((await once(socket, 'close'))[0]).toBe(code);
       }
       expect(await ask('policy.get')).toMatchObject({ policy: 'fcfs' });
+    },
+  );
+
+  test(
+    'a user asks in his own name, and gets no statecharts; a wrong password gets nothing',
+    patient,
+    async () => {
+      const { password } = await world().ask<{ password: string }>('user.add', { name: 'bob' });
+      const greetingOf = (secret: string) => ({ authorization: `Basic ${btoa(`bob:${secret}`)}` });
+      const closeOf = async (path: string, greeting: object) => {
+        const socket = socketTo(0, path);
+        const heard: unknown[] = [];
+        socket.on('open', () => socket.send(JSON.stringify(greeting)));
+        socket.on('message', (data) => heard.push(data));
+        return [(await once(socket, 'close'))[0], ...heard];
+      };
+      // Masters hear of a new user from the tree.
+      for (const master of [0, 1]) {
+        const headers = greetingOf(password);
+        const status = async () =>
+          (await fetch(`http://${hostOf(master)}/whoami`, { headers })).status;
+        await expect.poll(status, patiently).toBe(200);
+      }
+      const { ask } = await link(1, '', {}, greetingOf(password));
+      expect((await ask('role.apply', { policy: { policy: 'lrf' } })).error.code).toBe(
+        'NOT_ALLOWED',
+      );
+      expect(await world().ask('user.audit', { who: 'bob' })).toMatchObject({
+        entries: [{ what: 'role.apply', from: expect.stringContaining('page') }],
+      });
+      expect(await closeOf('/web/live', greetingOf(password))).toEqual([refusedCode]);
+      for (const path of ['/web/link', '/web/live'])
+        expect(
+          await closeOf(path, greetingOf(password.slice(0, -8).padEnd(password.length, '0'))),
+        ).toEqual([closeCodes.unknownPerson]);
     },
   );
 }

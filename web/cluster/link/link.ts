@@ -30,6 +30,7 @@ export const session = signal<Omit<Session, 'nowMs'> | undefined>(undefined);
 /** Counts the connections. */
 export const linkEpoch = signal(0);
 
+const HOSTS_MAX = 32;
 const TIMEOUT_MS = 10_000;
 const PULSE_MS = 2_000;
 /** A master that has not said a word for so long stands still, or its machine is gone. */
@@ -37,6 +38,8 @@ const SILENCE_MS = 5_000;
 
 let socket: WebSocket | undefined;
 let host = location.host;
+/** Of all masters that it has heard of: the one that comes back first may be one that had gone before. */
+const known = new Set([host]);
 /** In a row. */
 let failures = 0;
 /** Of the next try, or until silence is taken for a break. */
@@ -84,15 +87,19 @@ export function connect(): void {
   hangUp();
   if (isLive.peek()) linkState.value = { is: 'connecting' };
   const { url, greeting } = wayTo(linkPath);
+  timer = setTimeout(lose, SILENCE_MS);
   const opening = new WebSocket(url);
   socket = opening;
-  timer = setTimeout(lose, SILENCE_MS);
   opening.onopen = () => opening.send(JSON.stringify(greeting));
   opening.onmessage = ({ data }) => receive(JSON.parse(data));
   opening.onclose = ({ code }) => {
     if (code !== closeCodes.unknownPerson) return lose();
     hangUp();
     linkState.value = { is: 'stranger' };
+    // Who was known a moment ago may be so to the next master, or to this one once it has read the users.
+    if (session.peek() === undefined) return;
+    turnToNext();
+    timer = setTimeout(connect, SILENCE_MS);
   };
 }
 
@@ -113,6 +120,7 @@ function receive({ id, reply }: LinkAnswer): void {
 function take({ nowMs, ...rest }: Session): void {
   // Less than that is the way of the answer.
   if (Math.abs(nowMs - clusterNowMs()) > 2_000) clockOffsetMs = nowMs - Date.now();
+  for (const { hosts } of rest.masters) for (const one of hosts) known.add(one);
   if (JSON.stringify(rest) !== JSON.stringify(session.peek())) session.value = rest;
   pulse = setTimeout(feelPulse, PULSE_MS);
 }
@@ -130,14 +138,19 @@ function feelPulse(): void {
 
 function lose(): void {
   hangUp();
-  const others = session.peek()?.masters.flatMap(({ hosts }) => hosts) ?? [];
-  const hosts = [...new Set([location.host, ...others])];
-  host = hosts[(hosts.indexOf(host) + 1) % hosts.length]!;
+  const hostCount = turnToNext();
   failures += 1;
   // All are tried at once, one after the other; the pause is between the rounds.
-  const waitMs = failures % hosts.length === 0 ? backoffMs(failures / hosts.length) : 0;
+  const waitMs = failures % hostCount === 0 ? backoffMs(failures / hostCount) : 0;
   linkState.value = { is: 'lost', sinceMs: heardAtMs, retryAtMs: Date.now() + waitMs };
   timer = setTimeout(connect, waitMs);
+}
+
+/** Says how many there are to try. */
+function turnToNext(): number {
+  const hosts = [...known].slice(-HOSTS_MAX);
+  host = hosts[(hosts.indexOf(host) + 1) % hosts.length]!;
+  return hosts.length;
 }
 
 function hangUp(): void {
