@@ -69,7 +69,8 @@ x-nats: &nats
   command: [nats-server, --config, /etc/mesozoo/nats-cluster.conf]
   restart: unless-stopped
   volumes:
-    - ./infra/nats.conf:/etc/mesozoo/nats.conf:ro
+    # With users: what "mesozoo user nats-config" prints (docs/guides/several-people.md).
+    - ${MESOZOO_NATS_CONF:-./infra/nats.conf}:/etc/mesozoo/nats.conf:ro
     - ./infra/nats-cluster.conf:/etc/mesozoo/nats-cluster.conf:ro
   healthcheck:
     test: [CMD, wget, -q, -O, /dev/null, "http://127.0.0.1:8222/healthz"]

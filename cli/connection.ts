@@ -9,7 +9,7 @@ import { LOCAL_USER } from '../protocol/owners.ts';
 import { type Subjects, subjectsOf } from '../protocol/subjects.ts';
 import { systemClock } from '../runtime/clock.ts';
 import { entropy } from '../runtime/entropy.ts';
-import type { Credentials } from '../runtime/servers.ts';
+import type { Credentials, TlsFiles } from '../runtime/servers.ts';
 import { connectUser, wantedOwnerOf } from '../runtime/user-connection.ts';
 import { version } from '../runtime/version.ts';
 
@@ -21,12 +21,6 @@ export interface ClusterAddress {
   readonly credentials?: Credentials;
   /** Given, even empty, the servers must speak TLS. */
   readonly tls?: TlsFiles;
-}
-/** Paths of PEM files: the authority that servers are checked against, and the client's own certificate. */
-export interface TlsFiles {
-  readonly ca?: string;
-  readonly cert?: string;
-  readonly key?: string;
 }
 
 export interface Connection {
@@ -62,6 +56,7 @@ export class NoConnection extends Error {
   override readonly name = 'NoConnection';
 }
 
+const IN_A_TASK = `on a machine that runs only an agent a task has the login that it was submitted with: run 'eval "$(mesozoo whoami --env)"' before you submit it`;
 const CONNECT_MS = 2_000;
 const RETRY_MS = 200;
 const PATIENCE_MS = 10_000;
@@ -90,7 +85,7 @@ export async function connectCluster(
   }).catch((cause: unknown) => {
     if (cause instanceof MesozooError && cause.code === 'UNAVAILABLE')
       throw new NoConnection(
-        `No cluster answers at ${url}${reasonOf(cause)}: start one with "npm start", or name another with --nats URL.`,
+        `No cluster answers at ${url}${reasonOf(cause)}: ${process.env.MESOZOO_TASK_ID ? IN_A_TASK : 'start one with "npm start", or name another with --nats URL'}.`,
         { cause },
       );
     throw cause;

@@ -66,6 +66,8 @@ export interface MachineReplies {
     readonly machines: readonly MachineView[];
     /** Those that can still be used. */
     readonly invitations: number;
+    /** Once one has joined: where clients on other machines connect, and the PEM that they check it against. */
+    readonly outside?: { readonly url: string; readonly authority: string };
   };
   /** It has begun to leave, and has left when the list has it no more. */
   leave: Record<string, never>;

@@ -8,6 +8,7 @@ import { systemClock } from './clock.ts';
 import { createLogger } from './log.ts';
 import { systemRandom } from './random.ts';
 import { readServers } from './servers.ts';
+import { authorityIn } from './tls/authority-word.ts';
 import { connectUser, wantedOwnerOf } from './user-connection.ts';
 import { version } from './version.ts';
 
@@ -64,7 +65,7 @@ export async function connectNats(options: NatsOptions): Promise<UserConnection>
   const connected = await connectUser({
     ...{ url, credentials, name: options.name, log, version },
     wantedOwner: wantedOwnerOf(process.env),
-    ...(secure && { tls: {} }),
+    ...(secure && { tls: authorityIn(process.env) }),
     firstConnectTimeoutMs: FIRST_CONNECT_MS,
   });
   const { transport } = connected;

@@ -33,6 +33,7 @@ import { entropy } from './entropy.ts';
 import { Refusals } from './nats-refusals.ts';
 import { ServiceRegistry } from './nats-services.ts';
 import { connectHard } from './nats-socket.ts';
+import type { TlsFiles } from './servers.ts';
 import { serviceErrorNumber, serviceErrorText } from './service-error.ts';
 
 /** A server that answers none of two pings is given up: after three seconds at most. */
@@ -61,8 +62,8 @@ export interface ConnectOptions {
    * machine by itself; and any server with a certificate of the authority will do, under whichever name.
    */
   readonly prove?: (nonce?: string) => { nkey: string; sig: string };
-  /** Paths of PEM files. Given, even empty, the server must speak TLS. */
-  readonly tls?: { readonly ca?: string; readonly cert?: string; readonly key?: string };
+  /** Given, even empty, the server must speak TLS. */
+  readonly tls?: TlsFiles;
   /** Where it listens for answers, if not where its role does. */
   readonly inboxPrefix?: string;
   /** Of a client: the user whose login this is. He has inboxes of his own. */
@@ -172,6 +173,7 @@ function identityOf({ user, pass, token, creds, prove, tls }: ConnectOptions): C
       tls: {
         ...(prove !== undefined && { servername: 'localhost' }),
         ...(tls.ca !== undefined && { caFile: tls.ca }),
+        ...(tls.caPem !== undefined && { ca: tls.caPem }),
         ...(tls.cert !== undefined && { certFile: tls.cert }),
         ...(tls.key !== undefined && { keyFile: tls.key }),
       },

@@ -10,6 +10,15 @@ export type Credentials =
   /** A file that `nsc` made: a JWT and its seed. */
   | { readonly kind: 'creds'; readonly file: string };
 
+/** Paths of PEM files: the authority that servers are checked against, and the client's own certificate. */
+export interface TlsFiles {
+  readonly ca?: string;
+  /** The authority itself, instead of its file. */
+  readonly caPem?: string;
+  readonly cert?: string;
+  readonly key?: string;
+}
+
 export interface Servers {
   /** Without credentials; several with commas between them. */
   readonly url: string;

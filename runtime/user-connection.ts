@@ -86,7 +86,7 @@ function withAdvice(cause: MesozooError, credentials: Credentials | undefined, o
   if (credentials !== undefined && owner === LOCAL_USER) return cause;
   const advice =
     credentials === undefined
-      ? 'give yours with MESOZOO_NATS or "mesozoo context add"; "mesozoo whoami --credentials" on the cluster\'s machine shows them'
+      ? `"mesozoo whoami --env" on the cluster's first machine prints yours, for commands and the tasks that they submit`
       : 'he was removed, or has another password by now; an operator sees it with "mesozoo user password"';
   return new MesozooError('AUTH_FAILED', `${cause.message}: ${advice}`, { cause });
 }

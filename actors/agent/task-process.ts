@@ -138,7 +138,7 @@ const DEFAULTS = {
  * wrong. By the few of ours that are left, a task finds the cluster that its submitter has found.
  */
 const OF_ANOTHER_PROCESS =
-  /^(PWD|OLDPWD|TMPDIR|SHLVL|_|PORT\d+|MESOS_SANDBOX|MESOZOO_(?!(NATS|CLUSTER|CONTEXT|CONFIG)$).*|NODE_CHANNEL_.*|LISTEN_(PID|FDS|FDNAMES)|NOTIFY_SOCKET|WATCHDOG_.*)$/;
+  /^(PWD|OLDPWD|TMPDIR|SHLVL|_|PORT\d+|MESOS_SANDBOX|MESOZOO_(?!(NATS|CA|CLUSTER|CONTEXT|CONFIG)$).*|NODE_CHANNEL_.*|LISTEN_(PID|FDS|FDNAMES)|NOTIFY_SOCKET|WATCHDOG_.*)$/;
 
 /** A task that takes a whole offer has all ports of its agent: more than an environment holds. */
 const PORTS_NAMED_MAX = 1000;

@@ -1,6 +1,10 @@
-/** `mesozoo user add|rm|ls|password`: who may use the cluster. */
+/** `mesozoo user add|rm|ls|password|nats-config`: who may use the cluster. */
 import type { Command } from 'commander';
 import { limits } from '../../protocol/limits.ts';
+import { loginNameOf } from '../../protocol/logins.ts';
+import { type NatsLogin, natsConfigForOthers } from '../../protocol/nats-config.ts';
+import { LOCAL_USER } from '../../protocol/owners.ts';
+import { userPermissions } from '../../protocol/permissions.ts';
 import type { UserReplies, UserView } from '../../protocol/user-api.ts';
 import { list } from '../arguments.ts';
 import type { Connection } from '../connection.ts';
@@ -30,6 +34,7 @@ Examples:
   addList(user, parts);
   addPassword(user, parts);
   addRemove(user, parts);
+  addNatsConfig(user, parts);
 }
 
 function addAdd(user: Command, parts: CommandParts): void {
@@ -55,6 +60,10 @@ function addAdd(user: Command, parts: CommandParts): void {
           context.print(usersTable([added]));
           if (added.password !== undefined)
             context.print(`\nPassword, for NATS and HTTP: ${foreignText(added.password)}\n`);
+          if (loginNameOf(name) !== name)
+            context.note(
+              `The cluster has a login "${name}" itself: he logs in as "${loginNameOf(name)}".`,
+            );
         }
         return exitCodes.ok;
       }),
@@ -110,6 +119,36 @@ function addRemove(user: Command, parts: CommandParts): void {
       const removed = await ask<UserReplies['remove']>(subjects.user('remove'), { name });
       if (context.json) context.printJson(removed);
       else context.print(`${name} is removed; tasks go on until: mesozoo kill --user ${name}\n`);
+      return exitCodes.ok;
+    }),
+  );
+}
+
+function addNatsConfig(user: Command, parts: CommandParts): void {
+  const command = user
+    .command('nats-config')
+    .description(
+      'infra/nats.conf with all users and their passwords, for servers that "up" does not run',
+    )
+    .addHelpText(
+      'after',
+      '\nExamples:\n  (umask 077; mesozoo user nats-config > new.conf) && cat new.conf > nats.conf && nats-server --signal reload',
+    );
+  addClusterOptions(command).action(async () =>
+    runWithCluster(parts, command, async (context) => {
+      const { ask, subjects, cluster } = context.connection;
+      const logins: NatsLogin[] = [];
+      for (const { name, isOperator } of await allUsers(context.connection)) {
+        if (name === LOCAL_USER) continue;
+        const { password } = await ask<UserReplies['password']>(
+          subjects.user('password'),
+          { name },
+          { repeatable: true },
+        );
+        const permissions = userPermissions(cluster, name, isOperator);
+        logins.push({ user: loginNameOf(name), password, permissions });
+      }
+      context.print(natsConfigForOthers(cluster, logins));
       return exitCodes.ok;
     }),
   );

@@ -5,8 +5,9 @@
  */
 import { accessSync, constants } from 'node:fs';
 import { MesozooError } from '../../protocol/errors.ts';
-import { type Credentials, readServers } from '../../runtime/servers.ts';
-import type { ClusterAddress, TlsFiles } from '../connection.ts';
+import { type Credentials, readServers, type TlsFiles } from '../../runtime/servers.ts';
+import { authorityIn } from '../../runtime/tls/authority-word.ts';
+import type { ClusterAddress } from '../connection.ts';
 import { CLUSTER_NAME, CLUSTER_NAME_EXPECTED, DEFAULT_CLUSTER } from './cluster-name.ts';
 import {
   configPath,
@@ -58,7 +59,9 @@ export async function resolveAddress(
   const url = given.nats ?? (given.context === undefined ? variable('MESOZOO_NATS') : undefined);
   if (url !== undefined) {
     const source = given.nats === undefined ? 'MESOZOO_NATS' : '--nats';
-    return { address: { ...serversOf(url, source), cluster: cluster() }, source, warnings: [] };
+    const servers = serversOf(url, source);
+    const tls = servers.tls && { tls: authorityIn(env) };
+    return { address: { ...servers, ...tls, cluster: cluster() }, source, warnings: [] };
   }
   const chosen = await chooseContext(given, env);
   if (chosen === undefined)

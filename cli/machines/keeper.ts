@@ -5,6 +5,7 @@
  */
 import { createPublicKey, randomBytes } from 'node:crypto';
 import { EventEmitter, once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import type { CoordClient } from '../../actors/client/contract.ts';
 import { MesozooError } from '../../protocol/errors.ts';
@@ -19,10 +20,16 @@ import type { DataDirectory, Secrets } from '../up/data-directory.ts';
 import type { Terminal } from '../up/terminal.ts';
 import { askAgents, clearOut, viewOf } from './departure.ts';
 import type { Standing } from './door-api.ts';
-import { type Enrolment, nameFromHost, ownKey, writeCertificates } from './enrolment.ts';
+import {
+  type Enrolment,
+  nameFromHost,
+  ownKey,
+  tlsPathsOf,
+  writeCertificates,
+} from './enrolment.ts';
 import { agentMachinesSection } from './nats-sections.ts';
 import { settleCoords } from './own-coords.ts';
-import { assertPortsFree } from './ports.ts';
+import { assertPortsFree, natsUrlOf } from './ports.ts';
 import { Reception } from './reception.ts';
 import { Repeated } from './repeated.ts';
 import {
@@ -105,7 +112,8 @@ export class Keeper {
   }
 
   async list(): Promise<MachineReplies['list']> {
-    const { machines, invitations } = await this.store.read();
+    const roster = await this.store.read();
+    const { machines, invitations } = roster;
     if (machines.length === 0) return { machines: [], invitations: 0 };
     const agents = await askAgents(this.parts.connection);
     const unused = invitations.filter(({ isUsed }) => !isUsed);
@@ -113,6 +121,12 @@ export class Keeper {
     return {
       machines: machines.map((machine) => viewOf(machine, agents)),
       invitations: unused.filter((each) => stateOf(each, nowMs) === 'open').length,
+      ...(roster.hasJoined && {
+        outside: {
+          url: natsUrlOf(serversOf(roster)),
+          authority: readFileSync(tlsPathsOf(this.parts.data).ca, 'utf8'),
+        },
+      }),
     };
   }
 

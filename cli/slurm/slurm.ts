@@ -89,6 +89,7 @@ function clusterVariablesOf(
     const value = (given(command, option) as string | undefined) ?? env[name];
     if (value !== undefined) variables[name] = value;
   }
+  if (env.MESOZOO_CA) variables.MESOZOO_CA = env.MESOZOO_CA;
   // Among variables the address would win over the context.
   if (given(command, 'context') !== undefined) variables.MESOZOO_NATS = '';
   return variables;

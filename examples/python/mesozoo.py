@@ -9,12 +9,17 @@ import base64
 import json
 import math
 import os
+import re
 import secrets
+import socket
+import ssl
+import sys
 import time
 from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from contextlib import asynccontextmanager, contextmanager
 from pathlib import Path
 from typing import Any, Literal, NotRequired, Required, TypedDict, Unpack, cast
+from urllib.parse import unquote, urlsplit
 
 import nats
 import nats.errors
@@ -153,6 +158,7 @@ class MesozooError(Exception):
 
 _NOT_TAKEN = {"UNAVAILABLE", "NOT_LEADER", "TOO_MANY_REQUESTS"}
 _LOST = {"TIMEOUT", "CONNECTION_LOST"}
+_CREDENTIALS = {"user", "token", "user_credentials", "nkeys_seed", "nkeys_seed_str"}
 _ANSWER_SECONDS = 6
 _WAIT_SECONDS = 3
 _TASKS_PER_WAIT = 1000
@@ -289,13 +295,69 @@ class Cluster:
 
 @asynccontextmanager
 async def connect(servers: str | None = None, **options: Any) -> AsyncIterator[Cluster]:
-    """To `servers`, else MESOZOO_NATS, else this machine. `options` and errors are nats.connect's."""
+    """To `servers`, else MESOZOO_NATS, else this machine. `options` and errors are nats.connect's.
+
+    Without credentials the account proves itself, as for the command; a refusal raises MesozooError.
+    """
     servers = servers or os.environ.get("MESOZOO_NATS") or "nats://127.0.0.1:4222"
+    here = re.fullmatch(r"(?:nats://)?(?:127\.0\.0\.1|localhost)(?::(\d+))?", servers)
+    if here and sys.platform == "linux" and not _CREDENTIALS & options.keys():
+        port = int(here[1] or 4222)
+        if login := await asyncio.to_thread(_prove_account, port):
+            servers, options = f"nats://127.0.0.1:{port}", {**options, **login}
+    first = urlsplit(servers.split(",")[0])
+    if first.username and first.password:
+        options = {"user": unquote(first.username), "password": unquote(first.password), **options}
+        servers = re.sub(r"//[^@,]*@", "//", servers)
+    if first.scheme == "tls" and (authority := os.environ.get("MESOZOO_CA")):
+        options = {"tls": _trusting(authority), **options}
+    name = os.environ.get("MESOZOO_CLUSTER") or "mz"
+    if (owner := _owner_of(options)) != "local":
+        token = re.sub(r"[^A-Za-z0-9_-]", lambda sign: f"~{ord(sign[0]):x}", owner)
+        name, options = f"{name}.as.{token}", {"inbox_prefix": f"_MZ_INBOX.user.{token}", **options}
     connection = await nats.connect(servers.split(","), **options)
     try:
-        yield Cluster(connection, os.environ.get("MESOZOO_CLUSTER") or "mz")
+        yield Cluster(connection, name)
     finally:
         await connection.close()
+
+
+def _owner_of(login: Mapping[str, Any]) -> str:
+    """The cluster's users have passwords of this form; any other login asks on the plain subjects."""
+    is_user = re.fullmatch(r"u_[0-9a-f]{40}", login.get("password") or "")
+    return str(login["user"]).removeprefix("~") if is_user else "local"
+
+
+def _prove_account(port: int) -> dict[str, str] | None:
+    """Makes the directory that the door of `npm start` names: its owner gets his login."""
+    in_task = "local" if "MESOZOO_TASK_ID" in os.environ else None
+    owner = os.environ.get("MESOZOO_OWNER") or in_task
+    try:
+        with socket.socket(socket.AF_UNIX) as door, door.makefile() as lines:
+            door.settimeout(15)
+            door.connect(f"\0mesozoo-login-{port}")
+            door.sendall(json.dumps({"owner": owner}).encode() + b"\n")
+            proof = Path(json.loads(lines.readline())["folder"], f"for-port-{port}")
+            proof.mkdir(0o1700)
+            account = proof.owner()
+            door.sendall(b"{}\n")
+            answer = json.loads(lines.readline())
+    except (OSError, ValueError, KeyError):
+        return None
+    if error := answer.get("error"):
+        raise MesozooError(error["code"], error["message"], error["definite"])
+    login: dict[str, str] | None = answer.get("login")
+    # Anybody can open a door where the cluster has none, and hand out his own login.
+    if login and _owner_of(login) in (owner, "local", account):
+        return {"user": login["user"], "password": login["password"]}
+    return None
+
+
+def _trusting(authority: str) -> ssl.SSLContext:
+    """MESOZOO_CA is the path of a PEM file, or the certificate in base64."""
+    if authority.startswith("/"):
+        return ssl.create_default_context(cafile=authority)
+    return ssl.create_default_context(cadata=base64.b64decode(authority))
 
 
 @contextmanager

@@ -1,7 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { natsConf } from './nats-conf.ts';
+import { natsConfigForOthers } from '../nats-config.ts';
 
 it('infra/nats.conf is what "npm run docs" writes', () => {
-  expect(readFileSync(new URL('../../infra/nats.conf', import.meta.url), 'utf8')).toBe(natsConf());
+  expect(readFileSync(new URL('../../infra/nats.conf', import.meta.url), 'utf8')).toBe(
+    natsConfigForOthers('mz'),
+  );
 });

@@ -1,10 +1,10 @@
 /** `npm run docs`. */
 import { mkdirSync, writeFileSync } from 'node:fs';
-import { natsConf } from './nats-conf.ts';
+import { natsConfigForOthers } from '../nats-config.ts';
 import { referencePages } from './reference.ts';
 
 const directory = new URL('../../docs/reference/', import.meta.url);
 mkdirSync(directory, { recursive: true });
 for (const [name, content] of Object.entries(referencePages()))
   writeFileSync(new URL(name, directory), content);
-writeFileSync(new URL('../../infra/nats.conf', import.meta.url), natsConf());
+writeFileSync(new URL('../../infra/nats.conf', import.meta.url), natsConfigForOthers('mz'));
