@@ -6,6 +6,7 @@ import { lockDirectory } from '../../runtime/directory-lock.ts';
 import { openFiles } from '../../runtime/files.ts';
 import { openHttp } from '../../runtime/http/http.ts';
 import { processFacts } from '../../runtime/process-facts.ts';
+import { Stranger } from '../../runtime/stranger.ts';
 import { systemRandom } from '../../runtime/random.ts';
 import { connectRole } from '../../runtime/role-connection.ts';
 import { runProcess } from '../../runtime/run.ts';
@@ -46,6 +47,10 @@ void runProcess({
       },
     );
     const port = config.zookeeperPort ?? settings.clientPort;
+    // Where NATS asks for credentials, no account of the machine is to change the quorum without any.
+    const stranger = port !== undefined && settings.reconfigByAnyone && new Stranger(config.nats, log);
+    if (stranger) await stranger.tryToEnter();
+    const isLocked = () => stranger && !stranger.isLetIn();
     const tls = settings.secure && openClientTls(settings.secure, log);
     const sasl = settings.sasl && openSasl(settings.sasl);
     const tcp = openTcp({ tls, log });
@@ -84,7 +89,7 @@ void runProcess({
             zookeeper: {
               host: config.zookeeperHost ?? settings.clientPortAddress ?? LOOPBACK,
               port,
-              settings,
+              settings: { ...settings, isLocked },
               process: processFacts(config.data, withoutSecrets(zooCfg)),
               saslUsers: sasl?.users,
             },

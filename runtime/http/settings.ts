@@ -4,7 +4,7 @@ import type { HttpSettings } from '../../actors/http/server.ts';
 import type { ProcessConfig } from '../config.ts';
 import { readCredentials } from '../credentials.ts';
 import { addressesOf } from '../machine/own-ip.ts';
-import { Stranger } from './stranger.ts';
+import { Stranger } from '../stranger.ts';
 
 type Config = ProcessConfig<'master' | 'agent'>;
 

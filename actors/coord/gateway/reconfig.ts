@@ -32,12 +32,13 @@ export function readReconfig(
   settings: GatewaySettings,
 ): Wanted {
   const reader = new JuteReader(frame, 8);
+  const reconfigByAnyone = settings.reconfigByAnyone && settings.isLocked?.() !== true;
   return {
     joining: reader.stringOrNull(),
     leaving: reader.stringOrNull(),
     newMembers: reader.stringOrNull(),
     version: reader.long(),
-    identities: reconfigIdentities(identities, settings),
+    identities: reconfigIdentities(identities, { ...settings, reconfigByAnyone }),
   };
 }
 

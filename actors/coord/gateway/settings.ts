@@ -57,6 +57,8 @@ export interface GatewaySettings {
   readonly reconfigEnabled: boolean;
   /** Whoever connects may change the members, whatever the ACL of `/zookeeper/config` says. */
   readonly reconfigByAnyone: boolean;
+  /** While it says yes, that holds for NATS alone, whose permissions tell people apart. */
+  readonly isLocked?: () => boolean;
   /** `readonlymode.enabled`: a member without a quorum serves reads to clients that asked for that. */
   readonly readOnlyModeEnabled: boolean;
   /** `linearizableReads`, a key of ours: each read is confirmed by the leader before it is answered. */

@@ -28,6 +28,8 @@ export interface LoginsParts {
   readonly secrets: Secrets;
   /** `on` overrules what the accounts say, not that another machine has joined. */
   readonly anonymous: 'auto' | 'on' | 'off';
+  /** Instead of this machine's. */
+  readonly accounts?: Accounts;
   readonly terminal: Pick<Terminal, 'problem' | 'done'>;
 }
 
@@ -40,7 +42,7 @@ const ACCOUNT_FILES = /^(passwd|shadow|nsswitch\.conf|login\.defs)$/;
 export class Logins {
   private readonly parts: LoginsParts;
   private readonly digest: string;
-  private readonly accounts = new Accounts();
+  private readonly accounts: Accounts;
   private readonly ownUid = process.getuid?.() ?? -1;
   private readonly events = new EventEmitter<{ changed: [] }>().setMaxListeners(0);
   private users: Users;
@@ -55,6 +57,7 @@ export class Logins {
   /** Throws WRONG_DATA_DIRECTORY. */
   constructor(parts: LoginsParts) {
     this.parts = parts;
+    this.accounts = parts.accounts ?? new Accounts();
     this.digest = `system:${parts.secrets.system}`;
     this.users = new Map(parts.data.read(KEPT) as [string, UserRecord][] | undefined);
   }

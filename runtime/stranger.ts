@@ -1,11 +1,11 @@
 /**
  * Whether NATS lets in a connection without credentials, at any moment: one is held, and the server throws it out when
- * that ends. So the HTTP ports need nobody to tell them, and no timer that looks.
+ * that ends. So the other ports need nobody to tell them, and no timer that looks.
  */
-import type { Logger } from '../../actors/actor.ts';
-import { MesozooError } from '../../protocol/errors.ts';
-import { connectTransport } from '../nats.ts';
-import { version } from '../version.ts';
+import type { Logger } from '../actors/actor.ts';
+import { MesozooError } from '../protocol/errors.ts';
+import { connectTransport } from './nats.ts';
+import { version } from './version.ts';
 
 /** Nothing waits on this connection. */
 const PING_INTERVAL_MS = 120_000;
@@ -53,6 +53,6 @@ export class Stranger {
   private refused(isNews: boolean): void {
     this.isIn = false;
     this.mayTryAtMs = performance.now() + AGAIN_AFTER_MS;
-    if (isNews) this.log.info('NATS asks for credentials, so HTTP does too');
+    if (isNews) this.log.info('NATS asks for credentials, so the other ports do too');
   }
 }
