@@ -6,11 +6,11 @@ import { lockDirectory } from '../../runtime/directory-lock.ts';
 import { openFiles } from '../../runtime/files.ts';
 import { openHttp } from '../../runtime/http/http.ts';
 import { processFacts } from '../../runtime/process-facts.ts';
-import { Stranger } from '../../runtime/stranger.ts';
 import { systemRandom } from '../../runtime/random.ts';
 import { connectRole } from '../../runtime/role-connection.ts';
 import { runProcess } from '../../runtime/run.ts';
 import { openSasl } from '../../runtime/sasl.ts';
+import { Stranger } from '../../runtime/stranger.ts';
 import { openTcp } from '../../runtime/tcp.ts';
 import { openClientTls } from '../../runtime/tls/client-tls.ts';
 import type { Gss, Http, Ports, Storage, Tcp, Transport } from '../actor.ts';
@@ -48,7 +48,8 @@ void runProcess({
     );
     const port = config.zookeeperPort ?? settings.clientPort;
     // Where NATS asks for credentials, no account of the machine is to change the quorum without any.
-    const stranger = port !== undefined && settings.reconfigByAnyone && new Stranger(config.nats, log);
+    const stranger =
+      port !== undefined && settings.reconfigByAnyone && new Stranger(config.nats, log);
     if (stranger) await stranger.tryToEnter();
     const isLocked = () => stranger && !stranger.isLetIn();
     const tls = settings.secure && openClientTls(settings.secure, log);

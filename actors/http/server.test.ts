@@ -3,7 +3,7 @@ import type { Http, HttpAnswer, HttpReply } from '../actor.ts';
 import { silentLog } from '../testing/silent-log.ts';
 import { textAnswer } from './answers.ts';
 import type { Handler } from './routes.ts';
-import { type HttpSettings, serveHttp } from './server.ts';
+import { type HttpLogins, type HttpSettings, serveHttp } from './server.ts';
 
 const tell: Handler = ({ route, principal }, reply) =>
   reply(textAnswer(200, `${route} for ${principal}`));
@@ -30,7 +30,11 @@ function ask(
   serveHttp({
     ...{ kind: 'master', http, hostname: 'here', log: silentLog },
     settings: { host: '0.0.0.0', port: 5050, ...settings },
-    routes: ['/api/v1', '/api/v1/scheduler', '/state'].map((path) => ({ path, handle: tell })),
+    routes: [
+      ...['/api/v1', '/api/v1/scheduler', '/state'].map((path) => ({ path, handle: tell })),
+      { path: '/owner', handle: ({ owner }, reply) => reply(textAnswer(200, owner)) },
+    ],
+    ...(path === '/owner' && { logins }),
     metrics: () => [{ name: 'a', kind: 'gauge', help: 'a', samples: [{ value: 1 }] }],
   });
   return said.join();
@@ -81,4 +85,23 @@ test.each([
   ['none', '127.0.0.1', '/state', '403'],
 ] as const)('anonymous %s: %j asks for %s and gets %s', (anonymous, peerAddress, path, status) => {
   expect(ask(`GET ${path}`, { anonymous }, { peerAddress }).slice(0, 3)).toBe(status);
+});
+
+const adas = `u_${'a'.repeat(40)}`;
+const logins: HttpLogins = {
+  ownerOf: (name, password, done) =>
+    done(password === undefined ? 'local' : password === adas ? name : undefined),
+};
+
+test.each<[string, Partial<HttpSettings>, string]>([
+  [`ada:${adas}`, {}, '200 ada'],
+  [`ada:${adas}`, { credentials }, '200 ada'],
+  [`~agent:${adas}`, { anonymous: 'none' }, '200 agent'],
+  // Not as anonymous either.
+  [`ada:u_${'b'.repeat(40)}`, {}, '401'],
+  ['marathon:any', {}, '200 local'],
+  ['ben:b', { credentials }, '200 local'],
+  ['marathon:any', { anonymousNow: () => 'none' }, '401 Give your name and password'],
+])('where there are users, %s with %o gets %s', (pair, settings, answer) => {
+  expect(ask('GET /owner', settings, { authorization: basic(pair) })).toContain(answer);
 });
