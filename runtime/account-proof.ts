@@ -55,7 +55,8 @@ export async function proveAccount(
     const { login, error } = ((await nextMessage()) ?? {}) as { login?: Login; error?: ErrorBody };
     if (error !== undefined) throw MesozooError.fromBody(error);
     // Anybody can open a door where the cluster has none: with his login our tasks and their secrets would be his.
-    return [owner, ownAccount(), LOCAL_USER].includes(ownerOfLogin(login)) ? login : undefined;
+    const named = ownerOfLogin(login);
+    return named === LOCAL_USER || named === owner || named === ownAccount() ? login : undefined;
   } finally {
     socket.destroy();
   }

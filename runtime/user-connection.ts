@@ -1,6 +1,5 @@
 /** A person's connection to NATS, for commands and frameworks: with the credentials given, or as the account proves itself. */
 import { hostname } from 'node:os';
-import { setTimeout as pause } from 'node:timers/promises';
 import { MesozooError } from '../protocol/errors.ts';
 import { type Login, ownerOfLogin } from '../protocol/logins.ts';
 import { LOCAL_USER } from '../protocol/owners.ts';
@@ -69,7 +68,7 @@ async function connectWith(
       if (!isRefusal(error)) throw error;
       if (performance.now() >= untilMs) throw withAdvice(error, credentials, owner);
     }
-    await pause(RELOAD_LOOK_MS);
+    await new Promise((resolve) => setTimeout(resolve, RELOAD_LOOK_MS));
   }
 }
 
