@@ -23,6 +23,8 @@ const { COMMANDS, folderNameOf } = createRequire(import.meta.url)('./bundled.cjs
 
 const root = fileURLToPath(new URL('../', import.meta.url));
 const COMMAND_LINE = 'cli/main.ts';
+/** What a master serves to browsers, below web/. */
+const PAGES = ['/cluster/main.ts', '/main.ts'];
 /** Commands that still run may load parts of a former bundle. */
 const KEPT_MS = 24 * 60 * 60 * 1000;
 
@@ -41,7 +43,8 @@ export async function bundle(folder: string): Promise<void> {
 export async function bundleProgram(parent: string, program: string): Promise<void> {
   const folder = resolve(parent, folderNameOf(program));
   const files = await (program === COMMANDS ? inParts(folder) : whole(program, folder));
-  const sources = files.flatMap(({ moduleIds }) => moduleIds).filter(isOurs);
+  const pages = program === programSources.master ? await Promise.all(PAGES.map(forBrowser)) : [];
+  const sources = [...files, ...pages].flatMap(({ moduleIds }) => moduleIds).filter(isOurs);
   const inputs = [...sources, fileURLToPath(import.meta.url), join(root, 'package-lock.json')].map(
     (path) => [relative(root, path), statSync(path).mtimeMs],
   );
@@ -51,6 +54,7 @@ export async function bundleProgram(parent: string, program: string): Promise<vo
     if (file.map !== null)
       writeWhole(join(folder, `${file.fileName}.lines`), JSON.stringify(linesOf(file)));
   }
+  for (const { fileName, code } of pages) writeWhole(join(folder, fileName), code);
   const entry = files.find(({ isEntry }) => isEntry)!.fileName;
   writeWhole(join(folder, 'made.json'), JSON.stringify({ entry, inputs }));
   forgetOld(folder);
@@ -89,7 +93,12 @@ function whole(source: string, folder: string): Promise<OutputChunk[]> {
     source,
     {
       external: ['koffi', 'msgpackr-extract', 'bufferutil', 'utf-8-validate'],
-      plugins: [filesWhereTheyAre(folder), withoutJetStream, evaluatedWhenUsed],
+      plugins: [
+        filesWhereTheyAre(folder),
+        withoutJetStream,
+        evaluatedWhenUsed,
+        ...(source === programSources.master ? [pagesBeside] : []),
+      ],
     },
     {
       codeSplitting: false,
@@ -102,6 +111,28 @@ function whole(source: string, folder: string): Promise<OutputChunk[]> {
     },
   );
 }
+
+const scriptOf = (page: string) => `web${page.replaceAll('/', '-').replace(/ts$/, 'js')}`;
+
+async function forBrowser(page: string): Promise<OutputChunk> {
+  const [script] = await generate(
+    `web${page}`,
+    { platform: 'browser', treeshake: true },
+    { format: 'esm', entryFileNames: scriptOf(page), codeSplitting: false, comments: false },
+  );
+  return script!;
+}
+
+const pagesBeside: Plugin = {
+  name: 'pages beside the master',
+  load: {
+    filter: { id: /\/web\/server\/bundles\.ts$/ },
+    handler() {
+      const places = PAGES.map((page) => `"${page}": __dirname + "/${scriptOf(page)}"`);
+      return `export const pageBundles = { ${places.join(', ')} };`;
+    },
+  },
+};
 
 async function generate(
   source: string,

@@ -1,5 +1,5 @@
 /**
- * The page's files, as a browser takes them. There is no bundler: modules of `web/` are TypeScript, whose types are
+ * The page's files, as a browser takes them. No bundler is needed (see bundles.ts): modules of `web/` are TypeScript, whose types are
  * blanked out; a few files of libraries come from node_modules, each by name, under `/lib/`. Nothing else is served.
  */
 import { createHash } from 'node:crypto';
@@ -7,6 +7,7 @@ import { readdir, readFile, stat } from 'node:fs/promises';
 import { stripTypeScriptTypes } from 'node:module';
 import { extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { pageBundles } from './bundles.ts';
 
 export interface ServedFile {
   readonly body: Buffer;
@@ -87,8 +88,16 @@ export class PageFiles {
     return paths.sort().map((path) => `/${path}`);
   }
 
+  /** The colours, and all styles of the cluster's page in the order of their names. */
+  async styles(): Promise<ServedFile> {
+    const paths = ['/styles/tokens.css', ...(await this.list('cluster/styles'))];
+    const files = await Promise.all(paths.map((path) => this.read(path)));
+    return served(Buffer.concat(files.flatMap((file) => file?.body ?? [])), '.css');
+  }
+
   private placeOf(path: string): string | undefined {
     if (path === '/') return join(this.folder, 'index.html');
+    if (Object.hasOwn(pageBundles, path)) return pageBundles[path];
     if (path === '/cluster/') return join(this.folder, 'cluster', 'index.html');
     if (path.startsWith('/protocol/')) {
       const name = path.slice('/protocol/'.length);

@@ -16,6 +16,7 @@ import { refusalOf } from '../../runtime/http/guard.ts';
 import { endsOf } from '../../runtime/tcp-ends.ts';
 import { linkPath, livePath, type Session, sandboxPath } from '../model/link-wire.ts';
 import { refusedCode } from '../model/wire.ts';
+import { pageBundles } from './bundles.ts';
 import { headersOf, PageFiles, type ServedFile } from './files.ts';
 import { Live, type LiveOptions } from './live.ts';
 import { Masters } from './masters.ts';
@@ -66,8 +67,7 @@ export class MasterPage {
   async answer(request: HttpRequest): Promise<HttpAnswer> {
     const { path, headers } = request;
     if (path === sandboxPath) return sandboxAnswer;
-    const file =
-      path === '/' ? await this.index() : await this.files.read(path.replace(/^\/web\//, '/'));
+    const file = await this.fileAt(path);
     if (file === undefined) return textAnswer(404, `there is no ${path}`);
     const head = { contentType: file.type, headers: headersOf(file, await this.allowed(request)) };
     return headers.get('if-none-match') === file.tag && path !== '/'
@@ -101,15 +101,20 @@ export class MasterPage {
     for (const socket of this.sockets.clients) socket.terminate();
   }
 
-  /** Names all of its files at once: a browser would find them import by import. */
+  private fileAt(path: string): Promise<ServedFile | undefined> {
+    if (path === '/') return this.index();
+    if (path === '/web/cluster/styles.css') return this.files.styles();
+    return this.files.read(path.replace(/^\/web\//, '/'));
+  }
+
+  /** Without a bundle it names all of its modules at once: a browser would find them import by import. */
   private async index(): Promise<ServedFile | undefined> {
     const file = await this.files.read('/cluster/');
-    if (file === undefined) return undefined;
-    const links = (await this.files.list('cluster')).map(
-      (path) =>
-        `<link rel="${path.endsWith('.css') ? 'stylesheet' : 'modulepreload'}" href="/web${path}">`,
-    );
-    const html = file.body.toString().replace('<!-- files -->', links.join('\n'));
+    if (file === undefined || '/cluster/main.ts' in pageBundles) return file;
+    const links = (await this.files.list('cluster'))
+      .filter((path) => path.endsWith('.ts'))
+      .map((path) => `<link rel="modulepreload" href="/web${path}">`);
+    const html = file.body.toString().replace('<!-- modules -->', links.join('\n'));
     return { ...file, body: Buffer.from(html) };
   }
 

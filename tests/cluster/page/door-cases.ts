@@ -45,6 +45,8 @@ export function doorCases(world: () => World): void {
         );
         expect(await (await link(master)).ask('policy.get')).toMatchObject({ policy: 'fcfs' });
       }
+      const script = await (await fetch(`http://${hostOf(0)}/web/cluster/main.ts`)).text();
+      expect(script, 'one script for all views').toContain('Needs a look');
       for (const path of [
         '/web/server/front.ts',
         '/web/..%2Fpackage.json',
