@@ -23,6 +23,7 @@ import {
   type Texts,
   textsOf,
 } from './form.ts';
+import { Inputs } from './inputs.ts';
 
 const TYPING_MS = 250;
 
@@ -81,11 +82,11 @@ export function Submit(): VNode {
     event.preventDefault();
     form.current!.querySelector<HTMLElement>('.action button')!.click();
   };
+  const set = (path: string, text: string) => {
+    draft.value = { ...draft.value, [path]: text };
+  };
   const inputs = (fields: readonly Field[]) =>
-    html`<div class="fields">${fields.map(
-      (field) =>
-        html`<${Input} key=${field.path} field=${field} problem=${problems[field.path]} />`,
-    )}</div>`;
+    html`<${Inputs} fields=${fields} texts=${texts} problems=${problems} set=${set} />`;
   const [isMoreOpen, setMoreOpen] = useState(false);
   const hasMore = furtherFields.some(({ path }) => texts[path]);
   useEffect(() => setMoreOpen((isOpen) => isOpen || hasMore), [hasMore, mends]);
@@ -135,36 +136,6 @@ function Plan(props: { plan: Asked<PlanReply>; isRead: boolean; hasProgram: bool
     );
   if (value === undefined) return say('Asking …');
   return html`<${Why} reply=${value.runsNow ? { why: value.why } : value} />`;
-}
-
-function Input({ field, problem }: { field: Field; problem: string | undefined }): VNode {
-  const { path, label, hint, kind } = field;
-  const id = `field-${path.replace('.', '-')}`;
-  const text = draft.value[path] ?? '';
-  const onInput = ({ currentTarget }: Event) => {
-    const { value, checked } = currentTarget as HTMLInputElement;
-    draft.value = { ...draft.value, [path]: kind === 'tick' ? (checked ? 'yes' : '') : value };
-  };
-  const common = {
-    id,
-    onInput,
-    'aria-invalid': problem !== undefined,
-    'aria-describedby': `${id}-note`,
-  };
-  const typed = {
-    ...common,
-    value: text,
-    spellcheck: false,
-    autocomplete: 'off',
-    autocapitalize: 'off',
-  };
-  return html`<div class=${`labelled ${kind ?? ''}`}>
-    ${kind === 'tick' && html`<input type="checkbox" checked=${text !== ''} ...${common} />`}
-    <label for=${id}>${label}</label>
-    ${kind === 'lines' && html`<textarea class="field" rows="3" ...${typed}></textarea>`}
-    ${kind === undefined && html`<input class="field" ...${typed} />`}
-    <small id=${`${id}-note`} class=${problem ? 'failed' : ''} aria-live="polite">${problem ? asSentence(problem) : hint}</small>
-  </div>`;
 }
 
 /** What it was when the typing paused. */

@@ -203,8 +203,8 @@ export function SameAs({ task }: Props): VNode {
   const [form, setForm] = useState('command');
   const request = shortened(task.request);
   const { text, leftOut } = commandOf(request);
-  const { variables = [], files = [] } = task.brought ?? {};
-  const brought = Object.entries({ variable: variables, file: files })
+  const { variables = [], secrets = [], files = [] } = task.brought ?? {};
+  const brought = Object.entries({ variable: variables, secret: secrets, file: files })
     .filter(([, all]) => all.length > 0)
     .map(([noun, all]) => plural(all.length, noun));
   const choices = [
@@ -216,7 +216,7 @@ export function SameAs({ task }: Props): VNode {
     <div class="pad"><${Command} text=${form === 'nats' ? natsRequestOf(request, session.value!) : text} /></div>
     <footer>
       ${form === 'command' && leftOut.length > 0 && html`<span>Only the NATS request has ${leftOut.join(', ')}.</span>`}
-      ${brought.length > 0 && html`<span>It also brought ${brought.join(' and ')}, sealed: only Try again has them.</span>`}
+      ${brought.length > 0 && html`<span>It also brought ${brought.join(', ')}, sealed: only Try again has them.</span>`}
       <a class="link" href=${hrefOf('submit', '', { from: task.taskId })}>Submit one like it</a>
     </footer>
   <//>`;

@@ -15,6 +15,7 @@ import { Panel } from '../../parts/panel.ts';
 import { Clock, Since } from '../../parts/time.ts';
 import { asSentence, Why } from '../explanation.ts';
 import { StateMark, titleOf, Verb } from '../states.ts';
+import { Change } from './change.ts';
 import { Deeds } from './deeds.ts';
 import { Files, ShownFile, useFolder } from './files.ts';
 import { numberIn, Output } from './output.ts';
@@ -72,7 +73,13 @@ function Found({ task, explanation }: Known): VNode {
     </header>
     <div class="columns task">
       <div class="column">
-        ${explanation && html`<${Panel} title=${why}><${Why} reply=${explanation} /><//>`}
+        ${
+          explanation &&
+          html`<${Panel} title=${why}>
+          <${Why} reply=${explanation} />
+          ${task.state !== 'TASK_UNREACHABLE' && !denied && html`<${Change} task=${task} />`}
+        <//>`
+        }
         <${End} task=${task} />
         ${array && html`<${Elements} task=${task} />`}
         ${isOpen && query.file && html`<${ShownFile} key=${query.file} folder=${folder} path=${query.file} />`}
