@@ -192,6 +192,8 @@ export const frameworkCall = z.discriminatedUnion('type', [
       request_id: idValue.optional(),
       task_id: id.optional(),
       request: request.optional(),
+      /** With `request_id`: those ahead of it are not counted, which costs a look at each. */
+      without_place: z.boolean().optional(),
     }),
   }),
   z.object({

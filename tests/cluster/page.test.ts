@@ -12,6 +12,7 @@ import { browserMissing, launchBrowser } from '../support/browser.ts';
 import { ask, patientMasters, startCluster, type TestCluster } from './harness.ts';
 import { clusterCases, failoverCase } from './page/cluster-cases.ts';
 import { doorCases } from './page/door-cases.ts';
+import { taskCases } from './page/task-cases.ts';
 import type { World } from './page/world.ts';
 
 if (browserMissing !== undefined) console.log(browserMissing);
@@ -61,6 +62,7 @@ describe.skipIf(browserMissing !== undefined)('the page of a cluster', () => {
 
   doorCases(() => world);
   clusterCases(() => world);
+  taskCases(() => world);
 
   test('shows a leader die and the next one rise', { timeout: 180_000 }, async () => {
     const page = await browser.newPage();

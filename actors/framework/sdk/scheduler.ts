@@ -45,7 +45,10 @@ export type RequestInput = Partial<Omit<ResourcesRequest, 'resources' | 'constra
   readonly resources?: readonly MesosResource[];
   readonly constraints?: readonly ResourcesRequest['constraints'][number][];
 };
-export type Explained = { requestId: string } | { taskId: Id } | { request: RequestInput };
+export type Explained =
+  | { requestId: string; withoutPlace?: boolean }
+  | { taskId: Id }
+  | { request: RequestInput };
 /** As in TaskStatus and Offer: `{ value }`. */
 interface Id {
   readonly value: string;
@@ -362,6 +365,7 @@ export class Scheduler {
 }
 
 function explainOf(of: Explained) {
-  if ('requestId' in of) return { request_id: of.requestId };
+  if ('requestId' in of)
+    return { request_id: of.requestId, ...(of.withoutPlace && { without_place: true }) };
   return 'taskId' in of ? { task_id: of.taskId } : { request: of.request };
 }

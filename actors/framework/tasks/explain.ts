@@ -19,6 +19,8 @@ export interface ExplainParts {
   readonly scheduler: Scheduler;
   readonly clock: Clock;
   readonly asker: Asker;
+  /** Those ahead of it are not counted. */
+  readonly withoutPlace?: boolean;
 }
 type Explanation = Omit<ExplainReply, 'taskId' | 'state'>;
 
@@ -41,7 +43,7 @@ export function explainTask(
   const common = { taskId: task.id, state: chart.state, ...(isOpen && folder && { folder }) };
   const of =
     task.chart.value === 'queued'
-      ? { requestId: task.id }
+      ? { requestId: task.id, withoutPlace: parts.withoutPlace }
       : task.chart.isActive
         ? { taskId: { value: task.attempt!.attemptId } }
         : undefined;

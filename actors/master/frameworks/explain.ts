@@ -37,13 +37,15 @@ export class Explain {
   }
 
   /** Throws NO_REQUEST, NO_TASK. */
-  answer(framework: Framework, { request_id, task_id }: Asked): Explanation {
+  answer(framework: Framework, { request_id, task_id, without_place }: Asked): Explanation {
     if (request_id !== undefined) {
       const requestId = requestIdOf(framework, request_id);
       const request = this.parts.allocator.waiting(requestId);
       if (request === undefined)
         throw new MesozooError('NO_REQUEST', `no request ${request_id} waits for resources`);
-      return this.explainRequest(requestId, request);
+      return without_place
+        ? this.explainCause(requestId, request)
+        : this.explainRequest(requestId, request);
     }
     if (task_id !== undefined) return this.explainTask(framework, task_id.value);
     throw new MesozooError('BAD_REQUEST', 'give either request_id or task_id');
@@ -83,14 +85,17 @@ export class Explain {
   }
 
   private explainRequest(id: RequestId, request: WaitingRequest): Explanation {
-    const { allocator } = this.parts;
-    const { count, first } = allocator.ahead(id);
-    const bound = allocator.boundOfRequest(id);
+    const { count, first } = this.parts.allocator.ahead(id);
     return {
-      ...(bound === undefined ? this.explainRoom(id, request, count) : explainBound(bound)),
+      ...this.explainCause(id, request, count),
       ahead: count,
       ...(count > 0 && { before: first.map(({ requestId, role }) => ({ id: requestId, role })) }),
     };
+  }
+
+  private explainCause(id: RequestId, request: WaitingRequest, ahead?: number): Explanation {
+    const bound = this.parts.allocator.boundOfRequest(id);
+    return bound === undefined ? this.explainRoom(id, request, ahead) : explainBound(bound);
   }
 
   /** What each agent that takes tasks lacks for it. */
@@ -106,9 +111,9 @@ export class Explain {
     });
   }
 
-  private explainRoom(id: RequestId, request: WaitingRequest, ahead: number): Explanation {
+  private explainRoom(id: RequestId, request: WaitingRequest, ahead?: number): Explanation {
     const { allocator, agents } = this.parts;
-    const line = `${ahead} ahead of it`;
+    const place = (sign: string) => (ahead === undefined ? '' : `${sign} ${ahead} ahead of it`);
     const seen = this.lookAtAgents(id, request);
     const agentsDrained = agents.countDrained();
     if (seen.length === 0)
@@ -158,20 +163,20 @@ export class Explain {
     if (request.gang !== undefined && allocator.roomFor(id) === undefined) {
       const why = never
         ? `the agents that there are could run ${possible} parts of this size at the same time, not ${parts}`
-        : `its ${parts} parts must start at the same time, and ${withRoom} of ${seen.length} agents have room for one; ${line}`;
+        : `its ${parts} parts must start at the same time, and ${withRoom} of ${seen.length} agents have room for one${place(';')}`;
       const remedy = possible < parts ? 'fewer or smaller parts, or more agents' : MORE_ROOM;
       return { why, remedy, waitingFor: 'resources', ...common };
     }
     if (withRoom > 0 || seen.some(({ lacks }) => lacks[0]?.reason === KEPT))
       return {
-        why: `others go first: ${line}`,
+        why: `others go first${place(':')}`,
         waitingFor: 'turn',
         remedy: `the start of those before it, or ${allocator.isStrict ? 'a policy that is not strict' : 'room on another agent'}`,
         ...common,
       };
     const nearest = common.agents[0];
     return {
-      why: `no agent has enough room at the moment; ${line}; the nearest is ${nearest?.hostname} (${nearest?.lacks.join(', ')})`,
+      why: `no agent has enough room at the moment${place(';')}; the nearest is ${nearest?.hostname} (${nearest?.lacks.join(', ')})`,
       remedy: MORE_ROOM,
       waitingFor: 'resources',
       ...common,

@@ -10,8 +10,8 @@ import { mayLookInto } from '../rights.ts';
 import { submittedAs, type Task } from '../task.ts';
 import { whenAndWhere } from '../translation.ts';
 
-/** Each costs a look at all agents, and at the line. */
-const KINDS_EXPLAINED_MAX = 16;
+/** Each costs a look at all agents. */
+const KINDS_EXPLAINED_MAX = 32;
 
 /** For one answer: those that ask for the same wait for the same reason, which is looked for once. */
 export class Lines {
@@ -19,7 +19,7 @@ export class Lines {
   private readonly reasons = new Map<string, string>();
 
   constructor(parts: ExplainParts) {
-    this.parts = parts;
+    this.parts = { ...parts, withoutPlace: true };
   }
 
   /** `found`: of an array, how many of its elements the list has. */
@@ -69,10 +69,8 @@ export class Lines {
     const { reasons } = this;
     const wanted = whenAndWhere(task, submittedAs(task).folderAgents);
     const isByName = wanted.constraints?.some((one) => 'unique' in one || 'atMost' in one);
-    const kind = JSON.stringify({ ...wanted, kind: isByName && wanted.kind });
-    if (!reasons.has(kind) && reasons.size < KINDS_EXPLAINED_MAX)
-      // How many are ahead is true of this one alone.
-      reasons.set(kind, this.why(task).replace(/[;:] \d+ ahead of it/, ''));
+    const kind = JSON.stringify([task.owner, { ...wanted, kind: isByName && wanted.kind }]);
+    if (!reasons.has(kind) && reasons.size < KINDS_EXPLAINED_MAX) reasons.set(kind, this.why(task));
     return reasons.get(kind) ?? '';
   }
 
