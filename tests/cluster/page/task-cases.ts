@@ -152,7 +152,7 @@ export function taskCases(world: () => World): void {
           () => fetch('http://localhost:${cluster.pagePorts.masters[0]}/health', { mode: 'no-cors' }),
         ].map(tried)).then((all) => { p.innerText = all.join(' '); });</script>`;
         const files = [{ path: 'out/report.html', data }];
-        const { page, see, press } = await open(
+        const { page, see, press, errors } = await open(
           `#/task/${await submit({ name: 'maker', command: 'true', files })}`,
         );
         await see('Try 1 has ended.');
@@ -161,6 +161,8 @@ export function taskCases(world: () => World): void {
         const frame = await page.waitForFrame((one) => one.parentFrame() !== null);
         const said = () => frame.evaluate('document.body.innerText').catch(String);
         await expect.poll(said, soon).toBe('refused refused refused');
+        // That the policy has refused the fetch is told as an error of the page.
+        for (const error of (errors as string[]).splice(0)) expect(error).toContain('/health');
       },
     );
 
@@ -189,12 +191,12 @@ export function taskCases(world: () => World): void {
         await page.click('.change summary');
         await page.locator('#field-resources-cpus').fill('800');
         await press('Change');
-      await see('800 cpus', '.use');
-      await page.locator('#field-queue').fill('other');
-      await see('mesozoo change');
-      await inShell(await textOf(page, '.change pre'));
-      await see('role other');
-      await press('Kill');
+        await see('800 cpus', '.use');
+        await page.locator('#field-queue').fill('other');
+        await see('mesozoo change');
+        await inShell(await textOf(page, '.change pre'));
+        await see('role other');
+        await press('Kill');
         await press('Yes, kill');
         await see('was killed at');
         await press('Try again');

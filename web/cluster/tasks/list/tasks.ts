@@ -64,14 +64,10 @@ export function Tasks(): VNode {
     if (!isBack) setHere(0);
     if (made?.search !== question.search) setMade(undefined);
   }, [list]);
-  const place = useRef(left);
-  place.current = { list, here, lineCount, scrollTop: 0 };
+  // Scrolling draws the list again.
   useLayoutEffect(() => {
-    const element = grid.current!;
-    return () => {
-      left = { ...place.current, scrollTop: element.scrollTop };
-    };
-  }, []);
+    left = { list, here, lineCount, scrollTop: grid.current!.scrollTop };
+  });
 
   const moveTo = (index: number) => {
     const element = grid.current!;

@@ -54,7 +54,7 @@ export function Output({ task, rank }: { task: TaskView; rank: number }): VNode 
     everyMs: isOver ? 0 : SIZES_MS,
   });
   // Not for who has been reading stdout while the task ran.
-  const [wasOver] = useState(isOver);
+  const wasOver = useMemo(() => isOver, [which]);
   const hasFailed = attempt < attempts || task.state !== 'TASK_FINISHED';
   const isNewsOnStderr = wasOver && sizes?.stderr && (hasFailed || sizes.stdout === 0);
   const stream =
