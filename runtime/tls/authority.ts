@@ -56,7 +56,8 @@ export class Authority {
   /** In PEM. */
   async issue({ name, publicKey, serverAt }: Holder): Promise<string> {
     const { clientAuth, serverAuth } = x509.ExtendedKeyUsage;
-    const names = [...new Set([serverAt ?? ANY_SERVER, ANY_SERVER])].map((value) => ({
+    // The two NATS servers of a machine reach each other on loopback.
+    const names = [...new Set([serverAt ?? ANY_SERVER, ANY_SERVER, '127.0.0.1'])].map((value) => ({
       type: isIP(value) === 0 ? ('dns' as const) : ('ip' as const),
       value,
     }));
