@@ -62,12 +62,12 @@ export function dataDirectoryOf(options: { readonly data?: string | undefined })
   return new DataDirectory(options.data ?? usualData());
 }
 
-/** A machine that the line of `mesozoo invite` has set up (cli/install/install.sh) is found from any folder. */
+/** A machine that the line of `mesozoo invite` has set up (cli/install/install.sh) is found from any folder, until it has left. */
 function usualData(): string {
   if (!isPackage() || existsSync(DATA)) return DATA;
   const joined =
     process.getuid?.() === 0 ? '/var/lib/mesozoo' : join(homedir(), '.local/state/mesozoo');
-  return existsSync(join(joined, 'machine.json')) ? joined : DATA;
+  return existsSync(join(joined, 'tls')) ? joined : DATA;
 }
 
 /** The options that are the agents', as these read them (runtime/config.ts). */
