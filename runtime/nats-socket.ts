@@ -66,10 +66,19 @@ class HardClosingSocket extends NodeTransport {
   }
 }
 
-export function connectHard(options: ConnectionOptions): Promise<NatsConnection> {
+/**
+ * Further servers that one names are taken up only once we are in: they are named before the login, and the package would
+ * go round them for ever with credentials that all of them refuse.
+ */
+export async function connectHard(options: ConnectionOptions): Promise<NatsConnection> {
   setTransportFactory({
     factory: () => new HardClosingSocket(),
     dnsResolveFn: (hostname: string) => resolveBriefly(hostname),
   });
-  return NatsConnectionImpl.connect(options);
+  const connection = await NatsConnectionImpl.connect({ ...options, ignoreClusterUpdates: true });
+  if (options.ignoreClusterUpdates) return connection;
+  const { protocol } = connection as NatsConnectionImpl;
+  protocol.options.ignoreClusterUpdates = false;
+  protocol.servers.update(protocol.info!, protocol.transport.isEncrypted());
+  return connection;
 }

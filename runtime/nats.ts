@@ -119,6 +119,7 @@ async function firstConnection(options: ConnectOptions): Promise<NatsConnection>
   const servers = options.url.split(',').map((server) => server.trim());
   const dialsMs = servers.length * DIAL_TIMEOUT_MS;
   let waitedMs = 0;
+  let refusals = 0;
   for (let tries = 1; ; tries += 1) {
     const startedMs = performance.now();
     try {
@@ -139,7 +140,10 @@ async function firstConnection(options: ConnectOptions): Promise<NatsConnection>
         inboxPrefix: inboxPrefixIn(options),
       });
     } catch (cause) {
-      if (cause instanceof NatsError && cause.isAuthError() && options.prove === undefined) {
+      const isRefusal = cause instanceof NatsError && cause.isAuthError() && !options.prove;
+      // A reload refuses whoever is just connecting: the second time counts.
+      if (isRefusal && refusals++ === 0) continue;
+      if (isRefusal) {
         throw new MesozooError('AUTH_FAILED', `${options.url} refuses ${identityText(options)}`, {
           cause,
         });

@@ -65,9 +65,10 @@ export class ThisMachine {
     if (joined !== undefined) this.data.adoptCluster(joined.clusterId, joined.coords);
   }
 
-  /** Its name, where it has joined a cluster that another has begun. */
-  get joinedAs(): string | undefined {
-    return this.enrolment?.joined && this.enrolment.name;
+  /** Where it has joined a cluster that another has begun: its name, and how commands reach that. */
+  get joinedAs() {
+    const { enrolment, natsUrl } = this;
+    return enrolment?.joined && { name: enrolment.name, natsUrl, ca: tlsPathsOf(this.data).ca };
   }
 
   /** Of the cluster's servers, on a machine that runs only an agent. */

@@ -103,18 +103,26 @@ export function tellWhatNext(
   );
 }
 
-/** The same on a machine that has joined a cluster under this name. */
+/** The same on a machine that has joined a cluster; `natsUrl` where it has no NATS of its own. */
 export function tellWhatNextOnJoined(
   terminal: Terminal,
-  machine: string,
+  { name, natsUrl, ca }: { readonly name: string; readonly natsUrl?: string; readonly ca: string },
   paths: { readonly data: string; readonly logs: string },
   command?: CommandPlace,
 ): void {
   const data = paths.data === dataDirectoryOf({}).path ? '' : ` --data ${shown(paths.data)}`;
   terminal.line();
-  terminal.line(`This machine is ${terminal.bold(machine)}, and takes tasks.`);
+  terminal.line(`This machine is ${terminal.bold(name)}, and takes tasks.`);
   terminal.line(`Logs   ${shown(paths.logs)}/`);
   if (command !== undefined) terminal.line(`Type   ${command.told}`);
+  if (natsUrl !== undefined) {
+    terminal.line(
+      'For commands here, give the password that "mesozoo whoami --credentials" shows on the first machine:',
+    );
+    terminal.line(
+      `  mesozoo context add ${name} --replace --use --nats ${natsUrl} --tls-ca ${ca} --user NAME --password-stdin`,
+    );
+  }
   terminal.line(
     terminal.dim(
       `"mesozoo down${data}" stops it, "up" starts it again, "leave" takes it out of the cluster.`,

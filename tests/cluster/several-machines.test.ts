@@ -192,6 +192,7 @@ test(
     const coords = async () => (await machines()).map((machine) => machine.coords);
     await expect.poll(coords).toEqual([[1], [], [4], [5]]);
     await expect.poll(() => readEnrolment(dataOf(agentMachine))?.servers.length).toBe(3);
+    expect((await mesozoo('ps')).all).toContain('refuses a connection without credentials');
     // Not killed: no connection is closed, as when a machine loses its power.
     signalAll('first', 'SIGSTOP');
     at = 'd';
