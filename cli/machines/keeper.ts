@@ -114,13 +114,12 @@ export class Keeper {
   async list(): Promise<MachineReplies['list']> {
     const roster = await this.store.read();
     const { machines, invitations } = roster;
-    if (machines.length === 0) return { machines: [], invitations: 0 };
     const agents = await askAgents(this.parts.connection);
-    const unused = invitations.filter(({ isUsed }) => !isUsed);
-    const nowMs = unused.length === 0 ? 0 : await this.store.nowMs();
+    const openAt = (nowMs: number) => invitations.filter((each) => stateOf(each, nowMs) === 'open');
+    if (openAt(this.store.lastNowMs).length > 0) await this.store.nowMs();
     return {
       machines: machines.map((machine) => viewOf(machine, agents)),
-      invitations: unused.filter((each) => stateOf(each, nowMs) === 'open').length,
+      invitations: openAt(this.store.lastNowMs).length,
       ...(roster.hasJoined && {
         outside: {
           url: natsUrlOf(serversOf(roster)),

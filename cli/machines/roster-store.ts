@@ -22,6 +22,8 @@ export function rosterFrom(data: Uint8Array | string, version: number): KnownRos
 }
 
 export class RosterStore {
+  /** What `nowMs` has given last: whatever had ended by then is over without a further write. */
+  lastNowMs = 0;
   private readonly connection: Connection;
   private readonly digest: string;
   private changing: Promise<unknown> = Promise.resolve();
@@ -40,10 +42,14 @@ export class RosterStore {
   /** The time that the quorum gives to a write: whichever door asks, and whatever its own clock says. */
   async nowMs(): Promise<number> {
     const path = treePaths.clock;
-    const written = await this.ask('set', { path, data: '' }).catch(unless('NO_NODE'));
-    if (written !== undefined) return written.stat.mtimeMs;
-    await this.ask('create', { path, acl: systemAcl(this.digest) }).catch(unless('NODE_EXISTS'));
-    return (await this.ask('set', { path, data: '' })).stat.mtimeMs;
+    const written =
+      (await this.ask('set', { path, data: '' }).catch(unless('NO_NODE'))) ??
+      (await this.ask('create', { path, acl: systemAcl(this.digest) }).catch(
+        unless('NODE_EXISTS'),
+      ));
+    if (written === undefined) return this.nowMs();
+    this.lastNowMs = written.stat.mtimeMs;
+    return this.lastNowMs;
   }
 
   /**

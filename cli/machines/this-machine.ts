@@ -7,7 +7,11 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { Delivery, Transport } from '../../actors/actor.ts';
 import { decode, encode } from '../../protocol/codec.ts';
 import { MesozooError } from '../../protocol/errors.ts';
-import type { MachineRequest, MachineRequestName } from '../../protocol/machine-api.ts';
+import type {
+  MachineReplies,
+  MachineRequest,
+  MachineRequestName,
+} from '../../protocol/machine-api.ts';
 import { queues, subjectsOf } from '../../protocol/subjects.ts';
 import { DEFAULT_CLUSTER } from '../config/cluster-name.ts';
 import { connectionOver } from '../connection.ts';
@@ -30,6 +34,8 @@ import type { Doors } from './standing.ts';
 const LOOK_MS = 100;
 /** After that it is said what is missing. */
 const PATIENCE_MS = 10_000;
+
+const noMachines: MachineReplies['list'] = { machines: [], invitations: 0 };
 
 export class ThisMachine {
   /** Resolves when the cluster has taken this machine out. */
@@ -175,7 +181,9 @@ export class ThisMachine {
     if (reply === undefined || this.isForAnother(request.address)) return;
     try {
       if (name === 'invite') this.assertOwnServer();
-      transport.publish(reply, encode(await (await keeper())[name](request), 'msgpack'));
+      const isAlone = name === 'list' && this.enrolment === undefined;
+      const answer = isAlone ? noMachines : await (await keeper())[name](request);
+      transport.publish(reply, encode(answer, 'msgpack'));
     } catch (thrown) {
       const isOurs = thrown instanceof MesozooError;
       if (!isOurs) this.terminal.problem((thrown as Error).stack ?? String(thrown));
