@@ -71,10 +71,10 @@ export class ThisMachine {
     if (joined !== undefined) this.data.adoptCluster(joined.clusterId, joined.coords);
   }
 
-  /** Where it has joined a cluster that another has begun: its name, and how commands reach that. */
+  /** Where it has joined a cluster that another has begun. */
   get joinedAs() {
     const { enrolment, natsUrl } = this;
-    return enrolment?.joined && { name: enrolment.name, natsUrl, ca: tlsPathsOf(this.data).ca };
+    return enrolment?.joined && { name: enrolment.name, isAgentOnly: natsUrl !== undefined };
   }
 
   /** Of the cluster's servers, on a machine that runs only an agent. */

@@ -103,10 +103,10 @@ export function tellWhatNext(
   );
 }
 
-/** The same on a machine that has joined a cluster; `natsUrl` where it has no NATS of its own. */
+/** The same on a machine that has joined a cluster. */
 export function tellWhatNextOnJoined(
   terminal: Terminal,
-  { name, natsUrl, ca }: { readonly name: string; readonly natsUrl?: string; readonly ca: string },
+  { name, isAgentOnly }: { readonly name: string; readonly isAgentOnly: boolean },
   paths: { readonly data: string; readonly logs: string },
   command?: CommandPlace,
 ): void {
@@ -115,14 +115,10 @@ export function tellWhatNextOnJoined(
   terminal.line(`This machine is ${terminal.bold(name)}, and takes tasks.`);
   terminal.line(`Logs   ${shown(paths.logs)}/`);
   if (command !== undefined) terminal.line(`Type   ${command.told}`);
-  if (natsUrl !== undefined) {
+  if (isAgentOnly)
     terminal.line(
-      'For commands here, give the password that "mesozoo whoami --credentials" shows on the first machine:',
+      'Commands here need your login: eval "$(ssh FIRST-MACHINE mesozoo whoami --env)"',
     );
-    terminal.line(
-      `  mesozoo context add ${name} --replace --use --nats ${natsUrl} --tls-ca ${ca} --user NAME --password-stdin`,
-    );
-  }
   terminal.line(
     terminal.dim(
       `"mesozoo down${data}" stops it, "up" starts it again, "leave" takes it out of the cluster.`,
