@@ -29,7 +29,8 @@ export type DoorHandlers = {
 };
 
 const REQUEST_BYTES_MAX = 4096;
-const REQUEST_MS = 10_000;
+/** For one without a certificate to ask, and to be answered. */
+const STRANGER_MS = 60_000;
 /** Of connections without a certificate; one more displaces the oldest, so that a flood keeps nobody out for long. */
 const STRANGERS_MAX = 256;
 
@@ -73,7 +74,7 @@ function boundConnections(server: Server): void {
   server.on('secureConnection', (socket) => {
     if (socket.authorized) return;
     admitStranger(socket);
-    const tooLong = setTimeout(() => socket.destroy(), 6 * REQUEST_MS).unref();
+    const tooLong = setTimeout(() => socket.destroy(), STRANGER_MS).unref();
     socket.once('close', () => clearTimeout(tooLong));
   });
 }

@@ -86,6 +86,8 @@ export class Reception {
         { cause },
       );
     });
+    // A connection that could not be accepted is the caller's loss alone.
+    server.on('error', () => undefined);
     this.door = { host, server };
   }
 
