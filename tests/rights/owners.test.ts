@@ -25,8 +25,10 @@ test('owners outlast the leader and the tree; keys, names and singletons are eac
     people.do(who, 'cron.add', { schedule: '@yearly', task: request() });
     people.do(who, 'volume.create', { name: 'data', sizeMiB: who === 'ada' ? 1 : 2 });
   }
+  people.framework('ada', 'web', { roles: [] });
   people.cluster.run(2_000);
   failOver(people.cluster);
+  expect(people.framework('eve', 'web').heard('ERROR')[0].message).toMatch(/belongs to ada/);
   expect([ofAda, ofEve, second].map((id) => people.stateOf(id))).toEqual([
     'TASK_RUNNING',
     'TASK_RUNNING',

@@ -8,7 +8,7 @@ type Telling = (request: Fields, answer: Fields) => Omit<Deed, 'what'> | undefin
 /** Of operators: rare, and each told with all that was given. */
 const setting: Telling = (request) => ({ target: inWords(request) });
 const ofTask: Telling = (request, answer) => frequent(request.taskId ?? answer.taskId);
-const ofName: Telling = (request) => frequent(request.name);
+const ofName: Telling = (request, answer) => frequent(request.name ?? answer.name);
 
 /** Of frameworks, at either door. */
 export const AUDITED_CALLS: readonly string[] = ['SUBSCRIBE', 'TEARDOWN', 'KILL', 'SHUTDOWN'];
