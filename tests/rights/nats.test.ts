@@ -111,7 +111,7 @@ const rows: readonly Row[] = [
 ];
 
 /** Of agents of joined machines: no owner's subject leads there. */
-const forNoUser = ['agent.ask.inputs'];
+const forNoUser = ['agent.ask.inputs', 'agent.ask.login'];
 
 test('every route of the master has a rule', () => {
   expect(new Set([...rows.map(([name]) => name), ...forNoUser])).toEqual(new Set(routes));
