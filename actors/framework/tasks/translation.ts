@@ -3,6 +3,7 @@
  * words in which every framework says them to the master.
  */
 
+import { machineOf } from '../../../protocol/agent-ids.ts';
 import { EVERYWHERE } from '../../../protocol/constraints.ts';
 import { containerConstraints, portCountOf } from '../../../protocol/container-request.ts';
 import type { Offer } from '../../../protocol/framework-api.ts';
@@ -110,5 +111,11 @@ function variablesOf({ parts }: Gang, rank: number): Readonly<Record<string, str
     MESOZOO_RANK: String(rank),
     MESOZOO_PARTS: String(parts.length),
     MESOZOO_HOSTS: parts.map(({ hostname }) => hostname).join(','),
+    // There the first part has no login with which to ask for them.
+    ...(machineOf(parts[0]!.agentId) !== undefined && {
+      MESOZOO_PART_PORTS: parts
+        .map(({ resources }) => resources.ports.map((range) => range.join('-')).join(','))
+        .join(';'),
+    }),
   };
 }

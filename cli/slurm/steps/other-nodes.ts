@@ -1,11 +1,16 @@
-/** Tasks of a step on the job's other nodes. The way there is that of `mesozoo forward`: nodes need not reach each other. */
+/**
+ * Tasks of a step on the job's other nodes. The way there is that of `mesozoo forward`, so that nodes need not reach each
+ * other; without a login it is that of direct.ts.
+ */
 import { connect, type Socket } from 'node:net';
 import { Writable } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
 import { MesozooError } from '../../../protocol/errors.ts';
+import { parseIndices } from '../../../protocol/index-ranges.ts';
 import type { TaskView } from '../../../protocol/task-api.ts';
 import { Forwarding } from '../../attached/forwarding.ts';
 import { askTask, type Call } from '../call.ts';
+import { connectDirectly } from './direct.ts';
 import type { StepTask, TakeOutput, TaskEnd, TaskOrder } from './local-task.ts';
 import { type OwnJob, tokenOf } from './own-job.ts';
 import { greets, listen, say } from './wire.ts';
@@ -13,6 +18,12 @@ import { greets, listen, say } from './wire.ts';
 /** The script may be there before the other nodes are. */
 const PATIENCE_MS = 120_000;
 const RETRY_MS = 100;
+
+/** To one port of a node. */
+interface Way {
+  readonly port: number;
+  connect(): Socket;
+}
 
 export class OtherNodes {
   private readonly call: Call;
@@ -27,27 +38,28 @@ export class OtherNodes {
 
   /** A connection for each of so many tasks. Rejects with MesozooError. */
   async reach(node: number, tasks: number): Promise<Socket[]> {
-    const { call, job } = this;
-    this.task ??= askTask(call, 'get', { taskId: job.taskId });
-    const ranges = (await this.task).attempt?.parts?.[node]?.resources.ports ?? [];
+    const { job } = this;
     let why = 'nothing of the job listens there';
-    const forwarding = new Forwarding(await call.connect(), job.taskId, node, (text) => {
+    const failed = (text: string) => {
       why = text;
-    });
-    this.forwardings.push(forwarding);
-    const ports: { local: number; remote: number }[] = [];
-    for (const [first, last] of ranges)
-      for (let remote = first; remote <= last; remote++)
-        ports.push({ remote, local: await forwarding.listen('127.0.0.1', { local: 0, remote }) });
+    };
+    const ways =
+      job.directPorts === undefined
+        ? await this.waysThroughCluster(node, failed)
+        : [...(parseIndices(job.directPorts[node]!) ?? [])].map((port) => ({
+            port,
+            connect: () =>
+              connectDirectly(job, node, port).on('error', ({ message }) => failed(message)),
+          }));
     const open = async () => {
       for (
         const untilMs = performance.now() + PATIENCE_MS;
         performance.now() < untilMs;
         await pause(RETRY_MS)
       )
-        for (const { local, remote } of ports) {
-          const socket = connect({ port: local, host: '127.0.0.1', noDelay: true });
-          if (!(await greets(socket, tokenOf(job, `node ${node} port ${remote}`)))) continue;
+        for (const way of ways) {
+          const socket = way.connect();
+          if (!(await greets(socket, tokenOf(job, `node ${node} port ${way.port}`)))) continue;
           socket.write(tokenOf(job, 'srun'));
           return socket;
         }
@@ -61,6 +73,24 @@ export class OtherNodes {
 
   close(): void {
     for (const forwarding of this.forwardings) forwarding.close();
+  }
+
+  private async waysThroughCluster(node: number, failed: (why: string) => void): Promise<Way[]> {
+    const { call, job } = this;
+    this.task ??= askTask(call, 'get', { taskId: job.taskId });
+    const ranges = (await this.task).attempt?.parts?.[node]?.resources.ports ?? [];
+    const forwarding = new Forwarding(await call.connect(), job.taskId, node, failed);
+    this.forwardings.push(forwarding);
+    const ways: Way[] = [];
+    for (const [first, last] of ranges)
+      for (let port = first; port <= last; port++) {
+        const local = await forwarding.listen('127.0.0.1', { local: 0, remote: port });
+        ways.push({
+          port,
+          connect: () => connect({ port: local, host: '127.0.0.1', noDelay: true }),
+        });
+      }
+    return ways;
   }
 }
 

@@ -14,6 +14,8 @@ export interface OwnJob extends JobFacts {
   readonly index: number | undefined;
   /** By node. */
   readonly hostnames: readonly string[];
+  /** By node, as `31000-31003`, where the nodes reach each other over the network (direct.ts). */
+  readonly directPorts: readonly string[] | undefined;
   /** The one that this process is on. */
   readonly node: number;
 }
@@ -27,6 +29,7 @@ export function ownJob(env: Environment): OwnJob {
     number: Number(env.MESOZOO_TASK_NUMBER),
     index: env.MESOZOO_INDEX === undefined ? undefined : Number(env.MESOZOO_INDEX),
     hostnames: (env.MESOZOO_HOSTS ?? env.HOSTNAME ?? '').split(','),
+    directPorts: env.MESOZOO_PART_PORTS?.split(';'),
     node: Number(env.MESOZOO_RANK ?? 0),
   };
 }

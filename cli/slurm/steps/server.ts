@@ -2,6 +2,7 @@
 import { once } from 'node:events';
 import { createServer, type Socket } from 'node:net';
 import { MesozooError } from '../../../protocol/errors.ts';
+import { directServer } from './direct.ts';
 import { PASSED_SIGNALS, type StepTask, startLocalTask } from './local-task.ts';
 import { type Environment, type OwnJob, ownJob, tokenOf } from './own-job.ts';
 import { greets, listen, say } from './wire.ts';
@@ -16,10 +17,12 @@ export async function serveSteps(env: Environment): Promise<number> {
   const terminated = once(process, 'SIGTERM');
   const job = ownJob(env);
   const own = Object.fromEntries(Object.entries(env).filter(([name]) => OF_THE_NODE.test(name)));
+  const isDirect = job.directPorts !== undefined;
+  const take = (socket: Socket) => void serve(socket, job, own);
   for (const port of env.MESOZOO_PORTS?.split(',') ?? []) {
-    const server = createServer({ noDelay: true }, (socket) => void serve(socket, job, own));
+    const server = isDirect ? directServer(job, take) : createServer({ noDelay: true }, take);
     try {
-      await once(server.listen(Number(port), '127.0.0.1'), 'listening');
+      await once(server.listen(Number(port), isDirect ? undefined : '127.0.0.1'), 'listening');
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === 'EADDRINUSE') continue;
       throw error;
