@@ -56,7 +56,7 @@ export class NoConnection extends Error {
   override readonly name = 'NoConnection';
 }
 
-const IN_A_TASK = `on a machine that runs only an agent a task has the login that it was submitted with: run 'eval "$(mesozoo whoami --env)"' before you submit it`;
+const IN_A_TASK = `name it with --nats URL; on a machine that runs only an agent a task has the login that it was submitted with: run 'eval "$(mesozoo whoami --env)"' before you submit it`;
 const CONNECT_MS = 2_000;
 const RETRY_MS = 200;
 const PATIENCE_MS = 10_000;

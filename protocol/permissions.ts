@@ -82,14 +82,21 @@ function isOwned({ kind, pattern, publishes, listens }: SubjectRow): boolean {
 
 /** Who has all of a family gets `task.*`: a misspelt request is then told that nobody listens. */
 function patternsOf(rows: readonly SubjectRow[], prefix: string): string[] {
-  const familyOf = ({ pattern }: SubjectRow) => /^([^.]+)\.[^.]+$/.exec(pattern)?.[1];
-  const patternOf = (row: SubjectRow) => {
-    const family = familyOf(row);
-    const members = subjectTable.filter((each) => familyOf(each) === family);
-    const hasAll = members.length > 1 && members.every((each) => rows.includes(each));
-    return family !== undefined && hasAll ? `${family}.*` : row.pattern;
-  };
-  return [...new Set(rows.map((row) => `${prefix}.${patternOf(row)}`))];
+  const given = new Set(rows);
+  const incomplete = new Set(subjectTable.filter((row) => !given.has(row)).map(familyOf));
+  const families = rows.map(familyOf);
+  const patterns = rows.map(({ pattern }, index) => {
+    const family = families[index];
+    const isWhole = family !== undefined && !incomplete.has(family);
+    const hasSeveral = families.indexOf(family) !== families.lastIndexOf(family);
+    return `${prefix}.${isWhole && hasSeveral ? `${family}.*` : pattern}`;
+  });
+  return [...new Set(patterns)];
+}
+
+/** Of a subject of two tokens its first. */
+function familyOf({ pattern }: SubjectRow): string | undefined {
+  return /^([^.]+)\.[^.]+$/.exec(pattern)?.[1];
 }
 
 /** The server compares a subscription's wildcards as words: `task.logs.>` is not within `task.logs.*.stdout`. */

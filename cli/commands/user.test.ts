@@ -64,3 +64,14 @@ test('audit shows the newest last, over several pages', async () => {
     '',
   ]);
 });
+
+test('user nats-config has every user beside the roles, each with his own subjects', async () => {
+  const cluster = new FakeCluster();
+  cluster.answers['user.list'] = () => ({ users: [ada, { name: 'local' }], more: false });
+  cluster.answers['user.password'] = ({ name }) => ({ name, password: `u_${name}` });
+  const { stdout } = await cluster.run('user', 'nats-config');
+  const logins = [...stdout.matchAll(/user: "(.*)"\s+password: (.*)/g)];
+  expect(logins.map(([, user]) => user)).toEqual(['coord', 'master', 'agent', 'client', 'ada']);
+  expect(logins[4]![2]).toBe('"u_ada"');
+  expect(stdout).toContain('"mz.as.ada.task.*"');
+});

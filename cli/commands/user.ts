@@ -1,5 +1,6 @@
 /** `mesozoo user add|rm|ls|password|nats-config`: who may use the cluster. */
 import type { Command } from 'commander';
+import { MesozooError } from '../../protocol/errors.ts';
 import { limits } from '../../protocol/limits.ts';
 import { loginNameOf } from '../../protocol/logins.ts';
 import { type NatsLogin, natsConfigForOthers } from '../../protocol/nats-config.ts';
@@ -8,9 +9,10 @@ import { userPermissions } from '../../protocol/permissions.ts';
 import type { UserReplies, UserView } from '../../protocol/user-api.ts';
 import { list } from '../arguments.ts';
 import type { Connection } from '../connection.ts';
+import type { Context } from '../context.ts';
 import { exitCodes } from '../exit-codes.ts';
 import { foreignText } from '../foreign-text.ts';
-import { addClusterOptions } from '../options.ts';
+import { addClusterOptions, clusterOptionsOf } from '../options.ts';
 import { type CommandParts, runWithCluster } from '../run-command.ts';
 import { table } from '../table.ts';
 import { rightsInWords } from './grant.ts';
@@ -55,6 +57,8 @@ function addAdd(user: Command, parts: CommandParts): void {
         const { ask, subjects } = context.connection;
         const request = { name, account, groups: group === false ? [] : group };
         const added = await ask<UserReplies['add']>(subjects.user('add'), request);
+        if (added.password !== undefined)
+          await untilNatsTakes(context, command, name, added.password);
         if (context.json) context.printJson(added);
         else {
           context.print(usersTable([added]));
@@ -100,6 +104,7 @@ function addPassword(user: Command, parts: CommandParts): void {
       runWithCluster(parts, command, async (context) => {
         const { ask, subjects } = context.connection;
         const told = await ask<UserReplies['password']>(subjects.user('password'), { name, renew });
+        if (renew) await untilNatsTakes(context, command, told.name, told.password);
         if (context.json) context.printJson(told);
         else context.print(`${foreignText(told.password)}\n`);
         return exitCodes.ok;
@@ -152,6 +157,27 @@ function addNatsConfig(user: Command, parts: CommandParts): void {
       return exitCodes.ok;
     }),
   );
+}
+
+/** So that the next line of a script can log in. Connecting tries again for as long as a reload takes. */
+async function untilNatsTakes(
+  context: Context,
+  command: Command,
+  name: string,
+  password: string,
+): Promise<void> {
+  const { address } = await clusterOptionsOf(command, context.env);
+  const credentials = { kind: 'user', user: loginNameOf(name), password } as const;
+  try {
+    await (await context.connect({ ...address, credentials })).close();
+  } catch (error) {
+    // The password is told whatever went wrong here: it is his by now.
+    const isRefused = error instanceof MesozooError && error.code === 'AUTH_FAILED';
+    if (isRefused)
+      context.note(
+        'NATS does not know this password yet: a server that "up" does not run learns it by "mesozoo user nats-config".',
+      );
+  }
 }
 
 async function allUsers({ ask, subjects }: Connection): Promise<readonly UserView[]> {
