@@ -211,9 +211,10 @@ export interface SessionReplies {
     reportIntervalMs: number;
   };
   /**
-   * `confirmedAgoMs`: so long ago a majority knew that the session lives; absent where it was only just opened or attached
-   * here. The session is given away no sooner than its timeout after that: who holds a lock counts from the moment at which
-   * the ping was sent, less this. The answer itself is worth nothing, since the member may be cut off from the others.
+   * `confirmedAgoMs`: so long before the ping came a majority knew that the session lives, 0 where it knows of this very
+   * ping, as in a quiet cluster; absent where it was only just opened or attached here. The session is given away no sooner
+   * than its timeout after that: who holds a lock counts from the moment at which the ping was sent, less this.
+   * The answer itself is worth nothing, since the member may be cut off from the others.
    * `events`: number of the last event that was published to this session by its present holder (see SessionEvent).
    */
   ping: { zxid: number; confirmedAgoMs?: number; events?: number };

@@ -32,15 +32,21 @@ export async function resolveBriefly(
   return addresses.length > 0 ? addresses : [hostname];
 }
 
+export interface HardOptions extends ConnectionOptions {
+  /** The server has sent something. */
+  readonly heard: () => void;
+}
+
 class HardClosingSocket extends NodeTransport {
   private givenUp = false;
 
   override async connect(
     server: { hostname: string; port: number; tlsName: string },
-    options: ConnectionOptions,
+    options: HardOptions,
   ): Promise<void> {
     await super.connect(server, options);
     if (this.givenUp) this.socket?.destroy();
+    else this.socket?.on('data', options.heard);
   }
 
   /** Called with an error when a dial failed. */
@@ -70,7 +76,7 @@ class HardClosingSocket extends NodeTransport {
  * Further servers that one names are taken up only once we are in: they are named before the login, and the package would
  * go round them for ever with credentials that all of them refuse.
  */
-export async function connectHard(options: ConnectionOptions): Promise<NatsConnection> {
+export async function connectHard(options: HardOptions): Promise<NatsConnection> {
   setTransportFactory({
     factory: () => new HardClosingSocket(),
     dnsResolveFn: (hostname: string) => resolveBriefly(hostname),

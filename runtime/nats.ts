@@ -11,7 +11,6 @@ import type {
 } from 'nats';
 import {
   credsAuthenticator,
-  DebugEvents,
   ErrorCode,
   Events,
   NatsError,
@@ -32,13 +31,11 @@ import { inboxPrefixes, type Role } from '../protocol/subjects.ts';
 import { entropy } from './entropy.ts';
 import { Refusals } from './nats-refusals.ts';
 import { ServiceRegistry } from './nats-services.ts';
+import { QUIET_MS, SilenceWatch } from './nats-silence.ts';
 import { connectHard } from './nats-socket.ts';
 import type { TlsFiles } from './servers.ts';
 import { serviceErrorNumber, serviceErrorText } from './service-error.ts';
 
-/** A server that answers none of two pings is given up: after three seconds at most. */
-const PING_INTERVAL_MS = 1000;
-const PINGS_OUT_MAX = 2;
 const DIAL_TIMEOUT_MS = 1500;
 const RECONNECT_WAIT_MS = 50;
 const RECONNECT_JITTER_MS = 100;
@@ -70,13 +67,14 @@ export interface ConnectOptions {
   readonly owner?: string;
   /** Of a client: where it is, for the audit. */
   readonly origin?: string;
-  readonly pingIntervalMs?: number;
   /** The server does not take the login any more. Unless the connection is closed now, it is tried for ever. */
   thrownOut?(error: MesozooError): void;
   /** It does not go over to the other servers that this one names. */
   readonly staysWithUrl?: boolean;
   /** What this connection publishes does not come back to it. */
   readonly noEcho?: boolean;
+  /** See nats-silence.ts; without it a silent server is given up after three seconds. */
+  readonly quietMs?: number;
   readonly log: Logger;
   /** How long to wait for the first connection; for ever without it. */
   readonly firstConnectTimeoutMs?: number;
@@ -99,8 +97,18 @@ export interface ConnectedTransport {
  * UNAVAILABLE is thrown then where nothing catches it, so that the process ends and is started again.
  */
 export async function connectTransport(options: ConnectOptions): Promise<ConnectedTransport> {
-  const connection = await firstConnection(options);
+  const silence = new SilenceWatch({
+    quietMs: options.quietMs ?? QUIET_MS,
+    ping: () => void endConnection(() => connection.flush()),
+    giveUp: () => {
+      options.log.warn('NATS server does not answer');
+      void endConnection(() => connection.reconnect());
+    },
+  });
+  const connection = await firstConnection(options, () => silence.heard());
   const transport = new NatsTransport(connection, options);
+  transport.onConnection((connected) => (connected ? silence.start() : silence.stop()));
+  silence.start();
   return {
     transport,
     drain: async () => {
@@ -115,7 +123,10 @@ export async function connectTransport(options: ConnectOptions): Promise<Connect
   };
 }
 
-async function firstConnection(options: ConnectOptions): Promise<NatsConnection> {
+async function firstConnection(
+  options: ConnectOptions,
+  heard: () => void,
+): Promise<NatsConnection> {
   const servers = options.url.split(',').map((server) => server.trim());
   const dialsMs = servers.length * DIAL_TIMEOUT_MS;
   let waitedMs = 0;
@@ -130,8 +141,7 @@ async function firstConnection(options: ConnectOptions): Promise<NatsConnection>
         noEcho: options.noEcho ?? false,
         ignoreClusterUpdates: options.staysWithUrl ?? false,
         timeout: Math.min(DIAL_TIMEOUT_MS, options.firstConnectTimeoutMs ?? DIAL_TIMEOUT_MS),
-        pingInterval: options.pingIntervalMs ?? PING_INTERVAL_MS,
-        maxPingOut: PINGS_OUT_MAX,
+        heard,
         reconnect: true,
         maxReconnectAttempts: -1,
         reconnectDelayHandler: () => RECONNECT_WAIT_MS + Math.random() * RECONNECT_JITTER_MS,
@@ -333,8 +343,6 @@ class NatsTransport implements Transport {
       if (status.type === Events.Disconnect) this.changed(false);
       else if (status.type === Events.Reconnect) this.changed(true);
       else if (status.type === Events.Error) this.serverComplained(status);
-      else if (status.type === DebugEvents.StaleConnection)
-        this.log.warn('NATS server does not answer');
     }
   }
 

@@ -2,7 +2,7 @@
 
 import type { Logger } from '../actors/actor.ts';
 import { inboxOfMachine, type Role } from '../protocol/subjects.ts';
-import { type ConnectedTransport, connectTransport } from './nats.ts';
+import { type ConnectedTransport, type ConnectOptions, connectTransport } from './nats.ts';
 import { version } from './version.ts';
 
 interface RoleConfig {
@@ -18,7 +18,7 @@ export async function connectRole(
   name: string,
   config: RoleConfig,
   log: Logger,
-  options: { noEcho?: boolean; firstConnectTimeoutMs?: number } = {},
+  options: Pick<ConnectOptions, 'noEcho' | 'firstConnectTimeoutMs' | 'quietMs'> = {},
 ): Promise<ConnectedTransport> {
   return connectTransport({
     url: config.nats,

@@ -35,6 +35,8 @@ export interface ClientTiming {
   readonly tickMs: number;
   /** Between pings while nothing else is asked. */
   readonly pingIntervalMs: number;
+  /** The same after one of which a majority knew when it was answered, as in a quiet cluster; on the beat (beat.ts). */
+  readonly quietPingIntervalMs: number;
   /** An unanswered request older than this makes the client ask whether the holder still lives. */
   readonly probeAfterMs: number;
   /** Without a word from the holder for this long after a ping, the session is attached to another member. */

@@ -9,6 +9,7 @@ import { limits } from '../../protocol/limits.ts';
 import type { Subjects } from '../../protocol/subjects.ts';
 import type { SessionReplies } from '../../protocol/znode-api.ts';
 import type { Logger, Ports } from '../actor.ts';
+import { untilBeatMs } from '../beat.ts';
 import type { ClientTiming, CoordClientOptions, SessionState } from './contract.ts';
 import { readOpened } from './incoming.ts';
 import { backoffMs, isPassing, saysSessionIsGone } from './lane.ts';
@@ -47,7 +48,12 @@ export interface HolderParts {
   readonly expired: () => void;
   /** The holder has published an event that has not come. */
   readonly eventMissed: () => void;
+  /** A ping was sent or answered: `idleUntilMs` is another. */
+  readonly pinged: () => void;
 }
+
+/** Timers fire a little before or after their time: no reason for another one. */
+const TIMER_SLACK_MS = 2;
 
 export class Holder {
   attachment: Attachment | undefined;
@@ -60,6 +66,7 @@ export class Holder {
   private readonly parts: HolderParts;
   private heardAtMs = 0;
   private pingSentAtMs = 0;
+  private pingAtMs = 0;
   /** The first ping since the holder was heard. */
   private unansweredPingAtMs: number | undefined;
   private attachTries = 0;
@@ -76,6 +83,12 @@ export class Holder {
 
   get session(): SessionId | undefined {
     return this.attachment?.session;
+  }
+
+  /** Until then it needs no tick for its own sake; undefined while it waits for an answer. */
+  get idleUntilMs(): number | undefined {
+    const isWaiting = this.parts.state() !== 'connected' || this.unansweredPingAtMs !== undefined;
+    return isWaiting ? undefined : this.pingAtMs;
   }
 
   /** Of a request in the session; undefined while nobody answers. */
@@ -143,6 +156,7 @@ export class Holder {
     if (attachment?.holder === undefined || requests === undefined) return;
     const sentAtMs = this.nowMs();
     this.pingSentAtMs = sentAtMs;
+    this.pingAtMs = sentAtMs + this.timing.pingIntervalMs;
     this.unansweredPingAtMs ??= sentAtMs;
     requests.ask(
       this.parts.subjects.atHolder(attachment.holder, 'ping'),
@@ -152,6 +166,7 @@ export class Holder {
         if (this.attachment === attachment) this.receivePong(outcome, sentAtMs);
       },
     );
+    this.parts.pinged();
   }
 
   tick(): void {
@@ -258,6 +273,7 @@ export class Holder {
     this.answered();
     this.confirmed(sentAtMs);
     this.pingSentAtMs = this.nowMs();
+    this.pingAtMs = this.pingSentAtMs + this.timing.pingIntervalMs;
     this.parts.log.info('session attached', {
       session: opened.sessionId,
       member: opened.member,
@@ -285,13 +301,22 @@ export class Holder {
       this.answered();
       const { confirmedAgoMs, events } = outcome.value;
       if (typeof confirmedAgoMs === 'number') this.confirmed(sentAtMs - confirmedAgoMs);
+      if (confirmedAgoMs === 0 && sentAtMs === this.pingSentAtMs) this.pingOnBeat();
       this.noteEvents(events);
+      this.parts.pinged();
     }
+  }
+
+  /** Counted from the last ping, however late its answer was. */
+  private pingOnBeat(): void {
+    const { quietPingIntervalMs } = this.timing;
+    const beatMs = this.nowMs() + untilBeatMs(this.parts.ports.clock, quietPingIntervalMs);
+    this.pingAtMs = Math.min(beatMs, this.pingSentAtMs + quietPingIntervalMs + TIMER_SLACK_MS);
   }
 
   private shouldPing(nowMs: number): boolean {
     const sincePingMs = nowMs - this.pingSentAtMs;
-    if (sincePingMs >= this.timing.pingIntervalMs) return true;
+    if (nowMs >= this.pingAtMs - TIMER_SLACK_MS) return true;
     const { probeAfterMs } = this.timing;
     return (
       nowMs - this.parts.oldestSentAtMs() >= probeAfterMs &&

@@ -62,6 +62,8 @@ export class SessionClient implements CoordClient {
   private reads: ReadLane;
   private waitingBytes = 0;
   private tickTimer: Timer | undefined;
+  /** Nothing is under way: the next tick is that of the next ping. */
+  private isIdle = false;
   private closing: Closing | undefined;
 
   constructor(ports: Ports, options: CoordClientOptions) {
@@ -115,7 +117,8 @@ export class SessionClient implements CoordClient {
         this.receiveEvent(delivery),
       );
     }
-    this.tickTimer ??= this.ports.clock.after(this.holder.timing.tickMs, () => this.tick());
+    this.isIdle = false;
+    this.tickAfter(this.timing.tickMs);
     this.enter('connecting');
     this.holder.startAttaching();
   }
@@ -135,6 +138,7 @@ export class SessionClient implements CoordClient {
       askAtMs: 0,
     };
     this.later(() => this.goOnClosing());
+    this.keepTicking();
   }
 
   onState(handler: (state: SessionState) => void): { stop(): void } {
@@ -158,6 +162,7 @@ export class SessionClient implements CoordClient {
       this.later(() => done({ ok: false, error: refusal }));
       return;
     }
+    this.keepTicking();
     const bytes = requestBytes(request as Record<string, unknown>);
     this.waitingBytes += bytes;
     const settle = (answer: Answer<Record<string, unknown>>) => {
@@ -241,6 +246,7 @@ export class SessionClient implements CoordClient {
       this.later(() => done({ ok: false, error }));
       return;
     }
+    this.keepTicking();
     this.reads.add(name, request, (answer) => done(answer), { after: this.writes.last, urgent });
   }
 
@@ -289,11 +295,15 @@ export class SessionClient implements CoordClient {
       oldestSentAtMs: () => this.oldestSentAtMs,
       attached: (taken) => this.attached(taken),
       lost: () => {
+        this.keepTicking();
         this.detachLanes();
         this.enter('suspended');
       },
       expired: () => this.expire(),
       eventMissed: () => this.watches.lookForMissedEvents(),
+      pinged: () => {
+        if (this.isIdle || this.idleUntilMs !== undefined) this.planTick();
+      },
     });
   }
 
@@ -311,12 +321,41 @@ export class SessionClient implements CoordClient {
     this.reads.detached();
   }
 
+  /** Undefined while anything is under way. */
+  private get idleUntilMs(): number | undefined {
+    const isBusy = this.writes.length + this.reads.length > 0 || this.closing !== undefined;
+    return isBusy ? undefined : this.holder.idleUntilMs;
+  }
+
+  private planTick(): void {
+    const { idleUntilMs } = this;
+    this.isIdle = idleUntilMs !== undefined;
+    this.tickAfter(
+      idleUntilMs === undefined ? this.timing.tickMs : Math.max(0, idleUntilMs - this.nowMs()),
+    );
+  }
+
+  /** Something is about to be under way. However often that is said, the next ping is not put off by it. */
+  private keepTicking(): void {
+    if (!this.isIdle) return;
+    this.isIdle = false;
+    const untilPingMs = (this.holder.idleUntilMs ?? Number.POSITIVE_INFINITY) - this.nowMs();
+    this.tickAfter(Math.max(0, Math.min(this.timing.tickMs, untilPingMs)));
+  }
+
+  private tickAfter(delayMs: number): void {
+    this.tickTimer?.cancel();
+    this.tickTimer = this.ports.clock.after(delayMs, () => this.tick());
+  }
+
   private tick(): void {
-    this.tickTimer = this.ports.clock.after(this.holder.timing.tickMs, () => this.tick());
+    this.isIdle = false;
+    this.tickAfter(this.timing.tickMs);
     this.holder.tick();
     if (this.state === 'connected') this.writes.tick();
     this.reads.tick();
     if (this.closing !== undefined) this.goOnClosing();
+    if (this.idleUntilMs !== undefined) this.planTick();
   }
 
   /** Of the requests that the present holder has not answered; now when there is none. */
@@ -414,6 +453,7 @@ export class SessionClient implements CoordClient {
     this.watches.clear();
     this.tickTimer?.cancel();
     this.tickTimer = undefined;
+    this.isIdle = false;
     this.events?.unsubscribe();
     this.events = undefined;
     this.requests = undefined;

@@ -25,6 +25,8 @@ import { runCoordinatorChart } from './paxos/lifecycle.ts';
 import { SessionReports } from './session-reports.ts';
 import { SnapshotKeeper } from './snapshot-keeper.ts';
 import { Succession } from './succession.ts';
+import { Tempo, type TimedWork } from './tempo.ts';
+import { WaitingPings } from './waiting-pings.ts';
 import type { ZnodeState } from './znodes/contract.ts';
 import { DIGEST_FORMAT, znodeStates } from './znodes/znodes.ts';
 
@@ -42,8 +44,7 @@ export interface Assembling {
   /** Throws TOO_MANY_REQUESTS, PAYLOAD_TOO_LARGE. */
   submit(operation: Omit<Operation, 'tag'>, done: OperationDone): void;
   install(state: ZnodeState): void;
-  /** How long no leader was known, of the time in which this process ran. */
-  withoutLeaderMs(): number;
+  readonly work: TimedWork;
 }
 
 export function assemble(assembling: Assembling): Parts {
@@ -116,20 +117,49 @@ export function assemble(assembling: Assembling): Parts {
     send: (to, message) => mail.send(to, message),
     weighDown: (silent) => mail.weighDown(silent, member),
   });
+  const leaderWatch = new LeaderWatch({
+    transport: ports.transport,
+    heartbeatMs: timing.heartbeatMs,
+    probe: (leader, reply) => mail.send(leader, { type: 'probe', from: member }, reply),
+    gone: (ballot) => paxos.leaderGone(ballot),
+  });
+  const { work } = assembling;
+  const tempo = new Tempo(
+    { member, clock, timing, paxos, mail, confirmations, reports, leaderWatch, work },
+    nowMs,
+  );
+  const pings = new WaitingPings(reports);
   const quorum: Quorum = {
     member,
     reportIntervalMs: timing.housekeepingMs,
     state: tree,
     submit,
     submitForMember: (body, identities, done) => memberSession.write(body, identities, done),
-    confirm: (done) => confirmations.ask(done),
-    reconfigure: (wanted, done) => membership.ask(wanted, done),
+    confirm: (done) => {
+      tempo.stir();
+      confirmations.ask(done);
+    },
+    reconfigure: (wanted, done) => {
+      tempo.stir();
+      membership.ask(wanted, done);
+    },
     hasRoom: () => !outbox.isFull(),
-    touch: (session) => reports.touch(session),
+    touch: (session) => {
+      tempo.stir();
+      reports.touch(session);
+    },
+    pinged: (session, answer) => {
+      if (tempo.isLull && pings.isFull) tempo.stir();
+      if (tempo.isLull) pings.add(session, answer);
+      else {
+        reports.touch(session);
+        answer();
+      }
+    },
     confirmedMs: (session) =>
       planted?.has('own-word-for-majority') ? clock.monotonicMs() : reports.confirmedMs(session),
     isInContact: () =>
-      assembling.withoutLeaderMs() < timing.contactPatienceMs &&
+      tempo.withoutLeaderMs < timing.contactPatienceMs &&
       reports.isAnswered() &&
       !snapshots.isFetching,
   };
@@ -180,12 +210,7 @@ export function assemble(assembling: Assembling): Parts {
     expiry: new SessionExpiry(timing.housekeepingMs * 2 + timing.electionTimeoutMs),
     memberSession,
     membership,
-    leaderWatch: new LeaderWatch({
-      transport: ports.transport,
-      heartbeatMs: timing.heartbeatMs,
-      probe: (leader, reply) => mail.send(leader, { type: 'probe', from: member }, reply),
-      gone: (ballot) => paxos.leaderGone(ballot),
-    }),
+    ...{ leaderWatch, tempo, pings },
     succession: new Succession({ member, paxos, clock, random, log: logger, mail }),
   };
 }

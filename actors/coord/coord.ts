@@ -34,7 +34,7 @@ import {
 } from './options.ts';
 import type { Parts } from './parts.ts';
 import type { Decided, Paxos, PaxosOutput, PaxosStatus } from './paxos/contract.ts';
-import { decodeQuorumMessage, encodeQuorumMessage } from './paxos/messages.ts';
+import { decodeQuorumMessage, encodeQuorumMessage, type QuorumMessage } from './paxos/messages.ts';
 import { answerState, describeMember } from './state-answer.ts';
 import type { Applied, ZnodeState } from './znodes/contract.ts';
 import { encodeFramedEntry } from './znodes/operation-codec.ts';
@@ -53,14 +53,7 @@ export class CoordActor implements Actor {
   private state: ZnodeState | undefined;
   private parts: Parts | undefined;
   private subscriptions: Subscription[] = [];
-  private tickTimer: Timer | undefined;
   private resumeTimer: Timer | undefined;
-  /** Time in which this process ran: what it did not hear while it stood still is nobody's fault. */
-  private attentiveMs = 0;
-  private tickedMs = 0;
-  /** When a leader was last known, in that time. */
-  private contactMs = 0;
-  private housekeptMs = 0;
   private role: PaxosStatus['role'] = 'recovering';
   private streamBallot: Ballot | undefined;
   private decided: Decided[] = [];
@@ -82,12 +75,7 @@ export class CoordActor implements Actor {
 
   /** Throws WRONG_DATA_DIRECTORY, LOG_DAMAGED, DISK_FAILED. */
   start(): void {
-    const { clock, transport, bulk } = this.ports;
-    const nowMs = clock.monotonicMs();
-    this.attentiveMs = nowMs;
-    this.contactMs = nowMs;
-    this.tickedMs = nowMs;
-    this.housekeptMs = nowMs;
+    const { transport, bulk } = this.ports;
     const parts = this.open();
     this.parts = parts;
     this.housekeeping = new Housekeeping({
@@ -109,7 +97,7 @@ export class CoordActor implements Actor {
       transport.subscribe(this.subjects.quorumState(), (delivery) => this.tellState(delivery)),
     ];
     for (const door of parts.doors) door.start();
-    this.tickLater();
+    parts.tempo.start();
   }
 
   private open(): Parts {
@@ -124,11 +112,18 @@ export class CoordActor implements Actor {
     return assemble({
       ...{ ports: this.ports, options: this.options, opened, timing: this.timing },
       ...{ bounds: this.bounds, mail: this.mail, subjects: this.subjects },
-      nowMs: this.attentiveMs,
+      nowMs: this.ports.clock.monotonicMs(),
       tree: () => this.tree(),
       submit: (operation, done) => this.submit(operation, done),
       install: (state) => this.install(state),
-      withoutLeaderMs: () => this.attentiveMs - this.contactMs,
+      work: {
+        tick: (nowMs) => this.tick(this.parts!, nowMs),
+        housekeep: (nowMs) => this.housekeeping!.run(nowMs, this.isCurrent(this.parts!)),
+        isSettled: (nowMs) =>
+          this.leaving === undefined &&
+          this.housekeeping!.isSettled(nowMs, this.isCurrent(this.parts!)),
+        woken: () => this.parts!.pings.answer(),
+      },
     });
   }
 
@@ -141,6 +136,7 @@ export class CoordActor implements Actor {
     }
     const untilMs = this.ports.clock.monotonicMs() + this.timing.leavePatienceMs;
     this.leaving = { done, untilMs };
+    parts.tempo.stir();
     for (const door of parts.doors) door.leave();
   }
 
@@ -154,7 +150,7 @@ export class CoordActor implements Actor {
   }
 
   private end(parts: Parts): void {
-    this.tickTimer?.cancel();
+    parts.tempo.stop();
     this.resumeTimer?.cancel();
     for (const subscription of this.subscriptions) subscription.unsubscribe();
     for (const door of parts.doors) door.stop();
@@ -173,6 +169,7 @@ export class CoordActor implements Actor {
   endTurn(): void {
     const { parts } = this;
     if (parts === undefined) return;
+    if (parts.pings.takeNews()) this.housekeeping?.reportSessions();
     for (let more = true; more; ) {
       this.followLeadership(parts);
       this.forward(parts);
@@ -183,6 +180,7 @@ export class CoordActor implements Actor {
     const told = parts.agreement.take();
     if (told !== undefined) this.mail.send('all', told);
     parts.succession.endTurn();
+    parts.tempo.endTurn();
     for (const door of parts.doors) door.flush();
     this.leaveOnceQuiet(parts);
   }
@@ -230,7 +228,7 @@ export class CoordActor implements Actor {
         parts.expiry.begin(this.ports.clock.monotonicMs());
       }
       this.streamBallot = status.leaderBallot;
-      this.housekeptMs = Number.NEGATIVE_INFINITY;
+      parts.tempo.housekeepSoon();
       parts.outbox.beginStream(status.leaderBallot);
     }
   }
@@ -388,15 +386,24 @@ export class CoordActor implements Actor {
     if (parts === undefined) return;
     try {
       if (isMemberMessage(payload)) this.receiveMemberMessage(parts, decodeMemberMessage(payload));
-      else parts.paxos.receive(decodeQuorumMessage(payload));
+      else this.receiveQuorumMessage(parts, decodeQuorumMessage(payload));
     } catch (error) {
       if (!(error instanceof MesozooError && error.code === 'BAD_REQUEST')) throw error;
       this.ports.log.warn('message of a member not readable', { reason: error.message });
     }
   }
 
+  private receiveQuorumMessage({ tempo, paxos }: Parts, message: QuorumMessage): void {
+    if (message.from === this.member) return;
+    if (message.type === 'heartbeat') tempo.heartbeatHeard();
+    else if (message.type !== 'heartbeatAcknowledged') tempo.stir();
+    paxos.receive(message);
+  }
+
   private receiveMemberMessage(parts: Parts, message: MemberMessage): void {
-    if (message.from !== this.member) this.takeMemberMessage(parts, message);
+    if (message.from === this.member) return;
+    if (!OF_LULLS.has(message.type)) parts.tempo.stir();
+    this.takeMemberMessage(parts, message);
   }
 
   private sendTo(parts: Parts, to: MemberId, message: MemberMessage): void {
@@ -417,6 +424,7 @@ export class CoordActor implements Actor {
         return;
       case 'touchedConfirmed':
         parts.reports.answered(message.id, message.doubtful);
+        parts.pings.answerIfConfirmed();
         return;
       case 'readIndex':
         parts.confirmations.askedBy(message.from, message.id);
@@ -431,6 +439,11 @@ export class CoordActor implements Actor {
         parts.snapshots.receivePiece(message);
         return;
       case 'probe':
+        parts.tempo.probed();
+        return;
+      case 'lull':
+        parts.tempo.lullHeard(message);
+        return;
       case 'ballast':
         return;
       case 'leaving':
@@ -472,6 +485,7 @@ export class CoordActor implements Actor {
       () => this.sendTo(parts, from, { type: 'touchedConfirmed', from: this.member, id, doubtful }),
       'withNextHeartbeat',
     );
+    parts.tempo.reported();
   }
 
   private receiveForward(parts: Parts, forward: Forward): void {
@@ -507,33 +521,16 @@ export class CoordActor implements Actor {
   /** Throws TOO_MANY_REQUESTS, PAYLOAD_TOO_LARGE. */
   private submit(operation: Omit<Operation, 'tag'>, done: OperationDone): void {
     assert(this.parts !== undefined, 'an operation came to a member that is not open');
+    this.parts.tempo.stir();
     this.parts.outbox.submit(operation, done);
   }
 
   // ── Time ────────────────────────────────────────────────────────────────────────────────────────────────────
 
-  private tickLater(): void {
-    this.tickTimer = this.ports.clock.after(this.timing.heartbeatMs / 2, () => this.tick());
-  }
-
-  private tick(): void {
-    const { parts } = this;
-    if (parts === undefined) return;
-    const nowMs = this.ports.clock.monotonicMs();
-    this.attentiveMs += Math.min(nowMs - this.tickedMs, 2 * this.timing.heartbeatMs);
-    this.tickedMs = nowMs;
-    parts.paxos.tick(this.attentiveMs);
-    const status = parts.paxos.status();
-    if (status.leader !== undefined) this.contactMs = this.attentiveMs;
-    parts.leaderWatch.look(status, this.attentiveMs);
+  private tick(parts: Parts, nowMs: number): void {
+    parts.leaderWatch.look(parts.paxos.status(), parts.tempo.attentiveMs);
     parts.succession.tick(nowMs);
     parts.membership.tick(nowMs);
-    if (nowMs - this.housekeptMs >= this.timing.housekeepingMs) {
-      this.housekeptMs = nowMs;
-      this.housekeeping?.run(nowMs, this.isCurrent(parts));
-      parts.snapshots.consider(this.tree());
-    }
-    this.tickLater();
   }
 
   /** Everything decided that this member has heard of is applied. */
@@ -579,6 +576,12 @@ export class CoordActor implements Actor {
     this.parts?.paxos.invariants();
   }
 }
+
+/** What members say to each other although nothing is asked of them. */
+const OF_LULLS: ReadonlySet<MemberMessage['type']> = new Set([
+  ...(['lull', 'probe', 'announced', 'touched', 'touchedConfirmed'] as const),
+  ...(['paceAsked', 'paceTold'] as const),
+]);
 
 const NOTHING: readonly Applied[] = Object.freeze([]);
 

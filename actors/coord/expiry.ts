@@ -93,6 +93,18 @@ export class SessionExpiry {
     return due;
   }
 
+  /** Whether a session will be due by then unless it is heard of. */
+  isAnyDueBy(state: KnownSessions, atMs: number): boolean {
+    if (this.isNew) return true;
+    for (let bucket = this.nextBucket; bucket <= bucketOf(atMs); bucket++)
+      for (const id of this.buckets.get(bucket) ?? []) {
+        const [watched, session] = [this.watched.get(id), state.session(id)];
+        if (watched === undefined || session === undefined || session.ofMember) continue;
+        if (watched.heardMs + session.timeoutMs <= atMs) return true;
+      }
+    return false;
+  }
+
   private isDue(watched: Watched, session: SessionView, nowMs: number): boolean {
     const { id, incarnation, timeoutMs } = session;
     if (nowMs - watched.heardMs <= timeoutMs) {

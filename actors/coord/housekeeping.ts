@@ -45,7 +45,7 @@ export class Housekeeping {
 
   /** `isCurrent`: everything decided is applied, and no snapshot is needed. */
   run(nowMs: number, isCurrent: boolean): void {
-    const { member, parts, send, sendForward, askCluster } = this.options;
+    const { parts, sendForward, askCluster } = this.options;
     const status = parts.paxos.status();
     const { leader, role } = status;
     parts.log.flushLazily();
@@ -56,9 +56,8 @@ export class Housekeeping {
     if (leader !== undefined) {
       const probe = parts.outbox.probe();
       if (probe !== undefined) sendForward(leader, probe);
-      for (const report of parts.reports.take(status.leaderBallot))
-        send(leader, { type: 'touched', from: member, ...report });
     }
+    this.reportSessions();
     if (role === 'leading') {
       this.expireSessions(nowMs);
       if (mayWrite) {
@@ -69,6 +68,28 @@ export class Housekeeping {
     if (parts.log.identity.clusterId === '') askCluster();
     const standing = this.standing(status, isCurrent);
     for (const door of parts.doors) door.sweep(standing);
+    parts.snapshots.consider(this.options.tree());
+  }
+
+  reportSessions(): void {
+    const { member, parts, send } = this.options;
+    const { leader, leaderBallot } = parts.paxos.status();
+    if (leader === undefined) return;
+    for (const report of parts.reports.take(leaderBallot))
+      send(leader, { type: 'touched', from: member, ...report });
+  }
+
+  /** Whether nothing is left to do here before the next round of a lull. */
+  isSettled(nowMs: number, isCurrent: boolean): boolean {
+    const { parts, tree, timing } = this.options;
+    const status = parts.paxos.status();
+    return (
+      this.standing(status, isCurrent) === 'ready' &&
+      status.storedUpTo >= status.acceptedUpTo &&
+      parts.outbox.size + parts.inbox.size === 0 &&
+      nowMs - parts.reports.unansweredSinceMs < timing.resendMs &&
+      !(status.role === 'leading' && parts.expiry.isAnyDueBy(tree(), nowMs + timing.lullMs))
+    );
   }
 
   private expireSessions(nowMs: number): void {

@@ -33,10 +33,14 @@ export class LeaderWatch {
   }
 
   /** At every tick. */
-  look({ role, leader, leaderBallot, leaderHeardMs }: PaxosStatus, nowMs: number): void {
-    if (role !== 'following' || leader === undefined) return;
-    if (nowMs - leaderHeardMs < SILENT_HEARTBEATS * this.options.heartbeatMs) return;
-    this.options.probe(leader, `${this.prefix}${leaderBallot}`);
+  look(status: PaxosStatus, nowMs: number): void {
+    if (nowMs - status.leaderHeardMs >= SILENT_HEARTBEATS * this.options.heartbeatMs)
+      this.ask(status);
+  }
+
+  ask({ role, leader, leaderBallot }: PaxosStatus): void {
+    if (role === 'following' && leader !== undefined)
+      this.options.probe(leader, `${this.prefix}${leaderBallot}`);
   }
 
   stop(): void {

@@ -21,6 +21,8 @@ import { parseZooCfg } from './gateway/zoo-cfg.ts';
 
 /** Whoever wants clients of other machines says so: `--zookeeper-host` or `clientPortAddress`. */
 const LOOPBACK = '127.0.0.1';
+/** The connection for bulk is quiet nearly always, and no election or session waits for it. */
+const BULK_QUIET_MS = 5_000;
 
 void runProcess({
   kind: 'coord',
@@ -34,6 +36,7 @@ void runProcess({
       connectRole('coord', name, config, log, { noEcho: true }),
       connectRole('coord', `${name}-bulk`, config, log.child({ connection: 'bulk' }), {
         noEcho: true,
+        quietMs: BULK_QUIET_MS,
       }),
     ]);
     const { bootstrapCluster, bootstrapMembers } = config;

@@ -50,7 +50,7 @@ export const memberMessages = {
   readIndex: { id: count },
   readIndexAnswer: { id: count, slot },
 
-  /** Is anybody there? NATS answers where nobody is; who is there need not. */
+  /** Is anybody there? NATS answers where nobody is; who is there need not, and ends a lull. */
   probe: {},
   /** Read by nobody: see `MemberMail.weighDown`. */
   ballast: { bytes },
@@ -95,6 +95,9 @@ export const memberMessages = {
   snapshotRead: { slot, offset: count, length: count },
   /** `slot` 0: there is no snapshot. `size` is of the whole file. */
   snapshotPiece: { slot, offset: count, size: count, bytes },
+
+  /** From the leader of this ballot, behind a heartbeat: the next one may take so long (tempo.ts). */
+  lull: { ballot, forMs: count },
 };
 
 type Messages = MessagesOf<typeof memberMessages>;
@@ -102,6 +105,7 @@ export type MemberMessage = Messages[keyof Messages];
 export type Forward = Messages['forward'];
 export type Resend = Messages['resend'];
 export type Touched = Messages['touched'];
+export type Lull = Messages['lull'];
 export type PaceAsked = Messages['paceAsked'];
 export type PaceTold = Messages['paceTold'];
 export type FoundSlow = Messages['foundSlow'];

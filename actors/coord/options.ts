@@ -2,6 +2,7 @@
 import type { MemberId, Slot } from '../../protocol/ids.ts';
 import { limits } from '../../protocol/limits.ts';
 import type { Gss, Http, Ports, Storage, Tcp, Transport } from '../actor.ts';
+import { BEAT_MS } from '../beat.ts';
 import type { PlantedBugs } from '../planted.ts';
 import type { ProcessFacts } from './gateway/server-report.ts';
 import type { GatewaySettings } from './gateway/settings.ts';
@@ -62,6 +63,12 @@ export interface CoordTiming {
   readonly resendMs: number;
   /** Deadlines, reports of sessions, expiry: everything that need not be prompt. */
   readonly housekeepingMs: number;
+  /** When nothing was asked of the quorum for this long, a lull begins (tempo.ts). */
+  readonly calmMs: number;
+  /** The longest time between two heartbeats of a lull: a little more than between the pings of a master. */
+  readonly lullMs: number;
+  /** In a lull the leader waits this long for more reports of sessions, to confirm them in one round. */
+  readonly gatherMs: number;
   /** Containers and nodes with a time to live that nobody needs any more are looked for this often. */
   readonly containerCheckIntervalMs: number;
   /** So long a container is kept that never had a child; undefined is for ever. What the leader's say counts. */
@@ -89,6 +96,9 @@ export const defaultTiming: CoordTiming = {
   electionTimeoutMs: 400,
   resendMs: 200,
   housekeepingMs: 200,
+  calmMs: 1000,
+  lullMs: BEAT_MS + 20,
+  gatherMs: 10,
   containerCheckIntervalMs: 10_000,
   containerUnusedMs: undefined,
   contactPatienceMs: 300,

@@ -14,6 +14,8 @@ import type { CoordinatorLifecycle, Paxos } from './paxos/contract.ts';
 import type { SessionReports } from './session-reports.ts';
 import type { SnapshotKeeper } from './snapshot-keeper.ts';
 import type { Succession } from './succession.ts';
+import type { Tempo } from './tempo.ts';
+import type { WaitingPings } from './waiting-pings.ts';
 
 export interface Parts {
   readonly chart: CoordinatorLifecycle;
@@ -30,6 +32,8 @@ export interface Parts {
   readonly membership: Membership;
   readonly leaderWatch: LeaderWatch;
   readonly succession: Succession;
+  readonly tempo: Tempo;
+  readonly pings: WaitingPings;
   readonly digests: DigestLog;
   /** All of them, that of NATS too. */
   readonly doors: readonly Door[];

@@ -49,6 +49,16 @@ export class SessionReports {
     this.nextId = options.firstId;
   }
 
+  get unansweredCount(): number {
+    return this.unanswered.size;
+  }
+
+  /** When the oldest report without an answer was made; infinite where there is none. */
+  get unansweredSinceMs(): number {
+    const [oldest] = this.unanswered.values();
+    return oldest?.takenMs ?? Number.POSITIVE_INFINITY;
+  }
+
   /** A client of the session was heard. */
   touch(session: SessionId): void {
     this.heard.set(session, this.options.clock.monotonicMs());

@@ -62,6 +62,12 @@ function prepared(seed: number, members = 3) {
   const cluster = new Cluster({ seed, members }).ready();
   const client = cluster.client();
   client.ask(subjects.znode('create'), { path: '/a', data: '' });
+  // In a lull nobody waits for the leader, and nobody measures it.
+  const keepBusy = () => {
+    client.send(subjects.znode('get'), { path: '/a' });
+    cluster.world.scheduler.after(400_000, keepBusy);
+  };
+  keepBusy();
   const leader = cluster.leader()!;
   const session = sessionAt(client, cluster.follower());
   return { cluster, client, leader, session, goodMs: writeMs(cluster, client, session) };

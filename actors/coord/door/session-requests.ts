@@ -126,8 +126,7 @@ export class SessionRequests {
         request.fail(new MesozooError('SESSION_EXPIRED'));
         return;
       }
-      this.quorum.touch(id);
-      request.answer(this.pingAnswer(id));
+      this.answerPing(request, id);
     });
   }
 
@@ -139,8 +138,12 @@ export class SessionRequests {
       this.refuseForeign(request, id);
       return;
     }
-    this.quorum.touch(id);
-    request.answer(this.pingAnswer(id));
+    this.answerPing(request, id);
+  }
+
+  private answerPing(request: OpenRequest, id: SessionId): void {
+    const cameMs = this.ports.clock.monotonicMs();
+    this.quorum.pinged(id, () => request.answer(this.pingAnswer(id, cameMs)));
   }
 
   /** A pong says that the session lives on, which only a leader can bring about. */
@@ -218,7 +221,7 @@ export class SessionRequests {
     });
   }
 
-  private pingAnswer(id: SessionId): SessionReplies['ping'] {
+  private pingAnswer(id: SessionId, cameMs: number): SessionReplies['ping'] {
     const { zxid } = this.quorum.state();
     const held = this.sessions.find(id);
     const confirmedMs = this.quorum.confirmedMs(id);
@@ -226,7 +229,7 @@ export class SessionRequests {
       zxid,
       ...(held !== undefined && { events: held.eventNumber }),
       ...(confirmedMs !== undefined && {
-        confirmedAgoMs: Math.ceil(this.ports.clock.monotonicMs() - confirmedMs),
+        confirmedAgoMs: Math.max(0, Math.ceil(cameMs - confirmedMs)),
       }),
     };
   }

@@ -29,6 +29,7 @@ export interface ClusterOptions {
   readonly bounds?: Partial<CoordBounds>;
   readonly timing?: Partial<CoordTiming>;
   readonly planted?: PlantedBugs;
+  readonly systemDigest?: string;
   /** Clients of ZooKeeper can connect. */
   readonly hasGateway?: boolean;
   readonly print?: (line: string) => void;
@@ -152,7 +153,7 @@ export class Cluster {
           new CoordActor(ports as CoordPorts, {
             cluster: CLUSTER,
             member: id,
-            systemDigest: SYSTEM_DIGEST,
+            systemDigest: options.systemDigest ?? SYSTEM_DIGEST,
             ...(member.bootstrap && { bootstrap: { clusterId: 'test', members } }),
             ...(options.bounds && { bounds: options.bounds }),
             ...(options.timing && { timing: options.timing }),

@@ -160,6 +160,7 @@ export class GatewayWorld {
       reconfigure: (wanted, done) => this.reconfigurations.push({ wanted, done }),
       hasRoom: () => this.hasRoom,
       touch: () => undefined,
+      pinged: (_, answer) => answer(),
       confirmedMs: (session) => this.confirmedMs.get(session),
       isInContact: () => this.isInContact,
     };
