@@ -1,5 +1,6 @@
 /** What an agent does from time to time: it clears up sandboxes, looks at what attempts use, and tells the master. */
 import type { Clock, Logger, Timer } from '../actor.ts';
+import { untilBeatMs } from '../beat.ts';
 import type { Processes } from '../processes.ts';
 import type { TaskFiles } from '../task-files.ts';
 import type { Attempts } from './attempts.ts';
@@ -38,7 +39,8 @@ export class Housekeeping {
   }
 
   start(): void {
-    this.timer = this.parts.clock.after(this.parts.intervalMs, () => {
+    const { clock, intervalMs } = this.parts;
+    this.timer = clock.after(untilBeatMs(clock, intervalMs), () => {
       this.start();
       this.clearUp();
       this.lookAtUse();

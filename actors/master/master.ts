@@ -6,6 +6,8 @@ import { masterMachine } from '../../machines/master.ts';
 import type { Epoch } from '../../protocol/ids.ts';
 import { treePaths } from '../../protocol/paths.ts';
 import type { Actor, Http, Ports, Storage } from '../actor.ts';
+import { BEAT_MS, untilBeatMs } from '../beat.ts';
+import { certainForMs } from '../client/certainty.ts';
 import { candidateAt } from '../client/recipes/candidacy.ts';
 import type { Entered, Holding } from '../client/recipes/contender.ts';
 import { SessionClient } from '../client/session-client.ts';
@@ -88,7 +90,6 @@ export class MasterActor implements Actor {
         inspection: this.ports.inspection,
       },
     );
-    this.watchQuorum();
     this.openHttpDoor();
   }
 
@@ -251,6 +252,7 @@ export class MasterActor implements Actor {
         this.offer({ type: 'DEPOSED' });
       },
     });
+    this.watchQuorum(this.term);
     this.term.start();
   }
 
@@ -261,12 +263,13 @@ export class MasterActor implements Actor {
   }
 
   /** Endpoints are withdrawn while the quorum is silent; each request is checked as well (see doors/nats.ts). */
-  private watchQuorum(): void {
-    this.ports.clock.after(this.tickMs, () => {
-      if (this.lifecycle?.isDone()) return;
-      const type = this.mayLead ? 'QUORUM_HEARD' : 'QUORUM_SILENT';
-      this.offer({ type });
-      this.watchQuorum();
+  private watchQuorum(term: Term): void {
+    const { clock } = this.ports;
+    const periodMs = certainForMs(this.client, clock) > BEAT_MS ? BEAT_MS : this.tickMs;
+    clock.after(untilBeatMs(clock, periodMs), () => {
+      if (this.term !== term) return;
+      this.offer({ type: this.mayLead ? 'QUORUM_HEARD' : 'QUORUM_SILENT' });
+      this.watchQuorum(term);
     });
   }
 }

@@ -64,7 +64,7 @@ export const defaultOffers: OfferSettings = {
 export interface MasterTiming {
   /** A leader that dies is replaced after this long. */
   readonly sessionTimeoutMs: number;
-  /** Of everything that is looked after from time to time: pings, deadlines, retries, what is sent again. */
+  /** Of everything that is looked after from time to time: pings, deadlines, retries, what is sent again. Twice that while idle. */
   readonly tickMs: number;
   readonly pingIntervalMs: number;
   /** Without a word from an agent for this long it is unreachable. */

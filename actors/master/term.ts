@@ -8,6 +8,7 @@ import { assert } from '../../protocol/errors.ts';
 import type { FrameworkId } from '../../protocol/ids.ts';
 import { LOCAL_USER } from '../../protocol/owners.ts';
 import type { Subscription } from '../actor.ts';
+import { untilBeatMs } from '../beat.ts';
 import { type BundledFramework, oneAfterAnother, type WriteGroup } from '../bundled.ts';
 import { systemAcl } from '../client/system-acl.ts';
 import { NO_PLANTED_BUGS } from '../planted.ts';
@@ -317,9 +318,16 @@ export class Term {
     this.parts.recovered();
   }
 
+  /** Nothing runs, and no framework waits for offers. */
+  private isIdle(): boolean {
+    const { launches, frameworks } = this.kernel;
+    return launches.size === 0 && [...frameworks.all()].every(({ id }) => this.isBundled(id));
+  }
+
   private scheduleTick(): void {
     const { kernel } = this;
-    kernel.clock.after(kernel.timing.tickMs, () => {
+    const periodMs = (this.isIdle() ? 2 : 1) * kernel.timing.tickMs;
+    kernel.clock.after(untilBeatMs(kernel.clock, periodMs), () => {
       if (kernel.ended) return;
       kernel.tick();
       this.takersDue = true;

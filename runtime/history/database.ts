@@ -159,6 +159,16 @@ export class HistoryDatabase {
     }
   }
 
+  /** Whether `write` would remove anything. */
+  hasOld({ nowMs, oldestMs, bytesMax }: HistoryChange): boolean {
+    const { isAny } = this.sql(
+      `SELECT EXISTS (SELECT 1 FROM tasks WHERE endedAtMs < ?) OR (SELECT bytes FROM totals) > ?
+         OR EXISTS (SELECT 1 FROM keys WHERE keyUntilMs < ?)
+         OR EXISTS (SELECT 1 FROM marks WHERE untilMs < ?) AS isAny`,
+    ).get(oldestMs, bytesMax, nowMs, nowMs)!;
+    return isAny === 1;
+  }
+
   close(): void {
     this.database.close();
   }

@@ -1,4 +1,4 @@
-/** The port to the history over a file of SQLite: read in this thread, written in another, which starts when it is needed. */
+/** The port to the history over a file of SQLite: read in this thread, written in another, which lives while it is needed. */
 import { existsSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
@@ -17,6 +17,9 @@ import { programStart } from '../programs.ts';
 import { type DatabaseFailure, failureOf, HistoryDatabase } from './database.ts';
 import type { Written } from './writer.ts';
 
+/** The thread takes 10 MB, and a twentieth of a second to start. */
+const WRITER_IDLE_MS = 3_000;
+
 /**
  * A damaged file is set aside, so that a new one is filled from the other masters. Where that is noticed after the start,
  * an exception ends the process: what it has said of its copy is no longer true.
@@ -26,6 +29,10 @@ export class SqliteHistory implements HistoryStore {
   private readonly waiting: Saved[] = [];
   private reader: HistoryDatabase | undefined;
   private writer: Worker | undefined;
+  private writerEnd: NodeJS.Timeout | undefined;
+  /** Of the last writer. */
+  private writerEnded: Promise<unknown> | undefined;
+  private hasFailed = false;
   /** Undefined while there is no file, or none that can be read. */
   private known: HistorySummary | undefined;
 
@@ -66,6 +73,11 @@ export class SqliteHistory implements HistoryStore {
   }
 
   write(change: HistoryChange, saved: Saved): void {
+    if (this.changesNothing(change)) {
+      queueMicrotask(() => saved());
+      return;
+    }
+    clearTimeout(this.writerEnd);
     const [file, source] = programStart('history-writer');
     this.writer ??= new Worker(file, {
       argv: [source],
@@ -78,12 +90,35 @@ export class SqliteHistory implements HistoryStore {
 
   /** What is not saved by now may be lost. */
   async close(): Promise<void> {
-    await this.writer?.terminate();
+    this.endWriter();
+    await this.writerEnded;
     this.reader?.close();
+  }
+
+  private endWriter(): void {
+    clearTimeout(this.writerEnd);
+    this.writerEnded = this.writer?.terminate() ?? this.writerEnded;
+    this.writer = undefined;
+  }
+
+  /** Old records are looked for every minute, mostly in vain. After a failure only a write shows that it is over. */
+  private changesNothing(change: HistoryChange): boolean {
+    if (change.records.length > 0 || change.mark !== undefined) return false;
+    if (this.writer !== undefined || this.hasFailed) return false;
+    try {
+      return this.read((database) => database.hasOld(change)) === false;
+    } catch (error) {
+      // The writer will say what is wrong.
+      if (error instanceof MesozooError) return false;
+      throw error;
+    }
   }
 
   private written(written: Written): void {
     const saved = this.waiting.shift()!;
+    if (this.waiting.length === 0)
+      this.writerEnd = setTimeout(() => this.endWriter(), WRITER_IDLE_MS).unref();
+    this.hasFailed = 'kind' in written;
     if ('kind' in written) {
       this.endIfDamaged(written);
       saved({

@@ -175,7 +175,9 @@ export class Liveness {
   }
 
   private ping(agent: Agent, nowMs: number): void {
-    if (nowMs - agent.pingedAtMs < this.parts.timing.pingIntervalMs) return;
+    const { pingIntervalMs, tickMs } = this.parts.timing;
+    // At the tick that is nearest to its time.
+    if (nowMs - agent.pingedAtMs < pingIntervalMs - tickMs / 2) return;
     agent.pingedAtMs = nowMs;
     this.parts.orders.send(agent.id, { type: 'ping', hasUsers: this.parts.hasUsers() });
   }

@@ -10,6 +10,7 @@ import { limits } from '../../../../protocol/limits.ts';
 import { type Subjects, subjectsOf } from '../../../../protocol/subjects.ts';
 import { taskStates } from '../../../../protocol/task-states.ts';
 import type { Ports, Saved } from '../../../actor.ts';
+import { untilBeatMs } from '../../../beat.ts';
 import {
   bytesOf,
   type HistoryRecord,
@@ -20,6 +21,8 @@ import {
 import { defaultHistoryBounds, type HistoryBounds } from '../options.ts';
 
 const TELL_MS = 1_000;
+/** While all have the same: whatever changes is told at once. */
+const TELL_IN_STEP_MS = 3_000;
 /** Until all that are there have answered. */
 const SETTLED_MS = 2_000;
 const FORGOTTEN_MS = 10_000;
@@ -140,6 +143,15 @@ export class HistoryCopy {
     return this.ports.clock.monotonicMs();
   }
 
+  private get isInStep(): boolean {
+    const own = this.store.summary();
+    const isSame = (peer: CopyState) =>
+      [...own.marks, ...peer.marks].every(
+        ({ epoch }) => reachOf(own, epoch) === reachOf(peer, epoch),
+      );
+    return this.isSettled && this.writes.length === 0 && this.others().every(isSame);
+  }
+
   private begin(): void {
     if (this.begunAtMs !== undefined) return;
     this.begunAtMs = this.nowMs;
@@ -148,7 +160,8 @@ export class HistoryCopy {
 
   private tick(): void {
     const { nowMs } = this;
-    this.ports.clock.after(TELL_MS, () => this.tick());
+    const { clock } = this.ports;
+    clock.after(untilBeatMs(clock, this.isInStep ? TELL_IN_STEP_MS : TELL_MS), () => this.tick());
     for (const [id, { heardAtMs }] of this.peers)
       if (nowMs - heardAtMs > FORGOTTEN_MS) this.peers.delete(id);
     this.send(this.subjects.historyAll(), this.own());
@@ -171,6 +184,9 @@ export class HistoryCopy {
 
   private hear(peer: CopyState): void {
     if (peer.from === this.masterId) return;
+    // One that has just begun must hear of all before it takes itself for settled.
+    if (this.isSettled && !this.peers.has(peer.from))
+      this.send(this.subjects.historyTo(peer.from), this.own());
     this.peers.set(peer.from, { ...peer, heardAtMs: this.nowMs });
     this.fetch([peer]);
     this.begin();
