@@ -14,6 +14,7 @@ import { createLogger, type ProcessLogger } from './log.ts';
 import { serveLogLevel } from './log-level.ts';
 import { systemFacts } from './machine/system.ts';
 import { keepReadyFile } from './ready-file.ts';
+import { giveBackSpareMemory } from './spare-memory.ts';
 
 export interface Prepared<P extends HostedPorts> {
   readonly ports: P;
@@ -75,6 +76,7 @@ export async function runProcess<Kind extends ProcessKind, P extends HostedPorts
     );
     host.start((ports) => prepared.create(ports));
     log.info('started');
+    giveBackSpareMemory();
     const { readyFile } = config;
     const unready =
       readyFile === undefined

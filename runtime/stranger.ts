@@ -8,7 +8,7 @@ import { connectTransport } from './nats.ts';
 import { version } from './version.ts';
 
 /** Nothing waits on this connection. */
-const PING_INTERVAL_MS = 120_000;
+const QUIET_MS = 120_000;
 /** Each refusal is a line in the server's log. */
 const AGAIN_AFTER_MS = 2_000;
 
@@ -36,7 +36,7 @@ export class Stranger {
     try {
       const connected = await connectTransport({
         ...{ url: this.url, role: 'client', name: 'stranger', version, log: this.log },
-        pingIntervalMs: PING_INTERVAL_MS,
+        quietMs: QUIET_MS,
         thrownOut: () => {
           void connected.close();
           this.refused(true);

@@ -88,7 +88,7 @@ async function whileStarted<Result>(
   { folder, bin }: Checkout,
   look: (npmPid: number) => Promise<Result>,
 ): Promise<Result> {
-  const npm = spawn('npm', ['start', '--', '--no-link', '--port-offset', options['port-offset']], {
+  const npm = spawn('npm', ['start', '--', '--port-offset', options['port-offset']], {
     cwd: folder,
     env: { HOME: process.env.HOME, PATH: `${bin}:${process.env.PATH}` },
     stdio: ['ignore', 'pipe', 'inherit'],

@@ -18,7 +18,7 @@ import { NatsServers } from './nats/servers.ts';
 import type { NatsServer } from './nats-server.ts';
 import { pagePort, pagePorts } from './page-ports.ts';
 import { Part, type PartDeath } from './part.ts';
-import { serverCommand } from './server-command.ts';
+import { SERVER_ENV, serverCommand } from './server-command.ts';
 import { endLeftTasks } from './task-cleanup.ts';
 import type { ZooCfgFile } from './zoo-cfg-file.ts';
 
@@ -314,7 +314,8 @@ export class Cluster {
   }
 
   private env(role: 'coord' | 'master' | 'agent'): Readonly<Record<string, string>> {
-    const { secrets, env = {} } = this.options;
+    const { secrets } = this.options;
+    const env = { ...SERVER_ENV, ...this.options.env };
     if (secrets === undefined) return env;
     return {
       ...env,

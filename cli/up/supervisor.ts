@@ -11,6 +11,7 @@ import { credentialsPath, readCredentials } from '../../runtime/credentials.ts';
 import { EXIT_INTERNAL } from '../../runtime/exit-codes.ts';
 import { createLogger } from '../../runtime/log.ts';
 import { type ConnectedTransport, connectTransport } from '../../runtime/nats.ts';
+import { giveBackSpareMemory } from '../../runtime/spare-memory.ts';
 import { version } from '../../runtime/version.ts';
 import { loneAgentVariables } from '../machines/enrolment.ts';
 import { ThisMachine } from '../machines/this-machine.ts';
@@ -42,6 +43,8 @@ import { readZooCfgFile } from './zoo-cfg-file.ts';
 const CLUSTER = 'mz';
 const LOOK_MS = 60;
 const CONNECT_MS = 5_000;
+/** Longer than between the pings of its session. */
+const QUIET_MS = 5_000;
 /** After that it is said what is missing. */
 const PATIENCE_MS = 10_000;
 /** One Ctrl-C may arrive twice: from the terminal, and passed on by npm. */
@@ -106,6 +109,7 @@ export class Supervisor {
           else tellWhatNext(terminal, this.options, this.cluster, paths, this.command, this.logins);
         }
         ready();
+        giveBackSpareMemory();
         await stopAsked;
       }
     } catch (error) {
@@ -212,6 +216,7 @@ export class Supervisor {
         pass: secrets.master,
         log: createLogger({ level: 'silent', fields: {} }),
         firstConnectTimeoutMs: CONNECT_MS,
+        quietMs: QUIET_MS,
         ended: (error) => void this.connectAgain(error, url, secrets),
       });
     } catch (error) {

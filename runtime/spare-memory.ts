@@ -1,0 +1,64 @@
+/**
+ * A process that has come to rest gives back what it needed for a while only (decision 53). V8 does part of that by
+ * itself, once; what its compilers and Node's buffers have had from the C library stays with the process for good.
+ */
+import { createRequire } from 'node:module';
+import { getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+
+const LOOK_MS = 5_000;
+/** Of one processor, since the last look. */
+const RESTING_SHARE = 0.02;
+/** Less is not worth a collection: after work, and where nothing has happened, since the young generation fills again. */
+const GROWN_BYTES = { afterWork: 3 * 1024 ** 2, atRest: 8 * 1024 ** 2 };
+/** A collection holds the process up: for 20 ms with the heap of an idle one. A larger one is left to V8. */
+const HEAP_BYTES_MAX = 64 * 1024 ** 2;
+/** V8's threads hand the pages back. */
+const SWEEP_MS = 200;
+
+let collect: ((options: object) => void) | undefined;
+let trim: (() => void) | undefined;
+
+export function giveBackSpareMemory(): void {
+  let cpu = process.cpuUsage();
+  let leastBytes = 0;
+  let hasWorked = true;
+  const trimmed = () => {
+    trim?.();
+    cpu = process.cpuUsage();
+    leastBytes = process.memoryUsage.rss();
+    hasWorked = false;
+  };
+  setInterval(() => {
+    const { user, system } = process.cpuUsage(cpu);
+    cpu = process.cpuUsage();
+    if ((user + system) / 1000 > RESTING_SHARE * LOOK_MS) {
+      hasWorked = true;
+      return;
+    }
+    const grownBytes = process.memoryUsage.rss() - leastBytes;
+    if (grownBytes < (hasWorked ? GROWN_BYTES.afterWork : GROWN_BYTES.atRest)) return;
+    trim ??= loadTrim();
+    if (getHeapStatistics().used_heap_size <= HEAP_BYTES_MAX) collectAll();
+    setTimeout(trimmed, SWEEP_MS).unref();
+  }, LOOK_MS).unref();
+}
+
+function collectAll(): void {
+  if (collect === undefined) {
+    setFlagsFromString('--expose-gc');
+    collect = runInNewContext('gc') as (options: object) => void;
+  }
+  collect({ type: 'major', execution: 'sync', flavor: 'last-resort' });
+}
+
+function loadTrim(): () => void {
+  try {
+    const koffi = createRequire(import.meta.url)('koffi') as typeof import('koffi');
+    const mallocTrim = koffi.load(null).func('int malloc_trim(size_t kept)');
+    return () => mallocTrim(0);
+  } catch {
+    // koffi is optional, and only the GNU C library keeps what is free in this way.
+    return () => undefined;
+  }
+}
