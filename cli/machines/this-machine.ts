@@ -50,6 +50,7 @@ export class ThisMachine {
   private hasHeardOfLeaving = false;
   private cluster: Cluster | undefined;
   private server: NatsServer | undefined;
+  private secrets: Secrets | undefined;
   private keeper: Promise<Keeper> | undefined;
   private routes: Routes | undefined;
   private doors: Promise<Doors> | undefined;
@@ -107,19 +108,20 @@ export class ThisMachine {
     ];
   }
 
-  /** Before its parts start. `server`: its own nats-server, if it has one. Rejects with MISSING_PROGRAM. */
-  async prepare(cluster: Cluster, server: NatsServer | undefined): Promise<void> {
+  /** Before its parts start. An agent machine has neither `server` nor `secrets`. Rejects with MISSING_PROGRAM. */
+  async prepare(cluster: Cluster, server?: NatsServer, secrets?: Secrets): Promise<void> {
     this.cluster = cluster;
     this.server = server;
+    this.secrets = secrets;
     await this.configureRoutes();
     this.listenAtDoors();
   }
 
   /** With each new connection of the supervisor, on a machine with a coord or master. */
-  serve(tree: TreeSession, secrets: Secrets): void {
+  serve(tree: TreeSession): void {
     void this.keeper?.then((keeper) => keeper.stop());
     this.keeper = undefined;
-    const keeper = () => (this.keeper ??= this.loadKeeper(tree, secrets));
+    const keeper = () => (this.keeper ??= this.loadKeeper(tree));
     if (this.enrolment !== undefined) void keeper();
     const { transport } = tree.ports;
     const { supervisors } = subjectsOf(DEFAULT_CLUSTER);
@@ -208,11 +210,11 @@ export class ThisMachine {
     );
   }
 
-  private async loadKeeper(tree: TreeSession, secrets: Secrets): Promise<Keeper> {
+  private async loadKeeper(tree: TreeSession): Promise<Keeper> {
     const { Keeper } = await import('./keeper.ts');
     const { data, terminal, options } = this;
     return new Keeper({
-      ...{ data, terminal, secrets, cluster: this.cluster!, tree: tree.client },
+      ...{ data, terminal, secrets: this.secrets!, cluster: this.cluster!, tree: tree.client },
       ...{ portOffset: options.portOffset, masters: options.masters, agents: options.agents },
       connection: connectionOver(tree.ports, DEFAULT_CLUSTER, () => Promise.resolve()),
       enrolment: () => this.enrolment,
@@ -258,7 +260,7 @@ export class ThisMachine {
     const { Routes } = await import('./routes.ts');
     this.routes ??= new Routes({
       ...{ own, tls: tlsPathsOf(this.data), cluster: this.cluster! },
-      ...{ clientSecret: this.data.secrets().client, stopping: this.stopping.signal },
+      ...{ clientSecret: this.secrets!.client, stopping: this.stopping.signal },
       problem: (text) => this.terminal.problem(text),
     });
     await this.routes.follow(this.enrolment!.servers);

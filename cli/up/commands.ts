@@ -6,7 +6,6 @@ import { noteReady, startAtBoot, stopAtBoot } from './boot/at-boot.ts';
 import { type CommandPlace, linkCommand } from './command-link.ts';
 import { detachedReady, detachedWrite, isDetached, startDetached } from './detach.ts';
 import { stopCluster } from './down.ts';
-import { runExample } from './example.ts';
 import { dataDirectoryOf, type UpOptions } from './options.ts';
 import { isAlive } from './process-identity.ts';
 import { Supervisor } from './supervisor.ts';
@@ -77,7 +76,7 @@ export async function runUp(given: Record<string, unknown>, args?: string[]): Pr
   const write = isDetached() ? detachedWrite : (text: string) => process.stdout.write(text);
   const terminal = createTerminal(write, wantsColour(process.stdout));
   process.exit(
-    await new Supervisor(options, data, terminal, placeOf(options)).run(runExample, () => {
+    await new Supervisor(options, data, terminal, placeOf(options)).run(() => {
       noteReady(data);
       detachedReady();
     }),

@@ -1,5 +1,7 @@
 /** Runs a job of several tasks at a new cluster and shows their states and output as they happen. */
 import { randomBytes } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
 import { howItEnded } from '../../protocol/end-words.ts';
 import type { TaskReplies } from '../../protocol/task-api.ts';
 import { type Connection, connectCluster } from '../connection.ts';
@@ -8,14 +10,26 @@ import { type SubmittedTask, submitJob } from '../jobs/submit.ts';
 import { LineCutter } from '../line-cutter.ts';
 import { followTask } from '../tasks/stream.ts';
 import { stateText } from '../tasks/words.ts';
+import { shown } from './telling.ts';
 import type { Terminal } from './terminal.ts';
 
+const exampleFile = fileURLToPath(new URL('../../examples/hello.json', import.meta.url));
+
+/** Never rejects: the cluster is up, and that the example could not be run is no reason to end it. */
+export async function showExample(natsUrl: string, terminal: Terminal): Promise<void> {
+  if (!existsSync(exampleFile)) return terminal.problem(`no example at ${exampleFile}`);
+  terminal.line();
+  terminal.line(`Example: ${shown(exampleFile)}`);
+  try {
+    if (await runExample(exampleFile, natsUrl, terminal)) return;
+    terminal.problem('the example did not finish as it should: see above');
+  } catch (error) {
+    terminal.problem(`the example could not be run: ${(error as Error).message}`);
+  }
+}
+
 /** Resolves with whether every task finished. */
-export async function runExample(
-  file: string,
-  natsUrl: string,
-  terminal: Terminal,
-): Promise<boolean> {
+async function runExample(file: string, natsUrl: string, terminal: Terminal): Promise<boolean> {
   const job = readJob(file);
   const width = Math.max(...job.tasks.map(({ name }) => name.length));
   const connection = await connectCluster({ url: natsUrl, cluster: 'mz' });

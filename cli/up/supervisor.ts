@@ -1,12 +1,6 @@
 /** `mesozoo up`: starts a cluster, tells what happens, keeps it going, and stops it in order. */
-import { access } from 'node:fs/promises';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { decode } from '../../protocol/codec.ts';
 import { MesozooError } from '../../protocol/errors.ts';
-import { subjectsOf } from '../../protocol/subjects.ts';
-import type { TaskEvent } from '../../protocol/task-api.ts';
-import { isFinal } from '../../protocol/task-states.ts';
 import { credentialsPath, readCredentials } from '../../runtime/credentials.ts';
 import { EXIT_INTERNAL } from '../../runtime/exit-codes.ts';
 import { createLogger } from '../../runtime/log.ts';
@@ -15,10 +9,11 @@ import { giveBackSpareMemory } from '../../runtime/spare-memory.ts';
 import { version } from '../../runtime/version.ts';
 import { loneAgentVariables } from '../machines/enrolment.ts';
 import { ThisMachine } from '../machines/this-machine.ts';
-import { Cluster, KEEP_TASKS_SIGNAL, type TasksAtStop } from './cluster.ts';
+import { Cluster, type TasksAtStop } from './cluster.ts';
 import { type ClusterSight, ClusterSighting } from './cluster-sight.ts';
 import type { CommandPlace } from './command-link.ts';
 import type { DataDirectory, PartRecord, Secrets } from './data-directory.ts';
+import { showExample } from './example.ts';
 import { endLeftovers, findLeftovers, lockForSupervisor } from './leftovers.ts';
 import { Logins } from './logins/logins.ts';
 import { assertClientPortsFree } from './member-ports.ts';
@@ -26,7 +21,8 @@ import { acceptsConnections, assertPortFree, ensureNatsServer } from './nats-ser
 import { agentVariables, type UpOptions } from './options.ts';
 import type { PartDeath } from './part.ts';
 import { ProcessRecord } from './record.ts';
-import { agentsOf, retireAgents, tellEndedTasks } from './task-cleanup.ts';
+import { onStopSignal, onUncaught } from './stop-signals.ts';
+import { agentsOf, retireAgents, tellEndedTasks, tellTaskEnds } from './task-cleanup.ts';
 import {
   agentsDetail,
   coordsDetail,
@@ -47,12 +43,6 @@ const CONNECT_MS = 5_000;
 const QUIET_MS = 5_000;
 /** After that it is said what is missing. */
 const PATIENCE_MS = 10_000;
-/** One Ctrl-C may arrive twice: from the terminal, and passed on by npm. */
-const SAME_SIGNAL_MS = 500;
-const exampleFile = fileURLToPath(new URL('../../examples/hello.json', import.meta.url));
-
-/** Runs the example job; gives false when a task did not finish. */
-export type RunExample = (file: string, natsUrl: string, terminal: Terminal) => Promise<boolean>;
 
 export class Supervisor {
   private readonly options: UpOptions;
@@ -86,8 +76,8 @@ export class Supervisor {
   }
 
   /** Resolves with the exit code, after everything has been stopped. `ready` is called when the cluster is up and everything has been told. */
-  async run(runExample: RunExample, ready: () => void): Promise<number> {
-    const stopAsked = Promise.race([this.whenAsked(), this.whenBroken(), this.whenLeft()]);
+  async run(ready: () => void): Promise<number> {
+    const stopAsked = this.whenToStop();
     const { terminal } = this;
     terminal.line(
       `${terminal.bold(`mesozoo ${version}`)} ${terminal.dim(`data in ${this.data.path}`)}`,
@@ -101,7 +91,8 @@ export class Supervisor {
       await Promise.race([begin(), stopAsked]);
       if (!this.stopping) {
         terminal.line(`  Ready after ${this.seconds()} s.`);
-        if (this.options.example) await Promise.race([this.example(runExample), stopAsked]);
+        if (this.options.example)
+          await Promise.race([showExample(this.cluster?.natsUrl ?? '', terminal), stopAsked]);
         if (!this.stopping) {
           const paths = { data: this.data.path, logs: this.data.of('logs') };
           const { joinedAs } = this.machine;
@@ -178,7 +169,7 @@ export class Supervisor {
     }
     // Before anything is started that would only wait for it.
     else if (secrets !== undefined) this.connection = await this.connect(cluster.natsUrl, secrets);
-    await machine.prepare(cluster, server);
+    await machine.prepare(cluster, server, secrets);
     await assertClientPortsFree(cluster.memberPorts, cluster.memberHosts);
     if (this.stopping) return;
     this.cluster = cluster;
@@ -202,7 +193,7 @@ export class Supervisor {
     this.tree?.client.close();
     this.tree = openTreeSession(transport, secrets.system);
     this.logins.follow(this.tree);
-    this.machine.serve(this.tree, secrets);
+    this.machine.serve(this.tree);
   }
 
   /** As a master: the only role that may ask the quorum how it stands. */
@@ -333,25 +324,6 @@ export class Supervisor {
     };
   }
 
-  private async example(runExample: RunExample): Promise<void> {
-    const { terminal } = this;
-    try {
-      await access(exampleFile);
-    } catch {
-      return terminal.problem(`no example at ${exampleFile}`);
-    }
-    terminal.line();
-    terminal.line(`Example: ${shown(exampleFile)}`);
-    const natsUrl = this.cluster?.natsUrl ?? '';
-    try {
-      if (await runExample(exampleFile, natsUrl, terminal)) return;
-      terminal.problem('the example did not finish as it should: see above');
-    } catch (error) {
-      // The cluster is up; that the example could not be run is told, and no reason to end it.
-      terminal.problem(`the example could not be run: ${(error as Error).message}`);
-    }
-  }
-
   private partDied(death: PartDeath): void {
     if (this.stopping) return;
     this.terminal.problem(deathText(death));
@@ -398,9 +370,7 @@ export class Supervisor {
     const { cluster, terminal } = this;
     if (cluster !== undefined) {
       const sinceMs = Date.now();
-      this.onTaskEnd((event) => {
-        terminal.line(`    ${event.name} ${terminal.dim(event.taskId)} ${event.state}`);
-      });
+      if (this.connection !== undefined) tellTaskEnds(terminal, this.connection.transport);
       await cluster.stop(async (kind, count) => {
         if (kind === 'master' && this.tasksAtStop === 'tasksEnd')
           tellEndedTasks(terminal, this.data, agentsOf(this.data), sinceMs);
@@ -420,48 +390,21 @@ export class Supervisor {
     await this.machine.stopped();
   }
 
-  private async whenLeft(): Promise<void> {
-    await this.machine.whenLeft;
-    this.stopping = true;
-  }
-
-  private onTaskEnd(handler: (event: TaskEvent) => void): void {
-    for (const subjects of [subjectsOf(CLUSTER), subjectsOf(CLUSTER, '*')])
-      this.connection?.transport.subscribe(subjects.taskEvents('*'), ({ payload }) => {
-        const event = decode(payload).value as unknown as TaskEvent;
-        if (isFinal(event.state)) handler(event);
-      });
-  }
-
-  /** An exception of ours that nobody caught: rejects, so that the cluster is stopped and the exception told. */
-  private whenBroken(): Promise<never> {
-    return new Promise((_, reject) => {
-      for (const event of ['uncaughtException', 'unhandledRejection'] as const)
-        process.on(event, (error: unknown) => {
-          if (this.stopping) this.terminal.problem((error as Error).stack ?? String(error));
-          this.stopping = true;
-          reject(error);
-        });
-    });
-  }
-
-  private whenAsked(): Promise<'stop'> {
-    return new Promise((resolve) => {
-      let askedMs: number | undefined;
-      const asked = (signal: NodeJS.Signals) => {
-        if (askedMs === undefined) {
-          if (signal === KEEP_TASKS_SIGNAL) this.tasksAtStop = 'tasksGoOn';
-          askedMs = performance.now();
-          this.stopping = true;
-          this.terminal.line();
-          resolve('stop');
-        } else if (performance.now() - askedMs > SAME_SIGNAL_MS) {
-          this.terminal.problem('not waiting any longer: what is left is ended at the next start');
-          process.exit(130);
-        }
+  /** Rejects with an exception of ours that nobody caught, so that the cluster is stopped and the exception told. */
+  private whenToStop(): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const stop = (tasks: TasksAtStop) => {
+        if (!this.stopping) this.tasksAtStop = tasks;
+        this.stopping = true;
+        resolve();
       };
-      for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', KEEP_TASKS_SIGNAL] as const)
-        process.on(signal, asked);
+      onStopSignal(this.terminal, stop);
+      void this.machine.whenLeft.then(() => stop('tasksEnd'));
+      onUncaught((error) => {
+        if (this.stopping) this.terminal.problem(error.stack ?? String(error));
+        this.stopping = true;
+        reject(error);
+      });
     });
   }
 

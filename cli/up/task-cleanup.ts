@@ -1,7 +1,13 @@
 /** Tasks outlive their agent. When the cluster stops, those of an agent that is not there to end them are ended here. */
 import { spawn } from 'node:child_process';
 import { closeSync, existsSync, openSync, readdirSync } from 'node:fs';
+import type { Transport } from '../../actors/actor.ts';
+import { decode } from '../../protocol/codec.ts';
+import { subjectsOf } from '../../protocol/subjects.ts';
+import type { TaskEvent } from '../../protocol/task-api.ts';
+import { isFinal } from '../../protocol/task-states.ts';
 import { readStopNote } from '../../runtime/machine/stop-note.ts';
+import { DEFAULT_CLUSTER } from '../config/cluster-name.ts';
 import { loneAgentVariables } from '../machines/enrolment.ts';
 import type { DataDirectory } from './data-directory.ts';
 import { serverCommand } from './server-command.ts';
@@ -50,6 +56,15 @@ export async function retireAgents(
   );
   const sinceMs = Date.now();
   if (await endLeftTasks(data, former)) tellEndedTasks(terminal, data, former, sinceMs);
+}
+
+/** Each task that ends from now on, whoever owns it. */
+export function tellTaskEnds(terminal: Terminal, transport: Transport): void {
+  for (const subjects of [subjectsOf(DEFAULT_CLUSTER), subjectsOf(DEFAULT_CLUSTER, '*')])
+    transport.subscribe(subjects.taskEvents('*'), ({ payload }) => {
+      const { name, taskId, state } = decode(payload).value as unknown as TaskEvent;
+      if (isFinal(state)) terminal.line(`    ${name} ${terminal.dim(taskId)} ${state}`);
+    });
 }
 
 /** By these agents, since that wall time. */

@@ -1,0 +1,29 @@
+/** What ends a supervisor: a signal, or an exception of ours. */
+import { KEEP_TASKS_SIGNAL, type TasksAtStop } from './cluster.ts';
+import type { Terminal } from './terminal.ts';
+
+/** One Ctrl-C may arrive twice: from the terminal, and passed on by npm. */
+const SAME_SIGNAL_MS = 500;
+
+/** `asked` is told of the first signal; a second one ends the process. */
+export function onStopSignal(terminal: Terminal, asked: (tasks: TasksAtStop) => void): void {
+  let askedMs: number | undefined;
+  const receive = (signal: NodeJS.Signals) => {
+    if (askedMs === undefined) {
+      askedMs = performance.now();
+      terminal.line();
+      asked(signal === KEEP_TASKS_SIGNAL ? 'tasksGoOn' : 'tasksEnd');
+    } else if (performance.now() - askedMs > SAME_SIGNAL_MS) {
+      terminal.problem('not waiting any longer: what is left is ended at the next start');
+      process.exit(130);
+    }
+  };
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', KEEP_TASKS_SIGNAL] as const)
+    process.on(signal, receive);
+}
+
+/** Of every exception that nobody has caught. */
+export function onUncaught(broken: (error: Error) => void): void {
+  for (const event of ['uncaughtException', 'unhandledRejection'] as const)
+    process.on(event, broken);
+}
