@@ -65,7 +65,7 @@ export const sources: Readonly<Record<string, Source>> = {
 
 /** What nobody can guess. */
 export const freePlaceholders: readonly string[] = [
-  ...['mode', 'folders', 'program', 'path[:target', 'port[/udp'],
+  ...['words', 'mode', 'folders', 'program', 'path[:target', 'port[/udp'],
   ...['arguments', 'variable'],
   ...[
     'acl',
