@@ -105,7 +105,7 @@ const reaches: Record<string, [() => Request, number | undefined, number]> = {
   ),
 };
 const ofOperators: Record<string, () => Request> = {
-  '/logging/toggle': () => ({ path: '/logging/toggle?level=1&duration=1secs' }),
+  '/logging/toggle': () => ({ method: 'POST', path: '/logging/toggle?level=1&duration=1secs' }),
   SET_LOGGING_LEVEL: () => call('SET_LOGGING_LEVEL', { level: 1, duration: { nanoseconds: 1 } }),
 };
 /** They tell nothing of one task. */
