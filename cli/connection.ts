@@ -76,7 +76,8 @@ export async function connectCluster(
     url,
     credentials,
     wantedOwner: wantedOwnerOf(process.env),
-    thrownOut: throwOut,
+    // A reload refuses whoever is just reconnecting, as all do when the first machine joins.
+    thrownOut: (error, times) => times > 1 && throwOut(error),
     name: 'mesozoo-cli',
     log: quiet,
     firstConnectTimeoutMs: options.timeoutMs ?? CONNECT_MS,

@@ -46,6 +46,17 @@ export class Refusals {
   }
 }
 
+/** For messages: `the user ada`. */
+export function identityText({
+  user,
+  token,
+  creds,
+}: Partial<Record<'user' | 'token' | 'creds', string>>): string {
+  if (token !== undefined) return 'the token';
+  if (creds !== undefined) return `the credentials of ${creds}`;
+  return user === undefined ? 'a connection without credentials' : `the user ${user}`;
+}
+
 function hears(pattern: string, subject: string): boolean {
   if (!/[*>]$/.test(pattern)) return pattern === subject;
   const prefix = pattern.slice(0, -1);

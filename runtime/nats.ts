@@ -29,7 +29,7 @@ import { limits } from '../protocol/limits.ts';
 import { inboxPrefixOf, originToken } from '../protocol/owners.ts';
 import { inboxPrefixes, type Role } from '../protocol/subjects.ts';
 import { entropy } from './entropy.ts';
-import { Refusals } from './nats-refusals.ts';
+import { identityText, Refusals } from './nats-refusals.ts';
 import { ServiceRegistry } from './nats-services.ts';
 import { QUIET_MS, SilenceWatch } from './nats-silence.ts';
 import { connectHard } from './nats-socket.ts';
@@ -67,8 +67,8 @@ export interface ConnectOptions {
   readonly owner?: string;
   /** Of a client: where it is, for the audit. */
   readonly origin?: string;
-  /** The server does not take the login any more. Unless the connection is closed now, it is tried for ever. */
-  thrownOut?(error: MesozooError): void;
+  /** The server has refused the login, so many times in a row. Unless the connection is closed, it is tried for ever. */
+  thrownOut?(error: MesozooError, times: number): void;
   /** It does not go over to the other servers that this one names. */
   readonly staysWithUrl?: boolean;
   /** What this connection publishes does not come back to it. */
@@ -195,12 +195,6 @@ function identityOf({ user, pass, token, creds, prove, tls }: ConnectOptions): C
   };
 }
 
-function identityText({ user, token, creds }: ConnectOptions): string {
-  if (token !== undefined) return 'the token';
-  if (creds !== undefined) return `the credentials of ${creds}`;
-  return user === undefined ? 'a connection without credentials' : `the user ${user}`;
-}
-
 function pause(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }
@@ -224,6 +218,7 @@ class NatsTransport implements Transport {
   private readonly connectionHandlers: ((connected: boolean) => void)[] = [];
   private readonly options: ConnectOptions;
   private readonly refusals: Refusals | undefined;
+  private refusedTimes = 0;
   private connected = true;
   private endAsked = false;
 
@@ -350,7 +345,7 @@ class NatsTransport implements Transport {
     const { options } = this;
     if (code === ErrorCode.AuthorizationViolation && options.thrownOut !== undefined) {
       const why = `${options.url} does not take ${identityText(options)} any more`;
-      options.thrownOut(new MesozooError('AUTH_FAILED', why));
+      options.thrownOut(new MesozooError('AUTH_FAILED', why), ++this.refusedTimes);
       return;
     }
     this.log.warn('NATS error', { code, context });
@@ -378,6 +373,7 @@ class NatsTransport implements Transport {
   private changed(connected: boolean): void {
     if (this.connected === connected) return;
     this.connected = connected;
+    if (connected) this.refusedTimes = 0;
     this.log.info(connected ? 'NATS connected' : 'NATS disconnected');
     for (const handler of this.connectionHandlers) handler(connected);
   }
