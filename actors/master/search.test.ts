@@ -206,6 +206,14 @@ describe('an array of 300, of which 1 has finished, 2 has failed, 3 and 4 run', 
     expect(many('kill', 'sweep')).toEqual({ count: 298, taskIds: [sweep] });
   });
 
+  test('when it was killed, runs again with the elements that were never made', () => {
+    many('kill', 'sweep');
+    cluster.world.runUntil(() => cluster.stateInTree(sweep) === undefined);
+    expect(many('retry', 'state:failed', { dryRun: true }).count).toBe(1);
+    const { count, taskIds } = many('retry', 'sweep');
+    expect([count, cluster.get(taskIds[0]!).request.array]).toEqual([299, { indices: '2-300' }]);
+  });
+
   test('runs what has failed again, once for one key', () => {
     const reply = many('retry', 'state:failed', { idempotencyKey: 'k' });
     expect(cluster.get(reply.taskIds[0]!).request.array).toEqual({ indices: '2' });

@@ -73,7 +73,8 @@ export function steerEach(
   const act = ({ task, isOnlyRest }: Target) => {
     openTo(parts.asker, task);
     if (request.dryRun) return task.id;
-    if (isOnlyRest) parts.arrays.stop(task, () => undefined);
+    // It may have ended since it was chosen, some turns ago.
+    if (isOnlyRest && !task.chart.isFinal) parts.arrays.stop(task, () => undefined);
     else steer(parts, task, request);
     return task.id;
   };

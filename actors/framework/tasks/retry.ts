@@ -70,13 +70,11 @@ export function retryMany(
     request.states?.filter(isFinal) ?? finalTaskStates.filter((state) => state !== 'TASK_FINISHED');
   const limit = limits.retriesPerRequest;
   const { first, offered } = pageOf(book, { ...request, states, order: 'oldest', limit });
-  if (offered > limit)
-    throw new MesozooError(
-      'BAD_REQUEST',
-      `more than ${limit} tasks are meant: choose fewer, by name or time`,
-    );
+  checkRetryCount(offered);
   if (array === undefined) {
-    const tasks = first.flatMap(({ id }) => book.find(id as TaskId) ?? []);
+    const tasks = first
+      .flatMap(({ id }) => book.find(id as TaskId) ?? [])
+      .filter((task) => isYetToRunAgain(book, task, request));
     retryEach(
       parts,
       request,
@@ -92,17 +90,27 @@ export function retryMany(
   }
 }
 
-/** Leaves out what has been run again already. */
+/** Throws BAD_REQUEST for more than one request runs again. */
+export function checkRetryCount(count: number): void {
+  if (count > limits.retriesPerRequest)
+    throw new MesozooError(
+      'BAD_REQUEST',
+      `more than ${limits.retriesPerRequest} tasks are meant: choose fewer, by name or time`,
+    );
+}
+
+/** Not what has been run again already, unless by this very request, nor what that has made. */
+export function isYetToRunAgain(book: TaskBook, task: Task, request: Wanted): boolean {
+  const successor = successorOf(book, task);
+  return !isMadeBy(task, request) && (successor === undefined || isMadeBy(successor, request));
+}
+
 export function retryEach(
   parts: RetryParts,
   request: Many,
-  meant: readonly RetryTarget[],
+  targets: readonly RetryTarget[],
   respond: (reply: TaskReplies['many']) => void,
 ): void {
-  const targets = meant.filter(({ task }) => {
-    const successor = successorOf(parts.book, task);
-    return !isMadeBy(task, request) && (successor === undefined || isMadeBy(successor, request));
-  });
   if (request.dryRun) {
     respond(actOnEach(targets, ({ task }) => openTo(parts.asker, task).id));
     return;

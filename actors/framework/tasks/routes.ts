@@ -175,7 +175,7 @@ export function routesOf(framework: TasksFramework, subjects: Subjects): readonl
           isRetry
             ? retryFound(retrying(asker, refuse), request, found, search, respond)
             : steerFound(steering, request, found, respond);
-        framework.searches.find(request.search, asker.name, act, refuse);
+        framework.searches.act(request.search, asker.name, act, refuse);
       } else if (isRetry) retryMany(retrying(asker, refuse), request, respond);
       else steerMany(steering, request, respond);
     }),

@@ -1,36 +1,49 @@
 /** `mz.task.many` with `search`: of the tasks that the words mean, those for which the deed makes sense. Elements count one by one. */
-import { MesozooError } from '../../../../protocol/errors.ts';
 import type { TaskId } from '../../../../protocol/ids.ts';
-import { limits } from '../../../../protocol/limits.ts';
+import type { Steps } from '../../../../protocol/mesos/long-messages.ts';
 import type { TaskReplies } from '../../../../protocol/task-api.ts';
 import { isFinal } from '../../../../protocol/task-states.ts';
+import { type Asker, mayManage } from '../../../asker.ts';
 import type { Columns } from '../../../history-store.ts';
 import { arrayViewOf } from '../arrays.ts';
 import type { TaskBook } from '../book.ts';
 import { type Many, type SteeringParts, steerEach, type Target } from '../many.ts';
-import { type RetryParts, type RetryTarget, retryEach } from '../retry.ts';
+import {
+  checkRetryCount,
+  isYetToRunAgain,
+  type RetryParts,
+  type RetryTarget,
+  retryEach,
+} from '../retry.ts';
 import type { Task } from '../task.ts';
-import type { Found, FoundElements } from './scan.ts';
+import { type Found, type FoundElements, inSteps } from './scan.ts';
 import type { Search } from './words.ts';
 
 type Respond = (reply: TaskReplies['many']) => void;
 
-export function steerFound(
+export function* steerFound(
   parts: SteeringParts,
   request: Many,
   found: Found,
   respond: Respond,
-): void {
+): Steps<void> {
+  const { book, asker } = parts;
   const targets: Target[] = [];
-  for (const { id, state } of found.lines) {
-    const task = isFinal(state) ? undefined : parts.book.get(id as TaskId);
-    if (task?.array !== undefined)
-      targets.push(...targetsIn(parts.book, task, found.elements.get(id)!, request.do));
-    else if (task !== undefined && makesSense(request.do, task)) targets.push({ task, count: 1 });
-  }
+  const others = new OthersTasks(asker);
+  const targetsOf = (task: Task) => {
+    if (task.array !== undefined)
+      return targetsIn(book, task, found.elements.get(task.id)!, request.do);
+    return makesSense(request.do, task) ? [{ task, count: 1 }] : [];
+  };
+  yield* inSteps(found.lines, (line) => {
+    const task = isFinal(line.state) ? undefined : book.get(line.id as TaskId);
+    if (task !== undefined)
+      for (const target of targetsOf(task))
+        if (!others.takes(line, target.count)) targets.push(target);
+  });
   // The newest first: what is killed has not failed for its dependency a moment before.
   if (request.do === 'kill') targets.sort((a, b) => b.task.order - a.task.order);
-  steerEach(parts, request, targets, respond);
+  steerEach(parts, request, targets, (reply) => respond(others.addedTo(reply)));
 }
 
 /** The array itself where all its elements are meant that the deed is for: then it holds for those to come as well. */
@@ -63,35 +76,68 @@ function makesSense(deed: Many['do'], { chart }: Task): boolean {
 }
 
 /** What has finished runs again only where `state:` names it. Throws BAD_REQUEST for too many. */
-export function retryFound(
+export function* retryFound(
   parts: RetryParts,
   request: Many,
   { lines, elements }: Found,
   { states }: Search,
   respond: Respond,
-): void {
+): Steps<void> {
+  const { book, asker } = parts;
   const isMeant = ({ state }: Columns) =>
     isFinal(state) && (state !== 'TASK_FINISHED' || states !== undefined);
-  const meant = lines
-    .map((line) => ({ line, ended: elements.get(line.id)?.elements.filter(isMeant) ?? [] }))
-    .filter(({ line, ended }) => ended.length > 0 || isWholeMeant(line));
-  if (meant.length > limits.retriesPerRequest)
-    throw new MesozooError(
-      'BAD_REQUEST',
-      `more than ${limits.retriesPerRequest} tasks are meant: choose fewer, by name or time`,
-    );
-  meant.sort((a, b) => a.line.number - b.line.number);
-  const targets = meant.flatMap(({ line, ended }): RetryTarget[] => {
-    const task = parts.book.find(line.id as TaskId);
-    if (task === undefined) return [];
-    if (ended.length === 0) return [{ task, count: task.array?.unfinished.size ?? 1 }];
-    const indices = ended.map(({ id }) => id.slice(line.id.length + 1));
-    return [{ task, count: ended.length, elements: indices.join(',') }];
-  });
-  retryEach(parts, request, targets, respond);
-
-  function isWholeMeant(line: Columns): boolean {
+  const others = new OthersTasks(asker);
+  /** Without `ended` the task as a whole: of an array also the elements that were killed before they were made. */
+  const meant: { line: Columns; ended?: readonly Columns[] }[] = [];
+  yield* inSteps(lines, (line) => {
     const ofArray = elements.get(line.id);
-    return isMeant(line) && (ofArray === undefined || ofArray.standsForElements);
+    const ended = ofArray?.elements.filter(isMeant) ?? [];
+    const isWhole =
+      isMeant(line) &&
+      states?.has(line.state) !== false &&
+      (ofArray === undefined ||
+        (ofArray.hasAllUnfinished && ended.every(({ state }) => state !== 'TASK_FINISHED')));
+    if ((isWhole || ended.length > 0) && !others.takes(line, ended.length || 1))
+      meant.push(isWhole ? { line } : { line, ended });
+  });
+  checkRetryCount(meant.length);
+  const targets: RetryTarget[] = [];
+  for (const { line, ended } of meant.sort((a, b) => a.line.number - b.line.number)) {
+    const task = book.find(line.id as TaskId);
+    if (task !== undefined && isYetToRunAgain(book, task, request))
+      targets.push({
+        task,
+        count: ended?.length ?? task.array?.unfinished.size ?? 1,
+        elements: ended?.map(({ id }) => id.slice(line.id.length + 1)).join(','),
+      });
+    yield;
+  }
+  retryEach(parts, request, targets, (reply) => respond(others.addedTo(reply)));
+}
+
+/** Counts those that the asker may not steer: an error for each of a hundred thousand would hold the master for a second. */
+class OthersTasks {
+  private readonly asker: Asker;
+  private leftOut: TaskReplies['many']['leftOut'];
+
+  constructor(asker: Asker) {
+    this.asker = asker;
+  }
+
+  /** Whether it is one of them. */
+  takes({ owner, queue }: Columns, count: number): boolean {
+    if (mayManage(this.asker, owner, queue)) return false;
+    this.leftOut ??= { count: 0, why: `only ${owner}, managers of ${queue} and operators may` };
+    this.leftOut.count += count;
+    return true;
+  }
+
+  addedTo(reply: TaskReplies['many']): TaskReplies['many'] {
+    const { leftOut } = this;
+    if (leftOut === undefined) return reply;
+    return {
+      ...reply,
+      leftOut: { ...leftOut, count: leftOut.count + (reply.leftOut?.count ?? 0) },
+    };
   }
 }

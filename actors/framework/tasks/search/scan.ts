@@ -18,8 +18,8 @@ export interface FoundElements {
   toBeMade: number;
   /** Of all for which the words hold but for their state. */
   readonly groups: Set<StateGroup>;
-  /** The array was killed before its elements were made, or they are forgotten: it is found and counted in their place. */
-  standsForElements: boolean;
+  /** The words hold for the array itself, and no element that failed or was killed is left out for its state. */
+  hasAllUnfinished: boolean;
 }
 
 export class Found {
@@ -47,6 +47,7 @@ export class Found {
     const ofArray = this.elementsOf(task.array);
     ofArray.groups.add(groupOfState[task.state]);
     if (isFound) ofArray.elements.push(task);
+    else if (task.state !== 'TASK_FINISHED') ofArray.hasAllUnfinished = false;
   }
 
   /** After all tasks. */
@@ -60,10 +61,14 @@ export class Found {
         ofArray.toBeMade = rest;
         isFound = true;
       }
-      ofArray.standsForElements =
-        isFinal(state) && !ofArray.groups.has(groupOfState[state]) && this.countAs(state, 1, array);
-      isFound ||= ofArray.standsForElements;
-    }
+      // Killed before its elements were made, or they are forgotten: it is counted in their place.
+      if (
+        isFinal(state) &&
+        !ofArray.groups.has(groupOfState[state]) &&
+        this.countAs(state, 1, array)
+      )
+        isFound = true;
+    } else ofArray.hasAllUnfinished = false;
     if (isFound) this.lines.push(array);
   }
 
@@ -82,7 +87,7 @@ export class Found {
         elements: [],
         toBeMade: 0,
         groups: new Set(),
-        standsForElements: false,
+        hasAllUnfinished: true,
       });
     return this.elements.get(arrayId)!;
   }

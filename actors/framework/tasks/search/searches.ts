@@ -58,15 +58,19 @@ export class Searches {
     this.run(this.replyTo(request, this.read(request.search, asker.name), asker), respond, refuse);
   }
 
-  /** The tasks that these words mean, for something to be done with them. Throws and refuses as `answer` does. */
-  find(
+  /** Does something with the tasks that these words of `me` mean. Throws and refuses as `answer` does. */
+  act(
     words: string,
     me: string,
-    done: (found: Found, search: Search) => void,
+    deed: (found: Found, search: Search) => Steps<void>,
     refuse: Refuse,
   ): void {
     const search = this.read(words, me);
-    this.run(this.scan(search), (found) => done(found, search), refuse);
+    const scanning = this.scan(search);
+    function* steps(): Steps<void> {
+      yield* deed(yield* scanning, search);
+    }
+    this.run(steps(), () => undefined, refuse);
   }
 
   end(): void {
