@@ -51,7 +51,7 @@ export function taskCases(world: () => World): void {
             ask('task.submit', { name, command: 'true', queue: 'long', held: true }),
           ),
         );
-        const { page, see, press } = await open('#/tasks');
+        const { page, see, press, reload } = await open('#/tasks');
         await see('waits: it is held until somebody releases it');
         await page.keyboard.press('/');
         await page.keyboard.type('role:long');
@@ -61,7 +61,7 @@ export function taskCases(world: () => World): void {
         await page.goBack();
         await press('Task');
         await see('row-1000', '#task-row-0');
-        await page.reload();
+        await reload();
         await see('row-1000', '#task-row-0');
         expect(new URL(page.url()).hash).toBe('#/tasks?q=role:long&sort=name');
         for (const key of ['j', 'End', 'k'] as const) await page.keyboard.press(key);
