@@ -35,11 +35,14 @@ function startAll(seed: number) {
   const leading = () =>
     masters.find((one) => one.isRunning && one.actor?.state() === 'elected.leading.serving');
   cluster.until('a master leads', () => leading() !== undefined);
-  const { taskId } = client.insist(subjects.task('submit'), { name: 'one', command: 'true' });
-  const stateOf = () => client.insist(subjects.task('get'), { taskId }).state;
-  cluster.until('a task has run', () => stateOf() === 'TASK_FINISHED');
+  const runTask = () => {
+    const { taskId } = client.insist(subjects.task('submit'), { name: 'one', command: 'true' });
+    const stateOf = () => client.insist(subjects.task('get'), { taskId }).state;
+    cluster.until('a task has run', () => stateOf() === 'TASK_FINISHED');
+  };
+  runTask();
   comeToRest(cluster);
-  return { cluster, client, leading };
+  return { cluster, leading, runTask };
 }
 
 class Sleeper implements Actor {
@@ -119,9 +122,12 @@ describe('in a lull', () => {
   });
 
   test.each(SEEDS.slice(0, 4))('a master that is killed is replaced in time, seed %i', (seed) => {
-    const { cluster, leading } = startAll(seed);
+    const { cluster, leading, runTask } = startAll(seed);
     leading()!.crash('process');
-    cluster.until('the other one leads', () => leading() !== undefined, 2300);
+    const killedMs = cluster.world.nowMs;
+    cluster.until('the other one leads', () => leading() !== undefined);
+    runTask();
+    expect(cluster.world.nowMs - killedMs).toBeLessThan(2400);
   });
 
   test.each(['process', 'machine'] as const)(

@@ -135,3 +135,13 @@ test('a write that fails says so, and a later one may succeed', async () => {
   mkdirSync(directory);
   expect(await write(store, { mark })).toBeUndefined();
 });
+
+test('a store without its writing thread still removes what has become old', async () => {
+  await write(onDisk(), { records: [task('a', 1), task('b', 2)], mark });
+  await opened.pop()!.close();
+  const store = onDisk();
+  expect(await write(store, {})).toBeUndefined();
+  expect(store.summary().tasks).toBe(2);
+  await write(store, { oldestMs: 15 });
+  expect(store.summary().tasks).toBe(1);
+});
