@@ -89,6 +89,7 @@ describe('a server', () => {
     expect(plain).toContain('modules/esm/');
     expect(places(bundled)).toContainEqual(expect.stringContaining(`${root}runtime/config.ts:`));
     expect(places(bundled)).toEqual(places(plain));
+    expect(bundled).toMatch(/^MesozooError: .*\n +at readConfig /);
   }, 60_000);
 });
 

@@ -4,7 +4,7 @@
  * that stays is one file (decision 53). No bundle holds a path of the machine on which it was made.
  */
 import { mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { createRequire, SourceMap } from 'node:module';
+import { createRequire } from 'node:module';
 import { dirname, join, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import {
@@ -15,13 +15,16 @@ import {
   rolldown,
 } from 'rolldown';
 import { programSources } from '../runtime/programs.ts';
+import { inAscii, placesOf } from './bundle-places.ts';
 
-const { COMMANDS, folderNameOf } = createRequire(import.meta.url)('./bundled.cjs') as {
+const require = createRequire(import.meta.url);
+const { COMMANDS, folderNameOf } = require('./bundled.cjs') as {
   COMMANDS: string;
   folderNameOf(program: string): string;
 };
 
 const root = fileURLToPath(new URL('../', import.meta.url));
+const MADE_WITH = ['cli/bundle.ts', 'cli/bundle-places.ts', 'package-lock.json'];
 const COMMAND_LINE = 'cli/main.ts';
 /** What a master serves to browsers, below web/. */
 const PAGES = ['/cluster/main.ts', '/main.ts'];
@@ -45,14 +48,18 @@ export async function bundleProgram(parent: string, program: string): Promise<vo
   const files = await (program === COMMANDS ? inParts(folder) : whole(program, folder));
   const pages = program === programSources.master ? await Promise.all(PAGES.map(forBrowser)) : [];
   const sources = [...files, ...pages].flatMap(({ moduleIds }) => moduleIds).filter(isOurs);
-  const inputs = [...sources, fileURLToPath(import.meta.url), join(root, 'package-lock.json')].map(
-    (path) => [relative(root, path), statSync(path).mtimeMs],
-  );
+  const inputs = [...sources, ...MADE_WITH.map((file) => join(root, file))].map((path) => [
+    relative(root, path),
+    statSync(path).mtimeMs,
+  ]);
   mkdirSync(folder, { recursive: true });
   for (const file of files) {
     writeWhole(join(folder, file.fileName), inAscii(file.code));
     if (file.map !== null)
-      writeWhole(join(folder, `${file.fileName}.lines`), JSON.stringify(linesOf(file)));
+      writeWhole(
+        join(folder, `${file.fileName}.places`),
+        JSON.stringify(placesOf(file.code, file.map)),
+      );
   }
   for (const { fileName, code } of pages) writeWhole(join(folder, fileName), code);
   const entry = files.find(({ isEntry }) => isEntry)!.fileName;
@@ -97,6 +104,7 @@ function whole(source: string, folder: string): Promise<OutputChunk[]> {
         filesWhereTheyAre(folder),
         withoutJetStream,
         evaluatedWhenUsed,
+        seldomUsedPackages,
         ...(source === programSources.master ? [pagesBeside] : []),
       ],
     },
@@ -105,6 +113,12 @@ function whole(source: string, folder: string): Promise<OutputChunk[]> {
       comments: false,
       // A class that has to be called otherwise in the one file still tells its own name.
       keepNames: true,
+      // The text stays in memory.
+      minify: {
+        compress: false,
+        mangle: { toplevel: true, keepNames: true },
+        codegen: { removeWhitespace: true },
+      },
       sourcemap: 'hidden',
       sourcemapExcludeSources: true,
       dir: root,
@@ -160,29 +174,6 @@ async function generate(
   return generated.output.filter((file) => file.type === 'chunk');
 }
 
-/** V8 keeps the text of a program: with two bytes for each character if only one of them needs two. */
-function inAscii(code: string): string {
-  return code.replace(
-    /[\u0080-\uffff]/g,
-    (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,
-  );
-}
-
-/** For each line of a file, from 0, where it comes from: an index into `sources`, or -1, and a line there, from 1. */
-function linesOf({ code, map }: OutputChunk) {
-  const places = new SourceMap(JSON.parse(map!.toString()));
-  const { sources } = map!;
-  const indexes = new Map(sources.map((source, index) => [source, index]));
-  const [sourceOfLine, lineOfLine]: [number[], number[]] = [[], []];
-  for (const [line, text] of code.split('\n').entries()) {
-    const place = places.findEntry(line, text.length - text.trimStart().length);
-    const isKnown = 'generatedLine' in place && place.generatedLine === line;
-    sourceOfLine.push(isKnown ? (indexes.get(place.originalSource) ?? -1) : -1);
-    lineOfLine.push(isKnown ? place.originalLine + 1 : 0);
-  }
-  return { sources, sourceOfLine, lineOfLine };
-}
-
 function writeWhole(path: string, content: string): void {
   const begun = `${path}.${process.pid}.new`;
   writeFileSync(begun, content);
@@ -220,6 +211,27 @@ const plainMessagePack: Plugin = {
   resolveId: {
     filter: { id: /^msgpackr$/ },
     handler: () => join(root, 'node_modules', 'msgpackr', 'index.js'),
+  },
+};
+
+const WHEN_USED = '\0when-used:';
+
+/** Each is evaluated when one of its exports is first read: many a cluster never has a pattern, a schedule or protobuf. */
+const seldomUsedPackages: Plugin = {
+  name: 'seldom used packages',
+  resolveId: {
+    filter: { id: /^(re2js|croner|yaml|protobufjs\/light\.js)$/ },
+    handler: (id, importer = '') => (isOurs(importer) ? `${WHEN_USED}${id}.cjs` : null),
+  },
+  load: {
+    filter: { id: new RegExp(`^${WHEN_USED}`) },
+    handler(id) {
+      const file = require.resolve(id.slice(WHEN_USED.length, -'.cjs'.length));
+      const getterOf = (name: string) =>
+        `Object.defineProperty(exports, "${name}", { enumerable: true, get: () => whole().${name} });`;
+      const getters = Object.keys(require(file)).map(getterOf);
+      return [`const whole = () => require(${JSON.stringify(file)});`, ...getters].join('\n');
+    },
   },
 };
 

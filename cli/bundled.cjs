@@ -79,22 +79,40 @@ function bundleAnew(program) {
   return made.status === 0;
 }
 
-/** Stack traces name the sources and their lines. The table of them is read when the first trace is. */
+/** Stack traces name the sources and their lines (bundle-places.ts). The table is read when a trace is, and not kept. */
 function tellPlacesInSources(file) {
-  const place = new RegExp(`${RegExp.escape(file)}:(\\d+):\\d+`, 'g');
+  const place = new RegExp(`${RegExp.escape(file)}:(\\d+):(\\d+)`, 'g');
   const format = Error.prepareStackTrace;
-  let table;
-  const inSource = (inBundle, line) => {
-    try {
-      table ??= JSON.parse(readFileSync(`${file}.lines`, 'utf8'));
-    } catch {
-      // An upgrade has taken it away: the names of the functions still say much.
-      table = { sources: [], sourceOfLine: [] };
-    }
-    const source = table.sources[table.sourceOfLine[line - 1]];
-    return source === undefined ? inBundle : `${join(root, source)}:${table.lineOfLine[line - 1]}`;
+  let kept;
+  const inSource = (inBundle, line, column) => {
+    const places = kept?.deref() ?? readPlaces(file);
+    kept = new WeakRef(places);
+    const at = lastPlaceUpTo(places, Number(line), Number(column));
+    const source = places.sources[places.source[at]];
+    return source === undefined ? inBundle : `${join(root, source)}:${places.sourceLine[at]}`;
   };
   Error.prepareStackTrace = (error, frames) => format(error, frames).replace(place, inSource);
+}
+
+function readPlaces(file) {
+  try {
+    return JSON.parse(readFileSync(`${file}.places`, 'utf8'));
+  } catch {
+    // An upgrade has taken it away: the names of the functions still say much.
+    return { sources: [], line: [], column: [], source: [] };
+  }
+}
+
+/** Its index; -1 where there is none. */
+function lastPlaceUpTo(places, line, column) {
+  let [low, high] = [0, places.line.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    const isBehind = (places.line[middle] - line || places.column[middle] - column) > 0;
+    if (isBehind) high = middle;
+    else low = middle + 1;
+  }
+  return low - 1;
 }
 
 module.exports = { COMMANDS, folderNameOf, runCommand, runWhole };

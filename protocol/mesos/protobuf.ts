@@ -10,7 +10,7 @@ export function readProtobuf<Name extends MessageName>(name: Name, bytes: Buffer
   const type = typeOf(name);
   return fromJson(
     name,
-    type.toObject(type.decode(new CountingReader(bytes)), {
+    type.toObject(type.decode(countingReader(bytes)), {
       enums: String,
       longs: Number,
       bytes: String,
@@ -28,29 +28,34 @@ export function writeProtobuf<Name extends MessageName>(
 }
 
 /** Two bytes make a whole object: the size of a body does not bound what it costs. */
-class CountingReader extends protobuf.BufferReader {
-  #values = 0;
+function countingReader(bytes: Uint8Array): protobuf.Reader {
+  CountingReader ??= class extends protobuf.BufferReader {
+    #values = 0;
 
-  override tag(): number {
-    checkCount(++this.#values);
-    return super.tag();
-  }
+    override tag(): number {
+      checkCount(++this.#values);
+      return super.tag();
+    }
 
-  /** The items of a packed list have no tags: these two read those of enums and of numbers. */
-  override int32(): number {
-    checkCount(++this.#values);
-    return super.int32();
-  }
+    /** The items of a packed list have no tags: these two read those of enums and of numbers. */
+    override int32(): number {
+      checkCount(++this.#values);
+      return super.int32();
+    }
 
-  override uint32s(list: number[] = []): number[] {
-    const before = list.length;
-    super.uint32s(list);
-    this.#values += list.length - before;
-    checkCount(this.#values);
-    return list;
-  }
+    override uint32s(list: number[] = []): number[] {
+      const before = list.length;
+      super.uint32s(list);
+      this.#values += list.length - before;
+      checkCount(this.#values);
+      return list;
+    }
+  };
+  return new CountingReader(bytes);
 }
 
+/** Made when it is first needed: until then the package is not loaded. */
+let CountingReader: (new (bytes: Uint8Array) => protobuf.Reader) | undefined;
 let root: protobuf.Root | undefined;
 
 const flat = (name: string) => name.replaceAll('.', '_');

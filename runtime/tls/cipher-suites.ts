@@ -1,10 +1,9 @@
 /** Java's names of cipher suites, as zoo.cfg has them, in OpenSSL's words. */
 import { getCiphers } from 'node:tls';
 
-const known = new Set(getCiphers().map((name) => name.toUpperCase()));
-
 /** Undefined for a suite that the runtime does not have; OpenSSL's own names are understood as well. */
 export function openSslCipher(name: string): string | undefined {
+  const known = new Set(getCiphers().map((each) => each.toUpperCase()));
   const upper = name.toUpperCase();
   if (known.has(upper)) return upper;
   const changed = upper
