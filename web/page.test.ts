@@ -51,6 +51,16 @@ describe.skipIf(browserMissing !== undefined)('the page', { timeout: testTimeout
     expect(await has(page, `${row('task.nightly-report-9e44')}.is-ended`)).toBe(true);
   });
 
+  test('a chart that comes late is drawn, though its actor does not move', async () => {
+    const { page, cluster } = await open();
+    const tell = cluster.watch.bind(cluster);
+    cluster.watch = () => undefined;
+    await page.click(row('task.hello-7c1f'));
+    await shows(page, '.panel-message', 'Asking task.hello-7c1f for its chart …');
+    tell(['task.hello-7c1f']);
+    await lit(page, 'task.hello-7c1f', ['active', 'active.running']);
+  });
+
   test('a click draws the chart with the present state lit, and an event moves it', async () => {
     const { page, cluster, watches } = await open();
     await page.click(row('task.hello-7c1f'));

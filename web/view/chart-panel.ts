@@ -49,7 +49,7 @@ export function ChartPanel({ sessionId }: { sessionId: string }): VNode {
           <${Icon} name="close" />
         </button>
       </header>
-      <${PanelBody} sessionId=${sessionId} step=${step} known=${actor !== undefined} />
+      <${PanelBody} sessionId=${sessionId} step=${step} known=${actor !== undefined} definition=${store.history.definitionOf(sessionId)} />
     </section>
   `;
 }
@@ -81,13 +81,14 @@ interface PanelBodyProps {
   readonly sessionId: string;
   readonly step: Step | undefined;
   readonly known: boolean;
+  /** It may come without a step: only another property draws the body again. */
+  readonly definition: string | undefined;
 }
 
-function PanelBody({ sessionId, step, known }: PanelBodyProps): VNode {
+function PanelBody({ sessionId, step, known, definition }: PanelBodyProps): VNode {
   const place = useRef<HTMLDivElement>(null);
   const room = useRoom(place);
   const [detail, setDetail] = useState<Detail>('auto');
-  const definition = store.history.definitionOf(sessionId);
   const layout = definition === undefined ? undefined : layoutOf(definition).value;
   const waited = useWaited(layout?.state !== 'ready', 400);
   const body = () => {
