@@ -2,6 +2,7 @@
 import type { Browser, Page } from 'puppeteer-core';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { browserMissing, launchBrowser } from '../tests/support/browser.ts';
+import { violationsOf } from './testing/cluster-page.ts';
 import { type OpenedPage, openPage, type PageSettings } from './testing/page.ts';
 import { everythingMachine, leaderDies, manyTasks, smallCluster } from './testing/scenarios.ts';
 
@@ -49,6 +50,13 @@ describe.skipIf(browserMissing !== undefined)('the page', { timeout: testTimeout
     ]);
     await shows(page, row('task.import-3fd0'), 'unreachable');
     expect(await has(page, `${row('task.nightly-report-9e44')}.is-ended`)).toBe(true);
+  });
+
+  test.each(['light', 'dark'] as const)('meets WCAG AA in %s', async (colors) => {
+    const { page } = await open({ colors, hash: '#open=task.hello-7c1f' });
+    await lit(page, 'task.hello-7c1f', ['active', 'active.running']);
+    await page.evaluate('document.getAnimations().forEach((each) => each.cancel())');
+    expect(await violationsOf(page)).toEqual([]);
   });
 
   test('a chart that comes late is drawn, though its actor does not move', async () => {

@@ -149,7 +149,8 @@ async function stampOf(place: string): Promise<string | undefined> {
     const found = await stat(place);
     return found.isFile() ? `${found.mtimeMs} ${found.size}` : undefined;
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
+    if (['ENOENT', 'ENAMETOOLONG'].includes((error as NodeJS.ErrnoException).code!))
+      return undefined;
     throw error;
   }
 }

@@ -44,6 +44,7 @@ export interface Upgrade {
 
 /** How often it is asked whether one who sees the statecharts still may. */
 const RECHECK_MS = 5_000;
+const STRANGERS_MAX = 32;
 
 export class MasterPage {
   private readonly options: MasterPageOptions;
@@ -52,6 +53,8 @@ export class MasterPage {
     noServer: true,
     maxPayload: limits.pageRequestBytes,
   });
+  /** Those that have not been let in yet, the oldest first. */
+  private readonly strangers = new Set<WebSocket>();
   private readonly questions: Questions;
   private readonly masters: Masters;
   /** While somebody looks at statecharts: their lease costs every process something. */
@@ -83,22 +86,36 @@ export class MasterPage {
     if (refusal !== undefined) refuse(socket, '403 Forbidden', refusal);
     else if (url.pathname !== linkPath && url.pathname !== livePath)
       refuse(socket, '404 Not Found', `WebSockets are at ${linkPath} and ${livePath}`);
-    else if (this.sockets.clients.size >= limits.pagesOpen)
+    else if (this.sockets.clients.size - this.strangers.size >= limits.pagesOpen)
       refuse(socket, '503 Service Unavailable', 'too many pages are open');
     else {
       const connection = endsOf(socket);
       const asked = { host: host!, origin, isNear: isLoopback(connection.peerAddress) };
-      this.sockets.handleUpgrade(request, socket, head, (opened) =>
+      this.sockets.handleUpgrade(request, socket, head, (opened) => {
+        this.awaitGreeting(opened);
         greet({ socket: opened, connection, door, clock: this.options.clock }, (visitor) => {
+          this.strangers.delete(opened);
           if (url.pathname === livePath) this.showCharts(opened, visitor);
           else this.relay(opened, visitor, asked);
-        }),
-      );
+        });
+      });
     }
   }
 
   close(): void {
     for (const socket of this.sockets.clients) socket.terminate();
+  }
+
+  /** A flood of those who say nothing displaces itself, as at the door (decision 41). */
+  private awaitGreeting(socket: WebSocket): void {
+    const { strangers } = this;
+    strangers.add(socket);
+    socket.once('close', () => strangers.delete(socket));
+    if (strangers.size > STRANGERS_MAX) {
+      const [oldest] = strangers;
+      strangers.delete(oldest!);
+      oldest!.terminate();
+    }
   }
 
   private fileAt(path: string): Promise<ServedFile | undefined> {

@@ -2,8 +2,9 @@
 import type { Clock, Transport } from '../../actors/actor.ts';
 import { type ErrorCode, MesozooError } from '../../protocol/errors.ts';
 import { LOCAL_USER, originToken } from '../../protocol/owners.ts';
-import { subjectsOf } from '../../protocol/subjects.ts';
+import { inboxFor, machineAt, subjectsOf } from '../../protocol/subjects.ts';
 import type { UserView } from '../../protocol/user-api.ts';
+import { jsonOf } from './visitor.ts';
 
 export interface QuestionsParts {
   readonly transport: Transport;
@@ -16,17 +17,26 @@ const PATIENCE_MS = 3_000;
 
 export class Questions {
   private readonly parts: QuestionsParts;
-  private readonly inbox: string;
   private readonly waiting = new Map<string, (text: string) => void>();
   private count = 0;
 
   constructor(parts: QuestionsParts) {
     this.parts = parts;
-    this.inbox = `${parts.transport.inbox}.page`;
-    parts.transport.subscribe(`${this.inbox}.>`, ({ subject, payload, status }) =>
-      this.waiting.get(subject)?.(
-        status === NO_RESPONDERS ? errorText('UNAVAILABLE') : new TextDecoder().decode(payload),
-      ),
+    const { transport } = parts;
+    const hear = (inbox: string, textOf: (text: string) => string) =>
+      transport.subscribe(`${inbox}.page.>`, ({ subject, payload, status }) =>
+        this.waiting.get(subject)?.(
+          status === NO_RESPONDERS
+            ? errorText('UNAVAILABLE')
+            : textOf(new TextDecoder().decode(payload)),
+        ),
+      );
+    hear(transport.inbox, (text) => text);
+    // An answer becomes a part of what the page is sent, and a joined machine is not trusted to say more than its own.
+    hear(inboxFor(transport.inbox, '*'), (text) =>
+      text.startsWith('{') && jsonOf(text)
+        ? text
+        : errorText('INTERNAL', "the agent's answer is no JSON"),
     );
   }
 
@@ -35,7 +45,8 @@ export class Questions {
     const { transport, clock } = this.parts;
     if (!transport.isConnected())
       return Promise.resolve(errorText('UNAVAILABLE', 'this master does not reach NATS'));
-    const reply = `${this.inbox}.${++this.count}.${originToken(from)}`;
+    const inbox = inboxFor(transport.inbox, machineAt(subject));
+    const reply = `${inbox}.page.${++this.count}.${originToken(from)}`;
     return new Promise((resolve) => {
       const timer = clock.after(timeoutMs, () => end(errorText('TIMEOUT')));
       const end = (text: string) => {

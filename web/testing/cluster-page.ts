@@ -59,14 +59,16 @@ export async function openClusterPage(
       const found = await page.waitForFunction(find, waiting).catch(missing(label));
       await (found.asElement() as ElementHandle).click();
     },
-    async violations() {
-      const axe = createRequire(import.meta.url).resolve('axe-core/axe.min.js');
-      if (await page.evaluate(`typeof axe === 'undefined'`))
-        await page.evaluate(readFileSync(axe, 'utf8'));
-      return (await page.evaluate(findViolations)) as string[];
-    },
+    violations: () => violationsOf(page),
     close: () => page.close(),
   };
+}
+
+export async function violationsOf(page: Page): Promise<readonly string[]> {
+  const axe = createRequire(import.meta.url).resolve('axe-core/axe.min.js');
+  if (await page.evaluate(`typeof axe === 'undefined'`))
+    await page.evaluate(readFileSync(axe, 'utf8'));
+  return (await page.evaluate(findViolations)) as string[];
 }
 
 const findViolations = `axe

@@ -87,6 +87,8 @@ function Group({ group }: { group: GroupRow }): VNode {
         mayOpen &&
         html`<button
           class="icon-button actors-group-open"
+          role="option"
+          aria-selected="false"
           title=${`Open these ${group.shown} side by side`}
           aria-label=${`Open the ${group.shown} ${title} side by side`}
           onClick=${() => store.openAll(group.sessionIds)}
@@ -121,7 +123,7 @@ const Row = memo(({ actor, step, leads, ended }: RowProps): VNode => {
       })}
       role="option"
       aria-selected=${isOpen}
-      aria-label=${`${actor.kind} ${actor.id}, ${step.toText || 'state unknown'}${leads ? ', leads' : ''}`}
+      aria-description=${`${actor.kind} ${actor.id}, ${step.toText || 'state unknown'}${leads ? ', leads' : ''}`}
       title=${`${sessionId}\n${step.toText}`}
       onClick=${(event: MouseEvent) => {
         store.marked.value = sessionId;
@@ -153,7 +155,7 @@ const Row = memo(({ actor, step, leads, ended }: RowProps): VNode => {
 /** By itself, so that a tick of the clock touches one text. */
 function Since({ step }: { step: Step }): VNode {
   store.second.value;
-  return html`<span class="actors-row-since">${duration(store.shownNow() - step.since)}</span>`;
+  return html`<span class="actors-row-since" aria-hidden="true">${duration(store.shownNow() - step.since)}</span>`;
 }
 
 /** The outer states stand in the chart. That it leads matters more than how. */

@@ -137,4 +137,10 @@ export function doorCases(world: () => World): void {
         ).toEqual([closeCodes.unknownPerson]);
     },
   );
+
+  test('sockets that say nothing keep no page out', patient, async () => {
+    for (let count = 0; count <= limits.pagesOpen; count++)
+      await once(socketTo(0, '/web/link'), 'open');
+    expect((await link()).session.owner).toBe('local');
+  });
 }
