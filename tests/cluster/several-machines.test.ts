@@ -1,6 +1,6 @@
 /** `invite`, `join` and `leave` as people run them: four machines on loopback, each a directory and a port offset. */
 import { execFile } from 'node:child_process';
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect, type NatsConnection } from 'nats';
@@ -62,16 +62,16 @@ function signalAll(name: string, signal: NodeJS.Signals): void {
   for (const each of [...(supervisor ? [supervisor] : []), ...parts]) signalRecorded(each, signal);
 }
 
-/** It runs until the file is there. */
+/** It runs as long as the file is there. */
 async function holdTask(on: string, file: string): Promise<string> {
-  const script = `touch ${folder}/${file}.began; until [ -e ${folder}/${file} ]; do sleep 0.1; done`;
+  const script = `touch ${folder}/${file}; while [ -e ${folder}/${file} ]; do sleep 0.1; done`;
   const taskId = await operator('submit', '-d', ...SMALL, '--on', on, '--', script);
-  await expect.poll(() => existsSync(join(folder, `${file}.began`))).toBe(true);
+  await expect.poll(() => existsSync(join(folder, file))).toBe(true);
   return taskId;
 }
 
 async function endTask(taskId: string, file: string): Promise<void> {
-  writeFileSync(join(folder, file), '');
+  rmSync(join(folder, file));
   await operator('wait', taskId);
 }
 
@@ -91,7 +91,6 @@ afterAll(async () => {
       ...{ agent: 0, master: 0, coord: 0, nats: 0 },
     });
   }
-  for (const file of ['before', 'last']) writeFileSync(join(folder, file), '');
   rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
 });
 
