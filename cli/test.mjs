@@ -95,7 +95,7 @@ await step('lint and format', join(bin, 'biome'), ['check', '.']);
 await slurmTools;
 /** Under a virtual clock: they take long, and it does not matter to them how long. */
 const computing = ['simulation/', 'actors/coord/paxos/'];
-const real = ['limits', 'executors', 'cluster', 'mesos', 'zookeeper', 'chaos'].map(
+const real = ['limits', 'executors', 'cluster', 'mesos', 'zookeeper', 'chaos', 'machines'].map(
   (name) => `tests/${name}/`,
 );
 const apart = [...computing, ...real].map((folder) => `--exclude=${folder}**`);
@@ -113,12 +113,16 @@ async function secondLane() {
     join(root, 'tests', 'mesos', 'clients', 'ensure-clients.ts'),
   ]);
   await tests('clients of Mesos', ['tests/mesos/', inTurn]);
+  await step('networks and the nats-server of today, to test with', node, [
+    join(root, 'tests', 'machines', 'programs.ts'),
+  ]);
   await tests('simulation and Paxos', [...computing, inTurn, '--testTimeout=1200000'], 19);
 }
 await Promise.all([firstLane(), secondLane()]);
 // These wait for the most part, and do so beside each other.
 await Promise.all([
   tests('clients of ZooKeeper', ['tests/zookeeper/', inTurn]),
+  tests('machines in network namespaces', ['tests/machines/', inTurn]),
   // Says in one line why there are none of containers on a machine that cannot have them.
   tests('a cluster of containers', ['tests/chaos/', inTurn]),
 ]);

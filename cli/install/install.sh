@@ -54,8 +54,8 @@ unpack() {
   fetch "$1" "$2" "$3" "$work/$2"
   [ "$(digest_of <"$work/$2")" = "$2" ] ||
     fail "$1 is not what the cluster has sent: it was changed on its way. Nothing was installed."
-  # Tasks run as other accounts, and call the command too.
-  (umask 022 && tar -xzf "$work/$2" -C "$4" --no-same-owner --no-same-permissions) ||
+  # Tasks run as other accounts, and call the command too. The times of files are this machine's.
+  (umask 022 && tar -xzmf "$work/$2" -C "$4" --no-same-owner --no-same-permissions) ||
     fail "$1 could not be unpacked in $prefix/lib. Nothing was installed."
   rm "$work/$2"
 }
