@@ -1,7 +1,7 @@
 /** All the parts of one cluster on this machine, started together and stopped in order. */
 import { randomBytes } from 'node:crypto';
 import { availableParallelism } from 'node:os';
-import { END_TASKS_SIGNAL } from '../../runtime/machine/stop-note.ts';
+import { END_TASKS_SIGNAL, REQUEUE_TASKS_SIGNAL } from '../../runtime/machine/stop-note.ts';
 import { portShare } from '../../runtime/machine-resources.ts';
 import type { ClusterRecord, DataDirectory, PartRecord, Secrets } from './data-directory.ts';
 import {
@@ -35,7 +35,12 @@ export type PartKind = keyof typeof stopGraceMs;
 export const partKinds: readonly PartKind[] = ['agent', 'master', 'coord', 'nats'];
 
 /** Tasks that go on are found by the next agent process. */
-export type TasksAtStop = 'tasksGoOn' | 'tasksEnd';
+export type TasksAtStop = keyof typeof agentSignals;
+const agentSignals = {
+  tasksGoOn: 'SIGTERM',
+  tasksEnd: END_TASKS_SIGNAL,
+  tasksStartAgain: REQUEUE_TASKS_SIGNAL,
+} as const;
 /** A supervisor stops, and leaves the tasks running: for an upgrade. */
 export const KEEP_TASKS_SIGNAL = 'SIGQUIT';
 
@@ -203,10 +208,9 @@ export class Cluster {
       const parts = this.parts.filter((entry) => entry.kind === kind);
       if (parts.length === 0) continue;
       await before(kind, parts.length);
-      const endsTasks = kind === 'agent' && tasks === 'tasksEnd';
-      const signal = endsTasks ? END_TASKS_SIGNAL : 'SIGTERM';
+      const signal = kind === 'agent' ? agentSignals[tasks] : 'SIGTERM';
       await Promise.all(parts.map(({ part }) => part.stop(stopGraceMs[kind], signal)));
-      if (!endsTasks) continue;
+      if (signal !== END_TASKS_SIGNAL) continue;
       const env = { ...this.env('agent'), MESOZOO_NATS: this.natsUrl };
       await endLeftTasks(
         this.options.data,

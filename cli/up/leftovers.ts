@@ -6,7 +6,7 @@
 import { MesozooError } from '../../protocol/errors.ts';
 import { lockDirectory } from '../../runtime/directory-lock.ts';
 import { END_TASKS_SIGNAL } from '../../runtime/machine/stop-note.ts';
-import { type PartKind, partKinds, stopGraceMs, type TasksAtStop } from './cluster.ts';
+import { type PartKind, partKinds, stopGraceMs } from './cluster.ts';
 import { usualCommand } from './command-link.ts';
 import type { DataDirectory, PartRecord, ProcessesRecord } from './data-directory.ts';
 import { isAlive, signalRecorded } from './process-identity.ts';
@@ -46,7 +46,7 @@ export function findLeftovers(record: ProcessesRecord): readonly PartRecord[] {
 /** Agents, masters, coords, NATS; resolves when all are gone. */
 export async function endLeftovers(
   parts: readonly PartRecord[],
-  agents: TasksAtStop,
+  agents: 'tasksGoOn' | 'tasksEnd',
   graceMs: Readonly<Record<PartKind, number>> = stopGraceMs,
 ): Promise<void> {
   const toAgents = agents === 'tasksGoOn' ? 'SIGKILL' : END_TASKS_SIGNAL;

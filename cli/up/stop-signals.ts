@@ -1,4 +1,5 @@
 /** What ends a supervisor: a signal, or an exception of ours. */
+import { Systemd } from './boot/systemd.ts';
 import { KEEP_TASKS_SIGNAL, type TasksAtStop } from './cluster.ts';
 import type { Terminal } from './terminal.ts';
 
@@ -12,7 +13,7 @@ export function onStopSignal(terminal: Terminal, asked: (tasks: TasksAtStop) => 
     if (askedMs === undefined) {
       askedMs = performance.now();
       terminal.line();
-      asked(signal === KEEP_TASKS_SIGNAL ? 'tasksGoOn' : 'tasksEnd');
+      asked(tasksAt(signal));
     } else if (performance.now() - askedMs > SAME_SIGNAL_MS) {
       terminal.problem('not waiting any longer: what is left is ended at the next start');
       process.exit(130);
@@ -20,6 +21,12 @@ export function onStopSignal(terminal: Terminal, asked: (tasks: TasksAtStop) => 
   };
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', KEEP_TASKS_SIGNAL] as const)
     process.on(signal, receive);
+}
+
+function tasksAt(signal: NodeJS.Signals): TasksAtStop {
+  if (signal !== KEEP_TASKS_SIGNAL) return 'tasksEnd';
+  // What is left running at a shutdown is terminated, and would count as failed.
+  return new Systemd().isStopping() ? 'tasksStartAgain' : 'tasksGoOn';
 }
 
 /** Of every exception that nobody has caught. */

@@ -6,7 +6,7 @@ import { MesozooError } from '../../protocol/errors.ts';
 import type { ProcessConfig } from '../config.ts';
 import type { ConnectedTransport } from '../nats.ts';
 import { connectRole } from '../role-connection.ts';
-import { END_TASKS_SIGNAL } from './stop-note.ts';
+import { END_TASKS_SIGNAL, REQUEUE_TASKS_SIGNAL } from './stop-note.ts';
 
 const CONNECT_MS = 1_000;
 /** Executors have this long to tell which attempts had ended by themselves. */
@@ -42,9 +42,11 @@ export class AgentStop {
   /** Resolves with the cause when the agent is to end its tasks. */
   async whenAsked(isRegistered: () => boolean): Promise<string> {
     if (!this.onlyCleansUp) {
-      await new Promise((resolve) => process.on(END_TASKS_SIGNAL, resolve));
-      this.tasks = 'end';
-      return END_TASKS_SIGNAL;
+      const signal = await new Promise<string>((resolve) =>
+        process.on(END_TASKS_SIGNAL, resolve).on(REQUEUE_TASKS_SIGNAL, resolve),
+      );
+      this.tasks = signal === END_TASKS_SIGNAL ? 'end' : 'requeue';
+      return signal;
     }
     let looks = 0;
     do await pause(LOOK_MS);

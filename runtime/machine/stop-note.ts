@@ -5,6 +5,8 @@ import type { StopReport } from '../../actors/agent/departure.ts';
 
 /** The agent ends its tasks and stops. Mesos takes SIGUSR1, with which Node opens its debugger. */
 export const END_TASKS_SIGNAL = 'SIGUSR2';
+/** The machine goes down: the agent hands its tasks back, to start again, and stops. */
+export const REQUEUE_TASKS_SIGNAL = 'SIGPWR';
 
 const FILE = 'stopped.json';
 

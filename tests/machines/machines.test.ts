@@ -9,6 +9,7 @@ import {
   existsSync,
   readdirSync,
   readFileSync,
+  rmSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
@@ -43,14 +44,14 @@ const clockOff = (by: string) => ({
   ...{ FAKETIME_DONT_FAKE_MONOTONIC: '1', NO_FAKE_STAT: '1' },
 });
 
-/** As on a machine whose Node is that of the system: the first command fetches another where that is too old. */
+/** The long form takes the Node of the system: the first command fetches another where that is too old. */
 async function installWithNpm(machine: Machine, folder: string): Promise<void> {
   const archives = archivesFolder(folder);
   const file = join(folder, 'mesozoo.tgz');
   copyFileSync(join(archives, (await makeArchives(archives)).package.digest), file);
   const PATH = process.env
     .PATH!.split(':')
-    .filter((each) => !each.includes('node_modules'))
+    .filter((each) => !isLong || !each.includes('node_modules'))
     .join(':');
   const run = (program: string, ...args: string[]) =>
     promisify(execFile)(program, args, { cwd: folder, env: { ...process.env, PATH } });
@@ -66,6 +67,13 @@ async function installWithNpm(machine: Machine, folder: string): Promise<void> {
   await run(machine.path('/usr/local/bin/mesozoo'), '--version');
   const { stdout } = await run('node', '-p', 'process.execPath');
   symlinkSync(stdout.trim(), machine.path('/usr/local/bin/node'));
+}
+
+async function stopAsTheUnit(machine: Machine): Promise<void> {
+  const { pid } = JSON.parse(
+    readFileSync(machine.path(`${DATA}/processes.json`), 'utf8'),
+  ).supervisor;
+  await machine.does(`kill -QUIT ${pid}; while kill -0 ${pid}; do sleep 0.1; done`);
 }
 
 function showLogs({ machines }: Network): void {
@@ -101,16 +109,16 @@ describe.skipIf(await ensurePrograms()).each(servers)(
       (await machines()).find((each) => each.name === name)?.state;
     const hostOfTask = ({ name }: Machine) => operator(`submit ${SMALL} --on ${name} -- hostname`);
 
-    /** It notes each of its starts, and runs until `finish`, which checks that it has begun once and ends well. */
+    /** It notes each of its starts, and runs until `finish`, which checks how often it has begun, and that it ends well. */
     async function holdTask(on: Machine, name: string) {
       const file = join(network.folder, name);
       const script = `echo began >>${file}; until [ -e ${file}.end ]; do sleep 0.2; done; echo ended`;
       const taskId = await operator(`submit -d ${SMALL} --on ${on.name} -- '${script}'`);
       await expect.poll(() => existsSync(file), patiently).toBe(true);
-      const finish = async () => {
+      const finish = async (starts = 1) => {
         writeFileSync(`${file}.end`, '');
         await operator(`wait ${taskId}`);
-        expect(readFileSync(file, 'utf8')).toBe('began\n');
+        expect(readFileSync(file, 'utf8')).toBe('began\n'.repeat(starts));
       };
       return { taskId, finish };
     }
@@ -126,6 +134,9 @@ describe.skipIf(await ensurePrograms()).each(servers)(
         const { path } = natsPrograms[machine === first ? ofFirst : ofOthers];
         symlinkSync(path, machine.path('/usr/local/bin/nats-server'));
       }
+      // Only `far` needs Node from the cluster.
+      for (const machine of [second, third])
+        symlinkSync(process.execPath, machine.path('/usr/local/bin/node'));
       await installWithNpm(first, network.folder);
     }, timeout);
     beforeEach(() => onTestFailed(() => showLogs(network)));
@@ -148,7 +159,7 @@ describe.skipIf(await ensurePrograms()).each(servers)(
       const page = await first.does(
         `node ${import.meta.dirname}/load-page.mjs http://localhost:5050/`,
       );
-      expect(page).toMatch(/^200 \/web\/lib\/preact[\s\S]*^200 \/web\/cluster\/frame/m);
+      expect(page).toMatch(/^200 \/web\/lib\/preact[\s\S]*^200 \/web\/cluster\/main/m);
       expect(page).not.toMatch(/^(?!200)/m);
       expect(await first.does(`${home}/cli/slurm/bin/srun hostname`)).toBe('first');
       await first.does(`cp ${home}/examples/hello-framework.ts .`);
@@ -176,17 +187,23 @@ describe.skipIf(await ensurePrograms()).each(servers)(
       expect(await far.does(`${await operator('invite')} --install-only`)).toContain(
         'former version',
       );
-      // As the unit stops it.
-      const { supervisor } = JSON.parse(readFileSync(far.path(`${DATA}/processes.json`), 'utf8'));
-      await far.does(
-        `kill -QUIT ${supervisor.pid}; while kill -0 ${supervisor.pid}; do sleep 0.1; done`,
-      );
+      await stopAsTheUnit(far);
       await far.does('mesozoo up --detach');
       far.cut();
       await expect.poll(() => operator(`explain ${taskId}`), patiently).toMatch(/unreachable/i);
       far.mend();
       await finish();
       expect(await operator(`logs ${taskId}`)).toBe('ended');
+    });
+
+    test('a task starts again after its machine was shut down in order', async () => {
+      const { finish } = await holdTask(far, 'shutdown');
+      const systemctl = far.path('/usr/local/bin/systemctl');
+      writeFileSync(systemctl, '#!/bin/sh\necho stopping\n', { mode: 0o755 });
+      await stopAsTheUnit(far);
+      rmSync(systemctl);
+      await far.does('mesozoo up --detach');
+      await finish(2);
     });
 
     test('three machines have a coord each', async () => {

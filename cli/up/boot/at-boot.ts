@@ -54,9 +54,10 @@ export async function startAtBoot(
   await untilReady(systemd, unit, data);
   terminal.done('running', data.processes().natsUrl);
   terminal.line();
+  terminal.line('Its page        mesozoo page');
   terminal.line(`Its words       ${systemd.command('journalctl', '-u', unit)}`);
   terminal.line(`Upgrade         ${systemd.command('systemctl', 'restart', unit)}   (tasks go on)`);
-  terminal.line(`Take it back    mesozoo down --not-at-boot --data ${data.path}`);
+  terminal.line(`Take it back    mesozoo down --not-at-boot --data ${JSON.stringify(data.path)}`);
   return true;
 }
 

@@ -27,6 +27,11 @@ export class Systemd {
     return this.run(['show', '--property=Version']).status === 0;
   }
 
+  /** The machine goes down, or the account logs out without linger. */
+  isStopping(): boolean {
+    return this.run(['is-system-running']).stdout?.trim() === 'stopping';
+  }
+
   /** Gives what it prints. Throws MISSING_PROGRAM with what it has said. */
   systemctl(...args: string[]): string {
     const { status, stdout, stderr, error } = this.run(args);
