@@ -67,7 +67,16 @@ export class Term {
     const afterwards = (effect: () => void) => writes.afterwards(effect);
     this.sinceMs = clock.wallMs();
     this.acl = systemAcl(options.digest);
-    const privacy = new Privacy({ client, clock, log, people, acl: this.acl, afterwards });
+    const isLocked = () => options.http?.anonymousNow?.() === 'none';
+    const privacy = new Privacy({
+      client,
+      clock,
+      log,
+      people,
+      isLocked,
+      acl: this.acl,
+      afterwards,
+    });
     this.privacy = privacy;
     this.bundled = options.bundled.map((make) => {
       const link = new BundledLink((framework, call, respond, refuse) =>

@@ -1,9 +1,12 @@
 /** What follows from having an owner, beside who may ask what. */
 import { expect, test } from 'vitest';
 import { decode } from '../../protocol/codec.ts';
+import type { TaskId } from '../../protocol/ids.ts';
+import { treePaths } from '../../protocol/paths.ts';
 import { CLUSTER } from '../../simulation/nodes/node.ts';
 import type { Json } from '../mesos/answer.ts';
 import { failOver, launch, scalars, task } from '../mesos/scheduler/frameworks.ts';
+import { VirtualCluster } from '../mesos/virtual-cluster.ts';
 import { People, request, SECRET } from './people.ts';
 
 /** Subjects and payloads of what is published there from now on. */
@@ -231,4 +234,19 @@ test('the first user closes what one person has left open in the tree, under whi
   const tree = people.readableTree();
   expect(JSON.stringify([...tree])).not.toContain(SECRET);
   expect(tree.has('/mesozoo/closed')).toBe(true);
+});
+
+test('so does the end of connections without credentials, while there is no user, and for good', () => {
+  let anonymous: 'loopback' | 'none' = 'loopback';
+  const http = { host: '127.0.0.1', anonymousNow: () => anonymous };
+  const cluster = new VirtualCluster({ agents: 1, master: { http } });
+  const submit = () => cluster.askNats(`${CLUSTER}.task.submit`, request()).taskId;
+  const refusalOf = (taskId: TaskId) =>
+    cluster.askNats(`${CLUSTER}.znode.get`, { path: treePaths.task(taskId) }).error?.code;
+  const before = submit();
+  expect(refusalOf(before)).toBeUndefined();
+  anonymous = 'none';
+  cluster.run(2_000);
+  anonymous = 'loopback';
+  expect([before, submit()].map(refusalOf)).toEqual(['NO_AUTH', 'NO_AUTH']);
 });

@@ -65,7 +65,7 @@ export class People {
     return { name, from, may: (right, role) => this.may(name, right, role) };
   }
 
-  /** Whether there never was a user: then all that reach the tree are `local`. */
+  /** Whether there never was a user. */
   get isEmpty(): boolean {
     return this.users.size === 0;
   }

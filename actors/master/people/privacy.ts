@@ -1,7 +1,7 @@
 /**
  * The znodes that say what runs: of tasks, schedules and launches. While a cluster has one person they are as readable
- * as all others. With the first user only the system reads them, and those that are there are closed one by one; a
- * znode says when that is done, so that a leader that dies in between leaves it to the next.
+ * as all others. With the first user, or once NATS asks for credentials, only the system reads them, and those that are
+ * there are closed one by one; a znode says when that is done, so that a leader that dies in between leaves it to the next.
  */
 import type { FrameworkId } from '../../../protocol/ids.ts';
 import type { AclEntry } from '../../../protocol/operations.ts';
@@ -12,6 +12,8 @@ import type { People } from './people.ts';
 
 export interface PrivacyParts extends TreeReaderParts {
   readonly people: Pick<People, 'isEmpty'>;
+  /** Whether NATS asks for credentials. Other accounts and joined machines read znodes without being users. */
+  readonly isLocked: () => boolean;
   /** Of the system's znodes. */
   readonly acl: AclEntry[];
   readonly afterwards: (effect: () => void) => void;
@@ -37,7 +39,7 @@ export class Privacy {
 
   /** For such a znode that is made now. */
   get acl(): AclEntry[] {
-    return this.parts.people.isEmpty ? this.parts.acl : this.closedAcl;
+    return this.step === 'open' && !this.isShared() ? this.parts.acl : this.closedAcl;
   }
 
   recover(reader: Pick<TreeReader, 'get'>): void {
@@ -48,7 +50,7 @@ export class Privacy {
 
   /** Each turn. */
   takeChanges(): readonly WriteGroup[] {
-    if (this.step === 'open' && !this.parts.people.isEmpty) {
+    if (this.step === 'open' && this.isShared()) {
       this.step = 'closing';
       // What was written before is in the tree by then.
       this.parts.afterwards(() => this.list());
@@ -62,6 +64,10 @@ export class Privacy {
   end(): void {
     this.reader.cancel();
     this.step = 'over';
+  }
+
+  private isShared(): boolean {
+    return !this.parts.people.isEmpty || this.parts.isLocked();
   }
 
   private list(): void {
