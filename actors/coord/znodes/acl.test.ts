@@ -145,6 +145,16 @@ describe('each action needs its permission', () => {
     expect(act(stranger.session, stranger.driver)).toBe('NO_AUTH');
   });
 
+  test('the empty znode of the masters is deleted only by who may delete in it', () => {
+    const session = new Driver().open();
+    for (const path of ['/mesos', '/other'])
+      session.write(create(path, { acl: [world(read), digest(all)] }));
+    expect(session.outcome(remove('/mesos'))).toBe('NO_AUTH');
+    expect(session.outcome(remove('/other'))).toBe('deleted');
+    session.identities = [ann];
+    expect(session.outcome(remove('/mesos'))).toBe('deleted');
+  });
+
   test('exists needs none', () => {
     const driver = new Driver();
     driver.open().write(create('/secret', { acl: [digest(all)] }));

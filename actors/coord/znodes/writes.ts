@@ -11,7 +11,7 @@ import {
   TTL_MS_MAX,
   type ZnodeOperation,
 } from '../../../protocol/operations.ts';
-import { parentOf, pathProblem } from '../../../protocol/paths.ts';
+import { parentOf, pathProblem, treePaths } from '../../../protocol/paths.ts';
 import { aclOf, allows, eventOf } from './acl.ts';
 import { type Context, tell, UNTOLD } from './context.ts';
 import { dataOrNull } from './data.ts';
@@ -124,6 +124,9 @@ function deleteNode(context: Context, operation: Delete): OperationResult {
   if (!allows(parent.acl, permissions.delete, context.identities)) return failure('NO_AUTH');
   const node = context.tree.find(path);
   if (node === undefined) return failure('NO_NODE');
+  // It is empty while no master runs, and the root is everybody's: who made it anew would say where the masters are.
+  if (path === treePaths.masters && !allows(node.acl, permissions.delete, context.identities))
+    return failure('NO_AUTH');
   if (operation.version !== ANY_VERSION && operation.version !== node.version)
     return failure('BAD_VERSION');
   if (node.childCount > 0) return failure('NOT_EMPTY');
