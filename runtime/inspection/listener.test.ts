@@ -1,4 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
+import { decode, encode } from '../../protocol/codec.ts';
 import type { InspectionEvent } from '../../protocol/inspection-api.ts';
 import { InspectionListener } from './listener.ts';
 import { Bus, doorMachine, World } from './testing/world.ts';
@@ -203,6 +204,15 @@ describe('a listener', () => {
     world.paused = false;
     world.clock.advance(5_000);
     expect(heard).toEqual(['actor master-1 master.1 closed active']);
+  });
+
+  it('drops an answer that names no process, and an event that is not JSON', () => {
+    const other = world.bus.transport();
+    other.subscribe('mz.inspect.start', ({ reply }) => other.publish(reply!, Buffer.from('{}')));
+    listener.watch([{ detail: 'list' }]);
+    expect(troubles).toContainEqual(expect.stringMatching(/^an answer is not of the form/));
+    other.publish('mz.inspect.master.9', encode(decode(event({})).value, 'msgpack'));
+    expect(heard).toEqual([]);
   });
 
   it('does not take the end of a former holder for that of the actor', () => {

@@ -2,6 +2,7 @@
  * The other side of the inspection: asks for leases, renews them, and hands over what is published. Notices when a
  * process does not answer any more, and tells its actors as stopped, since nobody else would.
  */
+import { z } from 'zod';
 import type {
   Clock,
   Delivery,
@@ -11,7 +12,7 @@ import type {
   Transport,
 } from '../../actors/actor.ts';
 import { decode, encode } from '../../protocol/codec.ts';
-import type { ErrorBody } from '../../protocol/errors.ts';
+import { MesozooError } from '../../protocol/errors.ts';
 import {
   type InspectionEvent,
   type InspectStartInput,
@@ -29,6 +30,12 @@ const RENEW_MS = 1000;
 const MISSED_MAX = 3;
 /** The event of a snapshot that this listener makes for an actor whose process is gone. */
 export const PROCESS_SILENT = 'mesozoo.process.silent';
+
+/** Joined machines answer too, and a master listens for its page: nothing in an answer is taken on trust. */
+const answerForm = z.union([
+  z.object({ error: z.object({ code: z.string(), message: z.string() }) }),
+  z.object({ process: z.string(), run: z.string().optional() }),
+]);
 
 export interface ListenerOptions {
   readonly transport: Transport;
@@ -131,18 +138,17 @@ export class InspectionListener {
   }
 
   private answer(payload: Uint8Array): void {
-    const value = this.read('an answer', () => decode(payload).value);
+    const value = this.read('an answer', () => checked(answerForm, decode(payload).value));
     if (value === undefined) return;
-    const error = value.error as ErrorBody | undefined;
-    if (error !== undefined) {
-      this.tellTrouble(`${error.code}: ${error.message}`);
+    if ('error' in value) {
+      this.tellTrouble(`${value.error.code}: ${value.error.message}`);
       return;
     }
     this.unanswered = 0;
     this.tellTrouble(undefined);
-    const name = String(value.process);
+    const name = value.process;
     this.processOf(name).missed = 0;
-    this.runs(name, typeof value.run === 'string' ? value.run : undefined);
+    this.runs(name, value.run);
     // It was only paused: its leases may be the old ones, and what it published meanwhile is lost.
     if (this.silent.delete(name)) this.beginAnew(this.wanted);
   }
@@ -252,11 +258,21 @@ export class InspectionListener {
   }
 }
 
+/** What it says beside is shown as it is: so it must be JSON, which can be written again. */
 function eventOf(payload: Uint8Array): InspectionEvent {
-  const { value } = decode(payload);
-  const checked = inspectionEventForm.safeParse(value);
-  if (!checked.success) throw problemOf(checked.error, value);
+  const { form, value } = decode(payload);
+  if (form !== 'json') throw new MesozooError('BAD_REQUEST', 'expected JSON');
+  checked(inspectionEventForm, value);
   return value as unknown as InspectionEvent;
+}
+
+function checked<Form extends z.ZodType>(
+  form: Form,
+  value: Record<string, unknown>,
+): z.output<Form> {
+  const read = form.safeParse(value);
+  if (!read.success) throw problemOf(read.error, value);
+  return read.data;
 }
 
 function keyOf({ kind, id, detail }: InspectStartInput): string {

@@ -1,5 +1,5 @@
 /** Requests in JSON over the master's own connection with NATS. Answers stay text: most are only passed on. */
-import type { Clock, Transport } from '../../actors/actor.ts';
+import type { Clock, Random, Transport } from '../../actors/actor.ts';
 import { type ErrorCode, MesozooError } from '../../protocol/errors.ts';
 import { LOCAL_USER, originToken } from '../../protocol/owners.ts';
 import { inboxFor, machineAt, subjectsOf } from '../../protocol/subjects.ts';
@@ -9,6 +9,7 @@ import { jsonOf } from './visitor.ts';
 export interface QuestionsParts {
   readonly transport: Transport;
   readonly clock: Clock;
+  readonly random: Random;
   readonly cluster: string;
 }
 
@@ -18,11 +19,14 @@ const PATIENCE_MS = 3_000;
 export class Questions {
   private readonly parts: QuestionsParts;
   private readonly waiting = new Map<string, (text: string) => void>();
+  /** A joined machine learns the connection's inbox, and could have others answer into any part of it that it can guess. */
+  private readonly inbox: string;
   private count = 0;
 
   constructor(parts: QuestionsParts) {
     this.parts = parts;
-    const { transport } = parts;
+    const { transport, random } = parts;
+    this.inbox = `${transport.inbox}.${Buffer.from(random.bytes(12)).toString('hex')}`;
     const hear = (inbox: string, textOf: (text: string) => string) =>
       transport.subscribe(`${inbox}.page.>`, ({ subject, payload, status }) =>
         this.waiting.get(subject)?.(
@@ -31,7 +35,7 @@ export class Questions {
             : textOf(new TextDecoder().decode(payload)),
         ),
       );
-    hear(transport.inbox, (text) => text);
+    hear(this.inbox, (text) => text);
     // An answer becomes a part of what the page is sent, and a joined machine is not trusted to say more than its own.
     hear(inboxFor(transport.inbox, '*'), (text) =>
       text.startsWith('{') && jsonOf(text)
@@ -45,7 +49,8 @@ export class Questions {
     const { transport, clock } = this.parts;
     if (!transport.isConnected())
       return Promise.resolve(errorText('UNAVAILABLE', 'this master does not reach NATS'));
-    const inbox = inboxFor(transport.inbox, machineAt(subject));
+    const machine = machineAt(subject);
+    const inbox = machine === undefined ? this.inbox : inboxFor(transport.inbox, machine);
     const reply = `${inbox}.page.${++this.count}.${originToken(from)}`;
     return new Promise((resolve) => {
       const timer = clock.after(timeoutMs, () => end(errorText('TIMEOUT')));
