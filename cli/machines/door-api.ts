@@ -48,6 +48,8 @@ export interface DoorReplies {
     readonly name: string;
     readonly coords: readonly number[];
     readonly masters: number;
+    /** That the tasks of `local` run as. */
+    readonly account: string;
     /** In PEM: the machine's, and the authority's. */
     readonly certificate: string;
     readonly authority: string;

@@ -7,6 +7,7 @@ import { chmodSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { z } from 'zod';
 import { MesozooError } from '../../protocol/errors.ts';
 import { machineName } from '../../protocol/machine-api.ts';
+import { ownAccount } from '../../runtime/own-account.ts';
 import type { DataDirectory } from '../up/data-directory.ts';
 import { natsUrlOf } from './ports.ts';
 import { serverSchema } from './roster.ts';
@@ -31,6 +32,8 @@ const enrolmentFile = serverSchema.extend({
       /** What it has come with. */
       coords: z.array(z.int()),
       masters: z.int(),
+      /** That the tasks of `local` run as. */
+      account: z.string().optional(),
       /** Of `mesozoo up`, as they were given to `join`: every later start has them. */
       options: z.record(z.string(), z.unknown()),
       /** The configuration file of the command line that has a context for this cluster. */
@@ -57,6 +60,11 @@ export function readEnrolment(data: DataDirectory): Enrolment | undefined {
 
 export function writeEnrolment(data: DataDirectory, enrolment: Enrolment): void {
   data.write(FILE, enrolment);
+}
+
+/** That the tasks of `local` run as: the first machine's, whichever master leads and whoever has started that one. */
+export function localAccountOf(enrolment: Enrolment | undefined): string {
+  return enrolment?.joined?.account ?? (process.env.MESOZOO_ACCOUNT || ownAccount());
 }
 
 export function tlsPathsOf(data: DataDirectory) {

@@ -64,13 +64,13 @@ export async function enrol(
   const unlock = await lockForSupervisor(data);
   try {
     const { reply, address, publicKey } = await knock(data, token, options);
-    const { clusterId, id, name, coords, masters, standing } = reply;
+    const { clusterId, id, name, coords, masters, account, standing } = reply;
     const isTrusted = 'secrets' in reply;
     const enrolment: Enrolment = {
       ...{ id, name, address, publicKey, portOffset: options.portOffset, clusterKey: token.key },
       ...{ servers: [...standing.servers], version: standing.version },
       joined: {
-        ...{ invitation, clusterId, coords: [...coords], masters, options: options.kept },
+        ...{ invitation, clusterId, coords: [...coords], masters, account, options: options.kept },
         configFile: isTrusted ? undefined : options.configFile,
       },
       ...(!isTrusted && { machineSecret: reply.machineSecret }),

@@ -17,6 +17,7 @@ import type { Terminal } from '../up/terminal.ts';
 import { agentsOn, askAgents, isPresent } from './departure.ts';
 import { type Caller, createDoor, type DoorHandlers } from './door.ts';
 import { type DoorReplies, type DoorRequest, NEWS_WAIT_MS, proofText } from './door-api.ts';
+import { localAccountOf, readEnrolment } from './enrolment.ts';
 import { listenHostOf, portsOf } from './ports.ts';
 import {
   invitationIdOf,
@@ -182,6 +183,7 @@ export class Reception {
     const serverAt = isTrusted ? address : undefined;
     return {
       ...{ clusterId: data.openCluster(undefined).clusterId, id, name, coords, masters },
+      account: localAccountOf(readEnrolment(data)),
       certificate: await this.authority.issue({ name: id, publicKey, serverAt }),
       authority: await this.authority.certificate(),
       standing: standingOf(roster, applicant.publicKey),

@@ -94,11 +94,19 @@ export class ThisMachine {
    */
   argumentsOf(kind: 'master' | 'agent', port: number): readonly string[] {
     const { enrolment, natsUrl } = this;
-    if (enrolment === undefined || !isNeededByOthers(kind, enrolment)) return [];
+    const account = kind === 'master' ? enrolment?.joined?.account : undefined;
+    const ofLocal = account === undefined ? [] : ['--account', account];
+    if (enrolment === undefined || !isNeededByOthers(kind, enrolment)) return ofLocal;
     const { address, id, joined } = enrolment;
     const listening = process.env.MESOZOO_HTTP_HOST ? [] : ['--http-host', listenHostOf(address)];
     if (kind === 'master')
-      return [...listening, '--hostname', address, ...(isIP(address) ? ['--ip', address] : [])];
+      return [
+        ...ofLocal,
+        ...listening,
+        '--hostname',
+        address,
+        ...(isIP(address) ? ['--ip', address] : []),
+      ];
     return [
       ...listening,
       ...(isIP(address) ? ['--ip', address] : []),
