@@ -23,6 +23,9 @@ import type { Span, Sums } from './recent-sums.ts';
 import type { SchedulerLink } from './scheduler-link.ts';
 import type { Seal } from './seal.ts';
 
+/** Begins the reason why an agent is not allowed for a task that starts in its submitter's folder. */
+export const MISSING_FOLDER = 'it does not have the folder';
+
 export type Write = z.input<typeof multiOperation>;
 /** Writes that must be decided together. */
 export type WriteGroup = readonly Write[];

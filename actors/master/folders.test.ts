@@ -52,6 +52,7 @@ test('a plan says which agents lack it, and without any agent one is waited for'
   cluster.run(100);
   expect(cluster.ask('task.plan', request)).toMatchObject({
     runsNow: false,
+    why: expect.stringContaining('--no-cwd does without'),
     agents: [{ agentId: 'a1', lacks: [`not allowed: it does not have the folder ${cwd}`] }],
   });
 });

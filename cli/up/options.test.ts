@@ -7,6 +7,7 @@ describe('the options of up', () => {
   it('have defaults', () => {
     expect(readUpOptions({})).toEqual({
       example: true,
+      anonymous: 'auto',
       data: '.mesozoo',
       masters: 2,
       agents: 1,

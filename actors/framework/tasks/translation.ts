@@ -13,6 +13,7 @@ import { NOTHING } from '../../../protocol/resources/resources.ts';
 import { DEFAULT_CPUS } from '../../../protocol/resources/unnamed.ts';
 import { UNLIMITED } from '../../../protocol/task-limits.ts';
 import type { TaskRequest } from '../../../protocol/task-request.ts';
+import { MISSING_FOLDER } from '../../bundled.ts';
 import type { RequestInput, TaskInfoInput } from '../sdk/scheduler.ts';
 import { taskInfo } from '../sdk/task-info.ts';
 import { outputFilesOf } from './file-names.ts';
@@ -102,7 +103,7 @@ export function whenAndWhere(
 
 /** Said of an agent. */
 export function missingFolder(path: string): string {
-  return `it does not have the folder ${path}`;
+  return `${MISSING_FOLDER} ${path}`;
 }
 
 /** By which a part finds the others: hosts by rank, one for each part, also where several share one. */

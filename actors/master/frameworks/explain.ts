@@ -2,6 +2,7 @@
 import { MesozooError } from '../../../protocol/errors.ts';
 import type { CallReplies, FrameworkCall } from '../../../protocol/framework-api.ts';
 import type { RequestId } from '../../../protocol/ids.ts';
+import { MISSING_FOLDER } from '../../bundled.ts';
 import type { Agents } from '../agents/agents.ts';
 import type { Allocator } from '../allocator/allocator.ts';
 import type { BoundMet } from '../allocator/bounds.ts';
@@ -27,6 +28,7 @@ export interface ExplainParts {
 const AGENTS_TOLD = 20;
 const HOSTS_TOLD = 5;
 const KEPT = 'kept for one that goes first';
+const BUT_FOLDER = ' that has the folder in which it was submitted (--no-cwd does without)';
 const MORE_ROOM = 'the end of tasks that run, asking for less, or more agents';
 
 export class Explain {
@@ -140,7 +142,7 @@ export class Explain {
       };
     if (isShort(({ reason }) => reason.startsWith('not allowed')))
       return {
-        why: 'its constraints hold for no agent',
+        why: `its constraints hold for no agent${seen.some(lacksOnlyFolder) ? BUT_FOLDER : ''}`,
         waitingFor: 'constraints',
         remedy: 'other constraints, or an agent for which they hold',
         ...common,
@@ -223,4 +225,10 @@ function summaryOf(seen: readonly Seen[]) {
       .map(([reason, agents]) => ({ reason, agents })),
     agentsSeen: seen.length,
   };
+}
+
+/** As a new machine does that shares no files with the submitter's. */
+function lacksOnlyFolder({ lacks }: { readonly lacks: readonly Lack[] }): boolean {
+  const refusals = lacks.filter(({ reason }) => reason.startsWith('not allowed'));
+  return refusals.length > 0 && refusals.every(({ reason }) => reason.includes(MISSING_FOLDER));
 }
