@@ -379,6 +379,9 @@ export function inboxFor(inbox: string, machine: string | undefined): string {
   return machine === undefined ? inbox : `${inbox}.at.${machine}`;
 }
 
+/** In characters, of up to three bytes each: what we publish on must fit the server's `max_control_line`. */
+const INBOX_LENGTH_MAX = 1024;
+
 /**
  * A reply subject, or the subject for watch events, is chosen by the asker but published on with our rights:
  * anything but an inbox would let a client speak with our voice.
@@ -386,6 +389,7 @@ export function inboxFor(inbox: string, machine: string | undefined): string {
 export function isInbox(subject: string): boolean {
   return (
     (subject.startsWith('_INBOX.') || subject.startsWith('_MZ_INBOX.')) &&
+    subject.length <= INBOX_LENGTH_MAX &&
     !/[\s*>]/.test(subject) &&
     !subject.includes('..') &&
     !subject.endsWith('.')
