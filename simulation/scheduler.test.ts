@@ -39,3 +39,12 @@ test('a run ends early when enough has happened', () => {
   scheduler.runUntil(100, () => count === 4);
   expect([count, scheduler.nowUs]).toEqual([4, 3]);
 });
+
+test('a cancelled event does not draw a later one before the time that was given', () => {
+  const scheduler = new Scheduler();
+  let hasRun = false;
+  scheduler.cancel(scheduler.after(5, () => undefined));
+  scheduler.after(500, () => (hasRun = true));
+  scheduler.runUntil(10);
+  expect([scheduler.nowUs, hasRun]).toEqual([10, false]);
+});

@@ -68,7 +68,9 @@ export class Scheduler {
         this.time = Math.max(this.time, untilUs);
         return;
       }
-      this.step();
+      // A step would go past a cancelled one to the next, however late that is.
+      if (next.run === undefined) this.pop();
+      else this.step();
     }
   }
 
