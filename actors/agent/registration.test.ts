@@ -48,7 +48,7 @@ describe('registration', () => {
   it('keeps the agent id over restarts, and begins anew with an empty disk', () => {
     const world = AgentWorld.registered({ name: 'agent 1' });
     const { agentId } = world.agent;
-    expect(agentId).toMatch(/^agent-1-[0-9a-f]{16}-S0$/);
+    expect(agentId).toMatch(/^agent-1-[0-9a-f]{16}-S\d+$/);
     world.restart();
     expect(world.agent.agentId).toBe(agentId);
     world.crash();

@@ -132,6 +132,7 @@ test.each([
   ['b-000000-0123456789abcdef-S0', false, true],
   ['b-000000-ffffff-M12345678-S0', false, false],
   ['agent-12-0123456789abcdef-S0', true, true],
+  ['agent-12-0123456789abcdef', true, true],
   ['agent-1-x-123456-M12345678-S0', true, false],
 ])('whose agent %s is', (agentId, isFirst, isOwn) => {
   expect(isAgentOf({ id: 'b-000000' }, isFirst, agentId)).toBe(isOwn);

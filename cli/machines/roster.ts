@@ -4,7 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
-import { machineOf } from '../../protocol/agent-ids.ts';
+import { agentNameOf } from '../../protocol/agent-ids.ts';
 import { MesozooError } from '../../protocol/errors.ts';
 import { limits } from '../../protocol/limits.ts';
 import { machineAddress, machineName } from '../../protocol/machine-api.ts';
@@ -188,9 +188,9 @@ export function serversOf({ machines }: Pick<Roster, 'machines'>): Server[] {
   return machines.filter(({ isTrusted }) => isTrusted).map((each) => serverSchema.parse(each));
 }
 
-/** An agent's id is its name and a random part: the first machine calls its agents `agent-N`, the others by their id. */
+/** The first machine calls its agents `agent-N`, the others by their id. Ids of before lack the number at their end. */
 export function isAgentOf({ id }: { id: string }, isFirst: boolean, agentId: string): boolean {
-  const name = machineOf(agentId) ?? /^(.+)-[0-9a-f]{16}-S0$/.exec(agentId)?.[1] ?? '';
+  const name = /^(.+)-[0-9a-f]{16}$/.exec(agentId)?.[1] ?? agentNameOf(agentId);
   return isFirst ? /^agent-\d+$/.test(name) : name === id;
 }
 

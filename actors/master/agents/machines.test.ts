@@ -173,7 +173,7 @@ describe('the real agent of a joined machine', () => {
     way.framework.scheduler.suppress();
     way.accept([]);
     way.run(4000);
-    expect(way.agent.agentId).toMatch(/^far-M[0-9a-f]{8}-S0$/);
+    expect(way.agent.agentId).toMatch(/^far-M[0-9a-f]{8}-S\d+$/);
     expect(way.processes.launches[0]!.env.KEY).toBe('v');
     expect(cluster.coord.sessions.size).toBe(1);
     expect(stateInTree(way)).toMatchObject({ state: 'registered', available: { cpus: 5 } });
