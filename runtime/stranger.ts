@@ -15,6 +15,7 @@ const AGAIN_AFTER_MS = 2_000;
 export class Stranger {
   private readonly url: string;
   private readonly log: Logger;
+  private firstTry: Promise<void> | undefined;
   private isIn = false;
   private mayTryAtMs = Number.POSITIVE_INFINITY;
 
@@ -29,8 +30,13 @@ export class Stranger {
     return this.isIn;
   }
 
-  /** Waits for NATS. */
-  async tryToEnter(): Promise<void> {
+  /** Waits for NATS, and for the outcome of the first try. */
+  begin(): Promise<void> {
+    this.firstTry ??= this.tryToEnter();
+    return this.firstTry;
+  }
+
+  private async tryToEnter(): Promise<void> {
     const isFirst = this.mayTryAtMs === Number.POSITIVE_INFINITY;
     this.mayTryAtMs = Number.POSITIVE_INFINITY;
     try {

@@ -17,6 +17,7 @@ import type { TreeSession } from '../cli/up/tree-session.ts';
 import { loginNameOf } from '../protocol/logins.ts';
 import { subjectTable } from '../protocol/subjects.ts';
 import { guardedLikeNats } from '../runtime/http/settings.ts';
+import { Stranger } from '../runtime/stranger.ts';
 import { accepts, freePort } from './support/nats-server.ts';
 
 let data: DataDirectory;
@@ -173,7 +174,10 @@ test('users log in after a restart before the tree has been read', async () => {
 });
 
 test('NATS and HTTP want credentials while a second account can log in', async () => {
-  const http = await guardedLikeNats({ host: '127.0.0.1', port: 1 }, cluster.natsUrl, silentLog);
+  const http = await guardedLikeNats(
+    { host: '127.0.0.1', port: 1 },
+    new Stranger(cluster.natsUrl, silentLog),
+  );
   const stranger = await enter();
   expect(http!.anonymousNow!()).toBe('loopback');
   machine.write('etc/passwd', passwdLine('ada', 54_321));

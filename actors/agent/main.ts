@@ -23,6 +23,7 @@ import { makePassable } from '../../runtime/passable.ts';
 import { processSeries } from '../../runtime/process-facts.ts';
 import { systemRandom } from '../../runtime/random.ts';
 import { runProcess } from '../../runtime/run.ts';
+import { Stranger } from '../../runtime/stranger.ts';
 import { LocalTaskFiles, urlOf } from '../../runtime/task-files/task-files.ts';
 import { version } from '../../runtime/version.ts';
 import { openVolumeFolders } from '../../runtime/volume-folders.ts';
@@ -54,7 +55,7 @@ void runProcess({
     const connected = await stop.connect(log);
     const settings = stop.onlyCleansUp
       ? wanted && { ...wanted, anonymous: 'none' as const }
-      : await guardedLikeNats(wanted, config.nats, log);
+      : await guardedLikeNats(wanted, new Stranger(config.nats, log));
     removeStopNote(config.data);
     const http = openHttp();
     const { machine } = config;

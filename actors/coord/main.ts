@@ -53,7 +53,7 @@ void runProcess({
     // Where NATS asks for credentials, no account of the machine is to change the quorum without any.
     const stranger =
       port !== undefined && settings.reconfigByAnyone && new Stranger(config.nats, log);
-    if (stranger) await stranger.tryToEnter();
+    if (stranger) await stranger.begin();
     const isLocked = () => stranger && !stranger.isLetIn();
     const tls = settings.secure && openClientTls(settings.secure, log);
     const sasl = settings.sasl && openSasl(settings.sasl);

@@ -17,6 +17,7 @@ import { processSeries } from '../../runtime/process-facts.ts';
 import { systemRandom } from '../../runtime/random.ts';
 import { connectRole } from '../../runtime/role-connection.ts';
 import { runProcess } from '../../runtime/run.ts';
+import { Stranger } from '../../runtime/stranger.ts';
 import { version } from '../../runtime/version.ts';
 import { withPage } from '../../web/server/front.ts';
 import { bundledTasks } from '../framework/tasks/tasks-framework.ts';
@@ -38,7 +39,11 @@ void runProcess({
     const storage = directory === undefined ? undefined : openFiles(join(directory, 'secrets'));
     if (history === undefined) log.warn('history is kept in memory only: give --history DIR');
     const connected = await connectRole('master', config.id, config, log);
-    const guarded = await guardedLikeNats(settings, config.nats, log);
+    const stranger = new Stranger(config.nats, log);
+    const guarded = await guardedLikeNats(settings, stranger);
+    // With the secret of docker-compose.yml all clients are `local`, and read their tasks in the tree.
+    const isOfOnePerson = config.httpSecret !== undefined;
+    if (!isOfOnePerson) await stranger.begin();
     const http = withPage(openHttp(), {
       ...{ transport: connected.transport, clock: systemClock, random: systemRandom, log },
       ...{ cluster: config.cluster, version, masterId: config.id, secret: config.systemSecret },
@@ -66,6 +71,7 @@ void runProcess({
           version,
           series: processSeries,
           http: guarded,
+          isLocked: () => !isOfOnePerson && !stranger.isLetIn(),
           digest: `system:${config.systemSecret}`,
           executor: config.executor,
           policy: config.policy,

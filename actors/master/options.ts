@@ -28,6 +28,8 @@ export interface MasterOptions {
   readonly timing?: Partial<MasterTiming>;
   /** Where it listens for HTTP, at `port`; without it nowhere. */
   readonly http?: Omit<HttpSettings, 'port'> | undefined;
+  /** Whether NATS asks for credentials at this moment: others than `local` then reach the tree. */
+  readonly isLocked?: (() => boolean) | undefined;
   /** What its process tells Prometheus about itself. */
   readonly series?: () => readonly SingleMetric[];
   readonly offers?: Partial<OfferSettings>;

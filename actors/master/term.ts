@@ -67,7 +67,7 @@ export class Term {
     const afterwards = (effect: () => void) => writes.afterwards(effect);
     this.sinceMs = clock.wallMs();
     this.acl = systemAcl(options.digest);
-    const isLocked = () => options.http?.anonymousNow?.() === 'none';
+    const { isLocked = () => false } = options;
     const privacy = new Privacy({
       client,
       clock,

@@ -1,6 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { silentLog } from '../../actors/testing/silent-log.ts';
 import { startNatsServer } from '../../tests/support/nats-server.ts';
+import { Stranger } from '../stranger.ts';
 import { guardedLikeNats } from './settings.ts';
 
 test.each([
@@ -14,8 +15,7 @@ test.each([
     onTestFinished(() => nats.stop());
     const settings = await guardedLikeNats(
       { host: '127.0.0.1', port: 5051, anonymous },
-      nats.url,
-      silentLog,
+      new Stranger(nats.url, silentLog),
     );
     expect(settings?.anonymous).toBe(admitted);
   },

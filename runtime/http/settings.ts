@@ -1,10 +1,9 @@
 /** Where a master or an agent listens for HTTP, and who gets in, from the options of its process. */
-import type { Logger } from '../../actors/actor.ts';
 import type { HttpSettings } from '../../actors/http/server.ts';
 import type { ProcessConfig } from '../config.ts';
 import { readCredentials } from '../credentials.ts';
 import { addressesOf } from '../machine/own-ip.ts';
-import { Stranger } from '../stranger.ts';
+import type { Stranger } from '../stranger.ts';
 
 type Config = ProcessConfig<'master' | 'agent'>;
 
@@ -32,12 +31,10 @@ export async function httpSettingsOf(config: Config): Promise<HttpSettings | und
  */
 export async function guardedLikeNats(
   settings: HttpSettings | undefined,
-  url: string,
-  log: Logger,
+  stranger: Stranger,
 ): Promise<HttpSettings | undefined> {
   if (settings === undefined || settings.credentials || settings.anonymous) return settings;
-  const stranger = new Stranger(url, log);
-  await stranger.tryToEnter();
+  await stranger.begin();
   const anonymousNow = () => (stranger.isLetIn() ? 'loopback' : 'none');
   return { ...settings, anonymous: anonymousNow(), anonymousNow };
 }

@@ -237,16 +237,15 @@ test('the first user closes what one person has left open in the tree, under whi
 });
 
 test('so does the end of connections without credentials, while there is no user, and for good', () => {
-  let anonymous: 'loopback' | 'none' = 'loopback';
-  const http = { host: '127.0.0.1', anonymousNow: () => anonymous };
-  const cluster = new VirtualCluster({ agents: 1, master: { http } });
+  let isLocked = false;
+  const cluster = new VirtualCluster({ agents: 1, master: { isLocked: () => isLocked } });
   const submit = () => cluster.askNats(`${CLUSTER}.task.submit`, request()).taskId;
   const refusalOf = (taskId: TaskId) =>
     cluster.askNats(`${CLUSTER}.znode.get`, { path: treePaths.task(taskId) }).error?.code;
   const before = submit();
   expect(refusalOf(before)).toBeUndefined();
-  anonymous = 'none';
+  isLocked = true;
   cluster.run(2_000);
-  anonymous = 'loopback';
+  isLocked = false;
   expect([before, submit()].map(refusalOf)).toEqual(['NO_AUTH', 'NO_AUTH']);
 });
