@@ -141,7 +141,7 @@ describe('the agent of a joined machine', { timeout: 120_000 }, () => {
       });
     expect((await stateFor(`ada:u_${'0'.repeat(40)}`)).status).toBe(401);
     expect(await (await stateFor(`ada:${password}`)).json()).toMatchObject({ frameworks: [] });
-    await ask(client, 'mz.user.grant', { to: 'ada', right: 'manage' });
+    await ask(client, 'mz.user.grant', { to: 'ada', right: 'operate' });
     expect(await (await stateFor(`ada:${password}`)).json()).toMatchObject({ frameworks: [{}] });
   });
 });

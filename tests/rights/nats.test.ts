@@ -55,10 +55,12 @@ const rows: readonly Row[] = [
   ['task.stats', 'everybody', {}],
   ['task.history', 'everybody', {}],
   ['task.history', 'operators', { acceptLoss: true }],
-  ...['output', 'follow', 'files', 'inputs', 'attach'].map(
+  ...['output', 'follow', 'inputs'].map(
     (name): Row => [`task.${name}`, 'owner', { taskId: running }],
   ),
-  ['task.exec', 'owner', { taskId: waiting, command: 'true' }],
+  ['task.files', 'ownerOrOperator', { taskId: running }],
+  ['task.attach', 'ownerOrOperator', { taskId: running }],
+  ['task.exec', 'ownerOrOperator', { taskId: waiting, command: 'true' }],
   ['task.signal', 'owner', { taskId: waiting, signal: 'SIGUSR1' }],
   ['task.hold', 'owner', { taskId: waiting }],
   ['task.release', 'owner', { taskId: waiting }],

@@ -29,6 +29,18 @@ export function openTo(asker: Asker, task: Task): Task {
   return task;
 }
 
+/**
+ * The task, if he may run commands in it, type into it and read its folder. That is done with its owner's account, so
+ * to manage its role is not enough. Throws NOT_ALLOWED.
+ */
+export function enteredBy(asker: Asker, task: Task): Task {
+  if (asker.name === task.owner || asker.may('operate')) return task;
+  throw new MesozooError(
+    'NOT_ALLOWED',
+    `task ${task.id} belongs to ${task.owner}: only its owner and operators reach inside it and its folder`,
+  );
+}
+
 /** By the rights that its owner has now, whoever asks for it: a schedule, or a manager who retries. Throws NOT_ALLOWED. */
 export function checkSubmission(
   { askerOf, accountOf }: Pick<BundledParts, 'askerOf' | 'accountOf'>,

@@ -27,7 +27,7 @@ import { listTasks } from './list.ts';
 import { meantBy, steerMany } from './many.ts';
 import { planTask } from './plan.ts';
 import { type RetryParts, retryMany, retryTask } from './retry.ts';
-import { checkMove, checkSubmission, openTo, viewFor } from './rights.ts';
+import { checkMove, checkSubmission, enteredBy, openTo, viewFor } from './rights.ts';
 import { retryFound, steerFound } from './search/deeds.ts';
 import type { Found } from './search/scan.ts';
 import type { Search } from './search/words.ts';
@@ -105,6 +105,7 @@ export function routesOf(framework: TasksFramework, subjects: Subjects): readonl
     keeper.count('submissions');
   };
   /** Throws NO_TASK, NOT_ALLOWED. */
+  const inside = (asker: Asker, taskId: string) => enteredBy(asker, findTask(book, taskId));
   const own = (asker: Asker, taskId: string) => openTo(asker, findTask(book, taskId));
   const stateOf = ({ id, chart }: Task) => ({ taskId: id, state: chart.state });
   return [
@@ -226,16 +227,16 @@ export function routesOf(framework: TasksFramework, subjects: Subjects): readonl
       'attach',
       'Where the agent of a running task hears a client.',
       (request, respond, refuse, asker) =>
-        output.attach(own(asker, request.taskId), request.rank, respond, refuse),
+        output.attach(inside(asker, request.taskId), request.rank, respond, refuse),
     ),
     route(
       'exec',
       'A command inside a running task.',
       ({ taskId, ...what }, respond, refuse, asker) =>
-        output.exec(own(asker, taskId), what, respond, refuse),
+        output.exec(inside(asker, taskId), what, respond, refuse),
     ),
     route('files', 'A grant for the files of a task.', ({ taskId, rank }, respond, _, asker) =>
-      respond(accessTo(granting, own(asker, taskId), rank)),
+      respond(accessTo(granting, inside(asker, taskId), rank)),
     ),
     route('inputs', 'Who has the files that a task gets.', ({ taskId, from }, respond, _, asker) =>
       respond(inputsOf(granting, book, own(asker, taskId), from)),

@@ -39,10 +39,9 @@ function start(more: object = {}): void {
   framework.scheduler.suppress();
   way.accept([]);
   passwords = { local: passwordOf('system:secret', 'local', '') };
-  for (const name of ['ada', 'bob', 'meg', 'olga'])
+  for (const name of ['ada', 'bob', 'olga'])
     passwords[name] = cluster.ask('user.add', { name }).password as string;
-  cluster.ask('user.grant', { to: 'bob', right: 'manage', role: 'other' });
-  cluster.ask('user.grant', { to: 'meg', right: 'manage', role: 'lab' });
+  cluster.ask('user.grant', { to: 'bob', right: 'manage', role: 'lab' });
   cluster.ask('user.grant', { to: 'olga', right: 'operate' });
   const terminal = { columns: 80, rows: 24 };
   const task = { name: 'hers', command: 'sh', queue: 'lab/x', terminal };
@@ -154,7 +153,7 @@ describe('with users', () => {
     expect([reads, way.processes.insides.length]).toEqual([0, 1]);
   });
 
-  test('a foreign user sees nothing of it, and reaches nothing', () => {
+  test('a foreign user sees nothing of it, and reaches nothing, though he manages its role', () => {
     for (const [name, request] of Object.entries({ ...lists, ...ofAllUsers })) {
       const { status, text } = ask('bob', request());
       expect([status, showsHers(text)], name).toEqual([200, false]);
@@ -166,7 +165,7 @@ describe('with users', () => {
     expect(ask('ada', call('LAUNCH_CONTAINER', launch('old'))).status, 'it runs on').toBe(202);
   });
 
-  test.each(['ada', 'meg', 'olga', 'local'])('%s sees it', (who) => {
+  test.each(['ada', 'olga', 'local'])('%s sees it', (who) => {
     for (const [name, request] of Object.entries(lists))
       expect(showsHers(ask(who, request()).text), name).toBe(true);
     const isOperator = who === 'olga' || who === 'local';
@@ -179,16 +178,16 @@ describe('with users', () => {
   });
 
   test('a right that is revoked is gone with the next request', () => {
-    expect(ask('meg', reaches.READ_FILE![0]()).status).toBe(200);
-    way.cluster.ask('user.revoke', { to: 'meg', right: 'manage', role: 'lab' });
-    expect(ask('meg', reaches.READ_FILE![0]()).status).toBe(404);
+    expect(ask('olga', reaches.READ_FILE![0]()).status).toBe(200);
+    way.cluster.ask('user.revoke', { to: 'olga', right: 'operate' });
+    expect(ask('olga', reaches.READ_FILE![0]()).status).toBe(404);
   });
 
   test('what is done to a container stands in the audit', () => {
-    ask('meg', call('KILL_CONTAINER', nested('old')));
+    ask('olga', call('KILL_CONTAINER', nested('old')));
     const from = `HTTP 127.0.0.1 at ${way.agent.agentId}`;
     expect(way.cluster.ask('user.audit', { what: 'agent' }).entries).toMatchObject([
-      { who: 'meg', from, what: 'agent.KILL_CONTAINER', targets: [attemptId] },
+      { who: 'olga', from, what: 'agent.KILL_CONTAINER', targets: [attemptId] },
       { who: 'ada', from, what: 'agent.LAUNCH_CONTAINER' },
     ]);
   });

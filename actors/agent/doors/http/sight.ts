@@ -1,18 +1,18 @@
 /**
- * The agent as one person sees it: with his own attempts, and those of the roles that he manages. Others are not there,
- * for lists, paths and containers alike, so no handler has to think of rights.
+ * The agent as one person sees it: with his own attempts, or all if he is an operator. Others are not there,
+ * for lists, paths and containers alike, so no handler has to think of rights. To manage a role is not enough: this port
+ * runs commands and reads files with the owner's account.
  */
 import type { ContainerId } from '../../../../protocol/container-info.ts';
 import { LOCAL_USER } from '../../../../protocol/owners.ts';
-import { DEFAULT_ROLE } from '../../../../protocol/role-names.ts';
-import { type Asker, mayManage } from '../../../asker.ts';
+import type { Asker } from '../../../asker.ts';
 import type { AttemptRecord } from '../../chronicle.ts';
 import type { AgentContext, WholeAgent } from './contract.ts';
 
 export function seenBy(whole: WholeAgent, asker: Asker): AgentContext {
   const { chronicle, consoles, registration } = whole;
-  const sees = ({ owner = LOCAL_USER, origin }: AttemptRecord) =>
-    mayManage(asker, owner, origin?.role ?? DEFAULT_ROLE);
+  const sees = ({ owner = LOCAL_USER }: AttemptRecord) =>
+    owner === asker.name || asker.may('operate');
   const reaches = (id: ContainerId) => {
     if (asker.may('operate')) return true;
     const attemptId = consoles.attemptOf(id);
