@@ -13,6 +13,8 @@ export interface ClusterPage {
   see(text: string, selector?: string): Promise<void>;
   /** Waits for the button or link with just this text to be on, and clicks it. */
   press(label: string): Promise<void>;
+  /** Waits for the field, and types this in the place of what it holds. */
+  fill(selector: string, text: string): Promise<void>;
   /** What axe finds against WCAG 2.2 AA, and whether the page is wider than its window: to be empty. */
   violations(): Promise<readonly string[]>;
   close(): Promise<void>;
@@ -58,6 +60,14 @@ export async function openClusterPage(
         each.innerText.replace(/\\s+/g, ' ').trim() === ${JSON.stringify(label)} && each.ariaDisabled !== 'true')`;
       const found = await page.waitForFunction(find, waiting).catch(missing(label));
       await (found.asElement() as ElementHandle).click();
+    },
+    // Puppeteer's own empties the field without an event: a drawing in between would bring the old text back.
+    async fill(selector, text) {
+      await page.waitForSelector(selector, { timeout: waiting.timeout }).catch(missing(selector));
+      await page.focus(selector);
+      await page.evaluate('document.activeElement.select()');
+      if (text === '') await page.keyboard.press('Backspace');
+      else await page.keyboard.type(text);
     },
     violations: () => violationsOf(page),
     close: () => page.close(),

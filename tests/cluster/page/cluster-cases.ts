@@ -51,9 +51,9 @@ export function clusterCases(world: () => World): void {
       onTestFinished(async () => void (await ask('role.remove', { role: 'team' })));
       const present = async () => JSON.stringify([await ask('role.list'), await ask('policy.get')]);
       const before = await present();
-      const { page, see, press, reload } = await open('#/roles');
+      const { page, see, press, reload, fill } = await open('#/roles');
       const give = async (text: string) => {
-        await page.locator('[aria-label="Maximum of team"]').fill(text);
+        await fill('[aria-label="Maximum of team"]', text);
         await page.keyboard.press('Enter');
       };
       await give('much');

@@ -51,7 +51,7 @@ export function taskCases(world: () => World): void {
             ask('task.submit', { name, command: 'true', queue: 'long', held: true }),
           ),
         );
-        const { page, see, press, reload } = await open('#/tasks');
+        const { page, see, press, reload, fill } = await open('#/tasks');
         await see('waits: it is held until somebody releases it');
         await page.keyboard.press('/');
         await page.keyboard.type('role:long');
@@ -71,7 +71,7 @@ export function taskCases(world: () => World): void {
         await see('row-1398', 'h2');
         await page.goBack();
         await see('row-1398', '.here');
-        await page.locator('[type=search]').fill('colour:red');
+        await fill('[type=search]', 'colour:red');
         await see('There is no "colour:". Known are state, role');
       },
     );
@@ -178,7 +178,7 @@ export function taskCases(world: () => World): void {
           resources: { cpus: 900 },
           dependsOn,
         });
-        const { page, see, press } = await open(`#/task/${taskId}`);
+        const { page, see, press, fill } = await open(`#/task/${taskId}`);
         await see('before finished', '.short-lines');
         await see('What would let it run');
         const { why, remedy } = await ask<ExplainReply>('task.explain', { taskId });
@@ -189,10 +189,10 @@ export function taskCases(world: () => World): void {
         await press('Release');
         await see('What would let it run');
         await page.click('.change summary');
-        await page.locator('#field-resources-cpus').fill('800');
+        await fill('#field-resources-cpus', '800');
         await press('Change');
         await see('800 cpus', '.use');
-        await page.locator('#field-queue').fill('other');
+        await fill('#field-queue', 'other');
         await see('mesozoo change');
         await inShell(await textOf(page, '.change pre'));
         await see('role other');
@@ -211,20 +211,20 @@ export function taskCases(world: () => World): void {
       patient,
       async () => {
         const { ask, open } = world();
-        const { page, see, press } = await open('#/submit');
-        const fill = (field: string, text: string) => page.locator(`#field-${field}`).fill(text);
-        await fill('command', `echo "it's $GREETING"`);
-        await fill('resources-mem', 'much');
+        const { page, see, press, fill } = await open('#/submit');
+        const give = (field: string, text: string) => fill(`#field-${field}`, text);
+        await give('command', `echo "it's $GREETING"`);
+        await give('resources-mem', 'much');
         await see('Expected a size such as', '#field-resources-mem-note');
-        await fill('resources-mem', '64m');
-        await fill('queue', 'a//b');
+        await give('resources-mem', '64m');
+        await give('queue', 'a//b');
         await see('A role: parts between slashes', '#field-queue-note');
-        await fill('queue', 'a/b');
-        await fill('resources-cpus', '0.1');
-        await fill('timeoutSeconds', '5m');
+        await give('queue', 'a/b');
+        await give('resources-cpus', '0.1');
+        await give('timeoutSeconds', '5m');
         await page.click('summary');
-        await fill('env', 'GREETING=a "day"');
-        await fill('constraints', 'host~.*');
+        await give('env', 'GREETING=a "day"');
+        await give('constraints', 'host~.*');
         await see('It would run now, on');
         await see('nats request mz.task.submit');
         const command = await textOf(page, '.command pre');
