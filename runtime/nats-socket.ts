@@ -42,11 +42,12 @@ class HardClosingSocket extends NodeTransport {
 
   override async connect(
     server: { hostname: string; port: number; tlsName: string },
-    options: HardOptions,
+    options: ConnectionOptions & Partial<HardOptions>,
   ): Promise<void> {
     await super.connect(server, options);
     if (this.givenUp) this.socket?.destroy();
-    else this.socket?.on('data', options.heard);
+    // The package has one factory for a process: a program's own connections come here too when they dial again.
+    else if (options.heard !== undefined) this.socket?.on('data', options.heard);
   }
 
   /** Called with an error when a dial failed. */
