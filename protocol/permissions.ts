@@ -80,7 +80,10 @@ function isOwned({ kind, pattern, publishes, listens }: SubjectRow): boolean {
   return publishes.includes('client') && listens.join() === 'master';
 }
 
-/** Who has all of a family gets `task.*`: a misspelt request is then told that nobody listens. */
+/**
+ * Who has all of a family gets `task.*`: a misspelt request is then told that nobody listens. `znode.get` is named beside
+ * it, since `znode.get.many` begins with it: nats-server 2.10.27 refuses it otherwise.
+ */
 function patternsOf(rows: readonly SubjectRow[], prefix: string): string[] {
   const given = new Set(rows);
   const incomplete = new Set(subjectTable.filter((row) => !given.has(row)).map(familyOf));
@@ -89,7 +92,8 @@ function patternsOf(rows: readonly SubjectRow[], prefix: string): string[] {
     const family = families[index];
     const isWhole = family !== undefined && !incomplete.has(family);
     const hasSeveral = families.indexOf(family) !== families.lastIndexOf(family);
-    return `${prefix}.${isWhole && hasSeveral ? `${family}.*` : pattern}`;
+    const beginsAnother = rows.some((other) => other.pattern.startsWith(`${pattern}.`));
+    return `${prefix}.${isWhole && hasSeveral && !beginsAnother ? `${family}.*` : pattern}`;
   });
   return [...new Set(patterns)];
 }
