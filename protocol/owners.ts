@@ -15,6 +15,7 @@ export function tokenOf(text: string): string {
 }
 
 export function textOfToken(token: string): string {
+  if (!token.includes('~')) return token;
   return token.replace(/~([2-7][0-9a-f])/g, (_, code) =>
     String.fromCharCode(Number.parseInt(code, 16)),
   );
