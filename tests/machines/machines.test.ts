@@ -113,8 +113,15 @@ describe.skipIf(await ensurePrograms()).each(servers)(
     async function holdTask(on: Machine, name: string) {
       const file = join(network.folder, name);
       const script = `echo began >>${file}; until [ -e ${file}.end ]; do sleep 0.2; done; echo ended`;
-      const taskId = await operator(`submit -d ${SMALL} --on ${on.name} -- '${script}'`);
-      await expect.poll(() => existsSync(file), patiently).toBe(true);
+      // Without the variables of libfaketime, which name what goes away with the command.
+      const options = `-d --export NONE ${SMALL} --on ${on.name}`;
+      const taskId = await operator(`submit ${options} -- '${script}'`);
+      await expect
+        .poll(() => existsSync(file), patiently)
+        .toBe(true)
+        .then(undefined, async (cause) => {
+          throw new Error(await operator(`explain ${taskId}`), { cause });
+        });
       const finish = async (starts = 1) => {
         writeFileSync(`${file}.end`, '');
         await operator(`wait ${taskId}`);

@@ -136,6 +136,8 @@ export class Machine {
     const mounts = OWN_FOLDERS.filter(existsSync).map(
       (path) => `mount --bind ${this.path(path)} ${path}`,
     );
+    // libfaketime names its shared memory by pid, and each machine counts its own.
+    mounts.push('mount -t tmpfs shm /dev/shm');
     const unshare = 'unshare --uts --pid --fork --kill-child --mount-proc'.split(' ');
     this.init = await holder(
       ['nsenter', networkOf(this.network), ...unshare],
