@@ -66,10 +66,11 @@ describe('a lock over three real members', () => {
     cluster.run(100);
     const b = open('b');
     guard.enter(b, 'b', lockAt('/l'));
-    cluster.run(1_000);
+    // From its last request on it is silent for longer than it is sure of its session, and not as long as that lasts.
+    cluster.run(100);
     b.process.pause();
     first.leave();
-    cluster.run(b.client.timeoutMs * 0.9);
+    cluster.run(b.client.timeoutMs * 0.95);
     b.process.resume();
     cluster.run(1_000);
     expect(guard.log).toEqual(['a held', 'b held']);
