@@ -1,7 +1,7 @@
 /** For tests of the commands: answers by subject, events by hand, and what was written to the terminal. */
 
 import { subscriptionOf } from '../../actors/testing/subscription.ts';
-import { pack } from '../../protocol/codec.ts';
+import { encode } from '../../protocol/codec.ts';
 import { MesozooError } from '../../protocol/errors.ts';
 import { subjectsOf } from '../../protocol/subjects.ts';
 import type { TaskView } from '../../protocol/task-api.ts';
@@ -74,11 +74,12 @@ export class FakeCluster {
   }
 
   publish(subject: string, event: object): void {
+    const payload = encode(event, subject.startsWith('inspect.') ? 'json' : 'msgpack');
     for (const [pattern, handlers] of this.listeners) {
       const wanted = new RegExp(
         `^mz\\.${pattern.replaceAll('.', '\\.').replaceAll('*', '[^.]+').replace(/>$/, '.+')}$`,
       );
-      if (wanted.test(`mz.${subject}`)) for (const handler of handlers) handler(pack(event));
+      if (wanted.test(`mz.${subject}`)) for (const handler of handlers) handler(payload);
     }
   }
 
