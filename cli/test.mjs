@@ -119,10 +119,11 @@ async function secondLane() {
   await tests('simulation and Paxos', [...computing, inTurn, '--testTimeout=1200000'], 19);
 }
 await Promise.all([firstLane(), secondLane()]);
+// Alone: beside four machines that install themselves, containers do not become healthy in time.
+await tests('machines in network namespaces', ['tests/machines/', inTurn]);
 // These wait for the most part, and do so beside each other.
 await Promise.all([
   tests('clients of ZooKeeper', ['tests/zookeeper/', inTurn]),
-  tests('machines in network namespaces', ['tests/machines/', inTurn]),
   // Says in one line why there are none of containers on a machine that cannot have them.
   tests('a cluster of containers', ['tests/chaos/', inTurn]),
 ]);

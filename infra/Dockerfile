@@ -25,6 +25,6 @@ RUN mesozoo --version && node cli/containers/found.ts 2>/dev/null; \
       node "actors/$actor/main.ts" >/dev/null; [ $? -eq 64 ] || exit 1; \
     done
 # The process keeps this file young while it does its work, and only then (runtime/ready-file.ts).
-HEALTHCHECK --interval=3s --timeout=3s --retries=2 --start-period=30s \
+HEALTHCHECK --interval=3s --timeout=3s --retries=2 --start-period=90s \
   CMD ["sh", "-c", "find \"$MESOZOO_READY_FILE\" -newermt '5 seconds ago' | grep -q ."]
 CMD ["mesozoo", "--help"]
