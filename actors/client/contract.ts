@@ -49,6 +49,8 @@ export interface ClientTiming {
   readonly attachRetryMs: number;
   /** Who holds something lets go this long before the session may have been given away: for timers that come late. */
   readonly marginMs: number;
+  /** While all is well, word from a majority comes within this time: nobody takes a lock of which he is sure for less. */
+  readonly renewalMs: number;
 }
 
 /**

@@ -31,6 +31,7 @@ export function timingOf(
     attachRetryMs: Math.min(500, timeoutMs / 8),
     // Clocks that run apart by a hundredth, and a busy program whose timers come late.
     marginMs: timeoutMs / 100 + reportIntervalMs,
+    renewalMs: Math.min(timeoutMs / 2, 2 * pingIntervalMs + reportIntervalMs),
     ...given,
   };
 }

@@ -218,7 +218,7 @@ export class Contender implements Entered {
     const { client, clock } = this.parts;
     const isFenced = this.place.isFenced === true;
     // A program that was busy has yet to hear that its session lives, and nothing to lose until then.
-    if (!isFenced && certainForMs(client, clock) <= 0) {
+    if (!isFenced && certainForMs(client, clock) <= client.timing.renewalMs) {
       this.certainty = clock.after(client.timing.tickMs, () => this.look());
       return;
     }

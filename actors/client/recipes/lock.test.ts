@@ -59,22 +59,25 @@ describe('a lock over three real members', () => {
     expect(a.client.member).not.toBe(member.id);
   });
 
-  test('lets in a program that was busy when its turn came', () => {
-    const { cluster, open } = recipeWorld();
-    const guard = alone();
-    const first = guard.enter(open('a'), 'a', lockAt('/l'));
-    cluster.run(100);
-    const b = open('b');
-    guard.enter(b, 'b', lockAt('/l'));
-    // From its last request on it is silent for longer than it is sure of its session, and not as long as that lasts.
-    cluster.run(100);
-    b.process.pause();
-    first.leave();
-    cluster.run(b.client.timeoutMs * 0.95);
-    b.process.resume();
-    cluster.run(1_000);
-    expect(guard.log).toEqual(['a held', 'b held']);
-  });
+  // In between lies the pause after which it is sure of its session for a moment only.
+  test.each([50, 70, 75, 80, 85, 90, 95])(
+    'lets in a program that was busy for %i hundredths of its session when its turn came, and it keeps the lock',
+    (hundredths) => {
+      const { cluster, open } = recipeWorld();
+      const guard = alone();
+      const first = guard.enter(open('a'), 'a', lockAt('/l'));
+      cluster.run(100);
+      const b = open('b');
+      guard.enter(b, 'b', lockAt('/l'));
+      cluster.run(100);
+      b.process.pause();
+      first.leave();
+      cluster.run((b.client.timeoutMs * hundredths) / 100);
+      b.process.resume();
+      cluster.run(b.client.timeoutMs);
+      expect(guard.log).toEqual(['a held', 'b held']);
+    },
+  );
 
   test('passes to the next when the holder’s process dies', () => {
     const { cluster, open } = recipeWorld();
