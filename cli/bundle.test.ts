@@ -1,5 +1,14 @@
 import { spawn, spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -69,6 +78,40 @@ describe('the bundle', () => {
     for (const name of readdirSync(join(folder, 'commands')))
       expect(readFileSync(join(folder, 'commands', name), 'utf8'), name).not.toContain(root);
   });
+});
+
+describe('compiled code', () => {
+  /** A bundle of two files that require each other; says what it has printed. */
+  function runKeeping(place: string, exitCode = 0): string {
+    const entry = join(folder, 'one.cjs');
+    writeFileSync(
+      entry,
+      `exports.word = 'hi'; console.log(require('./two.cjs').say()); process.exitCode = +process.argv[1];`,
+    );
+    writeFileSync(join(folder, 'two.cjs'), `exports.say = () => require('./one.cjs').word;`);
+    const program = `require('${root}cli/compiled.cjs').runCompiled('${entry}', (name) => '${folder}/${place}/' + name)`;
+    const ran = spawnSync(process.execPath, ['-e', program, `${exitCode}`], { encoding: 'utf8' });
+    expect(ran.status).toBe(exitCode);
+    return ran.stdout + ran.stderr;
+  }
+
+  test('is kept after the first run that succeeds, and used from then on', () => {
+    runKeeping('kept', 1);
+    expect(existsSync(join(folder, 'kept'))).toBe(false);
+    runKeeping('kept');
+    const { ino } = statSync(join(folder, 'kept', 'two.cjs'));
+    expect(runKeeping('kept')).toBe('hi\n');
+    expect(statSync(join(folder, 'kept', 'two.cjs')).ino).toBe(ino);
+  });
+
+  test('of another Node is replaced', () => {
+    mkdirSync(join(folder, 'foreign'));
+    writeFileSync(join(folder, 'foreign', 'one.cjs'), '');
+    expect(runKeeping('foreign')).toBe('hi\n');
+    expect(statSync(join(folder, 'foreign', 'one.cjs')).size).toBeGreaterThan(0);
+  });
+
+  test('need not be kept', () => expect(runKeeping('one.cjs/no-folder')).toBe('hi\n'));
 });
 
 describe('a server', () => {

@@ -78,6 +78,8 @@ function inParts(folder: string): Promise<OutputChunk[]> {
       plugins: [filesWhereTheyAre(folder), withoutJetStream, evaluatedWhenUsed, plainMessagePack],
     },
     {
+      // compiled.cjs gives them `require` alone.
+      dynamicImportInCjs: false,
       codeSplitting: {
         includeDependenciesRecursively: false,
         // Each file takes a millisecond to find and open.

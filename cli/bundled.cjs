@@ -4,8 +4,8 @@
  * bundler or a folder that nobody may write, the sources run as they are; so they do with MESOZOO_FROM_SOURCES=1.
  */
 const { accessSync, constants, existsSync, mkdirSync, readFileSync, statSync } = require('node:fs');
-const { enableCompileCache } = require('node:module');
 const { join, relative } = require('node:path');
+const { runCompiled } = require('./compiled.cjs');
 
 const root = join(__dirname, '..');
 const shipped = join(root, 'dist');
@@ -13,24 +13,29 @@ const cache = join(root, 'node_modules', '.cache', 'mesozoo');
 const COMMANDS = 'commands';
 
 /** A command that ends soon: only its own parts are read, with the code that V8 compiled the last time. */
-function runCommand(source, command) {
-  // V8 keeps the functions that the first run has used, and each command uses others.
-  enableCompileCache(join(cache, 'compiled', /^[a-z]{0,20}/.exec(command)[0]));
+function runCommand(source, args) {
   const file = bundleOf(COMMANDS);
-  if (file === undefined) void import(source);
-  else require(file);
+  // What is kept are the functions that the first run has called, and each command calls others.
+  const isHelp = args.includes('--help') || args.includes('-h');
+  const command = isHelp ? 'help' : /^[a-z]{0,20}/.exec(args[0] ?? '')[0];
+  if (file === undefined) runSources(source);
+  else runCompiled(file, (name) => join(cache, COMMANDS, `${name}.${command}.compiled`));
 }
 
 /** A program that stays: one file, read once, so that it does not matter what becomes of the folder. */
 function runWhole(source) {
   const file = bundleOf(relative(root, source));
   if (file === undefined) {
-    enableCompileCache(join(cache, 'compiled', 'sources'));
-    void import(source);
+    runSources(source);
     return;
   }
   tellPlacesInSources(file);
   require(file);
+}
+
+function runSources(source) {
+  require('node:module').enableCompileCache(join(cache, 'compiled'));
+  void import(source);
 }
 
 /** The folder of a bundle, below that of all: `actors/coord/main.ts` has `actors-coord-main`. */

@@ -18,4 +18,4 @@ if (command === 'up' && process.env.MALLOC_ARENA_MAX === undefined && process.se
 // A supervisor (one in the background has a channel to its parent) stays for months: it must not look for parts of itself
 // after an upgrade.
 if (command === 'up' || process.send !== undefined) runWhole(source);
-else runCommand(source, command);
+else runCommand(source, process.argv.slice(2));
