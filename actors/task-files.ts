@@ -36,7 +36,8 @@ export interface UriFetch {
 export interface OutputRotation {
   /** Also for one that was found again. */
   started(attemptId: string): void;
-  ended(attemptId: string): void;
+  /** Says how much it has written. */
+  ended(attemptId: string): { readonly stdoutBytes: number; readonly stderrBytes: number };
   /** Somebody is about to read it from its beginning; it need not have started. */
   followed(attemptId: string): void;
   read(attemptId: string, stream: 'stdout' | 'stderr', offset: number): void;

@@ -251,6 +251,8 @@ const statusUpdate = record({
       memMiB: optional(amount),
       /** Only where the clock was set while it ran. */
       wallSeconds: optional(amount),
+      stdoutBytes: optional(whole()),
+      stderrBytes: optional(whole()),
     }),
   ),
 });

@@ -178,6 +178,9 @@ export interface Used {
   readonly memMiB?: number | undefined;
   /** Only where the clock of its machine was set while it ran. */
   readonly wallSeconds?: number | undefined;
+  /** How much it has written, with what its agent has dropped. Not of gangs and whole arrays. */
+  readonly stdoutBytes?: number | undefined;
+  readonly stderrBytes?: number | undefined;
 }
 export interface AttemptView extends HealthView {
   readonly attemptId: string;
@@ -369,6 +372,8 @@ export interface TaskEvent extends Pick<HealthView, 'healthy' | 'ready'> {
   readonly agentId?: string;
   readonly exitCode?: number;
   readonly signal?: string;
+  /** With a final state: of its last attempt. */
+  readonly used?: Used | undefined;
 }
 /**
  * Published on `mz.task.logs.<taskId>.<stream>`, in JSON as events are: `offset` is the byte of the output at which the

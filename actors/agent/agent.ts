@@ -105,7 +105,7 @@ export class AgentActor implements Actor {
       clock,
       timing: this.timing,
       planted: this.planted,
-      isLaunching: () => this.attempts.isLaunching,
+      launching: () => this.attempts.execution.launching(),
       send: (update) =>
         this.registration.sayToPartner((epoch) => ({ type: 'status', epoch, update })),
       settled: (attemptId) => this.attempts.settled(attemptId),

@@ -254,10 +254,6 @@ export class Attempts {
     return counts;
   }
 
-  get isLaunching(): boolean {
-    return this.execution.launching() > 0;
-  }
-
   get size(): number {
     return this.attempts.size;
   }

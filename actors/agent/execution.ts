@@ -208,10 +208,11 @@ export class Execution {
 
   private ended(attempt: Attempt, end: ProcessEnd, told?: Status): void {
     attempt.checks?.stop();
-    this.options.files?.rotation.ended(attempt.attemptId);
+    const written = this.options.files?.rotation.ended(attempt.attemptId);
     const statusNow = () => told ?? statusOfEnd(end, attempt.stopping, attempt.memMiBMax);
     withResults(this.options.files, attempt, statusNow, (status) => {
-      attempt.end = withTimes(status, end, attempt.started!, this.now());
+      const counted = status.used ? { ...status, used: { ...status.used, ...written } } : status;
+      attempt.end = withTimes(counted, end, attempt.started!, this.now());
       attempt.lifecycle.send({ type: 'EXITED' });
     });
   }

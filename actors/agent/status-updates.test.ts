@@ -134,6 +134,17 @@ describe('updates that are likely to be followed by more', () => {
     expect(world.states('a.1')).toEqual(['TASK_RUNNING']);
   });
 
+  it('wait five times as long while the agent has several more to start', () => {
+    const world = gathering();
+    world.launch('a.1');
+    world.processes.launchMs = 300;
+    for (const name of ['b.1', 'c.1', 'd.1']) world.launch(name);
+    world.run(50);
+    expect(world.states('a.1')).toEqual([]);
+    world.run(55);
+    expect(world.states('a.1')).toEqual(['TASK_RUNNING']);
+  });
+
   it('are on disk meanwhile: after a crash of the machine nothing is started again', () => {
     const world = gathering();
     world.launch('a.1');

@@ -23,8 +23,8 @@ export interface StatusUpdatesOptions {
   readonly clock: Clock;
   readonly timing: Pick<AgentTiming, 'updateGatherMs' | 'updateRetryMinMs' | 'updateRetryMaxMs'>;
   readonly planted: PlantedBugs;
-  /** Whether the start of a process is waited for. */
-  isLaunching(): boolean;
+  /** How many attempts are about to start. */
+  launching(): number;
   /** False where there is nobody to send to now. */
   send(update: StatusUpdate): boolean;
   /** The last update of an attempt has been acknowledged. */
@@ -41,6 +41,8 @@ interface Queue {
 }
 
 const RETRY_TICK_MS = 250;
+/** With so many still to start the agent has no need of new ones: its updates may wait several times as long. */
+const BUSY = { launching: 3, waitsMax: 5 } as const;
 
 export class StatusUpdates {
   private readonly options: StatusUpdatesOptions;
@@ -91,9 +93,9 @@ export class StatusUpdates {
   /** At the end of a turn, before the journal's commit. */
   endTurn(): void {
     if (this.gathered.length === 0) return;
-    const { clock, timing, isLaunching } = this.options;
-    if (timing.updateGatherMs > 0 && (this.justStarted.size > 0 || isLaunching()))
-      this.gatheringEnd ??= clock.after(timing.updateGatherMs, () => this.endGathering());
+    const { timing, launching } = this.options;
+    if (timing.updateGatherMs > 0 && (this.justStarted.size > 0 || launching() > 0))
+      this.gatheringEnd ??= this.gather(1);
     else this.endGathering();
   }
 
@@ -164,6 +166,15 @@ export class StatusUpdates {
   stop(): void {
     this.tick?.cancel();
     this.gatheringEnd?.cancel();
+  }
+
+  private gather(waits: number): Timer {
+    const { clock, timing, launching } = this.options;
+    return clock.after(timing.updateGatherMs, () => {
+      if (waits < BUSY.waitsMax && launching() >= BUSY.launching)
+        this.gatheringEnd = this.gather(waits + 1);
+      else this.endGathering();
+    });
   }
 
   private endGathering(): void {

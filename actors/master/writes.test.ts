@@ -81,11 +81,19 @@ describe('writes', () => {
     expect(told).toEqual(['all', 'next']);
   });
 
-  test('there is room for a bounded number under way', () => {
+  test('there is room for one under way, and for a second that is worth it', () => {
     const { writes, decide } = started();
-    let sent = 0;
-    while (writes.hasRoom()) writes.send([[set(`/${sent++}`)]]);
-    expect(sent).toBe(2);
+    const gather = (count: number) => {
+      for (let effect = 0; effect < count; effect++) writes.afterwards(() => undefined);
+    };
+    writes.send([[set('/first')]]);
+    gather(10);
+    expect(writes.hasRoom()).toBe(false);
+    gather(1000);
+    expect(writes.hasRoom()).toBe(true);
+    writes.send([[set('/second')]]);
+    gather(1000);
+    expect(writes.hasRoom()).toBe(false);
     decide(0);
     expect(writes.hasRoom()).toBe(true);
   });

@@ -30,6 +30,8 @@ interface Turn {
  * median latency.
  */
 const FLIGHTS_MAX = 2;
+/** Fewer effects than this wait for the multi that is under way: a small one costs the quorum nearly as much as a full one. */
+const WORTH_OVERLAPPING = 200;
 /** Of the framing of one operation and its access control list, on top of path and data. */
 const OPERATION_OVERHEAD_BYTES = 256;
 
@@ -69,7 +71,8 @@ export class Writes {
 
   /** Whether a turn may be sent; otherwise go on gathering. */
   hasRoom(): boolean {
-    return this.turns.length === 0 && this.flights.length < FLIGHTS_MAX;
+    const flightsMax = this.gathered.length < WORTH_OVERLAPPING ? 1 : FLIGHTS_MAX;
+    return this.turns.length === 0 && this.flights.length < flightsMax;
   }
 
   /** Effects that wait: what bounds how many requests are taken. */

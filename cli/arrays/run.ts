@@ -36,7 +36,7 @@ export async function stayWithArray(context: Context, taskId: string): Promise<n
     following.catch(() => undefined); // told by the race, unless it was left
     const task = await Promise.race([following, left]);
     if (task === undefined) return exitCodeOfSignal('SIGINT');
-    const elements = await output.finish();
+    const elements = await output.finish(task);
     if (!context.json)
       for (const line of causesOf(elements)) context.note(`mesozoo: ${foreignText(line)}`);
     tell(context, task);

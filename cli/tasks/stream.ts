@@ -75,6 +75,16 @@ export async function followTask(
   }
 }
 
+/** What a task that is known to have run and ended has written: one request a stream, where that is little. */
+export function readEnded(
+  connection: Connection,
+  taskId: string,
+  streams: readonly Stream[],
+  handlers: TaskStreamHandlers,
+): Promise<void> {
+  return new TaskStream(connection, taskId, { streams, untilEnd: false }, handlers).readAll();
+}
+
 class TaskStream {
   private readonly connection: Connection;
   private readonly taskId: string;
@@ -106,10 +116,10 @@ class TaskStream {
     this.rank = options.rank ?? 0;
     this.handlers = handlers;
     if (options.fromNow === true) for (const stream of options.streams) this.skipped.add(stream);
+    if (!options.untilEnd) return;
     const { transport } = connection.ports;
     const { subjects } = connection;
     this.subscriptions.push(watchTaskEvents(connection, taskId, () => this.rouse()));
-    if (!options.untilEnd) return;
     for (const stream of options.streams)
       this.subscriptions.push(
         transport.subscribe(
@@ -122,6 +132,10 @@ class TaskStream {
   close(): void {
     for (const subscription of this.subscriptions) subscription.unsubscribe();
     this.timer?.cancel();
+  }
+
+  async readAll(): Promise<void> {
+    for (const stream of this.options.streams) await this.readOn(stream, true);
   }
 
   async run(): Promise<TaskView> {

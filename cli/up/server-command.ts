@@ -9,10 +9,14 @@ export type ServerKind = 'coord' | 'master' | 'agent';
  */
 const SMALL_YOUNG_GENERATION = ['--max-semi-space-size=8'];
 
+/** An agent has no hot loops: V8's best compiler took an eighth of its time, and won nothing back. */
+const QUICK_COMPILERS_ONLY = ['--max-opt=2'];
+
 /** The C library would keep a heap for each of V8's threads, and never give its end back: 7 MB. As in cli/quick.cjs. */
 export const SERVER_ENV = { MALLOC_ARENA_MAX: '1' } as const;
 
 /** Node, its flags and the program; the server's own options follow. */
 export function serverCommand(kind: ServerKind): [string, ...string[]] {
-  return [process.execPath, ...SMALL_YOUNG_GENERATION, ...programStart(kind)];
+  const compilers = kind === 'agent' ? QUICK_COMPILERS_ONLY : [];
+  return [process.execPath, ...SMALL_YOUNG_GENERATION, ...compilers, ...programStart(kind)];
 }

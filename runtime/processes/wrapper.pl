@@ -27,7 +27,7 @@ require "$HERE/$_" for qw(launcher.pl groups.pl inside.pl);
 my ($ENOENT, $TIOCSCTTY, $PR_SET_CHILD_SUBREAPER, $WNOHANG) = (2, 0x540E, 36, 1);
 my @IGNORED = qw(HUP INT TERM QUIT USR1 USR2);
 # Commands that follow each other within this time are a series.
-my $SERIES_SECONDS = 0.1;
+my $SERIES_SECONDS = 0.5;
 # What outlasts SIGKILL so long waits for a device, or has changed its account.
 my $KILL_SECONDS = 5;
 my ($is_in_series, $microseconds, $kib_max, @temporary);

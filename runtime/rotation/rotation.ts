@@ -64,9 +64,10 @@ export class Rotation implements OutputRotation {
     this.tell(this.watchOf(attemptId));
   }
 
-  ended(attemptId: string): void {
-    const isLarge = (stream: Stream) => this.sizeOf(attemptId, stream) > this.options.keepBytes;
-    if (streams.some(isLarge)) {
+  ended(attemptId: string): ReturnType<OutputRotation['ended']> {
+    const stdoutBytes = this.sizeOf(attemptId, 'stdout');
+    const stderrBytes = this.sizeOf(attemptId, 'stderr');
+    if (Math.max(stdoutBytes, stderrBytes) > this.options.keepBytes) {
       this.watched.set(attemptId, 'ended');
       if (!this.readers.has(attemptId)) this.expect(attemptId, LATECOMER_MS);
     } else {
@@ -74,6 +75,7 @@ export class Rotation implements OutputRotation {
       this.readers.delete(attemptId);
       this.tell(`forget ${attemptId}\n`);
     }
+    return { stdoutBytes, stderrBytes };
   }
 
   followed(attemptId: string): void {

@@ -193,6 +193,7 @@ export class FakeProcesses implements Processes {
   readonly outputs = new Map<string, Uint8Array>();
   /** Prints of folders, by their paths and those of the marks in them. */
   readonly folders = new Map<string, string>();
+  launchMs = 1;
   /** How a launch of this sandbox fails. */
   readonly failures = new Map<string, string>();
   /** Inputs by their sandbox, and connections as `port 80`: the last of each. */
@@ -224,7 +225,7 @@ export class FakeProcesses implements Processes {
     }
     const identity = { pid: 100 + this.launches.length, startedAt: `${this.clock.nowMs}` };
     this.all.set(spec.sandbox, { spec, identity, signals: [] });
-    this.clock.after(1, () => started(identity));
+    this.clock.after(this.launchMs, () => started(identity));
   }
 
   watch(sandbox: string, _identity: ProcessIdentity, ended: (end: ProcessEnd) => void): void {

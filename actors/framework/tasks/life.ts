@@ -358,6 +358,7 @@ export class TaskLife {
       agentId: attemptId && task.attempt?.agentId,
       exitCode: fact.exitCode,
       signal: fact.signal,
+      used: task.chart.isFinal ? task.attempt?.used : undefined,
     };
     this.parts.tell(event, task.owner);
   }

@@ -1,15 +1,15 @@
-/** The cluster of `npm start -- --agents 3`: NATS, three coords, two masters, three agents, everything on disk. */
+/** The cluster of `npm start`: NATS, three coords, two masters, an agent, everything on disk. */
 import { startCluster } from '../../../tests/cluster/harness.ts';
 import { taskLoad } from '../../load/task-load.ts';
 import { runCommand } from '../run-command.ts';
 import type { StartContender } from './contender.ts';
 
 const OUTSTANDING = 256;
-/** Thirty at a time on a small machine, as Slurm is set up for. */
+/** Ten at a time for each cpu; Slurm is set up for thirty in all. */
 const SLOT = ['--cpus', '0.1'];
 
 export const startOurs: StartContender = async () => {
-  const cluster = await startCluster();
+  const cluster = await startCluster({ agents: 1 });
   const url = cluster.natsUrl;
   const load = async (tasks: number, outstanding: number) => {
     const { states, latency } = await taskLoad({ url, cluster: 'mz', tasks, outstanding });
