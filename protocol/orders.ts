@@ -194,8 +194,14 @@ export type OrderBody = MessagesOf<typeof orders>[keyof typeof orders];
 /** Throws BAD_REQUEST for anything but an order. */
 export const readOrder = messageReader(orders, fromMaster);
 
-/** For agents that cannot see it in the tree. Throws BAD_REQUEST for anything else. */
-export const readLeading = messageReader({ leading: { hostname: words } }, fromMaster);
+/**
+ * Who leads, for agents that cannot see it in the tree. With `spreadMs` it has just recovered: all that wait for it are
+ * to register within so long. Throws BAD_REQUEST for anything else.
+ */
+export const readLeading = messageReader(
+  { leading: { hostname: words, spreadMs: optional(whole()) } },
+  fromMaster,
+);
 
 // ── What agents tell ────────────────────────────────────────────────────────────────────────────────────────
 

@@ -324,9 +324,9 @@ export const subjectTable: readonly SubjectRow[] = [
   {
     pattern: 'agent.all',
     publishes: ['master'],
-    listens: [],
+    listens: ['agent'],
     kind: 'event',
-    description: 'A new leader says who it is to the agents of joined machines.',
+    description: 'A new leader says who it is, and that agents can register now.',
   },
   {
     pattern: 'agent.ask.*',

@@ -29,6 +29,22 @@ describe('registration', () => {
     expect(world.messages('epochAccepted').at(-1)).toMatchObject({ epoch: 10 });
   });
 
+  it('is not put off by those pauses once a leader that had much to read says that it is ready', () => {
+    const world = new AgentWorld();
+    world.answers = false;
+    world.tree.lead('m1', 10);
+    world.start();
+    world.run(30_000);
+    const before = world.messages('register').length;
+    while (world.messages('register').length === before) world.run(10);
+    world.answers = true;
+    const leading = { type: 'leading', masterId: 'm1', epoch: 10, hostname: 'h', spreadMs: 500 };
+    world.transport.deliver('mz.agent.all', pack(leading));
+    world.run(550);
+    expect(world.messages('epochAccepted')).toHaveLength(1);
+    expect(world.messages('register')).toHaveLength(before + 2);
+  });
+
   it('says that the epoch is accepted only when it is on disk', () => {
     const world = new AgentWorld();
     world.tree.lead('m1', 10);

@@ -22,7 +22,12 @@ import { type AgentIdentity, saveIdentity } from './checkpoint/identity.ts';
 export interface LeadingMaster {
   readonly masterId: MasterId;
   readonly epoch: Epoch;
+  /** It has just recovered, and expects its agents within so long. */
+  readonly spreadMs?: number;
 }
+
+/** After so many the pauses have grown: a leader with much to read has answered none of them. */
+const TRIES_IN_VAIN = 2;
 
 export interface RegistrationOptions {
   readonly clock: Clock;
@@ -59,6 +64,7 @@ export class Registration {
   private registeredEpoch: Epoch | undefined;
   private toldAll = true;
   private tries = 0;
+  private spreadMs = 0;
   private heardAtMs = 0;
   private pingTimeoutMs = 10_000;
   private pingTimer: Timer | undefined;
@@ -114,7 +120,11 @@ export class Registration {
     }
     // What the quorum member shows may be older than what a master's order has said already.
     const known = Math.max(this.highestEpoch, this.leader?.epoch ?? 0);
-    if (leader.epoch < known || this.leader?.epoch === leader.epoch) return;
+    if (leader.epoch < known) return;
+    const isKnown = this.leader?.epoch === leader.epoch;
+    const isWaitedFor = this.lifecycle.matches('registering') && this.tries >= TRIES_IN_VAIN;
+    if (isKnown && !(isWaitedFor && leader.spreadMs !== undefined)) return;
+    this.spreadMs = leader.spreadMs ?? 0;
     this.leader = leader;
     this.options.log.info('leading master detected', { ...leader });
     this.lifecycle.offer({ type: 'LEADER_DETECTED' });
@@ -250,7 +260,7 @@ export class Registration {
 
   private backoffMs(): number {
     const { registrationBackoffMinMs: min, registrationBackoffMaxMs: max } = this.options.timing;
-    const upTo = Math.min(max, min * 2 ** this.tries);
+    const upTo = Math.min(max, Math.max(min, this.spreadMs) * 2 ** this.tries);
     const jitter = this.options.random.next();
     // The first try comes soon; the next ones leave the master the time to answer.
     const delayMs = this.tries === 0 ? upTo * jitter : upTo * (0.5 + jitter / 2);

@@ -124,8 +124,10 @@ if (only.includes('leader')) {
   console.log(
     `\na new leader of ${agents} agents and ${tasks} tasks: from its election until all have registered and a new task has run\n  Mesos 1.5: 4.4 s; wanted: 4 s`,
   );
-  const { masterMs, coordMs, waitedMs } = measureNewLeader(agents, 10);
-  console.log(
-    `  ${shown(masterMs / 1000)} s of the master's processor time, ${shown(coordMs / 1000)} s of the coord's beside it, and ${shown(waitedMs)} ms of waiting`,
-  );
+  for (let round = 0; round < rounds; round++) {
+    const { masterMs, coordMs, wallMs } = await measureNewLeader(agents, 10);
+    console.log(
+      `  ${shown(masterMs / 1000)} s of the master's processor time, ${shown(coordMs / 1000)} s of the coord's beside it; ${shown(wallMs / 1000)} s by the clock`,
+    );
+  }
 }

@@ -1,7 +1,8 @@
 /** An agent that has the system's secret has a session: it watches the election, and keeps its znode itself. */
 import type { Epoch, MasterId } from '../../../protocol/ids.ts';
 import { treePaths } from '../../../protocol/paths.ts';
-import type { Ports } from '../../actor.ts';
+import { subjectsOf } from '../../../protocol/subjects.ts';
+import type { Ports, Subscription } from '../../actor.ts';
 import { AgentZnode } from '../../agent-znode.ts';
 import type {
   CoordClient,
@@ -11,6 +12,7 @@ import type {
 } from '../../client/contract.ts';
 import { watchLeader } from '../../client/leader-watch.ts';
 import { SessionClient } from '../../client/session-client.ts';
+import { hearLeaders } from './announcements.ts';
 import type { AgentPresence, PresenceParts, SeenMaster } from './contract.ts';
 
 /** Where a test puts a quorum of its own. */
@@ -23,6 +25,7 @@ export class TreePresence implements AgentPresence {
   private readonly client: CoordClient;
   private readonly znode: AgentZnode;
   private leaderWatch: LeaderWatch | undefined;
+  private announcements: Subscription | undefined;
 
   constructor(parts: PresenceParts, openClient = openSession) {
     const { options, timing, registration, attempts } = parts;
@@ -54,6 +57,8 @@ export class TreePresence implements AgentPresence {
       else
         this.parts.log.warn('the leading candidate is not a master of ours', { path: leader.path });
     });
+    const subject = subjectsOf(this.parts.options.cluster).whoLeads();
+    this.announcements = hearLeaders(this.parts, subject, leaderSeen);
     this.client.open();
     this.znode.start();
   }
@@ -64,6 +69,7 @@ export class TreePresence implements AgentPresence {
 
   close(done: () => void): void {
     this.leaderWatch?.stop();
+    this.announcements?.unsubscribe();
     this.znode.stop();
     this.client.close(done);
   }

@@ -2,10 +2,9 @@
  * The agent of a joined machine has no session, and publishes nothing that clients listen to. A new leader says who it is;
  * an agent that is not registered asks. The leader keeps its znode, and passes on what it may say (master/agents/machines.ts).
  */
-import { MesozooError } from '../../../protocol/errors.ts';
-import { readLeading } from '../../../protocol/orders.ts';
 import { isInbox, subjectsOf } from '../../../protocol/subjects.ts';
-import type { Delivery, Subscription, Timer, Transport } from '../../actor.ts';
+import type { Subscription, Timer, Transport } from '../../actor.ts';
+import { hearLeaders } from './announcements.ts';
 import type { AgentPresence, PresenceParts, SeenMaster } from './contract.ts';
 
 const SEEK_MS = 1_000;
@@ -26,19 +25,9 @@ export class MachinePresence implements AgentPresence {
   }
 
   start(leaderSeen: (master: SeenMaster) => void): void {
-    const { transport, options, log } = this.parts;
-    const receive = ({ payload, status }: Delivery) => {
-      if (status !== undefined) return;
-      try {
-        const { masterId, epoch, hostname } = readLeading(payload);
-        leaderSeen({ masterId, epoch, hostname });
-      } catch (error) {
-        if (!(error instanceof MesozooError) || error.code !== 'BAD_REQUEST') throw error;
-        log.warn('what names no leader was ignored', { message: error.message });
-      }
-    };
+    const { transport, options } = this.parts;
     this.subscriptions = [subjectsOf(options.cluster).whoLeads(), this.inbox].map((subject) =>
-      transport.subscribe(subject, receive),
+      hearLeaders(this.parts, subject, leaderSeen),
     );
     // A leader may have spoken meanwhile.
     transport.onConnection((connected) => connected && this.seek());

@@ -25,6 +25,8 @@ export interface MachinesParts extends RecipeParts {
   readonly launches: LaunchBook;
 }
 
+/** What one takes a master. Agents that come quicker are answered late, and send theirs again. */
+const REGISTRATION_MS = 0.15;
 const ZNODE_INTERVAL_MS = 1_000;
 /** The agent's lease begins later than ours, and what it publishes last is on its way. */
 const LEASE_SLACK_MS = 5_000;
@@ -49,7 +51,7 @@ export class Machines {
   begin(receive: (delivery: Delivery, machine: string) => void): void {
     const { transport, subjects, options, epoch } = this.parts;
     const { masterId, hostname } = options;
-    const leading = pack({ type: 'leading', masterId, epoch, hostname });
+    const leading = { type: 'leading', masterId, epoch, hostname };
     const listen = (pattern: string, handler: typeof receive) =>
       transport.subscribe(pattern, (delivery) =>
         handler(delivery, delivery.subject.split('.')[MACHINE_TOKEN]!),
@@ -58,10 +60,12 @@ export class Machines {
       listen(subjects.toMaster(masterId, '*'), receive),
       listen(subjects.passOn('*', '>'), (delivery, machine) => this.passOn(delivery, machine)),
       listen(subjects.seekLeader('*'), ({ reply = '' }, machine) => {
-        if (isInbox(reply) && machineOfInbox(reply) === machine) transport.publish(reply, leading);
+        if (isInbox(reply) && machineOfInbox(reply) === machine)
+          transport.publish(reply, pack(leading));
       }),
     ];
-    transport.publish(subjects.whoLeads(), leading);
+    const spreadMs = Math.round(this.parts.agents.size * REGISTRATION_MS);
+    transport.publish(subjects.whoLeads(), pack({ ...leading, spreadMs }));
   }
 
   /** Why a message of this machine, about an agent of its own, is not taken; undefined where it is. */

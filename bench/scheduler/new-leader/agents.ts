@@ -2,7 +2,7 @@
  * Ten thousand agents behind one connection. They keep to protocol/orders.ts as real ones do, but have no processes: what
  * they had before goes on running, and what is launched now has finished at once.
  */
-import type { Ports } from '../../../actors/actor.ts';
+import type { Ports, Timer } from '../../../actors/actor.ts';
 import { pack, unpack } from '../../../protocol/codec.ts';
 import type { AgentId, AttemptId, Epoch, MasterId } from '../../../protocol/ids.ts';
 import {
@@ -11,6 +11,7 @@ import {
   type AttemptState,
   type MasterOrder,
   ORDERS_VERSION,
+  readLeading,
 } from '../../../protocol/orders.ts';
 import { subjectsOf } from '../../../protocol/subjects.ts';
 import { RESOURCES } from './records.ts';
@@ -27,6 +28,7 @@ export class EmulatedAgents {
   private readonly ports: Ports;
   private readonly subjects;
   private readonly attempts: ReadonlyMap<AgentId, readonly AttemptId[]>;
+  private readonly tries = new Map<AgentId, Timer>();
   private leader: { readonly masterId: MasterId; readonly epoch: Epoch } | undefined;
 
   constructor(ports: Ports, cluster: string, attempts: ReadonlyMap<AgentId, readonly AttemptId[]>) {
@@ -37,17 +39,28 @@ export class EmulatedAgents {
       const agentId = subject.slice(subject.lastIndexOf('.') + 1) as AgentId;
       this.obey(agentId, unpack(payload) as MasterOrder);
     });
+    ports.transport.subscribe(this.subjects.whoLeads(), ({ payload }) => {
+      const { masterId, epoch, spreadMs } = readLeading(payload);
+      this.leaderSeen(masterId, epoch, spreadMs);
+    });
   }
 
   /** All see it at the same time. */
-  leaderSeen(masterId: MasterId, epoch: Epoch): void {
+  leaderSeen(masterId: MasterId, epoch: Epoch, spreadMs = 0): void {
     this.leader = { masterId, epoch };
-    for (const agentId of this.attempts.keys()) this.register(agentId, FIRST_RETRY_MS);
+    const upToMs = Math.max(FIRST_RETRY_MS, spreadMs);
+    for (const agentId of this.attempts.keys())
+      this.registerAfter(upToMs * this.ports.random.next(), agentId, upToMs);
   }
 
-  private register(agentId: AgentId, retryMs: number): void {
+  private registerAfter(delayMs: number, agentId: AgentId, upToMs: number): void {
+    this.tries.get(agentId)?.cancel();
+    const timer = this.ports.clock.after(delayMs, () => this.register(agentId, upToMs));
+    this.tries.set(agentId, timer);
+  }
+
+  private register(agentId: AgentId, upToMs: number): void {
     if (this.registered.has(agentId)) return;
-    const { clock, random } = this.ports;
     this.say(agentId, {
       type: 'register',
       epoch: this.leader!.epoch,
@@ -64,8 +77,8 @@ export class EmulatedAgents {
         }),
       ),
     });
-    const nextMs = Math.min(LAST_RETRY_MS, 2 * retryMs);
-    clock.after(retryMs * (0.5 + random.next()), () => this.register(agentId, nextMs));
+    const nextMs = Math.min(LAST_RETRY_MS, 2 * upToMs);
+    this.registerAfter((nextMs * (1 + this.ports.random.next())) / 2, agentId, nextMs);
   }
 
   private obey(agentId: AgentId, order: MasterOrder): void {

@@ -2,6 +2,6 @@
 import { expect, test } from 'vitest';
 import { measureNewLeader } from './measure.ts';
 
-test('a new leader takes over what the bench has put into the tree, and runs a task', () => {
-  expect(measureNewLeader(20, 3).waitedMs).toBeGreaterThan(0);
+test('a new leader takes over what the bench has put into the tree, and runs a task', async () => {
+  expect((await measureNewLeader(20, 3)).wallMs).toBeGreaterThan(0);
 });

@@ -1,124 +1,116 @@
 /**
- * A new leader of a large cluster: from its election until every agent has registered and a new task has run. A real coord,
- * a real master and one that speaks for all agents share this process, and each one's processor time is counted.
+ * A new leader of a large cluster: from its election until every agent has registered and a new task has run. Coord,
+ * masters and nats-server are real processes; this one speaks for all agents.
  */
 
 import type { WriteGroup } from '../../../actors/bundled.ts';
-import { SessionClient } from '../../../actors/client/session-client.ts';
-import { CoordActor, type CoordPorts } from '../../../actors/coord/coord.ts';
-import { bundledTasks } from '../../../actors/framework/tasks/tasks-framework.ts';
-import { MasterActor } from '../../../actors/master/master.ts';
-import { decode, encode } from '../../../protocol/codec.ts';
-import type { AgentId, AttemptId, MasterId, MemberId } from '../../../protocol/ids.ts';
-import { inboxPrefixes, subjectsOf } from '../../../protocol/subjects.ts';
-import { WALL_START_MS } from '../../../simulation/clock.ts';
+import type { CoordClient } from '../../../actors/client/contract.ts';
+import { watchLeader } from '../../../actors/client/leader-watch.ts';
+import { silentLog } from '../../../actors/testing/silent-log.ts';
+import { DataDirectory } from '../../../cli/up/data-directory.ts';
+import { openTreeSession } from '../../../cli/up/tree-session.ts';
+import type { AgentId, AttemptId, Epoch, MasterId } from '../../../protocol/ids.ts';
+import { treePaths } from '../../../protocol/paths.ts';
+import { connectRole } from '../../../runtime/role-connection.ts';
+import { patientMasters, pause, startCluster } from '../../../tests/cluster/harness.ts';
+import { cpuTimeMs } from '../../load/cpu-time.ts';
+import { taskLoad } from '../../load/task-load.ts';
 import { EmulatedAgents } from './agents.ts';
-import { agentIdOf, DIGEST, frameworkRecords, runningTask } from './records.ts';
-import { QuietWorld } from './world.ts';
+import { agentIdOf, runningTask } from './records.ts';
 
-const CLUSTER = 'mz';
-const subjects = subjectsOf(CLUSTER);
 const TASKS_PER_MULTI = 200;
 const OLDEST_TASK_MS = 2 * 3_600_000;
-const COORD = 'coord-1';
-const MASTER = 'master-1' as MasterId;
 
 export interface NewLeaderFigures {
   /** Of processor time. */
   readonly masterMs: number;
   readonly coordMs: number;
-  /** In which nobody computes: messages and disks on their way, pauses before another try. */
-  readonly waitedMs: number;
+  /** By the clock, where NATS and the agents have the same processors. */
+  readonly wallMs: number;
 }
 
-export function measureNewLeader(agents: number, tasksPerAgent: number): NewLeaderFigures {
-  const world = new QuietWorld();
-  const coord = world.host(COORD, inboxPrefixes.coord, (ports) => {
-    const member = 1 as MemberId;
-    return new CoordActor(ports as CoordPorts, {
-      ...{ cluster: CLUSTER, member, systemDigest: DIGEST },
-      bootstrap: { clusterId: 'bench', members: [member] },
+export async function measureNewLeader(
+  agents: number,
+  tasksPerAgent: number,
+): Promise<NewLeaderFigures> {
+  const cluster = await startCluster({ coords: 1, masters: 2, agents: 0, env: patientMasters });
+  const secrets = new DataDirectory(cluster.directory).secrets();
+  const config = { nats: cluster.natsUrl, natsSecret: secrets.agent };
+  const connected = await connectRole('agent', 'agents', config, silentLog);
+  const { ports, client } = openTreeSession(connected.transport, secrets.system);
+  try {
+    // The first leader does not look at what is written behind its back.
+    const first = await cluster.leadingMaster();
+    const attempts = await fillTree(client, `system:${secrets.system}`, agents, tasksPerAgent);
+    const all = new EmulatedAgents(ports, 'mz', attempts);
+    const usedMs = (part: string) => cpuTimeMs([cluster.pidOf(part)!]);
+    const now = () => ({
+      masterMs: usedMs(first === 'master-1' ? 'master-2' : 'master-1'),
+      coordMs: usedMs('coord-1'),
+      wallMs: performance.now(),
+    });
+    await cluster.kill(first);
+    const { masterId, epoch } = await successorOf(first, client);
+    const from = now();
+    all.leaderSeen(masterId, epoch);
+    while (all.registered.size < agents) await pause(20);
+    await taskLoad({ url: cluster.natsUrl, cluster: 'mz', tasks: 1, outstanding: 1 });
+    const to = now();
+    return {
+      masterMs: to.masterMs - from.masterMs,
+      coordMs: to.coordMs - from.coordMs,
+      wallMs: to.wallMs - from.wallMs,
+    };
+  } finally {
+    client.close();
+    await connected.close();
+    await cluster.stop();
+  }
+}
+
+function successorOf(
+  first: string,
+  client: CoordClient,
+): Promise<{ masterId: MasterId; epoch: Epoch }> {
+  return new Promise((resolve) => {
+    watchLeader(client, { parent: treePaths.masters, prefix: treePaths.masterPrefix }, (leader) => {
+      if (leader === undefined) return;
+      const masterId = JSON.parse(Buffer.from(leader.data).toString()).id as MasterId;
+      if (!masterId.startsWith(first))
+        resolve({ masterId, epoch: leader.czxid as number as Epoch });
     });
   });
-  world.until('the coord takes requests', () => coord.describe().isOffered);
-  const attempts = fillTree(world, agents, tasksPerAgent);
-  const all = new EmulatedAgents(world.ports('agents', inboxPrefixes.agent), CLUSTER, attempts);
-
-  const master = world.host(
-    MASTER,
-    inboxPrefixes.master,
-    (ports) =>
-      new MasterActor(ports, {
-        ...{ cluster: CLUSTER, masterId: MASTER, digest: DIGEST, version: '0' },
-        ...{ hostname: 'localhost', ip: '127.0.0.1', port: 5050 },
-        bundled: [bundledTasks(ports, { cluster: CLUSTER, masterId: MASTER })],
-      }),
-  );
-  world.until('a master is elected', () => master.epoch() !== undefined);
-  const fromMs = world.nowMs;
-  const [masterMs, coordMs] = [world.cpuOf(MASTER), world.cpuOf(COORD)];
-  all.leaderSeen(MASTER, master.epoch()!);
-  const hasRun = runTask(world);
-  world.until('all is as before', () => all.registered.size === agents && hasRun());
-  return {
-    masterMs: world.cpuOf(MASTER) - masterMs,
-    coordMs: world.cpuOf(COORD) - coordMs,
-    waitedMs: world.nowMs - fromMs,
-  };
 }
 
 /** What each agent runs. */
-function fillTree(
-  world: QuietWorld,
+async function fillTree(
+  client: CoordClient,
+  digest: string,
   agents: number,
   tasksPerAgent: number,
-): ReadonlyMap<AgentId, readonly AttemptId[]> {
-  const client = new SessionClient(world.ports('loader', inboxPrefixes.master), {
-    ...{ cluster: CLUSTER, digest: DIGEST, timeoutMs: 10_000, reopen: false },
-  });
-  client.open();
-  let underWay = 0;
-  const write = (operations: WriteGroup) => {
-    underWay += 1;
-    client.request('multi', { operations: [...operations] }, (answer) => {
-      if (!answer.ok) throw answer.error;
-      underWay -= 1;
-    });
-    world.until('it is written', () => underWay < 4);
-  };
-  write(frameworkRecords());
+): Promise<ReadonlyMap<AgentId, readonly AttemptId[]>> {
+  const write = (operations: WriteGroup) =>
+    new Promise((resolve, reject) =>
+      client.request('multi', { operations: [...operations] }, (answer) =>
+        answer.ok ? resolve(answer) : reject(answer.error),
+      ),
+    );
   const attempts = new Map<AgentId, AttemptId[]>();
+  const tasks = agents * tasksPerAgent;
+  const nowMs = Date.now();
   let records: WriteGroup = [];
-  for (let order = 1; order <= agents * tasksPerAgent; order++) {
+  let before: Promise<unknown> | undefined;
+  for (let order = 1; order <= tasks; order++) {
     const agentId = agentIdOf(order % agents);
-    const ageMs = Math.round(OLDEST_TASK_MS * (1 - order / (agents * tasksPerAgent)));
-    const task = runningTask(agentId, order, WALL_START_MS - ageMs);
+    const ageMs = Math.round(OLDEST_TASK_MS * (1 - order / tasks));
+    const task = runningTask(agentId, order, nowMs - ageMs, digest);
     attempts.set(agentId, [...(attempts.get(agentId) ?? []), task.attemptId]);
     records = [...records, ...task.records];
-    if (order % TASKS_PER_MULTI > 0 && order < agents * tasksPerAgent) continue;
-    write(records);
+    if (order % TASKS_PER_MULTI > 0 && order < tasks) continue;
+    await before;
+    before = write(records);
     records = [];
   }
-  world.until('all is written', () => underWay === 0);
-  client.close();
+  await before;
   return attempts;
-}
-
-/** Submitted again until the leader takes requests. Says whether it has finished. */
-function runTask(world: QuietWorld): () => boolean {
-  const { transport, clock } = world.ports('user', inboxPrefixes.client);
-  let isOver = false;
-  transport.subscribe(subjects.taskEvents('*'), ({ payload }) => {
-    if (decode(payload).value.state === 'TASK_FINISHED') isOver = true;
-  });
-  const reply = `${transport.inbox}.answer`;
-  const submit = () =>
-    transport.publish(subjects.task('submit'), encode({ name: 'new', command: 'true' }, 'json'), {
-      reply,
-    });
-  transport.subscribe(reply, ({ status }) => {
-    if (status !== undefined) clock.after(50, submit);
-  });
-  submit();
-  return () => isOver;
 }

@@ -6,20 +6,17 @@ import { taskChart } from '../../../actors/framework/tasks/chart.ts';
 import { attemptIdOf } from '../../../actors/framework/tasks/identity.ts';
 import { creationOf as creationOfTask, type Task } from '../../../actors/framework/tasks/task.ts';
 import { whatRuns } from '../../../actors/framework/tasks/translation.ts';
-import { encodeFramework, type Framework } from '../../../actors/master/frameworks/framework.ts';
+import type { Framework } from '../../../actors/master/frameworks/framework.ts';
 import { launchChart } from '../../../actors/master/launches/chart.ts';
 import { creationOf as creationOfLaunch } from '../../../actors/master/launches/launch.ts';
 import type { FrameworkInfo, Offer, TaskInfo } from '../../../protocol/framework-api.ts';
 import type { AgentId, AttemptId, FrameworkId, TaskId } from '../../../protocol/ids.ts';
 import { LOCAL_USER } from '../../../protocol/owners.ts';
-import { treePaths } from '../../../protocol/paths.ts';
 import type { Resources } from '../../../protocol/resources/resources.ts';
 import { DEFAULT_ROLE } from '../../../protocol/role-names.ts';
 import { submitRequest } from '../../../protocol/task-request.ts';
 
-export const DIGEST = 'system:secret';
 export const RESOURCES: Resources = { cpus: 1, mem: 1024, disk: 0, gpus: 0, ports: [] };
-const ACL = systemAcl(DIGEST);
 const REQUEST = submitRequest.parse({
   name: 'work',
   command: './work',
@@ -38,23 +35,12 @@ export function agentIdOf(index: number): AgentId {
   return `agent-${index}` as AgentId;
 }
 
-export function frameworkRecords(): WriteGroup {
-  return [
-    {
-      op: 'create',
-      path: treePaths.framework(framework.id),
-      data: encodeFramework(framework, false),
-      acl: ACL,
-    },
-    { op: 'create', path: treePaths.launches(framework.id), acl: ACL },
-  ];
-}
-
 /** Of a task that runs. */
 export function runningTask(
   agentId: AgentId,
   order: number,
   atMs: number,
+  digest: string,
 ): { readonly attemptId: AttemptId; readonly records: WriteGroup } {
   const id = `work-${order.toString(16).padStart(10, '0')}` as TaskId;
   const attemptId = attemptIdOf({ id, submittedAtMs: atMs, order }, 1);
@@ -88,5 +74,6 @@ export function runningTask(
     chart: launchChart.restore({ value: 'running', context: { killRequested: false } }),
     ...{ stagedAtMs: atMs, updateNumber: 2, statuses: 2, pending: [], holdings: [], decided: true },
   };
-  return { attemptId, records: [...creationOfTask(task, ACL), ...creationOfLaunch(launch, ACL)] };
+  const acl = systemAcl(digest);
+  return { attemptId, records: [...creationOfTask(task, acl), ...creationOfLaunch(launch, acl)] };
 }

@@ -23,7 +23,12 @@ const later = (done: () => void) => {
 };
 const files = {
   ...{ open: nothing, dropInputs: nothing, makeRoom: () => 0 },
-  rotation: { started: nothing, ended: nothing, followed: nothing, read: nothing },
+  rotation: {
+    started: nothing,
+    ended: () => ({ stdoutBytes: 0, stderrBytes: 0 }),
+    followed: nothing,
+    read: nothing,
+  },
   sandboxes: {
     folderOf: (id) => `/sandboxes/${id}`,
     list: (_, done) => later(() => done([])),
