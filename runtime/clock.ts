@@ -9,9 +9,14 @@ export const systemClock: Clock = {
   monotonicMs: () => performance.now(),
   wallMs: () => Date.now(),
   after(delayMs, handler) {
+    // A timer takes a millisecond at the least: work in slices would stand still for a third of its time.
+    if (delayMs <= 0) {
+      const soon = setImmediate(handler);
+      return { cancel: () => clearImmediate(soon) };
+    }
     let timer: NodeJS.Timeout;
     const wait = (leftMs: number) => {
-      if (leftMs <= DELAY_MAX_MS) timer = setTimeout(handler, Math.max(leftMs, 0));
+      if (leftMs <= DELAY_MAX_MS) timer = setTimeout(handler, leftMs);
       else timer = setTimeout(() => wait(leftMs - DELAY_MAX_MS), DELAY_MAX_MS);
     };
     wait(delayMs);

@@ -64,6 +64,8 @@ export class MasterPage {
     this.options = options;
     this.questions = new Questions(options);
     this.masters = new Masters({ ...options, questions: this.questions });
+    // The leader's first search reads all tasks: it can do that while the browser reads the page.
+    void this.questions.ask(subjectsOf(options.cluster).task('search'), { limit: 0 }, RECHECK_MS);
   }
 
   /** Of a GET. Addresses are the paths in the sources, so that imports hold for browser and compiler alike. */

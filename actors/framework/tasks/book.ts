@@ -23,6 +23,8 @@ export class TaskBook {
   /** What the tree does not have yet, in the order of the first change. */
   private dirty: Changes = new Map();
   private orders = 0;
+  /** Told of each task that is added or changed. */
+  readonly touched: ((task: Task) => void)[] = [];
   /** Told of each task that is removed. */
   readonly removed: ((task: Task) => void)[] = [];
   /** Those that have left. */
@@ -97,6 +99,7 @@ export class TaskBook {
       if (task.chart.isFinal) this.end(task);
     }
     if (!this.dirty.has(task.id)) this.dirty.set(task.id, { task, how: 'updated' });
+    for (const tell of this.touched) tell(task);
   }
 
   /**
@@ -143,6 +146,7 @@ export class TaskBook {
     this.count(task.chart.state, 1);
     if (task.element !== undefined) task.element.array.array!.kept += 1;
     if (task.chart.isFinal) this.end(task);
+    for (const tell of this.touched) tell(task);
   }
 
   private end(task: Task): void {

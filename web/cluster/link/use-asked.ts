@@ -1,6 +1,6 @@
 /** What a view shows is asked for again and again while it can be seen: a hidden tab costs the cluster nothing. */
 import { signal } from '@preact/signals';
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { ask, isLive, linkEpoch } from './link.ts';
 import { asRefusal, type Refusal } from './refusal.ts';
 
@@ -42,7 +42,8 @@ export function useLoaded<Value>(
   const [ownRound, setOwnRound] = useState(0);
   const latest = useRef(load);
   latest.current = load;
-  useEffect(() => {
+  // A plain effect would ask only after the next frame.
+  useLayoutEffect(() => {
     if (key === undefined || !isLive.value) return;
     let isWanted = true;
     const stop = repeat(async () => {

@@ -86,7 +86,9 @@ export function Figures({ overview, waiting, hour }: FiguresProps): VNode {
     )}
     ${figure(
       overview && (agents.active ?? 0),
-      `of ${plural(all, 'agent')} ${agents.active === 1 ? 'serves' : 'serve'}`,
+      overview === undefined
+        ? 'agents serve'
+        : `of ${plural(all, 'agent')} ${agents.active === 1 ? 'serves' : 'serve'}`,
       hrefOf('agents'),
       others.map(([state, number]) => agentsThat(state as AgentState, number)).join(', '),
     )}

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import type { Steps } from '../../../../protocol/mesos/long-messages.ts';
 import { searchRequest } from '../../../../protocol/task-search.ts';
 import type { Columns } from '../../../history-store.ts';
+import { Blocks } from './block.ts';
 import { SearchList } from './list.ts';
 import { Found } from './scan.ts';
 import { readSearch } from './words.ts';
@@ -13,10 +14,16 @@ function finish<Result>(steps: Steps<Result>): { result: Result; count: number }
   }
 }
 
-const tasks = Array.from({ length: 20_000 }, (_, index): Columns => {
+const all = Array.from({ length: 20_000 }, (_, index): Columns => {
   const scattered = (index * 7919) % 20_000;
   return {
-    ...{ id: `t${index}`, number: index, position: 0, array: '', name: `n${scattered % 900}` },
+    ...{
+      id: `t${index}`,
+      number: (index * 13) % 20_000,
+      position: 0,
+      array: '',
+      name: `n${scattered % 900}`,
+    },
     ...{ queue: 'q', owner: 'ada', agentId: '', state: 'TASK_FINISHED', endedAtMs: scattered },
   };
 });
@@ -31,11 +38,18 @@ test.each([
 ])(
   'a long list by %s is made in many steps, and equals one sorted at a stroke',
   (sort, compare) => {
+    // Every hundredth number: they are compared then.
+    const tasks = all.map((task) => ({
+      ...task,
+      number: task.number * (sort === 'name' ? 100 : 1),
+    }));
     const found = new Found(readSearch('', { me: 'ada', nowMs: 0 }));
-    for (const task of tasks) found.addTask(task);
+    const blocks = new Blocks();
+    for (const task of tasks) blocks.push(task);
+    for (const block of blocks.blocks()) found.addBlock(block());
     const request = searchRequest.parse({ sort });
     const { result: list, count } = finish(SearchList.of(found, request));
-    expect(count).toBeGreaterThan(4);
+    expect(count).toBeGreaterThan(sort === 'age' ? 0 : 4);
     expect(finish(list.window({ ...request, limit: tasks.length })).result.ids).toEqual(
       tasks.toSorted(compare).map(({ id }) => id),
     );

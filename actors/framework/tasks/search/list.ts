@@ -1,18 +1,17 @@
 /** What a search has found, in an order that stays: who scrolls through it meets each line once, and costs no search. */
 import type { Steps } from '../../../../protocol/mesos/long-messages.ts';
-import { groupOfState, stateGroups } from '../../../../protocol/task-groups.ts';
 import type { SearchReply, SearchRequest, SearchSort } from '../../../../protocol/task-search.ts';
-import { taskStates } from '../../../../protocol/task-states.ts';
 import type { Columns } from '../../../history-store.ts';
+import { type Print, rankOf } from './print.ts';
 import { type Found, inSteps } from './scan.ts';
 
 type Order = Pick<SearchRequest, 'sort' | 'reverse'>;
 
 const SORTED_A_STEP = 2048;
+/** Up to these, lines are put in order by their numbers at one stroke. */
+const RANGE_MAX = 500_000;
+const NUMBERS_A_LINE_MAX = 16;
 
-const ranks = new Map(taskStates.map((state) => [state, stateGroups.indexOf(groupOfState[state])]));
-const rankOf = ({ state }: Columns) => ranks.get(state)!;
-const newest = (a: Columns, b: Columns) => b.number - a.number;
 /** The least comes first. */
 const keys: Readonly<Record<Exclude<SearchSort, 'age'>, (line: Columns) => string | number>> = {
   name: ({ name }) => name.toLowerCase(),
@@ -25,25 +24,25 @@ const keys: Readonly<Record<Exclude<SearchSort, 'age'>, (line: Columns) => strin
 export class SearchList {
   /** Lines and elements: what it costs in memory. */
   readonly size: number;
-  private readonly ids: readonly string[];
+  private readonly lines: readonly Columns[];
   private readonly arrays = new Map<string, { readonly line: number; elements: Columns[] }>();
   private readonly sortedArrays = new Set<string>();
   private readonly order: Order;
   private readonly print: Print;
 
   static *of(found: Found, order: Order): Steps<SearchList> {
-    const lines = yield* sortedBy(order.sort, found.lines);
+    const lines = yield* sortedBy(order.sort, found);
     if (order.reverse) lines.reverse();
     return new SearchList(lines, found, order);
   }
 
   private constructor(lines: readonly Columns[], found: Found, order: Order) {
     this.order = order;
-    this.ids = lines.map(({ id }) => id);
-    this.print = printOf(found, order);
+    this.lines = lines;
+    this.print = found.print;
     this.size = lines.length;
     if (found.elements.size > 0)
-      for (const [line, id] of this.ids.entries()) {
+      for (const [line, { id }] of lines.entries()) {
         const elements = found.elements.get(id)?.elements;
         if (elements === undefined) continue;
         this.arrays.set(id, { line, elements });
@@ -53,9 +52,9 @@ export class SearchList {
 
   /** How a list of what is found now would differ; undefined where it would not. */
   changeTo(found: Found): SearchReply['changed'] {
-    const { sum, newest } = this.print;
-    if (printOf(found, this.order).sum === sum) return undefined;
-    return { newLines: found.lines.reduce((count, line) => count + +(line.number > newest), 0) };
+    const { print, order } = this;
+    if (found.print.sumFor(order.sort) === print.sumFor(order.sort)) return undefined;
+    return { newLines: found.numbers.reduce((count, one) => count + +(one > print.newest), 0) };
   }
 
   elementCount(arrayId: string): number {
@@ -83,41 +82,18 @@ export class SearchList {
           (a, b) => rankOf(a) - rankOf(b) || a.position - b.position,
         );
       this.sortedArrays.add(id);
-      append(array.line + 1 - from, (at) => this.ids[from + at]!);
+      append(array.line + 1 - from, (at) => this.lines[from + at]!.id);
       append(array.elements.length, (at) => array.elements[at]!.id);
       from = array.line + 1;
     }
-    append(this.ids.length - from, (at) => this.ids[from + at]!);
+    append(this.lines.length - from, (at) => this.lines[from + at]!.id);
     return { ids, lineCount };
   }
 }
 
-interface Print {
-  /** Differs where other lines are found, or where what they are sorted by has changed. */
-  readonly sum: number;
-  readonly newest: number;
-}
-
-function printOf({ lines, elements }: Found, { sort }: Order): Print {
-  const isByState = sort === 'state' || sort === 'ended';
-  let sum = 0;
-  let newest = 0;
-  const add = (value: number) => {
-    const mixed = Math.imul(value, 0x9e3779b1);
-    sum = (sum + Math.imul(mixed ^ (mixed >>> 15), 0x85ebca6b)) | 0;
-  };
-  for (const line of lines) {
-    add(line.number * 8 + (isByState ? rankOf(line) : 0));
-    newest = Math.max(newest, line.number);
-  }
-  for (const ofArray of elements.values())
-    for (const { number, position } of ofArray.elements) add(-1 - number * 1021 - position);
-  return { sum, newest };
-}
-
 /** The newest first among equals. */
-function* sortedBy(sort: SearchSort, lines: readonly Columns[]): Steps<Columns[]> {
-  const byAge = yield* sorted(lines, newest);
+function* sortedBy(sort: SearchSort, found: Found): Steps<Columns[]> {
+  const byAge = yield* newestFirst(found);
   if (sort === 'age') return byAge;
   // Most lines share their key with many others.
   const groups = new Map<string | number, Columns[]>();
@@ -131,6 +107,23 @@ function* sortedBy(sort: SearchSort, lines: readonly Columns[]): Steps<Columns[]
     for (const line of groups.get(key)!) byKey.push(line);
   });
   return byKey;
+}
+
+/** Each line has a number of its own. Where few numbers are left out, that is its place, and nothing is compared. */
+function* newestFirst({ lines, numbers, print }: Found): Steps<Columns[]> {
+  const range =
+    print.newest - numbers.reduce((least, one) => Math.min(least, one), print.newest) + 1;
+  if (range <= Math.min(RANGE_MAX, NUMBERS_A_LINE_MAX * lines.length)) {
+    const places = new Int32Array(range).fill(-1);
+    for (let place = 0; place < numbers.length; place++)
+      places[print.newest - numbers[place]!] = place;
+    yield;
+    const inOrder: Columns[] = [];
+    for (let at = 0; at < range; at++) if (places[at]! >= 0) inOrder.push(lines[places[at]!]!);
+    if (inOrder.length === lines.length) return inOrder;
+  }
+  const places = yield* sorted([...numbers.keys()], (a, b) => numbers[b]! - numbers[a]!);
+  return places.map((place) => lines[place]!);
 }
 
 /** Short runs are sorted at one stroke each, and then merged. */

@@ -9,6 +9,7 @@ import type { Columns } from '../../../history-store.ts';
 import type { TaskBook } from '../book.ts';
 import { columnsOf } from '../filter.ts';
 import type { Task } from '../task.ts';
+import { Blocks } from './block.ts';
 
 const READ_AT_ONCE = 2000;
 /** The history forgets and fetches without telling: where its count differs, it is read anew so often. */
@@ -18,7 +19,7 @@ const READS_A_SEARCH = 3;
 
 export interface Past {
   /** With elements, without arrays. Only grows. */
-  readonly tasks: readonly Columns[];
+  readonly tasks: Blocks;
   readonly arrays: readonly Columns[];
 }
 
@@ -52,6 +53,10 @@ export class PastColumns {
     return this.whole;
   }
 
+  isNewest(past: Past): boolean {
+    return past === this.whole;
+  }
+
   forget(): void {
     this.whole = undefined;
     this.next = undefined;
@@ -68,7 +73,7 @@ export class PastColumns {
 }
 
 class Reading implements Past {
-  readonly tasks: Columns[] = [];
+  readonly tasks = new Blocks();
   readonly arrays: Columns[] = [];
   private readonly book: TaskBook;
   /** Until all is read: those that have left the book meanwhile, and may yet be read too. */

@@ -4,10 +4,12 @@ import { groupOfState, type StateGroup } from '../../../../protocol/task-groups.
 import { isFinal, type TaskState } from '../../../../protocol/task-states.ts';
 import type { Columns } from '../../../history-store.ts';
 import { toBeMade } from '../arrays.ts';
-import type { TaskBook } from '../book.ts';
 import { columnsOf } from '../filter.ts';
 import type { Task } from '../task.ts';
+import { type Block, Blocks, type Kind } from './block.ts';
 import type { Past } from './past.ts';
+import type { Present } from './present.ts';
+import { Print, rankOf } from './print.ts';
 import type { Search } from './words.ts';
 
 const TASKS_A_STEP = 2000;
@@ -25,6 +27,9 @@ export interface FoundElements {
 export class Found {
   /** Tasks, and arrays that have found elements, in no order. */
   readonly lines: Columns[] = [];
+  /** Of `lines`: to look into each of them would take long. */
+  readonly numbers: number[] = [];
+  readonly print = new Print();
   /** By the id of their array. */
   readonly elements = new Map<string, FoundElements>();
   readonly counts = { failed: 0, running: 0, waiting: 0, killed: 0, finished: 0 };
@@ -37,25 +42,32 @@ export class Found {
     this.search = search;
   }
 
-  addTask(task: Columns): void {
-    if (!this.search.holdsFor(task)) return;
-    const isFound = this.countAs(task.state, 1, task);
-    if (task.array === '') {
-      if (isFound) this.lines.push(task);
-      return;
+  /** Of tasks and elements. */
+  addBlock(block: Block): void {
+    const { rows, kinds, kindOf, numbers, positions } = block;
+    const marks = this.search.marksIn(block);
+    const counts = new Uint32Array(kinds.length);
+    for (let row = 0; row < marks.length; row++) counts[kindOf[row]!]! += marks[row]!;
+    const isFound = kinds.map((kind, at) => counts[at]! > 0 && this.addKind(kind, counts[at]!));
+    const ranks = kinds.map(rankOf);
+    const elements = kinds.map(({ array }) => this.elements.get(array)?.elements);
+    for (let row = 0; row < marks.length; row++) {
+      const at = kindOf[row]!;
+      if (marks[row] === 0 || !isFound[at]) continue;
+      if (elements[at] === undefined) this.addLine(rows[row]!, numbers[row]!, ranks[at]!);
+      else {
+        elements[at].push(rows[row]!);
+        this.print.addElement(numbers[row]!, positions[row]!);
+      }
     }
-    const ofArray = this.elementsOf(task.array);
-    ofArray.groups.add(groupOfState[task.state]);
-    if (isFound) ofArray.elements.push(task);
-    else if (task.state !== 'TASK_FINISHED') ofArray.hasAllUnfinished = false;
   }
 
-  /** After all tasks. */
-  addArray(array: Columns, live?: Task): void {
+  /** After all tasks. `isMeant`: the words hold for the array itself. */
+  addArray(array: Columns, isMeant: boolean, live: Task | undefined): void {
     const { id, state } = array;
     const ofArray = this.elementsOf(id);
     let isFound = ofArray.elements.length > 0;
-    if (this.search.holdsFor(array)) {
+    if (isMeant) {
       const rest = live === undefined || isFinal(state) ? 0 : toBeMade(live.array!);
       if (rest > 0 && this.countAs(live!.chart.isActive ? 'TASK_QUEUED' : state, rest, array)) {
         ofArray.toBeMade = rest;
@@ -69,10 +81,26 @@ export class Found {
       )
         isFound = true;
     } else ofArray.hasAllUnfinished = false;
-    if (isFound) this.lines.push(array);
+    if (isFound) this.addLine(array, array.number, rankOf(array));
   }
 
-  private countAs(state: TaskState, count: number, { queue }: Columns): boolean {
+  /** Of so many for which the words hold; says whether their state is wanted too. */
+  private addKind(kind: Kind, count: number): boolean {
+    const isFound = this.countAs(kind.state, count, kind);
+    if (kind.array === '') return isFound;
+    const ofArray = this.elementsOf(kind.array);
+    ofArray.groups.add(groupOfState[kind.state]);
+    if (!isFound && kind.state !== 'TASK_FINISHED') ofArray.hasAllUnfinished = false;
+    return isFound;
+  }
+
+  private addLine(line: Columns, number: number, rank: number): void {
+    this.lines.push(line);
+    this.numbers.push(number);
+    this.print.addLine(number, rank);
+  }
+
+  private countAs(state: TaskState, count: number, { queue }: Kind): boolean {
     if (groupOfState[state] === 'waiting')
       this.waiting.set(queue, (this.waiting.get(queue) ?? 0) + count);
     this.counts[groupOfState[state]] += count;
@@ -94,18 +122,23 @@ export class Found {
 }
 
 /** Which tasks there are is taken at the first step, so that one that moves into the history meanwhile counts once. */
-export function* scan(book: TaskBook, past: Past, search: Search): Steps<Found> {
-  const present = [...book.all()];
+export function* scan(present: Present, past: Past, search: Search): Steps<Found> {
   const pastArrays = [...past.arrays];
   const found = new Found(search);
-  const arrays: Task[] = [];
-  yield* inSteps(past.tasks, (task) => found.addTask(task));
-  yield* inSteps(present, (task) => {
-    if (task.array === undefined) found.addTask(columnsOf(task));
-    else arrays.push(task);
-  });
-  yield* inSteps(pastArrays, (array) => found.addArray(array));
-  yield* inSteps(arrays, (array) => found.addArray(columnsOf(array), array));
+  for (const block of [...past.tasks.blocks(), ...present.blocks]) {
+    found.addBlock(block());
+    yield;
+  }
+  const arrays = new Blocks();
+  yield* inSteps(pastArrays, (array) => arrays.push(array));
+  yield* inSteps(present.arrays, (array) => arrays.push(columnsOf(array)));
+  let at = -pastArrays.length;
+  for (const made of arrays.blocks()) {
+    const block = made();
+    for (const [row, mark] of search.marksIn(block).entries())
+      found.addArray(block.rows[row]!, mark === 1, present.arrays[at++]);
+    yield;
+  }
   return found;
 }
 

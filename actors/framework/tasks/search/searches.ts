@@ -13,6 +13,7 @@ import { freshId } from '../identity.ts';
 import { Lines } from './lines.ts';
 import { SearchList } from './list.ts';
 import { PastColumns } from './past.ts';
+import { PresentColumns } from './present.ts';
 import { type Found, scan } from './scan.ts';
 import { readSearch, type Search } from './words.ts';
 
@@ -34,6 +35,7 @@ interface KeptList {
 
 export class Searches {
   private readonly past: PastColumns;
+  private readonly present: PresentColumns;
   private readonly parts: Omit<ExplainParts, 'asker'> & { readonly random: Random };
   private readonly work: SlicedWork;
   /** By id; the one that was used last is last. */
@@ -45,6 +47,7 @@ export class Searches {
   constructor(parts: Searches['parts']) {
     this.parts = parts;
     this.past = new PastColumns(parts.book, parts.clock);
+    this.present = new PresentColumns(parts.book);
     this.work = new SlicedWork(parts.clock);
   }
 
@@ -93,11 +96,17 @@ export class Searches {
     this.release = this.parts.clock.after(KEPT_MS, () => {
       this.lists.clear();
       this.past.forget();
+      this.present.forget();
     });
   }
 
   private *scan(search: Search): Steps<Found> {
-    return yield* scan(this.parts.book, yield* this.past.read(), search);
+    for (;;) {
+      const past = yield* this.past.read();
+      const present = yield* this.present.read();
+      // What leaves the book is added to the newest reading only.
+      if (this.past.isNewest(past)) return yield* scan(present, past, search);
+    }
   }
 
   private *replyTo(request: SearchRequest, search: Search, asker: Asker): Steps<SearchReply> {

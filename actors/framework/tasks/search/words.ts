@@ -5,9 +5,10 @@ import { limits } from '../../../../protocol/limits.ts';
 import { roleNamed } from '../../../../protocol/role-names.ts';
 import { stateGroups, statesCalled } from '../../../../protocol/task-groups.ts';
 import { type TaskState, taskStates } from '../../../../protocol/task-states.ts';
-import type { Columns } from '../../../history-store.ts';
+import type { Block, Kind } from './block.ts';
 
-type Test = (task: Columns) => boolean;
+/** For each row: 1 where it holds. */
+type Test = (block: Block) => Uint8Array;
 
 /** Whom `owner:me` means, and from when `since:` counts back (ms since 1970). */
 export interface Viewpoint {
@@ -19,7 +20,7 @@ export interface Search {
   readonly words: readonly string[];
   /** Undefined without `state:`. Apart from the rest, since tasks of the other states are counted too. */
   readonly states: ReadonlySet<TaskState> | undefined;
-  readonly holdsFor: Test;
+  readonly marksIn: Test;
 }
 
 const UNITS_MS: Readonly<Record<string, number>> = {
@@ -36,14 +37,14 @@ const keys = new Map<string, (values: readonly string[], viewpoint: Viewpoint) =
     'role',
     (values) => {
       const roles = values.map((value) => roleNamed(value.replace(/\/$/, '')));
-      return ({ queue }) => roles.some((role) => isInRole(queue, role));
+      return ofKind(({ queue }) => roles.some((role) => isInRole(queue, role)));
     },
   ],
   [
     'owner',
     (values, { me }) => {
       const owners = new Set(values.map((value) => (value === 'me' ? me : value)));
-      return ({ owner }) => owners.has(owner);
+      return ofKind(({ owner }) => owners.has(owner));
     },
   ],
   [
@@ -51,24 +52,29 @@ const keys = new Map<string, (values: readonly string[], viewpoint: Viewpoint) =
     (values) => {
       const verdicts = new Map<string, boolean>();
       const isMeant = (id: string) => values.includes(id) || values.includes(agentNameOf(id));
-      return ({ agentId }) => {
+      return ofKind(({ agentId }) => {
         if (!verdicts.has(agentId)) verdicts.set(agentId, isMeant(agentId));
         return verdicts.get(agentId)!;
-      };
+      });
     },
   ],
   [
     'since',
     (values, { nowMs }) => {
       const sinceMs = Math.min(...values.map((value) => momentOf(value, nowMs)));
-      return ({ endedAtMs }) => endedAtMs >= sinceMs;
+      return ({ endedAtMs }) => {
+        const marks = new Uint8Array(endedAtMs.length);
+        for (let row = 0; row < marks.length; row++) marks[row] = +(endedAtMs[row]! >= sinceMs);
+        return marks;
+      };
     },
   ],
   [
     'id',
     (values) => {
       const ids = new Set(values);
-      return ({ id, array }) => ids.has(id) || ids.has(array);
+      return ({ rows }) =>
+        Uint8Array.from(rows, ({ id, array }) => +(ids.has(id) || ids.has(array)));
     },
   ],
 ]);
@@ -94,7 +100,7 @@ export function readSearch(text: string, viewpoint: Viewpoint): Search {
     if (testOf !== undefined) tests.push(testOf(values, viewpoint));
     else states = new Set(values.flatMap(statesOf).filter((state) => states?.has(state) ?? true));
   }
-  return { words, states, holdsFor: (task) => tests.every((test) => test(task)) };
+  return { words, states, marksIn: allOf(tests) };
 }
 
 /** None is refused, not ignored: `owner:$UNSET` in a script must not mean everybody. */
@@ -126,13 +132,41 @@ function isInRole(queue: string, role: string): boolean {
 
 /** A part of an id does not count: its random digits would find strangers. `*` stands for any characters. */
 function textTest(word: string): Test {
-  const pieces = word.toLowerCase().split(/\*+/);
+  const pieces = word
+    .toLowerCase()
+    .split('*')
+    .filter((piece) => piece !== '');
   const number = /^\d+$/.test(word) ? Number(word) : undefined;
-  return (task) =>
-    task.number === number ||
-    hasInOrder(task.name.toLowerCase(), pieces) ||
-    task.id === word ||
-    task.array === word;
+  const isOfArray = ofKind(({ array }) => array === word);
+  return (block) => {
+    const [marks, { numbers, names, ids }] = [isOfArray(block), block];
+    if (number !== undefined)
+      for (let row = 0; row < marks.length; row++) marks[row]! |= +(numbers[row] === number);
+    for (const row of names.rowsWith(pieces[0] ?? ''))
+      if (pieces.length < 2 || hasInOrder(names.at(row), pieces)) marks[row] = 1;
+    for (const row of ids.rowsWith(word)) if (ids.at(row) === word) marks[row] = 1;
+    return marks;
+  };
+}
+
+function ofKind(holds: (kind: Kind) => boolean): Test {
+  return ({ kinds, kindOf }) => {
+    const verdicts = Uint8Array.from(kinds, (kind) => +holds(kind));
+    const marks = new Uint8Array(kindOf.length);
+    for (let row = 0; row < marks.length; row++) marks[row] = verdicts[kindOf[row]!]!;
+    return marks;
+  };
+}
+
+function allOf(tests: readonly Test[]): Test {
+  return (block) => {
+    const marks = new Uint8Array(block.rows.length).fill(1);
+    for (const test of tests) {
+      const more = test(block);
+      for (let row = 0; row < marks.length; row++) marks[row]! &= more[row]!;
+    }
+    return marks;
+  };
 }
 
 function hasInOrder(name: string, pieces: readonly string[]): boolean {

@@ -1,0 +1,126 @@
+/**
+ * Tasks as a search goes through them: column by column, each in one piece of memory. To look into a hundred thousand
+ * objects that lie all over the heap takes ten times as long.
+ */
+import type { Columns } from '../../../history-store.ts';
+
+const ROWS_A_BLOCK = 1024;
+
+/** What many tasks have in common: it is judged once for all of them. */
+export type Kind = Pick<Columns, 'state' | 'queue' | 'owner' | 'agentId' | 'array'>;
+
+/** Never changes, so a search that has it sees one moment. */
+export class Block {
+  readonly rows: readonly Columns[];
+  readonly kinds: Kind[] = [];
+  /** For each row: its place in `kinds`. */
+  readonly kindOf: Uint16Array;
+  readonly numbers: Float64Array;
+  readonly positions: Uint32Array;
+  readonly endedAtMs: Float64Array;
+  private texts: { readonly names: Texts; readonly ids: Texts } | undefined;
+
+  constructor(rows: readonly Columns[]) {
+    this.rows = rows;
+    this.kindOf = new Uint16Array(rows.length);
+    this.numbers = new Float64Array(rows.length);
+    this.positions = new Uint32Array(rows.length);
+    this.endedAtMs = new Float64Array(rows.length);
+    const places = new Map<string, number>();
+    rows.forEach((task, row) => {
+      const key = `${task.state} ${task.owner} ${task.agentId} ${task.array} ${task.queue}`;
+      const place = places.get(key) ?? this.kinds.push(task) - 1;
+      places.set(key, place);
+      this.kindOf[row] = place;
+      this.numbers[row] = task.number;
+      this.positions[row] = task.position;
+      this.endedAtMs[row] = task.endedAtMs;
+    });
+  }
+
+  /** In small letters. */
+  get names(): Texts {
+    return this.withTexts().names;
+  }
+
+  get ids(): Texts {
+    return this.withTexts().ids;
+  }
+
+  private withTexts() {
+    this.texts ??= {
+      names: new Texts(this.rows.map(({ name }) => name.toLowerCase())),
+      ids: new Texts(this.rows.map(({ id }) => id)),
+    };
+    return this.texts;
+  }
+}
+
+/** One text for each row, all in one string. */
+export class Texts {
+  private readonly joined: string;
+  /** Of each, and of what would come behind the last. */
+  private readonly starts: Uint32Array;
+
+  constructor(texts: readonly string[]) {
+    this.joined = texts.join('\n');
+    this.starts = new Uint32Array(texts.length + 1);
+    texts.forEach((text, row) => {
+      this.starts[row + 1] = this.starts[row]! + text.length + 1;
+    });
+  }
+
+  at(row: number): string {
+    return this.joined.slice(this.starts[row], this.starts[row + 1]! - 1);
+  }
+
+  /** `piece` has no line break. */
+  rowsWith(piece: string): number[] {
+    const { joined, starts } = this;
+    const rows: number[] = [];
+    for (let row = 0; row < starts.length - 1; row++) {
+      const at = joined.indexOf(piece, starts[row]);
+      if (at < 0) break;
+      while (starts[row + 1]! <= at) row++;
+      rows.push(row);
+    }
+    return rows;
+  }
+}
+
+/** Rows that come, change and go. Only a block in which something has changed is made anew. */
+export class Blocks {
+  private readonly rows: (Columns | undefined)[] = [];
+  private readonly made: ((() => Block) | undefined)[] = [];
+
+  /** With the places of those that have gone. */
+  get length(): number {
+    return this.rows.length;
+  }
+
+  push(task: Columns): void {
+    this.set(this.length, task);
+  }
+
+  set(place: number, task: Columns | undefined): void {
+    this.rows[place] = task;
+    this.made[Math.floor(place / ROWS_A_BLOCK)] = undefined;
+  }
+
+  /** Of the rows as they are now; each is made when it is first asked for, which takes a step's time. */
+  blocks(): readonly (() => Block)[] {
+    return Array.from(this.made, (made, at) => {
+      this.made[at] = made ?? this.later(at * ROWS_A_BLOCK);
+      return this.made[at];
+    });
+  }
+
+  private later(from: number): () => Block {
+    const rows = this.rows.slice(from, from + ROWS_A_BLOCK).filter((task) => task !== undefined);
+    let block: Block | undefined;
+    return () => {
+      block ??= new Block(rows);
+      return block;
+    };
+  }
+}

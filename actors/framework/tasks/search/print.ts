@@ -1,0 +1,40 @@
+/** Tells in one number whether two searches have found the same. */
+import { groupOfState, stateGroups } from '../../../../protocol/task-groups.ts';
+import type { SearchSort } from '../../../../protocol/task-search.ts';
+import { type TaskState, taskStates } from '../../../../protocol/task-states.ts';
+
+const ranks = new Map(taskStates.map((state) => [state, stateGroups.indexOf(groupOfState[state])]));
+
+/** What needs a look first has the least. */
+export const rankOf = ({ state }: { readonly state: TaskState }) => ranks.get(state)!;
+
+export class Print {
+  /** The greatest number of a line. */
+  newest = 0;
+  private sum = 0;
+  private sumWithStates = 0;
+
+  addLine(number: number, rank: number): void {
+    this.add(number * 8, rank);
+    this.newest = Math.max(this.newest, number);
+  }
+
+  addElement(number: number, position: number): void {
+    this.add(-1 - number * 1021 - position, 0);
+  }
+
+  /** Differs where other lines are found, or where what they are sorted by has changed. */
+  sumFor(sort: SearchSort): number {
+    return sort === 'state' || sort === 'ended' ? this.sumWithStates : this.sum;
+  }
+
+  private add(value: number, rank: number): void {
+    this.sum = (this.sum + mixed(value)) | 0;
+    this.sumWithStates = (this.sumWithStates + mixed(value + rank)) | 0;
+  }
+}
+
+function mixed(value: number): number {
+  const once = Math.imul(value, 0x9e3779b1);
+  return Math.imul(once ^ (once >>> 15), 0x85ebca6b);
+}
