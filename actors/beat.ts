@@ -6,6 +6,8 @@ import type { Clock } from './actor.ts';
 
 /** Every longer period is a multiple of it. */
 export const BEAT_MS = 500;
+/** The beat of those who can afford it: where all can, the quorum wakes half as often. */
+export const SLOW_BEAT_MS = 2 * BEAT_MS;
 
 /** A timer may fire a moment before its beat: that one is not waited for again. */
 const EARLY_MS = 10;

@@ -201,6 +201,8 @@ export interface BundledFramework {
   warnings(): readonly string[];
   /** The id of one that names this volume of its owner and has not ended. */
   taskWithVolume(name: string, owner: string): string | undefined;
+  /** Some task waits or runs. */
+  hasLiveTasks(): boolean;
   countByState(): Readonly<Record<TaskState, number>>;
   end(): void;
 }

@@ -39,15 +39,42 @@ export interface HardOptions extends ConnectionOptions {
 
 class HardClosingSocket extends NodeTransport {
   private givenUp = false;
+  /** The package's reader, while it waits for bytes. */
+  private reader: ((read: IteratorResult<Uint8Array>) => void) | undefined;
 
   override async connect(
     server: { hostname: string; port: number; tlsName: string },
     options: ConnectionOptions & Partial<HardOptions>,
   ): Promise<void> {
     await super.connect(server, options);
-    if (this.givenUp) this.socket?.destroy();
-    // The package has one factory for a process: a program's own connections come here too when they dial again.
-    else if (options.heard !== undefined) this.socket?.on('data', options.heard);
+    if (this.givenUp) {
+      this.socket?.destroy();
+      return;
+    }
+    // After the package's own handler, which has put them into `yields`.
+    this.socket?.on('data', () => {
+      // The package has one factory for a process: a program's own connections come here too when they dial again.
+      options.heard?.();
+      this.handOn();
+    });
+  }
+
+  /** One promise for each read. The package's own makes several, in generators that stand in for `async`. */
+  override iterate(): AsyncIterableIterator<Uint8Array> {
+    const reads: AsyncIterableIterator<Uint8Array> = {
+      next: () =>
+        new Promise((resolve) => {
+          this.reader = resolve;
+          this.handOn();
+        }),
+      [Symbol.asyncIterator]: () => reads,
+    };
+    return reads;
+  }
+
+  /** Without the package's promise, which nobody reads: a write that fails closes the socket. */
+  override send(frame: Uint8Array): void {
+    if (!this.isClosed) this.socket?.write(frame);
   }
 
   /** Called with an error when a dial failed. */
@@ -70,6 +97,13 @@ class HardClosingSocket extends NodeTransport {
   override disconnect(): void {
     this.socket?.destroy();
     super.disconnect();
+  }
+
+  private handOn(): void {
+    const { reader } = this;
+    if (reader === undefined || this.yields.length === 0) return;
+    this.reader = undefined;
+    reader({ done: false, value: this.yields.shift()! });
   }
 }
 

@@ -105,8 +105,8 @@ test.each([1, 2, 3])('an idle cluster says little and seldom wakes, seed %i', (s
   const messages = vi.spyOn(cluster.world.server, 'arrived');
   timers = 0;
   cluster.run(60_000);
-  expect(messages.mock.calls.length / 60).toBeLessThan(40);
-  expect(timers / 60).toBeLessThan(15);
+  expect(messages.mock.calls.length / 60).toBeLessThan(22);
+  expect(timers / 60).toBeLessThan(10);
 });
 
 describe('in a lull', () => {
@@ -127,7 +127,7 @@ describe('in a lull', () => {
     const killedMs = cluster.world.nowMs;
     cluster.until('the other one leads', () => leading() !== undefined);
     runTask();
-    expect(cluster.world.nowMs - killedMs).toBeLessThan(2400);
+    expect(cluster.world.nowMs - killedMs).toBeLessThan(2800);
   });
 
   test.each(['process', 'machine'] as const)(

@@ -22,6 +22,9 @@ export interface HousekeepingParts {
   readonly intervalMs: number;
 }
 
+/** An agent without attempts looks only each so many times. */
+const IDLE_EVERY = 5;
+
 export class Housekeeping {
   /** By all attempts, at the last look. */
   used = { cpus: 0, memMiB: 0 };
@@ -30,6 +33,7 @@ export class Housekeeping {
   private readonly diskLimits: DiskLimits;
   private timer: Timer | undefined;
   private usedLately = false;
+  private idleLooks = 0;
 
   constructor(parts: HousekeepingParts) {
     const { clock, processes, attempts } = parts;
@@ -42,6 +46,9 @@ export class Housekeeping {
     const { clock, intervalMs } = this.parts;
     this.timer = clock.after(untilBeatMs(clock, intervalMs), () => {
       this.start();
+      this.idleLooks = this.parts.attempts.size > 0 || this.usedLately ? 0 : this.idleLooks + 1;
+      // The first few clear up behind the last attempt.
+      if (this.idleLooks > IDLE_EVERY && this.idleLooks % IDLE_EVERY > 0) return;
       this.clearUp();
       this.lookAtUse();
     });

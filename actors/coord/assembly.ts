@@ -207,7 +207,10 @@ export function assemble(assembling: Assembling): Parts {
       ...{ member, log: logger, format: DIGEST_FORMAT },
       members: () => tree().configuration.members.map(({ id }) => id),
     }),
-    expiry: new SessionExpiry(timing.housekeepingMs * 2 + timing.electionTimeoutMs),
+    expiry: new SessionExpiry(
+      timing.housekeepingMs * 2 + timing.electionTimeoutMs,
+      timing.housekeepingMs + 2 * timing.heartbeatMs,
+    ),
     memberSession,
     membership,
     ...{ leaderWatch, tempo, pings },

@@ -122,6 +122,7 @@ export class CoordActor implements Actor {
         isSettled: (nowMs) =>
           this.leaving === undefined &&
           this.housekeeping!.isSettled(nowMs, this.isCurrent(this.parts!)),
+        rests: (forMs) => this.parts!.expiry.rests(forMs),
         woken: () => this.parts!.pings.answer(),
       },
     });
@@ -464,7 +465,7 @@ export class CoordActor implements Actor {
         if (parts.log.identity.clusterId === '') parts.log.learnCluster(message.clusterId);
         return;
       case 'announced':
-        parts.membership.heard(message);
+        parts.membership.heard(message, parts.tempo.restMs);
         return;
       case 'reconfigAsked':
         parts.membership.receiveAsked(message);
@@ -531,6 +532,7 @@ export class CoordActor implements Actor {
     parts.leaderWatch.look(parts.paxos.status(), parts.tempo.attentiveMs);
     parts.succession.tick(nowMs);
     parts.membership.tick(nowMs);
+    if (parts.paxos.status().role === 'leading') this.housekeeping!.expireSessions(nowMs);
   }
 
   /** Everything decided that this member has heard of is applied. */

@@ -33,7 +33,7 @@ function world(count: number, timeoutMs: (index: number) => number = () => 2000)
       }
     },
   };
-  const expiry = new SessionExpiry(1000);
+  const expiry = new SessionExpiry(1000, 0);
   expiry.begin(0);
   /** Ids that became due, with the time, looked for every 200 ms. */
   const run = (fromMs: number, toMs: number, each: (nowMs: number) => void = () => undefined) => {

@@ -11,7 +11,8 @@ import type { SessionView, ZnodeState } from './znodes/contract.ts';
 
 /** A close that was proposed and has not been seen applied is proposed again after this long. */
 const PROPOSE_AGAIN_MS = 5000;
-const BUCKET_MS = 100;
+/** As long as a tick: whoever waits for the end of a session, as the next master does, waits no longer than he must. */
+const BUCKET_MS = 25;
 
 export type KnownSessions = Pick<ZnodeState, 'session' | 'sessions'>;
 
@@ -30,10 +31,16 @@ export class SessionExpiry {
   /** The sessions of the state are not all watched yet. */
   private isNew = true;
   private readonly patienceMs: number;
+  private readonly graceMs: number;
 
-  /** A check that comes later than `patienceMs` after the last one shows that this process did not run. */
-  constructor(patienceMs: number) {
+  /**
+   * A check that comes later than `patienceMs` after the last one shows that this process did not run. `graceMs` is added
+   * to the timeout of clients that are not ours: they keep no margin, and may be answered for a report's interval longer
+   * than a majority's word covers (gateway/session-belief.ts).
+   */
+  constructor(patienceMs: number, graceMs: number) {
     this.patienceMs = patienceMs;
+    this.graceMs = graceMs;
   }
 
   get size(): number {
@@ -70,6 +77,11 @@ export class SessionExpiry {
     this.watched.delete(session);
   }
 
+  /** The next check is not expected before so long after the last. */
+  rests(forMs: number): void {
+    this.checkedMs += forMs;
+  }
+
   /** Those to be closed now, each once. */
   due(state: KnownSessions, nowMs: number): SessionView[] {
     if (nowMs - this.checkedMs > this.patienceMs) this.begin(nowMs);
@@ -100,15 +112,20 @@ export class SessionExpiry {
       for (const id of this.buckets.get(bucket) ?? []) {
         const [watched, session] = [this.watched.get(id), state.session(id)];
         if (watched === undefined || session === undefined || session.ofMember) continue;
-        if (watched.heardMs + session.timeoutMs <= atMs) return true;
+        if (this.endOf(watched, session) <= atMs) return true;
       }
     return false;
   }
 
+  private endOf({ heardMs }: Watched, { timeoutMs, clientNumbered }: SessionView): number {
+    return heardMs + timeoutMs + (clientNumbered ? 0 : this.graceMs);
+  }
+
   private isDue(watched: Watched, session: SessionView, nowMs: number): boolean {
-    const { id, incarnation, timeoutMs } = session;
-    if (nowMs - watched.heardMs <= timeoutMs) {
-      this.schedule(id, watched, watched.heardMs + timeoutMs);
+    const { id, incarnation } = session;
+    const endMs = this.endOf(watched, session);
+    if (nowMs <= endMs) {
+      this.schedule(id, watched, endMs);
       return false;
     }
     const { proposed } = watched;

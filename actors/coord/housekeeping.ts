@@ -81,18 +81,28 @@ export class Housekeeping {
 
   /** Whether nothing is left to do here before the next round of a lull. */
   isSettled(nowMs: number, isCurrent: boolean): boolean {
-    const { parts, tree, timing } = this.options;
+    const { parts, timing } = this.options;
     const status = parts.paxos.status();
     return (
       this.standing(status, isCurrent) === 'ready' &&
       status.storedUpTo >= status.acceptedUpTo &&
       parts.outbox.size + parts.inbox.size === 0 &&
       nowMs - parts.reports.unansweredSinceMs < timing.resendMs &&
-      !(status.role === 'leading' && parts.expiry.isAnyDueBy(tree(), nowMs + timing.lullMs))
+      !(status.role === 'leading' && this.isAnyOverdueSoon(nowMs))
     );
   }
 
-  private expireSessions(nowMs: number): void {
+  /** At the leader: a session, or a member that has missed a round. */
+  private isAnyOverdueSoon(nowMs: number): boolean {
+    const { parts, tree, timing } = this.options;
+    return (
+      parts.expiry.isAnyDueBy(tree(), nowMs + timing.lullMs) ||
+      parts.membership.isAnyQuietSince(nowMs - timing.lullMs - timing.resendMs)
+    );
+  }
+
+  /** At the leader. */
+  expireSessions(nowMs: number): void {
     const { parts, ports, tree } = this.options;
     for (const { id, incarnation } of parts.expiry.due(tree(), nowMs)) {
       ports.log.info('session expired', { session: id });

@@ -2,7 +2,7 @@
 import type { MemberId, Slot } from '../../protocol/ids.ts';
 import { limits } from '../../protocol/limits.ts';
 import type { Gss, Http, Ports, Storage, Tcp, Transport } from '../actor.ts';
-import { BEAT_MS } from '../beat.ts';
+import { BEAT_MS, SLOW_BEAT_MS } from '../beat.ts';
 import type { PlantedBugs } from '../planted.ts';
 import type { ProcessFacts } from './gateway/server-report.ts';
 import type { GatewaySettings } from './gateway/settings.ts';
@@ -67,6 +67,8 @@ export interface CoordTiming {
   readonly calmMs: number;
   /** The longest time between two heartbeats of a lull: a little more than between the pings of a master. */
   readonly lullMs: number;
+  /** The same while some client pings more often: its session is short, and a leader that is gone must be missed sooner. */
+  readonly shortLullMs: number;
   /** In a lull the leader waits this long for more reports of sessions, to confirm them in one round. */
   readonly gatherMs: number;
   /** Containers and nodes with a time to live that nobody needs any more are looked for this often. */
@@ -97,12 +99,13 @@ export const defaultTiming: CoordTiming = {
   resendMs: 200,
   housekeepingMs: 200,
   calmMs: 1000,
-  lullMs: BEAT_MS + 20,
+  lullMs: SLOW_BEAT_MS + 20,
+  shortLullMs: BEAT_MS + 20,
   gatherMs: 10,
   containerCheckIntervalMs: 10_000,
   containerUnusedMs: undefined,
   contactPatienceMs: 300,
-  withdrawAfterMs: 1500,
+  withdrawAfterMs: 1300,
   leavePatienceMs: 1000,
   snapshotPauseMs: 2,
   transferTimeoutMs: 1000,

@@ -25,7 +25,7 @@ test('a session is confirmed as of the time at which it was heard, once the lead
   reports.touch(one);
   clock.nowMs = 1150;
   const [report] = reports.take(first);
-  expect(report).toEqual({ id: 8, agoMs: 0, sessions: [one] });
+  expect(report).toEqual({ id: 8, agoMs: 150, sessions: [one] });
   reports.touch(one);
   expect(reports.confirmedMs(one)).toBe(undefined);
   clock.nowMs = 1300;

@@ -17,6 +17,8 @@ export interface SessionReport {
 interface Unanswered {
   readonly heard: ReadonlyMap<SessionId, number>;
   readonly takenMs: number;
+  /** Of the session that was heard last. */
+  readonly heardMs: number;
   sentMs: number;
   ballot: Ballot;
 }
@@ -89,7 +91,7 @@ export class SessionReports {
         one.sentMs = nowMs;
         reports.push({
           id,
-          agoMs: Math.floor(nowMs - one.takenMs),
+          agoMs: Math.floor(nowMs - one.heardMs),
           sessions: [...one.heard.keys()],
         });
       }
@@ -127,7 +129,8 @@ export class SessionReports {
   private keep(heard: ReadonlyMap<SessionId, number>, takenMs: number): void {
     this.nextId += 1;
     const sentMs = Number.NEGATIVE_INFINITY;
-    this.unanswered.set(this.nextId, { heard, takenMs, sentMs, ballot: NO_BALLOT });
+    const heardMs = heard.size === 0 ? takenMs : Math.max(...heard.values());
+    this.unanswered.set(this.nextId, { heard, takenMs, heardMs, sentMs, ballot: NO_BALLOT });
   }
 }
 

@@ -1,6 +1,6 @@
 /**
  * When a member ticks (decision 53). While anything is asked of the quorum: twice in a heartbeat. In a lull the leader
- * sends one round of heartbeats when sessions were reported, or else after `lullMs`, and says so; the others sleep until
+ * sends one round of heartbeats when sessions were reported, or else after a time that it names; the others sleep until
  * the next round is overdue. Whoever is asked for anything, or misses an answer, wakes all.
  *
  * For the core a lull is time in which its process stood still: a round of it counts as one heartbeat. Nothing that is
@@ -24,6 +24,8 @@ export interface TimedWork {
   housekeep(nowMs: number): void;
   /** Nothing is under way here, and nothing falls due in the next `lullMs`. */
   isSettled(nowMs: number): boolean;
+  /** At the leader: the next housekeeping may come so much later. */
+  rests(forMs: number): void;
   /** A lull is over. */
   woken(): void;
 }
@@ -45,6 +47,7 @@ interface Round {
   readonly ballot: Ballot;
   readonly isLeading: boolean;
   readonly beganMs: number;
+  readonly forMs: number;
   /** When the next one is due at the leader, or overdue at the others. */
   untilMs: number;
   /** The leader's own: no majority has answered it yet, and the others have not been told of the lull. */
@@ -64,6 +67,8 @@ export class Tempo {
   /** When a leader was last known, in attentive time. */
   private contactMs: number;
   private stirredMs: number;
+  /** At the leader: the last two moments at which sessions were reported, the later one first. */
+  private reportedMs: [number, number] = [Number.NEGATIVE_INFINITY, Number.NEGATIVE_INFINITY];
   /** Since the last tick: to read the clock for each request would cost. */
   private isStirred = false;
 
@@ -78,6 +83,11 @@ export class Tempo {
 
   get isLull(): boolean {
     return this.round !== undefined;
+  }
+
+  /** By how much the next housekeeping is later than outside of a lull. */
+  get restMs(): number {
+    return this.round === undefined ? 0 : this.round.forMs - this.options.timing.housekeepingMs;
   }
 
   /** How long no leader was known, of the attentive time. */
@@ -112,10 +122,12 @@ export class Tempo {
 
   /** At the leader: sessions wait for the next round. Clients of one machine ping at the same moments, and share it. */
   reported(): void {
-    const { round } = this;
-    if (round === undefined) return;
+    const { round, nowMs } = this;
     const { heartbeatMs, gatherMs } = this.options.timing;
-    const soonMs = Math.max(this.nowMs + gatherMs, round.beganMs + heartbeatMs);
+    const [lastMs] = this.reportedMs;
+    if (nowMs - lastMs > 2 * heartbeatMs) this.reportedMs = [nowMs, lastMs];
+    if (round === undefined) return;
+    const soonMs = Math.max(nowMs + gatherMs, round.beganMs + heartbeatMs);
     round.untilMs = Math.min(round.untilMs, soonMs);
   }
 
@@ -140,7 +152,7 @@ export class Tempo {
     if (mayRest && this.isCalm(nowMs, timing.calmMs / 2)) {
       const untilMs = nowMs + forMs + timing.heartbeatMs;
       this.round = {
-        ...{ ballot, isLeading: false, beganMs: nowMs, untilMs },
+        ...{ ballot, isLeading: false, beganMs: nowMs, forMs, untilMs },
         ...{ isUnconfirmed: false, isUntold: false },
       };
       this.housekeep(nowMs);
@@ -158,7 +170,7 @@ export class Tempo {
       return;
     }
     if (round.isUntold)
-      mail.send('all', { type: 'lull', from, ballot: round.ballot, forMs: timing.lullMs });
+      mail.send('all', { type: 'lull', from, ballot: round.ballot, forMs: round.forMs });
     round.isUntold = false;
     if (round.isUnconfirmed) this.tickAt(round.beganMs + timing.resendMs);
     else this.tickAt(Math.min(round.untilMs, reports.unansweredSinceMs + timing.resendMs));
@@ -188,10 +200,13 @@ export class Tempo {
   }
 
   private beginRound(nowMs: number): void {
-    const { paxos, confirmations, timing } = this.options;
+    const { paxos, confirmations, timing, work } = this.options;
+    const isPingedOften = nowMs - this.reportedMs[1] < timing.lullMs - 2 * timing.heartbeatMs;
+    const forMs = isPingedOften ? timing.shortLullMs : timing.lullMs;
+    work.rests(forMs);
     const round: Round = {
       ...{ ballot: paxos.status().leaderBallot, isLeading: true },
-      ...{ beganMs: nowMs, untilMs: nowMs + timing.lullMs, isUnconfirmed: true, isUntold: true },
+      ...{ beganMs: nowMs, forMs, untilMs: nowMs + forMs, isUnconfirmed: true, isUntold: true },
     };
     // Before the core's tick, whose heartbeat then serves for it.
     confirmations.whenConfirmed(() => {

@@ -6,7 +6,7 @@ import { masterMachine } from '../../machines/master.ts';
 import type { Epoch } from '../../protocol/ids.ts';
 import { treePaths } from '../../protocol/paths.ts';
 import type { Actor, Http, Ports, Storage } from '../actor.ts';
-import { BEAT_MS, untilBeatMs } from '../beat.ts';
+import { SLOW_BEAT_MS, untilBeatMs } from '../beat.ts';
 import { certainForMs } from '../client/certainty.ts';
 import { candidateAt } from '../client/recipes/candidacy.ts';
 import type { Entered, Holding } from '../client/recipes/contender.ts';
@@ -265,7 +265,7 @@ export class MasterActor implements Actor {
   /** Endpoints are withdrawn while the quorum is silent; each request is checked as well (see doors/nats.ts). */
   private watchQuorum(term: Term): void {
     const { clock } = this.ports;
-    const periodMs = certainForMs(this.client, clock) > BEAT_MS ? BEAT_MS : this.tickMs;
+    const periodMs = certainForMs(this.client, clock) > SLOW_BEAT_MS ? SLOW_BEAT_MS : this.tickMs;
     clock.after(untilBeatMs(clock, periodMs), () => {
       if (this.term !== term) return;
       this.offer({ type: this.mayLead ? 'QUORUM_HEARD' : 'QUORUM_SILENT' });

@@ -64,9 +64,9 @@ export const defaultOffers: OfferSettings = {
 };
 
 export interface MasterTiming {
-  /** A leader that dies is replaced after this long. */
+  /** A leader that dies is replaced after this long: the shortest with which an idle one pings on the slow beat. */
   readonly sessionTimeoutMs: number;
-  /** Of everything that is looked after from time to time: pings, deadlines, retries, what is sent again. Twice that while idle. */
+  /** Of everything that is looked after from time to time: pings, deadlines, retries, what is sent again. */
   readonly tickMs: number;
   readonly pingIntervalMs: number;
   /** Without a word from an agent for this long it is unreachable. */
@@ -89,8 +89,11 @@ export interface MasterTiming {
   readonly leavePatienceMs: number;
 }
 
+/** While it has no work a leader does only every so many ticks. */
+export const IDLE_TICKS = 4;
+
 export const defaultTiming: MasterTiming = {
-  sessionTimeoutMs: 2_000,
+  sessionTimeoutMs: 2_400,
   tickMs: 250,
   pingIntervalMs: 1_000,
   pingTimeoutMs: 10_000,

@@ -7,7 +7,7 @@ import type { ClusterState, Metrics } from '../../protocol/cluster-api.ts';
 import { assert } from '../../protocol/errors.ts';
 import type { FrameworkId } from '../../protocol/ids.ts';
 import { LOCAL_USER } from '../../protocol/owners.ts';
-import type { Subscription } from '../actor.ts';
+import type { Subscription, Timer } from '../actor.ts';
 import { untilBeatMs } from '../beat.ts';
 import { type BundledFramework, oneAfterAnother, type WriteGroup } from '../bundled.ts';
 import { systemAcl } from '../client/system-acl.ts';
@@ -26,6 +26,7 @@ import {
   routesOfOperators,
   routesOfVolumes,
 } from './operators/routes.ts';
+import { IDLE_TICKS } from './options.ts';
 import { routesOfOverview } from './overview/routes.ts';
 import { Privacy } from './people/privacy.ts';
 import { routesOfPeople } from './people/routes.ts';
@@ -56,6 +57,8 @@ export class Term {
   readonly sinceMs: number;
   private messages: Subscription | undefined;
   private takersDue = false;
+  /** The next tick, where it was planned for a cluster without work. */
+  private idleTick: Timer | undefined;
 
   constructor(parts: TermParts) {
     const { ports, options, client } = parts;
@@ -184,6 +187,7 @@ export class Term {
     kernel.updates.acknowledgeReceived();
     kernel.checkBooks();
     kernel.writes.send(this.takeChanges());
+    if (this.idleTick !== undefined && !this.isIdle()) this.scheduleTick();
     // An input of our own, so that the next turn goes on.
     if (more) kernel.clock.after(0, () => undefined);
   }
@@ -323,26 +327,30 @@ export class Term {
       (delivery) => kernel.inbox.receive(delivery),
     );
     kernel.machines.begin((delivery, machine) => kernel.inbox.receive(delivery, machine));
-    this.scheduleTick();
+    // What has fallen due while nobody led is not to wait.
+    this.scheduleTick(false);
     this.parts.recovered();
   }
 
-  /** Nothing runs, and no framework waits for offers. */
+  /** Nothing runs, no task waits, and no framework waits for offers. */
   private isIdle(): boolean {
     const { launches, frameworks } = this.kernel;
-    return launches.size === 0 && [...frameworks.all()].every(({ id }) => this.isBundled(id));
+    if (launches.size > 0 || this.mainFramework().hasLiveTasks()) return false;
+    return [...frameworks.all()].every(({ id }) => this.isBundled(id));
   }
 
-  private scheduleTick(): void {
+  private scheduleTick(isIdle = this.isIdle()): void {
     const { kernel } = this;
-    const periodMs = (this.isIdle() ? 2 : 1) * kernel.timing.tickMs;
-    kernel.clock.after(untilBeatMs(kernel.clock, periodMs), () => {
+    const periodMs = (isIdle ? IDLE_TICKS : 1) * kernel.timing.tickMs;
+    this.idleTick?.cancel();
+    const tick = kernel.clock.after(untilBeatMs(kernel.clock, periodMs), () => {
       if (kernel.ended) return;
       kernel.tick();
       this.takersDue = true;
       for (const { framework } of this.bundled) framework.tick();
       this.scheduleTick();
     });
+    this.idleTick = isIdle ? tick : undefined;
   }
 }
 

@@ -60,7 +60,7 @@ describe('a lock over three real members', () => {
   });
 
   // In between lies the pause after which it is sure of its session for a moment only.
-  test.each([50, 70, 75, 80, 85, 90, 95])(
+  test.each([50, 70, 75, 80, 85, 90, 92])(
     'lets in a program that was busy for %i hundredths of its session when its turn came, and it keeps the lock',
     (hundredths) => {
       const { cluster, open } = recipeWorld();

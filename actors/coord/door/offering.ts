@@ -26,7 +26,7 @@ export class Offering {
   private offered: Subscription[] = [];
   /** Of what is offered no more: those that may still bring a request. */
   private draining = 0;
-  private usefulMs = Number.NEGATIVE_INFINITY;
+  private uselessSinceMs: number | undefined;
   private isOver = false;
 
   constructor(options: OfferingOptions) {
@@ -48,9 +48,12 @@ export class Offering {
     const { ports, withdrawAfterMs } = this.options;
     const nowMs = ports.clock.monotonicMs();
     if (standing === 'ready' || (standing === 'lagging' && this.isOffered)) {
-      this.usefulMs = nowMs;
+      this.uselessSinceMs = undefined;
       if (!this.isOffered) this.offer();
-    } else if (this.isOffered && nowMs - this.usefulMs >= withdrawAfterMs) {
+      return;
+    }
+    this.uselessSinceMs ??= nowMs;
+    if (this.isOffered && nowMs - this.uselessSinceMs >= withdrawAfterMs) {
       ports.log.warn('requests no longer taken', { standing });
       this.withdraw();
     }

@@ -76,16 +76,19 @@ describe('a holder lets go in time', () => {
     }
   });
 
-  it('when its own way to a member that is cut off ends as well, a while later', () => {
-    for (const options of holders) {
-      const lock = new HeldLock('follows', options);
-      lock.cluster.run(options.timeoutMs);
-      lock.cutOff('unheard');
-      lock.cluster.run(options.timeoutMs / 2);
-      lock.silence();
-      expect(lock.marginMs(), JSON.stringify(options)).toBeGreaterThan(0);
-    }
-  });
+  it.each([0, 70, 140])(
+    'when its own way to a member that is cut off ends as well, %i ms out of step',
+    (shiftMs) => {
+      for (const options of holders) {
+        const lock = new HeldLock('follows', options);
+        lock.cluster.run(options.timeoutMs + shiftMs);
+        lock.cutOff('unheard');
+        lock.cluster.run(options.timeoutMs / 2);
+        lock.silence();
+        expect(lock.marginMs(), JSON.stringify(options)).toBeGreaterThan(0);
+      }
+    },
+  );
 });
 
 describe('a member that nobody hears', () => {

@@ -35,7 +35,8 @@ export class SessionBelief {
   /** Whether what came then may be answered. */
   mayAnswer(heardMs: number): boolean {
     const { timeoutMs, reportIntervalMs } = this.options;
-    // Until a majority knows of a ping it takes a report: what comes meanwhile need not wait for that.
+    // Until a majority knows of a ping it takes a report: what comes meanwhile need not wait for that, since the leader
+    // ends such a session later by as much (expiry.ts).
     return this.isKnownWithin(timeoutMs / 3 + reportIntervalMs, heardMs);
   }
 

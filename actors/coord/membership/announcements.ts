@@ -9,6 +9,8 @@ interface Heard {
   readonly address: string;
   readonly storedUpTo: Slot;
   readonly heardMs: number;
+  /** It is taken for silent after this. */
+  readonly silentAfterMs: number;
 }
 
 /** Who has said nothing for so long is not connected; they say it several times a second. */
@@ -17,14 +19,22 @@ const FRESH_MS = 2000;
 export class Announcements {
   private readonly heard = new Map<MemberId, Heard>();
 
-  hear({ from, disk, address, storedUpTo }: Omit<Announced, 'type'>, nowMs: number): void {
-    this.heard.set(from, { disk, address, storedUpTo, heardMs: nowMs });
+  /** `restMs`: so much later than usual it will speak again, as in a lull. */
+  hear(said: Omit<Announced, 'type'>, nowMs: number, restMs = 0): void {
+    const { from, disk, address, storedUpTo } = said;
+    const silentAfterMs = nowMs + restMs + FRESH_MS;
+    this.heard.set(from, { disk, address, storedUpTo, heardMs: nowMs, silentAfterMs });
   }
 
   /** Undefined for whom nothing was heard of lately. */
   of(member: MemberId, nowMs: number): Heard | undefined {
     const heard = this.heard.get(member);
-    return heard === undefined || nowMs - heard.heardMs > FRESH_MS ? undefined : heard;
+    return heard === undefined || nowMs > heard.silentAfterMs ? undefined : heard;
+  }
+
+  /** Whether somebody has not been heard since then, and is not yet taken for silent. */
+  isAnyQuietSince(sinceMs: number): boolean {
+    return this.heard.values().some(({ heardMs }) => heardMs < sinceMs);
   }
 
   /** Who was heard once and not lately; each is named once, until it is heard again. */

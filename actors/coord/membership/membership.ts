@@ -109,9 +109,15 @@ export class Membership {
     this.announce(nowMs);
   }
 
-  heard(message: Announced): void {
+  /** Some member may be about to be found silent. */
+  isAnyQuietSince(sinceMs: number): boolean {
+    return this.announcements.isAnyQuietSince(sinceMs);
+  }
+
+  /** `restMs`: so much later than usual the next will come. */
+  heard(message: Announced, restMs = 0): void {
     const nowMs = this.options.clock.monotonicMs();
-    this.announcements.hear(message, nowMs);
+    this.announcements.hear(message, nowMs, restMs);
     this.settle(nowMs);
   }
 

@@ -290,6 +290,10 @@ export class TasksFramework implements BundledFramework {
     return undefined;
   }
 
+  hasLiveTasks(): boolean {
+    return this.book.liveCount > 0;
+  }
+
   countByState() {
     return this.book.countByState();
   }

@@ -15,7 +15,7 @@ import type { Offers } from '../frameworks/offers.ts';
 import { killGraceMsOf, type Launch, ownerOf } from '../launches/launch.ts';
 import type { LaunchLife } from '../launches/life.ts';
 import type { Ledger } from '../ledger/ledger.ts';
-import type { MasterTiming } from '../options.ts';
+import { IDLE_TICKS, type MasterTiming } from '../options.ts';
 import type { SecretKeeper } from '../secrets/keeper.ts';
 import type { Agent, Agents } from './agents.ts';
 import type { Orders } from './orders.ts';
@@ -65,7 +65,7 @@ export class Liveness {
     // While this process stood still or was cut off itself, agents were not silent: it did not hear them.
     const isCutOff = !this.parts.isHeard();
     const sinceMs = nowMs - this.tickedAtMs;
-    const deafMs = isCutOff ? sinceMs : Math.max(0, sinceMs - 2 * timing.tickMs);
+    const deafMs = isCutOff ? sinceMs : Math.max(0, sinceMs - IDLE_TICKS * timing.tickMs);
     this.tickedAtMs = nowMs;
     for (const agent of [...agents.all()]) {
       agent.heardAtMs += deafMs;
