@@ -17,7 +17,7 @@ afterEach(() => vi.restoreAllMocks());
 
 /** At some moment of a lull. */
 function comeToRest(cluster: Cluster): void {
-  cluster.run(5000 + cluster.world.random.fork('rest').between(0, 500));
+  cluster.run(5000 + cluster.world.random.fork('rest').between(0, 1000));
 }
 
 /** As `npm start` makes it: on one machine, so with one wall clock. */
@@ -49,14 +49,18 @@ class Sleeper implements Actor {
   readonly client: SessionClient;
   private readonly ports: HostedPorts;
 
-  constructor(ports: HostedPorts) {
+  constructor(ports: HostedPorts, timeoutMs: number) {
     this.ports = ports;
-    this.client = new SessionClient(ports, { cluster: CLUSTER, timeoutMs: 2000, reopen: false });
+    this.client = new SessionClient(ports, { cluster: CLUSTER, timeoutMs, reopen: false });
   }
 
   /** A lock that it had would be held still. */
   get isCertain(): boolean {
-    return certainForMs(this.client, this.ports.clock) > 0;
+    return this.certainMs > 0;
+  }
+
+  get certainMs(): number {
+    return certainForMs(this.client, this.ports.clock);
   }
 
   start(): void {
@@ -72,14 +76,14 @@ class Sleeper implements Actor {
   }
 }
 
-/** A quorum with one client, which has the shortest session and asks for nothing. */
-function startSleeper(seed: number) {
+/** A quorum with one client, which asks for nothing: with the shortest session on the beat, or with a master's on the slow one. */
+function startSleeper(seed: number, timeoutMs = seed % 2 === 0 ? 2000 : 2400) {
   const cluster = new Cluster({ seed }).ready();
   const { world } = cluster;
   const process = new SimulatedProcess<Sleeper>({
     ...{ world, name: 'sleeper', inboxPrefix: '_INBOX' },
     clockError: nodes.clockErrorOf(world, 'sleeper'),
-    create: (ports) => new Sleeper(ports),
+    create: (ports) => new Sleeper(ports, timeoutMs),
   });
   process.start();
   comeToRest(cluster);
@@ -131,7 +135,7 @@ describe('in a lull', () => {
   });
 
   test.each(['process', 'machine'] as const)(
-    'nearly every lock of 2 s outlasts the death of the leading %s',
+    'nearly every short lock outlasts the death of the leading %s',
     (death) => {
       const lost = SEEDS.filter((seed) => {
         const { cluster, sleeper } = startSleeper(seed);
@@ -142,6 +146,19 @@ describe('in a lull', () => {
       expect(lost.length).toBeLessThanOrEqual(death === 'process' ? 0 : SEEDS.length / 10);
     },
   );
+
+  test('the first ping after it is confirmed at once, so that the time for an election is left', () => {
+    for (const seed of SEEDS) {
+      const { cluster, sleeper } = startSleeper(seed, 2400);
+      cluster.client().ask(subjects.znode('create'), { path: '/a' });
+      let leastMs = Number.POSITIVE_INFINITY;
+      cluster.world.runForMs(3000, () => {
+        leastMs = Math.min(leastMs, sleeper.certainMs);
+        return false;
+      });
+      expect(leastMs, `seed ${seed}`).toBeGreaterThan(1050);
+    }
+  });
 
   const cuts: Record<string, (cluster: Cluster, holder: string, other: string) => void> = {
     'is cut off': ({ world }, holder, other) => {

@@ -22,7 +22,7 @@ export interface HousekeepingParts {
   readonly intervalMs: number;
 }
 
-/** An agent without attempts looks only each so many times. */
+/** An agent that has had no attempt at so many looks does only each so many. */
 const IDLE_EVERY = 5;
 
 export class Housekeeping {
@@ -47,7 +47,6 @@ export class Housekeeping {
     this.timer = clock.after(untilBeatMs(clock, intervalMs), () => {
       this.start();
       this.idleLooks = this.parts.attempts.size > 0 || this.usedLately ? 0 : this.idleLooks + 1;
-      // The first few clear up behind the last attempt.
       if (this.idleLooks > IDLE_EVERY && this.idleLooks % IDLE_EVERY > 0) return;
       this.clearUp();
       this.lookAtUse();

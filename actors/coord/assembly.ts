@@ -150,10 +150,10 @@ export function assemble(assembling: Assembling): Parts {
     },
     pinged: (session, answer) => {
       if (tempo.isLull && pings.isFull) tempo.stir();
-      if (tempo.isLull) pings.add(session, answer);
+      if (tempo.hasQuietClients && !pings.isFull) pings.add(session, () => answer(tempo.isLull));
       else {
         reports.touch(session);
-        answer();
+        answer(false);
       }
     },
     confirmedMs: (session) =>

@@ -122,7 +122,7 @@ export class CoordActor implements Actor {
         isSettled: (nowMs) =>
           this.leaving === undefined &&
           this.housekeeping!.isSettled(nowMs, this.isCurrent(this.parts!)),
-        rests: (forMs) => this.parts!.expiry.rests(forMs),
+        rests: (untilMs) => this.parts!.expiry.rests(untilMs),
         woken: () => this.parts!.pings.answer(),
       },
     });
@@ -532,6 +532,7 @@ export class CoordActor implements Actor {
     parts.leaderWatch.look(parts.paxos.status(), parts.tempo.attentiveMs);
     parts.succession.tick(nowMs);
     parts.membership.tick(nowMs);
+    if (nowMs - parts.reports.unansweredSinceMs > 2 * this.timing.heartbeatMs) parts.pings.answer();
     if (parts.paxos.status().role === 'leading') this.housekeeping!.expireSessions(nowMs);
   }
 

@@ -77,9 +77,9 @@ export class SessionExpiry {
     this.watched.delete(session);
   }
 
-  /** The next check is not expected before so long after the last. */
-  rests(forMs: number): void {
-    this.checkedMs += forMs;
+  /** The next check is not expected before then. */
+  rests(untilMs: number): void {
+    this.checkedMs = untilMs;
   }
 
   /** Those to be closed now, each once. */

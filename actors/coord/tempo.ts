@@ -24,8 +24,8 @@ export interface TimedWork {
   housekeep(nowMs: number): void;
   /** Nothing is under way here, and nothing falls due in the next `lullMs`. */
   isSettled(nowMs: number): boolean;
-  /** At the leader: the next housekeeping may come so much later. */
-  rests(forMs: number): void;
+  /** At the leader: the next housekeeping may come as late as this. */
+  rests(untilMs: number): void;
   /** A lull is over. */
   woken(): void;
 }
@@ -67,6 +67,7 @@ export class Tempo {
   /** When a leader was last known, in attentive time. */
   private contactMs: number;
   private stirredMs: number;
+  private wokenMs = Number.NEGATIVE_INFINITY;
   /** At the leader: the last two moments at which sessions were reported, the later one first. */
   private reportedMs: [number, number] = [Number.NEGATIVE_INFINITY, Number.NEGATIVE_INFINITY];
   /** Since the last tick: to read the clock for each request would cost. */
@@ -83,6 +84,11 @@ export class Tempo {
 
   get isLull(): boolean {
     return this.round !== undefined;
+  }
+
+  /** In a lull, and for a round after it: clients have pinged seldom, and know of nothing later than their last ping. */
+  get hasQuietClients(): boolean {
+    return this.isLull || this.nowMs - this.wokenMs < this.options.timing.lullMs;
   }
 
   /** By how much the next housekeeping is later than outside of a lull. */
@@ -203,7 +209,7 @@ export class Tempo {
     const { paxos, confirmations, timing, work } = this.options;
     const isPingedOften = nowMs - this.reportedMs[1] < timing.lullMs - 2 * timing.heartbeatMs;
     const forMs = isPingedOften ? timing.shortLullMs : timing.lullMs;
-    work.rests(forMs);
+    work.rests(nowMs + forMs);
     const round: Round = {
       ...{ ballot: paxos.status().leaderBallot, isLeading: true },
       ...{ beganMs: nowMs, forMs, untilMs: nowMs + forMs, isUnconfirmed: true, isUntold: true },
@@ -237,6 +243,7 @@ export class Tempo {
     const { paxos, leaderWatch, timing, work } = this.options;
     this.countTime();
     this.round = undefined;
+    this.wokenMs = this.nowMs;
     // One that was killed in the lull is found out at once.
     leaderWatch.ask(paxos.status());
     this.tickAt(this.nowMs + timing.heartbeatMs / 2);

@@ -1,6 +1,6 @@
 /**
  * In a lull a ping is reported at once, and answered when a majority knows of it: some milliseconds later. Its client
- * then knows more than two quick answers would tell it, and pings half as often (client/timing.ts).
+ * then knows more than two quick answers would tell it, and pings seldom (client/timing.ts). So is its first ping after a lull.
  */
 import type { SessionId } from '../../protocol/ids.ts';
 import type { SessionReports } from './session-reports.ts';

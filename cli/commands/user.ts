@@ -49,7 +49,13 @@ function addAdd(user: Command, parts: CommandParts): void {
     .option('--no-group', 'in none')
     .addHelpText(
       'after',
-      '\nExamples:\n  mesozoo user add ada\n  mesozoo user add ci --account builder --group lab,robots',
+      `
+Where the account is another one of the cluster's machine, programs need a login from then on:
+"mesozoo whoami --env" gives yours.
+
+Examples:
+  mesozoo user add ada
+  mesozoo user add ci --account builder --group lab,robots`,
     );
   addClusterOptions(command).action(
     async (name: string, { account, group }: { account?: string; group?: string[] | false }) =>

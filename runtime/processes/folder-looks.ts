@@ -58,6 +58,7 @@ export class FolderLooks {
       if ((await folderPrint(path, mark)) === undefined) return;
       await (read ? read('removeMark', path, mark) : removeMark(path, mark));
     };
+    // One that stays does no harm: it is an empty file, and its name is never used again.
     setTimeout(() => remove().catch(() => undefined), MARK_KEPT_MS).unref();
     return print;
   }

@@ -23,8 +23,8 @@ export interface Quorum {
   hasRoom(): boolean;
   /** A client of the session was heard: the leader hears of it with the next report. */
   touch(session: SessionId): void;
-  /** The same by a ping, which ends no lull. `answer` is called at once, or in a lull within `resendMs` (waiting-pings.ts). */
-  pinged(session: SessionId, answer: () => void): void;
+  /** The same by a ping, which ends no lull. `answer` is called at once, or in and just after a lull within `resendMs` (waiting-pings.ts). */
+  pinged(session: SessionId, answer: (isLull: boolean) => void): void;
   /** When a client of the session was heard, of which a majority knows (session-reports.ts); undefined: not since it is held here. */
   confirmedMs(session: SessionId): number | undefined;
   /**

@@ -143,7 +143,7 @@ export class SessionRequests {
 
   private answerPing(request: OpenRequest, id: SessionId): void {
     const cameMs = this.ports.clock.monotonicMs();
-    this.quorum.pinged(id, () => request.answer(this.pingAnswer(id, cameMs)));
+    this.quorum.pinged(id, (isLull) => request.answer(this.pingAnswer(id, cameMs, isLull)));
   }
 
   /** A pong says that the session lives on, which only a leader can bring about. */
@@ -221,7 +221,7 @@ export class SessionRequests {
     });
   }
 
-  private pingAnswer(id: SessionId, cameMs: number): SessionReplies['ping'] {
+  private pingAnswer(id: SessionId, cameMs: number, isLull: boolean): SessionReplies['ping'] {
     const { zxid } = this.quorum.state();
     const held = this.sessions.find(id);
     const confirmedMs = this.quorum.confirmedMs(id);
@@ -229,7 +229,8 @@ export class SessionRequests {
       zxid,
       ...(held !== undefined && { events: held.eventNumber }),
       ...(confirmedMs !== undefined && {
-        confirmedAgoMs: Math.max(0, Math.ceil(cameMs - confirmedMs)),
+        // By 0 a client knows that it may ping seldom.
+        confirmedAgoMs: Math.max(isLull ? 0 : 1, Math.ceil(cameMs - confirmedMs)),
       }),
     };
   }

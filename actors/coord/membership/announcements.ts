@@ -13,7 +13,7 @@ interface Heard {
   readonly silentAfterMs: number;
 }
 
-/** Who has said nothing for so long is not connected; they say it several times a second. */
+/** Who has said nothing for so long is not connected; outside of lulls they say it several times a second. */
 const FRESH_MS = 2000;
 
 export class Announcements {

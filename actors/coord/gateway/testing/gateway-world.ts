@@ -160,7 +160,7 @@ export class GatewayWorld {
       reconfigure: (wanted, done) => this.reconfigurations.push({ wanted, done }),
       hasRoom: () => this.hasRoom,
       touch: () => undefined,
-      pinged: (_, answer) => answer(),
+      pinged: (_, answer) => answer(false),
       confirmedMs: (session) => this.confirmedMs.get(session),
       isInContact: () => this.isInContact,
     };
