@@ -11,6 +11,7 @@ const SLICE_MS = 2;
 const SLICE_STEPS = 500;
 /** They take turns, so that a short answer need not wait for a long one; each may hold tens of megabytes. */
 const UNDER_WAY_MAX = 4;
+const ITEMS_A_STEP = 2000;
 /** Different ones. */
 export const WAITING_MAX = 10_000;
 
@@ -43,6 +44,13 @@ export class SlicedWork {
     return true;
   }
 
+  /** For work that nobody shares: it begins at once, and where it is little it is done when this returns. */
+  begin(key: string, steps: Steps<void>, done: () => void = () => undefined): void {
+    this.underWay.set(key, { steps, askers: [done] });
+    this.timer?.cancel();
+    this.slice();
+  }
+
   end(): void {
     this.timer?.cancel();
   }
@@ -68,5 +76,14 @@ export class SlicedWork {
     if (step.done) for (const done of job.askers) done(step.value as never);
     else underWay.set(key, job);
     this.goOn();
+  }
+}
+
+/** Of those that it has at the first step. */
+export function* inSteps<Item>(items: readonly Item[], each: (item: Item) => void): Steps<void> {
+  for (let from = 0, { length } = items; from < length; from += ITEMS_A_STEP) {
+    const end = Math.min(length, from + ITEMS_A_STEP);
+    for (let at = from; at < end; at++) each(items[at]!);
+    yield;
   }
 }

@@ -35,7 +35,7 @@ export class Recovery {
         this.parts.reservations.recover(this.reader, this.parts.log);
         this.reader.children(treePaths.frameworks, (id) => this.readFramework(id as FrameworkId));
       },
-      () => this.parts.done(this.launches),
+      () => this.parts.done(this.launches.splice(0)),
     );
   }
 

@@ -6,12 +6,19 @@
 import type { ClusterState, Metrics } from '../../protocol/cluster-api.ts';
 import { assert } from '../../protocol/errors.ts';
 import type { FrameworkId } from '../../protocol/ids.ts';
+import type { Steps } from '../../protocol/mesos/long-messages.ts';
 import { LOCAL_USER } from '../../protocol/owners.ts';
 import type { Subscription, Timer } from '../actor.ts';
 import { untilBeatMs } from '../beat.ts';
-import { type BundledFramework, oneAfterAnother, type WriteGroup } from '../bundled.ts';
+import {
+  type BundledFramework,
+  oneAfterAnother,
+  type PastHolding,
+  type WriteGroup,
+} from '../bundled.ts';
 import { systemAcl } from '../client/system-acl.ts';
 import { NO_PLANTED_BUGS } from '../planted.ts';
+import { inSteps, SlicedWork } from '../sliced-work.ts';
 import { PLACED_A_TURN } from './allocator/allocator.ts';
 import { BundledLink } from './doors/in-process.ts';
 import { NatsDoor } from './doors/nats.ts';
@@ -50,6 +57,8 @@ export class Term {
   private readonly parts: TermParts;
   private readonly supervisors: Supervisors;
   private readonly recovery: Recovery;
+  /** A hundred thousand launches at one stroke would take longer than the session lasts. */
+  private readonly adoption: SlicedWork;
   private readonly privacy: Privacy;
   private readonly bundled: readonly Bundled[];
   private readonly acl: ReturnType<typeof systemAcl>;
@@ -142,6 +151,7 @@ export class Term {
         ...this.supervisors.routes(),
       ],
     });
+    this.adoption = new SlicedWork(clock);
     this.recovery = new Recovery({
       client,
       clock,
@@ -150,7 +160,8 @@ export class Term {
       keepers: [this.kernel.operators, this.kernel.schedule, people, audit, privacy],
       reservations: ledger.reservations,
       isBundled: (id) => this.isBundled(id),
-      done: (found) => this.recovered(found),
+      done: (found) =>
+        this.adoption.begin('launches', this.adopt(found), () => this.recoverBundled(0)),
     });
   }
 
@@ -196,6 +207,7 @@ export class Term {
     const { kernel } = this;
     kernel.ended = true;
     this.recovery.cancel();
+    this.adoption.end();
     this.privacy.end();
     this.messages?.unsubscribe();
     kernel.machines.end();
@@ -279,17 +291,19 @@ export class Term {
     ]);
   }
 
-  private recovered(found: readonly Launch[]): void {
-    // The oldest first, as the ledger has had them: the newest gives back first.
-    for (const launch of [...found].sort((a, b) => a.stagedAtMs - b.stagedAtMs))
-      this.kernel.adopt(launch);
+  private *adopt(found: readonly Launch[]): Steps<void> {
+    const held: PastHolding[] = [];
     const toMs = this.kernel.clock.wallMs();
-    this.kernel.clusterMetrics.past(
-      found
-        .filter(({ chart }) => chart.isActive)
-        .map(({ role, resources, stagedAtMs: fromMs }) => ({ role, resources, fromMs, toMs })),
+    // The oldest first, as the ledger has had them: the newest gives back first.
+    yield* inSteps(
+      found.toSorted((a, b) => a.stagedAtMs - b.stagedAtMs),
+      (launch) => {
+        const { chart, role, resources, stagedAtMs: fromMs } = launch;
+        this.kernel.adopt(launch);
+        if (chart.isActive) held.push({ role, resources, fromMs, toMs });
+      },
     );
-    this.recoverBundled(0);
+    this.kernel.clusterMetrics.past(held);
   }
 
   /** One after the other. */

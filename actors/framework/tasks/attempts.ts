@@ -5,9 +5,11 @@
 import { assert } from '../../../protocol/errors.ts';
 import type { Offer, TaskStatus } from '../../../protocol/framework-api.ts';
 import type { AgentId, AttemptId, TaskId } from '../../../protocol/ids.ts';
+import type { Steps } from '../../../protocol/mesos/long-messages.ts';
 import { fromMesos, type MesosResource } from '../../../protocol/resources/entries.ts';
 import { addResources, NOTHING } from '../../../protocol/resources/resources.ts';
 import type { Clock } from '../../actor.ts';
+import { SlicedWork } from '../../sliced-work.ts';
 import type { Scheduler, TaskInfoInput } from '../sdk/scheduler.ts';
 import type { TaskBook } from './book.ts';
 import { noteChecks } from './checks.ts';
@@ -20,6 +22,8 @@ import { eventOfStatus, factOf, isLive } from './statuses.ts';
 import { type Attempt, killGraceMsOf, type Task } from './task.ts';
 import { whatRuns } from './translation.ts';
 import { keepTry } from './tries.ts';
+
+const RECONCILED_A_STEP = 1000;
 
 export interface AttemptsParts {
   readonly clock: Clock;
@@ -48,11 +52,13 @@ type Answers = ReadonlyMap<Offer, TaskInfoInput[]>;
 export class Attempts {
   private readonly parts: AttemptsParts;
   private readonly gangs: Parts;
+  private readonly work: SlicedWork;
   /** Of the task whose launch is being noted. */
   private launching: { readonly answers: Answers; readonly seats: readonly Seat[] } | undefined;
 
   constructor(parts: AttemptsParts) {
     this.parts = parts;
+    this.work = new SlicedWork(parts.clock);
     this.gangs = new Parts({
       ...parts,
       started: (task, _, atMs) => this.noteStart(task, atMs),
@@ -125,12 +131,24 @@ export class Attempts {
 
   /** Those that a former leadership has noted: whether the master has them too, it says itself. */
   reconcile(tasks: Iterable<Task>): void {
-    const ids: { value: string }[] = [];
-    for (const { chart, attempt } of tasks)
-      if (chart.isActive && attempt !== undefined)
-        for (const part of attempt.parts?.filter(isLive) ?? [attempt])
-          ids.push({ value: part.attemptId });
-    if (ids.length > 0) this.parts.scheduler.reconcile(ids);
+    this.work.begin('reconcile', this.askFor([...tasks]));
+  }
+
+  end(): void {
+    this.work.end();
+  }
+
+  /** Each as it is when its turn comes: what this leadership has launched meanwhile, the master has. */
+  private *askFor(tasks: readonly Task[]): Steps<void> {
+    for (let from = 0; from < tasks.length; from += RECONCILED_A_STEP) {
+      const ids: { value: string }[] = [];
+      for (const { chart, attempt } of tasks.slice(from, from + RECONCILED_A_STEP))
+        if (chart.isActive && attempt !== undefined)
+          for (const part of attempt.parts?.filter(isLive) ?? [attempt])
+            ids.push({ value: part.attemptId });
+      if (ids.length > 0) this.parts.scheduler.reconcile(ids);
+      yield;
+    }
   }
 
   private begin(task: Task, seats: readonly Seat[]): void {

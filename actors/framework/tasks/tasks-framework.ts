@@ -7,6 +7,7 @@ import { encode } from '../../../protocol/codec.ts';
 import { type FrameworkInfo, REQUESTED_OFFERS } from '../../../protocol/framework-api.ts';
 import type { FrameworkId, TaskId } from '../../../protocol/ids.ts';
 import { limits } from '../../../protocol/limits.ts';
+import type { Steps } from '../../../protocol/mesos/long-messages.ts';
 import { LOCAL_USER } from '../../../protocol/owners.ts';
 import { roleProblem } from '../../../protocol/role-names.ts';
 import { type Subjects, subjectsOf } from '../../../protocol/subjects.ts';
@@ -23,6 +24,7 @@ import type {
 import { oneAfterAnother } from '../../bundled.ts';
 import type { HistoryStore } from '../../history-store.ts';
 import type { Span, Sums } from '../../recent-sums.ts';
+import { inSteps } from '../../sliced-work.ts';
 import { type RequestInput, Scheduler } from '../sdk/scheduler.ts';
 import { Arrays } from './arrays.ts';
 import { Attempts } from './attempts.ts';
@@ -193,33 +195,34 @@ export class TasksFramework implements BundledFramework {
   }
 
   recover(ready: () => void): void {
-    this.schedules.store.recover(() => this.recoverTasks(ready));
+    this.schedules.store.recover(() =>
+      this.recovery.start(this.archive.accounts, (...found) => this.takeUp(...found), ready),
+    );
   }
 
-  private recoverTasks(ready: () => void): void {
-    this.recovery.start(this.archive.accounts, (tasks, orphans) => {
-      this.book.skipOrders(this.archive.accounts.numbersUpTo);
-      for (const id of orphans) this.book.removeOrphan(id);
-      for (const task of tasks) this.book.addRecovered(task);
-      for (const task of tasks) if (task.element !== undefined) this.arrays.recovered(task);
-      for (const task of tasks) this.keeper.recovered(task);
-      this.schedules.recovered();
-      this.notifications.recovered();
-      for (const task of tasks)
-        if (!task.chart.isFinal) this.life.resume(task, this.recovery.unreadable);
-      for (const task of tasks)
-        if (task.array !== undefined && task.chart.isActive) this.resumeArray(task);
-      this.life.recovered();
-      this.parts.secrets.watchUse({
-        keptMs: this.historyMs,
-        ids: ({ endedToo }) => this.secretIds(endedToo),
-      });
-      this.parts.ports.log.info('tasks recovered', {
-        tasks: this.book.size,
-        live: this.book.liveCount,
-      });
-      ready();
+  private *takeUp(tasks: readonly Task[], orphans: readonly TaskId[]): Steps<void> {
+    const { book, life } = this;
+    const arrays: Task[] = [];
+    book.skipOrders(this.archive.accounts.numbersUpTo);
+    for (const id of orphans) book.removeOrphan(id);
+    yield* inSteps(tasks, (task) => {
+      book.addRecovered(task);
+      if (task.element !== undefined) this.arrays.recovered(task);
+      if (task.array !== undefined) arrays.push(task);
+      this.keeper.recovered(task);
     });
+    this.schedules.recovered();
+    this.notifications.recovered();
+    yield* inSteps(tasks, (task) => {
+      if (!task.chart.isFinal) life.resume(task, this.recovery.unreadable);
+    });
+    for (const array of arrays) if (array.chart.isActive) this.resumeArray(array);
+    life.recovered();
+    this.parts.secrets.watchUse({
+      keptMs: this.historyMs,
+      ids: ({ endedToo }) => this.secretIds(endedToo),
+    });
+    this.parts.ports.log.info('tasks recovered', { tasks: book.size, live: book.liveCount });
   }
 
   tick(): void {
@@ -302,6 +305,7 @@ export class TasksFramework implements BundledFramework {
     this.recovery.cancel();
     this.schedules.store.cancel();
     this.archive.end();
+    this.attempts.end();
     this.life.end();
     this.searches.end();
   }

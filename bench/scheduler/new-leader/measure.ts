@@ -12,7 +12,7 @@ import { openTreeSession } from '../../../cli/up/tree-session.ts';
 import type { AgentId, AttemptId, Epoch, MasterId } from '../../../protocol/ids.ts';
 import { treePaths } from '../../../protocol/paths.ts';
 import { connectRole } from '../../../runtime/role-connection.ts';
-import { patientMasters, pause, startCluster } from '../../../tests/cluster/harness.ts';
+import { pause, startCluster } from '../../../tests/cluster/harness.ts';
 import { cpuTimeMs } from '../../load/cpu-time.ts';
 import { taskLoad } from '../../load/task-load.ts';
 import { EmulatedAgents } from './agents.ts';
@@ -33,7 +33,7 @@ export async function measureNewLeader(
   agents: number,
   tasksPerAgent: number,
 ): Promise<NewLeaderFigures> {
-  const cluster = await startCluster({ coords: 1, masters: 2, agents: 0, env: patientMasters });
+  const cluster = await startCluster({ coords: 1, masters: 2, agents: 0 });
   const secrets = new DataDirectory(cluster.directory).secrets();
   const config = { nats: cluster.natsUrl, natsSecret: secrets.agent };
   const connected = await connectRole('agent', 'agents', config, silentLog);

@@ -5,6 +5,7 @@ import type { TaskReplies } from '../../../../protocol/task-api.ts';
 import { isFinal } from '../../../../protocol/task-states.ts';
 import { type Asker, mayManage } from '../../../asker.ts';
 import type { Columns } from '../../../history-store.ts';
+import { inSteps } from '../../../sliced-work.ts';
 import { arrayViewOf } from '../arrays.ts';
 import type { TaskBook } from '../book.ts';
 import { type Many, type SteeringParts, steerEach, type Target } from '../many.ts';
@@ -16,7 +17,7 @@ import {
   retryEach,
 } from '../retry.ts';
 import type { Task } from '../task.ts';
-import { type Found, type FoundElements, inSteps } from './scan.ts';
+import type { Found, FoundElements } from './scan.ts';
 import type { Search } from './words.ts';
 
 type Respond = (reply: TaskReplies['many']) => void;

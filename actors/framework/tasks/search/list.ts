@@ -2,8 +2,9 @@
 import type { Steps } from '../../../../protocol/mesos/long-messages.ts';
 import type { SearchReply, SearchRequest, SearchSort } from '../../../../protocol/task-search.ts';
 import type { Columns } from '../../../history-store.ts';
+import { inSteps } from '../../../sliced-work.ts';
 import { type Print, rankOf } from './print.ts';
-import { type Found, inSteps } from './scan.ts';
+import type { Found } from './scan.ts';
 
 type Order = Pick<SearchRequest, 'sort' | 'reverse'>;
 

@@ -3,6 +3,7 @@ import type { Steps } from '../../../../protocol/mesos/long-messages.ts';
 import { groupOfState, type StateGroup } from '../../../../protocol/task-groups.ts';
 import { isFinal, type TaskState } from '../../../../protocol/task-states.ts';
 import type { Columns } from '../../../history-store.ts';
+import { inSteps } from '../../../sliced-work.ts';
 import { toBeMade } from '../arrays.ts';
 import { columnsOf } from '../filter.ts';
 import type { Task } from '../task.ts';
@@ -11,8 +12,6 @@ import type { Past } from './past.ts';
 import type { Present } from './present.ts';
 import { Print, rankOf } from './print.ts';
 import type { Search } from './words.ts';
-
-const TASKS_A_STEP = 2000;
 
 export interface FoundElements {
   readonly elements: Columns[];
@@ -140,13 +139,4 @@ export function* scan(present: Present, past: Past, search: Search): Steps<Found
     yield;
   }
   return found;
-}
-
-/** Of those that it has at the first step. */
-export function* inSteps<Item>(items: readonly Item[], each: (item: Item) => void): Steps<void> {
-  for (let from = 0, { length } = items; from < length; from += TASKS_A_STEP) {
-    const end = Math.min(length, from + TASKS_A_STEP);
-    for (let at = from; at < end; at++) each(items[at]!);
-    yield;
-  }
 }
