@@ -57,6 +57,7 @@ export class MasterPage {
   private readonly strangers = new Set<WebSocket>();
   private readonly questions: Questions;
   private readonly masters: Masters;
+  private firstSearch: Promise<unknown> | undefined;
   /** While somebody looks at statecharts: their lease costs every process something. */
   private charts: { readonly live: Live; pages: number } | undefined;
 
@@ -64,8 +65,6 @@ export class MasterPage {
     this.options = options;
     this.questions = new Questions(options);
     this.masters = new Masters({ ...options, questions: this.questions });
-    // The leader's first search reads all tasks: it can do that while the browser reads the page.
-    void this.questions.ask(subjectsOf(options.cluster).task('search'), { limit: 0 }, RECHECK_MS);
   }
 
   /** Of a GET. Addresses are the paths in the sources, so that imports hold for browser and compiler alike. */
@@ -74,6 +73,7 @@ export class MasterPage {
     if (path === sandboxPath) return sandboxAnswer;
     const file = await this.fileAt(path);
     if (file === undefined) return textAnswer(404, `there is no ${path}`);
+    if (path === '/web/cluster/main.ts') this.searchAhead();
     const head = { contentType: file.type, headers: headersOf(file, await this.allowed(request)) };
     return headers.get('if-none-match') === file.tag && path !== '/'
       ? { ...head, status: 304, body: '' }
@@ -106,6 +106,12 @@ export class MasterPage {
 
   close(): void {
     for (const socket of this.sockets.clients) socket.terminate();
+  }
+
+  /** The leader's first search reads all tasks: it can do that while the browser reads the script. */
+  private searchAhead(): void {
+    const subject = subjectsOf(this.options.cluster).task('search');
+    this.firstSearch ??= this.questions.ask(subject, { limit: 0 }, RECHECK_MS);
   }
 
   /** A flood of those who say nothing displaces itself, as at the door (decision 41). */

@@ -26,12 +26,9 @@ export class Block {
     this.numbers = new Float64Array(rows.length);
     this.positions = new Uint32Array(rows.length);
     this.endedAtMs = new Float64Array(rows.length);
-    const places = new Map<string, number>();
+    const places = new Map<string, number[]>();
     rows.forEach((task, row) => {
-      const key = `${task.state} ${task.owner} ${task.agentId} ${task.array} ${task.queue}`;
-      const place = places.get(key) ?? this.kinds.push(task) - 1;
-      places.set(key, place);
-      this.kindOf[row] = place;
+      this.kindOf[row] = this.placeOfKind(task, places);
       this.numbers[row] = task.number;
       this.positions[row] = task.position;
       this.endedAtMs[row] = task.endedAtMs;
@@ -47,6 +44,17 @@ export class Block {
     return this.withTexts().ids;
   }
 
+  /** `places`: by agent, or else by queue. A key of all five fields would take longer to make than the rest of a block. */
+  private placeOfKind(task: Kind, places: Map<string, number[]>): number {
+    const { kinds } = this;
+    const key = task.agentId || task.queue;
+    const known = places.get(key) ?? [];
+    if (known.length === 0) places.set(key, known);
+    for (const place of known) if (isSameKind(kinds[place]!, task)) return place;
+    known.push(kinds.length);
+    return kinds.push(task) - 1;
+  }
+
   private withTexts() {
     this.texts ??= {
       names: new Texts(this.rows.map(({ name }) => name.toLowerCase())),
@@ -54,6 +62,16 @@ export class Block {
     };
     return this.texts;
   }
+}
+
+function isSameKind(one: Kind, other: Kind): boolean {
+  return (
+    one.queue === other.queue &&
+    one.state === other.state &&
+    one.owner === other.owner &&
+    one.array === other.array &&
+    one.agentId === other.agentId
+  );
 }
 
 /** One text for each row, all in one string. */
