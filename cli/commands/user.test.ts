@@ -21,7 +21,7 @@ test('user add tells the password of a new one, and asks only for what was given
     'Password, for NATS and HTTP: u_1',
     '',
   ]);
-  await cluster.run('user', 'add', 'ada');
+  expect((await cluster.run('user', 'add', 'ada')).stderr).toMatch(/account "ada".* need a login/);
   await cluster.run('user', 'add', 'ada', '--no-group');
   expect(cluster.asked.map(({ request }) => request)).toEqual([
     { name: 'ada', groups: ['lab'] },

@@ -49,13 +49,7 @@ function addAdd(user: Command, parts: CommandParts): void {
     .option('--no-group', 'in none')
     .addHelpText(
       'after',
-      `
-Where the account is another one of the cluster's machine, programs need a login from then on:
-"mesozoo whoami --env" gives yours.
-
-Examples:
-  mesozoo user add ada
-  mesozoo user add ci --account builder --group lab,robots`,
+      '\nExamples:\n  mesozoo user add ada\n  mesozoo user add ci --account builder --group lab,robots',
     );
   addClusterOptions(command).action(
     async (name: string, { account, group }: { account?: string; group?: string[] | false }) =>
@@ -68,8 +62,10 @@ Examples:
         if (context.json) context.printJson(added);
         else {
           context.print(usersTable([added]));
-          if (added.password !== undefined)
+          if (added.password !== undefined) {
             context.print(`\nPassword, for NATS and HTTP: ${foreignText(added.password)}\n`);
+            context.note(accountNote(foreignText(added.account ?? name)));
+          }
           if (loginNameOf(name) !== name)
             context.note(
               `The cluster has a login "${name}" itself: he logs in as "${loginNameOf(name)}".`,
@@ -78,6 +74,10 @@ Examples:
         return exitCodes.ok;
       }),
   );
+}
+
+function accountNote(account: string): string {
+  return `Tasks run as the account "${account}": the agents' machines must have it. Where the cluster's own has it, and it has not started the cluster, programs and the page need a login from now on: "mesozoo whoami --env", "mesozoo page".`;
 }
 
 function addList(user: Command, parts: CommandParts): void {

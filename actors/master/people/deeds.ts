@@ -25,8 +25,10 @@ const tellings: Readonly<Record<string, Telling>> = {
   'task.exec': ofTask,
   'task.attach': ofTask,
   'task.files': ofTask,
-  'task.many': ({ changes: _, ...request }) =>
-    request.dryRun ? undefined : frequent(inWords(request)),
+  'task.many': ({ changes: _, ...request }, answer) => {
+    const leftOut = (answer.leftOut as { count: number } | undefined)?.count;
+    return request.dryRun ? undefined : frequent(inWords({ ...request, leftOut }));
+  },
   'task.history': (request) => (request.acceptLoss ? setting(request, {}) : undefined),
   'cron.add': ofName,
   'cron.remove': ofName,

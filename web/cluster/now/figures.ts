@@ -45,9 +45,9 @@ export function Figures({ overview, waiting, hour }: FiguresProps): VNode {
   const rate = (outcome: 'failed' | 'finished') => {
     const last = minutes.slice(-RATE_MINUTES);
     const sum = last.reduce((all, minute) => all + minute[outcome], 0);
-    if (sum === 0) return overview && 'none of late';
+    if (sum === 0) return overview && 'none lately';
     const perMinute = sum / Math.max(1, (nowMs.peek() - last[0]!.atMs) / 60_000);
-    return `${count(Number(perMinute.toFixed(perMinute < 10 ? 1 : 0)))} a minute of late`;
+    return `${count(Number(perMinute.toFixed(perMinute < 10 ? 1 : 0)))} a minute, lately`;
   };
   const oldest = waiting?.lines[0];
   const all = Object.values(agents).reduce((sum, number) => sum + number, 0);

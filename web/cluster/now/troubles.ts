@@ -128,11 +128,11 @@ function ofFailures(reply: SearchReply, named: readonly TaskLine[]): readonly Tr
     const one = last.array ? named.find(({ arrayId }) => arrayId === last.taskId) : last;
     const words = `${failedWords} ${last.array ? `id:${last.taskId}` : last.name}`;
     return {
-      mark: isOne ? 'warn' : 'fail',
+      mark: failed === 1 ? 'warn' : 'fail',
       title: isOne
         ? `${last.name} has failed`
         : `${last.name}: ${plural(failed, 'task')} failed this hour`,
-      text: `Of ${last.owner}, in ${last.role}${one?.what ? `${isOne ? '' : '. The last'}: ${one.what}` : ''}.`,
+      text: `Owner ${last.owner}, role ${last.role}${one?.what ? `${isOne ? '' : '. The last'}: ${one.what}` : ''}.`,
       sinceMs: one?.endedAtMs,
       action: isOne
         ? ['See task', hrefOf('task', last.taskId)]

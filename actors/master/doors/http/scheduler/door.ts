@@ -69,9 +69,8 @@ function subscribe(
     // The stream tells how it goes on: SUBSCRIBED, or an ERROR where another one comes first.
     const nothing = () => undefined;
     const told = ({ id }: Framework) => audit.note(asker, deedOf('SUBSCRIBE', id));
-    if (problem) stream.refuse(problem);
-    else
-      frameworks.subscribe(description, asker, (its) => stream.of(its), undefined, told, nothing);
+    if (problem) throw new MesozooError('NOT_ALLOWED', problem);
+    frameworks.subscribe(description, asker, (its) => stream.of(its), undefined, told, nothing);
   } catch (error) {
     if (!(error instanceof MesozooError)) throw error;
     if (error.code === 'NOT_ALLOWED') {
