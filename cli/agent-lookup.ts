@@ -5,9 +5,11 @@ import { limits } from '../protocol/limits.ts';
 import type { Connection } from './connection.ts';
 import { didYouMean } from './nearest.ts';
 
+const LOOK_AGAIN_MS = 250;
+
 /** Throws NO_AGENT where none or several are meant: an agent is not taken out of use by chance. */
 export async function findAgent(connection: Connection, word: string): Promise<AgentEntry> {
-  const meant = agentsMeant(await allAgents(connection), word);
+  const meant = agentsMeant(await allAgents(connection, [word]), word);
   if (meant.length === 1) return meant[0]!;
   const ids = meant.slice(0, 5).map(({ agentId }) => agentId);
   throw new MesozooError(
@@ -18,6 +20,13 @@ export async function findAgent(connection: Connection, word: string): Promise<A
 
 /** At least one. Throws NO_AGENT. */
 export function agentsMeant(agents: readonly AgentEntry[], word: string): readonly AgentEntry[] {
+  const meant = matching(agents, word);
+  if (meant.length > 0) return meant;
+  const known = agents.flatMap(({ agentId, hostname }) => [agentId, hostname]);
+  throw new MesozooError('NO_AGENT', `There is no agent "${word}".${didYouMean(word, known)}`);
+}
+
+function matching(agents: readonly AgentEntry[], word: string): readonly AgentEntry[] {
   const exact = agents.find(({ agentId }) => agentId === word);
   if (exact !== undefined) return [exact];
   let meant = agents.filter(({ hostname }) => hostname === word && word !== '');
@@ -27,13 +36,22 @@ export function agentsMeant(agents: readonly AgentEntry[], word: string): readon
   for (const beginning of [`${word}-`, word])
     if (meant.length === 0 && word !== '')
       meant = agents.filter(({ agentId }) => agentId.startsWith(beginning));
-  if (meant.length > 0) return meant;
-  const known = agents.flatMap(({ agentId, hostname }) => [agentId, hostname]);
-  throw new MesozooError('NO_AGENT', `There is no agent "${word}".${didYouMean(word, known)}`);
+  return meant;
 }
 
-/** All pages. */
-export async function allAgents({ ask, subjects }: Connection): Promise<readonly AgentEntry[]> {
+/** `expected`: words that are to mean an agent. In the first seconds of a leader they are waited for. */
+export async function allAgents(
+  connection: Connection,
+  expected: readonly string[] = [],
+): Promise<readonly AgentEntry[]> {
+  for (;;) {
+    const { agents, mayLackSome } = await allPages(connection);
+    if (!mayLackSome || expected.every((word) => matching(agents, word).length > 0)) return agents;
+    await new Promise<void>((resolve) => connection.ports.clock.after(LOOK_AGAIN_MS, resolve));
+  }
+}
+
+async function allPages({ ask, subjects }: Connection): Promise<AgentReplies['agents']> {
   const all: AgentEntry[] = [];
   for (;;) {
     const page = await ask<AgentReplies['agents']>(
@@ -42,6 +60,6 @@ export async function allAgents({ ask, subjects }: Connection): Promise<readonly
       { repeatable: true },
     );
     all.push(...page.agents);
-    if (!page.more || page.agents.length === 0) return all;
+    if (!page.more || page.agents.length === 0) return { ...page, agents: all };
   }
 }

@@ -65,7 +65,12 @@ export interface AgentEntry {
 }
 
 export interface AgentReplies {
-  agents: { readonly agents: readonly AgentEntry[]; readonly more: boolean };
+  agents: {
+    readonly agents: readonly AgentEntry[];
+    readonly more: boolean;
+    /** The leader is so new that agents without tasks may not have found it yet. */
+    readonly mayLackSome?: true;
+  };
   /** The agent as it is afterwards. */
   drain: AgentEntry;
   undrain: AgentEntry;

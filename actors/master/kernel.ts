@@ -312,6 +312,7 @@ export class Kernel {
       ledger,
       offers,
       afterwards,
+      isLeaderNew: () => clock.monotonicMs() - this.begunAtMs < this.timing.pingTimeoutMs,
     });
     this.inbox = new AgentInbox({
       people: this.people,

@@ -33,6 +33,17 @@ beforeEach(() => {
 });
 const changes = () => cluster.asked.filter(({ subject }) => subject !== 'cluster.agents');
 
+test('an agent that has yet to find a new leader is waited for', async () => {
+  const lists = [[], [], all];
+  cluster.answers['cluster.agents'] = () => ({
+    agents: lists.shift(),
+    more: false,
+    mayLackSome: true,
+  });
+  await cluster.run('agent', 'undrain', 'blue-2');
+  expect(changes().map(({ request }) => request)).toEqual([{ agentId: 'blue-2' }]);
+});
+
 test('agent ls shows all pages as one table', async () => {
   const ran = await cluster.run('agent', 'ls');
   expect(ran.stdout.split('\n').map((line) => line.split(/ {2,}/))).toEqual([

@@ -34,7 +34,7 @@ export async function constraintsOf(
 ): Promise<Constraint[] | undefined> {
   if (constraint !== undefined) await checkConstraints(constraint);
   if (on.length + notOn.length === 0) return constraint && [...constraint];
-  const agents = await allAgents(connection);
+  const agents = await allAgents(connection, [...on, ...notOn]);
   const isHost = (word: string) => agents.some(({ hostname }) => hostname === word);
   const idsOf = (word: string) => agentsMeant(agents, word).map(({ agentId }) => agentId);
   // By its name where that will do: a host that is set up anew has another agent.

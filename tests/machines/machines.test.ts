@@ -147,7 +147,7 @@ describe.skipIf(await ensurePrograms()).each(servers)(
       await installWithNpm(first, network.folder);
     }, timeout);
     beforeEach(() => onTestFailed(() => showLogs(network)));
-    afterAll(() => network.close());
+    afterAll(() => network.close(), timeout);
 
     test('the machines are apart, and their clocks are off', async () => {
       const pinged = await far.does(`ping -c 3 -i 0.2 -w 60 ${first.address}`);

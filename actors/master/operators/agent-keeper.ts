@@ -30,6 +30,8 @@ export interface AgentKeeperParts {
   readonly ledger: Ledger;
   readonly offers: Pick<Offers, 'rescindOfAgent'>;
   readonly afterwards: (effect: () => void) => void;
+  /** Agents that have lost their NATS server together with the last leader may still be on their way. */
+  readonly isLeaderNew: () => boolean;
 }
 
 type Request<Name extends keyof typeof agentRequests> = z.output<(typeof agentRequests)[Name]>;
@@ -136,6 +138,7 @@ export class AgentKeeper {
     return {
       agents: found.slice(0, limit).map((id) => this.entry(id, agents.get(id))),
       more: found.length > limit,
+      ...(this.parts.isLeaderNew() && { mayLackSome: true }),
     };
   }
 
