@@ -11,6 +11,8 @@ const LOOK_MS = 5_000;
 const RESTING_SHARE = 0.02;
 /** Less is not worth a collection: after work, and where nothing has happened, since the young generation fills again. */
 const GROWN_BYTES = { afterWork: 3 * 1024 ** 2, atRest: 8 * 1024 ** 2 };
+/** After so much only the young generation is collected and the C library asked, which takes a millisecond or two. */
+const TIDIED_BYTES = 512 * 1024;
 /** A collection holds the process up: for 40 ms with the heap of an idle one. A larger one is left to V8. */
 const HEAP_BYTES_MAX = 48 * 1024 ** 2;
 /** V8's threads hand the pages back. */
@@ -22,11 +24,13 @@ let trim: (() => void) | undefined;
 export function giveBackSpareMemory(): void {
   let cpu = process.cpuUsage();
   let leastBytes = 0;
+  let tidiedBytes = 0;
   let hasWorked = true;
   const trimmed = () => {
     trim?.();
     cpu = process.cpuUsage();
     leastBytes = process.memoryUsage.rss();
+    tidiedBytes = leastBytes;
     hasWorked = false;
   };
   setInterval(() => {
@@ -36,20 +40,26 @@ export function giveBackSpareMemory(): void {
       hasWorked = true;
       return;
     }
-    const grownBytes = process.memoryUsage.rss() - leastBytes;
-    if (grownBytes < (hasWorked ? GROWN_BYTES.afterWork : GROWN_BYTES.atRest)) return;
-    trim ??= loadTrim();
-    if (getHeapStatistics().used_heap_size <= HEAP_BYTES_MAX) collectAll();
-    setTimeout(trimmed, SWEEP_MS).unref();
+    const bytes = process.memoryUsage.rss();
+    if (bytes - leastBytes >= (hasWorked ? GROWN_BYTES.afterWork : GROWN_BYTES.atRest)) {
+      trim ??= loadTrim();
+      if (getHeapStatistics().used_heap_size <= HEAP_BYTES_MAX)
+        collectGarbage({ type: 'major', flavor: 'last-resort' });
+      setTimeout(trimmed, SWEEP_MS).unref();
+    } else if (bytes - tidiedBytes >= TIDIED_BYTES) {
+      collectGarbage({ type: 'minor' });
+      trim?.();
+      tidiedBytes = process.memoryUsage.rss();
+    }
   }, LOOK_MS).unref();
 }
 
-function collectAll(): void {
+function collectGarbage(how: object): void {
   if (collect === undefined) {
     setFlagsFromString('--expose-gc');
     collect = runInNewContext('gc') as (options: object) => void;
   }
-  collect({ type: 'major', execution: 'sync', flavor: 'last-resort' });
+  collect({ ...how, execution: 'sync' });
 }
 
 function loadTrim(): () => void {
