@@ -108,6 +108,8 @@ export function assemble(assembling: Assembling): Parts {
     clock,
     resendMs: timing.resendMs,
     firstId: Math.floor(random.next() * 2 ** 48),
+    urgentAfterMs: (id) =>
+      (tree().session(id)?.timeoutMs ?? Number.POSITIVE_INFINITY) - 2 * timing.housekeepingMs,
   });
   const memberSession = new MemberSession(member, submit, logger);
   const membership = new Membership({

@@ -170,7 +170,7 @@ export class CoordActor implements Actor {
   endTurn(): void {
     const { parts } = this;
     if (parts === undefined) return;
-    if (parts.pings.takeNews()) this.housekeeping?.reportSessions();
+    if (parts.pings.takeNews() || parts.reports.isUrgent) this.housekeeping?.reportSessions();
     for (let more = true; more; ) {
       this.followLeadership(parts);
       this.forward(parts);

@@ -6,7 +6,7 @@ import type { SessionView } from './znodes/contract.ts';
 const idOf = (index: number) => index.toString(16).padStart(16, '0') as SessionId;
 
 /** Sessions that the tree knows, and how many were looked at. */
-function world(count: number, timeoutMs: (index: number) => number = () => 2000) {
+function world(count: number, timeoutMs: (index: number) => number = () => 2000, graceMs = 0) {
   const known = new Map<SessionId, SessionView>();
   const put = (index: number, timeout: number, incarnation = 1) =>
     known.set(idOf(index), {
@@ -33,7 +33,7 @@ function world(count: number, timeoutMs: (index: number) => number = () => 2000)
       }
     },
   };
-  const expiry = new SessionExpiry(1000, 0);
+  const expiry = new SessionExpiry(1000, graceMs);
   expiry.begin(0);
   /** Ids that became due, with the time, looked for every 200 ms. */
   const run = (fromMs: number, toMs: number, each: (nowMs: number) => void = () => undefined) => {
@@ -57,6 +57,15 @@ describe('the expiry of sessions', () => {
       expect(atMs).toBeGreaterThan(2000 + index * 137);
       expect(atMs).toBeLessThanOrEqual(2000 + index * 137 + 400);
     }
+  });
+
+  it('comes a grace later for a client that is not ours', () => {
+    const { run, known } = world(2, undefined, 400);
+    known.set(idOf(0), { ...known.get(idOf(0))!, clientNumbered: true });
+    expect(run(0, 3000)).toEqual([
+      [idOf(0), 2200],
+      [idOf(1), 2600],
+    ]);
   });
 
   it('does not come while a session is heard of, and comes when it no longer is', () => {

@@ -16,6 +16,7 @@ function setUp() {
     },
     resendMs: 200,
     firstId: 7,
+    urgentAfterMs: () => 1600,
   });
   return { clock, reports };
 }
@@ -74,4 +75,21 @@ test('an older word does not replace a newer one; very many sessions go in sever
   expect(reports.take(first).map(({ sessions }) => sessions.length)).toEqual([
     10_000, 10_000, 5000,
   ]);
+});
+
+test('news of a session that was silent for long is urgent, once the leader owes no answer', () => {
+  const { clock, reports } = setUp();
+  reports.touch(one);
+  reports.answered(reports.take(first)[0]!.id, []);
+  clock.nowMs = 2500;
+  reports.touch(two);
+  expect(reports.isUrgent).toBe(false);
+  const [owed] = reports.take(first);
+  clock.nowMs = 2700;
+  reports.touch(one);
+  expect(reports.isUrgent).toBe(false);
+  reports.answered(owed!.id, []);
+  expect(reports.isUrgent).toBe(true);
+  reports.answered(reports.take(first)[0]!.id, []);
+  expect(reports.isUrgent).toBe(false);
 });

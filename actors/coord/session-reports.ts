@@ -28,6 +28,8 @@ export interface SessionReportsOptions {
   readonly resendMs: number;
   /** Never used by another run of this member: a late answer to a former run must not match. */
   readonly firstId: number;
+  /** After so long a silence the session could end before the next regular report. */
+  readonly urgentAfterMs: (session: SessionId) => number;
 }
 
 /** Ids in one message. */
@@ -43,6 +45,7 @@ export class SessionReports {
   private readonly unanswered = new Map<number, Unanswered>();
   private readonly confirmed = new Map<SessionId, number>();
   private nextId: number;
+  private hasUrgentNews = false;
   /** Since the last answer. Counted, not measured: while this process stood still nobody owed it anything. */
   private toldInVain = 0;
 
@@ -61,9 +64,19 @@ export class SessionReports {
     return oldest?.takenMs ?? Number.POSITIVE_INFINITY;
   }
 
+  /** The leader is to be told now. Not while it owes an answer: to hurry then would only use up the patience with it. */
+  get isUrgent(): boolean {
+    return this.hasUrgentNews && this.unanswered.size === 0;
+  }
+
   /** A client of the session was heard. */
   touch(session: SessionId): void {
-    this.heard.set(session, this.options.clock.monotonicMs());
+    const { heard, options } = this;
+    const { size } = heard;
+    const nowMs = options.clock.monotonicMs();
+    if (heard.set(session, nowMs).size === size) return;
+    const silentMs = nowMs - (this.confirmed.get(session) ?? nowMs);
+    if (silentMs > options.urgentAfterMs(session)) this.hasUrgentNews = true;
   }
 
   /** A majority knows that the session was heard of at this time, on this member's clock; undefined: of no time yet. */
@@ -122,6 +135,7 @@ export class SessionReports {
     if (this.heard.size === 0) return;
     const all = this.heard;
     this.heard = new Map();
+    this.hasUrgentNews = false;
     const parts = all.size <= SESSIONS_PER_REPORT ? [all] : partsOf(all);
     for (const heard of parts) this.keep(heard, nowMs);
   }

@@ -60,7 +60,7 @@ describe('a lock over three real members', () => {
   });
 
   // In between lies the pause after which it is sure of its session for a moment only.
-  test.each([50, 70, 75, 80, 85, 90, 92])(
+  test.each([50, 70, 75, 80, 85, 90, 92, 95])(
     'lets in a program that was busy for %i hundredths of its session when its turn came, and it keeps the lock',
     (hundredths) => {
       const { cluster, open } = recipeWorld();
@@ -78,6 +78,29 @@ describe('a lock over three real members', () => {
       expect(guard.log).toEqual(['a held', 'b held']);
     },
   );
+
+  test('lets in a program that speaks just before its session ends, while the quorum is at work', () => {
+    for (let seed = 1; seed <= 10; seed++) {
+      const { cluster, open, write } = recipeWorld(seed);
+      const guard = alone();
+      const first = guard.enter(open('a'), 'a', lockAt('/l'));
+      cluster.run(100 + 20 * seed);
+      const b = open('b');
+      guard.enter(b, 'b', lockAt('/l'));
+      cluster.run(100);
+      b.process.pause();
+      first.leave();
+      const untilMs = cluster.world.nowMs + b.client.timeoutMs * 0.96;
+      while (cluster.world.nowMs < untilMs - 400) {
+        write('create', { path: `/at-${cluster.world.nowMs}` });
+        cluster.run(300);
+      }
+      cluster.run(untilMs - cluster.world.nowMs);
+      b.process.resume();
+      cluster.run(b.client.timeoutMs);
+      expect(guard.log, `seed ${seed}`).toEqual(['a held', 'b held']);
+    }
+  });
 
   test('passes to the next when the holder’s process dies', () => {
     const { cluster, open } = recipeWorld();
