@@ -1,6 +1,6 @@
 /**
  * Tasks as a search goes through them: column by column, each in one piece of memory. To look into a hundred thousand
- * objects that lie all over the heap takes ten times as long.
+ * objects that lie all over the heap takes several times as long.
  */
 import type { Columns } from '../../../history-store.ts';
 

@@ -49,7 +49,7 @@ test.each([
     for (const block of blocks.blocks()) found.addBlock(block());
     const request = searchRequest.parse({ sort });
     const { result: list, count } = finish(SearchList.of(found, request));
-    expect(count).toBeGreaterThan(sort === 'age' ? 0 : 4);
+    expect(count).toBeGreaterThan(4);
     expect(finish(list.window({ ...request, limit: tasks.length })).result.ids).toEqual(
       tasks.toSorted(compare).map(({ id }) => id),
     );

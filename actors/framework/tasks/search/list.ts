@@ -3,14 +3,13 @@ import type { Steps } from '../../../../protocol/mesos/long-messages.ts';
 import type { SearchReply, SearchRequest, SearchSort } from '../../../../protocol/task-search.ts';
 import type { Columns } from '../../../history-store.ts';
 import { inSteps } from '../../../sliced-work.ts';
-import { type Print, rankOf } from './print.ts';
+import { type Fingerprint, rankOf } from './fingerprint.ts';
 import type { Found } from './scan.ts';
 
 type Order = Pick<SearchRequest, 'sort' | 'reverse'>;
 
 const SORTED_A_STEP = 2048;
-/** Up to these, lines are put in order by their numbers at one stroke. */
-const RANGE_MAX = 500_000;
+const PLACED_A_STEP = 8192;
 const NUMBERS_A_LINE_MAX = 16;
 
 /** The least comes first. */
@@ -29,7 +28,7 @@ export class SearchList {
   private readonly arrays = new Map<string, { readonly line: number; elements: Columns[] }>();
   private readonly sortedArrays = new Set<string>();
   private readonly order: Order;
-  private readonly print: Print;
+  private readonly fingerprint: Fingerprint;
 
   static *of(found: Found, order: Order): Steps<SearchList> {
     const lines = yield* sortedBy(order.sort, found);
@@ -40,7 +39,7 @@ export class SearchList {
   private constructor(lines: readonly Columns[], found: Found, order: Order) {
     this.order = order;
     this.lines = lines;
-    this.print = found.print;
+    this.fingerprint = found.fingerprint;
     this.size = lines.length;
     if (found.elements.size > 0)
       for (const [line, { id }] of lines.entries()) {
@@ -53,9 +52,11 @@ export class SearchList {
 
   /** How a list of what is found now would differ; undefined where it would not. */
   changeTo(found: Found): SearchReply['changed'] {
-    const { print, order } = this;
-    if (found.print.sumFor(order.sort) === print.sumFor(order.sort)) return undefined;
-    return { newLines: found.numbers.reduce((count, one) => count + +(one > print.newest), 0) };
+    const { fingerprint, order } = this;
+    if (found.fingerprint.sumFor(order.sort) === fingerprint.sumFor(order.sort)) return undefined;
+    return {
+      newLines: found.numbers.reduce((count, one) => count + +(one > fingerprint.newest), 0),
+    };
   }
 
   elementCount(arrayId: string): number {
@@ -111,16 +112,22 @@ function* sortedBy(sort: SearchSort, found: Found): Steps<Columns[]> {
 }
 
 /** Each line has a number of its own. Where few numbers are left out, that is its place, and nothing is compared. */
-function* newestFirst({ lines, numbers, print }: Found): Steps<Columns[]> {
+function* newestFirst({ lines, numbers, fingerprint }: Found): Steps<Columns[]> {
   const range =
-    print.newest - numbers.reduce((least, one) => Math.min(least, one), print.newest) + 1;
-  if (range <= Math.min(RANGE_MAX, NUMBERS_A_LINE_MAX * lines.length)) {
+    fingerprint.newest -
+    numbers.reduce((least, one) => Math.min(least, one), fingerprint.newest) +
+    1;
+  if (range <= NUMBERS_A_LINE_MAX * lines.length) {
     const places = new Int32Array(range).fill(-1);
-    for (let place = 0; place < numbers.length; place++)
-      places[print.newest - numbers[place]!] = place;
-    yield;
+    for (let place = 0; place < numbers.length; place++) {
+      places[fingerprint.newest - numbers[place]!] = place;
+      if (place % PLACED_A_STEP === 0) yield;
+    }
     const inOrder: Columns[] = [];
-    for (let at = 0; at < range; at++) if (places[at]! >= 0) inOrder.push(lines[places[at]!]!);
+    for (let at = 0; at < range; at++) {
+      if (places[at]! >= 0) inOrder.push(lines[places[at]!]!);
+      if (at % PLACED_A_STEP === 0) yield;
+    }
     if (inOrder.length === lines.length) return inOrder;
   }
   const places = yield* sorted([...numbers.keys()], (a, b) => numbers[b]! - numbers[a]!);

@@ -8,9 +8,9 @@ import { toBeMade } from '../arrays.ts';
 import { columnsOf } from '../filter.ts';
 import type { Task } from '../task.ts';
 import { type Block, Blocks, type Kind } from './block.ts';
+import { Fingerprint, rankOf } from './fingerprint.ts';
 import type { Past } from './past.ts';
 import type { Present } from './present.ts';
-import { Print, rankOf } from './print.ts';
 import type { Search } from './words.ts';
 
 export interface FoundElements {
@@ -28,7 +28,7 @@ export class Found {
   readonly lines: Columns[] = [];
   /** Of `lines`: to look into each of them would take long. */
   readonly numbers: number[] = [];
-  readonly print = new Print();
+  readonly fingerprint = new Fingerprint();
   /** By the id of their array. */
   readonly elements = new Map<string, FoundElements>();
   readonly counts = { failed: 0, running: 0, waiting: 0, killed: 0, finished: 0 };
@@ -56,7 +56,7 @@ export class Found {
       if (elements[at] === undefined) this.addLine(rows[row]!, numbers[row]!, ranks[at]!);
       else {
         elements[at].push(rows[row]!);
-        this.print.addElement(numbers[row]!, positions[row]!);
+        this.fingerprint.addElement(numbers[row]!, positions[row]!);
       }
     }
   }
@@ -96,7 +96,7 @@ export class Found {
   private addLine(line: Columns, number: number, rank: number): void {
     this.lines.push(line);
     this.numbers.push(number);
-    this.print.addLine(number, rank);
+    this.fingerprint.addLine(number, rank);
   }
 
   private countAs(state: TaskState, count: number, { queue }: Kind): boolean {

@@ -8,7 +8,7 @@ const ranks = new Map(taskStates.map((state) => [state, stateGroups.indexOf(grou
 /** What needs a look first has the least. */
 export const rankOf = ({ state }: { readonly state: TaskState }) => ranks.get(state)!;
 
-export class Print {
+export class Fingerprint {
   /** The greatest number of a line. */
   newest = 0;
   private sum = 0;
