@@ -104,7 +104,7 @@ describe('compiled code', () => {
     expect(statSync(join(folder, 'kept', 'two.cjs')).ino).toBe(ino);
   });
 
-  test('of another Node is replaced', () => {
+  test('that V8 refuses is replaced', () => {
     mkdirSync(join(folder, 'foreign'));
     writeFileSync(join(folder, 'foreign', 'one.cjs'), '');
     expect(runKeeping('foreign')).toBe('hi\n');

@@ -43,6 +43,25 @@ async function outputOf(line: string): Promise<string> {
 const read = (path: string) => readFileSync(join(folder, path), 'utf8');
 
 describe('results', { timeout: 120_000 }, () => {
+  it('of an array are printed whichever streams an element has written to, and are counted', async () => {
+    const writes =
+      'case $MESOZOO_INDEX in 2) echo two;; 3) echo three >&2;; 4) echo a; echo b >&2;; esac';
+    const { output, errors } = await type(`mesozoo submit -n mixed --array 1-4%1 -- '${writes}'`);
+    expect(output).toBe('two\na\n');
+    expect(errors).toMatch(/^three\n.*^b\n/ms);
+    const elements: TaskView[] = JSON.parse(await outputOf(`mesozoo ps --json 'mixed_[1-4]'`));
+    const counted = elements.map(({ attempt }) => [
+      attempt?.used?.stdoutBytes,
+      attempt?.used?.stderrBytes,
+    ]);
+    expect(counted).toEqual([
+      [0, 0],
+      [4, 0],
+      [0, 6],
+      [2, 2],
+    ]);
+  });
+
   it('go to the files that -o and -e name', async () => {
     await outputOf(
       `mesozoo submit -n sweep --array 1-2 -o 'out/%x/%3a-%u%%' -e A=b -- 'echo $A; echo c >&2'`,

@@ -183,12 +183,15 @@ describe('the scheduler API', () => {
   test('nobody subscribes in its place, or in a role that is not his', () => {
     const refusalOf = (...own: Parameters<People['framework']>) =>
       people.framework(...own).heard('ERROR')[0]?.message;
+    const noted = () =>
+      people
+        .do('local', 'user.audit', { who: 'eve', what: 'framework' })
+        .entries.reduce((sum: number, { count }: Json) => sum + count, 0);
+    const before = noted();
     for (const who of ['eve', 'oli']) expect(refusalOf(who, 'web')).toMatch(/belongs to ada/);
     expect(refusalOf('eve', 'other', { roles: ['lab', 'top'] })).toMatch(/may not submit in "top"/);
     expect(web.stream.isEnded).toBe(false);
-    expect(people.do('local', 'user.audit', { who: 'eve', what: 'framework' }).entries).not.toEqual(
-      [],
-    );
+    expect(noted() - before).toBe(2);
   });
 });
 

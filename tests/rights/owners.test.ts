@@ -103,6 +103,9 @@ test('"all" are one\'s own; those of others are left out, and a retry stays its 
         leftOut: { count: 1 },
       });
   expect(people.do('eve', 'task.many', { do: 'kill' })).toEqual({ count: 1, taskIds: [ofEve] });
+  expect(JSON.stringify(people.do('local', 'user.audit', { who: 'eve' }).entries)).toMatch(
+    /leftOut\W+1/,
+  );
   expect(people.do('mia', 'task.many', { do: 'kill' }).count).toBe(0);
   people.cluster.run(5_000);
   expect(people.do('mia', 'task.many', { do: 'kill', queue: 'lab' }).taskIds).toEqual([ofAda]);

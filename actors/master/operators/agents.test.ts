@@ -21,6 +21,13 @@ function entry(cluster: SmallCluster, agentId: string) {
   return agents.find((each) => each.agentId === agentId);
 }
 
+test('only a new leader says that its list may lack agents', () => {
+  const { cluster } = withTask();
+  expect(cluster.ask('cluster.agents', {}).mayLackSome).toBe(true);
+  cluster.run(10_000);
+  expect(cluster.ask('cluster.agents', {})).not.toHaveProperty('mayLackSome');
+});
+
 describe('a drained agent', () => {
   test('gets nothing new, and what it runs ends by itself; undrained it gets tasks again', () => {
     const { cluster, master, agent, task } = withTask();
