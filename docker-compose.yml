@@ -27,7 +27,7 @@ x-coord: &coord
 
 x-coord-environment: &coord-environment
   <<: *connection
-  # As in cli/up/cluster.ts.
+  # As in cli/up/server-command.ts.
   NODE_OPTIONS: --max-semi-space-size=8
   MESOZOO_ZOO_CFG: /etc/mesozoo/zoo.cfg
   MESOZOO_COORD_SECRET: ${MESOZOO_COORD_SECRET:?make the secrets first with "npm run secrets"}

@@ -3,7 +3,14 @@
  * made before a file runs, so every function that it calls is compiled anew each time: a fifth of a command's cpu time
  * (findings/nodes-compile-cache-is-made-too-early.sh).
  */
-const { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } = require('node:fs');
+const {
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} = require('node:fs');
 const { basename, dirname, join } = require('node:path');
 const { Script } = require('node:vm');
 
@@ -49,9 +56,9 @@ function save(place, script) {
     mkdirSync(dirname(place), { recursive: true, mode: 0o755 });
     writeFileSync(begun, script.createCachedData(), { mode: 0o644, flush: true });
     renameSync(begun, place);
-  } catch (error) {
-    // Else it is a folder that this account may not write, and nothing was begun.
-    if (error.code === 'ENOSPC' || error.code === 'EDQUOT') rmSync(begun, { force: true });
+  } catch {
+    // A full disk, or a folder that this account may not write: the next command is only slower.
+    if (existsSync(begun)) rmSync(begun);
   }
 }
 

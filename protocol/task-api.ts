@@ -178,7 +178,7 @@ export interface Used {
   readonly memMiB?: number | undefined;
   /** Only where the clock of its machine was set while it ran. */
   readonly wallSeconds?: number | undefined;
-  /** How much it has written, with what its agent has dropped. Not of gangs and whole arrays. */
+  /** How much it has written, with what its agent has dropped. Not summed for a gang or an array. */
   readonly stdoutBytes?: number | undefined;
   readonly stderrBytes?: number | undefined;
 }

@@ -11,7 +11,7 @@ const LOOK_MS = 5_000;
 const RESTING_SHARE = 0.02;
 /** Less is not worth a collection: after work, and where nothing has happened, since the young generation fills again. */
 const GROWN_BYTES = { afterWork: 3 * 1024 ** 2, atRest: 8 * 1024 ** 2 };
-/** After so much only the young generation is collected and the C library asked, which takes a millisecond or two. */
+/** After so much only the young generation is collected, and the C library asked. */
 const TIDIED_BYTES = 512 * 1024;
 /** A collection holds the process up: for 40 ms with the heap of an idle one. A larger one is left to V8. */
 const HEAP_BYTES_MAX = 48 * 1024 ** 2;

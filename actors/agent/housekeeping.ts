@@ -22,7 +22,7 @@ export interface HousekeepingParts {
   readonly intervalMs: number;
 }
 
-/** An agent that has had no attempt at so many looks does only each so many. */
+/** After this many looks without an attempt, an agent leaves out all but one in this many. */
 const IDLE_EVERY = 5;
 
 export class Housekeeping {

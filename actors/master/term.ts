@@ -57,7 +57,7 @@ export class Term {
   private readonly parts: TermParts;
   private readonly supervisors: Supervisors;
   private readonly recovery: Recovery;
-  /** A hundred thousand launches at one stroke would take longer than the session lasts. */
+  /** At one stroke a hundred thousand launches would hold up the session's pings for seconds. */
   private readonly adoption: SlicedWork;
   private readonly privacy: Privacy;
   private readonly bundled: readonly Bundled[];

@@ -77,7 +77,7 @@ function addAdd(user: Command, parts: CommandParts): void {
 }
 
 function accountNote(account: string): string {
-  return `Tasks run as the account "${account}": the agents' machines must have it. Where the cluster's own has it, and it has not started the cluster, programs and the page need a login from now on: "mesozoo whoami --env", "mesozoo page".`;
+  return `Tasks run as the account "${account}", which the agents' machines must have. If it is a further account on the cluster's own machine, programs and the page need a login from now on: see "mesozoo whoami --env" and "mesozoo page".`;
 }
 
 function addList(user: Command, parts: CommandParts): void {

@@ -9,7 +9,7 @@ export type ServerKind = 'coord' | 'master' | 'agent';
  */
 const SMALL_YOUNG_GENERATION = ['--max-semi-space-size=8'];
 
-/** An agent has no hot loops: V8's best compiler took an eighth of its time, and won nothing back. */
+/** An agent has no hot loops: V8's best compiler took an eighth of its time. */
 const QUICK_COMPILERS_ONLY = ['--max-opt=2'];
 
 /** The C library would keep a heap for each of V8's threads, and never give its end back: 7 MB. As in cli/quick.cjs. */
