@@ -21,6 +21,7 @@ import { Explain } from './frameworks/explain.ts';
 import { Frameworks } from './frameworks/frameworks.ts';
 import { InverseOffers } from './frameworks/inverse-offers.ts';
 import { Launching } from './frameworks/launching.ts';
+import { Lending } from './frameworks/lending.ts';
 import { OfferTimes } from './frameworks/offer-times.ts';
 import { Offers } from './frameworks/offers.ts';
 import { OperationStatuses } from './frameworks/operation-statuses.ts';
@@ -119,7 +120,7 @@ export class Kernel {
   begunAtMs = Number.POSITIVE_INFINITY;
   ended = false;
   private readonly inverseOffers: InverseOffers;
-  private readonly offerTimes: OfferTimes;
+  readonly offerTimes: OfferTimes;
   private readonly operations: OperationStatuses;
   private readonly parts: KernelParts;
 
@@ -335,7 +336,7 @@ export class Kernel {
     });
     this.budgets = new CallBudgets(clock, (id) => this.frameworks.get(id));
     const { frameworks, pauses } = this;
-    const offering = { clock, ledger, offers, settings };
+    const offering = { clock, ledger, offers, settings, lending: new Lending({ ledger, offers }) };
     this.offerTimes = new OfferTimes({ ...offering, allocator, frameworks, pauses });
     this.operations = new OperationStatuses(clock, frameworks);
     const { offerTimes, operations } = this;

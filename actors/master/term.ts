@@ -180,19 +180,21 @@ export class Term {
     for (const { framework } of this.bundled) framework.beforeWrites();
     const beganMs = kernel.clock.monotonicMs();
     // Who takes anything gets it from time to time, so that what comes free at about the same time makes one offer.
-    const { placements, more } = kernel.allocator.allocate({
+    const allocation = kernel.allocator.allocate({
       placedMax: PLACED_A_TURN,
       takersToo: this.takersDue,
     });
     kernel.chronicle.allocations.add(kernel.clock.monotonicMs() - beganMs);
-    const isLookedAfter = this.takersDue && !more;
-    if (isLookedAfter) this.takersDue = false;
-    kernel.offers.make(
-      placements,
+    const made = kernel.offers.make(
+      allocation.placements,
       ({ frameworkId }) => kernel.frameworks.get(frameworkId)!,
       nameOfRequest,
     );
-    if (isLookedAfter) kernel.preempting.look();
+    const more = kernel.offerTimes.lendAtOnce(made) || allocation.more;
+    if (this.takersDue && !more) {
+      this.takersDue = false;
+      kernel.preempting.look();
+    }
     this.handOn();
     for (const { framework } of this.bundled) framework.beforeWrites();
     kernel.updates.acknowledgeReceived();

@@ -10,6 +10,7 @@ import type { Volumes } from '../volumes/volumes.ts';
 import type { OfferProblem } from './causes.ts';
 import type { Framework } from './framework.ts';
 import type { Launching } from './launching.ts';
+import type { Lending } from './lending.ts';
 import { type Offer, type Offers, resourcesOf } from './offers.ts';
 import type { OperationStatuses } from './operation-statuses.ts';
 import { invalid, lost, ofGroup, refuseTasks } from './refusals.ts';
@@ -19,6 +20,7 @@ export interface AcceptingParts {
   readonly clock: Clock;
   readonly ledger: Ledger;
   readonly offers: Offers;
+  readonly lending: Lending;
   readonly volumes: Volumes;
   readonly people: Pick<People, 'inNameOf'>;
   readonly launching: Launching;
@@ -53,18 +55,10 @@ export class Accepting {
 
   /** Throws BAD_REQUEST, and then nothing has changed. */
   accept(framework: Framework, acceptance: Acceptance): void {
-    const { offer_ids, operations = [], filters, dropsMisfits } = acceptance;
-    const ids = offer_ids.map(({ value }) => value);
+    const ids = acceptance.offer_ids.map(({ value }) => value);
     const offers = this.parts.offers.find(framework, ids);
-    if ('kind' in offers) {
-      this.refuseAll(framework, acceptance, offers);
-      return;
-    }
-    const misfit = dropsMisfits ? undefined : misfitAmong(this.parts, offers, operations);
-    if (misfit !== undefined) throw notValid(misfit.field, misfit.problem);
-    const offer = this.parts.offers.unite(offers);
-    for (const operation of operations) this.carryOut(offer, operation);
-    this.giveBack(offer, filters?.refuse_seconds);
+    if ('kind' in offers) this.refuseAll(framework, acceptance, offers);
+    else this.parts.lending.whileWhole(offers, () => this.use(offers, acceptance));
   }
 
   decline(framework: Framework, ids: readonly string[], seconds?: number): void {
@@ -72,6 +66,15 @@ export class Accepting {
       const offer = this.parts.offers.get(framework, id);
       if (offer !== undefined) this.giveBack(offer, seconds);
     }
+  }
+
+  private use(offers: readonly Offer[], acceptance: Acceptance): void {
+    const { operations = [], filters, dropsMisfits } = acceptance;
+    const misfit = dropsMisfits ? undefined : misfitAmong(this.parts, offers, operations);
+    if (misfit !== undefined) throw notValid(misfit.field, misfit.problem);
+    const offer = this.parts.offers.unite(offers);
+    for (const operation of operations) this.carryOut(offer, operation);
+    this.giveBack(offer, filters?.refuse_seconds);
   }
 
   private carryOut(offer: Offer, operation: Operation | Malformed): void {

@@ -10,7 +10,6 @@ import {
 import type { AgentId, FrameworkId, RequestId } from '../../../protocol/ids.ts';
 import type { OperationStatus } from '../../../protocol/operation-api.ts';
 import { LOCAL_USER } from '../../../protocol/owners.ts';
-import type { Resources } from '../../../protocol/resources/resources.ts';
 import type { Lifecycle } from '../../lifecycle.ts';
 import type { WaitingRequest } from '../allocator/contract.ts';
 import { Activity } from '../chronicle/activity.ts';
@@ -42,8 +41,8 @@ export class Framework {
   readonly offers = new Set<Offer>();
   /** Since it last let one lapse, it has answered an offer of this leader. */
   answersOffers = false;
-  /** What of its offers others may use meanwhile (offer-times.ts). */
-  readonly lent = new Map<Offer, Resources>();
+  /** Those of its offers that others may use meanwhile (lending.ts). */
+  readonly lent = new Set<Offer>();
   /** Statuses that it has not acknowledged, by the id of the operation. */
   readonly operations = new Map<string, OperationStatus>();
   /** Of the present subscription. */

@@ -266,7 +266,7 @@ function answerTo({ requests, answers, holdings }: Offer, attemptId: AttemptId):
 
 function tooMuch(offer: Offer, plans: readonly Plan[]): Refusal {
   if (offer.wasLent) {
-    const message = 'the offer was not answered for long, and others have got some of it';
+    const message = 'the offer was shared with others, who have got some of it first';
     return lost('REASON_INVALID_OFFERS', message, { kind: 'offerVoid', offerId: offer.id });
   }
   const wanted = plans.flatMap(({ info }) => info.resources);

@@ -35,7 +35,9 @@ export interface Offer {
   /** What it answers, and returns to the line if nobody takes it. */
   readonly requests: readonly WaitingRequest[];
   readonly madeAtMs: number;
-  /** It may hold less than its framework was told (offer-times.ts). */
+  /** As its framework was told. */
+  readonly unreserved: Resources;
+  /** It may hold less than that (lending.ts). */
   wasLent: boolean;
 }
 
@@ -66,7 +68,7 @@ export class Offers {
     placements: readonly Placement[],
     frameworkOf: (placement: Placement) => Framework,
     nameOf: (framework: Framework, request: RequestId) => string,
-  ): void {
+  ): readonly Offer[] {
     const groups = new Map<string, Placement[]>();
     for (const placement of placements) {
       const { books, account } = placement.holding;
@@ -76,20 +78,23 @@ export class Offers {
       if (group === undefined) groups.set(key, [placement]);
       else group.push(placement);
     }
+    const made: Offer[] = [];
     const messages = new Map<Framework, OfferMessage[]>();
     for (const placed of groups.values()) {
       const framework = frameworkOf(placed[0]!);
-      const list = messages.get(framework) ?? [];
-      messages.set(framework, list.concat(this.makeOne(framework, placed, nameOf)));
+      const { offer, message } = this.makeOne(framework, placed, nameOf);
+      made.push(offer);
+      messages.set(framework, (messages.get(framework) ?? []).concat(message));
     }
     for (const [framework, list] of messages) tell(framework, list);
+    return made;
   }
 
   private makeOne(
     framework: Framework,
     placed: readonly Placement[],
     nameOf: (framework: Framework, request: RequestId) => string,
-  ): OfferMessage {
+  ): { readonly offer: Offer; readonly message: OfferMessage } {
     const requests = placed.flatMap(({ request }) => request ?? []);
     const answered = placed.flatMap(({ request, holding, rank }) =>
       request === undefined
@@ -103,10 +108,11 @@ export class Offers {
     }
     const holdings = placed.map(({ holding }) => holding);
     const offer = this.add(framework, holdings, requests);
-    return {
+    const message = {
       ...this.messageOf(offer),
       ...(answered.length > 0 && { requests: answered }),
     };
+    return { offer, message };
   }
 
   get size(): number {
@@ -223,6 +229,7 @@ export class Offers {
       answers: holdings,
       requests,
       madeAtMs: this.parts.clock.monotonicMs(),
+      unreserved: unreservedAmong(holdings)?.resources ?? NOTHING,
       wasLent: false,
     };
     this.offers.set(offer.id, offer);
@@ -251,6 +258,11 @@ export class Offers {
 /** Whether it has as many as it may have. What it has lent it is not offered once more. */
 export function isFull(framework: Framework): boolean {
   return framework.offers.size >= limits.offersPerFramework || framework.lent.size > 0;
+}
+
+export function unreservedAmong(holdings: Iterable<Holding>): Holding | undefined {
+  for (const holding of holdings) if (holding.books.reservation === undefined) return holding;
+  return undefined;
 }
 
 /** What is left of it, as filters compare it. */

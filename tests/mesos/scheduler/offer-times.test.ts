@@ -64,30 +64,3 @@ test('one that falls silent holds tasks up once', () => {
     cluster.run(20_000);
   }
 });
-
-test('another framework gets what a silent one has kept', () => {
-  const { cluster, framework } = offered();
-  const other = new HttpFramework(cluster, 'other');
-  other.run(30_000);
-  expect(framework.stream.events('RESCIND')).toEqual([]);
-  other.run(6_000);
-  expect(other.offers).toHaveLength(1);
-});
-
-test('silent ones hold another framework up once each, and their offers still last', () => {
-  const { cluster, framework } = offered();
-  new HttpFramework(cluster, 'mute');
-  const other = new HttpFramework(cluster, 'other');
-  other.run(80_000);
-  const startMs = cluster.world.nowMs;
-  while (cluster.world.nowMs < startMs + 100_000) {
-    expect(other.offers).toHaveLength(1);
-    other.call('DECLINE', { offer_ids: [other.offers.pop().id], filters: { refuse_seconds: 1 } });
-    other.run(7_000);
-  }
-  const timesOf = (type: string) =>
-    framework.stream.records.flatMap(({ event, afterMs }) => (event.type === type ? afterMs : []));
-  const lastedMs = timesOf('RESCIND').map((ms, index) => ms - timesOf('OFFERS')[index]!);
-  expect(lastedMs.length).toBeGreaterThan(1);
-  expect(Math.min(...lastedMs)).toBeGreaterThan(30_000);
-});
