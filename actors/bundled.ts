@@ -18,6 +18,7 @@ import type { multiOperation } from '../protocol/znode-api.ts';
 import type { Ports } from './actor.ts';
 import type { Asker } from './asker.ts';
 import type { CoordClient } from './client/contract.ts';
+import type { TreeMemory, TreeReader } from './client/tree-reader.ts';
 import type { PlantedBugs } from './planted.ts';
 import type { Span, Sums } from './recent-sums.ts';
 import type { SchedulerLink } from './scheduler-link.ts';
@@ -130,6 +131,8 @@ export interface BundledParts {
   readonly link: SchedulerLink;
   /** For reading what a former leadership has written. */
   readonly client: CoordClient;
+  /** What was read ahead of that. */
+  readonly memory: TreeMemory;
   /** Of the system's znodes. */
   readonly acl: AclEntry[];
   /** Of those that say what a task runs. */
@@ -207,4 +210,10 @@ export interface BundledFramework {
   end(): void;
 }
 
-export type MakeBundledFramework = (parts: BundledParts) => BundledFramework;
+/** What a master has of such a framework, whether it leads or not. */
+export interface BundledMaker {
+  readonly id: FrameworkId;
+  make(parts: BundledParts): BundledFramework;
+  /** While it does not lead: asks for the `records` that `recover` will ask for. */
+  readAhead(reader: TreeReader): void;
+}

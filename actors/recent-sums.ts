@@ -25,7 +25,8 @@ export class RecentSums {
 
   /** What lies in the future, by another machine's clock, has happened now; what is too old is left out. */
   add(key: string, amounts: Quantities, atMs: number, nowMs: number): void {
-    for (const ring of Object.values(this.rings)) ring.add(key, amounts, atMs, nowMs);
+    this.rings.lastMinute.add(key, amounts, atMs, nowMs);
+    this.rings.lastHour.add(key, amounts, atMs, nowMs);
   }
 
   /** Under each of the keys. A long one costs no more than a short one. */

@@ -81,7 +81,7 @@ export const znodeRequests = {
   set: z.strictObject({ ...common, ...setFields }),
   delete: z.strictObject({ ...common, ...deleteFields }),
   exists: z.strictObject({ ...common, path, watch, linearizable }),
-  /** In pages: names after `after`, in byte order. */
+  /** In pages: names after `after`, in byte order. With `changedSince`, the zxid of an earlier answer, also which have changed. */
   children: z.strictObject({
     ...common,
     path,
@@ -89,6 +89,7 @@ export const znodeRequests = {
     linearizable,
     after: z.string().max(limits.pathBytes).optional(),
     limit: z.int().min(1).max(limits.childrenPerPage).default(limits.childrenPerPage),
+    changedSince: z.int().min(0).optional(),
   }),
   multi: z.strictObject({
     ...common,
@@ -173,7 +174,11 @@ export interface ZnodeReplies {
   set: { stat: StatBody; zxid: number };
   delete: { zxid: number };
   exists: { exists: boolean; stat?: StatBody; zxid: number };
-  children: { children: string[]; stat: StatBody; more: boolean; zxid: number };
+  /**
+   * `changed`: positions in `children`, rising. Of the others nothing was made, set or removed after `changedSince`,
+   * neither they nor what lies below them. One with more than 16 znodes below it, or one that cannot be read, is always named.
+   */
+  children: { children: string[]; changed?: number[]; stat: StatBody; more: boolean; zxid: number };
   multi: {
     results: (
       | { op: 'create'; path: string; stat: StatBody }

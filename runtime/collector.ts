@@ -1,9 +1,9 @@
 import { setFlagsFromString } from 'node:v8';
 
-/**
- * For a process with a large heap that makes large buffers. Otherwise every few of them start a full collection, during
- * which each new buffer, however small, marks for milliseconds.
- */
-export function countBuffersAsHeap(): void {
+/** For a process whose heap may become large, and grow at a stroke: a full collection of it takes a second. */
+export function collectSeldom(): void {
+  // Otherwise every few large buffers start one, during which each new buffer, however small, marks for milliseconds.
   setFlagsFromString('--external-memory-accounted-in-global-limit');
+  // V8 lets a heap that has been at rest grow by a third at most: a new leader met two full collections as it took over.
+  setFlagsFromString('--heap-growing-percent=100');
 }

@@ -59,6 +59,8 @@ export class Holder {
   attachment: Attachment | undefined;
   /** When the session lived, as a majority knows; on this client's clock. */
   confirmedMs = Number.NEGATIVE_INFINITY;
+  /** Of the tree, in the answer to the last ping. */
+  zxid = 0;
   timeoutMs: number;
   timing: ClientTiming;
   /** Why the last try to open or attach failed: for who gives up waiting. */
@@ -299,7 +301,8 @@ export class Holder {
       else this.answered();
     } else if (outcome.kind === 'reply') {
       this.answered();
-      const { confirmedAgoMs, events } = outcome.value;
+      const { confirmedAgoMs, events, zxid } = outcome.value;
+      if (typeof zxid === 'number') this.zxid = zxid;
       if (typeof confirmedAgoMs === 'number') this.confirmed(sentAtMs - confirmedAgoMs);
       if (confirmedAgoMs === 0 && sentAtMs === this.pingSentAtMs) this.pingOnBeat();
       this.noteEvents(events);

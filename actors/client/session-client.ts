@@ -95,6 +95,11 @@ export class SessionClient implements CoordClient {
     return this.holder.confirmedMs;
   }
 
+  /** Of the tree, as the answer to the last ping has told it. */
+  get pingedZxid(): number {
+    return this.holder.zxid;
+  }
+
   get timeoutMs(): number {
     return this.holder.timeoutMs;
   }

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { silentLog } from '../testing/silent-log.ts';
 import type { CoordClient } from './contract.ts';
 import { VirtualWorld } from './testing/virtual-world.ts';
-import { TreeReader } from './tree-reader.ts';
+import { type ReadRecord, type TreeMemory, TreeReader } from './tree-reader.ts';
 
 test('each znode is read once, however many an answer holds, and what an answer leads to as well', () => {
   const { clock } = new VirtualWorld();
@@ -42,4 +42,46 @@ test('each znode is read once, however many an answer holds, and what an answer 
   expect(read.size).toBe(2 * nodes.size);
   expect(read.get('/n/300')).toBe(300 % 256);
   expect(read.get('/n/300/state')).toBeUndefined();
+});
+
+test('what changes while pages are read, or was not read before the reader was cancelled, is read by the next', () => {
+  const { clock } = new VirtualWorld();
+  /** By name: the zxid of its last change, which is its data too. */
+  const nodes = new Map(['a', 'b', 'c', 'd'].map((name) => [name, 1]));
+  let zxid = 1;
+  const waiting: (() => void)[] = [];
+  const answerOf = (name: string, { after = '', changedSince = 0, paths = [] as string[] }) => {
+    if (name === 'get.many')
+      return { found: paths.map((path) => Uint8Array.of(nodes.get(path.slice(3))!)) };
+    const rest = [...nodes.keys()].filter((each) => each > after);
+    const children = rest.slice(0, 2);
+    const changed = children.flatMap((each, at) => (nodes.get(each)! > changedSince ? [at] : []));
+    return { children, changed, more: rest.length > 2, zxid };
+  };
+  const client = {
+    request: (name: string, request: object, answer: (given: object) => void) =>
+      waiting.push(() => answer({ ok: true, value: answerOf(name, request) })),
+  } as unknown as CoordClient;
+  const memory: TreeMemory = new Map();
+  /** `between` is called after each answer. */
+  const readAll = (between: (answers: number, reader: TreeReader) => void = () => undefined) => {
+    const reader = new TreeReader({ client, clock, log: silentLog, memory });
+    const found: string[] = [];
+    const read: ReadRecord<string> = (name, keep) =>
+      reader.get(`/n/${name}`, (data) => keep(`${name}${data![0]}`));
+    const begin = () => reader.records('/n', read, (value) => found.push(value));
+    reader.start('/n', begin, () => undefined);
+    for (let answers = 1; waiting.length > 0; answers++) {
+      waiting.shift()!();
+      between(answers, reader);
+    }
+    return found.sort().join();
+  };
+
+  // The answers: `sync`, two pages, the data.
+  expect(readAll((answers, reader) => answers === 3 && reader.cancel())).toBe('');
+  expect(readAll()).toBe('a1,b1,c1,d1');
+  expect(readAll((answers) => answers === 2 && nodes.set('a', ++zxid))).toBe('a1,b1,c1,d1');
+  nodes.delete('c');
+  expect(readAll()).toBe('a2,b1,d1');
 });

@@ -3,8 +3,9 @@
  *
  * For recovery: reads that fail are tried again, until the reader is cancelled. A session that has seen a change made
  * by another one sees all that came before it; `sync` first makes that true after a change of member too.
+ *
+ * What a reader has made of `records` it leaves in its `memory`; the next one reads only those that have changed.
  */
-import { limits } from '../../protocol/limits.ts';
 import type { ZnodeReplies, ZnodeRequest, ZnodeRequestName } from '../../protocol/znode-api.ts';
 import type { Clock, Logger } from '../actor.ts';
 import type { CoordClient } from './contract.ts';
@@ -18,7 +19,30 @@ export interface TreeReaderParts {
   readonly client: CoordClient;
   readonly clock: Clock;
   readonly log: Logger;
+  /** Left by an earlier reader of the same session. */
+  readonly memory?: TreeMemory;
 }
+
+/** By the path of their parent. */
+export type TreeMemory = Map<string, Remembered<unknown>>;
+
+interface Remembered<Value> {
+  /** None is older. */
+  readonly zxid: number;
+  /** In the order of their names. */
+  readonly entries: readonly Entry<Value>[];
+}
+
+interface Entry<Value> {
+  readonly name: string;
+  /** Missing until it is read, and for good where it is gone or of no use. */
+  value: Value | undefined;
+}
+
+/** Asks the reader for what one child holds; `keep` is called once, or never. */
+export type ReadRecord<Value> = (name: string, keep: (value: Value) => void) => void;
+
+type Page = ZnodeReplies['children'];
 
 interface Wanted {
   readonly path: string;
@@ -29,6 +53,8 @@ export class TreeReader {
   private readonly parts: TreeReaderParts;
   private readonly lists: ((finished: () => void) => void)[] = [];
   private readonly data: Wanted[] = [];
+  /** Parents of records. */
+  private readonly listed = new Set<string>();
   private underWay = 0;
   private cancelled = false;
   private done: () => void = () => undefined;
@@ -57,19 +83,57 @@ export class TreeReader {
 
   /** Names of the children, each once; none where the znode is not there. */
   children(path: string, handler: (name: string) => void): void {
-    this.lists.push((finished) => this.page(path, undefined, handler, finished));
+    this.list({ path }, (page) => page?.children.forEach((name) => void handler(name)));
+  }
+
+  /** `found` gets what `read` makes of each child, or has made of it before where nothing in it has changed. */
+  records<Value>(path: string, read: ReadRecord<Value>, found: (value: Value) => void): void {
+    const { memory } = this.parts;
+    const before = memory?.get(path) as Remembered<Value> | undefined;
+    const earlier = inOrder(before?.entries ?? []);
+    const entries: Entry<Value>[] = [];
+    let zxid: number | undefined;
+    this.list({ path, ...(before && { changedSince: before.zxid }) }, (page) => {
+      if (page === undefined) return;
+      zxid ??= page.zxid;
+      const changed = page.changed && new Set(page.changed);
+      page.children.forEach((name, position) => {
+        const same = changed?.has(position) === false ? earlier(name) : undefined;
+        const entry = same ?? { name, value: undefined };
+        entries.push(entry);
+        if (entry.value !== undefined) found(entry.value);
+        else
+          read(name, (value) => {
+            entry.value = value;
+            found(value);
+          });
+      });
+      if (page.more) return;
+      memory?.set(path, { zxid, entries });
+      this.listed.add(path);
+    });
+  }
+
+  /** When it is done: the memory keeps only the records that this reader has found. */
+  forgetOthers(): void {
+    const { memory } = this.parts;
+    for (const path of memory?.keys() ?? []) if (!this.listed.has(path)) memory?.delete(path);
+  }
+
+  /** `handler` gets each page; undefined where the znode is not there. */
+  private list(request: ZnodeRequest<'children'>, handler: (page: Page | undefined) => void): void {
+    this.lists.push((finished) => this.page(request, handler, finished));
   }
 
   private page(
-    path: string,
-    after: string | undefined,
-    handler: (name: string) => void,
+    request: ZnodeRequest<'children'>,
+    handler: (page: Page | undefined) => void,
     finished: () => void,
   ): void {
-    this.read('children', { path, after, limit: limits.childrenPerPage }, (page) => {
-      for (const name of page?.children ?? []) handler(name);
-      const last = page?.children.at(-1);
-      if (page?.more && last !== undefined) this.page(path, last, handler, finished);
+    this.read('children', request, (page) => {
+      handler(page);
+      const after = page?.children.at(-1);
+      if (page?.more && after !== undefined) this.page({ ...request, after }, handler, finished);
       else finished();
     });
   }
@@ -114,10 +178,25 @@ export class TreeReader {
       if (this.cancelled) return;
       if (answer.ok) handler(answer.value);
       else if (answer.error.code === 'NO_NODE') handler(undefined);
-      else {
+      else if (answer.error.code === 'UNKNOWN_FIELD' && 'changedSince' in request) {
+        // A coord of an earlier version, during an upgrade: all is read.
+        const { changedSince: _, ...plain } = request;
+        this.read(name, plain as ZnodeRequest<Name>, handler);
+      } else {
         this.parts.log.warn('read failed during recovery', { error: answer.error.message });
         this.parts.clock.after(RETRY_MS, () => this.cancelled || this.read(name, request, handler));
       }
     });
   }
+}
+
+/** Finds entries by names that are asked for in their order: far cheaper than a map of a hundred thousand. */
+function inOrder<Value>(
+  entries: readonly Entry<Value>[],
+): (name: string) => Entry<Value> | undefined {
+  let next = 0;
+  return (name) => {
+    while (next < entries.length && entries[next]!.name < name) next += 1;
+    return entries[next]?.name === name ? entries[next++] : undefined;
+  };
 }

@@ -410,8 +410,7 @@ export class Kernel {
     if (launch.chart.region === 'ended') launch.framework.endedLaunches += 1;
     if (launch.chart.isFinal) this.launches.remove(launch);
     else if (launch.chart.isActive) {
-      this.agents.assign(agentId, attemptId, launch);
-      const agent = this.agents.get(agentId)!;
+      const agent = this.agents.assign(agentId, attemptId, launch);
       const waitMs = this.agents.isRestarting(agent)
         ? this.timing.agentRestartTimeoutMs
         : this.timing.agentReregisterTimeoutMs;

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { isRoot } from '../../protocol/accounts.ts';
 import { DAY_MS } from '../../protocol/history-api.ts';
 import { systemClock } from '../../runtime/clock.ts';
-import { countBuffersAsHeap } from '../../runtime/collector.ts';
+import { collectSeldom } from '../../runtime/collector.ts';
 import { lockDirectory } from '../../runtime/directory-lock.ts';
 import { openFiles } from '../../runtime/files.ts';
 import { SqliteHistory } from '../../runtime/history/store.ts';
@@ -23,7 +23,7 @@ import { withPage } from '../../web/server/front.ts';
 import { bundledTasks } from '../framework/tasks/tasks-framework.ts';
 import { MasterActor } from './master.ts';
 
-countBuffersAsHeap();
+collectSeldom();
 
 void runProcess({
   kind: 'master',

@@ -18,6 +18,7 @@ import { HttpDoor } from './doors/http/door.ts';
 import { masterInfo } from './master-info.ts';
 import { masterFamilies } from './metrics/prometheus.ts';
 import { defaultTiming, type MasterOptions } from './options.ts';
+import { ReadAhead } from './read-ahead.ts';
 import { SecretsCopy } from './secrets/copy.ts';
 import { awaitOtherCandidate, awaitSystemTree } from './system-tree.ts';
 import { Term } from './term.ts';
@@ -43,6 +44,7 @@ export class MasterActor implements Actor {
   private sending = false;
   private candidate: Entered | undefined;
   private holding: Holding | undefined;
+  private readAhead: ReadAhead | undefined;
   private term: Term | undefined;
   private httpDoor: HttpDoor | undefined;
   /** Counts candidacies: what belongs to a former one has no effect. */
@@ -131,6 +133,7 @@ export class MasterActor implements Actor {
     const { masterId, version, series } = this.options;
     return masterFamilies({
       ...{ masterId, version, series: series?.() ?? [] },
+      recordsReadAhead: this.readAhead?.records ?? 0,
       leading: this.servingTerm()?.facts(),
     });
   }
@@ -197,6 +200,7 @@ export class MasterActor implements Actor {
 
   private abandonSession(): void {
     this.candidacy += 1;
+    this.readAhead?.stop();
     this.httpDoor?.forgetLeader();
     if (this.client.state !== 'closed' && this.client.state !== 'expired') this.client.close();
   }
@@ -229,6 +233,7 @@ export class MasterActor implements Actor {
     };
     awaitSystemTree(this.client, this.ports, isCurrent, () => {
       this.httpDoor?.followLeader(this.client);
+      this.readAhead = new ReadAhead(this.ports, this.client, this.options);
       awaitOtherCandidate(this.client, this.ports.clock, this.standsBackUntilMs, isCurrent, stand);
     });
   }
@@ -245,6 +250,7 @@ export class MasterActor implements Actor {
       client: this.client,
       candidate: this.holding!,
       secrets: this.secrets,
+      memory: this.readAhead!.stop(),
       mayLead: () => this.mayLead,
       recovered: () => this.send({ type: 'RECOVERED' }),
       failed: (why) => {

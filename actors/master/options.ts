@@ -1,7 +1,7 @@
 /** What a master is started with, and the times by which it acts. */
 import type { MasterId } from '../../protocol/ids.ts';
 import type { ExecutorName } from '../../protocol/orders.ts';
-import type { MakeBundledFramework } from '../bundled.ts';
+import type { BundledMaker } from '../bundled.ts';
 import type { HttpSettings } from '../http/server.ts';
 import type { PlantedBugs } from '../planted.ts';
 import type { SingleMetric } from '../prometheus.ts';
@@ -34,7 +34,7 @@ export interface MasterOptions {
   readonly series?: () => readonly SingleMetric[];
   readonly offers?: Partial<OfferSettings>;
   /** The frameworks that live with the leader; the first runs what is submitted on NATS. */
-  readonly bundled: readonly MakeBundledFramework[];
+  readonly bundled: readonly BundledMaker[];
   readonly planted?: PlantedBugs;
 }
 
@@ -87,6 +87,8 @@ export interface MasterTiming {
   readonly gatherMs: number;
   /** A leader that stops answers what is under way, but waits no longer than this. */
   readonly leavePatienceMs: number;
+  /** So often one that does not lead reads what has changed in the tree. */
+  readonly readAheadMs: number;
 }
 
 /** While it has no work a leader does only every so many ticks. */
@@ -105,4 +107,5 @@ export const defaultTiming: MasterTiming = {
   relayTimeoutMs: 5_000,
   gatherMs: 250,
   leavePatienceMs: 1_000,
+  readAheadMs: 20_000,
 };

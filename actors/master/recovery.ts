@@ -2,10 +2,10 @@
 
 import type { AttemptId, FrameworkId } from '../../protocol/ids.ts';
 import { treePaths } from '../../protocol/paths.ts';
-import { TreeReader, type TreeReaderParts } from '../client/tree-reader.ts';
+import { type ReadRecord, TreeReader, type TreeReaderParts } from '../client/tree-reader.ts';
 import { decodeFramework, type Framework, type FrameworkNode } from './frameworks/framework.ts';
 import type { Frameworks } from './frameworks/frameworks.ts';
-import { decodeLaunch, type Launch } from './launches/launch.ts';
+import { decodeLaunch, type FoundLaunch, type Launch, launchOf } from './launches/launch.ts';
 import type { Reservations } from './ledger/reservations.ts';
 
 export interface RecoveryParts extends TreeReaderParts {
@@ -48,8 +48,11 @@ export class Recovery {
       const node = data && this.readable(id, () => decodeFramework(data));
       if (node === undefined) return;
       const framework = this.recovered(id, node);
-      this.reader.children(treePaths.launches(id), (attemptId) =>
-        this.readLaunch(framework, attemptId as AttemptId),
+      readLaunches(
+        this.reader,
+        framework,
+        (found) => this.launches.push(launchOf(found, framework)),
+        (attemptId, error) => this.noteUnreadable(attemptId, error),
       );
     });
   }
@@ -58,24 +61,40 @@ export class Recovery {
     return this.parts.frameworks.recover(id, node, this.parts.isBundled(id));
   }
 
-  private readLaunch(framework: Framework, attemptId: AttemptId): void {
-    this.reader.get(treePaths.launch(framework.id, attemptId), (data) => {
-      const launch =
-        data &&
-        this.readable(attemptId, () =>
-          decodeLaunch(framework, attemptId, data, this.launches.at(-1)),
-        );
-      if (launch !== undefined) this.launches.push(launch);
-    });
-  }
-
-  /** No master writes what is not readable: somebody with the system's secret did. It stays where it is. */
   private readable<Value>(id: string, decode: () => Value): Value | undefined {
     try {
       return decode();
     } catch (error) {
-      this.parts.log.error('record is not readable', { id, error: String(error) });
+      this.noteUnreadable(id, error);
       return undefined;
     }
   }
+
+  /** No master writes what is not readable: somebody with the system's secret did. It stays where it is. */
+  private noteUnreadable(id: string, error: unknown): void {
+    this.parts.log.error('record is not readable', { id, error: String(error) });
+  }
+}
+
+/** Asks for all launches of a framework. */
+export function readLaunches(
+  reader: TreeReader,
+  framework: Pick<Framework, 'id' | 'isBundled'>,
+  found: (launch: FoundLaunch) => void = () => undefined,
+  unreadable: (id: AttemptId, error: unknown) => void = () => undefined,
+): void {
+  let last: FoundLaunch | undefined;
+  const read: ReadRecord<FoundLaunch> = (name, keep) => {
+    const attemptId = name as AttemptId;
+    reader.get(treePaths.launch(framework.id, attemptId), (data) => {
+      if (data === undefined) return;
+      try {
+        last = decodeLaunch(framework, attemptId, data, last);
+        keep(last);
+      } catch (error) {
+        unreadable(attemptId, error);
+      }
+    });
+  };
+  reader.records(treePaths.launches(framework.id), read, found);
 }

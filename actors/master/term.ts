@@ -17,6 +17,7 @@ import {
   type WriteGroup,
 } from '../bundled.ts';
 import { systemAcl } from '../client/system-acl.ts';
+import type { TreeMemory } from '../client/tree-reader.ts';
 import { NO_PLANTED_BUGS } from '../planted.ts';
 import { inSteps, SlicedWork } from '../sliced-work.ts';
 import { PLACED_A_TURN } from './allocator/allocator.ts';
@@ -42,6 +43,8 @@ import { Supervisors } from './requests/supervisors.ts';
 import { VolumeKeeper } from './volumes/volume-keeper.ts';
 
 export interface TermParts extends KernelParts {
+  /** What was read ahead: this leadership's to use up. */
+  readonly memory: TreeMemory;
   readonly recovered: () => void;
 }
 
@@ -70,7 +73,7 @@ export class Term {
   private idleTick: Timer | undefined;
 
   constructor(parts: TermParts) {
-    const { ports, options, client } = parts;
+    const { ports, options, client, memory } = parts;
     const planted = options.planted ?? NO_PLANTED_BUGS;
     this.parts = parts;
     this.kernel = new Kernel(parts);
@@ -90,7 +93,7 @@ export class Term {
       afterwards,
     });
     this.privacy = privacy;
-    this.bundled = options.bundled.map((make) => {
+    this.bundled = options.bundled.map((maker) => {
       const link = new BundledLink((framework, call, respond, refuse) =>
         this.kernel.calls.carryOut(
           framework,
@@ -99,12 +102,13 @@ export class Term {
           refuse,
         ),
       );
-      const framework = make({
+      const framework = maker.make({
         ports: { ...ports, log },
         cluster: options.cluster,
         epoch,
         link,
         client,
+        memory,
         acl: this.acl,
         privateAcl: () => privacy.acl,
         askerOf: (owner) => people.inNameOf(owner),
@@ -154,6 +158,7 @@ export class Term {
     this.adoption = new SlicedWork(clock);
     this.recovery = new Recovery({
       client,
+      memory,
       clock,
       log,
       frameworks: this.kernel.frameworks,
@@ -320,6 +325,7 @@ export class Term {
 
   private begin(): void {
     const { kernel } = this;
+    this.parts.memory.clear();
     kernel.log.info('recovered', { launches: kernel.launches.size });
     kernel.begunAtMs = kernel.clock.monotonicMs();
     for (const { framework } of this.bundled) kernel.clusterMetrics.past(framework.pastHoldings());

@@ -124,10 +124,12 @@ if (only.includes('leader')) {
   console.log(
     `\na new leader of ${agents} agents and ${tasks} tasks: from its election until all have registered and a new task has run\n  Mesos 1.5: 4.4 s; wanted: 4 s`,
   );
-  for (let round = 0; round < rounds; round++) {
-    const { masterMs, coordMs, wallMs } = await measureNewLeader(agents, 10);
+  const waiting = Array.from({ length: rounds }, () => 'waiting' as const);
+  for (const successor of [...waiting, 'started' as const]) {
+    const { masterMs, coordMs, wallMs } = await measureNewLeader(agents, 10, successor);
+    const who = successor === 'waiting' ? 'it was waiting' : 'it was only just started';
     console.log(
-      `  ${shown(masterMs / 1000)} s of the master's processor time, ${shown(coordMs / 1000)} s of the coord's beside it; ${shown(wallMs / 1000)} s by the clock`,
+      `  ${who}: ${shown(masterMs / 1000)} s of the master's processor time, ${shown(coordMs / 1000)} s of the coord's beside it; ${shown(wallMs / 1000)} s by the clock`,
     );
   }
 }

@@ -36,6 +36,8 @@ export function makeMasterNode(
           bundled: [
             bundledTasks(ports, { cluster: CLUSTER, masterId: `${name}-${run}` as MasterId }),
           ],
+          // Often enough for a run of a few seconds.
+          timing: { readAheadMs: 2_500 },
           planted,
         }),
     }),

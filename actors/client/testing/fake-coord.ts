@@ -213,7 +213,19 @@ export class FakeCoord {
       .filter((each) => each > String(request.after ?? ''))
       .sort();
     const children = names.slice(0, limit);
-    return { children, stat: { ...node.stat }, more: names.length > limit, zxid };
+    const page = { children, stat: { ...node.stat }, more: names.length > limit, zxid };
+    if (typeof request.changedSince !== 'number') return page;
+    const changed = this.changedBelow(path, request.changedSince);
+    return { ...page, changed: children.flatMap((name, at) => (changed.has(name) ? [at] : [])) };
+  }
+
+  /** Names of children. */
+  private changedBelow(parent: string, sinceZxid: number): ReadonlySet<string> {
+    const names = new Set<string>();
+    for (const [path, { stat }] of this.nodes)
+      if (Math.max(stat.mzxid, stat.pzxid) > sinceZxid && path.startsWith(`${parent}/`))
+        names.add(path.slice(parent.length + 1).split('/')[0]!);
+    return names;
   }
 
   private apply(name: string, request: Body, owner: string): Body {

@@ -236,6 +236,30 @@ describe('answers', () => {
     expect(names.filter((one) => one.length === 4000)).toHaveLength(200);
   });
 
+  it('name the children in which something has changed, and those of which that is not known', () => {
+    const names = ['again', 'deep', 'emptied', 'gone', 'grown', 'hidden', 'large', 'same', 'set'];
+    const below = ['deep/a', 'deep/a/b', 'emptied/a', 'same/a'];
+    const large = Array.from({ length: 17 }, (_, index) => `large/${index}`);
+    ask('create', { path: '/p' });
+    for (const name of [...names, ...below, ...large]) ask('create', { path: `/p/${name}` });
+    const acl = [{ permissions: 2, scheme: 'world', id: 'anyone' }];
+    ask('create', { path: '/p/hidden/a', acl });
+    const changedSince = (zxid: unknown, after?: string) => {
+      const page = ask('children', { path: '/p', changedSince: zxid, after });
+      return (page.changed as number[]).map((at) => (page.children as string[])[at]);
+    };
+    const first = ask('children', { path: '/p' });
+    expect(first.changed).toBeUndefined();
+    expect(changedSince(first.zxid)).toEqual(['hidden', 'large']);
+
+    for (const name of ['again', 'emptied/a', 'gone']) ask('delete', { path: `/p/${name}` });
+    for (const name of ['again', 'grown/a', 'new']) ask('create', { path: `/p/${name}` });
+    for (const name of ['deep/a/b', 'set']) ask('set', { path: `/p/${name}`, data: 'x' });
+    expect(changedSince(first.zxid).join()).toBe('again,deep,emptied,grown,hidden,large,new,set');
+    expect(changedSince(first.zxid, 'large')).toEqual(['new', 'set']);
+    expect(errorCode(ask('children', { path: '/p', changedSince: -1 }))).toBe('BAD_REQUEST');
+  });
+
   it('to a question for many znodes have the first ones that fit a message', () => {
     const paths = ['/many', '/many/nothing', '/many/a', '/many/b', '/many/c'];
     ask('create', { path: '/many', data: 'x' });

@@ -98,18 +98,33 @@ function readExists({ path, watch }: ZnodeBody<'exists'>, reader: Reader): Znode
 }
 
 function readChildren(
-  { path, watch, after, limit }: ZnodeBody<'children'>,
+  { path, watch, after, limit, changedSince }: ZnodeBody<'children'>,
   reader: Reader,
 ): ZnodeReplies['children'] {
   const page = reader.state.children(path, reader.identities, after, limit);
   if (watch) setWatch(reader, 'child', path);
   const count = countThatFits(page.names);
+  const children = page.names.slice(0, count);
   return {
-    children: page.names.slice(0, count),
+    children,
+    ...(changedSince !== undefined && { changed: changed(path, children, changedSince, reader) }),
     stat: page.stat,
     more: page.more || count < page.names.length,
     zxid: reader.state.zxid,
   };
+}
+
+function changed(
+  parent: string,
+  names: readonly string[],
+  sinceZxid: number,
+  { state, identities }: Reader,
+): number[] {
+  const prefix = parent === '/' ? parent : `${parent}/`;
+  const positions: number[] = [];
+  for (const [position, name] of names.entries())
+    if (state.mayHaveChanged(prefix + name, identities, sinceZxid)) positions.push(position);
+  return positions;
 }
 
 function countThatFits(names: readonly string[]): number {

@@ -92,6 +92,8 @@ export interface ZnodeState {
     after?: string,
     limit?: number,
   ): { readonly names: readonly string[]; readonly stat: Stat; readonly more: boolean };
+  /** The node, or what lies below it: see `changed` of the answer to `children`. */
+  mayHaveChanged(path: string, identities: readonly Identity[], sinceZxid: number): boolean;
   acl(
     path: string,
     identities: readonly Identity[],

@@ -13,6 +13,9 @@ import type { ReadNode } from './contract.ts';
 import { NULL_DATA } from './data.ts';
 import type { Tree, Znode } from './tree.ts';
 
+/** At and below one child: bounds what a page of children costs. */
+const COMPARED_MAX = 17;
+
 export function readNode(tree: Tree, path: string, identities: readonly Identity[]): ReadNode {
   const node = find(tree, path);
   demand(node, permissions.read, identities);
@@ -43,6 +46,24 @@ export function readChildren(
   const start = after === undefined ? 0 : indexAfter(all, after);
   const names = start === 0 && all.length <= limit ? all : all.slice(start, start + limit);
   return { names, stat: node.stat(), more: start + names.length < all.length };
+}
+
+/** False only where that is certain, and the reader could find it out by reading. */
+export function mayHaveChanged(
+  tree: Tree,
+  path: string,
+  identities: readonly Identity[],
+  sinceZxid: number,
+): boolean {
+  const nodes = [find(tree, path)];
+  for (const node of nodes) {
+    if (node.mzxid > sinceZxid || node.pzxid > sinceZxid) return true;
+    if (nodes.length + node.childCount > COMPARED_MAX) return true;
+    if (!allows(node.acl, permissions.read, identities)) return true;
+    for (let child = node.firstChild; child !== undefined; child = child.nextSibling)
+      nodes.push(child);
+  }
+  return false;
 }
 
 export function readAcl(

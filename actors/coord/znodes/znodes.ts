@@ -36,7 +36,15 @@ import type {
 import { hasher, hexOf } from './hash.ts';
 import { writeMulti } from './multi.ts';
 import { readEntryHead, readOperation } from './operation-codec.ts';
-import { countBelow, readAcl, readChildren, readNode, readStat, stalePaths } from './reads.ts';
+import {
+  countBelow,
+  mayHaveChanged,
+  readAcl,
+  readChildren,
+  readNode,
+  readStat,
+  stalePaths,
+} from './reads.ts';
 import { damaged, SnapshotRestore } from './restore.ts';
 import { failure } from './result-codec.ts';
 import { changeSession, samePassword } from './session-operations.ts';
@@ -191,6 +199,10 @@ class Znodes implements ZnodeState {
     limit: number = limits.childrenPerPage,
   ): { readonly names: readonly string[]; readonly stat: Stat; readonly more: boolean } {
     return readChildren(this.tree, path, identities, after, limit);
+  }
+
+  mayHaveChanged(path: string, identities: readonly Identity[], sinceZxid: number): boolean {
+    return mayHaveChanged(this.tree, path, identities, sinceZxid);
   }
 
   acl(

@@ -3,7 +3,7 @@
 import type { TaskId } from '../../../protocol/ids.ts';
 import type { Steps } from '../../../protocol/mesos/long-messages.ts';
 import { taskBuckets, treePaths } from '../../../protocol/paths.ts';
-import { TreeReader, type TreeReaderParts } from '../../client/tree-reader.ts';
+import { type ReadRecord, TreeReader, type TreeReaderParts } from '../../client/tree-reader.ts';
 import { sharingParts } from '../../shared-parts.ts';
 import { inSteps, SlicedWork } from '../../sliced-work.ts';
 import type { Accounts } from './history/accounts.ts';
@@ -16,11 +16,14 @@ import {
   type TaskStateNode,
 } from './task.ts';
 
-interface Found {
+/** It becomes a task once its array is there. */
+interface FoundElement {
   readonly id: TaskId;
   readonly node: TaskNode;
   readonly state: TaskStateNode;
 }
+
+type Found = Task | FoundElement;
 
 type TakeUp = (tasks: readonly Task[], orphans: readonly TaskId[]) => Steps<void>;
 
@@ -30,9 +33,10 @@ export class TaskRecovery {
   private readonly parts: TreeReaderParts;
   private readonly reader: TreeReader;
   private readonly work: SlicedWork;
-  /** Tasks and arrays. */
-  private readonly found: Found[] = [];
-  private readonly elements: Found[] = [];
+  /** With the arrays. */
+  private readonly tasks: Task[] = [];
+  private readonly arrays: Task[] = [];
+  private readonly elements: FoundElement[] = [];
 
   constructor(parts: TreeReaderParts) {
     this.parts = parts;
@@ -47,8 +51,11 @@ export class TaskRecovery {
   start(accounts: Accounts, takeUp: TakeUp, done: () => void): void {
     const begin = () => {
       accounts.recover(this.reader, this.parts.log);
-      for (const bucket of taskBuckets)
-        this.reader.children(`${treePaths.tasks}/${bucket}`, (id) => this.readTask(id as TaskId));
+      readTasks(
+        this.reader,
+        (found) => this.take(found),
+        (id, error) => this.noteUnreadable(id, error),
+      );
     };
     this.reader.start(treePaths.tasks, begin, () =>
       this.work.begin('tasks', this.make(takeUp), done),
@@ -61,55 +68,70 @@ export class TaskRecovery {
   }
 
   private *make(takeUp: TakeUp): Steps<void> {
-    const tasks: Task[] = [];
-    const arrays = new Map<TaskId, Task>();
-    const orphans: TaskId[] = [];
-    const make = ({ id, node, state }: Found) => {
-      const array = node.element && arrays.get(node.element.array);
-      if (node.element !== undefined && array === undefined) {
-        orphans.push(id);
-        return;
-      }
-      const task = this.readable(id, () => recoveredTask(id, node, state, array));
-      if (task !== undefined) tasks.push(task);
-      if (task?.array !== undefined) arrays.set(id, task);
-    };
     // Taken out: what was read would otherwise stay in memory for as long as this master leads.
-    yield* inSteps(this.found.splice(0), make);
-    yield* inSteps(this.elements.splice(0), make);
+    const tasks = this.tasks.splice(0);
+    const arrays = new Map(this.arrays.splice(0).map((array) => [array.id, array]));
+    const orphans: TaskId[] = [];
+    yield* inSteps(this.elements.splice(0), ({ id, node, state }) => {
+      const array = arrays.get(node.element!.array);
+      try {
+        if (array === undefined) orphans.push(id);
+        else tasks.push(recoveredTask(id, node, state, array));
+      } catch (error) {
+        this.noteUnreadable(id, error);
+      }
+    });
     yield* takeUp(
       tasks.sort((a, b) => a.order - b.order),
       orphans,
     );
   }
 
-  /** The state says whether the rest must be read too. */
-  private readTask(id: TaskId): void {
-    this.reader.get(treePaths.taskState(id), (data) => {
-      const state = data && this.readable(id, () => decodeTaskState(data));
-      if (state === undefined) return;
-      if (state.task !== undefined) this.take(id, state.task, state);
-      else
-        this.reader.get(treePaths.task(id), (found) => {
-          const node = found && this.readable(id, () => decodeTaskNode(found));
-          if (node !== undefined) this.take(id, node, state);
-        });
-    });
-  }
-
-  private take(id: TaskId, node: TaskNode, state: TaskStateNode): void {
-    const alike = node.element === undefined ? this.found : this.elements;
-    alike.push({ id, node: sharingParts(node, alike.at(-1)?.node), state });
+  private take(found: Found): void {
+    if ('node' in found) this.elements.push(found);
+    else {
+      this.tasks.push(found);
+      if (found.array !== undefined) this.arrays.push(found);
+    }
   }
 
   /** No master writes what is not readable: somebody with the system's secret did. It stays where it is. */
-  private readable<Value>(id: TaskId, decode: () => Value): Value | undefined {
-    try {
-      return decode();
-    } catch (error) {
-      this.unreadable.add(id);
-      this.parts.log.error('task is not readable', { taskId: id, error: String(error) });
-      return undefined;
-    }
+  private noteUnreadable(id: TaskId, error: unknown): void {
+    this.unreadable.add(id);
+    this.parts.log.error('task is not readable', { taskId: id, error: String(error) });
   }
+}
+
+/** Asks for all tasks. */
+export function readTasks(
+  reader: TreeReader,
+  found: (task: Found) => void = () => undefined,
+  unreadable: (id: TaskId, error: unknown) => void = () => undefined,
+): void {
+  let last: TaskNode | undefined;
+  const read: ReadRecord<Found> = (name, keep) => {
+    const id = name as TaskId;
+    const take = (node: TaskNode, state: TaskStateNode) => {
+      if (node.element !== undefined) keep({ id, node, state });
+      else {
+        last = sharingParts(node, last);
+        keep(recoveredTask(id, last, state, undefined));
+      }
+    };
+    const get = (path: string, use: (data: Uint8Array) => void) =>
+      reader.get(path, (data) => {
+        try {
+          if (data !== undefined) use(data);
+        } catch (error) {
+          unreadable(id, error);
+        }
+      });
+    // The state says whether the rest must be read too.
+    get(treePaths.taskState(id), (data) => {
+      const state = decodeTaskState(data);
+      if (state.task !== undefined) take(state.task, state);
+      else get(treePaths.task(id), (node) => take(decodeTaskNode(node), state));
+    });
+  };
+  for (const bucket of taskBuckets) reader.records(`${treePaths.tasks}/${bucket}`, read, found);
 }

@@ -15,8 +15,8 @@ import type { TaskEvent } from '../../../protocol/task-api.ts';
 import type { Ports } from '../../actor.ts';
 import type {
   BundledFramework,
+  BundledMaker,
   BundledParts,
-  MakeBundledFramework,
   PastHolding,
   Route,
   WriteGroup,
@@ -44,7 +44,7 @@ import { TaskLife } from './life.ts';
 import { MetricsKeeper } from './metrics.ts';
 import { defaultRetention, type Retention } from './options.ts';
 import { Output } from './output.ts';
-import { TaskRecovery } from './recovery.ts';
+import { readTasks, TaskRecovery } from './recovery.ts';
 import { checkSubmission } from './rights.ts';
 import { routesOf } from './routes.ts';
 import { Searches } from './search/searches.ts';
@@ -52,6 +52,8 @@ import { secretIdsOf } from './secrets.ts';
 import { type Submission, submitTask } from './submit.ts';
 import { submittedAs, type Task } from './task.ts';
 import { whenAndWhere } from './translation.ts';
+
+const ID = 'tasks' as FrameworkId;
 
 export interface TasksOptions extends CopyOptions {
   readonly retention?: Partial<Retention>;
@@ -61,16 +63,20 @@ export interface TasksOptions extends CopyOptions {
 export function bundledTasks(
   ports: Ports & { readonly history?: HistoryStore },
   options: TasksOptions,
-): MakeBundledFramework {
+): BundledMaker {
   const history = ports.history ?? new MemoryHistory((run) => ports.clock.after(0, run));
   const copy = new HistoryCopy({ ...ports, history }, options);
   const timeMs = Math.min(defaultRetention.timeMs, copy.bounds.timeMs);
   const retention = { ...defaultRetention, timeMs, ...options.retention };
-  return (parts) => new TasksFramework(parts, copy, retention);
+  return {
+    id: ID,
+    make: (parts) => new TasksFramework(parts, copy, retention),
+    readAhead: (reader) => readTasks(reader),
+  };
 }
 
 export class TasksFramework implements BundledFramework {
-  readonly id = 'tasks' as FrameworkId;
+  readonly id = ID;
   readonly info: FrameworkInfo = {
     user: '',
     name: 'tasks',
@@ -177,7 +183,7 @@ export class TasksFramework implements BundledFramework {
         this.arrays.launched(task);
       },
     });
-    this.recovery = new TaskRecovery({ client: parts.client, clock, log });
+    this.recovery = new TaskRecovery({ client: parts.client, memory: parts.memory, clock, log });
     // Nobody is there to be told that a gang is too large: it waits, and `explain` says why.
     const submit = (submission: Submission) =>
       submitTask({ ...parts.ports, book, life: this.life, whyNever: () => undefined }, submission);

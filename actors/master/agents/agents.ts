@@ -163,8 +163,10 @@ export class Agents {
     this.use.add(agent.measured);
   }
 
-  assign(agentId: AgentId, attemptId: AttemptId, launch: Launch): void {
-    this.obtain(agentId).attempts.set(attemptId, launch);
+  assign(agentId: AgentId, attemptId: AttemptId, launch: Launch): Agent {
+    const agent = this.obtain(agentId);
+    agent.attempts.set(attemptId, launch);
+    return agent;
   }
 
   unassign(agentId: AgentId, attemptId: AttemptId): void {

@@ -63,7 +63,9 @@ export class Registration {
     const { agents, ledger, offers, clock, log } = this.parts;
     const agent = agents.obtain(agentId);
     const { hostname, version } = info;
-    log.info('agent registers', { agentId, hostname, was: agent.standing });
+    // A new leader awaits thousands: one line for each is enough, when it is active.
+    const level = agent.standing === 'awaited' ? 'debug' : 'info';
+    log[level]('agent registers', { agentId, hostname, was: agent.standing });
     if (info.orders !== ORDERS_VERSION)
       log.warn('agent of another version gets no tasks', { agentId, hostname, version });
     offers.rescindOfAgent(agentId);
@@ -109,7 +111,8 @@ export class Registration {
     if (agent?.standing !== 'registering' || agent.info === undefined) return;
     agent.standing = 'active';
     agents.open(agent);
-    log.info('agent is active', { agentId, attempts: agent.attempts.size });
+    const { hostname } = agent.info;
+    log.info('agent is active', { agentId, hostname, attempts: agent.attempts.size });
     this.parts.orderAgain(agent);
   }
 

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import type { AttemptId } from '../../../protocol/ids.ts';
 import { taskInfo } from '../../../protocol/task-info.ts';
 import type { Framework } from '../frameworks/framework.ts';
-import { decodeLaunch, killGraceMsOf } from './launch.ts';
+import { decodeLaunch, killGraceMsOf, launchOf } from './launch.ts';
 
 /** Data of a znode as the first version wrote it, when there were no roles. */
 const former = `{"info":{"name":"web","task_id":{"value":"web-1.5f.1"},"agent_id":{"value":"a1"},
@@ -16,7 +16,8 @@ const former = `{"info":{"name":"web","task_id":{"value":"web-1.5f.1"},"agent_id
 
 it('what the first version has launched is read, and can be ordered again', () => {
   const framework = { isBundled: true } as Framework;
-  const launch = decodeLaunch(framework, 'web-1.5f.1' as AttemptId, Buffer.from(former));
+  const found = decodeLaunch(framework, 'web-1.5f.1' as AttemptId, Buffer.from(former));
+  const launch = launchOf(found, framework);
   expect(launch).toMatchObject({ role: 'default', user: 'local', chart: { value: 'running' } });
   expect(killGraceMsOf(launch)).toBe(2000);
   expect(taskInfo.parse(launch.info)).toEqual(launch.info);

@@ -133,13 +133,16 @@ export function encodeLaunch(launch: Launch): Uint8Array {
   return textEncoder.encode(JSON.stringify(node));
 }
 
+/** As it is read, perhaps long before there is a leadership that has its framework. */
+export type FoundLaunch = Omit<Launch, 'framework'> & { readonly framework: unknown };
+
 /** Throws SyntaxError for data that no master has written, InvariantError for a state that the chart does not have. */
 export function decodeLaunch(
-  framework: Framework,
+  { isBundled }: Pick<Framework, 'isBundled'>,
   attemptId: AttemptId,
   data: Uint8Array,
-  before?: Launch,
-): Launch {
+  before?: FoundLaunch,
+): FoundLaunch {
   const node = JSON.parse(textDecoder.decode(data)) as LaunchNode;
   const { value, killRequested } = node.chart;
   // Field by field: a spread with more behind it is slow in V8, and a new leader reads very many.
@@ -161,8 +164,8 @@ export function decodeLaunch(
     takenBack: node.takenBack,
     statuses: node.statuses,
     role: node.role ?? DEFAULT_ROLE,
-    user: node.user ?? (framework.isBundled ? LOCAL_USER : ''),
-    framework,
+    user: node.user ?? (isBundled ? LOCAL_USER : ''),
+    framework: undefined,
     attemptId,
     chart: launchChart.restore({ value, context: { killRequested } }),
     pending: [...node.pending],
@@ -170,6 +173,11 @@ export function decodeLaunch(
     holdings: [],
     decided: true,
   };
+}
+
+/** The very object: a copy of each would cost a new leader half a second. */
+export function launchOf(found: FoundLaunch, framework: Framework): Launch {
+  return Object.assign(found, { framework });
 }
 
 export function creationOf(launch: Launch, acl: AclEntry[]): WriteGroup {

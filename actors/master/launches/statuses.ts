@@ -38,6 +38,8 @@ export class Statuses {
   private readonly launches: LaunchBook;
   private readonly planted: PlantedBugs;
   private readonly chronicle: Chronicle;
+  /** Those whose acknowledgement may be open: few of all that run. */
+  private readonly told = new Set<Launch>();
 
   constructor(clock: Clock, launches: LaunchBook, chronicle: Chronicle, planted: PlantedBugs) {
     this.chronicle = chronicle;
@@ -91,8 +93,11 @@ export class Statuses {
 
   tick(): void {
     const nowMs = this.clock.monotonicMs();
-    for (const launch of this.launches.all()) {
-      if (launch.pending.length === 0) continue;
+    for (const launch of this.told) {
+      if (launch.pending.length === 0 || this.launches.get(launch.attemptId) !== launch) {
+        this.told.delete(launch);
+        continue;
+      }
       const { toldAtMs = Number.NEGATIVE_INFINITY, repeatMs = REPEAT_MS, framework } = launch;
       if (nowMs - toldAtMs >= repeatMs)
         this.tell(launch, framework.stream?.isPatient ? 2 * repeatMs : REPEAT_MS);
@@ -102,6 +107,7 @@ export class Statuses {
   private tell(launch: Launch, repeatMs = REPEAT_MS): void {
     const status = launch.pending[0];
     if (status === undefined) return;
+    this.told.add(launch);
     launch.toldAtMs = this.clock.monotonicMs();
     launch.repeatMs = Math.min(repeatMs, REPEAT_MAX_MS);
     launch.framework.tell({ type: 'UPDATE', update: { status } });

@@ -62,6 +62,8 @@ export class Ledger {
   private readonly changed = new Set<OwnBooks>();
   /** Of accounts and holdings. */
   private lastOrder = 0;
+  /** By the last `take`: a new leader takes the very same thousands of times. */
+  private taken: Pick<Holding, 'resources' | 'quantities'> | undefined;
 
   constructor(roles: Roles) {
     this.roles = roles;
@@ -199,7 +201,16 @@ export class Ledger {
   ): Holding {
     const account = this.enter(holder.frameworkId, holder.role);
     const books = this.obtain(agentId, reservation);
-    const holding = this.takeFor(account, books, holder, resources, attempts);
+    if (this.taken?.resources !== resources)
+      this.taken = { resources, quantities: quantitiesOf(resources) };
+    const holding = this.takeFor(
+      account,
+      books,
+      holder,
+      resources,
+      attempts,
+      this.taken.quantities,
+    );
     this.leave(account);
     return holding;
   }

@@ -17,6 +17,7 @@ export interface MasterFacts {
   readonly version: string;
   /** Of the process. */
   readonly series: readonly SingleMetric[];
+  readonly recordsReadAhead: number;
   /** Only the one that leads knows more. */
   readonly leading: LeaderFacts | undefined;
 }
@@ -35,6 +36,7 @@ export function masterFamilies({
   masterId,
   version,
   series,
+  recordsReadAhead,
   leading,
 }: MasterFacts): MetricFamily[] {
   return [
@@ -45,6 +47,10 @@ export function masterFamilies({
     familyOf(
       { name: 'mesozoo_master_leading', kind: 'gauge', value: leading === undefined ? 0 : 1 },
       '1 where this master leads: only then it tells of the cluster',
+    ),
+    familyOf(
+      { name: 'mesozoo_master_records_read_ahead', kind: 'gauge', value: recordsReadAhead },
+      'Tasks and launches that it has read in order to take over quickly; 0 where it leads',
     ),
     ...series.map((single) => familyOf(single)),
     ...(leading === undefined ? [] : clusterFamilies(leading)),

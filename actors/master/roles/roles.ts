@@ -50,6 +50,8 @@ export class Roles {
 
   /** Made where it is not there. `*` is the default one, and so is what can be no role. */
   obtain(name: string): Role {
+    const known = this.root.children.get(name);
+    if (known !== undefined) return known;
     const legal = name === '*' || roleProblem(name) !== undefined ? DEFAULT_ROLE : name;
     let role = this.root;
     for (const part of legal.split('/')) {

@@ -3,5 +3,5 @@ import { expect, test } from 'vitest';
 import { measureNewLeader } from './measure.ts';
 
 test('a new leader takes over what the bench has put into the tree, and runs a task', async () => {
-  expect((await measureNewLeader(20, 3)).wallMs).toBeGreaterThan(0);
+  expect((await measureNewLeader(20, 3, 'waiting')).wallMs).toBeGreaterThan(0);
 });

@@ -3,23 +3,19 @@
  * masters and nats-server are real processes; this one speaks for all agents.
  */
 
-import type { WriteGroup } from '../../../actors/bundled.ts';
 import type { CoordClient } from '../../../actors/client/contract.ts';
 import { watchLeader } from '../../../actors/client/leader-watch.ts';
 import { silentLog } from '../../../actors/testing/silent-log.ts';
 import { DataDirectory } from '../../../cli/up/data-directory.ts';
 import { openTreeSession } from '../../../cli/up/tree-session.ts';
-import type { AgentId, AttemptId, Epoch, MasterId } from '../../../protocol/ids.ts';
+import type { Epoch, MasterId } from '../../../protocol/ids.ts';
 import { treePaths } from '../../../protocol/paths.ts';
 import { connectRole } from '../../../runtime/role-connection.ts';
 import { pause, startCluster } from '../../../tests/cluster/harness.ts';
 import { cpuTimeMs } from '../../load/cpu-time.ts';
 import { taskLoad } from '../../load/task-load.ts';
 import { EmulatedAgents } from './agents.ts';
-import { agentIdOf, runningTask } from './records.ts';
-
-const TASKS_PER_MULTI = 200;
-const OLDEST_TASK_MS = 2 * 3_600_000;
+import { RunningTasks } from './running-tasks.ts';
 
 export interface NewLeaderFigures {
   /** Of processor time. */
@@ -29,11 +25,18 @@ export interface NewLeaderFigures {
   readonly wallMs: number;
 }
 
+/**
+ * `waiting`: it has run beside the leader, and a twentieth of the tasks have ended and come since it has last read ahead.
+ * `started`: it comes up when the leader has gone, and knows nothing.
+ */
+export type Successor = 'waiting' | 'started';
+
 export async function measureNewLeader(
   agents: number,
   tasksPerAgent: number,
+  successor: Successor,
 ): Promise<NewLeaderFigures> {
-  const cluster = await startCluster({ coords: 1, masters: 2, agents: 0 });
+  const cluster = await startCluster({ coords: 1, masters: 2, agents: 0, pages: true });
   const secrets = new DataDirectory(cluster.directory).secrets();
   const config = { nats: cluster.natsUrl, natsSecret: secrets.agent };
   const connected = await connectRole('agent', 'agents', config, silentLog);
@@ -41,11 +44,19 @@ export async function measureNewLeader(
   try {
     // The first leader does not look at what is written behind its back.
     const first = await cluster.leadingMaster();
-    const attempts = await fillTree(client, `system:${secrets.system}`, agents, tasksPerAgent);
-    const all = new EmulatedAgents(ports, 'mz', attempts);
+    const secondIndex = first === 'master-1' ? 1 : 0;
+    const second = `master-${secondIndex + 1}`;
+    if (successor === 'started') await cluster.kill(second);
+    const tasks = new RunningTasks(client, `system:${secrets.system}`, agents, tasksPerAgent);
+    await tasks.fill();
+    if (successor === 'waiting') {
+      await untilReadAhead(cluster.pagePorts.masters[secondIndex]!, 2 * tasks.count);
+      await tasks.replaceOldest(Math.ceil(tasks.count / 20));
+    } else cluster.start(second);
+    const all = new EmulatedAgents(ports, 'mz', tasks.byAgent());
     const usedMs = (part: string) => cpuTimeMs([cluster.pidOf(part)!]);
     const now = () => ({
-      masterMs: usedMs(first === 'master-1' ? 'master-2' : 'master-1'),
+      masterMs: usedMs(second),
       coordMs: usedMs('coord-1'),
       wallMs: performance.now(),
     });
@@ -82,35 +93,8 @@ function successorOf(
   });
 }
 
-/** What each agent runs. */
-async function fillTree(
-  client: CoordClient,
-  digest: string,
-  agents: number,
-  tasksPerAgent: number,
-): Promise<ReadonlyMap<AgentId, readonly AttemptId[]>> {
-  const write = (operations: WriteGroup) =>
-    new Promise((resolve, reject) =>
-      client.request('multi', { operations: [...operations] }, (answer) =>
-        answer.ok ? resolve(answer) : reject(answer.error),
-      ),
-    );
-  const attempts = new Map<AgentId, AttemptId[]>();
-  const tasks = agents * tasksPerAgent;
-  const nowMs = Date.now();
-  let records: WriteGroup = [];
-  let before: Promise<unknown> | undefined;
-  for (let order = 1; order <= tasks; order++) {
-    const agentId = agentIdOf(order % agents);
-    const ageMs = Math.round(OLDEST_TASK_MS * (1 - order / tasks));
-    const task = runningTask(agentId, order, nowMs - ageMs, digest);
-    attempts.set(agentId, [...(attempts.get(agentId) ?? []), task.attemptId]);
-    records = [...records, ...task.records];
-    if (order % TASKS_PER_MULTI > 0 && order < tasks) continue;
-    await before;
-    before = write(records);
-    records = [];
-  }
-  await before;
-  return attempts;
+async function untilReadAhead(port: number, records: number): Promise<void> {
+  const line = `\nmesozoo_master_records_read_ahead ${records}\n`;
+  while (!(await (await fetch(`http://127.0.0.1:${port}/metrics`)).text()).includes(line))
+    await pause(500);
 }

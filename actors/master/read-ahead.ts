@@ -1,0 +1,73 @@
+/**
+ * A master that does not lead reads tasks and launches from time to time, so that as a new leader it need read only
+ * those that have changed since (decision 54). Nothing depends on how far it has come.
+ */
+import type { FrameworkId } from '../../protocol/ids.ts';
+import { treePaths } from '../../protocol/paths.ts';
+import type { Ports, Timer } from '../actor.ts';
+import { untilBeatMs } from '../beat.ts';
+import type { SessionClient } from '../client/session-client.ts';
+import { type TreeMemory, TreeReader } from '../client/tree-reader.ts';
+import { defaultTiming, type MasterOptions } from './options.ts';
+import { readLaunches } from './recovery.ts';
+
+export class ReadAhead {
+  /** Tasks and launches that the last reading has found. */
+  records = 0;
+  private readonly ports: Ports;
+  private readonly client: SessionClient;
+  private readonly options: MasterOptions;
+  private memory: TreeMemory = new Map();
+  private reader: TreeReader | undefined;
+  private timer: Timer | undefined;
+  /** Of the tree, when the last reading began. */
+  private zxid = 0;
+
+  constructor(ports: Ports, client: SessionClient, options: MasterOptions) {
+    this.ports = ports;
+    this.client = client;
+    this.options = options;
+    this.wait();
+  }
+
+  /** What it has read is the caller's from now on. */
+  stop(): TreeMemory {
+    const { memory } = this;
+    this.timer?.cancel();
+    this.reader?.cancel();
+    this.memory = new Map();
+    this.reader = undefined;
+    this.records = 0;
+    return memory;
+  }
+
+  private wait(): void {
+    const { clock } = this.ports;
+    const periodMs = this.options.timing?.readAheadMs ?? defaultTiming.readAheadMs;
+    // Pings tell whether anything was written: a question would wake the quorum of an idle cluster.
+    this.timer = clock.after(untilBeatMs(clock, periodMs), () =>
+      this.client.pingedZxid === this.zxid ? this.wait() : this.read(),
+    );
+  }
+
+  private read(): void {
+    const { client, memory } = this;
+    const { clock, log } = this.ports;
+    const { bundled } = this.options;
+    const reader = new TreeReader({ client, clock, log, memory });
+    this.reader = reader;
+    this.zxid = client.pingedZxid;
+    const begin = () => {
+      reader.children(treePaths.frameworks, (id) => {
+        const isBundled = bundled.some((maker) => maker.id === id);
+        readLaunches(reader, { id: id as FrameworkId, isBundled });
+      });
+      for (const maker of bundled) maker.readAhead(reader);
+    };
+    reader.start(treePaths.root, begin, () => {
+      reader.forgetOthers();
+      this.records = [...memory.values()].reduce((sum, { entries }) => sum + entries.length, 0);
+      this.wait();
+    });
+  }
+}
