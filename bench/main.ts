@@ -2,7 +2,7 @@
  * `npm run bench`: the figures of this machine, as medians over rounds. Starts clusters of its own, through the code of
  * `npm start`, with `fdatasync` on and everything on the one machine.
  */
-import { parseArgs } from 'node:util';
+
 import { measureFailover } from './measure/failover.ts';
 import { measureInspectedTransition } from './measure/inspected-transition.ts';
 import { measureInspection } from './measure/inspection.ts';
@@ -11,15 +11,14 @@ import { measurePage } from './measure/page.ts';
 import { measureStart } from './measure/start.ts';
 import { measureTasks } from './measure/tasks.ts';
 import { measureZnodes } from './measure/znodes.ts';
+import { readOptions } from './options.ts';
 import { printFigures } from './report.ts';
 
-const { values } = parseArgs({
-  options: {
-    rounds: { type: 'string', default: '3' },
-    seconds: { type: 'string', default: '8' },
-    only: { type: 'string', multiple: true },
-    json: { type: 'boolean', default: false },
-  },
+const values = readOptions({
+  rounds: { type: 'string', default: '3' },
+  seconds: { type: 'string', default: '8' },
+  only: { type: 'string', multiple: true },
+  json: { type: 'boolean', default: false },
 });
 const rounds = Number(values.rounds);
 const seconds = Number(values.seconds);

@@ -1,8 +1,8 @@
 /** `npm run bench:agent`: what it costs an agent to start tasks, to watch them, and to find them again. */
 
-import { parseArgs } from 'node:util';
 import { lineOf } from '../../actors/agent/abilities.ts';
 import { Rig } from '../../tests/limits/rig.ts';
+import { readOptions } from '../options.ts';
 import { type Figure, printFigures } from '../report.ts';
 import { measureContainers } from './containers.ts';
 import { measureRunning } from './running.ts';
@@ -14,13 +14,11 @@ const measures: Record<string, (rounds: number, tasks: number) => Promise<Figure
   running: measureRunning,
 };
 const names = Object.keys(measures);
-const { values } = parseArgs({
-  options: {
-    rounds: { type: 'string', default: '3' },
-    tasks: { type: 'string', default: '1000' },
-    only: { type: 'string', multiple: true, default: names },
-    json: { type: 'boolean', default: false },
-  },
+const values = readOptions({
+  rounds: { type: 'string', default: '3' },
+  tasks: { type: 'string', default: '1000' },
+  only: { type: 'string', multiple: true, default: names },
+  json: { type: 'boolean', default: false },
 });
 const [rounds, tasks] = [Number(values.rounds), Number(values.tasks)];
 if (

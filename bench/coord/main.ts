@@ -8,7 +8,7 @@
  */
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { parseArgs } from 'node:util';
+import { readOptions } from '../options.ts';
 import { Comparisons, printComparisons } from './comparison.ts';
 import { isLoadName, loads } from './load/loads.ts';
 import { startedElsewhere, startOurs } from './rivals/ours.ts';
@@ -16,17 +16,15 @@ import type { Rival } from './rivals/rival.ts';
 import { startZookeeper } from './rivals/zookeeper.ts';
 import { measureFailover, measureLoad, measureMemory, warmUp } from './round.ts';
 
-const { values } = parseArgs({
-  options: {
-    against: { type: 'string' },
-    servers: { type: 'string' },
-    rounds: { type: 'string', default: '3' },
-    seconds: { type: 'string', default: '8' },
-    'warm-up': { type: 'string', default: '20' },
-    loads: { type: 'string', default: Object.keys(loads).join(',') },
-    'no-failover': { type: 'boolean', default: false },
-    json: { type: 'boolean', default: false },
-  },
+const values = readOptions({
+  against: { type: 'string' },
+  servers: { type: 'string' },
+  rounds: { type: 'string', default: '3' },
+  seconds: { type: 'string', default: '8' },
+  'warm-up': { type: 'string', default: '20' },
+  loads: { type: 'string', default: Object.keys(loads).join(',') },
+  'no-failover': { type: 'boolean', default: false },
+  json: { type: 'boolean', default: false },
 });
 const rounds = Number(values.rounds);
 const seconds = Number(values.seconds);

@@ -8,8 +8,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { loadavg, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { parseArgs } from 'node:util';
 import { withDescendants } from '../coord/process-tree.ts';
+import { readOptions } from '../options.ts';
 import { printFigures } from '../report.ts';
 import { type Checkout, checkOut } from './checkout.ts';
 import { nameOf, useOf } from './use.ts';
@@ -17,13 +17,11 @@ import { nameOf, useOf } from './use.ts';
 /** The last of what a start says. */
 const STARTED = /Ctrl-C/;
 
-const { values: options } = parseArgs({
-  options: {
-    against: { type: 'string' },
-    'settle-seconds': { type: 'string', default: '30' },
-    seconds: { type: 'string', default: '30' },
-    'port-offset': { type: 'string', default: '10000' },
-  },
+const options = readOptions({
+  against: { type: 'string' },
+  'settle-seconds': { type: 'string', default: '30' },
+  seconds: { type: 'string', default: '30' },
+  'port-offset': { type: 'string', default: '10000' },
 });
 
 interface Row {

@@ -1,5 +1,5 @@
 /** `npm run bench:mesos`: what the door for Mesos' clients costs, on real processes. */
-import { parseArgs } from 'node:util';
+import { readOptions } from '../options.ts';
 import { type Figure, printFigures } from '../report.ts';
 import { measureFrameworks, measureState } from './large-master.ts';
 import { measureProcesses, measureTasks } from './tasks.ts';
@@ -11,13 +11,11 @@ const measures: Record<string, (rounds: number, tasks: number) => Promise<Figure
   frameworks: measureFrameworks,
 };
 const names = Object.keys(measures);
-const { values } = parseArgs({
-  options: {
-    rounds: { type: 'string', default: '3' },
-    tasks: { type: 'string', default: '3000' },
-    only: { type: 'string', multiple: true, default: names },
-    json: { type: 'boolean', default: false },
-  },
+const values = readOptions({
+  rounds: { type: 'string', default: '3' },
+  tasks: { type: 'string', default: '3000' },
+  only: { type: 'string', multiple: true, default: names },
+  json: { type: 'boolean', default: false },
 });
 const [rounds, tasks] = [Number(values.rounds), Number(values.tasks)];
 if (

@@ -1,20 +1,18 @@
 /** `npm run bench:page`: the list of tasks in headless Chromium, on a real master with 100,000 separate tasks. */
 import { setTimeout as pause } from 'node:timers/promises';
-import { parseArgs } from 'node:util';
 import type { NatsConnection } from 'nats';
 import type { Browser, Page } from 'puppeteer-core';
 import { patientMasters, startCluster } from '../../tests/cluster/harness.ts';
 import { launchBrowser } from '../../tests/support/browser.ts';
+import { readOptions } from '../options.ts';
 import { type Figure, printFigures } from '../report.ts';
 import { askTasks, fill } from './fill.ts';
 
-const { values } = parseArgs({
-  options: {
-    rounds: { type: 'string', default: '5' },
-    tasks: { type: 'string', default: '100000' },
-    ended: { type: 'string', default: '50000' },
-    json: { type: 'boolean', default: false },
-  },
+const values = readOptions({
+  rounds: { type: 'string', default: '5' },
+  tasks: { type: 'string', default: '100000' },
+  ended: { type: 'string', default: '50000' },
+  json: { type: 'boolean', default: false },
 });
 const [rounds, tasks, ended] = [Number(values.rounds), Number(values.tasks), Number(values.ended)];
 if (![rounds - 1, tasks - 1, ended, tasks - ended].every((n) => Number.isInteger(n) && n >= 0)) {

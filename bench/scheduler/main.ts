@@ -4,10 +4,11 @@
  * policy. Also on a machine that is busy with other things processor time grows, since they share its caches: the least of
  * the rounds stands beside their median.
  */
-import { parseArgs } from 'node:util';
+
 import { type PolicyName, policyNames } from '../../actors/master/policies/contract.ts';
 import { cpuMsOf } from '../load/cpu-time.ts';
 import { median } from '../load/histogram.ts';
+import { readOptions } from '../options.ts';
 import { EmulatedCluster } from './emulated-cluster.ts';
 import { measureNewLeader } from './new-leader/measure.ts';
 
@@ -67,13 +68,11 @@ const rows: Readonly<Record<string, Row>> = {
   },
 };
 
-const { values } = parseArgs({
-  options: {
-    policies: { type: 'string', default: policyNames.join(',') },
-    only: { type: 'string', default: [...Object.keys(rows), 'leader'].join(',') },
-    rounds: { type: 'string', default: '3' },
-    agents: { type: 'string', default: '10000' },
-  },
+const values = readOptions({
+  policies: { type: 'string', default: policyNames.join(',') },
+  only: { type: 'string', default: [...Object.keys(rows), 'leader'].join(',') },
+  rounds: { type: 'string', default: '3' },
+  agents: { type: 'string', default: '10000' },
 });
 const policies = policyNames.filter((name) => values.policies.split(',').includes(name));
 const only = values.only.split(',');

@@ -6,8 +6,8 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { parseArgs } from 'node:util';
 import { startCluster } from '../../tests/cluster/harness.ts';
+import { readOptions } from '../options.ts';
 import { type Figure, printFigures } from '../report.ts';
 import { measureBusySubmissions } from './busy-submissions.ts';
 import type { Contender, StartContender } from './contenders/contender.ts';
@@ -24,15 +24,13 @@ const peers: Readonly<Record<string, StartContender>> = {
   hyperqueue: startHyperQueue,
   slurm: startSlurm,
 };
-const { values } = parseArgs({
-  options: {
-    rounds: { type: 'string', default: '5' },
-    tasks: { type: 'string', default: '1000' },
-    submissions: { type: 'string', default: '10000' },
-    only: { type: 'string', multiple: true },
-    peers: { type: 'string', default: Object.keys(peers).join() },
-    json: { type: 'boolean', default: false },
-  },
+const values = readOptions({
+  rounds: { type: 'string', default: '5' },
+  tasks: { type: 'string', default: '1000' },
+  submissions: { type: 'string', default: '10000' },
+  only: { type: 'string', multiple: true },
+  peers: { type: 'string', default: Object.keys(peers).join() },
+  json: { type: 'boolean', default: false },
 });
 const rounds = Number(values.rounds);
 const tasks = Number(values.tasks);

@@ -5,8 +5,8 @@
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { parseArgs } from 'node:util';
 import { pause, startCluster, type TestCluster } from '../../../tests/cluster/harness.ts';
+import { readOptions } from '../../options.ts';
 import { type Figure, printFigures } from '../../report.ts';
 import { answerOf } from '../four-letters.ts';
 import { openConnection, type Server } from '../load/connection.ts';
@@ -15,13 +15,11 @@ import { residentBytes } from '../process-tree.ts';
 import { fill, KNOWN_PATH, ROOT, setMany, VALUE_BYTES, ZNODES_MIN } from './fill.ts';
 import { Stalls } from './stalls.ts';
 
-const { values } = parseArgs({
-  options: {
-    znodes: { type: 'string', default: '1000000' },
-    sets: { type: 'string', default: '1000000' },
-    rounds: { type: 'string', default: '1' },
-    json: { type: 'boolean', default: false },
-  },
+const values = readOptions({
+  znodes: { type: 'string', default: '1000000' },
+  sets: { type: 'string', default: '1000000' },
+  rounds: { type: 'string', default: '1' },
+  json: { type: 'boolean', default: false },
 });
 const [znodes, sets, rounds] = [values.znodes, values.sets, values.rounds].map(Number) as [
   number,

@@ -3,16 +3,14 @@
  * killed and paused, drawn as a chart; says for how long nothing succeeded.
  */
 import { writeFileSync } from 'node:fs';
-import { parseArgs } from 'node:util';
+import { readOptions } from '../../options.ts';
 import { startOurs } from '../rivals/ours.ts';
 import { startZookeeper } from '../rivals/zookeeper.ts';
 import { chart, type Line } from './chart.ts';
 import { injectAll, TIMELINE_SECONDS } from './faults.ts';
 import { STEP_MS, Throughput } from './throughput.ts';
 
-const { values } = parseArgs({
-  options: { out: { type: 'string' }, against: { type: 'string' } },
-});
+const values = readOptions({ out: { type: 'string' }, against: { type: 'string' } });
 if (values.out === undefined || ![undefined, 'zookeeper'].includes(values.against)) {
   console.error('usage: npm run bench:timeline -- --out FILE.svg [--against zookeeper]');
   process.exit(2);
