@@ -47,6 +47,22 @@ describe('an array', () => {
     expect(cluster.crashes).toEqual([]);
   });
 
+  test("counts in the cluster's state by its elements, made or not", () => {
+    const world = started({ ends: false, cpus: 1 });
+    const counts = () =>
+      Object.entries(world.cluster.ask('cluster.state', {}).tasks as object).filter(
+        ([, count]) => count > 0,
+      );
+    const id = world.submit({ indices: '1-5000' });
+    world.cluster.run(100);
+    finish(world, `${id}_1`);
+    expect(Object.fromEntries(counts())).toEqual({
+      TASK_FINISHED: 1,
+      TASK_STAGING: 1,
+      TASK_QUEUED: 4998,
+    });
+  });
+
   test('runs over values, in order, so many at one time', () => {
     const world = started({ ends: false });
     const { cluster, agent, submit } = world;

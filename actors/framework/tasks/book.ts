@@ -4,6 +4,7 @@ import type { TaskId } from '../../../protocol/ids.ts';
 import type { AclEntry } from '../../../protocol/operations.ts';
 import { type TaskState, taskStates } from '../../../protocol/task-states.ts';
 import type { WriteGroup } from '../../bundled.ts';
+import { toBeMade } from './arrays.ts';
 import { withoutContent } from './brought.ts';
 import type { PastTasks } from './history/records.ts';
 import { creationOf, removalOf, replacementOf, type Task, updateOf } from './task.ts';
@@ -17,7 +18,9 @@ type Changes = Map<
 
 export class TaskBook {
   private readonly tasks = new Map<TaskId, Task>();
+  /** Without arrays: their elements count. */
   private readonly counts = new Map<TaskState, number>(taskStates.map((state) => [state, 0]));
+  private readonly liveArrays = new Set<Task>();
   /** In the order in which they ended. */
   private readonly endedTasks = new Set<Task>();
   /** What the tree does not have yet, in the order of the first change. */
@@ -94,8 +97,8 @@ export class TaskBook {
   changed(task: Task, before: TaskState): void {
     const after = task.chart.state;
     if (before !== after) {
-      this.count(before, -1);
-      this.count(after, 1);
+      this.count(task, before, -1);
+      this.count(task, after, 1);
       if (task.chart.isFinal) this.end(task);
     }
     if (!this.dirty.has(task.id)) this.dirty.set(task.id, { task, how: 'updated' });
@@ -118,7 +121,7 @@ export class TaskBook {
     assert(task.chart.isFinal, `task ${task.id} is removed before it has ended`);
     this.tasks.delete(task.id);
     this.endedTasks.delete(task);
-    this.count(task.chart.state, -1);
+    this.count(task, task.chart.state, -1);
     if (task.element !== undefined) task.element.array.array!.kept -= 1;
     for (const tell of this.removed) tell(task);
   }
@@ -135,15 +138,20 @@ export class TaskBook {
     return writesOf(changes, acl);
   }
 
+  /** As a search counts: an array by its elements, also those that are no tasks yet. */
   countByState(): Readonly<Record<TaskState, number>> {
-    return Object.fromEntries(this.counts) as Record<TaskState, number>;
+    const counts = Object.fromEntries(this.counts) as Record<TaskState, number>;
+    for (const { chart, array } of this.liveArrays)
+      counts[chart.isActive ? 'TASK_QUEUED' : chart.state] += toBeMade(array!);
+    return counts;
   }
 
   private insert(task: Task): void {
     assert(!this.tasks.has(task.id), `task ${task.id} is in the book already`);
     this.tasks.set(task.id, task);
     this.orders = Math.max(this.orders, task.order);
-    this.count(task.chart.state, 1);
+    this.count(task, task.chart.state, 1);
+    if (task.array !== undefined) this.liveArrays.add(task);
     if (task.element !== undefined) task.element.array.array!.kept += 1;
     if (task.chart.isFinal) this.end(task);
     for (const tell of this.touched) tell(task);
@@ -151,13 +159,14 @@ export class TaskBook {
 
   private end(task: Task): void {
     this.endedTasks.add(task);
+    this.liveArrays.delete(task);
     // From now on its znode keeps that, for a retry; one that ends at once has none yet.
     const isWritten = (this.dirty.get(task.id)?.how ?? 'updated') === 'updated';
     if (task.brought !== undefined && isWritten) task.brought = withoutContent(task.brought);
   }
 
-  private count(state: TaskState, change: number): void {
-    this.counts.set(state, (this.counts.get(state) ?? 0) + change);
+  private count(task: Task, state: TaskState, change: number): void {
+    if (task.array === undefined) this.counts.set(state, (this.counts.get(state) ?? 0) + change);
   }
 }
 
