@@ -1,8 +1,9 @@
-import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, chownSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { resolveAddress } from './address.ts';
+import { startOf } from '../up/process-identity.ts';
+import { DEFAULT_URL, resolveAddress } from './address.ts';
 
 let home: string;
 let path: string;
@@ -30,6 +31,36 @@ const prod = {
   cluster: 'big',
   credentials: { kind: 'user', user: 'me', password: 'secret' },
 };
+
+describe('in a folder whose cluster runs at other ports', () => {
+  const natsUrl = 'nats://127.0.0.1:4522';
+  const urlOf = async (env = {}) => (await resolveAddress({}, env, home)).address.url;
+  const record = (startedAt = startOf(process.pid)) => {
+    const supervisor = { pid: process.pid, startedAt };
+    const file = join(home, '.mesozoo', 'processes.json');
+    mkdirSync(dirname(file));
+    writeFileSync(file, JSON.stringify({ supervisor, natsUrl, portOffset: 300, parts: [] }));
+    return file;
+  };
+
+  test('a command goes there, unless it is told otherwise', async () => {
+    record();
+    expect(await urlOf()).toBe(natsUrl);
+    expect(await urlOf({ MESOZOO_NATS: 'nats://e:4' })).toBe('nats://e:4');
+    write(config);
+    expect(await urlOf({ HOME: home })).toBe(prod.url);
+  });
+
+  test('not when its supervisor is gone', async () => {
+    record('before the last boot');
+    expect(await urlOf()).toBe(DEFAULT_URL);
+  });
+
+  test.runIf(process.getuid?.() === 0)("not when it is somebody else's", async () => {
+    chownSync(record(), 65534, 65534);
+    expect(await urlOf()).toBe(DEFAULT_URL);
+  });
+});
 
 describe('where a command goes', () => {
   test.each([

@@ -1,6 +1,6 @@
 /**
  * Which cluster a command speaks to, and as whom. What is nearest counts: option, environment, configuration file,
- * default. Address and credentials are taken together from one place: a password never goes to a server that it was
+ * the cluster of this folder, default. Address and credentials are taken together from one place: a password never goes to a server that it was
  * not given with.
  */
 import { accessSync, constants } from 'node:fs';
@@ -18,6 +18,7 @@ import {
   readConfigFile,
 } from './config-file.ts';
 import type { Config, ContextEntry } from './config-schema.ts';
+import { movedClusterIn, USUAL_DATA } from './folder-cluster.ts';
 
 /** The options of the command line. */
 export interface GivenAddress {
@@ -44,6 +45,7 @@ export const DEFAULT_URL = 'nats://127.0.0.1:4222';
 export async function resolveAddress(
   given: GivenAddress,
   env: Environment,
+  folder = '.',
 ): Promise<ResolvedAddress> {
   if (given.nats !== undefined && given.context !== undefined)
     throw new MesozooError('BAD_ARGUMENT', 'give --nats or --context, not both');
@@ -64,12 +66,14 @@ export async function resolveAddress(
     return { address: { ...servers, ...tls, cluster: cluster() }, source, warnings: [] };
   }
   const chosen = await chooseContext(given, env);
-  if (chosen === undefined)
+  if (chosen === undefined) {
+    const moved = await movedClusterIn(folder);
     return {
-      address: { url: DEFAULT_URL, cluster: cluster() },
-      source: 'default',
+      address: { url: moved ?? DEFAULT_URL, cluster: cluster() },
+      source: moved === undefined ? 'default' : `the cluster in ${USUAL_DATA}`,
       warnings: [],
     };
+  }
   const { name, entry, path, config } = chosen;
   const { connection, secretFiles } = connectionOf(name, entry, path);
   return {

@@ -5,12 +5,11 @@ import { join } from 'node:path';
 import { z } from 'zod';
 import { MesozooError } from '../../protocol/errors.ts';
 import { isPackage } from '../../runtime/version.ts';
+import { USUAL_DATA } from '../config/folder-cluster.ts';
 import { DataDirectory } from './data-directory.ts';
 
 /** Task ports are moved by the offset too: all must stay below 65536. */
 const PORT_OFFSET_MAX = 30_000;
-
-const DATA = '.mesozoo';
 
 /** A number in words; `Number` alone would take "" and "0x3". */
 const count = (least: number, most: number) => {
@@ -24,7 +23,7 @@ const count = (least: number, most: number) => {
 
 const schema = z.strictObject({
   example: z.boolean().default(true),
-  data: z.string().min(1).default(DATA),
+  data: z.string().min(1).default(USUAL_DATA),
   coords: count(1, 7).optional(),
   masters: count(1, 9).default(2),
   agents: count(0, 100).default(1),
@@ -64,10 +63,10 @@ export function dataDirectoryOf(options: { readonly data?: string | undefined })
 
 /** A machine that the line of `mesozoo invite` has set up (cli/install/install.sh) is found from any folder, until it has left. */
 function usualData(): string {
-  if (!isPackage() || existsSync(DATA)) return DATA;
+  if (!isPackage() || existsSync(USUAL_DATA)) return USUAL_DATA;
   const joined =
     process.getuid?.() === 0 ? '/var/lib/mesozoo' : join(homedir(), '.local/state/mesozoo');
-  return existsSync(join(joined, 'tls')) ? joined : DATA;
+  return existsSync(join(joined, 'tls')) ? joined : USUAL_DATA;
 }
 
 /** The options that are the agents', as these read them (runtime/config.ts). */
