@@ -121,7 +121,7 @@ export class HistoryDatabase {
 
   columns(after: Columns | undefined, limit: number): readonly Columns[] {
     const page = this.sql(
-      `SELECT id, number, position, array, name, queue, owner, state, agentId, endedAtMs
+      `SELECT id, number, position, name, endedAtMs, json_array(array, queue, owner, state, agentId)
        FROM tasks INDEXED BY tasks_by_number WHERE (array, number, position) < (?, ?, ?)
        ORDER BY array DESC, number DESC, position DESC LIMIT ?`,
     );
@@ -129,10 +129,24 @@ export class HistoryDatabase {
     page.setReturnArrays(true);
     // No character of an id comes behind "~".
     const rows = page.all(after?.array ?? '~', after?.number ?? 0, after?.position ?? 0, limit);
-    return (rows as unknown as unknown[][]).map(
-      ([id, number, position, array, name, queue, owner, state, agentId, endedAtMs]) =>
-        ({ id, number, position, array, name, queue, owner, state, agentId, endedAtMs }) as Columns,
-    );
+    // What many tasks have in common comes as one text, and its strings are made once.
+    const common = new Map<unknown, string[]>();
+    return (rows as unknown as unknown[][]).map(([id, number, position, name, endedAtMs, text]) => {
+      if (!common.has(text)) common.set(text, JSON.parse(text as string));
+      const [array, queue, owner, state, agentId] = common.get(text)!;
+      return {
+        id,
+        number,
+        position,
+        array,
+        name,
+        queue,
+        owner,
+        state,
+        agentId,
+        endedAtMs,
+      } as Columns;
+    });
   }
 
   after(epoch: number, serial: number, limit: number): readonly string[] {

@@ -46,6 +46,9 @@ export interface Upgrade {
 const RECHECK_MS = 5_000;
 const STRANGERS_MAX = 32;
 
+/** A browser opens a page; a health check or a script's loader asks otherwise. */
+const isNavigation = ({ headers }: HttpRequest) => headers.get('accept')?.includes('text/html');
+
 export class MasterPage {
   private readonly options: MasterPageOptions;
   private readonly files = new PageFiles();
@@ -73,8 +76,8 @@ export class MasterPage {
     if (path === sandboxPath) return sandboxAnswer;
     const file = await this.fileAt(path);
     if (file === undefined) return textAnswer(404, `there is no ${path}`);
-    if (path === '/web/cluster/main.ts') this.searchAhead();
     const head = { contentType: file.type, headers: headersOf(file, await this.allowed(request)) };
+    if (isNavigation(request)) this.searchAhead();
     return headers.get('if-none-match') === file.tag && path !== '/'
       ? { ...head, status: 304, body: '' }
       : { ...head, status: 200, body: file.body };
@@ -108,7 +111,7 @@ export class MasterPage {
     for (const socket of this.sockets.clients) socket.terminate();
   }
 
-  /** The leader's first search reads all tasks: it can do that while the browser reads the script. */
+  /** The leader's first search reads all tasks: it can do that while the browser loads the page. */
   private searchAhead(): void {
     const subject = subjectsOf(this.options.cluster).task('search');
     this.firstSearch ??= this.questions.ask(subject, { limit: 0 }, RECHECK_MS);
@@ -144,10 +147,10 @@ export class MasterPage {
   }
 
   /** A page may connect to every machine that has a master, at any port: one more master may be started there. */
-  private async allowed({ headers }: HttpRequest) {
-    if (!headers.get('accept')?.includes('text/html')) return { frames: true };
+  private async allowed(request: HttpRequest) {
+    if (!isNavigation(request)) return { frames: true };
     await this.masters.look();
-    const host = headers.get('host') ?? 'localhost';
+    const host = request.headers.get('host') ?? 'localhost';
     const hosts = [host, ...this.masters.seenFrom(host, true).flatMap(({ hosts }) => hosts)];
     const names = new Set(hosts.map((each) => each.replace(/:\d+$/, '')));
     // A policy cannot name an address of IPv6.

@@ -47,11 +47,13 @@ class Table {
   readonly rows = new Blocks();
   readonly arrays = new Set<Task>();
   /** New, or changed since their row was made. */
-  readonly stale: Set<Task>;
+  readonly stale = new Set<Task>();
+  /** Goes through the book once, and leaves out what has left it meanwhile. */
+  private readonly unread: Iterator<Task, undefined>;
   private readonly places = new Map<Task, number>();
 
   constructor(tasks: Iterable<Task>) {
-    this.stale = new Set(tasks);
+    this.unread = tasks[Symbol.iterator]();
   }
 
   get isSparse(): boolean {
@@ -60,17 +62,16 @@ class Table {
 
   /** Says whether all are up to date now. */
   refresh(countMax: number): boolean {
-    const { rows, places, stale } = this;
+    const { unread, stale } = this;
     let count = 0;
+    for (let task = unread.next().value; task !== undefined; task = unread.next().value) {
+      this.note(task);
+      if (++count === countMax) return false;
+    }
     for (const task of stale) {
       if (count++ === countMax) return false;
       stale.delete(task);
-      if (task.array !== undefined) this.arrays.add(task);
-      else {
-        const place = places.get(task) ?? rows.length;
-        places.set(task, place);
-        rows.set(place, columnsOf(task));
-      }
+      this.note(task);
     }
     return true;
   }
@@ -79,5 +80,15 @@ class Table {
     const place = this.places.get(task);
     if (place !== undefined) this.rows.set(place, undefined);
     for (const each of [this.places, this.arrays, this.stale]) each.delete(task);
+  }
+
+  private note(task: Task): void {
+    const { rows, places } = this;
+    if (task.array !== undefined) this.arrays.add(task);
+    else {
+      const place = places.get(task) ?? rows.length;
+      places.set(task, place);
+      rows.set(place, columnsOf(task));
+    }
   }
 }
