@@ -170,6 +170,7 @@ export class CoordActor implements Actor {
   endTurn(): void {
     const { parts } = this;
     if (parts === undefined) return;
+    parts.membership.endTurn();
     if (parts.pings.takeNews() || parts.reports.isUrgent) this.housekeeping?.reportSessions();
     for (let more = true; more; ) {
       this.followLeadership(parts);

@@ -37,6 +37,8 @@ const STALE_PER_WRITE = 100;
 export class Housekeeping {
   private readonly options: HousekeepingOptions;
   private makingSystemTree = false;
+  /** The last state that was found to have all of it. */
+  private wholeAtZxid: number | undefined;
   private staleCheckedMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: HousekeepingOptions) {
@@ -122,8 +124,13 @@ export class Housekeeping {
   private makeSystemTree(): void {
     const { parts, ports, tree, systemDigest } = this.options;
     if (this.makingSystemTree || !parts.memberSession.isOpen) return;
+    // Hundreds of paths: more than all else that an idle leader does.
+    if (tree().zxid === this.wholeAtZxid) return;
     const operations = missingSystemNodes(tree(), systemDigest);
-    if (operations.length === 0) return;
+    if (operations.length === 0) {
+      this.wholeAtZxid = tree().zxid;
+      return;
+    }
     this.makingSystemTree = true;
     const identities = [digestIdentity(systemDigest)];
     parts.memberSession.write({ kind: 'multi', operations }, identities, (result) => {

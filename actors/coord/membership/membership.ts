@@ -85,6 +85,7 @@ export class Membership {
   private proposed: string | undefined;
   /** A configuration was applied here, and the others wait to hear that it is stored. */
   private owedSlot: Slot | undefined;
+  private unsent: Announced | undefined;
 
   constructor(options: MembershipOptions) {
     this.options = options;
@@ -107,6 +108,12 @@ export class Membership {
     if (this.owedSlot === undefined || paxos.status().storedUpTo < this.owedSlot) return;
     this.owedSlot = undefined;
     this.announce(nowMs);
+  }
+
+  /** With whatever else the turn says: by itself an announcement would wake NATS and every member once more. */
+  endTurn(): void {
+    if (this.unsent !== undefined) this.options.send('all', this.unsent);
+    this.unsent = undefined;
   }
 
   /** Some member may be about to be found silent. */
@@ -142,10 +149,10 @@ export class Membership {
   }
 
   private announce(nowMs: number): void {
-    const { member: from, disk, address, paxos, send } = this.options;
+    const { member: from, disk, address, paxos } = this.options;
     const { storedUpTo } = paxos.status();
     this.announcements.hear({ from, disk, address, storedUpTo }, nowMs);
-    send('all', { type: 'announced', from, disk, address, storedUpTo });
+    this.unsent = { type: 'announced', from, disk, address, storedUpTo };
     this.settle(nowMs);
   }
 
