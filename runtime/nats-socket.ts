@@ -6,12 +6,16 @@
  * socket, the package takes it for the end of the live connection. Here a connection that is given up is destroyed.
  */
 import { Resolver } from 'node:dns/promises';
+import { once } from 'node:events';
+import { createConnection, type Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import { NatsConnectionImpl, setTransportFactory } from 'nats/lib/nats-base-client/internal_mod.js';
 import type { ConnectionOptions, NatsConnection } from 'nats/lib/src/mod.js';
 import { NodeTransport } from 'nats/lib/src/node_transport.js';
 
 const RESOLVE_MS = 1000;
+/** For all connections: what was read is copied out at once. */
+const readBuffer = Buffer.allocUnsafeSlow(64 * 1024);
 
 /**
  * The addresses of a server, or its name as it is where the name servers have none. One of several servers that is down
@@ -51,12 +55,25 @@ class HardClosingSocket extends NodeTransport {
       this.socket?.destroy();
       return;
     }
-    // After the package's own handler, which has put them into `yields`.
-    this.socket?.on('data', () => {
+    // The package's handler would resolve the same promise with each read, which Node reports each time.
+    this.socket?.removeAllListeners('data').on('data', (bytes: Buffer) => {
+      this.yields.push(bytes);
       // The package has one factory for a process: a program's own connections come here too when they dial again.
       options.heard?.();
       this.handOn();
     });
+  }
+
+  /** Reads pass by the socket's stream, which takes longer for a short message than its reader does. TLS has its own. */
+  override async dial({ hostname, port }: { hostname: string; port: number }): Promise<Socket> {
+    const callback = (length: number) => {
+      socket.emit('data', Buffer.from(readBuffer.subarray(0, length)));
+      return true;
+    };
+    const onread = { buffer: readBuffer, callback };
+    const socket: Socket = createConnection({ host: hostname, port, noDelay: true, onread });
+    await once(socket, 'connect');
+    return socket;
   }
 
   /** One promise for each read. The package's own makes several, in generators that stand in for `async`. */
