@@ -6,7 +6,8 @@ import { createRequire } from 'node:module';
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 
-const LOOK_MS = 5_000;
+/** A look costs a waking: a process at rest takes fewer. */
+const LOOK_MS = { afterWork: 5_000, atRest: 15_000 };
 /** Of one processor, since the last look. */
 const RESTING_SHARE = 0.02;
 /** Less is not worth a collection: after work, and where nothing has happened, since the young generation fills again. */
@@ -33,13 +34,15 @@ export function giveBackSpareMemory(): void {
     tidiedBytes = leastBytes;
     hasWorked = false;
   };
-  setInterval(() => {
+  const look = (afterMs: number) => {
     const { user, system } = process.cpuUsage(cpu);
     cpu = process.cpuUsage();
-    if ((user + system) / 1000 > RESTING_SHARE * LOOK_MS) {
+    if ((user + system) / 1000 > RESTING_SHARE * afterMs) {
       hasWorked = true;
+      lookAfter(LOOK_MS.afterWork);
       return;
     }
+    lookAfter(LOOK_MS.atRest);
     const bytes = process.memoryUsage.rss();
     if (bytes - leastBytes >= (hasWorked ? GROWN_BYTES.afterWork : GROWN_BYTES.atRest)) {
       trim ??= loadTrim();
@@ -51,7 +54,9 @@ export function giveBackSpareMemory(): void {
       trim?.();
       tidiedBytes = process.memoryUsage.rss();
     }
-  }, LOOK_MS).unref();
+  };
+  const lookAfter = (delayMs: number) => setTimeout(look, delayMs, delayMs).unref();
+  lookAfter(LOOK_MS.afterWork);
 }
 
 function collectGarbage(how: object): void {
