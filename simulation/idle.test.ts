@@ -5,6 +5,7 @@ import { certainForMs } from '../actors/client/certainty.ts';
 import { SessionClient } from '../actors/client/session-client.ts';
 import { CLUSTER, Cluster, type Member, subjects } from '../actors/coord/testing/cluster.ts';
 import type { HostedPorts } from '../actors/host.ts';
+import { taskBuckets } from '../protocol/paths.ts';
 import { SimulatedClock } from './clock.ts';
 import { makeAgentNode } from './nodes/agent.ts';
 import { makeMasterNode } from './nodes/master.ts';
@@ -109,11 +110,18 @@ test.each([1, 2, 3])('an idle cluster says little and seldom wakes, seed %i', (s
   const messages = vi.spyOn(cluster.world.server, 'arrived');
   timers = 0;
   cluster.run(60_000);
-  expect(messages.mock.calls.length / 60).toBeLessThan(22);
+  expect(messages.mock.calls.length / 60).toBeLessThan(19);
   expect(timers / 60).toBeLessThan(10);
 });
 
 describe('in a lull', () => {
+  test('the leader does not go through the system tree again and again', () => {
+    const { cluster } = startSleeper(1);
+    const looks = vi.spyOn(cluster.leader()!.process.actor!.tree(), 'exists');
+    cluster.run(10_000);
+    expect(looks.mock.calls.length).toBeLessThan(taskBuckets.length);
+  });
+
   test.each(SEEDS)('the first write after the leader is killed is quick, seed %i', (seed) => {
     const { cluster } = startSleeper(seed);
     const client = cluster.client();
@@ -133,6 +141,20 @@ describe('in a lull', () => {
     runTask();
     expect(cluster.world.nowMs - killedMs).toBeLessThan(2800);
   });
+
+  test.each(SEEDS)(
+    'its agents find the next master in time though a coord died too, seed %i',
+    (seed) => {
+      const { cluster, leading, runTask } = startAll(seed);
+      const followers = cluster.members.filter((member) => member !== cluster.leader());
+      followers[seed % 2]!.process.crash('process');
+      leading()!.crash('process');
+      const killedMs = cluster.world.nowMs;
+      cluster.until('the other one leads', () => leading() !== undefined);
+      runTask();
+      expect(cluster.world.nowMs - killedMs).toBeLessThan(2800);
+    },
+  );
 
   test.each(['process', 'machine'] as const)(
     'nearly every short lock outlasts the death of the leading %s',

@@ -4,6 +4,7 @@ import { treePaths } from '../../../protocol/paths.ts';
 import { subjectsOf } from '../../../protocol/subjects.ts';
 import type { Ports, Subscription } from '../../actor.ts';
 import { AgentZnode } from '../../agent-znode.ts';
+import { SLOW_BEAT_MS } from '../../beat.ts';
 import type {
   CoordClient,
   CoordClientOptions,
@@ -18,6 +19,9 @@ import type { AgentPresence, PresenceParts, SeenMaster } from './contract.ts';
 /** Where a test puts a quorum of its own. */
 export type OpenCoordClient = (ports: Ports, options: CoordClientOptions) => CoordClient;
 
+/** In a lull, at most a third of the timeout. The session holds no lock, and a new leader calls its agents itself. */
+const QUIET_PING_MS = 2 * SLOW_BEAT_MS;
+
 const openSession: OpenCoordClient = (ports, options) => new SessionClient(ports, options);
 
 export class TreePresence implements AgentPresence {
@@ -31,9 +35,11 @@ export class TreePresence implements AgentPresence {
     const { options, timing, registration, attempts } = parts;
     const { cluster, digest, hostname, attributes, total } = options;
     this.parts = parts;
+    const maySkipBeats = timing.sessionTimeoutMs >= 3 * QUIET_PING_MS;
     this.client = openClient(parts, {
       cluster,
       timeoutMs: timing.sessionTimeoutMs,
+      ...(maySkipBeats && { timing: { quietPingIntervalMs: QUIET_PING_MS } }),
       digest,
       reopen: true,
     });
