@@ -158,7 +158,12 @@ test('Prometheus reads the same of the leader, and of others only that they do n
   expect(value('mesozoo_task_success_ratio', '{role="team",over="hour"}')).toBe(1);
   expect(value('mesozoo_task_events_total', '{event="submissions"}')).toBe(2);
   const ofOther = page(other);
-  expect([...ofOther.keys()]).toEqual(['mesozoo_master_info', 'mesozoo_master_leading', 'a']);
+  expect([...ofOther.keys()]).toEqual([
+    'mesozoo_master_info',
+    'mesozoo_master_leading',
+    'mesozoo_master_records_read_ahead',
+    'a',
+  ]);
   expect(ofOther.get('mesozoo_master_leading')?.samples.get('')).toBe(0);
 
   const guide = readFileSync(
