@@ -60,11 +60,8 @@ export function readTask(info: unknown, seal: Seal): TaskInfo | { readonly probl
   return { problem: `${path.join('.')}: ${message}` };
 }
 
-export function processOf(
-  { attemptId, info, gpus, mesosVariables, owner }: OrderedTask,
-  hostname: string,
-  seal: Seal,
-): LaunchSpec {
+export function processOf(task: OrderedTask, hostname: string, seal: Seal): LaunchSpec {
+  const { attemptId, info, gpus } = task;
   const { user, working_directory: folder, umask, sealed, secrets } = info.command!;
   const hidden = secrets === undefined ? undefined : seal.open(secrets)?.variables;
   const brought = sealed === undefined ? undefined : seal.open(sealed);
@@ -73,17 +70,7 @@ export function processOf(
   const spec: LaunchSpec = {
     sandbox: attemptId,
     argv: argvOf(info),
-    env: {
-      ...environmentOf(
-        attemptId,
-        info,
-        hostname,
-        { ...brought?.variables, ...mesosVariables },
-        hidden,
-      ),
-      // As whom the commands that it calls ask the door of this machine.
-      ...(owner !== undefined && { MESOZOO_OWNER: owner }),
-    },
+    env: environmentOf(task, hostname, brought?.variables, hidden),
     ...(user !== undefined && { user }),
     ...(folder !== undefined && { folder }),
     ...(umask !== undefined && { umask }),
@@ -128,6 +115,8 @@ function argvOf({ command }: TaskInfo): readonly string[] {
   return shell ? ['/bin/sh', '-c', value] : [value, ...argv.slice(1)];
 }
 
+type Variables = Brought['variables'];
+
 const DEFAULTS = {
   PATH: '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin',
   LANG: 'C.UTF-8',
@@ -149,24 +138,21 @@ const PORTS_NAMED_MAX = 1000;
  * processes adds what only it knows: MESOZOO_SANDBOX, MESOS_SANDBOX, and HOME where none is given.
  */
 function environmentOf(
-  attemptId: AttemptId,
-  { task_id, command, resources, container }: TaskInfo,
+  { attemptId, info, mesosVariables, owner }: OrderedTask,
   hostname: string,
-  brought: Brought['variables'],
-  secrets: Brought['variables'] | undefined,
-): Record<string, string> {
+  brought: Variables | undefined,
+  secrets: Variables | undefined,
+): Variables {
+  const { task_id, command, resources, container } = info;
   const variables = command?.environment?.variables ?? [];
   const ports = fromMesos(resources)
     .ports.flatMap(([first, last]) =>
       Array.from({ length: last - first + 1 }, (_, index) => first + index),
     )
     .slice(0, PORTS_NAMED_MAX);
-  return {
-    // An image has its own.
-    ...(imageOf(container) === undefined && DEFAULTS),
-    ...Object.fromEntries(
-      Object.entries(brought).filter(([name]) => !OF_ANOTHER_PROCESS.test(name)),
-    ),
+  const environment: Record<string, string> = {
+    ...(brought && inheritedOf(brought)),
+    ...(mesosVariables && inheritedOf(mesosVariables)),
     ...(secrets && { ...secrets, [SECRET_NAMES_VARIABLE]: Object.keys(secrets).join(',') }),
     ...Object.fromEntries(variables.map(({ name, value }) => [name, value ?? ''])),
     HOSTNAME: container?.hostname ?? hostname,
@@ -175,7 +161,26 @@ function environmentOf(
     MESOZOO_ATTEMPT_ID: attemptId,
     ...(ports.length > 0 && { MESOZOO_PORTS: ports.join(',') }),
     ...Object.fromEntries(ports.map((port, index) => [`PORT${index}`, String(port)])),
+    // As whom the commands that it calls ask the door of this machine.
+    ...(owner !== undefined && { MESOZOO_OWNER: owner }),
   };
+  // An image has its own.
+  if (imageOf(container) === undefined)
+    for (const [name, value] of Object.entries(DEFAULTS)) environment[name] ??= value;
+  return environment;
+}
+
+/** The elements of an array all bring the same, which the seal opens once. */
+const inherited = new WeakMap<Variables, Variables>();
+
+function inheritedOf(variables: Variables): Variables {
+  const kept =
+    inherited.get(variables) ??
+    Object.fromEntries(
+      Object.entries(variables).filter(([name]) => !OF_ANOTHER_PROCESS.test(name)),
+    );
+  inherited.set(variables, kept);
+  return kept;
 }
 
 function taskOfAttempt(attemptId: AttemptId): string {

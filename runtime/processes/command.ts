@@ -25,8 +25,14 @@ export interface Place {
   readonly entrances?: readonly string[];
 }
 
-/** As `read_order` in wrapper.pl takes it. Throws LAUNCH_FAILED. */
-export function orderOf(spec: LaunchSpec, place: Place, user: User | undefined): string {
+export interface Order {
+  /** All but the environment, as `read_order` in wrapper.pl takes them. */
+  readonly fields: readonly string[];
+  readonly environment: ReadonlyMap<string, string>;
+}
+
+/** Throws LAUNCH_FAILED. */
+export function orderOf(spec: LaunchSpec, place: Place, user: User | undefined): Order {
   assert(spec.container === undefined, 'a command that wants a container never runs without');
   const { run, work, temporary, groups = ['', '', '', ''], entrances } = place;
   if (isOtherAccount(user) && process.getuid?.() !== 0)
@@ -34,7 +40,7 @@ export function orderOf(spec: LaunchSpec, place: Place, user: User | undefined):
   const environment = environmentOf(spec, place);
   const made = entrances === undefined ? temporary : undefined;
   const fields = [
-    ...[run, work, environment.PWD, spec.umask ?? ''],
+    ...[run, work, spec.folder ?? work, spec.umask ?? ''],
     isOtherAccount(user) ? [user.uid, user.gid, ...user.groups].join(' ') : '',
     spec.keepsAccount ? 'keeps' : '',
     typeof spec.input === 'object' ? 'terminal' : '',
@@ -45,9 +51,25 @@ export function orderOf(spec: LaunchSpec, place: Place, user: User | undefined):
     String(spec.argv.length),
     ...spec.argv,
   ];
-  for (const [name, value] of Object.entries(environment)) fields.push(name, value);
   fields.forEach(check);
-  return messageOf(fields);
+  environment.forEach((value, name) => {
+    check(name);
+    check(value);
+  });
+  return { fields, environment };
+}
+
+/**
+ * `before`: the last order of the same wrapper, which is told only how the environment differs. The elements of an array
+ * share nearly all of theirs, and to set fifty variables is a fifth of a wrapper's work.
+ */
+export function orderMessageOf({ fields, environment }: Order, before?: Order): string {
+  const gone = [...(before?.environment.keys() ?? [])].filter((name) => !environment.has(name));
+  const changed: string[] = [];
+  environment.forEach((value, name) => {
+    if (before?.environment.get(name) !== value) changed.push(name, value);
+  });
+  return messageOf([...fields, String(gone.length), ...gone, ...changed]);
 }
 
 export function isOtherAccount(user: User | undefined): user is User {
@@ -56,12 +78,13 @@ export function isOtherAccount(user: User | undefined): user is User {
 
 /** Says to the task where it is; where it names no home, its sandbox is one. */
 function environmentOf({ env, folder }: LaunchSpec, { work, temporary }: Place) {
-  return {
-    HOME: work,
-    ...(temporary && { TMPDIR: temporary.link ?? temporary.directory }),
-    ...env,
-    ...{ MESOZOO_SANDBOX: work, MESOS_SANDBOX: work, PWD: folder ?? work },
-  };
+  const environment = new Map([['HOME', work]]);
+  if (temporary !== undefined) environment.set('TMPDIR', temporary.link ?? temporary.directory);
+  for (const name of Object.keys(env)) environment.set(name, env[name]!);
+  return environment
+    .set('MESOZOO_SANDBOX', work)
+    .set('MESOS_SANDBOX', work)
+    .set('PWD', folder ?? work);
 }
 
 function limitsOf({ limits }: LaunchSpec): string {
@@ -70,10 +93,11 @@ function limitsOf({ limits }: LaunchSpec): string {
   ).join();
 }
 
+/** No character has more than three bytes for each of its code units. */
 function check(field: string): void {
   if (field.includes('\0'))
     throw new MesozooError('LAUNCH_FAILED', 'arguments and variables must be without null bytes');
-  if (Buffer.byteLength(field) >= STRING_BYTES_MAX)
+  if (field.length >= STRING_BYTES_MAX / 3 && Buffer.byteLength(field) >= STRING_BYTES_MAX)
     throw new MesozooError(
       'LAUNCH_FAILED',
       'an argument or a variable is longer than 128 KiB (E2BIG): pass it in a file',

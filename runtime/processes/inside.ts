@@ -4,13 +4,13 @@ import type { InsideCommand, InsideEnd, InsideHandlers } from '../../actors/insi
 import type { LaunchSpec } from '../../actors/processes.ts';
 import type { TerminalSize } from '../../protocol/attachment.ts';
 import type { TaskSignal } from '../../protocol/signals.ts';
+import { type Order, orderMessageOf } from './command.ts';
 import { forkAs, messageOf } from './launcher.ts';
 
 const HEAD_BYTES = 5;
 
 export interface InsideOrder {
-  /** From `orderOf`. */
-  readonly order: string;
+  readonly order: Order;
   /** Whose its terminal is to be. */
   readonly uid: number | undefined;
 }
@@ -83,7 +83,7 @@ export class InsideProcess implements InsideCommand {
     this.socket = socket;
     socket.on('data', (bytes: Buffer) => this.hear(bytes));
     socket.on('close', () => this.handlers.ended(this.result));
-    socket.write(order);
+    socket.write(orderMessageOf(order));
     if (this.size !== undefined) this.resize(this.size);
     for (const signal of this.earlySignals) this.signal(signal);
     if (this.isPaused) this.pause();

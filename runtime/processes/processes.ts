@@ -26,7 +26,7 @@ import { makePassable } from '../passable.ts';
 import { hasPeerEnd } from '../tcp-ends.ts';
 import { Adopted } from './adopted.ts';
 import { writeFiles } from './brought-files.ts';
-import { isOtherAccount, orderOf, type Place } from './command.ts';
+import { isOtherAccount, type Order, orderOf, type Place } from './command.ts';
 import { Family, type Machine } from './family.ts';
 import { FolderLooks } from './folder-looks.ts';
 import { connectTo, openInput } from './input.ts';
@@ -287,7 +287,7 @@ export class LinuxProcesses implements Processes {
   private jobOf(
     sandbox: string,
     run: string,
-    order: string,
+    order: Order,
     answer: (result: Launched) => void,
   ): Job {
     let child: Child;
@@ -334,7 +334,7 @@ export class LinuxProcesses implements Processes {
 
   private directoryOf(sandbox: string): string {
     assert(/^[A-Za-z0-9][A-Za-z0-9._-]{0,200}$/.test(sandbox), `"${sandbox}" is no sandbox name`);
-    return join(this.root, sandbox);
+    return `${this.root}/${sandbox}`;
   }
 }
 

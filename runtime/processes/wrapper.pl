@@ -39,6 +39,8 @@ my @inside = $role eq 'launcher' ? serve_agent() : ();
 # Not "perl", for whoever kills his own scripts by that name.
 $0 = 'mesozoo-wrapper';
 my $wrapper = $$;
+# A shell around it has set variables of its own.
+%ENV = ();
 # Whatever loses its parent becomes a child of the wrapper, in whichever session: so no child means nothing is left.
 syscall $NUMBER{prctl}, $PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0;
 run_inside(@inside) if @inside;
@@ -69,7 +71,10 @@ sub read_order {
     my $count, my @rest
   ) = read_message() or return;
   $order{argv} = [splice @rest, 0, $count];
-  %ENV = @rest;
+  # The environment stays from one command to the next: first come the names that go, then the pairs that differ.
+  my $gone = shift @rest;
+  delete @ENV{ splice @rest, 0, $gone };
+  while (my ($name, $value) = splice @rest, 0, 2) { $ENV{$name} = $value }
   return \%order;
 }
 
@@ -131,7 +136,7 @@ sub remove_temporary {
   unlink @link;
   return if rmdir $directory;
   # The variables of the command are not for what runs as the agent.
-  %ENV = (PATH => '/usr/bin:/bin');
+  local %ENV = (PATH => '/usr/bin:/bin');
   open STDERR, '>', '/dev/null';
   # As ../remove-folders.ts.
   my @remove = (qw(rm -rf --one-file-system --), $directory);

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { LaunchSpec, ProcessEnd, ProcessIdentity } from '../../actors/processes.ts';
 import { silentLog } from '../../actors/testing/silent-log.ts';
+import { orderMessageOf, orderOf } from './command.ts';
 import { isGone, readStat } from './proc.ts';
 import { LinuxProcesses } from './processes.ts';
 
@@ -45,6 +46,26 @@ it('the next command has the same wrapper, and nothing of the one before', async
   await run('echo other', { env: { SECRET: 'x' }, umask: '077', limits: { openFiles: 20 } });
   await expect(run('true', { folder: '/no\nended 0' })).rejects.toThrow('/no\nended 0 is not');
   expect((await run(look)).output).toBe(output);
+});
+
+it('each command has its own variables, whichever of them it shares with the one before', async () => {
+  const look = `echo $PPID "$SAME" "$OTHER" "\${EMPTIED-none}" "\${GONE-none}" "\${PATH##*:}"`;
+  const PATH = '/usr/bin:/bin:/shared';
+  const env = { PATH, SAME: 'same', OTHER: 'a=1', EMPTIED: 'full', GONE: 'here' };
+  // To remove that file the wrapper runs a program, with variables of its own.
+  const first = await run(`touch "$TMPDIR/left"; ${look}`, { env });
+  const wrapper = Number.parseInt(first.output, 10);
+  const second = await run(look, { env: { PATH, SAME: 'same', OTHER: 'b=2', EMPTIED: '' } });
+  expect(second.output).toBe(`${wrapper} same b=2  none /shared\n`);
+  expect((await run(look, { env })).output).toBe(first.output);
+});
+
+it('a wrapper is not told again what it knows of the environment', () => {
+  const orderWith = (env: LaunchSpec['env']) =>
+    orderOf({ sandbox: 'a.1', argv: ['true'], env }, { run: '/run', work: '/work' }, undefined);
+  const before = orderWith({ SAME: 'x', OTHER: '1', GONE: 'x' });
+  const message = orderMessageOf(orderWith({ SAME: 'x', OTHER: '2' }), before);
+  expect(message.split('\0').slice(-6)).toEqual(['true', '1', 'GONE', 'OTHER', '2', '']);
 });
 
 it('variables mean nothing to the wrapper, and may be empty or of any letters', async () => {

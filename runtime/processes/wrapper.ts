@@ -1,11 +1,11 @@
 /** One wrapper, as the agent sees it: wrapper.pl says what it does, and what the two tell each other. */
 import type { Socket } from 'node:net';
+import { type Order, orderMessageOf } from './command.ts';
 import { forkAs } from './launcher.ts';
 
 /** Either `failed` is called, or `started` and then `ended`. Notes are read by runs.ts. */
 export interface Job {
-  /** From `orderOf`. */
-  readonly order: string;
+  readonly order: Order;
   /** `note`: of its end, unless the wrapper was killed. */
   failed(why: string, note?: string): void;
   started(note: string): void;
@@ -36,6 +36,7 @@ export class Wrapper {
   private isDismissed = false;
   private current: { job: Job; hasStarted?: true; failure?: string; end?: string } | undefined;
   private heard = '';
+  private lastOrder: Order | undefined;
 
   constructor(options: WrapperOptions) {
     this.options = options;
@@ -48,13 +49,19 @@ export class Wrapper {
   run(job: Job): void {
     this.jobs += 1;
     this.current = { job };
-    this.socket?.write(job.order);
+    this.send(job.order);
   }
 
   /** It ends once it has no job. */
   dismiss(): void {
     this.isDismissed = true;
     this.socket?.end();
+  }
+
+  private send(order: Order): void {
+    if (this.socket === undefined) return;
+    this.socket.write(orderMessageOf(order, this.lastOrder));
+    this.lastOrder = order;
   }
 
   private listen(socket: Socket): void {
@@ -66,7 +73,7 @@ export class Wrapper {
     });
     // EPIPE or ECONNRESET: the other end was closed before all was read.
     this.socket.on('close', (hadError) => this.lose('the wrapper was killed', hadError));
-    if (this.current !== undefined) socket.write(this.current.job.order);
+    if (this.current !== undefined) this.send(this.current.job.order);
     if (this.isDismissed) socket.end();
   }
 
