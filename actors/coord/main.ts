@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { systemClock } from '../../runtime/clock.ts';
+import { leaveRoomForBuffers } from '../../runtime/collector.ts';
 import { lockDirectory } from '../../runtime/directory-lock.ts';
 import { openFiles } from '../../runtime/files.ts';
 import { openHttp } from '../../runtime/http/http.ts';
@@ -23,6 +24,8 @@ import { parseZooCfg } from './gateway/zoo-cfg.ts';
 const LOOPBACK = '127.0.0.1';
 /** The connection for bulk is quiet nearly always, and no election or session waits for it. */
 const BULK_QUIET_MS = 5_000;
+
+leaveRoomForBuffers();
 
 void runProcess({
   kind: 'coord',
