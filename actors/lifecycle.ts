@@ -61,15 +61,14 @@ export class Lifecycle<Machine extends AnyStateMachine> {
         `${this.id}: event ${event.type} is not possible in state ${JSON.stringify(before.value)}`,
       );
     }
-    this.actor.send(event);
-    this.rethrow(event.type);
+    this.take(event);
   }
 
   /** For events that may rightly come too late: says whether the present state took it. */
   offer(event: EventFromLogic<Machine>): boolean {
     // XState holds what is defined at the root to be possible in a final state too.
     if (this.isDone() || !this.snapshot().can(event)) return false;
-    this.send(event);
+    this.take(event);
     return true;
   }
 
@@ -96,6 +95,11 @@ export class Lifecycle<Machine extends AnyStateMachine> {
 
   stop(): void {
     this.actor.stop();
+  }
+
+  private take(event: EventFromLogic<Machine>): void {
+    this.actor.send(event);
+    this.rethrow(event.type);
   }
 
   /** While nobody looks this costs a comparison a transition, so that it is known since when the state holds. */

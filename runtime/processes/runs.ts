@@ -34,8 +34,9 @@ export interface EndNote {
   readonly isClean: boolean;
 }
 
+/** Paths that each launch needs are put together by hand: `join` reads them letter by letter. */
 export function workDirectory(sandbox: string): string {
-  return join(sandbox, 'work');
+  return `${sandbox}/work`;
 }
 
 /** What an earlier launch started, whether it still runs or not. */
@@ -175,7 +176,7 @@ function runNumbers(sandbox: string): number[] {
 }
 
 function runDirectory(sandbox: string, number: number): string {
-  return join(sandbox, `run.${number}`);
+  return `${sandbox}/run.${number}`;
 }
 
 function readIfThere(path: string): string | undefined {

@@ -1,5 +1,5 @@
 /** Where a command has its TMPDIR. Its wrapper makes it, and removes it at the end. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { lstatSync, realpathSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { removeFolders } from '../remove-folders.ts';
@@ -41,8 +41,7 @@ export class TemporaryFolders {
   }
 
   private outside(run: string): string {
-    const hash = createHash('sha256').update(`${this.salt} ${run}`).digest('hex');
-    return `/tmp/mesozoo-task-${hash.slice(0, 16)}`;
+    return `/tmp/mesozoo-task-${hash('sha256', `${this.salt} ${run}`).slice(0, 16)}`;
   }
 }
 

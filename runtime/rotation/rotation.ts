@@ -164,7 +164,7 @@ export class Rotation implements OutputRotation {
   }
 
   private sizeOf(attemptId: string, stream: Stream): number {
-    const path = join(workDirectory(join(this.options.sandboxes, attemptId)), stream);
+    const path = `${workDirectory(`${this.options.sandboxes}/${attemptId}`)}/${stream}`;
     try {
       return lstatSync(path, { throwIfNoEntry: false })?.size ?? 0;
     } catch {

@@ -14,11 +14,11 @@ const PAYLOAD_BYTES_MAX = 1024 * 1024;
 /** Of one byte or more: no record is empty. */
 export function frame(payload: Uint8Array): Uint8Array {
   assert(payload.length > 0, 'a record has bytes');
-  const bytes = new Uint8Array(HEADER_BYTES + payload.length);
-  const view = new DataView(bytes.buffer);
-  view.setUint32(0, MARK);
-  view.setUint32(4, payload.length);
-  view.setUint32(8, crc32(payload));
+  // From Node's pool: memory of its own would cost a small record more than its encoding.
+  const bytes = Buffer.allocUnsafe(HEADER_BYTES + payload.length);
+  bytes.writeUInt32BE(MARK, 0);
+  bytes.writeUInt32BE(payload.length, 4);
+  bytes.writeUInt32BE(crc32(payload), 8);
   bytes.set(payload, HEADER_BYTES);
   return bytes;
 }
