@@ -176,7 +176,8 @@ export interface ZnodeReplies {
   exists: { exists: boolean; stat?: StatBody; zxid: number };
   /**
    * `changed`: positions in `children`, rising. Of the others nothing was made, set or removed after `changedSince`,
-   * neither they nor what lies below them. One with more than 16 znodes below it, or one that cannot be read, is always named.
+   * neither they nor what lies below them. One with more than 16 znodes below it, or one that cannot be read, is always named;
+   * so is one with an ACL beyond the first 1,000 different ones of the page.
    */
   children: { children: string[]; changed?: number[]; stat: StatBody; more: boolean; zxid: number };
   multi: {

@@ -260,6 +260,20 @@ describe('answers', () => {
     expect(errorCode(ask('children', { path: '/p', changedSince: -1 }))).toBe('BAD_REQUEST');
   });
 
+  it('judge no more than a thousand different ACLs for that, each once', () => {
+    const nameOf = (index: number) => `${10_000 + index}`;
+    ask('create', { path: '/p' });
+    for (let index = 0; index < 1_004; index++) {
+      const acl = [
+        { permissions: 1, scheme: 'world', id: 'anyone' },
+        { permissions: 2, scheme: 'digest', id: `user${Math.max(index, 2)}:hash` },
+      ];
+      ask('create', { path: `/p/${nameOf(index)}`, acl });
+    }
+    const { zxid } = ask('children', { path: '/p' });
+    expect(ask('children', { path: '/p', changedSince: zxid }).changed).toEqual([1_002, 1_003]);
+  });
+
   it('to a question for many znodes have the first ones that fit a message', () => {
     const paths = ['/many', '/many/nothing', '/many/a', '/many/b', '/many/c'];
     ask('create', { path: '/many', data: 'x' });

@@ -107,24 +107,13 @@ function readChildren(
   const children = page.names.slice(0, count);
   return {
     children,
-    ...(changedSince !== undefined && { changed: changed(path, children, changedSince, reader) }),
+    ...(changedSince !== undefined && {
+      changed: reader.state.changedAmong(path, children, reader.identities, changedSince),
+    }),
     stat: page.stat,
     more: page.more || count < page.names.length,
     zxid: reader.state.zxid,
   };
-}
-
-function changed(
-  parent: string,
-  names: readonly string[],
-  sinceZxid: number,
-  { state, identities }: Reader,
-): number[] {
-  const prefix = parent === '/' ? parent : `${parent}/`;
-  const positions: number[] = [];
-  for (const [position, name] of names.entries())
-    if (state.mayHaveChanged(prefix + name, identities, sinceZxid)) positions.push(position);
-  return positions;
 }
 
 function countThatFits(names: readonly string[]): number {

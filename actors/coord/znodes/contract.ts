@@ -92,8 +92,13 @@ export interface ZnodeState {
     after?: string,
     limit?: number,
   ): { readonly names: readonly string[]; readonly stat: Stat; readonly more: boolean };
-  /** The node, or what lies below it: see `changed` of the answer to `children`. */
-  mayHaveChanged(path: string, identities: readonly Identity[], sinceZxid: number): boolean;
+  /** Positions in `names`: see `changed` of the answer to `children`. */
+  changedAmong(
+    parent: string,
+    names: readonly string[],
+    identities: readonly Identity[],
+    sinceZxid: number,
+  ): number[];
   acl(
     path: string,
     identities: readonly Identity[],

@@ -7,7 +7,7 @@ import {
   type Stat,
 } from '../../../protocol/operations.ts';
 import { pathProblem } from '../../../protocol/paths.ts';
-import { allows, withoutHashes } from './acl.ts';
+import { type Acl, allows, withoutHashes } from './acl.ts';
 import { firstNotBefore } from './children.ts';
 import type { ReadNode } from './contract.ts';
 import { NULL_DATA } from './data.ts';
@@ -15,6 +15,8 @@ import type { Tree, Znode } from './tree.ts';
 
 /** At and below one child: bounds what a page of children costs. */
 const COMPARED_MAX = 17;
+/** Different ACLs in one page: long ones, for each znode anew, would hold a member up for seconds. */
+const JUDGED_MAX = 1000;
 
 export function readNode(tree: Tree, path: string, identities: readonly Identity[]): ReadNode {
   const node = find(tree, path);
@@ -48,18 +50,32 @@ export function readChildren(
   return { names, stat: node.stat(), more: start + names.length < all.length };
 }
 
-/** False only where that is certain, and the reader could find it out by reading. */
-export function mayHaveChanged(
+export function changedAmong(
   tree: Tree,
-  path: string,
+  parent: string,
+  names: readonly string[],
   identities: readonly Identity[],
   sinceZxid: number,
-): boolean {
-  const nodes = [find(tree, path)];
+): number[] {
+  const judged = new Map<Acl, boolean>();
+  const isReadable = (acl: Acl) => {
+    if (!judged.has(acl) && judged.size < JUDGED_MAX)
+      judged.set(acl, allows(acl, permissions.read, identities));
+    return judged.get(acl) ?? false;
+  };
+  const prefix = parent === '/' ? parent : `${parent}/`;
+  return names.flatMap((name, position) =>
+    mayHaveChanged(find(tree, prefix + name), isReadable, sinceZxid) ? position : [],
+  );
+}
+
+/** False only where that is certain, and the reader could find it out by reading. */
+function mayHaveChanged(top: Znode, isReadable: (acl: Acl) => boolean, sinceZxid: number): boolean {
+  const nodes = [top];
   for (const node of nodes) {
     if (node.mzxid > sinceZxid || node.pzxid > sinceZxid) return true;
     if (nodes.length + node.childCount > COMPARED_MAX) return true;
-    if (!allows(node.acl, permissions.read, identities)) return true;
+    if (!isReadable(node.acl)) return true;
     for (let child = node.firstChild; child !== undefined; child = child.nextSibling)
       nodes.push(child);
   }

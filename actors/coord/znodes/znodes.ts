@@ -37,8 +37,8 @@ import { hasher, hexOf } from './hash.ts';
 import { writeMulti } from './multi.ts';
 import { readEntryHead, readOperation } from './operation-codec.ts';
 import {
+  changedAmong,
   countBelow,
-  mayHaveChanged,
   readAcl,
   readChildren,
   readNode,
@@ -201,8 +201,13 @@ class Znodes implements ZnodeState {
     return readChildren(this.tree, path, identities, after, limit);
   }
 
-  mayHaveChanged(path: string, identities: readonly Identity[], sinceZxid: number): boolean {
-    return mayHaveChanged(this.tree, path, identities, sinceZxid);
+  changedAmong(
+    parent: string,
+    names: readonly string[],
+    identities: readonly Identity[],
+    sinceZxid: number,
+  ): number[] {
+    return changedAmong(this.tree, parent, names, identities, sinceZxid);
   }
 
   acl(
