@@ -183,7 +183,9 @@ export class TreeReader {
         const { changedSince: _, ...plain } = request;
         this.read(name, plain as ZnodeRequest<Name>, handler);
       } else {
-        this.parts.log.warn('read failed during recovery', { error: answer.error.message });
+        this.parts.log.warn('read of the tree failed, and is tried again', {
+          error: answer.error.message,
+        });
         this.parts.clock.after(RETRY_MS, () => this.cancelled || this.read(name, request, handler));
       }
     });

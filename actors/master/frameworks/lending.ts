@@ -42,9 +42,9 @@ export class Lending {
       return;
     }
     const { agentId } = short[0]!;
-    const others = [...this.parts.offers.all()].filter(
-      (offer) => offer.agentId === agentId && !used.includes(offer) && this.lend(offer),
-    );
+    const others = this.parts.offers
+      .ofAgent(agentId)
+      .filter((offer) => !used.includes(offer) && this.lend(offer));
     for (const offer of short) this.lend(offer);
     for (const offer of short) this.reclaim(offer);
     try {

@@ -57,6 +57,7 @@ export interface OffersParts {
 export class Offers {
   private readonly parts: OffersParts;
   private readonly offers = new Map<string, Offer>();
+  private readonly byAgent = new Map<AgentId, Set<Offer>>();
   private made = 0;
 
   constructor(parts: OffersParts) {
@@ -147,6 +148,8 @@ export class Offers {
   /** It is answered: what is left of it returns to the agent. */
   close(offer: Offer): void {
     this.offers.delete(offer.id);
+    const ofAgent = this.byAgent.get(offer.agentId);
+    if (ofAgent?.delete(offer) && ofAgent.size === 0) this.byAgent.delete(offer.agentId);
     offer.framework.offers.delete(offer);
     offer.framework.lent.delete(offer);
     for (const holding of offer.holdings) this.parts.ledger.give(holding);
@@ -208,9 +211,13 @@ export class Offers {
   }
 
   /** Call before the allocator forgets the agent. */
+  /** A copy. */
+  ofAgent(agentId: AgentId): readonly Offer[] {
+    return [...(this.byAgent.get(agentId) ?? [])];
+  }
+
   rescindOfAgent(agentId: AgentId): void {
-    for (const offer of [...this.offers.values()])
-      if (offer.agentId === agentId) this.rescind(offer);
+    for (const offer of this.ofAgent(agentId)) this.rescind(offer);
   }
 
   private add(
@@ -233,6 +240,7 @@ export class Offers {
       wasLent: false,
     };
     this.offers.set(offer.id, offer);
+    this.byAgent.set(offer.agentId, (this.byAgent.get(offer.agentId) ?? new Set()).add(offer));
     framework.offers.add(offer);
     return offer;
   }
