@@ -76,7 +76,7 @@ export class Recovery {
   }
 }
 
-/** Asks for all launches of a framework. */
+/** Asks for all launches of a framework. Who reads ahead needs no handlers: what is unreadable the leader meets again. */
 export function readLaunches(
   reader: TreeReader,
   framework: Pick<Framework, 'id' | 'isBundled'>,

@@ -1,7 +1,7 @@
 /**
  * Which cluster a command speaks to, and as whom. What is nearest counts: option, environment, configuration file,
- * the cluster of this folder, default. Address and credentials are taken together from one place: a password never goes to a server that it was
- * not given with.
+ * the cluster of this folder, default. Address and credentials are taken together from one place: a password never
+ * goes to a server that it was not given with.
  */
 import { accessSync, constants } from 'node:fs';
 import { MesozooError } from '../../protocol/errors.ts';

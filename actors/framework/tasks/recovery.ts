@@ -102,7 +102,7 @@ export class TaskRecovery {
   }
 }
 
-/** Asks for all tasks. */
+/** Asks for all tasks. Who reads ahead needs no handlers: what is unreadable the leader meets again. */
 export function readTasks(
   reader: TreeReader,
   found: (task: Found) => void = () => undefined,

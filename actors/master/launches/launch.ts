@@ -175,7 +175,7 @@ export function decodeLaunch(
   };
 }
 
-/** The very object: a copy of each would cost a new leader half a second. */
+/** The very object: a new leader has no time to copy a hundred thousand. */
 export function launchOf(found: FoundLaunch, framework: Framework): Launch {
   return Object.assign(found, { framework });
 }
