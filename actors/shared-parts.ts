@@ -19,6 +19,16 @@ export function sharingParts<Value>(fresh: Value, before: Value | undefined): Va
   return isEqual ? before : fresh;
 }
 
+/**
+ * The one copy that V8 keeps of a text that names a property. It holds no message that it was cut from, its hash is
+ * known, and maps tell it from other such texts without reading it.
+ */
+export function interned<Text extends string>(text: Text): Text {
+  const holder: Fields = Object.create(null);
+  holder[text] = true;
+  return Object.keys(holder)[0] as Text;
+}
+
 function shareItems(fresh: unknown[], before: readonly unknown[]): boolean {
   let isEqual = fresh.length === before.length;
   for (let index = 0; index < fresh.length; index++) {

@@ -1,18 +1,17 @@
 import { setFlagsFromString } from 'node:v8';
 
-/** For a process whose heap may become large, and grow at a stroke: a full collection of it takes a second. */
+/**
+ * For masters and coords: the next full collection comes when the heap is three times what the last one has left. Of its
+ * own accord V8 may leave so little room that a new leader meets two as it takes over, each of a second, and a coord one
+ * each second, for buffers that die young.
+ */
 export function collectSeldom(): void {
-  // Otherwise every few large buffers start one, during which each new buffer, however small, marks for milliseconds.
-  setFlagsFromString('--external-memory-accounted-in-global-limit');
-  // V8 lets a heap that has been at rest grow by a third at most: a new leader met two full collections as it took over.
-  setFlagsFromString('--heap-growing-percent=100');
+  setFlagsFromString('--heap-growing-percent=200');
+  // A young generation of 8 MB is collected sooner than four threads have woken and agreed that they are done.
+  setFlagsFromString('--no-parallel-scavenge');
 }
 
-/**
- * For a process with a small heap through which many buffers pass: the next full collection comes when the heap is three
- * times what the last one has left. V8 may choose so little room that the buffers of one second use it up, and then collects
- * each second, for 60 ms of cpu time, although they die young.
- */
-export function leaveRoomForBuffers(): void {
-  setFlagsFromString('--heap-growing-percent=200');
+/** For a large heap. Otherwise every few large buffers start a full collection, during which each new buffer marks for milliseconds. */
+export function countBuffersWithHeap(): void {
+  setFlagsFromString('--external-memory-accounted-in-global-limit');
 }

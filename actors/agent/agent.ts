@@ -175,6 +175,7 @@ export class AgentActor implements Actor {
       },
       reports: () => this.attempts.reports(),
       say: (to, message) => this.say(to, message),
+      taken: () => this.devices.taken,
       accepted: (giveUp, complete) => {
         for (const attemptId of giveUp) this.attempts.giveUp(attemptId);
         this.attempts.resume();

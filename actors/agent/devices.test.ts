@@ -68,3 +68,15 @@ it('ports of other programs are taken, those of attempts are not', () => {
   world.listening.clear();
   expect(takenAfter(6_000)).toBeUndefined();
 });
+
+it('a new leader hears what is taken without a ping', () => {
+  const { world } = started();
+  world.listening.add(31001);
+  world.launch('a.1', { resources: { ...NOTHING, ports: [[31001, 31001]] } });
+  world.tree.lead('m2', 11);
+  world.run(1000);
+  expect(world.messages('pong').at(-1)).toMatchObject({
+    epoch: 11,
+    taken: { ports: [[31001, 31001]] },
+  });
+});

@@ -73,7 +73,7 @@ function handlersOf(parts: OrdersParts): Handlers<MasterOrders> {
   return {
     registered: (order) => registration.registered(order),
     registerAgain: () => registration.registerAgain(),
-    ping: (order) => registration.ping(order, parts.devices.taken),
+    ping: (order) => registration.ping(order),
     launch: (order) => parts.devices.launch(order),
     kill: ({ attemptId, graceMs }) => attempts.kill(attemptId, graceMs),
     giveUp: ({ attemptId }) => attempts.giveUp(attemptId),

@@ -42,6 +42,8 @@ export interface RegistrationOptions {
   };
   readonly info: AgentInfo;
   readonly reports: () => readonly AttemptReport[];
+  /** What programs outside the cluster use. */
+  readonly taken: () => Resources | undefined;
   /** Throws PAYLOAD_TOO_LARGE. */
   readonly say: (to: MasterId, message: AgentMessageBody) => void;
   /** `complete`: the master was told all updates that wait. */
@@ -197,7 +199,8 @@ export class Registration {
     this.options.stateChanged();
   }
 
-  ping(order: MasterOrders['ping'], taken: Resources | undefined): void {
+  ping(order: MasterOrders['ping']): void {
+    const taken = this.options.taken();
     this.hasUsers = order.hasUsers === true;
     this.say(order.masterId, { type: 'pong', epoch: order.epoch, ...(taken && { taken }) });
     if (this.lifecycle.matches('leaving')) this.sayDraining();
@@ -251,6 +254,9 @@ export class Registration {
     this.registeredEpoch = epoch;
     this.options.accepted(giveUp, this.toldAll);
     this.lifecycle.offer({ type: 'REGISTERED' });
+    // Before it is offered: the first ping comes only later.
+    const taken = this.options.taken();
+    if (taken !== undefined) this.say(leader.masterId, { type: 'pong', epoch, taken });
     this.say(leader.masterId, { type: 'epochAccepted', epoch });
     // It was registering when it was asked to stop.
     if (this.lifecycle.matches('leaving')) this.sayDraining();

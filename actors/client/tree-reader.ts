@@ -8,6 +8,7 @@
  */
 import type { ZnodeReplies, ZnodeRequest, ZnodeRequestName } from '../../protocol/znode-api.ts';
 import type { Clock, Logger } from '../actor.ts';
+import { interned } from '../shared-parts.ts';
 import type { CoordClient } from './contract.ts';
 
 const READS_AT_ONCE = 16;
@@ -99,11 +100,11 @@ export class TreeReader {
       const changed = page.changed && new Set(page.changed);
       page.children.forEach((name, position) => {
         const same = changed?.has(position) === false ? earlier(name) : undefined;
-        const entry = same ?? { name, value: undefined };
+        const entry = same ?? { name: interned(name), value: undefined };
         entries.push(entry);
         if (entry.value !== undefined) found(entry.value);
         else
-          read(name, (value) => {
+          read(entry.name, (value) => {
             entry.value = value;
             found(value);
           });
@@ -198,7 +199,11 @@ function inOrder<Value>(
 ): (name: string) => Entry<Value> | undefined {
   let next = 0;
   return (name) => {
-    while (next < entries.length && entries[next]!.name < name) next += 1;
-    return entries[next]?.name === name ? entries[next++] : undefined;
+    for (; next < entries.length; next += 1) {
+      const known = entries[next]!.name;
+      if (known === name) return entries[next++];
+      if (known > name) break;
+    }
+    return undefined;
   };
 }

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { systemClock } from '../../runtime/clock.ts';
-import { leaveRoomForBuffers } from '../../runtime/collector.ts';
+import { collectSeldom } from '../../runtime/collector.ts';
 import { lockDirectory } from '../../runtime/directory-lock.ts';
 import { openFiles } from '../../runtime/files.ts';
 import { openHttp } from '../../runtime/http/http.ts';
@@ -25,7 +25,7 @@ const LOOPBACK = '127.0.0.1';
 /** The connection for bulk is quiet nearly always, and no election or session waits for it. */
 const BULK_QUIET_MS = 5_000;
 
-leaveRoomForBuffers();
+collectSeldom();
 
 void runProcess({
   kind: 'coord',

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { isRoot } from '../../protocol/accounts.ts';
 import { DAY_MS } from '../../protocol/history-api.ts';
 import { systemClock } from '../../runtime/clock.ts';
-import { collectSeldom } from '../../runtime/collector.ts';
+import { collectSeldom, countBuffersWithHeap } from '../../runtime/collector.ts';
 import { lockDirectory } from '../../runtime/directory-lock.ts';
 import { openFiles } from '../../runtime/files.ts';
 import { SqliteHistory } from '../../runtime/history/store.ts';
@@ -24,6 +24,7 @@ import { bundledTasks } from '../framework/tasks/tasks-framework.ts';
 import { MasterActor } from './master.ts';
 
 collectSeldom();
+countBuffersWithHeap();
 
 void runProcess({
   kind: 'master',

@@ -76,6 +76,8 @@ export class Registration {
     agent.registration += 1;
     agent.heardAtMs = clock.monotonicMs();
     agent.askedAtMs = agent.heardAtMs;
+    // It was heard just now, and a new leader has better things to do than to ask thousands.
+    agent.pingedAtMs = agent.heardAtMs;
     agent.removeAtMs = Number.POSITIVE_INFINITY;
     agent.vanishedWithMany = false;
     agent.drainingSinceMs = undefined;

@@ -13,7 +13,7 @@ import type { Resources } from '../../../protocol/resources/resources.ts';
 import { DEFAULT_ROLE } from '../../../protocol/role-names.ts';
 import { graceMsOf } from '../../../protocol/task-info.ts';
 import type { WriteGroup } from '../../bundled.ts';
-import { sharingParts } from '../../shared-parts.ts';
+import { interned, sharingParts } from '../../shared-parts.ts';
 import type { PastStatus } from '../chronicle/shown-task.ts';
 import type { Framework } from '../frameworks/framework.ts';
 import type { Holding } from '../ledger/ledger.ts';
@@ -145,10 +145,11 @@ export function decodeLaunch(
 ): FoundLaunch {
   const node = JSON.parse(textDecoder.decode(data)) as LaunchNode;
   const { value, killRequested } = node.chart;
+  Object.assign(node.info.task_id, { value: interned(node.info.task_id.value) });
   // Field by field: a spread with more behind it is slow in V8, and a new leader reads very many.
   return {
     info: sharingParts(node.info, before?.info),
-    agentId: node.agentId,
+    agentId: interned(node.agentId),
     resources: sharingParts(node.resources, before?.resources),
     executor: node.executor,
     membership: node.membership,
