@@ -80,7 +80,7 @@ export class SlicedWork {
 }
 
 /** Of those that it has at the first step. */
-export function* inSteps<Item>(items: readonly Item[], each: (item: Item) => void): Steps<void> {
+export function* inSteps<Item>(items: ArrayLike<Item>, each: (item: Item) => void): Steps<void> {
   for (let from = 0, { length } = items; from < length; from += ITEMS_A_STEP) {
     const end = Math.min(length, from + ITEMS_A_STEP);
     for (let at = from; at < end; at++) each(items[at]!);

@@ -20,6 +20,9 @@ if (![rounds - 1, tasks - 1, ended, tasks - ended].every((n) => Number.isInteger
   process.exit(2);
 }
 
+/** Chromium hands out a new window while it still starts the processes of its own bars, which take both cores for a while. */
+const WINDOW_OPENS_MS = 1_500;
+
 const filters = [
   'state:waiting',
   'train',
@@ -46,6 +49,7 @@ async function firstView(browser: Browser, url: string): Promise<{ page: Page; m
   const page = await (await browser.createBrowserContext()).newPage();
   await page.setViewport({ width: 1440, height: 900 });
   await page.evaluateOnNewDocument(`window.firstView = ${whenDrawn(HAS_LINES)}`);
+  await pause(WINDOW_OPENS_MS);
   await page.goto(url);
   const ms = (await page.evaluate('firstView')) as number;
   const said = await page.evaluate(`document.querySelector('#found').innerText`);
@@ -56,7 +60,8 @@ async function firstView(browser: Browser, url: string): Promise<{ page: Page; m
 
 /** From `deed` to the frame that shows its outcome. */
 async function timed(page: Page, deed: string, condition: string): Promise<number> {
-  await pause(200);
+  // Longer than the page waits before it writes its address.
+  await pause(500);
   return (await page.evaluate(`(async () => {
     const [before, startMs] = [${FIRST_ID}, performance.now()];
     const drawn = ${whenDrawn(condition)};

@@ -24,6 +24,11 @@ export function freshId(name: string, random: Random): TaskId {
   return `${name.replaceAll('.', '-')}-${suffix}` as TaskId;
 }
 
+/** False where it is certainly no id of a task or an element. */
+export function mayBeId(text: string): boolean {
+  return /-[0-9a-f]{10}/.test(text);
+}
+
 export function taskIdOf(
   { request, owner }: Pick<Task, 'request' | 'owner'>,
   random: Random,

@@ -73,6 +73,16 @@ export function taskCases(world: () => World): void {
         await see('row-1398', '.here');
         await fill('[type=search]', 'colour:red');
         await see('There is no "colour:". Known are state, role');
+        await expect.poll(() => page.url()).toContain('q=colour:red');
+        // A link that is followed at once: what was typed is in the address that Back leads to.
+        await page.evaluate(`{
+          const field = document.querySelector('main [type=search]');
+          field.value = 'row-1234';
+          field.dispatchEvent(new Event('input'));
+          document.querySelector('.brand').click();
+        }`);
+        await page.goBack();
+        await see('1 task on 1 line');
       },
     );
 

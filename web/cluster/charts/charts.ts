@@ -5,7 +5,7 @@ import type { Around } from '../../live/around.ts';
 import { readAddress, writeAddress } from '../../model/address.ts';
 import { livePath } from '../../model/link-wire.ts';
 import { html } from '../../view/html.ts';
-import { address, chartsHref, go } from '../frame/address.ts';
+import { address, chartsHref, go, hrefOf } from '../frame/address.ts';
 import { connectedHost, linkEpoch, wayTo } from '../link/link.ts';
 import { knownRights, may } from '../link/rights.ts';
 
@@ -37,7 +37,7 @@ function Frame(): VNode {
   if (isMissing)
     return html`<p class="panel empty">
       The master that served this page is gone.${' '}
-      <a href=${`//${connectedHost()}/${location.hash}`}>Open the statecharts at ${connectedHost()}</a>
+      <a href=${`//${connectedHost()}/${hrefOf('charts', '', address.value.query)}`}>Open the statecharts at ${connectedHost()}</a>
     </p>`;
   const onLoad = () => {
     if (frame.current!.contentDocument === null) setMissing(true);

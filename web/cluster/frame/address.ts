@@ -12,12 +12,22 @@ export type Query = Readonly<Record<string, string | undefined>>;
 
 export const address = signal<Address>({ view: 'now', id: '', query: {} });
 
+/** A browser takes as long to show another address as the page to show another list, and Safari refuses many in a row. */
+const TYPING_MS = 300;
+
+/** What the page shows already, and the browser's address not yet. */
+let unwritten: { readonly href: string; readonly timer: ReturnType<typeof setTimeout> } | undefined;
+
 export function followAddress(): void {
   const read = () => {
+    dropUnwritten();
     address.value = addressOf(location.hash);
   };
   read();
   addEventListener('hashchange', read);
+  // Before a link is followed, or the address copied.
+  addEventListener('click', write, { capture: true });
+  addEventListener('blur', write);
 }
 
 export function hrefOf(view: string, id = '', query: Query = {}): string {
@@ -33,9 +43,25 @@ export function chartsHref(...sessionIds: readonly string[]): string {
 
 /** With `replace` Back leads to where it led before: for what is typed letter by letter. */
 export function go(href: string, { replace = false } = {}): void {
-  if (href === location.hash) return;
-  history[replace ? 'replaceState' : 'pushState'](null, '', href);
+  if (href === (unwritten?.href ?? location.hash)) return;
+  if (replace) {
+    dropUnwritten();
+    unwritten = { href, timer: setTimeout(write, TYPING_MS) };
+  } else {
+    write();
+    history.pushState(null, '', href);
+  }
   address.value = addressOf(href);
+}
+
+function write(): void {
+  if (unwritten !== undefined) history.replaceState(null, '', unwritten.href);
+  dropUnwritten();
+}
+
+function dropUnwritten(): void {
+  clearTimeout(unwritten?.timer);
+  unwritten = undefined;
 }
 
 export function setQuery(changes: Query, how?: { replace?: boolean }): void {

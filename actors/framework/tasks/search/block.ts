@@ -4,7 +4,7 @@
  */
 import type { Columns } from '../../../history-store.ts';
 
-const ROWS_A_BLOCK = 1024;
+export const ROWS_A_BLOCK = 1024;
 
 /** What many tasks have in common: it is judged once for all of them. */
 export type Kind = Pick<Columns, 'state' | 'queue' | 'owner' | 'agentId' | 'array'>;
@@ -18,7 +18,8 @@ export class Block {
   readonly numbers: Float64Array;
   readonly positions: Uint32Array;
   readonly endedAtMs: Float64Array;
-  private texts: { readonly names: Texts; readonly ids: Texts } | undefined;
+  private madeNames: Texts | undefined;
+  private madeIds: Texts | undefined;
 
   constructor(rows: readonly Columns[]) {
     this.rows = rows;
@@ -37,11 +38,13 @@ export class Block {
 
   /** In small letters. */
   get names(): Texts {
-    return this.withTexts().names;
+    this.madeNames ??= new Texts(this.rows.map(({ name }) => name.toLowerCase()));
+    return this.madeNames;
   }
 
   get ids(): Texts {
-    return this.withTexts().ids;
+    this.madeIds ??= new Texts(this.rows.map(({ id }) => id));
+    return this.madeIds;
   }
 
   /** `places`: by agent, or else by queue. A key of all five fields would take longer to make than the rest of a block. */
@@ -53,14 +56,6 @@ export class Block {
     for (const place of known) if (isSameKind(kinds[place]!, task)) return place;
     known.push(kinds.length);
     return kinds.push(task) - 1;
-  }
-
-  private withTexts() {
-    this.texts ??= {
-      names: new Texts(this.rows.map(({ name }) => name.toLowerCase())),
-      ids: new Texts(this.rows.map(({ id }) => id)),
-    };
-    return this.texts;
   }
 }
 

@@ -5,7 +5,6 @@ import type { TaskReplies } from '../../../../protocol/task-api.ts';
 import { isFinal } from '../../../../protocol/task-states.ts';
 import { type Asker, mayManage } from '../../../asker.ts';
 import type { Columns } from '../../../history-store.ts';
-import { inSteps } from '../../../sliced-work.ts';
 import { arrayViewOf } from '../arrays.ts';
 import type { TaskBook } from '../book.ts';
 import { type Many, type SteeringParts, steerEach, type Target } from '../many.ts';
@@ -36,7 +35,7 @@ export function* steerFound(
       return targetsIn(book, task, found.elements.get(task.id)!, request.do);
     return makesSense(request.do, task) ? [{ task, count: 1 }] : [];
   };
-  yield* inSteps(found.lines, (line) => {
+  yield* found.lines.each((line) => {
     const task = isFinal(line.state) ? undefined : book.get(line.id as TaskId);
     if (task !== undefined)
       for (const target of targetsOf(task))
@@ -90,7 +89,7 @@ export function* retryFound(
   const others = new OthersTasks(asker);
   /** Without `ended` the task as a whole: of an array also the elements that were killed before they were made. */
   const meant: { line: Columns; ended?: readonly Columns[] }[] = [];
-  yield* inSteps(lines, (line) => {
+  yield* lines.each((line) => {
     const ofArray = elements.get(line.id);
     const ended = ofArray?.elements.filter(isMeant) ?? [];
     const isWhole =

@@ -9,14 +9,11 @@ const ranks = new Map(taskStates.map((state) => [state, stateGroups.indexOf(grou
 export const rankOf = ({ state }: { readonly state: TaskState }) => ranks.get(state)!;
 
 export class Fingerprint {
-  /** The greatest number of a line. */
-  newest = 0;
   private sum = 0;
   private sumWithStates = 0;
 
   addLine(number: number, rank: number): void {
     this.add(number * 8, rank);
-    this.newest = Math.max(this.newest, number);
   }
 
   addElement(number: number, position: number): void {

@@ -4,13 +4,12 @@ import type { SearchReply, SearchRequest, SearchSort } from '../../../../protoco
 import type { Columns } from '../../../history-store.ts';
 import { inSteps } from '../../../sliced-work.ts';
 import { type Fingerprint, rankOf } from './fingerprint.ts';
+import type { FoundLines, Place } from './found-lines.ts';
 import type { Found } from './scan.ts';
 
 type Order = Pick<SearchRequest, 'sort' | 'reverse'>;
 
 const SORTED_A_STEP = 2048;
-const PLACED_A_STEP = 8192;
-const NUMBERS_A_LINE_MAX = 16;
 
 /** The least comes first. */
 const keys: Readonly<Record<Exclude<SearchSort, 'age'>, (line: Columns) => string | number>> = {
@@ -24,25 +23,30 @@ const keys: Readonly<Record<Exclude<SearchSort, 'age'>, (line: Columns) => strin
 export class SearchList {
   /** Lines and elements: what it costs in memory. */
   readonly size: number;
-  private readonly lines: readonly Columns[];
+  private readonly lines: FoundLines;
+  /** Of `lines`, in the order of the list. */
+  private readonly places: Uint32Array;
   private readonly arrays = new Map<string, { readonly line: number; elements: Columns[] }>();
   private readonly sortedArrays = new Set<string>();
   private readonly order: Order;
   private readonly fingerprint: Fingerprint;
 
   static *of(found: Found, order: Order): Steps<SearchList> {
-    const lines = yield* sortedBy(order.sort, found);
-    if (order.reverse) lines.reverse();
-    return new SearchList(lines, found, order);
+    const places = yield* sortedBy(order.sort, found.lines);
+    if (order.reverse) places.reverse();
+    return new SearchList(places, found, order);
   }
 
-  private constructor(lines: readonly Columns[], found: Found, order: Order) {
+  private constructor(places: Uint32Array, found: Found, order: Order) {
     this.order = order;
-    this.lines = lines;
+    this.lines = found.lines;
+    this.places = places;
     this.fingerprint = found.fingerprint;
-    this.size = lines.length;
+    this.size = places.length;
     if (found.elements.size > 0)
-      for (const [line, { id }] of lines.entries()) {
+      for (let line = 0; line < places.length; line++) {
+        if (places[line]! < found.firstArray) continue;
+        const id = this.idAt(line);
         const elements = found.elements.get(id)?.elements;
         if (elements === undefined) continue;
         this.arrays.set(id, { line, elements });
@@ -55,7 +59,7 @@ export class SearchList {
     const { fingerprint, order } = this;
     if (found.fingerprint.sumFor(order.sort) === fingerprint.sumFor(order.sort)) return undefined;
     return {
-      newLines: found.numbers.reduce((count, one) => count + +(one > fingerprint.newest), 0),
+      newLines: found.lines.countNewerThan(this.lines.newest),
     };
   }
 
@@ -84,54 +88,42 @@ export class SearchList {
           (a, b) => rankOf(a) - rankOf(b) || a.position - b.position,
         );
       this.sortedArrays.add(id);
-      append(array.line + 1 - from, (at) => this.lines[from + at]!.id);
+      append(array.line + 1 - from, (at) => this.idAt(from + at));
       append(array.elements.length, (at) => array.elements[at]!.id);
       from = array.line + 1;
     }
-    append(this.lines.length - from, (at) => this.lines[from + at]!.id);
+    append(this.lines.length - from, (at) => this.idAt(from + at));
     return { ids, lineCount };
+  }
+
+  private idAt(line: number): string {
+    return this.lines.at(this.places[line]!).id;
   }
 }
 
 /** The newest first among equals. */
-function* sortedBy(sort: SearchSort, found: Found): Steps<Columns[]> {
-  const byAge = yield* newestFirst(found);
+function* sortedBy(sort: SearchSort, lines: FoundLines): Steps<Uint32Array> {
+  const byAge = (yield* lines.newestFirst()) ?? (yield* comparedByAge(lines));
   if (sort === 'age') return byAge;
   // Most lines share their key with many others.
-  const groups = new Map<string | number, Columns[]>();
-  yield* inSteps(byAge, (line) => {
-    const key = keys[sort](line);
-    if (groups.get(key)?.push(line) === undefined) groups.set(key, [line]);
+  const groups = new Map<string | number, Place[]>();
+  yield* inSteps(byAge, (place) => {
+    const key = keys[sort](lines.at(place));
+    if (groups.get(key)?.push(place) === undefined) groups.set(key, [place]);
   });
   const inOrder = yield* sorted([...groups.keys()], (a, b) => (a < b ? -1 : 1));
-  const byKey: Columns[] = [];
+  const byKey = new Uint32Array(byAge.length);
+  let count = 0;
   yield* inSteps(inOrder, (key) => {
-    for (const line of groups.get(key)!) byKey.push(line);
+    for (const place of groups.get(key)!) byKey[count++] = place;
   });
   return byKey;
 }
 
-/** Each line has a number of its own. Where few numbers are left out, that is its place, and nothing is compared. */
-function* newestFirst({ lines, numbers, fingerprint }: Found): Steps<Columns[]> {
-  const range =
-    fingerprint.newest -
-    numbers.reduce((least, one) => Math.min(least, one), fingerprint.newest) +
-    1;
-  if (range <= NUMBERS_A_LINE_MAX * lines.length) {
-    const places = new Int32Array(range).fill(-1);
-    for (let place = 0; place < numbers.length; place++) {
-      places[fingerprint.newest - numbers[place]!] = place;
-      if (place % PLACED_A_STEP === 0) yield;
-    }
-    const inOrder: Columns[] = [];
-    for (let at = 0; at < range; at++) {
-      if (places[at]! >= 0) inOrder.push(lines[places[at]!]!);
-      if (at % PLACED_A_STEP === 0) yield;
-    }
-    if (inOrder.length === lines.length) return inOrder;
-  }
-  const places = yield* sorted([...numbers.keys()], (a, b) => numbers[b]! - numbers[a]!);
-  return places.map((place) => lines[place]!);
+function* comparedByAge(lines: FoundLines): Steps<Uint32Array> {
+  const places: Place[] = [];
+  yield* lines.each((_, place) => places.push(place));
+  return Uint32Array.from(yield* sorted(places, (a, b) => lines.numberAt(b) - lines.numberAt(a)));
 }
 
 /** Short runs are sorted at one stroke each, and then merged. */

@@ -11,11 +11,11 @@ import { columnsOf } from '../filter.ts';
 import type { Task } from '../task.ts';
 import { Blocks } from './block.ts';
 
-const READ_AT_ONCE = 2000;
+const READ_AT_ONCE = 500;
 /** The history forgets and fetches without telling: where its count differs, it is read anew so often. */
 const TRUSTED_MS = 60_000;
 /** Of such a reading, with each search: none of them waits for all of it. */
-const READS_A_SEARCH = 3;
+const READS_A_SEARCH = 12;
 
 export interface Past {
   /** With elements, without arrays. Only grows. */

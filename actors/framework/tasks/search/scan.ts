@@ -9,6 +9,7 @@ import { columnsOf } from '../filter.ts';
 import type { Task } from '../task.ts';
 import { type Block, Blocks, type Kind } from './block.ts';
 import { Fingerprint, rankOf } from './fingerprint.ts';
+import { FoundLines, type Place } from './found-lines.ts';
 import type { Past } from './past.ts';
 import type { Present } from './present.ts';
 import type { Search } from './words.ts';
@@ -25,9 +26,9 @@ export interface FoundElements {
 
 export class Found {
   /** Tasks, and arrays that have found elements, in no order. */
-  readonly lines: Columns[] = [];
-  /** Of `lines`: to look into each of them would take long. */
-  readonly numbers: number[] = [];
+  readonly lines = new FoundLines();
+  /** Lines before it are no arrays. */
+  firstArray: Place = Number.POSITIVE_INFINITY;
   readonly fingerprint = new Fingerprint();
   /** By the id of their array. */
   readonly elements = new Map<string, FoundElements>();
@@ -48,21 +49,40 @@ export class Found {
     const counts = new Uint32Array(kinds.length);
     for (let row = 0; row < marks.length; row++) counts[kindOf[row]!]! += marks[row]!;
     const isFound = kinds.map((kind, at) => counts[at]! > 0 && this.addKind(kind, counts[at]!));
+    if (!isFound.includes(true)) return;
     const ranks = kinds.map(rankOf);
     const elements = kinds.map(({ array }) => this.elements.get(array)?.elements);
+    const lines = new Uint16Array(marks.length);
+    let count = 0;
     for (let row = 0; row < marks.length; row++) {
       const at = kindOf[row]!;
       if (marks[row] === 0 || !isFound[at]) continue;
-      if (elements[at] === undefined) this.addLine(rows[row]!, numbers[row]!, ranks[at]!);
-      else {
+      if (elements[at] === undefined) {
+        lines[count++] = row;
+        this.fingerprint.addLine(numbers[row]!, ranks[at]!);
+      } else {
         elements[at].push(rows[row]!);
         this.fingerprint.addElement(numbers[row]!, positions[row]!);
       }
     }
+    this.lines.add(block, lines.subarray(0, count));
   }
 
-  /** After all tasks. `isMeant`: the words hold for the array itself. */
-  addArray(array: Columns, isMeant: boolean, live: Task | undefined): void {
+  /** After all tasks. `liveAt`: the array of that row, where the book has it. */
+  addArrays(block: Block, liveAt: (row: number) => Task | undefined): void {
+    const marks = this.search.marksIn(block);
+    const lines: number[] = [];
+    this.firstArray = Math.min(this.firstArray, this.lines.nextPlace);
+    for (const [row, array] of block.rows.entries()) {
+      if (!this.addArray(array, marks[row] === 1, liveAt(row))) continue;
+      lines.push(row);
+      this.fingerprint.addLine(array.number, rankOf(array));
+    }
+    this.lines.add(block, Uint16Array.from(lines));
+  }
+
+  /** `isMeant`: the words hold for the array itself. Says whether it has a line. */
+  private addArray(array: Columns, isMeant: boolean, live: Task | undefined): boolean {
     const { id, state } = array;
     const ofArray = this.elementsOf(id);
     let isFound = ofArray.elements.length > 0;
@@ -80,7 +100,7 @@ export class Found {
       )
         isFound = true;
     } else ofArray.hasAllUnfinished = false;
-    if (isFound) this.addLine(array, array.number, rankOf(array));
+    return isFound;
   }
 
   /** Of so many for which the words hold; says whether their state is wanted too. */
@@ -91,12 +111,6 @@ export class Found {
     ofArray.groups.add(groupOfState[kind.state]);
     if (!isFound && kind.state !== 'TASK_FINISHED') ofArray.hasAllUnfinished = false;
     return isFound;
-  }
-
-  private addLine(line: Columns, number: number, rank: number): void {
-    this.lines.push(line);
-    this.numbers.push(number);
-    this.fingerprint.addLine(number, rank);
   }
 
   private countAs(state: TaskState, count: number, { queue }: Kind): boolean {
@@ -134,8 +148,8 @@ export function* scan(present: Present, past: Past, search: Search): Steps<Found
   let at = -pastArrays.length;
   for (const made of arrays.blocks()) {
     const block = made();
-    for (const [row, mark] of search.marksIn(block).entries())
-      found.addArray(block.rows[row]!, mark === 1, present.arrays[at++]);
+    found.addArrays(block, (row) => present.arrays[at + row]);
+    at += block.rows.length;
     yield;
   }
   return found;

@@ -5,6 +5,7 @@ import { limits } from '../../../../protocol/limits.ts';
 import { roleNamed } from '../../../../protocol/role-names.ts';
 import { stateGroups, statesCalled } from '../../../../protocol/task-groups.ts';
 import { type TaskState, taskStates } from '../../../../protocol/task-states.ts';
+import { mayBeId } from '../identity.ts';
 import type { Block, Kind } from './block.ts';
 
 /** For each row: 1 where it holds. */
@@ -139,12 +140,13 @@ function textTest(word: string): Test {
   const number = /^\d+$/.test(word) ? Number(word) : undefined;
   const isOfArray = ofKind(({ array }) => array === word);
   return (block) => {
-    const [marks, { numbers, names, ids }] = [isOfArray(block), block];
+    const [marks, { numbers, names }] = [isOfArray(block), block];
     if (number !== undefined)
       for (let row = 0; row < marks.length; row++) marks[row]! |= +(numbers[row] === number);
     for (const row of names.rowsWith(pieces[0] ?? ''))
       if (pieces.length < 2 || hasInOrder(names.at(row), pieces)) marks[row] = 1;
-    for (const row of ids.rowsWith(word)) if (ids.at(row) === word) marks[row] = 1;
+    if (mayBeId(word))
+      for (const row of block.ids.rowsWith(word)) if (block.ids.at(row) === word) marks[row] = 1;
     return marks;
   };
 }

@@ -1,0 +1,97 @@
+/**
+ * The lines that a search has found, as places in their blocks. To put a hundred thousand objects into a list, and again
+ * into a sorted one, takes longer than to find them.
+ */
+import type { Steps } from '../../../../protocol/mesos/long-messages.ts';
+import type { Columns } from '../../../history-store.ts';
+import { type Block, ROWS_A_BLOCK } from './block.ts';
+
+/** Stands for one line of its `FoundLines`; greater for what was added later. */
+export type Place = number;
+
+interface Part {
+  /** Of the block. */
+  readonly rows: readonly Columns[];
+  readonly numbers: Float64Array;
+  /** Which of them. */
+  readonly found: Uint16Array;
+}
+
+/** Up to so many numbers for each line, those that are left out too, are gone through rather than sorted. */
+const NUMBERS_A_LINE_MAX = 16;
+const NOBODY: Place = 2 ** 31 - 1;
+
+export class FoundLines {
+  length = 0;
+  /** The greatest number of a line. */
+  newest = 0;
+  private oldest = Number.POSITIVE_INFINITY;
+  private readonly parts: Part[] = [];
+
+  /** No line has it yet, nor a greater one. */
+  get nextPlace(): Place {
+    return this.parts.length * ROWS_A_BLOCK;
+  }
+
+  add({ rows, numbers }: Block, found: Uint16Array): void {
+    if (found.length === 0) return;
+    let { oldest, newest } = this;
+    for (let at = 0; at < found.length; at++) {
+      const number = numbers[found[at]!]!;
+      if (number < oldest) oldest = number;
+      if (number > newest) newest = number;
+    }
+    this.oldest = oldest;
+    this.newest = newest;
+    this.length += found.length;
+    this.parts.push({ rows, numbers, found });
+  }
+
+  at(place: Place): Columns {
+    return this.parts[Math.floor(place / ROWS_A_BLOCK)]!.rows[place % ROWS_A_BLOCK]!;
+  }
+
+  numberAt(place: Place): number {
+    return this.parts[Math.floor(place / ROWS_A_BLOCK)]!.numbers[place % ROWS_A_BLOCK]!;
+  }
+
+  /** In no order. */
+  *each(use: (line: Columns, place: Place) => void): Steps<void> {
+    for (const [index, { rows, found }] of this.parts.entries()) {
+      for (const row of found) use(rows[row]!, index * ROWS_A_BLOCK + row);
+      yield;
+    }
+  }
+
+  countNewerThan(number: number): number {
+    let count = 0;
+    for (const { numbers, found } of this.parts)
+      for (const row of found) count += +(numbers[row]! > number);
+    return count;
+  }
+
+  /** Where each line has a number of its own, and few are left out, that is its rank. Otherwise undefined. */
+  *newestFirst(): Steps<Uint32Array | undefined> {
+    const range = Math.max(0, this.newest - this.oldest + 1);
+    if (range > NUMBERS_A_LINE_MAX * this.length) return undefined;
+    const byAge = new Uint32Array(range).fill(NOBODY);
+    for (const [index, part] of this.parts.entries()) {
+      enter(byAge, this.newest, part, index * ROWS_A_BLOCK);
+      yield;
+    }
+    const places = withoutGaps(byAge);
+    return places.length === this.length ? places : undefined;
+  }
+}
+
+function enter(byAge: Uint32Array, newest: number, { numbers, found }: Part, first: Place): void {
+  for (let at = 0; at < found.length; at++)
+    byAge[newest - numbers[found[at]!]!] = first + found[at]!;
+}
+
+function withoutGaps(places: Uint32Array): Uint32Array {
+  let count = 0;
+  for (let at = 0; at < places.length; at++)
+    if (places[at] !== NOBODY) places[count++] = places[at]!;
+  return places.slice(0, count);
+}
