@@ -80,6 +80,8 @@ x-nats: &nats
     start_period: 10s
 
 x-nats-environment: &nats-environment
+  # As in cli/up/cluster.ts.
+  GOGC: 400
   MESOZOO_COORD_SECRET: ${MESOZOO_COORD_SECRET}
   MESOZOO_MASTER_SECRET: ${MESOZOO_MASTER_SECRET}
   MESOZOO_AGENT_SECRET: ${MESOZOO_AGENT_SECRET}

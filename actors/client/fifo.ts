@@ -1,6 +1,6 @@
 /** A queue whose head is taken without moving the rest; the space of taken items is given back in pieces. */
 export class Fifo<Item> {
-  private items: Item[] = [];
+  private items: (Item | undefined)[] = [];
   private head = 0;
 
   get length(): number {
@@ -18,6 +18,8 @@ export class Fifo<Item> {
   shift(): Item | undefined {
     const item = this.items[this.head];
     if (item === undefined) return undefined;
+    // Otherwise it outlives the young generation, with all that it holds.
+    this.items[this.head] = undefined;
     this.head += 1;
     if (this.head >= 1024 && this.head * 2 >= this.items.length) {
       this.items = this.items.slice(this.head);
@@ -42,7 +44,7 @@ export class Fifo<Item> {
   }
 
   takeAll(): Item[] {
-    const all = this.items.slice(this.head);
+    const all = this.items.slice(this.head) as Item[];
     this.items = [];
     this.head = 0;
     return all;

@@ -206,10 +206,13 @@ export class ByteReader {
   position: number;
   end: number;
   private readonly bytes: Uint8Array;
+  /** Of `bytes`: to ask a view for it takes as long as to make another. */
+  private memory: ArrayBufferLike | undefined;
   private asBuffer: Buffer | undefined;
 
   constructor(bytes: Uint8Array) {
     this.bytes = bytes;
+    this.memory = undefined;
     this.asBuffer = undefined;
     this.position = 0;
     this.end = bytes.length;
@@ -217,8 +220,8 @@ export class ByteReader {
 
   /** Made when a text is read: it costs more than all else here, and many readers read none. */
   private get buffer(): Buffer {
-    const { buffer, byteOffset, byteLength } = this.bytes;
-    this.asBuffer ??= Buffer.from(buffer, byteOffset, byteLength);
+    const { bytes } = this;
+    this.asBuffer ??= Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
     return this.asBuffer;
   }
 
@@ -239,7 +242,7 @@ export class ByteReader {
 
   u32(): number {
     const at = this.advance(4);
-    return this.buffer.readUInt32LE(at);
+    return wordAt(this.bytes, at) >>> 0;
   }
 
   varuint(): number {
@@ -283,7 +286,8 @@ export class ByteReader {
   /** A view, not a copy. */
   raw(size: number): Uint8Array {
     const at = this.advance(size);
-    return new Uint8Array(this.bytes.buffer, this.bytes.byteOffset + at, size);
+    this.memory ??= this.bytes.buffer;
+    return new Uint8Array(this.memory, this.bytes.byteOffset + at, size);
   }
 
   hex8(): string {

@@ -12,6 +12,7 @@ import type { Ballot, MemberId, SessionId, Zxid } from '../../protocol/ids.ts';
 import { limits } from '../../protocol/limits.ts';
 import type { Operation, OperationResult } from '../../protocol/operations.ts';
 import type { PlantedBugs } from '../planted.ts';
+import { KeptByTag } from './kept-by-tag.ts';
 import type { Forward, Resend } from './member-messages.ts';
 import { encodeTagged } from './znodes/operation-codec.ts';
 import { cutFrames, framesOf, type OperationFrames } from './znodes/operation-frames.ts';
@@ -34,8 +35,7 @@ export class Outbox {
   private readonly member: MemberId;
   private readonly streamPrefix: string;
   private readonly messageBytesMax: number;
-  private readonly kept = new Map<number, PendingOperation>();
-  private nextTag: number;
+  private readonly kept: KeptByTag<PendingOperation>;
   private streamCount = 0;
   private ballot: Ballot | undefined;
   private place = 0;
@@ -53,7 +53,7 @@ export class Outbox {
     this.member = member;
     this.messageBytesMax = messageBytesMax;
     this.streamPrefix = `${member}-${run}`;
-    this.nextTag = firstTag >>> 0;
+    this.kept = new KeptByTag(firstTag);
   }
 
   get size(): number {
@@ -61,7 +61,7 @@ export class Outbox {
   }
 
   has(tag: number): boolean {
-    return this.kept.has(tag);
+    return this.kept.get(tag) !== undefined;
   }
 
   isFull(): boolean {
@@ -91,13 +91,11 @@ export class Outbox {
 
   /** A tag that no kept operation has. */
   takeTag(): number {
-    do this.nextTag = (this.nextTag + 1) >>> 0;
-    while (this.kept.has(this.nextTag));
-    return this.nextTag;
+    return this.kept.takeTag();
   }
 
   add(pending: PendingOperation): void {
-    this.kept.set(pending.tag, pending);
+    this.kept.add(pending);
     this.bytesKept += pending.bytes.length;
     this.unsent.push(pending);
   }
@@ -108,20 +106,18 @@ export class Outbox {
     if (pending === undefined || pending.session !== session || pending.number !== number) {
       return undefined;
     }
-    this.kept.delete(tag);
+    this.kept.delete(pending);
     this.bytesKept -= pending.bytes.length;
     return pending;
   }
 
   /** Whether an earlier write of the same session is kept too. */
   hasEarlier(tag: number): boolean {
-    const pending = this.kept.get(tag);
+    const { kept } = this;
+    const pending = kept.get(tag);
     if (pending === undefined) return false;
-    for (const other of this.kept.values()) {
-      if (other === pending) return false;
-      if (other.session === pending.session) return true;
-    }
-    return false;
+    const age = kept.ageOf(pending);
+    return kept.some((other) => kept.ageOf(other) > age && other.session === pending.session);
   }
 
   /** A new leadership, or a state that has come from elsewhere: all that is kept goes out again, in order. */
@@ -130,7 +126,7 @@ export class Outbox {
     this.streamCount += 1;
     this.place = 0;
     this.lastPlaceSent = 0;
-    this.unsent = [...this.kept.values()];
+    this.unsent = this.kept.oldestFirst();
     for (const pending of this.unsent) pending.place = 0;
   }
 
@@ -153,10 +149,7 @@ export class Outbox {
   /** What the leader has not taken. */
   resend(request: Resend): Forward[] {
     if (request.stream !== this.stream) return [];
-    const missing: PendingOperation[] = [];
-    for (const pending of this.kept.values()) {
-      if (pending.place > request.taken) missing.push(pending);
-    }
+    const missing = this.kept.oldestFirst().filter(({ place }) => place > request.taken);
     return this.cut(missing, request.taken);
   }
 

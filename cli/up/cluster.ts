@@ -79,8 +79,12 @@ export interface ClusterEvents {
   changed(parts: readonly PartRecord[]): void;
 }
 
-/** On few processors its threads wake each other more than they do, and take them from whom it serves. */
-const NATS_ENV = { GOMAXPROCS: String(Math.max(1, Math.floor(availableParallelism() / 2))) };
+const NATS_ENV = {
+  // On few processors its threads wake each other more than they do, and take them from whom it serves.
+  GOMAXPROCS: String(Math.max(1, Math.floor(availableParallelism() / 2))),
+  // Its heap is so small that under load half of its work was to collect it, every 4 MB. As in docker-compose.yml.
+  GOGC: '400',
+};
 
 export class Cluster {
   /** Undefined where the server is somebody else's. */

@@ -10,6 +10,7 @@ const FIRST_BYTES = 4096;
 const NULL_LENGTH = -1;
 const TWO_32 = 0x1_0000_0000;
 export const NO_BYTES = Buffer.alloc(0);
+const NO_WORDS: DataView = new DataView(NO_BYTES.buffer, 0, 0);
 
 /** Reads one frame. Throws MesozooError MARSHALLING_ERROR for what ends too early or has an impossible length. */
 export class JuteReader {
@@ -120,6 +121,8 @@ function unreadable(): MesozooError {
 /** Gathers frames for one connection; `take` gives them away. */
 export class JuteWriter {
   private bytes: Buffer = NO_BYTES;
+  /** The same memory: a buffer's own methods check far more than is needed. */
+  private words = NO_WORDS;
   length = 0;
   private frameStart = 0;
 
@@ -127,6 +130,7 @@ export class JuteWriter {
   take(): Buffer {
     const taken = this.bytes.subarray(0, this.length);
     this.bytes = NO_BYTES;
+    this.words = NO_WORDS;
     this.length = 0;
     return taken;
   }
@@ -137,7 +141,7 @@ export class JuteWriter {
   }
 
   end(): void {
-    this.bytes.writeInt32BE(this.length - this.frameStart - 4, this.frameStart);
+    this.words.setInt32(this.frameStart, this.length - this.frameStart - 4);
   }
 
   /** Forgets the frame that was begun. */
@@ -149,15 +153,15 @@ export class JuteWriter {
   reply(xid: number, zxid: number, error: number): void {
     this.frameStart = this.length;
     const at = this.room(20);
-    this.bytes.writeInt32BE(xid, at + 4);
-    this.bytes.writeInt32BE(Math.floor(zxid / TWO_32), at + 8);
-    this.bytes.writeInt32BE(zxid | 0, at + 12);
-    this.bytes.writeInt32BE(error, at + 16);
+    this.words.setInt32(at + 4, xid);
+    this.words.setInt32(at + 8, Math.floor(zxid / TWO_32));
+    this.words.setInt32(at + 12, zxid | 0);
+    this.words.setInt32(at + 16, error);
   }
 
   int(value: number): void {
     const at = this.room(4);
-    this.bytes.writeInt32BE(value, at);
+    this.words.setInt32(at, value);
   }
 
   bool(value: boolean): void {
@@ -167,8 +171,8 @@ export class JuteWriter {
 
   long(value: number): void {
     const at = this.room(8);
-    this.bytes.writeInt32BE(Math.floor(value / TWO_32), at);
-    this.bytes.writeInt32BE(value | 0, at + 4);
+    this.words.setInt32(at, Math.floor(value / TWO_32));
+    this.words.setInt32(at + 4, value | 0);
   }
 
   /** 16 hex digits as a long; '' is 0. */
@@ -184,7 +188,7 @@ export class JuteWriter {
     // At most three bytes for each UTF-16 unit.
     const at = this.room(4 + text.length * 3);
     const size = this.bytes.write(text, at + 4);
-    this.bytes.writeInt32BE(size, at);
+    this.words.setInt32(at, size);
     this.length = at + 4 + size;
   }
 
@@ -194,7 +198,7 @@ export class JuteWriter {
       return;
     }
     const at = this.room(4 + bytes.length);
-    this.bytes.writeInt32BE(bytes.length, at);
+    this.words.setInt32(at, bytes.length);
     this.bytes.set(bytes, at + 4);
   }
 
@@ -237,6 +241,7 @@ export class JuteWriter {
       const larger = Buffer.allocUnsafe(Math.max(FIRST_BYTES, 2 * this.bytes.length, this.length));
       larger.set(this.bytes.subarray(0, at));
       this.bytes = larger;
+      this.words = new DataView(larger.buffer, larger.byteOffset, larger.length);
     }
     return at;
   }

@@ -47,14 +47,12 @@ export const narrow = {
   dataLow: 14,
   hashHigh: 15,
   hashLow: 16,
-  indexHash: 17,
-  indexNext: 18,
   /** Whether `hashHigh` and `hashLow` are in the sum of all nodes (node-sum.ts). */
-  sum: 19,
+  sum: 17,
   /** 1: `dataHigh` and `dataLow` are of the present data. */
-  dataHashed: 20,
+  dataHashed: 18,
 } as const;
-export const NARROW_COLUMNS = 21;
+export const NARROW_COLUMNS = 19;
 
 export class NodePage {
   readonly wide = new Float64Array(PAGE_NODES * WIDE_COLUMNS);
@@ -101,13 +99,6 @@ export class NodeStore {
     this.owners.delete(number);
     this.names.delete(number);
     this.free.push(number);
-  }
-
-  isAt(number: number, hash: number, path: string): boolean {
-    const page = this.page(number);
-    const row = NodeStore.row(number);
-    const isHash = page.narrow[row * NARROW_COLUMNS + narrow.indexHash] === hash;
-    return isHash && page.paths[row] === path;
   }
 
   pathOf(number: number): string {

@@ -107,6 +107,14 @@ describe('operations', () => {
     );
   });
 
+  test('stay as they are while others are written behind them, by the same client or another', () => {
+    const clients = ['ada', 'bo', 'cy'].map((id) => [{ scheme: 'digest', id }]);
+    const all = fc.sample(operation, { numRuns: 3000, seed: 1 }).map((one, at) => {
+      return { ...one, identities: clients[(at >> 1) % clients.length]! };
+    });
+    expect(all.map(encodeOperation).map(decodeOperation)).toEqual(all);
+  });
+
   test('of garbage are refused with BAD_REQUEST and nothing else', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {

@@ -79,7 +79,7 @@ export function encodeTagged(operation: Omit<Operation, 'tag'>, tag: number): Ui
   writer.u32(tag);
   writeIdentities(operation.identities);
   writeBody(body);
-  return writer.copy();
+  return writer.take();
 }
 
 function codeOf(body: Operation['body']): number {
@@ -192,20 +192,17 @@ function writeIdentities(identities: readonly Identity[]): void {
     writer.u8(0);
     return;
   }
-  if (identities === writtenIdentities) {
-    writer.raw(writtenBytes);
-    return;
+  if (identities !== writtenIdentities) {
+    blockWriter.clear();
+    blockWriter.varuint(identities.length);
+    for (const identity of identities) {
+      blockWriter.string(identity.scheme);
+      blockWriter.string(identity.id);
+    }
+    writtenIdentities = identities;
+    writtenBytes = blockWriter.copy();
   }
-  const start = writer.length;
-  blockWriter.clear();
-  blockWriter.varuint(identities.length);
-  for (const identity of identities) {
-    blockWriter.string(identity.scheme);
-    blockWriter.string(identity.id);
-  }
-  blockWriter.appendTo(writer);
-  writtenIdentities = identities;
-  writtenBytes = writer.copy(start);
+  writer.block(writtenBytes);
 }
 
 function isOpen(acl: readonly AclEntry[]): boolean {

@@ -18,7 +18,7 @@ function indexed() {
   };
   const remove = (path: string) => {
     const number = there.get(path)!;
-    index.delete(number);
+    index.delete(path);
     store.give(number);
     there.delete(path);
   };

@@ -240,7 +240,7 @@ export class Tree {
   private detach(node: Znode): void {
     const { path, owner, number } = node;
     this.observer?.removing(node);
-    this.index.delete(number);
+    this.index.delete(path);
     this.removed.add(number);
     this.byteLength -= path.length + node.dataLength;
     this.sum.remove(node);
