@@ -15,7 +15,7 @@ import { NodeTransport } from 'nats/lib/src/node_transport.js';
 
 const RESOLVE_MS = 1000;
 /** For all connections: what was read is copied out at once. */
-const readBuffer = Buffer.allocUnsafeSlow(1024 * 1024);
+const readBuffer = Buffer.allocUnsafeSlow(64 * 1024);
 
 /**
  * The addresses of a server, or its name as it is where the name servers have none. One of several servers that is down
