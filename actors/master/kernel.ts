@@ -27,14 +27,14 @@ import { Offers } from './frameworks/offers.ts';
 import { OperationStatuses } from './frameworks/operation-statuses.ts';
 import { Pauses } from './frameworks/pauses.ts';
 import { Reconciling } from './frameworks/reconciling.ts';
-import { takeUsed } from './frameworks/reserving.ts';
-import { LaunchBook } from './launches/book.ts';
+import type { Inheritance } from './inheritance.ts';
+import type { LaunchBook } from './launches/book.ts';
 import type { Launch } from './launches/launch.ts';
 import { LaunchLife } from './launches/life.ts';
 import { Preempting } from './launches/preempting.ts';
 import { Statuses } from './launches/statuses.ts';
 import { StatusUpdates } from './launches/updates.ts';
-import { Ledger } from './ledger/ledger.ts';
+import type { Ledger } from './ledger/ledger.ts';
 import { ClusterMetrics } from './metrics/metrics.ts';
 import { AgentKeeper } from './operators/agent-keeper.ts';
 import { Operators } from './operators/operators.ts';
@@ -53,7 +53,7 @@ import { policies } from './policies/policies.ts';
 import { CoordStates } from './requests/coords.ts';
 import { Folders } from './requests/folders.ts';
 import { OutputRelay } from './requests/relay.ts';
-import { Roles } from './roles/roles.ts';
+import type { Roles } from './roles/roles.ts';
 import type { SecretsCopy } from './secrets/copy.ts';
 import { SecretKeeper } from './secrets/keeper.ts';
 import { Volumes } from './volumes/volumes.ts';
@@ -65,6 +65,7 @@ export interface KernelParts {
   readonly client: CoordClient;
   readonly candidate: Holding;
   readonly secrets: SecretsCopy;
+  readonly inheritance: Inheritance;
   readonly mayLead: () => boolean;
   /** Told once: the leadership cannot go on. */
   readonly failed: (why: string) => void;
@@ -79,8 +80,8 @@ export class Kernel {
   readonly clock: Clock;
   readonly random: Random;
   readonly transport: Transport;
-  readonly roles = new Roles();
-  readonly ledger = new Ledger(this.roles);
+  readonly roles: Roles;
+  readonly ledger: Ledger;
   readonly allocator: Allocator;
   readonly operators: Operators;
   readonly people: People;
@@ -90,7 +91,7 @@ export class Kernel {
   readonly reservationKeeper: ReservationKeeper;
   readonly schedule: Schedule;
   readonly chronicle = new Chronicle();
-  readonly launches = new LaunchBook();
+  readonly launches: LaunchBook;
   readonly frameworks: Frameworks;
   readonly calls: Calls;
   readonly budgets: CallBudgets;
@@ -131,6 +132,9 @@ export class Kernel {
     const timing: MasterTiming = { ...defaultTiming, ...options.timing };
     const settings: OfferSettings = { ...defaultOffers, ...options.offers };
     this.parts = parts;
+    this.ledger = parts.inheritance.ledger;
+    this.roles = this.ledger.roles;
+    this.launches = parts.inheritance.launches;
     this.timing = timing;
     this.clock = clock;
     this.random = random;
@@ -403,27 +407,16 @@ export class Kernel {
     return this.transport.isConnected() && this.parts.mayLead();
   }
 
-  /** One that a former leader has left. */
-  adopt(launch: Launch): void {
-    const { agentId, attemptId } = launch;
-    this.launches.addRecovered(launch);
-    if (launch.chart.region === 'ended') launch.framework.endedLaunches += 1;
-    if (launch.chart.isFinal) this.launches.remove(launch);
-    else if (launch.chart.isActive) {
-      const agent = this.agents.assign(agentId, attemptId, launch);
-      const waitMs = this.agents.isRestarting(agent)
-        ? this.timing.agentRestartTimeoutMs
-        : this.timing.agentReregisterTimeoutMs;
-      agent.removeAtMs = this.clock.monotonicMs() + waitMs;
-      const { framework, role, user, kind, priority } = launch;
-      const holder = { frameworkId: framework.id, role, user, kind, priority };
-      launch.holdings = takeUsed(
-        this.ledger,
-        agentId,
-        holder,
-        launch.info.resources,
-        launch.resources,
-      );
+  /** The agents on which former leaders have left something running. */
+  awaitAgents(byAgent: Inheritance['byAgent']): void {
+    const { agents, timing, clock } = this;
+    for (const [agentId, attempts] of byAgent) {
+      const agent = agents.obtain(agentId);
+      const waitMs = agents.isRestarting(agent)
+        ? timing.agentRestartTimeoutMs
+        : timing.agentReregisterTimeoutMs;
+      agent.attempts = attempts;
+      agent.removeAtMs = clock.monotonicMs() + waitMs;
     }
   }
 

@@ -250,7 +250,7 @@ export class MasterActor implements Actor {
       client: this.client,
       candidate: this.holding!,
       secrets: this.secrets,
-      memory: this.readAhead!.stop(),
+      ...this.readAhead!.stop(),
       mayLead: () => this.mayLead,
       recovered: () => this.send({ type: 'RECOVERED' }),
       failed: (why) => {

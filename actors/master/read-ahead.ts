@@ -8,6 +8,8 @@ import type { Ports, Timer } from '../actor.ts';
 import { untilBeatMs } from '../beat.ts';
 import type { SessionClient } from '../client/session-client.ts';
 import { type TreeMemory, TreeReader } from '../client/tree-reader.ts';
+import { SlicedWork } from '../sliced-work.ts';
+import { Inheritance } from './inheritance.ts';
 import { defaultTiming, type MasterOptions } from './options.ts';
 import { readLaunches } from './recovery.ts';
 
@@ -18,6 +20,8 @@ export class ReadAhead {
   private readonly client: SessionClient;
   private readonly options: MasterOptions;
   private memory: TreeMemory = new Map();
+  private inheritance = new Inheritance();
+  private readonly work: SlicedWork;
   private reader: TreeReader | undefined;
   private timer: Timer | undefined;
   /** Of the tree, when the last reading began. */
@@ -27,18 +31,21 @@ export class ReadAhead {
     this.ports = ports;
     this.client = client;
     this.options = options;
+    this.work = new SlicedWork(ports.clock);
     this.wait();
   }
 
   /** What it has read is the caller's from now on. */
-  stop(): TreeMemory {
-    const { memory } = this;
+  stop(): { readonly memory: TreeMemory; readonly inheritance: Inheritance } {
+    const { memory, inheritance } = this;
     this.timer?.cancel();
     this.reader?.cancel();
+    this.work.end();
     this.memory = new Map();
+    this.inheritance = new Inheritance();
     this.reader = undefined;
     this.records = 0;
-    return memory;
+    return { memory, inheritance };
   }
 
   private wait(): void {
@@ -50,24 +57,32 @@ export class ReadAhead {
     );
   }
 
-  private read(): void {
-    const { client, memory } = this;
+  private read(isRepeated = false): void {
+    const { client, memory, inheritance } = this;
     const { clock, log } = this.ports;
     const { bundled } = this.options;
     const reader = new TreeReader({ client, clock, log, memory });
     this.reader = reader;
     this.zxid = client.pingedZxid;
+    inheritance.beginReading();
     const begin = () => {
       reader.children(treePaths.frameworks, (id) => {
         const isBundled = bundled.some((maker) => maker.id === id);
-        readLaunches(reader, { id: id as FrameworkId, isBundled });
+        const launcher = inheritance.launcherOf(id as FrameworkId);
+        readLaunches(reader, { id: launcher.id, isBundled }, (found) =>
+          inheritance.found(found, launcher),
+        );
       });
       for (const maker of bundled) maker.readAhead(reader);
     };
-    reader.start(treePaths.root, begin, () => {
-      reader.forgetOthers();
+    const entered = () => {
+      if (inheritance.isMostlyFresh && !isRepeated) return this.read(true);
       this.records = [...memory.values()].reduce((sum, { entries }) => sum + entries.length, 0);
       this.wait();
+    };
+    reader.start(treePaths.root, begin, () => {
+      reader.forgetOthers();
+      this.work.begin('launches', inheritance.enterConfirmed(), entered);
     });
   }
 }

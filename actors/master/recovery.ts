@@ -5,7 +5,8 @@ import { treePaths } from '../../protocol/paths.ts';
 import { type ReadRecord, TreeReader, type TreeReaderParts } from '../client/tree-reader.ts';
 import { decodeFramework, type Framework, type FrameworkNode } from './frameworks/framework.ts';
 import type { Frameworks } from './frameworks/frameworks.ts';
-import { decodeLaunch, type FoundLaunch, type Launch, launchOf } from './launches/launch.ts';
+import type { Inheritance } from './inheritance.ts';
+import { decodeLaunch, type FoundLaunch } from './launches/launch.ts';
 import type { Reservations } from './ledger/reservations.ts';
 
 export interface RecoveryParts extends TreeReaderParts {
@@ -14,13 +15,14 @@ export interface RecoveryParts extends TreeReaderParts {
   readonly keepers: readonly { recover(reader: TreeReader): void }[];
   readonly reservations: Reservations;
   readonly isBundled: (id: FrameworkId) => boolean;
-  readonly done: (launches: readonly Launch[]) => void;
+  /** Is told the launches. */
+  readonly inheritance: Inheritance;
+  readonly done: () => void;
 }
 
 export class Recovery {
   private readonly parts: RecoveryParts;
   private readonly reader: TreeReader;
-  private readonly launches: Launch[] = [];
 
   constructor(parts: RecoveryParts) {
     this.parts = parts;
@@ -28,6 +30,7 @@ export class Recovery {
   }
 
   start(): void {
+    this.parts.inheritance.beginReading();
     this.reader.start(
       treePaths.root,
       () => {
@@ -35,7 +38,7 @@ export class Recovery {
         this.parts.reservations.recover(this.reader, this.parts.log);
         this.reader.children(treePaths.frameworks, (id) => this.readFramework(id as FrameworkId));
       },
-      () => this.parts.done(this.launches.splice(0)),
+      this.parts.done,
     );
   }
 
@@ -51,14 +54,16 @@ export class Recovery {
       readLaunches(
         this.reader,
         framework,
-        (found) => this.launches.push(launchOf(found, framework)),
+        (found) => this.parts.inheritance.found(found, framework),
         (attemptId, error) => this.noteUnreadable(attemptId, error),
       );
     });
   }
 
   private recovered(id: FrameworkId, node: FrameworkNode): Framework {
-    return this.parts.frameworks.recover(id, node, this.parts.isBundled(id));
+    const framework = this.parts.frameworks.recover(id, node, this.parts.isBundled(id));
+    const { launches, executors } = this.parts.inheritance.launcherOf(id);
+    return Object.assign(framework, { launches, executors });
   }
 
   private readable<Value>(id: string, decode: () => Value): Value | undefined {
@@ -76,11 +81,11 @@ export class Recovery {
   }
 }
 
-/** Asks for all launches of a framework. Who reads ahead needs no handlers: what is unreadable the leader meets again. */
+/** Asks for all launches of a framework. Who reads ahead passes over what is unreadable: the leader meets it again. */
 export function readLaunches(
   reader: TreeReader,
   framework: Pick<Framework, 'id' | 'isBundled'>,
-  found: (launch: FoundLaunch) => void = () => undefined,
+  found: (launch: FoundLaunch) => void,
   unreadable: (id: AttemptId, error: unknown) => void = () => undefined,
 ): void {
   let last: FoundLaunch | undefined;

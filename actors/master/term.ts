@@ -26,7 +26,6 @@ import { NatsDoor } from './doors/nats.ts';
 import { routesOf } from './doors/routes.ts';
 import { nameOfRequest } from './frameworks/calls.ts';
 import { Kernel, type KernelParts } from './kernel.ts';
-import type { Launch } from './launches/launch.ts';
 import type { Counts, LeaderFacts } from './metrics/prometheus.ts';
 import {
   routesOfAgents,
@@ -165,8 +164,8 @@ export class Term {
       keepers: [this.kernel.operators, this.kernel.schedule, people, audit, privacy],
       reservations: ledger.reservations,
       isBundled: (id) => this.isBundled(id),
-      done: (found) =>
-        this.adoption.begin('launches', this.adopt(found), () => this.recoverBundled(0)),
+      inheritance: parts.inheritance,
+      done: () => this.adoption.begin('launches', this.adopt(), () => this.recoverBundled(0)),
     });
   }
 
@@ -298,19 +297,21 @@ export class Term {
     ]);
   }
 
-  private *adopt(found: readonly Launch[]): Steps<void> {
+  private *adopt(): Steps<void> {
+    const { kernel } = this;
+    const { inheritance } = this.parts;
+    yield* inheritance.enterAll();
+    kernel.awaitAgents(inheritance.byAgent);
+    inheritance.byAgent.clear();
     const held: PastHolding[] = [];
-    const toMs = this.kernel.clock.wallMs();
-    // The oldest first, as the ledger has had them: the newest gives back first.
-    yield* inSteps(
-      found.toSorted((a, b) => a.stagedAtMs - b.stagedAtMs),
-      (launch) => {
-        const { chart, role, resources, stagedAtMs: fromMs } = launch;
-        this.kernel.adopt(launch);
-        if (chart.isActive) held.push({ role, resources, fromMs, toMs });
-      },
-    );
-    this.kernel.clusterMetrics.past(held);
+    const toMs = kernel.clock.wallMs();
+    yield* inSteps([...kernel.launches.all()], (launch) => {
+      const { chart, role, resources, stagedAtMs: fromMs } = launch;
+      if (chart.region === 'ended') launch.framework.endedLaunches += 1;
+      if (chart.isFinal) kernel.launches.remove(launch);
+      else if (chart.isActive) held.push({ role, resources, fromMs, toMs });
+    });
+    kernel.clusterMetrics.past(held);
   }
 
   /** One after the other. */

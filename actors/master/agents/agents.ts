@@ -39,7 +39,7 @@ export interface Agent {
   /** The same by role. */
   measured: MeasuredUse;
   /** Attempts whose resources it holds. */
-  readonly attempts: Map<AttemptId, Launch>;
+  attempts: Map<AttemptId, Launch>;
   /**
    * Attempts of its last report that no launch has any more, and what they hold: they are given up, and until they are
    * gone nothing may be launched into their place.

@@ -33,9 +33,10 @@ export class Framework {
   registeredAtMs: number | undefined;
   tornDownAtMs: number | undefined;
   readonly activity = new Activity();
-  readonly launches = new Map<string, Launch>();
+  /** These two are replaced once, by those that a new leader inherits. */
+  launches = new Map<string, Launch>();
   /** By agent and executor id, until they end. */
-  readonly executors = new Map<AgentId, Map<string, Launch>>();
+  executors = new Map<AgentId, Map<string, Launch>>();
   /** How many of them have ended, and wait for the acknowledgement of that. */
   endedLaunches = 0;
   readonly offers = new Set<Offer>();

@@ -62,13 +62,23 @@ export class LaunchBook {
   }
 
   remove(launch: Launch): void {
+    this.takeOut(launch);
+    if (this.dirty.get(launch) === 'created') this.dirty.delete(launch);
+    else this.dirty.set(launch, 'removed');
+  }
+
+  /** One that the tree does not have any more. */
+  forget(launch: Launch): void {
+    this.takeOut(launch);
+    this.unsettled.delete(launch);
+  }
+
+  private takeOut(launch: Launch): void {
     this.launches.delete(launch.attemptId);
     const { framework, info, agentId, executor, membership } = launch;
     if (executor === undefined) framework.launches.delete(info.task_id.value);
     else removeFrom(framework.executors, agentId, info.task_id.value);
     if (membership !== undefined) removeFrom(this.members, membership.executor, launch);
-    if (this.dirty.get(launch) === 'created') this.dirty.delete(launch);
-    else this.dirty.set(launch, 'removed');
   }
 
   /**

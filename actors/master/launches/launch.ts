@@ -134,7 +134,12 @@ export function encodeLaunch(launch: Launch): Uint8Array {
 }
 
 /** As it is read, perhaps long before there is a leadership that has its framework. */
-export type FoundLaunch = Omit<Launch, 'framework'> & { readonly framework: unknown };
+export interface FoundLaunch extends Omit<Launch, 'framework'> {
+  readonly framework: unknown;
+  /** These two are of inheritance.ts. The last reading that has found it; 0: none yet. */
+  foundIn: number;
+  isEntered: boolean;
+}
 
 /** Throws SyntaxError for data that no master has written, InvariantError for a state that the chart does not have. */
 export function decodeLaunch(
@@ -173,6 +178,8 @@ export function decodeLaunch(
     history: node.history?.map(([state, timestamp]) => ({ state, timestamp })),
     holdings: [],
     decided: true,
+    foundIn: 0,
+    isEntered: false,
   };
 }
 

@@ -249,6 +249,11 @@ export class Ledger {
     return holding;
   }
 
+  /** It was given under a former leader, at this wall time: before all that this one gives. */
+  backdate(holding: Holding, atMs: number): void {
+    (holding as OwnHolding).order = atMs - Number.MAX_SAFE_INTEGER;
+  }
+
   give(holding: Holding): void {
     const books = holding.books as OwnBooks;
     assert(books.holdings.delete(holding), `agent ${books.agentId} got back more than it gave`);
