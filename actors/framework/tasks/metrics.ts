@@ -61,9 +61,10 @@ export class MetricsKeeper {
     this.added(task);
     if (task.chart.isActive && task.attempt !== undefined)
       this.allocated(task, task.attempt.resources);
-    const firstRun = task.history.find(({ state }) => state === 'TASK_RUNNING')?.atMs;
-    // One that was quick has ended before anybody heard that it ran.
-    const startedAtMs = firstRun ?? (task.attempts === 1 ? task.attempt?.startedAtMs : undefined);
+    // One that was quick has ended before anybody heard that it ran: its history does not tell.
+    const startedAtMs =
+      (task.attempts === 1 ? task.attempt?.startedAtMs : undefined) ??
+      task.history.find(({ state }) => state === 'TASK_RUNNING')?.atMs;
     if (startedAtMs !== undefined) this.taskStarted(task, startedAtMs);
     if (task.chart.isFinal) this.concluded(task);
   }

@@ -52,6 +52,9 @@ export interface RegistrationParts {
 /** Of whom a stray attempt is, no launch tells any more. */
 const NOBODY = { frameworkId: 'strays' as FrameworkId, role: DEFAULT_ROLE, user: '' };
 
+/** A new leader of more does not log each that comes back to it. */
+const AGENTS_TOLD_MAX = 1000;
+
 export class Registration {
   private readonly parts: RegistrationParts;
 
@@ -63,7 +66,7 @@ export class Registration {
     const { agents, ledger, offers, clock, log } = this.parts;
     const agent = agents.obtain(agentId);
     const { hostname, version } = info;
-    // A new leader awaits thousands: one line for each is enough, when it is active.
+    // One line is enough, when it is active.
     const level = agent.standing === 'awaited' ? 'debug' : 'info';
     log[level]('agent registers', { agentId, hostname, was: agent.standing });
     if (info.orders !== ORDERS_VERSION)
@@ -114,7 +117,9 @@ export class Registration {
     agent.standing = 'active';
     agents.open(agent);
     const { hostname } = agent.info;
-    log.info('agent is active', { agentId, hostname, attempts: agent.attempts.size });
+    const isExpected = agent.registration === 1 && agent.attempts.size > 0;
+    const level = isExpected && agents.size > AGENTS_TOLD_MAX ? 'debug' : 'info';
+    log[level]('agent is active', { agentId, hostname, attempts: agent.attempts.size });
     this.parts.orderAgain(agent);
   }
 

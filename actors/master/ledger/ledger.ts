@@ -382,7 +382,9 @@ export class Ledger {
    */
   takeUnbalanced(): readonly AgentId[] {
     const wrong: AgentId[] = [];
-    for (const books of this.changed) if (!isBalanced(books)) wrong.push(books.agentId);
+    // One that has not registered with this leader gets nothing, and its books change when it comes.
+    for (const books of this.changed)
+      if (books.known !== undefined && !isBalanced(books)) wrong.push(books.agentId);
     this.changed.clear();
     return wrong;
   }
@@ -416,10 +418,10 @@ export class Ledger {
   }
 
   private partsOf(agentId: AgentId): readonly OwnBooks[] {
-    const keys = [agentId];
+    const parts = [this.books.get(agentId)];
     for (const { reservation } of this.reservations.on(agentId).values())
-      keys.push(partKey(agentId, reservation) as AgentId);
-    return keys.flatMap((key) => this.books.get(key) ?? []);
+      parts.push(this.books.get(partKey(agentId, reservation)));
+    return parts.filter((books) => books !== undefined);
   }
 
   private obtain(agentId: AgentId, reservation?: Reservation): OwnBooks {
