@@ -104,11 +104,8 @@ const inTurn = '--no-file-parallelism';
 await tests('unit tests', ['--maxWorkers=100%', ...apart]);
 await tests('limits of tasks', ['tests/limits/', inTurn]);
 // Tests of real processes wait half of their time: the second lane fills the gaps.
-async function firstLane() {
-  await tests('executors, with a Docker engine of their own', ['tests/executors/', inTurn]);
-  await tests('a real cluster of processes', ['tests/cluster/', inTurn]);
-}
 async function secondLane() {
+  await tests('executors, with a Docker engine of their own', ['tests/executors/', inTurn]);
   await step('clients of Mesos, to test with', node, [
     join(root, 'tests', 'mesos', 'clients', 'ensure-clients.ts'),
   ]);
@@ -118,7 +115,7 @@ async function secondLane() {
   ]);
   await tests('simulation and Paxos', [...computing, inTurn, '--testTimeout=1200000'], 19);
 }
-await Promise.all([firstLane(), secondLane()]);
+await Promise.all([tests('a real cluster of processes', ['tests/cluster/', inTurn]), secondLane()]);
 // Alone: beside four machines that install themselves, containers do not become healthy in time.
 await tests('machines in network namespaces', ['tests/machines/', inTurn]);
 // These wait for the most part, and do so beside each other.
