@@ -62,3 +62,29 @@ test('one that has changed is as old as before, and older than what the new lead
   expect(second).toBeLessThan(given.order);
   expect(inheritance.byAgent.get(agentId)!.get(changed.attemptId)).toBe(changed);
 });
+
+test('a framework whose only launch has changed is as old as before', () => {
+  const inheritance = new Inheritance();
+  const young = read('young', 2, 81);
+  const readBoth = (old: FoundLaunch, enter: 'enterConfirmed' | 'enterAll') => {
+    inheritance.beginReading();
+    inheritance.found(old, inheritance.launcherOf(frameworkId));
+    inheritance.found(young, inheritance.launcherOf('g' as FrameworkId));
+    Array.from(inheritance[enter]());
+  };
+  const [old, changed] = [read('old', 1, 80), read('old', 1, 80)];
+  for (const _ of [1, 2]) readBoth(old, 'enterConfirmed');
+  readBoth(changed, 'enterAll');
+  expect(changed.holdings[0]!.account.order).toBeLessThan(young.holdings[0]!.account.order);
+});
+
+test('nothing is kept of the books that a waiting master has had', () => {
+  const inheritance = new Inheritance();
+  const launch = read('web', 1, 80);
+  for (const _ of [1, 2]) reading(inheritance, 'enterConfirmed', launch);
+  const { books } = launch.holdings[0]!;
+  reading(inheritance, 'enterConfirmed');
+  // Who still had them would find them wrong.
+  Object.assign(books, { attempts: 7 });
+  expect(inheritance.ledger.takeUnbalanced()).toEqual([]);
+});

@@ -1,6 +1,7 @@
 /**
  * A master that does not lead reads tasks and launches from time to time, so that as a new leader it need read only
- * those that have changed since (decision 54). Nothing depends on how far it has come.
+ * those that have changed since (decision 54), and enters launches in its inheritance. Nothing depends on how far
+ * it has come.
  */
 import type { FrameworkId } from '../../protocol/ids.ts';
 import { treePaths } from '../../protocol/paths.ts';

@@ -163,10 +163,8 @@ export class Agents {
     this.use.add(agent.measured);
   }
 
-  assign(agentId: AgentId, attemptId: AttemptId, launch: Launch): Agent {
-    const agent = this.obtain(agentId);
-    agent.attempts.set(attemptId, launch);
-    return agent;
+  assign(agentId: AgentId, attemptId: AttemptId, launch: Launch): void {
+    this.obtain(agentId).attempts.set(attemptId, launch);
   }
 
   unassign(agentId: AgentId, attemptId: AttemptId): void {

@@ -56,7 +56,7 @@ export interface Holding {
   /** Attempts that it stands for: 1, or as many as an offer answers requests; 0 while a framework may take anything. */
   readonly attempts: number;
   readonly priority: number;
-  /** Greater than that of what was given before. */
+  /** Not less than that of what was given before. */
   readonly order: number;
 }
 

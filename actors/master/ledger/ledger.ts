@@ -251,7 +251,9 @@ export class Ledger {
 
   /** It was given under a former leader, at this wall time: before all that this one gives. */
   backdate(holding: Holding, atMs: number): void {
-    (holding as OwnHolding).order = atMs - Number.MAX_SAFE_INTEGER;
+    const order = atMs - Number.MAX_SAFE_INTEGER;
+    (holding as OwnHolding).order = order;
+    holding.account.order = Math.min(holding.account.order, order);
   }
 
   give(holding: Holding): void {
@@ -382,9 +384,7 @@ export class Ledger {
    */
   takeUnbalanced(): readonly AgentId[] {
     const wrong: AgentId[] = [];
-    // One that has not registered with this leader gets nothing, and its books change when it comes.
-    for (const books of this.changed)
-      if (books.known !== undefined && !isBalanced(books)) wrong.push(books.agentId);
+    for (const books of this.changed) if (!isBalanced(books)) wrong.push(books.agentId);
     this.changed.clear();
     return wrong;
   }
@@ -445,7 +445,8 @@ export class Ledger {
 
   private settle(books: OwnBooks): void {
     books.free = books.agent === undefined ? NOTHING : leftOf(books.agent.total, books.held);
-    this.changed.add(books);
+    // One that has not registered gets nothing, and is checked when it comes. A master that waits checks none.
+    if (books.known !== undefined) this.changed.add(books);
   }
 
   private dropEmpty(books: OwnBooks): void {
