@@ -113,11 +113,9 @@ export class Outbox {
 
   /** Whether an earlier write of the same session is kept too. */
   hasEarlier(tag: number): boolean {
-    const { kept } = this;
-    const pending = kept.get(tag);
+    const pending = this.kept.get(tag);
     if (pending === undefined) return false;
-    const age = kept.ageOf(pending);
-    return kept.some((other) => kept.ageOf(other) > age && other.session === pending.session);
+    return this.kept.someOlder(pending, ({ session }) => session === pending.session);
   }
 
   /** A new leadership, or a state that has come from elsewhere: all that is kept goes out again, in order. */

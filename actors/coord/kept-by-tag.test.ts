@@ -22,6 +22,11 @@ test('it has what a map would have, in its order, also where the tags begin anew
       expect(kept.oldestFirst()).toEqual(known);
       expect(kept.size).toBe(known.length);
       expect(known.map(({ tag }) => kept.get(tag))).toEqual(known);
+      const [oldest, newest] = [known[0]!, known.at(-1)!];
+      if (oldest !== newest) {
+        expect(kept.someOlder(newest, (value) => value === oldest)).toBe(true);
+        expect(kept.someOlder(oldest, () => true)).toBe(false);
+      }
       expect(gone.filter((tag) => kept.get(tag))).toEqual([]);
     }),
   );

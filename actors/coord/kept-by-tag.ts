@@ -2,10 +2,19 @@
  * Operations by their tags, which count upwards. Not a `Map`: one that is a queue makes its table anew every few hundred
  * entries, and V8 keeps all that stood in a former table until its next full collection.
  */
+
+const PLACES_FIRST = 64;
+/** When a burst is over. */
+const PLACES_KEPT = 2048;
+
+function freePlaces<Value>(count: number): (Value | undefined)[] {
+  return new Array(count).fill(undefined);
+}
+
 export class KeptByTag<Value extends { readonly tag: number }> {
   size = 0;
   /** By the lowest bits of the tag; at least half are free. */
-  private places = new Array<Value | undefined>(64).fill(undefined);
+  private places = freePlaces<Value>(PLACES_FIRST);
   private lastTag: number;
 
   /** Tags have 32 bits, and begin behind this one. */
@@ -30,7 +39,7 @@ export class KeptByTag<Value extends { readonly tag: number }> {
     this.size += 1;
     if (2 * this.size <= this.places.length) return;
     const before = this.places;
-    this.places = new Array<Value | undefined>(2 * before.length).fill(undefined);
+    this.places = freePlaces(2 * before.length);
     for (const kept of before) if (kept !== undefined) this.places[this.placeOf(kept.tag)] = kept;
   }
 
@@ -38,21 +47,27 @@ export class KeptByTag<Value extends { readonly tag: number }> {
   delete({ tag }: Value): void {
     this.places[this.placeOf(tag)] = undefined;
     this.size -= 1;
+    if (this.size === 0 && this.places.length > PLACES_KEPT) this.places = freePlaces(PLACES_KEPT);
   }
 
-  /** How many tags were taken since. */
-  ageOf({ tag }: Value): number {
-    return (this.lastTag - tag) >>> 0;
-  }
-
-  /** In no order. */
-  some(holds: (value: Value) => boolean): boolean {
-    return this.places.some((value) => value !== undefined && holds(value));
+  /** Of those that came before `than`; the nearest are asked first. */
+  someOlder(than: Value, holds: (value: Value) => boolean): boolean {
+    const age = this.ageOf(than);
+    for (let back = 1; back < this.places.length; back++) {
+      const value = this.places[this.placeOf(than.tag - back)];
+      if (value !== undefined && this.ageOf(value) > age && holds(value)) return true;
+    }
+    return false;
   }
 
   oldestFirst(): Value[] {
     const all = this.places.filter((value) => value !== undefined);
     return all.sort((a, b) => this.ageOf(b) - this.ageOf(a));
+  }
+
+  /** How many tags were taken since. */
+  private ageOf({ tag }: Value): number {
+    return (this.lastTag - tag) >>> 0;
   }
 
   private placeOf(tag: number): number {
