@@ -44,10 +44,8 @@ export function chartsHref(...sessionIds: readonly string[]): string {
 /** With `replace` Back leads to where it led before: for what is typed letter by letter. */
 export function go(href: string, { replace = false } = {}): void {
   if (href === (unwritten?.href ?? location.hash)) return;
-  if (replace) {
-    dropUnwritten();
-    unwritten = { href, timer: setTimeout(write, TYPING_MS) };
-  } else {
+  if (replace) unwritten = { href, timer: unwritten?.timer ?? setTimeout(write, TYPING_MS) };
+  else {
     write();
     history.pushState(null, '', href);
   }

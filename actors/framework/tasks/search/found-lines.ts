@@ -19,12 +19,16 @@ interface Part {
 
 /** Up to so many numbers for each line, those that are left out too, are gone through rather than sorted. */
 const NUMBERS_A_LINE_MAX = 16;
+/** So few are not worth keeping their block for. */
+const FEW_ROWS = ROWS_A_BLOCK / 8;
 const NOBODY: Place = 2 ** 31 - 1;
 
 export class FoundLines {
   length = 0;
   /** The greatest number of a line. */
   newest = 0;
+  /** With those of their blocks that were not found: what it keeps in memory. */
+  rowsHeld = 0;
   private oldest = Number.POSITIVE_INFINITY;
   private readonly parts: Part[] = [];
 
@@ -44,7 +48,9 @@ export class FoundLines {
     this.oldest = oldest;
     this.newest = newest;
     this.length += found.length;
-    this.parts.push({ rows, numbers, found });
+    const part = { rows, numbers, found };
+    this.parts.push(found.length < FEW_ROWS ? copyOfFound(part) : part);
+    this.rowsHeld += this.parts.at(-1)!.rows.length;
   }
 
   at(place: Place): Columns {
@@ -82,6 +88,15 @@ export class FoundLines {
     const places = withoutGaps(byAge);
     return places.length === this.length ? places : undefined;
   }
+}
+
+function copyOfFound({ rows, numbers, found }: Part): Part {
+  const copy = { rows: [] as Columns[], numbers: new Float64Array(found.length) };
+  found.forEach((row, at) => {
+    copy.rows.push(rows[row]!);
+    copy.numbers[at] = numbers[row]!;
+  });
+  return { ...copy, found: found.map((_, at) => at) };
 }
 
 function enter(byAge: Uint32Array, newest: number, { numbers, found }: Part, first: Place): void {

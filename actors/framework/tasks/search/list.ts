@@ -42,7 +42,7 @@ export class SearchList {
     this.lines = found.lines;
     this.places = places;
     this.fingerprint = found.fingerprint;
-    this.size = places.length;
+    this.size = found.lines.rowsHeld;
     if (found.elements.size > 0)
       for (let line = 0; line < places.length; line++) {
         if (places[line]! < found.firstArray) continue;
