@@ -103,7 +103,7 @@ const inTurn = '--no-file-parallelism';
 // Left to itself, Vitest keeps one processor free: half of a small machine.
 await tests('unit tests', ['--maxWorkers=100%', ...apart]);
 await tests('limits of tasks', ['tests/limits/', inTurn]);
-// Tests of real processes wait half of their time: the second lane fills the gaps.
+// Tests of real processes wait half of their time: a second lane fills the gaps.
 async function secondLane() {
   await tests('executors, with a Docker engine of their own', ['tests/executors/', inTurn]);
   await step('clients of Mesos, to test with', node, [
@@ -113,11 +113,16 @@ async function secondLane() {
   await step('networks and the nats-server of today, to test with', node, [
     join(root, 'tests', 'machines', 'programs.ts'),
   ]);
-  await tests('simulation and Paxos', [...computing, inTurn, '--testTimeout=1200000'], 19);
 }
-await Promise.all([tests('a real cluster of processes', ['tests/cluster/', inTurn]), secondLane()]);
-// Alone: beside four machines that install themselves, containers do not become healthy in time.
+const second = secondLane();
+const computed = second.then(() =>
+  tests('simulation and Paxos', [...computing, inTurn, '--testTimeout=1200000'], 19),
+);
+await tests('a real cluster of processes', ['tests/cluster/', inTurn]);
+await second;
 await tests('machines in network namespaces', ['tests/machines/', inTurn]);
+// Beside four machines that install themselves, or the simulation, containers do not become healthy in time.
+await computed;
 // These wait for the most part, and do so beside each other.
 await Promise.all([
   tests('clients of ZooKeeper', ['tests/zookeeper/', inTurn]),
