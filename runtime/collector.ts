@@ -7,7 +7,7 @@ import { setFlagsFromString } from 'node:v8';
  */
 export function collectSeldom(): void {
   setFlagsFromString('--heap-growing-percent=200');
-  // A young generation of 8 MB is collected sooner than four threads have woken and agreed that they are done.
+  // For a young generation of 8 MB four threads take more cpu time than one.
   setFlagsFromString('--no-parallel-scavenge');
 }
 

@@ -12,7 +12,7 @@ export type Query = Readonly<Record<string, string | undefined>>;
 
 export const address = signal<Address>({ view: 'now', id: '', query: {} });
 
-/** A browser takes as long to show another address as the page to show another list, and Safari refuses many in a row. */
+/** A browser takes as long to show another address as the page to show another list. */
 const TYPING_MS = 300;
 
 /** What the page shows already, and the browser's address not yet. */
