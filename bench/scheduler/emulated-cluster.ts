@@ -88,6 +88,11 @@ export class EmulatedCluster {
     }
   }
 
+  returnAll(): void {
+    this.end(this.held.length);
+    this.check();
+  }
+
   returnOneByOne(count: number): void {
     for (let index = 0; index < count; index++) {
       this.end(1);

@@ -6,33 +6,60 @@
  */
 
 import { type PolicyName, policyNames } from '../../actors/master/policies/contract.ts';
-import { cpuMsOf } from '../load/cpu-time.ts';
+import { collectSeldom } from '../../runtime/collector.ts';
+import { collectGarbage, cpuMsOf } from '../load/cpu-time.ts';
 import { median } from '../load/histogram.ts';
 import { readOptions } from '../options.ts';
 import { EmulatedCluster } from './emulated-cluster.ts';
 import { measureNewLeader } from './new-leader/measure.ts';
 
+/** The one that is measured, and those that it is compared with. */
+type Clusters = [EmulatedCluster, ...EmulatedCluster[]];
+
 interface Row {
   readonly what: string;
   readonly reference: string;
   readonly wanted: string;
-  readonly unit: string;
-  readonly make: (policy: PolicyName) => EmulatedCluster;
-  readonly measure: (cluster: EmulatedCluster) => number;
+  readonly unit: 'ms' | '/s' | 'times';
+  readonly make: (policy: PolicyName) => Clusters;
+  readonly measure: (...clusters: Clusters) => number;
 }
 
 const PLACED = 50_000;
+const CYCLES = 5;
 const large = (policy: PolicyName) =>
   new EmulatedCluster({ policy, agents: 4_000, applications: 100, waiting: 100_000 });
 const perSecond = (cluster: EmulatedCluster) =>
   PLACED / (cpuMsOf(() => cluster.churn(PLACED)) / 1000);
 
+/** They take turns of some hundredths of a second: the speed of a shared machine changes within seconds. */
+function rateBeside(one: EmulatedCluster, other: EmulatedCluster): number {
+  const TURNS = 20;
+  const turnMs = (cluster: EmulatedCluster) => cpuMsOf(() => cluster.churn(PLACED / TURNS));
+  // The first pays for compiling and for fresh memory.
+  for (const cluster of [one, other]) cluster.churn(PLACED / 10);
+  let [oneMs, otherMs] = [0, 0];
+  for (let turn = 0; turn < TURNS; turn += 2) {
+    oneMs += turnMs(one);
+    otherMs += turnMs(other) + turnMs(other);
+    oneMs += turnMs(one);
+  }
+  return otherMs / oneMs;
+}
+
 function cycle(agents: number, frameworks: number, reference: string, wanted: string): Row {
   return {
     what: `all of ${agents} agents offered to ${frameworks} frameworks`,
     ...{ reference, wanted: `${wanted}, in turns of 10 ms`, unit: 'ms' },
-    make: (policy) => new EmulatedCluster({ policy, agents, takers: frameworks }),
-    measure: (cluster) => cpuMsOf(() => cluster.offerAll()),
+    make: (policy) => [new EmulatedCluster({ policy, agents, takers: frameworks })],
+    // All frameworks decline in between.
+    measure: (cluster) =>
+      median(
+        Array.from({ length: CYCLES }, () => {
+          cluster.returnAll();
+          return cpuMsOf(() => cluster.offerAll());
+        }),
+      ),
   };
 }
 
@@ -41,18 +68,18 @@ const rows: Readonly<Record<string, Row>> = {
     what: 'placements a second: 4,000 agents, 100 applications, 100,000 waiting',
     reference: "YARN's CapacityScheduler: 12,600",
     ...{ wanted: '50,000', unit: '/s' },
-    ...{ make: large, measure: perSecond },
+    ...{ make: (policy) => [large(policy)], measure: perSecond },
   },
   impossible: {
     what: 'the same, with every tenth task one that can never run',
     reference: 'Kubernetes: three quarters of the rate without',
-    ...{ wanted: '0.9 of the rate without', unit: '/s' },
+    ...{ wanted: '0.9 of the rate without', unit: 'times' },
     make: (policy) => {
       const cluster = large(policy);
       cluster.addImpossible(10_000);
-      return cluster;
+      return [cluster, large(policy)];
     },
-    measure: perSecond,
+    measure: (mixed, plain) => rateBeside(mixed, plain!),
   },
   cycle: cycle(1_000, 100, 'Mesos 1.8: 50 ms', '12 ms'),
   largeCycle: cycle(10_000, 1_000, 'Mesos 1.8: 1,100 ms', '275 ms'),
@@ -62,7 +89,7 @@ const rows: Readonly<Record<string, Row>> = {
     make: (policy) => {
       const cluster = new EmulatedCluster({ policy, agents: 10_000, takers: 1_000 });
       cluster.offerAll();
-      return cluster;
+      return [cluster];
     },
     measure: (cluster) => cpuMsOf(() => cluster.returnOneByOne(500)) / 500,
   },
@@ -104,19 +131,23 @@ function print({ what, reference, wanted, unit, make, measure }: Row): void {
     const turns: number[] = [];
     warmUp(policy);
     const all = Array.from({ length: rounds }, () => {
-      const cluster = make(policy);
+      const clusters = make(policy);
+      const [cluster] = clusters;
       cluster.longestTurnMs = 0;
-      const value = measure(cluster);
+      collectGarbage();
+      const value = measure(...clusters);
       turns.push(cluster.longestTurnMs);
       return value;
     });
-    const best = unit === '/s' ? Math.max(...all) : Math.min(...all);
+    const best = unit === 'ms' ? Math.min(...all) : Math.max(...all);
     console.log(
       `  ${policy.padEnd(9)} ${shown(median(all))} ${unit}, at best ${shown(best)}; longest turn ${shown(median(turns))} ms, at best ${shown(Math.min(...turns))}`,
     );
   }
 }
 
+// As a master does; its young generation is set in package.json.
+collectSeldom();
 for (const [name, row] of Object.entries(rows)) if (only.includes(name)) print(row);
 if (only.includes('leader')) {
   const tasks = 10 * agents;

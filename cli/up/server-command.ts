@@ -5,7 +5,8 @@ export type ServerKind = 'coord' | 'master' | 'agent';
 
 /**
  * A young generation that fits the processor's cache: a fifth less work under load than with V8's own choice, and a
- * quarter less memory, for a coord. A master works as much as without, in 30 MB less. As in docker-compose.yml.
+ * quarter less memory, for a coord. A master works as much as without, in 30 MB less. As in docker-compose.yml and
+ * `npm run bench:scheduler`.
  */
 const SMALL_YOUNG_GENERATION = ['--max-semi-space-size=8'];
 

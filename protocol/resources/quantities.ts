@@ -8,18 +8,21 @@ import {
   ownNames,
   type ResourceRequest,
   type Resources,
-  scalarNames,
+  type ScalarName,
 } from './resources.ts';
 
 export type Quantities = Readonly<Record<string, number>>;
 /** A sum that its owner keeps up. */
 export type Tally = Record<string, number>;
+/** With all five standard names, as `quantitiesOf` and `tally` make them. */
+export type FullTally = Tally & Record<ScalarName | 'ports', number>;
+export type FullQuantities = Readonly<FullTally>;
 
 const UNIT = 1000;
 
-export function quantitiesOf(resources: Resources | ResourceRequest): Quantities {
+export function quantitiesOf(resources: Resources | ResourceRequest): FullQuantities {
   const { ports } = resources;
-  const quantities: Tally = {
+  const quantities: FullTally = {
     cpus: Math.round(resources.cpus * UNIT),
     mem: Math.round(resources.mem * UNIT),
     disk: Math.round(resources.disk * UNIT),
@@ -50,7 +53,7 @@ export function ofAmounts(amounts: Readonly<Record<string, number>>): Quantities
   return quantities;
 }
 
-export function tally(): Tally {
+export function tally(): FullTally {
   return { cpus: 0, mem: 0, disk: 0, gpus: 0, ports: 0 };
 }
 
@@ -62,11 +65,21 @@ export function subtract(sum: Tally, less: Quantities): void {
   for (const name in less) sum[name] = (sum[name] ?? 0) - less[name]!;
 }
 
-export function times(quantities: Quantities, count: number): Quantities {
+/** `add` or `subtract` in a quarter of the time, for what each placement changes: a name in a variable is looked up. */
+export function change(sum: FullTally, by: FullQuantities, sign: 1 | -1): void {
+  sum.cpus += sign * by.cpus;
+  sum.mem += sign * by.mem;
+  sum.disk += sign * by.disk;
+  sum.gpus += sign * by.gpus;
+  sum.ports += sign * by.ports;
+  for (const name of ownNames(by)) sum[name] = (sum[name] ?? 0) + sign * by[name]!;
+}
+
+export function times<Some extends Quantities>(quantities: Some, count: number): Some {
   if (count === 1) return quantities;
   const all: Tally = {};
   for (const name in quantities) all[name] = quantities[name]! * count;
-  return all;
+  return all as Some;
 }
 
 /** How many of `one` there is room for. */
@@ -91,11 +104,24 @@ export function passes(held: Quantities, more: Quantities, bound: Quantities): s
 
 /** Of those names that shares are made of, the greatest part of `whole` that is held; 0 where there is none of it. */
 export function dominantShare(held: Quantities, whole: Quantities): number {
-  let share = 0;
-  for (const name of scalarNames) share = Math.max(share, part(held[name], whole[name]));
-  return share;
+  return greatestPart(held, whole, shareOf);
 }
 
-function part(held = 0, whole = 0): number {
+/** Of those names that shares are made of, the greatest that `part` gives; at least 0. */
+export function greatestPart(
+  held: Quantities,
+  whole: Quantities,
+  part: (held: number, whole: number) => number,
+): number {
+  return Math.max(
+    0,
+    part(held.cpus ?? 0, whole.cpus ?? 0),
+    part(held.mem ?? 0, whole.mem ?? 0),
+    part(held.disk ?? 0, whole.disk ?? 0),
+    part(held.gpus ?? 0, whole.gpus ?? 0),
+  );
+}
+
+function shareOf(held: number, whole: number): number {
   return whole > 0 ? held / whole : 0;
 }

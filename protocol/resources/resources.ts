@@ -116,15 +116,18 @@ export function commonPart(a: Resources, b: Resources): Resources {
 
 export function contains(a: Resources, b: Resources): boolean {
   return (
-    scalarNames.every((name) => a[name] >= b[name]) &&
-    ownNames(b).every((name) => amountOf(a, name) >= amountOf(b, name)) &&
+    a.cpus >= b.cpus &&
+    a.mem >= b.mem &&
+    a.disk >= b.disk &&
+    a.gpus >= b.gpus &&
+    hasOwnNamesOf(a, b) &&
     subtractPorts(b.ports, a.ports).length === 0
   );
 }
 
 export function isNegative(a: Resources): boolean {
   return (
-    scalarNames.some((name) => a[name] < 0) || ownNames(a).some((name) => amountOf(a, name) < 0)
+    Math.min(a.cpus, a.mem, a.disk, a.gpus) < 0 || ownNames(a).some((name) => amountOf(a, name) < 0)
   );
 }
 
@@ -145,8 +148,14 @@ export function fits(available: Resources, request: ResourceRequest): boolean {
     available.disk >= request.disk &&
     available.gpus >= request.gpus &&
     (request.ports === 0 || countPorts(available.ports) >= request.ports) &&
-    ownNames(request).every((name) => amountOf(available, name) >= amountOf(request, name))
+    hasOwnNamesOf(available, request)
   );
+}
+
+function hasOwnNamesOf(available: Resources, wanted: Resources | ResourceRequest): boolean {
+  for (const name of ownNames(wanted))
+    if (amountOf(available, name) < amountOf(wanted, name)) return false;
+  return true;
 }
 
 /** The first resources that the request names, taken from `available`; undefined where it does not fit. */
@@ -178,7 +187,8 @@ export function takeRequested(
 
 /** Of names of one's own, which most agents have none of. */
 function withSums(standard: StandardResources, a: Resources, b: Resources, sign: 1 | -1) {
-  const [ofA, ofB] = [ownNames(a), ownNames(b)];
+  const ofA = ownNames(a);
+  const ofB = ownNames(b);
   if (ofA.length === 0 && ofB.length === 0) return standard as Resources;
   const sum = (name: string) => amountOf(a, name) + sign * amountOf(b, name);
   return withOwn(standard, new Set([...ofA, ...ofB]), sum);

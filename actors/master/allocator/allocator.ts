@@ -56,8 +56,9 @@ export class Allocator implements LedgerListener {
   /** More may be free beside the headroom than at the last look. */
   private hasSurplusGrown = false;
   private readonly keeping = new Keeping(this.places);
-  /** Of the call of `allocate` that is under way. */
+  /** Of the last round. It stays: with the last of its class V8 would throw away the compiled code of all rounds. */
   private queue: LineQueue<RequestLine | TakerLine> | undefined;
+  private isInRound = false;
   private lastOrder = 0;
   /** Version of the roles. */
   private orderedFor = -1;
@@ -308,6 +309,7 @@ export class Allocator implements LedgerListener {
     if (withTakers)
       for (const taker of this.takers.values()) if (this.isActive(taker)) queue.add(taker);
     this.queue = queue;
+    this.isInRound = true;
     let line = queue.next();
     for (; line !== undefined && placements.length < placedMax; line = this.nextOf(queue)) {
       const mayOthersPass =
@@ -320,7 +322,7 @@ export class Allocator implements LedgerListener {
       }
       queue.add(line);
     }
-    this.queue = undefined;
+    this.isInRound = false;
     return line !== undefined;
   }
 
@@ -568,7 +570,7 @@ export class Allocator implements LedgerListener {
   private open(line: RequestLine): void {
     if (!this.isActive(line)) return;
     this.openLines.add(line);
-    this.queue?.add(line);
+    if (this.isInRound) this.queue!.add(line);
   }
 
   private newTurn() {

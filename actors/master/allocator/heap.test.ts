@@ -13,10 +13,8 @@ test('the least is the first, in whatever order they come and leave', () => {
       const heap = new Heap<number>((a, b) => a < b);
       const sorted: number[] = [];
       for (const step of all) {
-        if (step === undefined) {
-          heap.dropFirst();
-          sorted.shift();
-        } else {
+        if (step === undefined) expect(heap.take()).toBe(sorted.shift());
+        else {
           heap.push(step);
           sorted.push(step);
           sorted.sort((a, b) => a - b);

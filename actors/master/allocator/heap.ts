@@ -22,22 +22,23 @@ export class Heap<Item> {
   }
 
   push(item: Item): void {
-    const { row, others } = this;
+    const { row } = this;
     const last = row.at(-1);
     if (last === undefined || !this.isBefore(item, last)) row.push(item);
-    else {
-      others.push(item);
-      this.rise(others.length - 1);
-    }
+    else this.rise(item);
   }
 
-  dropFirst(): void {
-    if (this.isOtherFirst()) this.dropOther();
-    else if (this.start < this.row.length) this.start += 1;
-    // What was dropped must not outgrow what is left.
-    if (2 * this.start < this.row.length) return;
-    this.row = this.row.slice(this.start);
-    this.start = 0;
+  /** The first one leaves. */
+  take(): Item | undefined {
+    if (this.isOtherFirst()) return this.takeOther();
+    if (this.row.length <= 1) return this.row.pop();
+    const first = this.row[this.start++];
+    // What has left must not outgrow what is there.
+    if (2 * this.start >= this.row.length) {
+      this.row = this.row.slice(this.start);
+      this.start = 0;
+    }
+    return first;
   }
 
   /** In no order. */
@@ -52,36 +53,38 @@ export class Heap<Item> {
     return this.start === this.row.length || this.isBefore(other, this.row[this.start]!);
   }
 
-  private dropOther(): void {
+  private takeOther(): Item {
+    const first = this.others[0]!;
     const last = this.others.pop()!;
-    if (this.others.length === 0) return;
-    this.others[0] = last;
-    this.sink(0);
+    if (this.others.length > 0) this.sink(last);
+    return first;
   }
 
-  private rise(start: number): void {
+  /** From the end to its place. */
+  private rise(item: Item): void {
     const { others } = this;
-    let index = start;
+    let index = others.length;
     while (index > 0) {
       const parent = (index - 1) >> 1;
-      if (!this.isBefore(others[index]!, others[parent]!)) return;
-      [others[index], others[parent]] = [others[parent]!, others[index]!];
+      if (!this.isBefore(item, others[parent]!)) break;
+      others[index] = others[parent]!;
       index = parent;
     }
+    others[index] = item;
   }
 
-  private sink(start: number): void {
+  /** From the top, which is empty, to its place. */
+  private sink(item: Item): void {
     const { others } = this;
-    let index = start;
-    for (;;) {
-      const left = 2 * index + 1;
-      if (left >= others.length) return;
+    let index = 0;
+    for (let left = 1; left < others.length; left = 2 * index + 1) {
       const right = left + 1;
       const child =
         right < others.length && this.isBefore(others[right]!, others[left]!) ? right : left;
-      if (!this.isBefore(others[child]!, others[index]!)) return;
-      [others[index], others[child]] = [others[child]!, others[index]!];
+      if (!this.isBefore(others[child]!, item)) break;
+      others[index] = others[child]!;
       index = child;
     }
+    others[index] = item;
   }
 }

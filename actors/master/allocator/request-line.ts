@@ -55,7 +55,7 @@ export class Group {
   get first(): RequestTurn | undefined {
     const { heap } = this;
     // Who has left is dropped when he comes up.
-    while (heap.first?.isOver === true) heap.dropFirst();
+    while (heap.first?.isOver === true) heap.take();
     return heap.first;
   }
 
@@ -88,6 +88,7 @@ export class Group {
 export class RequestLine {
   readonly account: Account;
   readonly groups = new Map<string, Group>();
+  ticket = 0;
   /** The first of each group that was ready when it was put here, and may not be any more. */
   private ready: Heap<RequestTurn>;
   /** The first, as long as it may be served and nobody has come: the policies ask for it again and again. */
@@ -110,7 +111,7 @@ export class RequestLine {
     for (let turn = ready.first; turn !== undefined; turn = ready.first) {
       const { group } = turn;
       if (group.isReady && group.first === turn) return turn;
-      ready.dropFirst();
+      ready.take();
       if (group.queued === turn) group.queued = undefined;
     }
     return undefined;

@@ -4,12 +4,14 @@ import { canRunAs } from '../../../protocol/accounts.ts';
 import {
   countIn,
   dominantShare,
+  type FullQuantities,
   type Quantities,
   quantitiesOf,
   times,
 } from '../../../protocol/resources/quantities.ts';
 import {
   fits,
+  ownNames,
   type ResourceRequest,
   type Resources,
   subtractResources,
@@ -34,19 +36,17 @@ type Wants = Pick<
 /** What one part is booked with on agents of one size. */
 interface Part {
   readonly resources: ResourceRequest;
-  readonly quantities: Quantities;
+  readonly quantities: FullQuantities;
   /** Without ports it is always the same. */
   taken?: Resources;
 }
 
 export function keyOf(wants: Wants): string {
   const { resources, unnamed, constraints, placement, kind, gang, exclusive } = wants;
-  const { cpus, mem, disk, gpus, ports, ...others } = resources;
+  const { cpus, mem, disk, gpus, ports } = resources;
+  const others = ownNames(resources).map((name) => [name, resources[name]]);
   const isPlain =
-    Object.keys(others).length === 0 &&
-    constraints.length === 0 &&
-    gang === undefined &&
-    exclusive !== true;
+    others.length === 0 && constraints.length === 0 && gang === undefined && exclusive !== true;
   const rest = isPlain ? '' : JSON.stringify([others, constraints, kind, gang, exclusive]);
   const size = `${cpus}${unnamed?.cpus ? '?' : ''} ${mem}${unnamed?.mem ? '?' : ''}`;
   return `${size} ${disk} ${gpus} ${ports} ${placement ?? ''}${rest} ${wants.account ?? ''}`;

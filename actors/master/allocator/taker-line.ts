@@ -28,6 +28,7 @@ export class TakerLine {
   next: Turn;
   /** Something that is reserved for its role may be for it: looked at before all other agents. */
   mayUseReserved = true;
+  ticket = 0;
   private readonly roles: Roles;
   private readonly headroom: Headroom;
   private readonly isWorthOffering: IsWorthOffering;

@@ -5,11 +5,10 @@ import type { AgentId, FrameworkId } from '../../../protocol/ids.ts';
 import { limits } from '../../../protocol/limits.ts';
 import type { Reservation } from '../../../protocol/resources/entries.ts';
 import {
-  add,
+  change,
+  type FullQuantities,
   isNothing,
-  type Quantities,
   quantitiesOf,
-  subtract,
   tally,
 } from '../../../protocol/resources/quantities.ts';
 import {
@@ -52,7 +51,7 @@ export interface Holding {
   readonly user: string;
   readonly kind: string | undefined;
   readonly resources: Resources;
-  readonly quantities: Quantities;
+  readonly quantities: FullQuantities;
   /** Attempts that it stands for: 1, or as many as an offer answers requests; 0 while a framework may take anything. */
   readonly attempts: number;
   readonly priority: number;
@@ -91,11 +90,11 @@ export function isBalanced({ agent, holdings, held, free, attempts }: AgentBooks
   const sum = tally();
   let count = 0;
   for (const holding of holdings) {
-    add(sum, holding.quantities);
+    change(sum, holding.quantities, 1);
     count += holding.attempts;
   }
   // Of a port that two hold, the books have one.
-  subtract(sum, quantitiesOf(held));
+  change(sum, quantitiesOf(held), -1);
   return (
     isNothing(sum) &&
     count === attempts &&

@@ -6,9 +6,10 @@ import {
   add,
   amountsOf,
   dominantShare,
+  type FullTally,
   type Quantities,
   subtract,
-  type Tally,
+  tally,
   times,
 } from '../../../protocol/resources/quantities.ts';
 import type {
@@ -29,7 +30,7 @@ type Parts = Pick<Kernel, 'roles' | 'allocator' | 'frameworks' | 'operators' | '
 
 /** What a role holds and waits for, without those below it. */
 interface Demand {
-  readonly quantities: Tally;
+  readonly quantities: FullTally;
   tasks: number;
 }
 
@@ -90,7 +91,7 @@ function demandsOf({ roles, allocator, frameworks }: Parts): ReadonlyMap<string,
   const demands = new Map<string, Demand>();
   const want = (name: string, quantities: Quantities, tasks: number) => {
     if (dominantShare(quantities, roles.whole) === 0) return;
-    const demand = demands.get(name) ?? { quantities: {}, tasks: 0 };
+    const demand = demands.get(name) ?? { quantities: tally(), tasks: 0 };
     demands.set(name, demand);
     add(demand.quantities, quantities);
     demand.tasks += tasks;

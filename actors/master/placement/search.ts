@@ -3,6 +3,7 @@
  * more room. So a thousand wishes that fit nowhere cost nothing while nothing changes.
  */
 import type { AgentBooks } from '../ledger/ledger.ts';
+import { Rotation } from './rotation.ts';
 
 /** What `takes` says can turn from false to true only by a growth that is told, or is followed by `anew`. */
 export interface Wish {
@@ -20,7 +21,7 @@ export class Search {
   /** How many of the places have been looked at. */
   private seen = 0;
   /** Of those, the ones that took it when they were looked at. The next in turn is the first. */
-  private readonly found = new Set<AgentBooks>();
+  private readonly found = new Rotation<AgentBooks>();
 
   constructor(places: Places, wish: Wish) {
     this.places = places;
@@ -53,8 +54,7 @@ export class Search {
 
   /** It had its turn. */
   used(books: AgentBooks): void {
-    this.found.delete(books);
-    this.found.add(books);
+    this.found.moveToEnd(books);
   }
 
   /** Told by the places. True: it takes the wish. */
@@ -77,7 +77,7 @@ export class Search {
   private inTurn(): AgentBooks | undefined {
     const fresh = this.look();
     if (fresh !== undefined) return fresh;
-    for (const books of this.found) {
+    for (let books = this.found.first; books !== undefined; books = this.found.first) {
       if (this.wish.takes(books)) return books;
       this.found.delete(books);
     }

@@ -3,8 +3,11 @@
  * have less than their guarantee go before the others, and in both groups a greater priority comes first. In a role the
  * greater priority of the request counts, then its submission.
  */
-import { dominantShare, type Quantities } from '../../../protocol/resources/quantities.ts';
-import { scalarNames } from '../../../protocol/resources/resources.ts';
+import {
+  dominantShare,
+  greatestPart,
+  type Quantities,
+} from '../../../protocol/resources/quantities.ts';
 import type { Held, Role } from '../roles/role.ts';
 import type { Roles } from '../roles/roles.ts';
 import { byPriority, type Policy, type PolicyParts, rounded } from './contract.ts';
@@ -35,10 +38,10 @@ function comparedOf(roles: Roles, role: Role): Quantities {
 
 /** Of that resource of which the greatest part is there; more than all where something is held that was not promised. */
 export function partOf(some: Quantities, whole: Quantities): number {
-  let part = 0;
-  for (const name of scalarNames) {
-    const [held, all] = [some[name] ?? 0, whole[name] ?? 0];
-    if (held > 0) part = Math.max(part, all > 0 ? held / all : Number.POSITIVE_INFINITY);
-  }
-  return part;
+  return greatestPart(some, whole, partOfOne);
+}
+
+function partOfOne(held: number, promised: number): number {
+  if (held <= 0) return 0;
+  return promised > 0 ? held / promised : Number.POSITIVE_INFINITY;
 }

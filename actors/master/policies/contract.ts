@@ -55,7 +55,8 @@ export function byPriority(a: Turn, b: Turn): boolean {
 
 export function isLess(a: Rank, b: Rank): boolean {
   for (let index = 0; index < a.length; index++) {
-    const [one, other] = [a[index]!, b[index]!];
+    const one = a[index]!;
+    const other = b[index]!;
     if (one !== other) return one < other;
   }
   return false;

@@ -4,11 +4,9 @@
  */
 import type { FrameworkId } from '../../../protocol/ids.ts';
 import {
-  add,
+  change,
+  type FullQuantities,
   isNothing,
-  type Quantities,
-  subtract,
-  type Tally,
   tally,
 } from '../../../protocol/resources/quantities.ts';
 import type { Bound } from '../../../protocol/role-bounds.ts';
@@ -36,16 +34,15 @@ export const DEFAULT_SETTINGS: RoleSettings = { weight: 1, priority: 0 };
 
 /** A sum of what is held, with the number by which a policy compares it: asked for more often than it changes. */
 export class Held {
-  readonly quantities: Tally = tally();
+  readonly quantities = tally();
   /** How often something was given. */
   times = 0;
   private measure = 0;
   /** Of the roles for which it was worked out; -1: it is to be worked out anew. */
   private version = -1;
 
-  change(by: Quantities, sign: 1 | -1): void {
-    if (sign === 1) add(this.quantities, by);
-    else subtract(this.quantities, by);
+  change(by: FullQuantities, sign: 1 | -1): void {
+    change(this.quantities, by, sign);
     this.version = -1;
   }
 
@@ -121,18 +118,18 @@ export class Role {
     );
   }
 
-  countTasks(change: number, user: string): void {
-    this.tasks += change;
-    count(this.tasksOf, user, change);
+  countTasks(more: number, user: string): void {
+    this.tasks += more;
+    count(this.tasksOf, user, more);
   }
 
-  countWaiting(user: string, change: 1 | -1): void {
-    count(this.waitingOf, user, change);
+  countWaiting(user: string, more: 1 | -1): void {
+    count(this.waitingOf, user, more);
   }
 }
 
-function count(counts: Map<string, number>, user: string, change: number): void {
-  const sum = (counts.get(user) ?? 0) + change;
+function count(counts: Map<string, number>, user: string, more: number): void {
+  const sum = (counts.get(user) ?? 0) + more;
   if (sum === 0) counts.delete(user);
   else counts.set(user, sum);
 }

@@ -125,8 +125,11 @@ export class Roles {
 
   /** Of its guarantee, as a part of the whole. */
   sizeOf(role: Role): number {
-    const size = this.sizes.get(role) ?? dominantShare(this.guaranteeOf(role), this.whole);
-    this.sizes.set(role, size);
+    let size = this.sizes.get(role);
+    if (size === undefined) {
+      size = dominantShare(this.guaranteeOf(role), this.whole);
+      this.sizes.set(role, size);
+    }
     return size;
   }
 
