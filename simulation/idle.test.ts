@@ -110,7 +110,7 @@ test.each([1, 2, 3])('an idle cluster says little and seldom wakes, seed %i', (s
   const messages = vi.spyOn(cluster.world.server, 'arrived');
   timers = 0;
   cluster.run(60_000);
-  expect(messages.mock.calls.length / 60).toBeLessThan(19);
+  expect(messages.mock.calls.length / 60).toBeLessThan(16);
   expect(timers / 60).toBeLessThan(10);
 });
 

@@ -395,10 +395,11 @@ export class CoordActor implements Actor {
     }
   }
 
-  private receiveQuorumMessage({ tempo, paxos }: Parts, message: QuorumMessage): void {
+  private receiveQuorumMessage({ tempo, paxos, membership }: Parts, message: QuorumMessage): void {
     if (message.from === this.member) return;
     if (message.type === 'heartbeat') tempo.heartbeatHeard();
     else if (message.type !== 'heartbeatAcknowledged') tempo.stir();
+    else if (tempo.isLull) membership.answeredRound(message.from, tempo.restMs);
     paxos.receive(message);
   }
 
@@ -445,6 +446,7 @@ export class CoordActor implements Actor {
         return;
       case 'lull':
         parts.tempo.lullHeard(message);
+        if (parts.tempo.isLull) parts.membership.lullGoesOn(parts.tempo.restMs);
         return;
       case 'ballast':
         return;

@@ -52,7 +52,7 @@ export class Housekeeping {
     const { leader, role } = status;
     parts.log.flushLazily();
     parts.confirmations.resend(nowMs);
-    parts.membership.housekeep(nowMs);
+    parts.membership.housekeep(nowMs, parts.tempo.isLull);
     const mayWrite = leader !== undefined && role !== 'catchingUp' && !parts.outbox.isFull();
     if (mayWrite) parts.memberSession.ensure();
     if (leader !== undefined) {

@@ -26,6 +26,16 @@ export class Announcements {
     this.heard.set(from, { disk, address, storedUpTo, heardMs: nowMs, silentAfterMs });
   }
 
+  /** What it said last still holds. Who is taken for silent has to announce itself. */
+  renew(member: MemberId, nowMs: number, restMs: number): void {
+    const heard = this.of(member, nowMs);
+    if (heard !== undefined) this.hear({ ...heard, from: member }, nowMs, restMs);
+  }
+
+  renewAll(nowMs: number, restMs: number): void {
+    for (const member of this.heard.keys()) this.renew(member, nowMs, restMs);
+  }
+
   /** Undefined for whom nothing was heard of lately. */
   of(member: MemberId, nowMs: number): Heard | undefined {
     const heard = this.heard.get(member);

@@ -93,10 +93,11 @@ export class Membership {
 
   // ── What members say ────────────────────────────────────────────────────────────────────────────────────────
 
-  /** Now and then. */
-  housekeep(nowMs: number): void {
+  /** Now and then. In a lull nothing changes, and its rounds show who is there of those who vote. */
+  housekeep(nowMs: number, isLull: boolean): void {
     this.weighDownSilent(nowMs);
     this.announce(nowMs);
+    if (isLull && this.options.paxos.status().role !== 'observing') this.unsent = undefined;
     this.settle(nowMs);
     this.sendAsked();
     this.improveAddresses(nowMs);
@@ -126,6 +127,16 @@ export class Membership {
     const nowMs = this.options.clock.monotonicMs();
     this.announcements.hear(message, nowMs, restMs);
     this.settle(nowMs);
+  }
+
+  /** At the leader: a member has answered a round of a lull. */
+  answeredRound(member: MemberId, restMs: number): void {
+    this.announcements.renew(member, this.options.clock.monotonicMs(), restMs);
+  }
+
+  /** At the others: the leader goes on with a lull only while it misses nobody. */
+  lullGoesOn(restMs: number): void {
+    this.announcements.renewAll(this.options.clock.monotonicMs(), restMs);
   }
 
   /** By what the member has said lately: who lacks much is connected, but not synced. */
