@@ -87,6 +87,8 @@ const inverseAnswer = z.object({
   inverse_offer_ids: z.array(id).max(1000),
   filters: filters.optional(),
 });
+/** A bundled framework says for whom it asks; others ask for their owner. */
+const visitor = z.string().optional();
 const taskReference = z.object({ task_id: id, agent_id: id.optional() });
 const operationReference = z.object({ operation_id: id, agent_id: id.optional() });
 const executorReference = z.object({ executor_id: id, agent_id: id });
@@ -222,11 +224,11 @@ export const frameworkCall = z.discriminatedUnion('type', [
         .optional(),
     }),
   }),
-  z.object({ type: z.literal('ATTACH'), ...subscribed, attach: taskReference }),
+  z.object({ type: z.literal('ATTACH'), ...subscribed, attach: taskReference.extend({ visitor }) }),
   z.object({
     type: z.literal('EXEC'),
     ...subscribed,
-    exec: z.object({ task_id: id, ...execFields }).superRefine(checkExec),
+    exec: z.object({ task_id: id, visitor, ...execFields }).superRefine(checkExec),
   }),
   z.object({
     type: z.literal('SIGNAL'),

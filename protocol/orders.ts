@@ -168,11 +168,12 @@ const orders = {
     leaseMs: milliseconds,
     listeners: optional(list(words)),
   },
-  /** A client wants to speak with the agent itself: protocol/attachment.ts. */
-  attach: { requestId, attemptId },
+  /** A client wants to speak with the agent itself: protocol/attachment.ts. `visitor`: who, unless it is `local`. */
+  attach: { requestId, attemptId, visitor: optional(words) },
   /** A further command inside it, once. With `whole` it is answered at its end, else streamed to a client. */
   exec: {
     ...{ requestId, attemptId, argv: list(requestText), env: table(requestText) },
+    visitor: optional(words),
     terminal: optional(terminalSize),
     whole: optional(record({ stdin: requestText, timeoutMs: milliseconds })),
   },

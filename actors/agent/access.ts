@@ -10,6 +10,7 @@ import { Execs } from './exec/execs.ts';
 import { Output } from './output.ts';
 import type { Sandboxes } from './sandboxes.ts';
 import type { StatusUpdates } from './status-updates.ts';
+import { Visits } from './visits.ts';
 
 export interface Access {
   readonly output: Output;
@@ -17,6 +18,7 @@ export interface Access {
   readonly execs: Execs;
   readonly chronicle: Chronicle;
   readonly consoles: Consoles;
+  readonly visits: Visits;
 }
 
 interface AccessParts extends AgentPorts {
@@ -40,11 +42,12 @@ export function openAccess(parts: AccessParts): Access {
     knows: (attemptId) => attempts.has(attemptId),
     isLive: (attemptId) => attempts.isLive(attemptId),
   });
-  const attachments = new Attachments({ ...parts, output });
-  const execs = new Execs(parts);
+  const visits = new Visits(parts);
+  const attachments = new Attachments({ ...parts, output, visits });
+  const execs = new Execs({ ...parts, visits });
   const chronicle = new Chronicle(attempts, updates);
   const consoles = new Consoles({ ...parts, output, execs, chronicle });
-  return { output, attachments, execs, chronicle, consoles };
+  return { output, attachments, execs, chronicle, consoles, visits };
 }
 
 /** Of which there may be output. */

@@ -326,6 +326,7 @@ export class AgentActor implements Actor {
     this.access.output.stop();
     this.access.attachments.stop();
     this.access.execs.stop();
+    this.access.visits.stop();
     this.updates.stop();
     this.httpDoor?.close();
     this.presence.close(() => this.departure?.gone());

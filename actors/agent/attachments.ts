@@ -2,8 +2,8 @@
  * Clients that are attached to attempts (protocol/attachment.ts): what they write goes to the attempt's standard input or
  * to ports of this machine, and their Ctrl-C becomes a signal. What the attempt writes goes its usual way (output.ts).
  *
- * The master has said who may; each client then has a subject of its own, and is forgotten when it falls silent. The
- * input belongs to the attempt and stays as it is when its client goes: only a client's own word ends it.
+ * The master has said who may; each client then has a subject of its own, and is forgotten when it falls silent or
+ * loses the right. The input belongs to the attempt and stays as it is when its client goes: only a client's own word ends it.
  */
 import {
   ATTACHED_SILENCE_MS,
@@ -27,6 +27,7 @@ import type { Processes } from '../processes.ts';
 import type { Attempts } from './attempts.ts';
 import type { Output } from './output.ts';
 import { inputOf } from './task-process.ts';
+import { type Visits, visitorOf } from './visits.ts';
 
 /** Each costs a look a second. */
 const CLIENTS_MAX = 1000;
@@ -44,11 +45,13 @@ export interface AttachmentsParts {
   readonly processes: Processes;
   readonly attempts: Pick<Attempts, 'running' | 'execution'>;
   readonly output: Pick<Output, 'hurry' | 'calm'>;
+  readonly visits: Visits;
 }
 
 interface Client {
   readonly attemptId: AttemptId;
   readonly subscription: Subscription;
+  readonly endVisit: () => void;
   readonly connections: Map<number, ByteChannel>;
   /** Numbers of connections that are over: a late `connect` opens none of them again. */
   readonly past: Set<number>;
@@ -85,9 +88,13 @@ export class Attachments {
   }
 
   /** For one client, which has to say a word soon. Not found: the attempt does not run yet, or any more. */
-  attach(attemptId: AttemptId): { readonly found: boolean; readonly token: string } {
-    const { clock, random, transport, subjects, agentId, attempts } = this.parts;
-    if (attempts.running(attemptId) === undefined || this.clients.size >= CLIENTS_MAX)
+  attach(
+    attemptId: AttemptId,
+    visitor?: string,
+  ): { readonly found: boolean; readonly token: string } {
+    const { clock, random, transport, subjects, agentId, attempts, visits } = this.parts;
+    const attempt = attempts.running(attemptId);
+    if (attempt === undefined || this.clients.size >= CLIENTS_MAX)
       return { found: false, token: '' };
     const token = Buffer.from(random.bytes(TOKEN_BYTES)).toString('hex');
     const client: Client = {
@@ -95,6 +102,10 @@ export class Attachments {
       subscription: transport.subscribe(subjects.taskAt(agentId, token), ({ payload }) =>
         this.receive(payload, client),
       ),
+      endVisit: visits.begin(visitorOf(visitor, attempt.task?.owner), (why) => {
+        this.say(client, { type: 'expelled', why });
+        this.forget(client);
+      }),
       connections: new Map(),
       past: new Set(),
       inbox: undefined,
@@ -234,6 +245,7 @@ export class Attachments {
   private forget(client: Client): void {
     if (!this.clients.delete(client)) return;
     client.subscription.unsubscribe();
+    client.endVisit();
     for (const channel of client.connections.values()) channel.destroy();
     const input = this.inputs.get(client.attemptId);
     if (input?.writer === client) input.writer = undefined;

@@ -91,8 +91,8 @@ function handlersOf(parts: OrdersParts): Handlers<MasterOrders> {
       const following = output.follow(attemptId, taskId, leaseMs, listeners);
       say(masterId, { type: 'following', requestId, ...following });
     },
-    attach: ({ masterId, requestId, attemptId }) =>
-      say(masterId, { type: 'attached', requestId, ...attachments.attach(attemptId) }),
+    attach: ({ masterId, requestId, attemptId, visitor }) =>
+      say(masterId, { type: 'attached', requestId, ...attachments.attach(attemptId, visitor) }),
     exec: (order) =>
       parts.execs.run(order, (answer) =>
         say(order.masterId, { type: 'executed', requestId: order.requestId, ...answer }),

@@ -69,4 +69,8 @@ export class RecordStream<Name extends MessageName> {
   end(): void {
     this.#stream.end();
   }
+
+  cutOff(): void {
+    this.#stream.cutOff();
+  }
 }

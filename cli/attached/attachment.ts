@@ -30,8 +30,8 @@ export interface AttachmentOptions {
   heard?(input: InputState): void;
   /** Of a command inside the task. */
   exited?(end: ExecEnd): void;
-  /** The agent is silent: nothing more comes of this attachment. */
-  lost?(): void;
+  /** Nothing more comes of this attachment: the agent is silent, or says `why` this client may not stay. */
+  lost?(why?: string): void;
 }
 
 /** Rejects with MesozooError: NO_OUTPUT while the task does not run, TASK_ENDED. */
@@ -149,8 +149,7 @@ export class Attachment {
     const { clock } = this.connection.ports;
     this.timer = clock.after(ATTACHED_WORD_MS, () => {
       if (clock.monotonicMs() - this.heardAtMs > ATTACHED_SILENCE_MS) {
-        this.close();
-        this.options.lost?.();
+        this.lose();
         return;
       }
       this.tell();
@@ -165,7 +164,13 @@ export class Attachment {
     this.heardAtMs = this.connection.ports.clock.monotonicMs();
     if (message.type === 'there') this.options.heard?.(message.input);
     else if (message.type === 'exited') this.options.exited?.(message);
+    else if (message.type === 'expelled') this.lose(message.why);
     else this.pass(message);
+  }
+
+  private lose(why?: string): void {
+    this.close();
+    this.options.lost?.(why);
   }
 
   private pass(message: ChannelMessage): void {

@@ -46,6 +46,7 @@ class Session {
   private readonly options: SessionOptions;
   private readonly left: Promise<'left'>;
   private leave: () => void = () => undefined;
+  private refuse: (error: MesozooError) => void = () => undefined;
   private readonly input: TaskInput | undefined;
   /** For Ctrl-C, where there is no input. */
   private readonly attachments: Attachment[] = [];
@@ -59,7 +60,8 @@ class Session {
     this.context = context;
     this.taskId = taskId;
     this.options = options;
-    this.left = new Promise((resolve) => {
+    this.left = new Promise((resolve, reject) => {
+      this.refuse = reject;
       this.leave = () => {
         context.note(`mesozoo: ${taskId} goes on; mesozoo attach ${taskId}`);
         resolve('left');
@@ -147,6 +149,7 @@ class Session {
         context.note(`mesozoo: ${taskId} is killed: ${why}`);
         this.kill();
       },
+      refused: this.refuse,
     });
     if (isTerminal) {
       const resizes = terminal.onResize(() => input.resize(terminal.size()));

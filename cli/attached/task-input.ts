@@ -31,6 +31,8 @@ export interface TaskInputOptions {
   readonly redraws?: boolean;
   /** The task cannot get what it should: why. */
   broken(why: string): void;
+  /** This client may not write to it. */
+  refused(error: MesozooError): void;
 }
 
 export class TaskInput {
@@ -102,6 +104,10 @@ export class TaskInput {
       } catch (error) {
         if (!(error instanceof MesozooError)) throw error;
         if (error.code === 'TASK_ENDED' || error.code === 'NO_TASK') break;
+        if (error.code === 'NOT_ALLOWED') {
+          this.close();
+          this.options.refused(error);
+        }
       }
       await this.pause(waitMs);
     }

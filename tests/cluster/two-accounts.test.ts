@@ -11,8 +11,8 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { Connection } from '../../cli/connection.ts';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { type Connection, connectCluster } from '../../cli/connection.ts';
 import type { TaskReplies } from '../../protocol/task-api.ts';
 import { commandsOn } from './command-run.ts';
 import { startCluster, type TestCluster } from './harness.ts';
@@ -23,12 +23,17 @@ let cluster: TestCluster;
 let folder: string;
 const users: Record<string, Connection> = {};
 
-/** Exit code and output. */
-const commands = Object.fromEntries(
+const starters = Object.fromEntries(
   ['daemon', 'nobody', 'ghost'].map((name) => {
     const { mesozoo } = commandsOn(() =>
       cluster.natsUrl.replace('//', `//${name}:${users[name]!.login!.password}@`),
     );
+    return [name, mesozoo];
+  }),
+);
+/** Exit code and output. */
+const commands = Object.fromEntries(
+  Object.entries(starters).map(([name, mesozoo]) => {
     const run = async (...args: string[]) => {
       const started = mesozoo('ignore', ...args);
       return { code: await started.exit, output: started.output };
@@ -134,4 +139,32 @@ it.runIf(isRoot)('each has a volume of the same name for himself', async () => {
     );
     expect(output.match(/^(daemon|nobody)$/gm)).toEqual([name]);
   }
+});
+
+it.runIf(isRoot)("who is no operator any more is put out of another's task", async () => {
+  const { ask, subjects } = users.daemon!;
+  const request = { name: 'reader', command: 'cat', stdin: 'stream' };
+  const { taskId } = await ask<TaskReplies['submit']>(subjects.task('submit'), request);
+  await expect.poll(async () => (await daemon('ps')).output).toMatch(/reader .*RUNNING/);
+  const local = await connectCluster({ url: cluster.natsUrl, cluster: 'mz' });
+  onTestFinished(() => local.close());
+  const change = (verb: 'grant' | 'revoke', right: string) =>
+    local.ask(local.subjects.user(verb), { to: 'nobody', right });
+  // As a manager he may go on reading what it writes.
+  for (const right of ['manage', 'operate']) await change('grant', right);
+  const shell = (name: string) => starters[name]!('pipe', 'exec', '-i', taskId, '--', 'cat');
+  const [own, foreign] = [shell('daemon'), shell('nobody')];
+  const attached = starters.nobody!('pipe', 'attach', taskId);
+  for (const run of [own, foreign, attached]) {
+    run.type('before\n');
+    await run.says('before');
+  }
+  await change('revoke', 'operate');
+  await foreign.says('nobody is no operator any more');
+  await attached.says('only its owner and operators reach inside');
+  expect([await foreign.exit, await attached.exit]).not.toContain(0);
+  own.type('after\n');
+  await own.says('after');
+  expect((await daemon('ps')).output).toMatch(/reader .*RUNNING/);
+  await change('revoke', 'manage');
 });

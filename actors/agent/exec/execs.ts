@@ -8,6 +8,7 @@ import type { AgentMessages, MasterOrders } from '../../../protocol/orders.ts';
 import type { Random } from '../../actor.ts';
 import type { InsideCommand, InsideHandlers, InsideSpec } from '../../inside.ts';
 import type { Attempt } from '../attempt.ts';
+import { type Visits, visitorOf } from '../visits.ts';
 import { StreamedExec, type StreamedExecParts } from './streamed-exec.ts';
 
 const TOKEN_BYTES = 16;
@@ -19,7 +20,7 @@ type Order = MasterOrders['exec'];
 type Answer = (answer: Omit<AgentMessages['executed'], 'type' | 'agentId' | 'requestId'>) => void;
 
 export class Execs {
-  private readonly parts: StreamedExecParts & { readonly random: Random };
+  private readonly parts: StreamedExecParts & { readonly random: Random; readonly visits: Visits };
   private readonly open = new Set<{ destroy(): void }>();
   private readonly seen: string[] = [];
 
@@ -37,7 +38,7 @@ export class Execs {
     const attempt = attempts.running(attemptId);
     if (attempt === undefined) answer({});
     else if (this.open.size >= limits.execsPerAgent) answer({ failure: TOO_MANY });
-    else if (whole === undefined) this.stream(order, answer);
+    else if (whole === undefined) this.stream(attempt, order, answer);
     else this.runWhole(attempt, order, whole, answer);
   }
 
@@ -62,13 +63,19 @@ export class Execs {
     for (const exec of this.open) exec.destroy();
   }
 
-  private stream({ attemptId, argv, env, terminal }: Order, answer: Answer): void {
+  private stream(attempt: Attempt, order: Order, answer: Answer): void {
+    const { attemptId, argv, env, terminal } = order;
     this.parts.log.info('command inside an attempt', { attemptId, program: argv[0] });
     const token = Buffer.from(this.parts.random.bytes(TOKEN_BYTES)).toString('hex');
     const exec: StreamedExec = new StreamedExec(this.parts, {
       ...{ attemptId, token, spec: { argv, env, terminal } },
-      over: () => this.open.delete(exec),
+      over: () => {
+        this.open.delete(exec);
+        endVisit();
+      },
     });
+    const visitor = visitorOf(order.visitor, attempt.task?.owner);
+    const endVisit = this.parts.visits.begin(visitor, (why) => exec.expel(why));
     this.open.add(exec);
     answer({ token });
   }

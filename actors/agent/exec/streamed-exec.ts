@@ -67,6 +67,11 @@ export class StreamedExec {
     this.close();
   }
 
+  expel(why: string): void {
+    this.say({ type: 'expelled', why });
+    this.close();
+  }
+
   private close(): void {
     this.inbox = undefined;
     this.timer.cancel();

@@ -275,14 +275,18 @@ export class Scheduler {
   }
 
   /** Where a running task's agent hears what is sent to the task. NO_OUTPUT where it does not run yet, or any more. */
-  attach(of: { taskId: Id; agentId?: Id }, answer: Answer<'ATTACH'>): void {
-    const { taskId, agentId } = of;
-    const attach = { task_id: taskId, ...(agentId && { agent_id: agentId }) };
+  attach(of: { taskId: Id; agentId?: Id; visitor?: string }, answer: Answer<'ATTACH'>): void {
+    const { taskId, agentId, visitor } = of;
+    const attach = {
+      task_id: taskId,
+      ...(agentId && { agent_id: agentId }),
+      ...(visitor && { visitor }),
+    };
     this.call({ type: 'ATTACH', attach }, answer);
   }
 
   /** A further command inside a running task; answered at its end, or with `stream` at once. NOT_RUNNING, LAUNCH_FAILED. */
-  exec(taskId: Id, what: ExecInput, answer: Answer<'EXEC'>): void {
+  exec(taskId: Id, what: ExecInput & { visitor?: string }, answer: Answer<'EXEC'>): void {
     this.call({ type: 'EXEC', exec: { task_id: taskId, ...what } }, answer);
   }
 

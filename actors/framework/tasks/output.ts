@@ -19,6 +19,12 @@ interface Lease {
   readonly untilMs: number;
 }
 
+/** Who goes into which part of a task. */
+interface Visit {
+  readonly rank: number;
+  readonly visitor: string;
+}
+
 export class Output {
   private readonly clock: Clock;
   private readonly scheduler: Scheduler;
@@ -94,7 +100,7 @@ export class Output {
   /** For a client that writes to the task. Refuses with NO_OUTPUT while it does not run. */
   attach(
     task: Task,
-    rank: number,
+    { rank, visitor }: Visit,
     respond: (reply: TaskReplies['attach']) => void,
     refuse: Refuse,
   ): void {
@@ -104,7 +110,7 @@ export class Output {
     if (task.attempt === undefined || !task.chart.isActive)
       throw new MesozooError('NO_OUTPUT', `task ${task.id} does not run yet`);
     const of = whose(task.attempt, rank);
-    this.scheduler.attach(of, (result) => {
+    this.scheduler.attach({ ...of, visitor }, (result) => {
       if (!result.ok) refuse(result.error);
       else respond({ taskId: task.id, attemptId: of.taskId.value, ...result.reply });
     });
@@ -113,7 +119,7 @@ export class Output {
   /** Throws TASK_ENDED, NOT_RUNNING, and BAD_REQUEST for a whole array. */
   exec(
     task: Task,
-    { rank, ...what }: ExecFields & { readonly rank: number },
+    { rank, ...what }: ExecFields & Visit,
     respond: (reply: TaskReplies['exec']) => void,
     refuse: Refuse,
   ): void {

@@ -226,14 +226,14 @@ export function routesOf(framework: TasksFramework, subjects: Subjects): readonl
     route(
       'attach',
       'Where the agent of a running task hears a client.',
-      (request, respond, refuse, asker) =>
-        output.attach(inside(asker, request.taskId), request.rank, respond, refuse),
+      ({ taskId, rank }, respond, refuse, asker) =>
+        output.attach(inside(asker, taskId), { rank, visitor: asker.name }, respond, refuse),
     ),
     route(
       'exec',
       'A command inside a running task.',
       ({ taskId, ...what }, respond, refuse, asker) =>
-        output.exec(inside(asker, taskId), what, respond, refuse),
+        output.exec(inside(asker, taskId), { ...what, visitor: asker.name }, respond, refuse),
     ),
     route('files', 'A grant for the files of a task.', ({ taskId, rank }, respond, _, asker) =>
       respond(accessTo(granting, inside(asker, taskId), rank)),

@@ -6,6 +6,7 @@ import type { AgentId, AttemptId, TaskId } from '../../../protocol/ids.ts';
 import { latestAttemptOf } from '../../../protocol/latest-attempt.ts';
 import { limits } from '../../../protocol/limits.ts';
 import type { AgentMessages } from '../../../protocol/orders.ts';
+import { LOCAL_USER } from '../../../protocol/owners.ts';
 import { type Subjects, subjectsOf } from '../../../protocol/subjects.ts';
 import type { Clock } from '../../actor.ts';
 import type { Respond } from '../../bundled.ts';
@@ -130,7 +131,12 @@ export class OutputRelay {
       };
       respond(reply);
     });
-    this.parts.orders.send(agentId, { type: 'attach', requestId, attemptId });
+    this.parts.orders.send(agentId, {
+      type: 'attach',
+      requestId,
+      attemptId,
+      ...visitorOf(framework, asked),
+    });
   }
 
   /** Refuses with NOT_RUNNING, or UNAVAILABLE where the agent is silent. */
@@ -172,6 +178,7 @@ export class OutputRelay {
     const argv = asked.argv ?? ['/bin/sh', '-c', asked.command!];
     this.parts.orders.send(agentId, {
       ...{ type: 'exec', requestId, attemptId, argv, env },
+      ...visitorOf(framework, asked),
       ...(terminal && { terminal }),
       ...(whole && { whole }),
     });
@@ -259,4 +266,10 @@ function outputReply(message: OutputRead, form: Respond['form']): CallReplies['R
   const { data, offset, size } = message;
   if (form === 'msgpack') return { data, offset, size };
   return { ...dataForJson(data), offset, size };
+}
+
+/** The agent ends the visit when he loses the right to it (agent/visits.ts). */
+function visitorOf(framework: Framework, asked: Attach | Exec): { readonly visitor?: string } {
+  const visitor = (framework.isBundled && asked.visitor) || framework.owner;
+  return visitor === LOCAL_USER ? {} : { visitor };
 }

@@ -188,6 +188,33 @@ describe('with users', () => {
     expect(ask('olga', reaches.READ_FILE![0]()).status).toBe(404);
   });
 
+  test.each([
+    ['olga', 'user.revoke', { to: 'olga', right: 'operate' }],
+    ['ada', 'user.remove', { name: 'ada' }],
+    ['ada', 'user.password', { name: 'ada', renew: true }],
+  ])('the open streams of %s end after %s, and no others', (who, change, request) => {
+    const open = (name: string) => [
+      ask(name, call('ATTACH_CONTAINER_OUTPUT', container())),
+      ask(name, call('LAUNCH_NESTED_CONTAINER_SESSION', launch(name))),
+    ];
+    const streams = ['ada', 'olga', 'local'].map((name) => [name, open(name)] as const);
+    const input = ask(who, attachInput(idOf(attemptId), typed('x')));
+    way.run(3000);
+    expect(input.status).toBeUndefined();
+    way.cluster.ask(change, request);
+    way.run(1200);
+    expect(input.status).toBe(403);
+    for (const [name, open] of streams)
+      for (const { isClosed } of open) expect(isClosed, name).toBe(name === who);
+  });
+
+  test('open streams stay while no leader answers', () => {
+    const stream = ask('olga', call('ATTACH_CONTAINER_OUTPUT', container()));
+    way.cluster.world.meddle = ({ subject }) => (subject.includes('.ask.') ? 'lose' : 'deliver');
+    way.run(10_000);
+    expect(stream.isClosed).toBe(false);
+  });
+
   test('what is done to a container stands in the audit', () => {
     ask('olga', call('KILL_CONTAINER', nested('old')));
     const from = `HTTP 127.0.0.1 at ${way.agent.agentId}`;

@@ -26,14 +26,23 @@ export interface AgentParts extends Access {
   masterHostname(): string | undefined;
 }
 
+export interface HttpAsker extends Asker {
+  /** Undefined for one of the credentials file. */
+  readonly passwordSha256: string | undefined;
+}
+
 export interface WholeAgent extends AgentParts {
   readonly slots: StreamSlots;
   readonly started: { readonly wallMs: number; readonly monotonicMs: number };
 }
 
 /** What one request may see and reach of it (sight.ts). */
-export interface AgentContext extends Omit<WholeAgent, 'chronicle' | 'consoles'> {
+export interface AgentContext extends Omit<WholeAgent, 'chronicle' | 'consoles' | 'slots'> {
   readonly asker: Asker;
+  readonly slots: Pick<StreamSlots, 'isFull'> & {
+    /** As `StreamSlots.take`. `expel` is to end the stream: the asker has lost the right to it. */
+    take(expel: (why: string) => void): () => void;
+  };
   readonly chronicle: Pick<Chronicle, 'all' | 'live'>;
   readonly consoles: Pick<Consoles, 'find' | 'runningNested' | 'launch' | 'remove'>;
   /** For sums over all attempts. */

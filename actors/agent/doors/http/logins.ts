@@ -8,12 +8,12 @@ import { LOCAL_USER } from '../../../../protocol/owners.ts';
 import { subjectsOf } from '../../../../protocol/subjects.ts';
 import type { AgentLoginReply, Grant } from '../../../../protocol/user-api.ts';
 import type { Ports } from '../../../actor.ts';
-import { type Asker, allows } from '../../../asker.ts';
+import { allows } from '../../../asker.ts';
 import { Requests } from '../../../client/requests.ts';
 import type { RoutedRequest } from '../../../http/routes.ts';
 import type { HttpLogins } from '../../../http/server.ts';
 import { passwordSha256 } from '../../../user-password.ts';
-import type { AgentParts } from './contract.ts';
+import type { AgentParts, HttpAsker } from './contract.ts';
 
 const ANSWER_MS = 2_000;
 const REMEMBERED_MS = 60_000;
@@ -27,6 +27,7 @@ export class AgentLogins implements HttpLogins {
   private readonly known = new Map<string, AgentLoginReply & { readonly untilMs: number }>();
   /** Of the one whose request is being handled. */
   private grants: readonly Grant[] = [];
+  private proof: string | undefined;
 
   constructor({ ports, options, registration }: AgentParts) {
     this.registration = registration;
@@ -50,16 +51,19 @@ export class AgentLogins implements HttpLogins {
       const unsure = password === undefined && outcome.kind !== 'reply' ? { owner: name } : {};
       const login: AgentLoginReply = found !== undefined && found.untilMs > nowMs ? found : unsure;
       this.grants = login.grants ?? [];
+      this.proof = proof;
       done(login.owner);
       this.grants = [];
+      this.proof = undefined;
     });
   }
 
   /** Only inside the call in which a route gets the request. */
-  askerOf({ owner, connection }: RoutedRequest): Asker {
+  askerOf({ owner, connection }: RoutedRequest): HttpAsker {
     const { grants } = this;
     return {
       name: owner,
+      passwordSha256: this.proof,
       from: `HTTP ${connection?.peerAddress ?? 'unknown'}`,
       may: (right, role) => owner === LOCAL_USER || allows(grants, right, role),
     };

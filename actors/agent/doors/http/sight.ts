@@ -5,12 +5,11 @@
  */
 import type { ContainerId } from '../../../../protocol/container-info.ts';
 import { LOCAL_USER } from '../../../../protocol/owners.ts';
-import type { Asker } from '../../../asker.ts';
 import type { AttemptRecord } from '../../chronicle.ts';
-import type { AgentContext, WholeAgent } from './contract.ts';
+import type { AgentContext, HttpAsker, WholeAgent } from './contract.ts';
 
-export function seenBy(whole: WholeAgent, asker: Asker): AgentContext {
-  const { chronicle, consoles, registration } = whole;
+export function seenBy(whole: WholeAgent, asker: HttpAsker): AgentContext {
+  const { chronicle, consoles, registration, slots, visits } = whole;
   const sees = ({ owner = LOCAL_USER }: AttemptRecord) =>
     owner === asker.name || asker.may('operate');
   const reaches = (id: ContainerId) => {
@@ -20,6 +19,21 @@ export function seenBy(whole: WholeAgent, asker: Asker): AgentContext {
   };
   return {
     ...{ ...whole, whole, asker },
+    slots: {
+      isFull: (reply) => slots.isFull(reply),
+      take: (expel) => {
+        const { name, passwordSha256 } = asker;
+        const release = slots.take();
+        const endVisit = visits.begin(
+          { name, passwordSha256, asOperator: asker.may('operate') },
+          expel,
+        );
+        return () => {
+          release();
+          endVisit();
+        };
+      },
+    },
     chronicle: {
       all: () => chronicle.all().filter(sees),
       live: () => chronicle.live().filter(sees),

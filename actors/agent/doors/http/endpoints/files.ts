@@ -60,7 +60,7 @@ function download(context: AgentContext, request: HttpRequest, reply: HttpReply)
     const head = downloadHead(found.where.path);
     if (first.offset + first.data.length >= first.size) return reply({ ...head, body: first.data });
     if (context.slots.isFull(reply)) return;
-    const release = context.slots.take();
+    const release = context.slots.take(() => stream.cutOff());
     let { offset } = first;
     let isReading = false;
     let isGone = false;

@@ -27,7 +27,7 @@ export class AttachedInput implements HttpUploadHandlers {
 
   constructor(exchange: Exchange) {
     this.exchange = exchange;
-    this.release = exchange.context.slots.take();
+    this.release = exchange.context.slots.take((why) => this.answer(textAnswer(403, why)));
     this.timer = this.answerAfter(
       FIRST_RECORD_MS,
       textAnswer(408, 'Expecting a first record that names the container'),

@@ -15,7 +15,7 @@ export function streamOutput(
   gone?: () => void,
 ): void {
   const { clock } = context.ports;
-  const release = context.slots.take();
+  const release = context.slots.take(() => records.cutOff());
   const records = openRecords(reply, {
     name: 'agent.ProcessIO',
     mediaType: answerType,

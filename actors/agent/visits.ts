@@ -1,0 +1,96 @@
+/**
+ * People who are inside attempts for a while: attached, in a shell, or with a stream open. They were let in by the rights
+ * that they had then, so the leader is asked each second whether they still have them. While none answers they stay.
+ */
+import { pack } from '../../protocol/codec.ts';
+import { LOCAL_USER } from '../../protocol/owners.ts';
+import { subjectsOf } from '../../protocol/subjects.ts';
+import type { AgentLoginReply } from '../../protocol/user-api.ts';
+import type { Ports, Timer } from '../actor.ts';
+import { allows } from '../asker.ts';
+import { Requests } from '../client/requests.ts';
+
+export interface Visitor {
+  readonly name: string;
+  /** Of the password that he has shown to this agent. */
+  readonly passwordSha256?: string | undefined;
+  /** Otherwise he reaches only what is his own. */
+  readonly asOperator: boolean;
+}
+
+interface Visit {
+  readonly visitor: Visitor;
+  readonly expel: (why: string) => void;
+}
+
+type VisitsParts = Pick<Ports, 'clock' | 'random' | 'transport' | 'log'> & {
+  readonly cluster: string;
+};
+
+const ASK_EVERY_MS = 1_000;
+const ANSWER_MS = 2_000;
+
+/** `name`: whom the master has let into an attempt of this `owner`. Both are left out for `local`. */
+export function visitorOf(name = LOCAL_USER, owner = LOCAL_USER): Visitor {
+  return { name, asOperator: name !== owner };
+}
+
+export class Visits {
+  private readonly parts: VisitsParts;
+  private readonly open = new Set<Visit>();
+  private requests: Requests | undefined;
+  private timer: Timer | undefined;
+
+  constructor(parts: VisitsParts) {
+    this.parts = parts;
+  }
+
+  /** `expel` is called at most once, never inside this call. What is returned ends the visit, however often it is called. */
+  begin(visitor: Visitor, expel: Visit['expel']): () => void {
+    const visit = { visitor, expel };
+    if (visitor.name !== LOCAL_USER) this.open.add(visit);
+    this.askSoon();
+    return () => void this.open.delete(visit);
+  }
+
+  stop(): void {
+    this.timer?.cancel();
+    this.requests?.close();
+  }
+
+  private askSoon(): void {
+    if (this.timer !== undefined || this.open.size === 0) return;
+    this.timer = this.parts.clock.after(ASK_EVERY_MS, () => {
+      this.timer = undefined;
+      const byLogin = Map.groupBy(this.open, ({ visitor }) => loginOf(visitor));
+      for (const visits of byLogin.values()) this.ask(visits);
+      this.askSoon();
+    });
+  }
+
+  /** About those of one login. The answer may be older than a visit that begins meanwhile: that one is not judged by it. */
+  private ask(visits: readonly Visit[]): void {
+    const { name, passwordSha256 } = visits[0]!.visitor;
+    const subject = subjectsOf(this.parts.cluster).agentAsks('login');
+    this.requests ??= new Requests(this.parts);
+    this.requests.ask(subject, pack({ name, passwordSha256 }), ANSWER_MS, (outcome) => {
+      if (outcome.kind !== 'reply') return;
+      for (const visit of visits) {
+        const why = lostRight(visit.visitor, outcome.value as AgentLoginReply);
+        if (why === undefined || !this.open.delete(visit)) continue;
+        this.parts.log.info('visit ended', { why });
+        visit.expel(why);
+      }
+    });
+  }
+}
+
+function loginOf({ name, passwordSha256 }: Visitor): string {
+  return `${passwordSha256} ${name}`;
+}
+
+function lostRight({ name, asOperator }: Visitor, { owner, grants = [] }: AgentLoginReply) {
+  if (owner === undefined) return `${name} was removed, or has another password now`;
+  if (!asOperator || owner === LOCAL_USER || allows(grants, 'operate')) return undefined;
+  return `${name} is no operator any more`;
+}
