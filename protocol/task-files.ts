@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { isPattern, PATTERNS_EXPECTED } from './file-patterns.ts';
 import { limits } from './limits.ts';
 import type { OutputFiles } from './task-info.ts';
+import type { Visitor } from './user-api.ts';
 
 const filePattern = z
   .string()
@@ -64,7 +65,7 @@ export interface InputSource {
 /** What a grant says, under the signature of actors/seal.ts: an agent needs no memory of it. */
 export type Grant = { readonly agentId: string; readonly untilMs: number } & Granted;
 export type Granted =
-  | ({ readonly to: 'attempt' } & AttemptPlace)
+  | ({ readonly to: 'attempt'; readonly visitor?: Visitor } & AttemptPlace)
   | { readonly to: 'made'; readonly submission: string };
 
 /** Where an attempt has its files, and whose they are. */

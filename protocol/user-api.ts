@@ -133,6 +133,15 @@ export interface UserReplies {
   audit: { readonly entries: readonly AuditEntry[]; readonly more: boolean };
 }
 
+/** Who was let into a task, and by which right. */
+export interface Visitor {
+  readonly name: string;
+  /** Of the password that he has shown to the agent. */
+  readonly passwordSha256?: string | undefined;
+  /** Otherwise he reaches only what is his own. */
+  readonly asOperator: boolean;
+}
+
 /** Of an agent, about somebody at its HTTP port. Without a hash he has shown a password of its credentials file. */
 export const agentLoginRequest = z.strictObject({
   name: z.string().max(256),

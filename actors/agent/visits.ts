@@ -5,18 +5,10 @@
 import { pack } from '../../protocol/codec.ts';
 import { LOCAL_USER } from '../../protocol/owners.ts';
 import { subjectsOf } from '../../protocol/subjects.ts';
-import type { AgentLoginReply } from '../../protocol/user-api.ts';
+import type { AgentLoginReply, Visitor } from '../../protocol/user-api.ts';
 import type { Ports, Timer } from '../actor.ts';
 import { allows } from '../asker.ts';
 import { Requests } from '../client/requests.ts';
-
-export interface Visitor {
-  readonly name: string;
-  /** Of the password that he has shown to this agent. */
-  readonly passwordSha256?: string | undefined;
-  /** Otherwise he reaches only what is his own. */
-  readonly asOperator: boolean;
-}
 
 interface Visit {
   readonly visitor: Visitor;
@@ -28,7 +20,8 @@ type VisitsParts = Pick<Ports, 'clock' | 'random' | 'transport' | 'log'> & {
 };
 
 const ASK_EVERY_MS = 1_000;
-const ANSWER_MS = 2_000;
+/** So long the leader's word on a user is waited for. */
+export const LOGIN_ANSWER_MS = 2_000;
 
 /** `name`: whom the master has let into an attempt of this `owner`. Both are left out for `local`. */
 export function visitorOf(name = LOCAL_USER, owner = LOCAL_USER): Visitor {
@@ -73,7 +66,7 @@ export class Visits {
     const { name, passwordSha256 } = visits[0]!.visitor;
     const subject = subjectsOf(this.parts.cluster).agentAsks('login');
     this.requests ??= new Requests(this.parts);
-    this.requests.ask(subject, pack({ name, passwordSha256 }), ANSWER_MS, (outcome) => {
+    this.requests.ask(subject, pack({ name, passwordSha256 }), LOGIN_ANSWER_MS, (outcome) => {
       if (outcome.kind !== 'reply') return;
       for (const visit of visits) {
         const why = lostRight(visit.visitor, outcome.value as AgentLoginReply);
@@ -89,7 +82,8 @@ function loginOf({ name, passwordSha256 }: Visitor): string {
   return `${passwordSha256} ${name}`;
 }
 
-function lostRight({ name, asOperator }: Visitor, { owner, grants = [] }: AgentLoginReply) {
+/** In words; undefined where the leader's answer lets him stay. */
+export function lostRight({ name, asOperator }: Visitor, { owner, grants = [] }: AgentLoginReply) {
   if (owner === undefined) return `${name} was removed, or has another password now`;
   if (!asOperator || owner === LOCAL_USER || allows(grants, 'operate')) return undefined;
   return `${name} is no operator any more`;

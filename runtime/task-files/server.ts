@@ -15,6 +15,7 @@ import {
 import { fileError } from './failures.ts';
 import type { MadeStore } from './made-store.ts';
 import type { Readers } from './readers.ts';
+import type { Visitors } from './visitors.ts';
 
 type Request = z.output<typeof fileRequest>;
 export type Way = 'nats' | 'direct';
@@ -24,6 +25,7 @@ export interface ServerParts {
   readonly seal: Seal;
   readonly store: MadeStore;
   readonly readers: Readers;
+  readonly visitors: Visitors;
   readonly url: string | undefined;
   readonly rootsOf: (place: AttemptPlace) => readonly string[];
   /** A pattern with its account filled in. */
@@ -59,7 +61,7 @@ export class FileServer {
     }
   }
 
-  /** Rejects with BAD_REQUEST, AUTH_FAILED, TOO_MANY_REQUESTS, NO_FILE, or with what the system says. */
+  /** Rejects with BAD_REQUEST, AUTH_FAILED, NOT_ALLOWED, TOO_MANY_REQUESTS, NO_FILE, or with what the system says. */
   async answer(input: unknown, way: Way): Promise<object> {
     const { data: request, error } = fileRequest.safeParse(input);
     if (error !== undefined) throw problemOf(error, input);
@@ -83,6 +85,9 @@ export class FileServer {
       );
     this.underWay += 1;
     try {
+      const visitor = grant.to === 'attempt' ? grant.visitor : undefined;
+      const why = visitor && (await this.parts.visitors.lostRight(visitor));
+      if (why !== undefined) throw new MesozooError('NOT_ALLOWED', why);
       return await this.carryOut(request, grant, way);
     } finally {
       this.underWay -= 1;

@@ -21,6 +21,7 @@ import { fetchInputs } from './inputs.ts';
 import { MadeStore } from './made-store.ts';
 import { Readers } from './readers.ts';
 import { FileServer } from './server.ts';
+import { Visitors } from './visitors.ts';
 
 const PIECE = limits.filePieceBytes;
 const seal = new Seal('secret');
@@ -47,6 +48,7 @@ beforeEach(() => {
     seal,
     store,
     readers,
+    visitors: new Visitors(async () => ({})),
     url: undefined,
     rootsOf: () => [work],
     nameOf: (_, name) => name,

@@ -3,6 +3,7 @@ import { readdirSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import type { HttpAnswer, Ports, Subscription } from '../../actors/actor.ts';
+import { LOGIN_ANSWER_MS } from '../../actors/agent/visits.ts';
 import { type Asker, asker } from '../../actors/client/asker.ts';
 import type { Seal } from '../../actors/seal.ts';
 import type { Ending, TaskFiles, Transfer } from '../../actors/task-files.ts';
@@ -35,11 +36,13 @@ import { MadeStore } from './made-store.ts';
 import { Readers } from './readers.ts';
 import { sandboxFiles } from './sandbox-files.ts';
 import { FileServer } from './server.ts';
+import { Visitors } from './visitors.ts';
 
 const MIB = 1024 * 1024;
 const TIDY_MS = 600_000;
 const statuses: Partial<Record<ErrorCode, number>> = {
   AUTH_FAILED: 403,
+  NOT_ALLOWED: 403,
   NO_FILE: 404,
   TOO_MANY_REQUESTS: 429,
 };
@@ -101,7 +104,19 @@ export class LocalTaskFiles implements TaskFiles {
     const { seal, subjects } = this.options;
     const { transport } = this.ports;
     const url = this.options.url?.replace(/\/?$/, FILES_PATH);
-    const server = new FileServer({ agentId, seal, store, readers, url, rootsOf, nameOf });
+    const visitors = new Visitors((name) =>
+      this.asker.ask(subjects.agentAsks('login'), { name }, { deadlineMs: LOGIN_ANSWER_MS }),
+    );
+    const server = new FileServer({
+      agentId,
+      seal,
+      store,
+      readers,
+      visitors,
+      url,
+      rootsOf,
+      nameOf,
+    });
     const subscription = transport.subscribe(subjects.filesAt(agentId), ({ payload, reply }) => {
       if (reply === undefined || !isInbox(reply)) return;
       server

@@ -13,6 +13,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { type Connection, connectCluster } from '../../cli/connection.ts';
+import { openTaskFolder } from '../../cli/files/task-folder.ts';
 import type { TaskReplies } from '../../protocol/task-api.ts';
 import { commandsOn } from './command-run.ts';
 import { startCluster, type TestCluster } from './harness.ts';
@@ -159,7 +160,11 @@ it.runIf(isRoot)("who is no operator any more is put out of another's task", asy
     run.type('before\n');
     await run.says('before');
   }
+  const files = await openTaskFolder(users.nobody!, taskId);
+  const list = () => files({ do: 'list', path: '.' }).then(() => 'listed', String);
+  expect(await list()).toBe('listed');
   await change('revoke', 'operate');
+  await expect.poll(list).toMatch(/nobody is no operator any more/);
   await foreign.says('nobody is no operator any more');
   await attached.says('only its owner and operators reach inside');
   expect([await foreign.exit, await attached.exit]).not.toContain(0);

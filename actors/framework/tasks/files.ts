@@ -5,6 +5,7 @@ import { MesozooError } from '../../../protocol/errors.ts';
 import type { TaskId } from '../../../protocol/ids.ts';
 import { IndexSet, parseIndices } from '../../../protocol/index-ranges.ts';
 import { limits } from '../../../protocol/limits.ts';
+import { LOCAL_USER } from '../../../protocol/owners.ts';
 import { machineOfInbox, type Subjects } from '../../../protocol/subjects.ts';
 import type { TaskReplies } from '../../../protocol/task-api.ts';
 import type { FileAccess, Granted, InputSource } from '../../../protocol/task-files.ts';
@@ -27,8 +28,8 @@ export interface GrantParts {
 
 const PAGE_BYTES = 256 * 1024;
 
-/** For whoever wants to read its folder. Throws NO_OUTPUT and BAD_REQUEST. */
-export function accessTo(parts: GrantParts, task: Task, rank: number): FileAccess {
+/** For the user `name`, who wants to read its folder. Throws NO_OUTPUT and BAD_REQUEST. */
+export function accessTo(parts: GrantParts, task: Task, rank: number, name: string): FileAccess {
   const { id, request, attempt, order: number } = task;
   if (task.array !== undefined)
     throw new MesozooError(
@@ -44,6 +45,7 @@ export function accessTo(parts: GrantParts, task: Task, rank: number): FileAcces
   return access(parts, [part.agentId, part.hostname], {
     ...{ to: 'attempt', attemptId: part.attemptId, user, folder: request.cwd },
     output: outputFilesOf({ number, request, attempt, rank }),
+    ...(name !== LOCAL_USER && { visitor: { name, asOperator: name !== task.owner } }),
   });
 }
 

@@ -236,7 +236,7 @@ export function routesOf(framework: TasksFramework, subjects: Subjects): readonl
         output.exec(inside(asker, taskId), { ...what, visitor: asker.name }, respond, refuse),
     ),
     route('files', 'A grant for the files of a task.', ({ taskId, rank }, respond, _, asker) =>
-      respond(accessTo(granting, inside(asker, taskId), rank)),
+      respond(accessTo(granting, inside(asker, taskId), rank, asker.name)),
     ),
     route('inputs', 'Who has the files that a task gets.', ({ taskId, from }, respond, _, asker) =>
       respond(inputsOf(granting, book, own(asker, taskId), from)),

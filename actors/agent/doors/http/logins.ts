@@ -13,9 +13,9 @@ import { Requests } from '../../../client/requests.ts';
 import type { RoutedRequest } from '../../../http/routes.ts';
 import type { HttpLogins } from '../../../http/server.ts';
 import { passwordSha256 } from '../../../user-password.ts';
+import { LOGIN_ANSWER_MS } from '../../visits.ts';
 import type { AgentParts, HttpAsker } from './contract.ts';
 
-const ANSWER_MS = 2_000;
 const REMEMBERED_MS = 60_000;
 
 export class AgentLogins implements HttpLogins {
@@ -43,19 +43,25 @@ export class AgentLogins implements HttpLogins {
     const proof = password === undefined ? undefined : passwordSha256(password);
     const key = `${proof} ${name}`;
     this.requests ??= new Requests(this.ports);
-    this.requests.ask(this.subject, pack({ name, passwordSha256: proof }), ANSWER_MS, (outcome) => {
-      const nowMs = this.ports.clock.monotonicMs();
-      if (outcome.kind === 'reply') this.note(key, outcome.value as AgentLoginReply, nowMs);
-      const found = this.known.get(key);
-      // One of the credentials file has shown a password that this agent knows: without the leader he sees what all do.
-      const unsure = password === undefined && outcome.kind !== 'reply' ? { owner: name } : {};
-      const login: AgentLoginReply = found !== undefined && found.untilMs > nowMs ? found : unsure;
-      this.grants = login.grants ?? [];
-      this.proof = proof;
-      done(login.owner);
-      this.grants = [];
-      this.proof = undefined;
-    });
+    this.requests.ask(
+      this.subject,
+      pack({ name, passwordSha256: proof }),
+      LOGIN_ANSWER_MS,
+      (outcome) => {
+        const nowMs = this.ports.clock.monotonicMs();
+        if (outcome.kind === 'reply') this.note(key, outcome.value as AgentLoginReply, nowMs);
+        const found = this.known.get(key);
+        // One of the credentials file has shown a password that this agent knows: without the leader he sees what all do.
+        const unsure = password === undefined && outcome.kind !== 'reply' ? { owner: name } : {};
+        const login: AgentLoginReply =
+          found !== undefined && found.untilMs > nowMs ? found : unsure;
+        this.grants = login.grants ?? [];
+        this.proof = proof;
+        done(login.owner);
+        this.grants = [];
+        this.proof = undefined;
+      },
+    );
   }
 
   /** Only inside the call in which a route gets the request. */
