@@ -141,6 +141,8 @@ export interface BundledParts {
   readonly askerOf: (owner: string) => Asker;
   /** That his tasks run as; undefined only for `local`, where that is root. */
   readonly accountOf: (owner: string) => string | undefined;
+  /** See `Visitor`. */
+  readonly passwordMarkOf: (name: string) => string | undefined;
   /** Runs once everything that was changed before is decided; never, if the leadership ends first. */
   readonly afterwards: (effect: () => void) => void;
   /** How many effects wait: what bounds how many requests are taken. */

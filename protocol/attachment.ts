@@ -80,7 +80,7 @@ const agentMessages = {
   there: { input: oneOf<InputState>([...inputStates]) },
   /** Of `task.exec`, behind all output: one of the two. */
   exited: { exitCode: optional(whole()), failure: optional(text(64 * 1024)) },
-  /** The client has lost the right to be there: the agent's last word. */
+  /** Of `task.attach`: the client has lost the right to be there: the agent's last word. */
   expelled: { why: text(1024) },
 };
 

@@ -136,8 +136,8 @@ export interface UserReplies {
 /** Who was let into a task, and by which right. */
 export interface Visitor {
   readonly name: string;
-  /** Of the password that he has shown to the agent. */
-  readonly passwordSha256?: string | undefined;
+  /** Of his password at that time. Over NATS it is the server that throws him out when he has another. */
+  readonly passwordMark?: string | undefined;
   /** Otherwise he reaches only what is his own. */
   readonly asOperator: boolean;
 }
@@ -148,4 +148,9 @@ export const agentLoginRequest = z.strictObject({
   passwordSha256: z.string().length(64).optional(),
 });
 /** Without `owner` he is nobody. */
-export type AgentLoginReply = { readonly owner?: string; readonly grants?: readonly Grant[] };
+export type AgentLoginReply = {
+  readonly owner?: string;
+  readonly grants?: readonly Grant[];
+  /** Another with each password of a user; tells nothing of it. */
+  readonly passwordMark?: string | undefined;
+};

@@ -55,18 +55,17 @@ export class Visits {
     if (this.timer !== undefined || this.open.size === 0) return;
     this.timer = this.parts.clock.after(ASK_EVERY_MS, () => {
       this.timer = undefined;
-      const byLogin = Map.groupBy(this.open, ({ visitor }) => loginOf(visitor));
-      for (const visits of byLogin.values()) this.ask(visits);
+      const byName = Map.groupBy(this.open, ({ visitor }) => visitor.name);
+      for (const [name, visits] of byName) this.ask(name, visits);
       this.askSoon();
     });
   }
 
-  /** About those of one login. The answer may be older than a visit that begins meanwhile: that one is not judged by it. */
-  private ask(visits: readonly Visit[]): void {
-    const { name, passwordSha256 } = visits[0]!.visitor;
+  /** The answer may be older than a visit that begins meanwhile: that one is not judged by it. */
+  private ask(name: string, visits: readonly Visit[]): void {
     const subject = subjectsOf(this.parts.cluster).agentAsks('login');
     this.requests ??= new Requests(this.parts);
-    this.requests.ask(subject, pack({ name, passwordSha256 }), LOGIN_ANSWER_MS, (outcome) => {
+    this.requests.ask(subject, pack({ name }), LOGIN_ANSWER_MS, (outcome) => {
       if (outcome.kind !== 'reply') return;
       for (const visit of visits) {
         const why = lostRight(visit.visitor, outcome.value as AgentLoginReply);
@@ -78,13 +77,12 @@ export class Visits {
   }
 }
 
-function loginOf({ name, passwordSha256 }: Visitor): string {
-  return `${passwordSha256} ${name}`;
-}
-
 /** In words; undefined where the leader's answer lets him stay. */
-export function lostRight({ name, asOperator }: Visitor, { owner, grants = [] }: AgentLoginReply) {
-  if (owner === undefined) return `${name} was removed, or has another password now`;
-  if (!asOperator || owner === LOCAL_USER || allows(grants, 'operate')) return undefined;
+export function lostRight(visitor: Visitor, now: AgentLoginReply): string | undefined {
+  const { name, asOperator, passwordMark = now.passwordMark } = visitor;
+  if (now.owner === undefined) return `${name} was removed`;
+  if (passwordMark !== now.passwordMark) return `${name} has another password now`;
+  if (!asOperator || now.owner === LOCAL_USER || allows(now.grants ?? [], 'operate'))
+    return undefined;
   return `${name} is no operator any more`;
 }

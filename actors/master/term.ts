@@ -112,6 +112,7 @@ export class Term {
         privateAcl: () => privacy.acl,
         askerOf: (owner) => people.inNameOf(owner),
         accountOf: (owner) => people.accountOf(owner),
+        passwordMarkOf: (name) => people.passwordMarkOf(name),
         afterwards,
         backlog: () => writes.backlog(),
         seal,

@@ -33,8 +33,7 @@ export async function stayWithExec(
   const source = interactive ? sourceOf() : undefined;
   const attachment = new Attachment(context.connection, place, {
     ...{ input: source !== undefined, size, exited: end },
-    lost: (why = 'its agent is not heard any more') =>
-      end({ failure: `${why}, which ends the command` }),
+    lost: () => end({ failure: 'its agent is not heard any more, which ends the command' }),
   });
   receive(attachment, OUTPUT_CHANNELS.stdout, context.json ? context.stderr : context.stdout);
   receive(attachment, OUTPUT_CHANNELS.stderr, context.stderr);

@@ -13,6 +13,9 @@ export interface ForwardedPort {
 }
 
 export class Forwarding {
+  /** Resolves with NOT_ALLOWED once this client may not reach the task. */
+  readonly refusal: Promise<MesozooError>;
+  private refuse: (error: MesozooError) => void = () => undefined;
   private readonly connection: Connection;
   private readonly taskId: string;
   private readonly rank: number;
@@ -26,6 +29,9 @@ export class Forwarding {
     this.taskId = taskId;
     this.rank = rank;
     this.tell = tell;
+    this.refusal = new Promise((resolve) => {
+      this.refuse = resolve;
+    });
   }
 
   /** Resolves with the port here. Rejects with PORT_TAKEN. */
@@ -62,7 +68,8 @@ export class Forwarding {
       attachment = await this.attached();
     } catch (error) {
       if (!(error instanceof MesozooError)) throw error;
-      this.tell(error.message);
+      if (error.code === 'NOT_ALLOWED') this.refuse(error);
+      else this.tell(error.message);
       socket.destroy();
       return;
     }
@@ -76,8 +83,9 @@ export class Forwarding {
   private attached(): Promise<Attachment> {
     this.attaching ??= attach(this.connection, this.taskId, {
       rank: this.rank,
-      lost: () => {
+      lost: (why) => {
         this.attaching = undefined;
+        if (why !== undefined) this.refuse(new MesozooError('NOT_ALLOWED', why));
       },
     }).catch((error) => {
       this.attaching = undefined;

@@ -54,7 +54,8 @@ async function forwardCommand(
     }
     const ended = followTask(connection, taskId, { streams: [], untilEnd: true }, {});
     ended.catch(() => undefined); // told by the race, unless it was interrupted
-    const task = await Promise.race([ended, interrupted(context)]);
+    const task = await Promise.race([ended, interrupted(context), forwarding.refusal]);
+    if (task instanceof Error) throw task;
     if (typeof task !== 'string') note(`mesozoo: ${name} ${taskId} has ended`);
     return exitCodes.ok;
   } finally {

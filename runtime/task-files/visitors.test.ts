@@ -15,7 +15,7 @@ beforeEach(() => {
 });
 afterEach(() => vi.useRealTimers());
 
-test('a right that is gone is missed after a second; one that is given counts at once', async () => {
+test('a right that is gone is missed after a second; one that is given counts sooner', async () => {
   leader.mockResolvedValue(operator);
   expect(await visitors.lostRight(olga)).toBeUndefined();
   leader.mockResolvedValue(user);
@@ -23,7 +23,9 @@ test('a right that is gone is missed after a second; one that is given counts at
   vi.advanceTimersByTime(1000);
   expect(await visitors.lostRight(olga)).toBe('olga is no operator any more');
   expect(await visitors.lostRight({ ...olga, asOperator: false })).toBeUndefined();
+  expect(leader).toHaveBeenCalledTimes(2);
   leader.mockResolvedValue(operator);
+  vi.advanceTimersByTime(100);
   expect(await visitors.lostRight(olga)).toBeUndefined();
 });
 
@@ -32,7 +34,17 @@ test('without a leader the grant holds, unless one has said otherwise', async ()
   expect(await visitors.lostRight(olga)).toBeUndefined();
   vi.advanceTimersByTime(1000);
   leader.mockResolvedValueOnce({});
+  await visitors.lostRight(olga);
+  await vi.advanceTimersByTimeAsync(60_000);
   expect(await visitors.lostRight(olga)).toMatch(/was removed/);
-  vi.advanceTimersByTime(60_000);
-  expect(await visitors.lostRight(olga)).toMatch(/was removed/);
+});
+
+test('a leader that is silent is waited for once', async () => {
+  leader
+    .mockRejectedValueOnce(new Error('no answer'))
+    .mockReturnValue(new Promise(() => undefined));
+  await visitors.lostRight(olga);
+  vi.advanceTimersByTime(2000);
+  expect(await visitors.lostRight(olga)).toBeUndefined();
+  expect(leader).toHaveBeenCalledTimes(2);
 });

@@ -2,12 +2,16 @@
 import { lostRight } from '../../actors/agent/visits.ts';
 import type { AgentLoginReply, Visitor } from '../../protocol/user-api.ts';
 
-const FRESH_MS = 1_000;
+/** A refusal is checked sooner, since the right may have been given meanwhile; those of a flood share a question. */
+const FRESH_MS = { toAllow: 1_000, toRefuse: 100 };
 
 interface Word {
-  readonly askedAtMs: number;
   /** Undefined: no leader has answered yet. */
-  readonly login: Promise<AgentLoginReply | undefined>;
+  login: AgentLoginReply | undefined;
+  askedAtMs: number;
+  asking: Promise<void> | undefined;
+  /** The last question had no answer: nobody waits for the next. */
+  isLeaderSilent: boolean;
 }
 
 export class Visitors {
@@ -21,20 +25,28 @@ export class Visitors {
 
   /** Why he may not read any more. While no leader answers, its last word holds, or else the grant. Never rejects. */
   async lostRight(visitor: Visitor): Promise<string | undefined> {
-    const judge = async (freshMs: number) => {
-      const login = await this.wordOn(visitor.name, freshMs).login;
-      return login && lostRight(visitor, login);
-    };
-    // The right may have been given since that word.
-    return (await judge(FRESH_MS)) && judge(0);
+    const word = this.wordOn(visitor.name);
+    const judge = () => word.login && lostRight(visitor, word.login);
+    const freshMs = judge() === undefined ? FRESH_MS.toAllow : FRESH_MS.toRefuse;
+    if (performance.now() - word.askedAtMs >= freshMs) word.asking ??= this.ask(visitor.name, word);
+    if (!word.isLeaderSilent) await word.asking;
+    return judge();
   }
 
-  private wordOn(name: string, freshMs: number): Word {
-    const last = this.words.get(name);
-    const askedAtMs = performance.now();
-    if (last !== undefined && askedAtMs - last.askedAtMs < freshMs) return last;
-    const word = { askedAtMs, login: this.askLeader(name).catch(() => last?.login) };
+  private wordOn(name: string): Word {
+    const word = this.words.get(name) ?? {
+      ...{ login: undefined, askedAtMs: Number.NEGATIVE_INFINITY },
+      ...{ asking: undefined, isLeaderSilent: false },
+    };
     this.words.set(name, word);
     return word;
+  }
+
+  private async ask(name: string, word: Word): Promise<void> {
+    word.askedAtMs = performance.now();
+    const login = await this.askLeader(name).catch(() => undefined);
+    word.login = login ?? word.login;
+    word.isLeaderSilent = login === undefined;
+    word.asking = undefined;
   }
 }

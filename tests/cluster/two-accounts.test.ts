@@ -1,4 +1,6 @@
 /** Two users with the command line, on real processes: as root each has an account that every Debian has. */
+
+import { once } from 'node:events';
 import {
   chmodSync,
   chownSync,
@@ -9,6 +11,7 @@ import {
   statSync,
   writeFileSync,
 } from 'node:fs';
+import { createConnection } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
@@ -160,6 +163,24 @@ it.runIf(isRoot)("who is no operator any more is put out of another's task", asy
     run.type('before\n');
     await run.says('before');
   }
+  const whole = users
+    .nobody!.ask(users.nobody!.subjects.task('exec'), { taskId, command: 'touch begun; sleep 50' })
+    .catch(String);
+  await expect
+    .poll(async () => (await daemon('exec', taskId, '--', 'ls')).output)
+    .toContain('begun');
+  const forward = starters.nobody!(
+    'ignore',
+    'forward',
+    taskId,
+    `0:${new URL(cluster.natsUrl).port}`,
+  );
+  await forward.says(/:\d+ is port/);
+  const socket = createConnection(Number(/:(\d+) is port/.exec(forward.output)![1]), '127.0.0.1');
+  await once(
+    socket.on('error', () => undefined),
+    'data',
+  );
   const files = await openTaskFolder(users.nobody!, taskId);
   const list = () => files({ do: 'list', path: '.' }).then(() => 'listed', String);
   expect(await list()).toBe('listed');
@@ -167,9 +188,18 @@ it.runIf(isRoot)("who is no operator any more is put out of another's task", asy
   await expect.poll(list).toMatch(/nobody is no operator any more/);
   await foreign.says('nobody is no operator any more');
   await attached.says('only its owner and operators reach inside');
-  expect([await foreign.exit, await attached.exit]).not.toContain(0);
+  await forward.says('nobody is no operator any more');
+  expect(await whole).toMatch(/nobody is no operator any more/);
+  expect([await foreign.exit, await attached.exit, await forward.exit]).not.toContain(0);
   own.type('after\n');
   await own.says('after');
   expect((await daemon('ps')).output).toMatch(/reader .*RUNNING/);
   await change('revoke', 'manage');
+
+  const { subject, grant } = await ask<TaskReplies['files']>(subjects.task('files'), { taskId });
+  const listHers = () =>
+    local.ask(subject, { do: 'list', path: '.', grant }).then(() => 'listed', String);
+  expect(await listHers()).toBe('listed');
+  await local.ask(local.subjects.user('password'), { name: 'daemon', renew: true });
+  await expect.poll(listHers).toMatch(/daemon has another password now/);
 });

@@ -63,6 +63,12 @@ export class Execs {
     for (const exec of this.open) exec.destroy();
   }
 
+  private visit(attempt: Attempt, order: Order, expel: (failure: string) => void): () => void {
+    return this.parts.visits.begin(visitorOf(order.visitor, attempt.task?.owner), (why) =>
+      expel(`${why}, which ends the command`),
+    );
+  }
+
   private stream(attempt: Attempt, order: Order, answer: Answer): void {
     const { attemptId, argv, env, terminal } = order;
     this.parts.log.info('command inside an attempt', { attemptId, program: argv[0] });
@@ -74,23 +80,28 @@ export class Execs {
         endVisit();
       },
     });
-    const visitor = visitorOf(order.visitor, attempt.task?.owner);
-    const endVisit = this.parts.visits.begin(visitor, (why) => exec.expel(why));
+    const endVisit = this.visit(attempt, order, (failure) => exec.destroy(failure));
     this.open.add(exec);
     answer({ token });
   }
 
   private runWhole(
     attempt: Attempt,
-    { argv, env }: Order,
+    order: Order,
     { stdin, timeoutMs }: NonNullable<Order['whole']>,
     answer: Answer,
   ): void {
     const { clock } = this.parts;
+    const { argv, env } = order;
     const kept = { stdout: Buffer.alloc(0), stderr: Buffer.alloc(0) };
     const flags = { truncated: false, timedOut: false };
     const timer = clock.after(timeoutMs, () => {
       flags.timedOut = true;
+      command.destroy();
+    });
+    let expelled: string | undefined;
+    const endVisit = this.visit(attempt, order, (failure) => {
+      expelled = failure;
       command.destroy();
     });
     const command = this.start(
@@ -105,10 +116,12 @@ export class Execs {
         drained: () => undefined,
         ended: (end) => {
           timer.cancel();
+          endVisit();
+          const failure = expelled ?? ('failure' in end ? end.failure : undefined);
           const texts = { stdout: kept.stdout.toString(), stderr: kept.stderr.toString() };
           answer(
-            'failure' in end
-              ? { failure: end.failure }
+            'failure' in end || failure !== undefined
+              ? { failure }
               : { result: { ...end, ...texts, ...flags } },
           );
         },

@@ -61,14 +61,9 @@ export class StreamedExec {
     this.timer = parts.clock.after(ATTACHED_WORD_MS, () => this.look());
   }
 
-  /** The agent stops. */
-  destroy(): void {
-    this.say({ type: 'exited', failure: 'the agent was stopped, and has ended the command' });
-    this.close();
-  }
-
-  expel(why: string): void {
-    this.say({ type: 'expelled', why });
+  /** `failure`: what the client is told. */
+  destroy(failure = 'the agent was stopped, and has ended the command'): void {
+    this.say({ type: 'exited', failure });
     this.close();
   }
 

@@ -15,6 +15,8 @@ interface Heard {
 
 /** Who has said nothing for so long is not connected; outside of lulls they say it several times a second. */
 const FRESH_MS = 2000;
+/** More than between two rounds of a lull. */
+const ROUND_MS_MAX = 1500;
 
 export class Announcements {
   private readonly heard = new Map<MemberId, Heard>();
@@ -32,8 +34,10 @@ export class Announcements {
     if (heard !== undefined) this.hear({ ...heard, from: member }, nowMs, restMs);
   }
 
+  /** Of those who were there a round ago. One that was missed has been quiet for longer when the next lull begins. */
   renewAll(nowMs: number, restMs: number): void {
-    for (const member of this.heard.keys()) this.renew(member, nowMs, restMs);
+    for (const [member, { heardMs }] of this.heard)
+      if (nowMs - heardMs < ROUND_MS_MAX) this.renew(member, nowMs, restMs);
   }
 
   /** Undefined for whom nothing was heard of lately. */

@@ -95,9 +95,10 @@ export class Membership {
 
   /** Now and then. In a lull nothing changes, and its rounds show who is there of those who vote. */
   housekeep(nowMs: number, isLull: boolean): void {
+    const { member, paxos } = this.options;
     this.weighDownSilent(nowMs);
-    this.announce(nowMs);
-    if (isLull && this.options.paxos.status().role !== 'observing') this.unsent = undefined;
+    if (isLull && paxos.status().role !== 'observing') this.announcements.renew(member, nowMs, 0);
+    else this.announce(nowMs);
     this.settle(nowMs);
     this.sendAsked();
     this.improveAddresses(nowMs);

@@ -55,3 +55,17 @@ it.each([1, 2, 3, 4])('who has said nothing of itself in a lull is not silent, s
   cluster.run(NOTICED_MS);
   expect(weighDown.mock.calls.map(([member]) => member)).toEqual([former.id]);
 });
+
+it('a follower that has died in one lull is not kept alive by the next', () => {
+  const goesOn = vi.spyOn(Membership.prototype, 'lullGoesOn');
+  const cluster = new Cluster().ready();
+  cluster.run(LULL_MS);
+  const dead = cluster.follower();
+  dead.process.crash('machine');
+  cluster.run(LULL_MS);
+  goesOn.mockClear();
+  cluster.run(2000);
+  const atOther = goesOn.mock.contexts[0] as Membership;
+  expect(atOther.presenceOf(cluster.leader()!.id).isConnected).toBe(true);
+  expect(atOther.presenceOf(dead.id).isConnected).toBe(false);
+});

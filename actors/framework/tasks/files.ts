@@ -24,6 +24,7 @@ export interface GrantParts {
   readonly seal: Seal;
   readonly subjects: Subjects;
   readonly accountOf: BundledParts['accountOf'];
+  readonly passwordMarkOf: BundledParts['passwordMarkOf'];
 }
 
 const PAGE_BYTES = 256 * 1024;
@@ -42,10 +43,15 @@ export function accessTo(parts: GrantParts, task: Task, rank: number, name: stri
   if (part === undefined)
     throw new MesozooError('BAD_REQUEST', `rank: task ${id} has no part ${rank}`);
   const user = request.user ?? parts.accountOf(task.owner);
+  const visitor = {
+    name,
+    asOperator: name !== task.owner,
+    passwordMark: parts.passwordMarkOf(name),
+  };
   return access(parts, [part.agentId, part.hostname], {
     ...{ to: 'attempt', attemptId: part.attemptId, user, folder: request.cwd },
     output: outputFilesOf({ number, request, attempt, rank }),
-    ...(name !== LOCAL_USER && { visitor: { name, asOperator: name !== task.owner } }),
+    ...(name !== LOCAL_USER && { visitor }),
   });
 }
 

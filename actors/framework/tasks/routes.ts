@@ -98,7 +98,13 @@ export function routesOf(framework: TasksFramework, subjects: Subjects): readonl
       return submit(submission);
     },
   });
-  const granting = { clock, seal: parts.seal, subjects, accountOf: parts.accountOf };
+  const granting = {
+    clock,
+    seal: parts.seal,
+    subjects,
+    accountOf: parts.accountOf,
+    passwordMarkOf: parts.passwordMarkOf,
+  };
   const refuseWhenFull = () => {
     if (parts.backlog() >= limits.operationsWaiting)
       throw new MesozooError('TOO_MANY_REQUESTS', 'too many changes wait for the quorum');

@@ -83,7 +83,13 @@ export class People {
       return isLocal ? { owner: LOCAL_USER } : {};
     }
     if (record.isRemoved || (proof ?? record.passwordSha256) !== record.passwordSha256) return {};
-    return { owner: name, grants: this.grantsOf(name) };
+    return { owner: name, grants: this.grantsOf(name), passwordMark: this.passwordMarkOf(name) };
+  }
+
+  /** See `AgentLoginReply`. Undefined for who is no user. */
+  passwordMarkOf(name: string): string | undefined {
+    const record = this.find(name);
+    return record && passwordSha256(`mark ${record.passwordSha256}`).slice(0, 16);
   }
 
   has(name: string): boolean {

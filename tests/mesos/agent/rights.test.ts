@@ -208,6 +208,15 @@ describe('with users', () => {
       for (const { isClosed } of open) expect(isClosed, name).toBe(name === who);
   });
 
+  test('in her own task one stays who is no operator any more', () => {
+    const grant = { to: 'ada', right: 'operate' };
+    way.cluster.ask('user.grant', grant);
+    const session = ask('ada', call('LAUNCH_NESTED_CONTAINER_SESSION', launch('new')));
+    way.cluster.ask('user.revoke', grant);
+    way.run(3000);
+    expect([session.status, session.isClosed]).toEqual([200, false]);
+  });
+
   test('open streams stay while no leader answers', () => {
     const stream = ask('olga', call('ATTACH_CONTAINER_OUTPUT', container()));
     way.cluster.world.meddle = ({ subject }) => (subject.includes('.ask.') ? 'lose' : 'deliver');

@@ -27,8 +27,8 @@ export interface AgentParts extends Access {
 }
 
 export interface HttpAsker extends Asker {
-  /** Undefined for one of the credentials file. */
-  readonly passwordSha256: string | undefined;
+  /** See `Visitor`. */
+  readonly passwordMark: string | undefined;
 }
 
 export interface WholeAgent extends AgentParts {
@@ -37,16 +37,14 @@ export interface WholeAgent extends AgentParts {
 }
 
 /** What one request may see and reach of it (sight.ts). */
-export interface AgentContext extends Omit<WholeAgent, 'chronicle' | 'consoles' | 'slots'> {
+export interface AgentContext extends Omit<WholeAgent, 'chronicle' | 'consoles'> {
   readonly asker: Asker;
-  readonly slots: Pick<StreamSlots, 'isFull'> & {
-    /** As `StreamSlots.take`. `expel` is to end the stream: the asker has lost the right to it. */
-    take(expel: (why: string) => void): () => void;
-  };
   readonly chronicle: Pick<Chronicle, 'all' | 'live'>;
-  readonly consoles: Pick<Consoles, 'find' | 'runningNested' | 'launch' | 'remove'>;
+  readonly consoles: Pick<Consoles, 'find' | 'runningNested' | 'launch' | 'remove' | 'attemptOf'>;
   /** For sums over all attempts. */
   readonly whole: WholeAgent;
+  /** The asker stays inside an attempt for a while: see `Visits.begin`. */
+  visit(attemptId: string | undefined, expel: (why: string) => void): () => void;
   /** Tells the leader that the asker has done this to a container. */
   audit(what: AgentMessages['deed']['what'], id: ContainerId): void;
 }

@@ -6,7 +6,7 @@ import { pack } from '../../../../protocol/codec.ts';
 import { limits } from '../../../../protocol/limits.ts';
 import { LOCAL_USER } from '../../../../protocol/owners.ts';
 import { subjectsOf } from '../../../../protocol/subjects.ts';
-import type { AgentLoginReply, Grant } from '../../../../protocol/user-api.ts';
+import type { AgentLoginReply } from '../../../../protocol/user-api.ts';
 import type { Ports } from '../../../actor.ts';
 import { allows } from '../../../asker.ts';
 import { Requests } from '../../../client/requests.ts';
@@ -26,8 +26,7 @@ export class AgentLogins implements HttpLogins {
   /** By name and hash of the password. */
   private readonly known = new Map<string, AgentLoginReply & { readonly untilMs: number }>();
   /** Of the one whose request is being handled. */
-  private grants: readonly Grant[] = [];
-  private proof: string | undefined;
+  private current: AgentLoginReply = {};
 
   constructor({ ports, options, registration }: AgentParts) {
     this.registration = registration;
@@ -55,21 +54,19 @@ export class AgentLogins implements HttpLogins {
         const unsure = password === undefined && outcome.kind !== 'reply' ? { owner: name } : {};
         const login: AgentLoginReply =
           found !== undefined && found.untilMs > nowMs ? found : unsure;
-        this.grants = login.grants ?? [];
-        this.proof = proof;
+        this.current = login;
         done(login.owner);
-        this.grants = [];
-        this.proof = undefined;
+        this.current = {};
       },
     );
   }
 
   /** Only inside the call in which a route gets the request. */
   askerOf({ owner, connection }: RoutedRequest): HttpAsker {
-    const { grants } = this;
+    const { grants = [], passwordMark } = this.current;
     return {
       name: owner,
-      passwordSha256: this.proof,
+      passwordMark,
       from: `HTTP ${connection?.peerAddress ?? 'unknown'}`,
       may: (right, role) => owner === LOCAL_USER || allows(grants, right, role),
     };

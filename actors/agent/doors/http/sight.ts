@@ -6,10 +6,11 @@
 import type { ContainerId } from '../../../../protocol/container-info.ts';
 import { LOCAL_USER } from '../../../../protocol/owners.ts';
 import type { AttemptRecord } from '../../chronicle.ts';
+import { visitorOf } from '../../visits.ts';
 import type { AgentContext, HttpAsker, WholeAgent } from './contract.ts';
 
 export function seenBy(whole: WholeAgent, asker: HttpAsker): AgentContext {
-  const { chronicle, consoles, registration, slots, visits } = whole;
+  const { chronicle, consoles, registration, visits } = whole;
   const sees = ({ owner = LOCAL_USER }: AttemptRecord) =>
     owner === asker.name || asker.may('operate');
   const reaches = (id: ContainerId) => {
@@ -19,21 +20,6 @@ export function seenBy(whole: WholeAgent, asker: HttpAsker): AgentContext {
   };
   return {
     ...{ ...whole, whole, asker },
-    slots: {
-      isFull: (reply) => slots.isFull(reply),
-      take: (expel) => {
-        const { name, passwordSha256 } = asker;
-        const release = slots.take();
-        const endVisit = visits.begin(
-          { name, passwordSha256, asOperator: asker.may('operate') },
-          expel,
-        );
-        return () => {
-          release();
-          endVisit();
-        };
-      },
-    },
     chronicle: {
       all: () => chronicle.all().filter(sees),
       live: () => chronicle.live().filter(sees),
@@ -42,7 +28,13 @@ export function seenBy(whole: WholeAgent, asker: HttpAsker): AgentContext {
       find: (id) => (reaches(id) ? consoles.find(id) : undefined),
       runningNested: () => consoles.runningNested().filter(reaches),
       launch: (id, command) => (reaches(id.parent) ? consoles.launch(id, command) : undefined),
+      attemptOf: (id) => (reaches(id) ? consoles.attemptOf(id) : undefined),
       remove: (id, done) => (reaches(id) ? consoles.remove(id, done) : done()),
+    },
+    visit: (attemptId, expel) => {
+      const { name, passwordMark } = asker;
+      const owner = chronicle.all().find((record) => record.attemptId === attemptId)?.owner;
+      return visits.begin({ ...visitorOf(name, owner), passwordMark }, expel);
     },
     audit: (what, id) => {
       const attemptId = consoles.attemptOf(id);

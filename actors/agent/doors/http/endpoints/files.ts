@@ -60,7 +60,12 @@ function download(context: AgentContext, request: HttpRequest, reply: HttpReply)
     const head = downloadHead(found.where.path);
     if (first.offset + first.data.length >= first.size) return reply({ ...head, body: first.data });
     if (context.slots.isFull(reply)) return;
-    const release = context.slots.take(() => stream.cutOff());
+    const freeSlot = context.slots.take();
+    const endVisit = context.visit(found.where.attemptId, () => stream.cutOff());
+    const release = () => {
+      freeSlot();
+      endVisit();
+    };
     let { offset } = first;
     let isReading = false;
     let isGone = false;

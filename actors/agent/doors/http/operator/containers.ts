@@ -21,14 +21,17 @@ export const containerCalls: CallHandlers = {
   LAUNCH_NESTED_CONTAINER: (exchange, call) => launch(exchange, call.launch_nested_container!),
   LAUNCH_NESTED_CONTAINER_SESSION: (exchange, call) => {
     if (exchange.context.slots.isFull(exchange.reply)) return;
-    const console = start(exchange, call.launch_nested_container_session!, true);
-    if (console) streamOutput(exchange, console, () => console.signal('SIGKILL'));
+    const asked = call.launch_nested_container_session!;
+    const console = start(exchange, asked, true);
+    if (console)
+      streamOutput(exchange, asked.container_id, console, () => console.signal('SIGKILL'));
   },
   ATTACH_CONTAINER_OUTPUT: (exchange, call) => {
     const { context, reply } = exchange;
-    const found = attachable(context, call.attach_container_output!.container_id);
+    const { container_id } = call.attach_container_output!;
+    const found = attachable(context, container_id);
     if ('status' in found) reply(found);
-    else if (!context.slots.isFull(reply)) streamOutput(exchange, found);
+    else if (!context.slots.isFull(reply)) streamOutput(exchange, container_id, found);
   },
   WAIT_CONTAINER: (exchange, call) => wait(exchange, call.wait_container!, 'WAIT_CONTAINER'),
   WAIT_NESTED_CONTAINER: (exchange, call) =>

@@ -22,12 +22,13 @@ export class AttachedInput implements HttpUploadHandlers {
   private readonly release: () => void;
   private console: Console | undefined;
   private waiting: { cancel(): void } | undefined;
+  private endVisit: (() => void) | undefined;
   private timer: Timer;
   private isAnswered = false;
 
   constructor(exchange: Exchange) {
     this.exchange = exchange;
-    this.release = exchange.context.slots.take((why) => this.answer(textAnswer(403, why)));
+    this.release = exchange.context.slots.take();
     this.timer = this.answerAfter(
       FIRST_RECORD_MS,
       textAnswer(408, 'Expecting a first record that names the container'),
@@ -74,6 +75,8 @@ export class AttachedInput implements HttpUploadHandlers {
     else {
       this.timer.cancel();
       this.console = found;
+      const expel = (why: string) => this.answer(textAnswer(403, why));
+      this.endVisit = context.visit(context.consoles.attemptOf(id), expel);
       found.writer = { drained: () => request.upload!.resume() };
       this.waiting = found.whenEnded(() => {
         this.timer = this.answerAfter(LINGER_MS, emptyAnswer(200));
@@ -110,6 +113,7 @@ export class AttachedInput implements HttpUploadHandlers {
     this.timer.cancel();
     this.waiting?.cancel();
     this.release();
+    this.endVisit?.();
     if (this.console) this.console.writer = undefined;
     this.exchange.reply(answer);
   }

@@ -1,4 +1,5 @@
 /** What a container writes, as a stream of ProcessIO until it ends. */
+import type { ContainerId } from '../../../../../protocol/container-info.ts';
 import { RECORDIO_TYPE } from '../../../../../protocol/mesos/codec.ts';
 import { openRecords } from '../../../../http/records.ts';
 import type { Console, Reader } from '../../../consoles/console.ts';
@@ -11,11 +12,13 @@ const HEARTBEAT_MS = 30_000;
 /** `gone`: the client has left before the end. */
 export function streamOutput(
   { context, reply, answerType, wantsRecords }: Exchange,
+  id: ContainerId,
   console: Console,
   gone?: () => void,
 ): void {
   const { clock } = context.ports;
-  const release = context.slots.take(() => records.cutOff());
+  const release = context.slots.take();
+  const endVisit = context.visit(context.consoles.attemptOf(id), () => records.cutOff());
   const records = openRecords(reply, {
     name: 'agent.ProcessIO',
     mediaType: answerType,
@@ -40,6 +43,7 @@ export function streamOutput(
   const close = () => {
     timer.cancel();
     release();
+    endVisit();
   };
   const reader: Reader = {
     isFull: () => records.waitingBytes >= WINDOW_BYTES,
