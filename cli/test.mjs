@@ -93,31 +93,37 @@ await step('types', join(bin, 'tsc'), ['--noEmit']);
 await step('types of the page', join(bin, 'tsc'), ['--noEmit', '-p', 'web']);
 await step('lint and format', join(bin, 'biome'), ['check', '.']);
 await slurmTools;
-/** Under a virtual clock: they take long, and it does not matter to them how long. */
-const computing = ['simulation/', 'actors/coord/paxos/'];
+/** Under a virtual clock: they take long, and it does not matter to them how long. The last one replaces a module. */
+const computing = ['simulation/', 'actors/coord/paxos/', 'actors/master/frameworks/misbehaving'];
+/** Their code touches nothing of its process, so their tests can share one, and what V8 has compiled: in 40 % of the time. */
+const pure = ['actors/', 'protocol/', 'machines/'];
 const real = ['limits', 'executors', 'cluster', 'mesos', 'zookeeper', 'chaos', 'machines'].map(
   (name) => `tests/${name}/`,
 );
-const apart = [...computing, ...real].map((folder) => `--exclude=${folder}**`);
+const without = (paths) => paths.map((path) => `--exclude=${path}**`);
 const inTurn = '--no-file-parallelism';
 // Left to itself, Vitest keeps one processor free: half of a small machine.
-await tests('unit tests', ['--maxWorkers=100%', ...apart]);
+const onAll = '--maxWorkers=100%';
+// A filter matches anywhere in a path: `machines/` also in cli/ and tests/.
+await tests('actors, protocol and charts', [
+  ...[...pure, onAll, '--no-isolate'],
+  ...without([...computing, 'cli/', 'tests/']),
+]);
+await tests('other unit tests', [onAll, ...without([...pure, ...computing, ...real])]);
 await tests('limits of tasks', ['tests/limits/', inTurn]);
-// Tests of real processes wait half of their time: a second lane fills the gaps.
+// Tests of real processes wait half of their time: a second lane fills the gaps, and the simulation what is left.
 async function secondLane() {
   await tests('executors, with a Docker engine of their own', ['tests/executors/', inTurn]);
   await step('clients of Mesos, to test with', node, [
     join(root, 'tests', 'mesos', 'clients', 'ensure-clients.ts'),
   ]);
-  await tests('clients of Mesos', ['tests/mesos/', inTurn]);
+  await tests('clients of Mesos', ['tests/mesos/', inTurn, '--no-isolate']);
   await step('networks and the nats-server of today, to test with', node, [
     join(root, 'tests', 'machines', 'programs.ts'),
   ]);
 }
 const second = secondLane();
-const computed = second.then(() =>
-  tests('simulation and Paxos', [...computing, inTurn, '--testTimeout=1200000'], 19),
-);
+const computed = tests('simulation and Paxos', [...computing, inTurn, '--testTimeout=1200000'], 19);
 await tests('a real cluster of processes', ['tests/cluster/', inTurn]);
 await second;
 await tests('machines in network namespaces', ['tests/machines/', inTurn]);

@@ -75,7 +75,7 @@ const rows: readonly Row[] = [
 describe('the simulation finds', () => {
   test.each(rows)(
     '$bug with $checker within $seeds seeds of profile $profile',
-    { timeout: 600_000 },
+    { timeout: 1_200_000 },
     async (row) => {
       const { bug, profile, seeds, checker } = row;
       const sees = (result: { violations: readonly { checker: CheckerName }[] }) =>
