@@ -98,7 +98,7 @@ const rows: Readonly<Record<string, Row>> = {
 const values = readOptions({
   policies: { type: 'string', default: policyNames.join(',') },
   only: { type: 'string', default: [...Object.keys(rows), 'leader'].join(',') },
-  rounds: { type: 'string', default: '3' },
+  rounds: { type: 'string', default: '5' },
   agents: { type: 'string', default: '10000' },
 });
 const policies = policyNames.filter((name) => values.policies.split(',').includes(name));
