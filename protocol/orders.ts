@@ -117,6 +117,9 @@ export type Origin = Checked<typeof origin>;
 /** While the cluster has no users, an agent need not ask who somebody of its credentials file is. */
 const ofPeople = { hasUsers: optional(flag) };
 
+/** Who is let into an attempt, unless it is `local`: see `Visitor`. */
+const visitor = optional(record({ name: words, passwordMark: optional(words) }));
+
 const fromMaster = { masterId, epoch };
 
 const orders = {
@@ -125,6 +128,8 @@ const orders = {
     pingIntervalMs: milliseconds,
     pingTimeoutMs: numberIn(1, 86_400_000),
     giveUp: list(attemptId),
+    /** It is gone for good, or down for maintenance: it is answered only so that it ends what it runs. */
+    isTurnedAway: optional(flag),
     ...ofPeople,
   },
   /** The master does not know the agent (any more): register again. */
@@ -168,12 +173,12 @@ const orders = {
     leaseMs: milliseconds,
     listeners: optional(list(words)),
   },
-  /** A client wants to speak with the agent itself: protocol/attachment.ts. `visitor`: who, unless it is `local`. */
-  attach: { requestId, attemptId, visitor: optional(words) },
+  /** A client wants to speak with the agent itself: protocol/attachment.ts. */
+  attach: { requestId, attemptId, visitor },
   /** A further command inside it, once. With `whole` it is answered at its end, else streamed to a client. */
   exec: {
     ...{ requestId, attemptId, argv: list(requestText), env: table(requestText) },
-    visitor: optional(words),
+    visitor,
     terminal: optional(terminalSize),
     whole: optional(record({ stdin: requestText, timeoutMs: milliseconds })),
   },

@@ -136,7 +136,7 @@ export interface UserReplies {
 /** Who was let into a task, and by which right. */
 export interface Visitor {
   readonly name: string;
-  /** Of his password at that time. Over NATS it is the server that throws him out when he has another. */
+  /** Of his password at that time. */
   readonly passwordMark?: string | undefined;
   /** Otherwise he reaches only what is his own. */
   readonly asOperator: boolean;

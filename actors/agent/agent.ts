@@ -280,7 +280,7 @@ export class AgentActor implements Actor {
     return agentFamilies({
       ...{ agentId: this.agentId, hostname: options.hostname, version: options.version },
       series: options.series?.() ?? [],
-      isRegistered: this.registration.lifecycle.matches('registered'),
+      isRegistered: this.registration.isAdmitted,
       ...{ total: options.total, held: attempts.heldNow, used: this.housekeeping.used },
       attempts: attempts.countByState(),
       unacknowledged: this.updates.openCount,

@@ -27,7 +27,7 @@ import type { Processes } from '../processes.ts';
 import type { Attempts } from './attempts.ts';
 import type { Output } from './output.ts';
 import { inputOf } from './task-process.ts';
-import { type Visits, visitorOf } from './visits.ts';
+import { type Admitted, type Visits, visitorOf } from './visits.ts';
 
 /** Each costs a look a second. */
 const CLIENTS_MAX = 1000;
@@ -90,7 +90,7 @@ export class Attachments {
   /** For one client, which has to say a word soon. Not found: the attempt does not run yet, or any more. */
   attach(
     attemptId: AttemptId,
-    visitor?: string,
+    visitor?: Admitted,
   ): { readonly found: boolean; readonly token: string } {
     const { clock, random, transport, subjects, agentId, attempts, visits } = this.parts;
     const attempt = attempts.running(attemptId);

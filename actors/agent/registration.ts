@@ -28,6 +28,8 @@ export interface LeadingMaster {
 
 /** After so many the pauses have grown: a leader with much to read has answered none of them. */
 const TRIES_IN_VAIN = 2;
+const TURNED_AWAY =
+  'turned away: an operator has said that this agent is gone (start it with an empty data folder), or down for maintenance';
 
 export interface RegistrationOptions {
   readonly clock: Clock;
@@ -65,6 +67,8 @@ export class Registration {
   /** Of the last registration; with `leader` it says whether there is somebody to talk to. */
   private registeredEpoch: Epoch | undefined;
   private toldAll = true;
+  /** By the leader's last answer. It goes on asking: maintenance ends. */
+  private isTurnedAway = false;
   private tries = 0;
   private spreadMs = 0;
   private heardAtMs = 0;
@@ -103,6 +107,11 @@ export class Registration {
   /** The highest epoch on disk. */
   get epoch(): Epoch {
     return this.identity.epoch;
+  }
+
+  /** A leader has taken it. */
+  get isAdmitted(): boolean {
+    return this.lifecycle.matches('registered') && !this.isTurnedAway;
   }
 
   /** Whom updates and usage go to: a master that knows this agent, and the epoch that it leads in. */
@@ -179,6 +188,8 @@ export class Registration {
   registered(order: MasterOrders['registered']): void {
     const { epoch, pingTimeoutMs, giveUp } = order;
     this.pingTimeoutMs = pingTimeoutMs;
+    if (order.isTurnedAway && !this.isTurnedAway) this.options.log.warn(TURNED_AWAY);
+    this.isTurnedAway = order.isTurnedAway === true;
     this.hasUsers = order.hasUsers === true;
     if (epoch <= this.epoch) {
       this.epochStored(epoch, giveUp);
@@ -260,7 +271,7 @@ export class Registration {
     this.say(leader.masterId, { type: 'epochAccepted', epoch });
     // It was registering when it was asked to stop.
     if (this.lifecycle.matches('leaving')) this.sayDraining();
-    if (first) this.options.log.info('registered', { ...leader });
+    if (first && !this.isTurnedAway) this.options.log.info('registered', { ...leader });
     this.options.stateChanged();
   }
 
@@ -293,7 +304,7 @@ export class Registration {
   }
 
   private pingsMissed(): void {
-    if (!this.lifecycle.offer({ type: 'PINGS_MISSED' })) return;
+    if (!this.lifecycle.offer({ type: 'PINGS_MISSED' }) || this.isTurnedAway) return;
     this.options.log.warn('nothing heard from the master: registering again', {
       ...this.leader,
       pingTimeoutMs: this.pingTimeoutMs,

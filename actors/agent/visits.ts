@@ -23,9 +23,12 @@ const ASK_EVERY_MS = 1_000;
 /** So long the leader's word on a user is waited for. */
 export const LOGIN_ANSWER_MS = 2_000;
 
-/** `name`: whom the master has let into an attempt of this `owner`. Both are left out for `local`. */
-export function visitorOf(name = LOCAL_USER, owner = LOCAL_USER): Visitor {
-  return { name, asOperator: name !== owner };
+export type Admitted = Omit<Visitor, 'asOperator'>;
+
+/** Of who was let into an attempt of this `owner`. Both are left out for `local`. */
+export function visitorOf(admitted: Admitted = { name: LOCAL_USER }, owner = LOCAL_USER): Visitor {
+  const { name, passwordMark } = admitted;
+  return { name, passwordMark, asOperator: name !== owner };
 }
 
 export class Visits {

@@ -300,6 +300,7 @@ export class Kernel {
       agents,
       orders,
       timeoutMs: timing.relayTimeoutMs,
+      passwordMarkOf: (name) => people.passwordMarkOf(name),
       afterwards,
     });
     const isSettled = () => this.isSettled();

@@ -106,6 +106,7 @@ export class Registration {
     this.confirm(
       agentId,
       attempts.map(({ attemptId }) => attemptId),
+      true,
     );
   }
 
@@ -201,7 +202,7 @@ export class Registration {
     });
   }
 
-  private confirm(agentId: AgentId, giveUp: readonly AttemptId[]): void {
+  private confirm(agentId: AgentId, giveUp: readonly AttemptId[], isTurnedAway = false): void {
     const { pingIntervalMs, pingTimeoutMs } = this.parts.timing;
     // What is given up must have been decided.
     this.parts.writes.afterwards(() =>
@@ -210,6 +211,7 @@ export class Registration {
         pingIntervalMs,
         pingTimeoutMs,
         giveUp,
+        ...(isTurnedAway && { isTurnedAway }),
         hasUsers: this.parts.hasUsers(),
       }),
     );

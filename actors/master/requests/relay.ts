@@ -24,6 +24,7 @@ export interface RelayParts {
   readonly cluster: string;
   readonly subjects: Subjects;
   readonly timeoutMs: number;
+  readonly passwordMarkOf: (name: string) => string | undefined;
   readonly afterwards: (effect: () => void) => void;
 }
 type Refuse = (error: MesozooError) => void;
@@ -135,7 +136,7 @@ export class OutputRelay {
       type: 'attach',
       requestId,
       attemptId,
-      ...visitorOf(framework, asked),
+      ...this.visitorOf(framework, asked),
     });
   }
 
@@ -178,10 +179,17 @@ export class OutputRelay {
     const argv = asked.argv ?? ['/bin/sh', '-c', asked.command!];
     this.parts.orders.send(agentId, {
       ...{ type: 'exec', requestId, attemptId, argv, env },
-      ...visitorOf(framework, asked),
+      ...this.visitorOf(framework, asked),
       ...(terminal && { terminal }),
       ...(whole && { whole }),
     });
+  }
+
+  /** The agent ends the visit when he loses the right to it (agent/visits.ts). */
+  private visitorOf(framework: Framework, asked: Attach | Exec) {
+    const name = (framework.isBundled && asked.visitor) || framework.owner;
+    if (name === LOCAL_USER) return {};
+    return { visitor: { name, passwordMark: this.parts.passwordMarkOf(name) } };
   }
 
   answered(message: OutputRead | Following | Attached | Signalled | Executed): void {
@@ -266,10 +274,4 @@ function outputReply(message: OutputRead, form: Respond['form']): CallReplies['R
   const { data, offset, size } = message;
   if (form === 'msgpack') return { data, offset, size };
   return { ...dataForJson(data), offset, size };
-}
-
-/** The agent ends the visit when he loses the right to it (agent/visits.ts). */
-function visitorOf(framework: Framework, asked: Attach | Exec): { readonly visitor?: string } {
-  const visitor = (framework.isBundled && asked.visitor) || framework.owner;
-  return visitor === LOCAL_USER ? {} : { visitor };
 }

@@ -6,6 +6,7 @@ import { readingCalls } from '../../../actors/agent/doors/http/operator/reads.ts
 import type { TaskFiles } from '../../../actors/task-files.ts';
 import { WholeWay } from '../../../actors/testing/whole-way.ts';
 import { passwordOf } from '../../../actors/user-password.ts';
+import { pack } from '../../../protocol/codec.ts';
 import { completed, type Request } from '../answer.ts';
 import { attachInput, call, typed } from './calls.ts';
 import { askDoor, idOf } from './door-world.ts';
@@ -208,6 +209,18 @@ describe('with users', () => {
       for (const { isClosed } of open) expect(isClosed, name).toBe(name === who);
   });
 
+  test('a command that she has begun over NATS ends with her password too', () => {
+    const request = { taskId: attemptId.split('.')[0], command: 'cat', timeoutSeconds: 60 };
+    const exec = way.cluster.send('as.ada.task.exec', pack(request));
+    way.run(3000);
+    expect(exec.answer).toBeUndefined();
+    way.cluster.ask('user.password', { name: 'ada', renew: true });
+    way.run(1200);
+    expect(exec.answer).toMatchObject({
+      error: { message: expect.stringMatching(/another password/) },
+    });
+  });
+
   test('in her own task one stays who is no operator any more', () => {
     const grant = { to: 'ada', right: 'operate' };
     way.cluster.ask('user.grant', grant);
@@ -253,4 +266,13 @@ test('of a credentials file, who has the name of a user is that user, and others
   expect(
     credentials.map(({ principal }) => showsHers(ask(principal, { path: '/state' }).text)),
   ).toEqual([false, true]);
+});
+
+test('an agent that is gone for good does not call itself registered', () => {
+  start();
+  const metrics = () => ask('olga', { path: '/metrics' }).text;
+  expect(metrics()).toContain('mesozoo_agent_registered 1');
+  way.cluster.ask('cluster.gone', { agentId: way.agent.agentId });
+  way.run(25_000);
+  expect(metrics()).toContain('mesozoo_agent_registered 0');
 });

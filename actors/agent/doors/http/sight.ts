@@ -32,9 +32,8 @@ export function seenBy(whole: WholeAgent, asker: HttpAsker): AgentContext {
       remove: (id, done) => (reaches(id) ? consoles.remove(id, done) : done()),
     },
     visit: (attemptId, expel) => {
-      const { name, passwordMark } = asker;
       const owner = chronicle.all().find((record) => record.attemptId === attemptId)?.owner;
-      return visits.begin({ ...visitorOf(name, owner), passwordMark }, expel);
+      return visits.begin(visitorOf(asker, owner), expel);
     },
     audit: (what, id) => {
       const attemptId = consoles.attemptOf(id);

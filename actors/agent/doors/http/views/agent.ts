@@ -54,7 +54,7 @@ export function metricsView(context: WholeAgent): Record<string, number> {
   const terminating = ownStates.filter((state) => state === 'TASK_KILLING').length;
   const { sandboxRetentionMs } = { ...defaultAgentTiming, ...options.timing };
   const figures: Record<string, number> = {
-    registered: Number(registration.lifecycle.matches('registered')),
+    registered: Number(registration.isAdmitted),
     uptime_secs: (ports.clock.monotonicMs() - started.monotonicMs) / 1000,
     frameworks_active: frameworksOf(executors).length,
     executors_registering: registering,
