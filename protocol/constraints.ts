@@ -23,7 +23,7 @@ export const constraint = z.strictObject({
     .describe('No two such tasks of one name on agents with the same value'),
   atMost: z
     .int()
-    .min(1)
+    .min(1, 'at least 1: so many may run with one value')
     .max(1_000_000)
     .optional()
     .describe('So many such tasks of one name on agents with the same value'),

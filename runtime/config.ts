@@ -13,6 +13,7 @@ import type { MasterId, MemberId } from '../protocol/ids.ts';
 import { limits } from '../protocol/limits.ts';
 import { logLevels } from '../protocol/log-api.ts';
 import { isOwnName, type PortRange, scalarNames } from '../protocol/resources/resources.ts';
+import { attributes, ownResources } from './agent-traits.ts';
 
 const token = z
   .string()
@@ -56,25 +57,6 @@ function meets([first, last]: PortRange): (other: PortRange) => boolean {
   return ([otherFirst, otherLast]) => first <= otherLast && otherFirst <= last;
 }
 
-/** `licence:3;token:0.5`, as Mesos writes resources: names of one's own. */
-const ownResources = z
-  .string()
-  .regex(
-    /^[^:;]+:\d+(\.\d+)?(;[^:;]+:\d+(\.\d+)?)*$/,
-    'names and amounts, for example licence:3;token:5',
-  )
-  .transform((value) =>
-    Object.fromEntries(
-      value.split(';').map((pair): [string, number] => {
-        const [name, amount] = pair.split(':') as [string, string];
-        return [name.trim(), Number(amount)];
-      }),
-    ),
-  )
-  .refine((own) => Object.keys(own).every(isOwnName), {
-    message: 'cpus, mem, disk, gpus and ports have arguments of their own',
-  });
-
 /** `cpus:0.01|mem:32`: all amounts of one of these, as Mesos writes its --min_allocatable_resources. */
 const leastOffer = z
   .string()
@@ -103,19 +85,6 @@ const leastOffer = z
 function isScalar(name: string): boolean {
   return (scalarNames as readonly string[]).includes(name) || isOwnName(name);
 }
-
-/** `rack:a;zone:b`, as Mesos writes attributes. */
-const attributes = z
-  .string()
-  .regex(/^[^:;]+:[^:;]*(;[^:;]+:[^:;]*)*$/, 'attributes, for example rack:a;zone:b')
-  .transform((value) =>
-    Object.fromEntries(
-      value.split(';').map((pair): [string, string] => {
-        const [name, content] = pair.split(':') as [string, string];
-        return [name.trim(), content.trim()];
-      }),
-    ),
-  );
 
 function notAbove<Name extends string>(lower: Name, upper: Name) {
   return [

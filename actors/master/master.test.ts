@@ -290,7 +290,7 @@ describe('explain', () => {
       'constraints that hold nowhere',
       { cluster: [{}], request: { constraints: [{ attribute: 'rack', equals: 'r9' }] } },
       'constraints',
-      ['not allowed: rack is r9'],
+      ['not allowed: it has no attribute rack'],
     ],
   ])('names %s', (_, { cluster: agents, request }, waitingFor, lacks) => {
     const { cluster, master } = started();

@@ -90,7 +90,7 @@ describe('agent drain', () => {
 });
 
 test.each([
-  ['undrain', 'blue-2 is not drained: active\n'],
+  ['undrain', 'blue-2 is no longer drained: active\n'],
   ['gone', 'blue-2 is gone for good\n'],
 ])('agent %s', async (name, stdout) => {
   expect(await cluster.run('agent', name, 'blue-2')).toEqual({ exitCode: 0, stdout, stderr: '' });

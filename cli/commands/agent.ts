@@ -93,7 +93,7 @@ function addUndrain(agent: Command, parts: CommandParts): void {
   addClusterOptions(command).action(async (word: string) =>
     runWithCluster(parts, command, async (context) => {
       const { agentId, state } = await change(context, 'undrain', word);
-      if (!context.json) context.print(`${foreignText(agentId)} is not drained: ${state}\n`);
+      if (!context.json) context.print(`${foreignText(agentId)} is no longer drained: ${state}\n`);
       return exitCodes.ok;
     }),
   );

@@ -162,5 +162,6 @@ async function* runsOf(
 
 async function print(context: Context, { ask, path }: Source): Promise<void> {
   const read = (offset: number, length: number) => ask({ do: 'read', path, offset, length });
-  for await (const data of piecesOf(read, 0, (await read(0, 1)).size)) context.print(data);
+  for await (const data of piecesOf(read, 0, (await read(0, 1)).size))
+    await new Promise<void>((taken) => context.stdout.write(data, () => taken()));
 }

@@ -66,7 +66,7 @@ export const sources: Readonly<Record<string, Source>> = {
 /** What nobody can guess. */
 export const freePlaceholders: readonly string[] = [
   ...['words', 'mode', 'folders', 'program', 'path[:target', 'port[/udp'],
-  ...['arguments', 'variable'],
+  ...['arguments', 'variable', 'amounts', 'values'],
   ...[
     'acl',
     'address',

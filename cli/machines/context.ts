@@ -1,16 +1,18 @@
 /** A machine that runs only an agent has no NATS on loopback: its command line finds the cluster by a context. */
+
 import { readConfigFile, writeConfigFile } from '../config/config-file.ts';
 import type { Config } from '../config/config-schema.ts';
 import type { DataDirectory } from '../up/data-directory.ts';
 import { type Enrolment, tlsPathsOf } from './enrolment.ts';
-import { natsUrlOf } from './ports.ts';
+import { isLoopback, natsUrlOf } from './ports.ts';
 
-/** Called as the machine is; in use, unless another one is. Rejects with BAD_ARGUMENT. */
+/** Called as the machine is; in use, unless another one is, or the cluster runs on this very machine. Rejects with BAD_ARGUMENT. */
 export function addContext(data: DataDirectory, enrolment: Enrolment): Promise<void> {
   const { name, servers } = enrolment;
   const context = { nats: natsUrlOf(servers).split(','), tls: { ca: tlsPathsOf(data).ca } };
-  return change(enrolment, ({ current = name, contexts }) => ({
-    current,
+  const usual = isLoopback(enrolment.address) ? undefined : name;
+  return change(enrolment, ({ current = usual, contexts }) => ({
+    ...(current !== undefined && { current }),
     contexts: { ...contexts, [name]: context },
   }));
 }

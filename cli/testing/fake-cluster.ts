@@ -44,8 +44,9 @@ export class FakeCluster {
       typeof piece === 'string' ? piece : Buffer.from(piece).toString('utf8');
     const surroundings: Surroundings = {
       stdout: {
-        write: (piece) => {
+        write: (piece, taken) => {
           stdout += text(piece);
+          taken?.();
           this.screen?.written.push(text(piece));
         },
         isTTY: this.terminal,

@@ -50,6 +50,8 @@ export function addMachineOptions(command: Command): Command {
     )
     .option('--docker-socket <path>', "of Docker's engine, or off (default: /var/run/docker.sock)")
     .option('--container-mounts <folders>', 'that all accounts may mount: /scratch,/data:ro')
+    .option('--resources <amounts>', 'of your own naming, for each agent here: licence:3;token:1')
+    .option('--attributes <values>', 'of the agents here, for constraints: rack:r1;ssd:yes')
     .option('--port-offset <n>', 'added to every port, for several clusters on one machine')
     .option('--log-level <level>', 'debug, info, warn or error (default: info)')
     .option(

@@ -4,6 +4,7 @@ import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { MesozooError } from '../../protocol/errors.ts';
+import { attributes, ownResources } from '../../runtime/agent-traits.ts';
 import { isPackage } from '../../runtime/version.ts';
 import { USUAL_DATA } from '../config/folder-cluster.ts';
 import { DataDirectory } from './data-directory.ts';
@@ -35,6 +36,17 @@ const schema = z.strictObject({
   isolation: z.enum(['auto', 'required', 'none']).optional(),
   dockerSocket: z.string().min(1).optional(),
   containerMounts: z.string().min(1).optional(),
+  resources: z
+    .string()
+    .refine(
+      (text) => ownResources.safeParse(text).success,
+      'amounts under names of your own, such as licence:3;token:0.5',
+    )
+    .optional(),
+  attributes: z
+    .string()
+    .refine((text) => attributes.safeParse(text).success, 'for example rack:a;zone:b')
+    .optional(),
   atBoot: z.boolean().optional(),
   detach: z.boolean().default(false),
   link: z.boolean().default(true),
@@ -70,8 +82,11 @@ function usualData(): string {
 }
 
 /** The options that are the agents', as these read them (runtime/config.ts). */
-export function agentVariables({ isolation, dockerSocket, containerMounts }: UpOptions) {
+export function agentVariables(options: UpOptions) {
+  const { isolation, dockerSocket, containerMounts } = options;
   return {
+    ...(options.resources !== undefined && { MESOZOO_RESOURCES: options.resources }),
+    ...(options.attributes !== undefined && { MESOZOO_ATTRIBUTES: options.attributes }),
     ...(isolation !== undefined && { MESOZOO_ISOLATION: isolation }),
     ...(dockerSocket !== undefined && { MESOZOO_DOCKER_SOCKET: dockerSocket }),
     ...(containerMounts !== undefined && { MESOZOO_CONTAINER_MOUNTS: containerMounts }),

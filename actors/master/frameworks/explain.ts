@@ -68,8 +68,9 @@ export class Explain {
     const { agentId, hostname } = room[0]!.agent!;
     const hosts = [...new Set(room.map(({ agent }) => agent!.hostname))];
     const others = hosts.length > HOSTS_TOLD ? ` and ${hosts.length - HOSTS_TOLD} more` : '';
+    const agent = room.length === 1 ? ` (agent ${agentId})` : '';
     return {
-      why: `it would run now, on ${hosts.slice(0, HOSTS_TOLD).join(', ')}${others}`,
+      why: `it would run now, on ${hosts.slice(0, HOSTS_TOLD).join(', ')}${others}${agent}`,
       would_run_on: { agentId, hostname },
     };
   }

@@ -81,10 +81,17 @@ function meaningOf(constraint: Constraint): Rule['holds'] {
     (!needsValue || value !== undefined);
 }
 
-/** In words, as a person would say it. */
-export function wordsOf(constraint: Constraint): string {
-  const { attribute, equals, not, in: among, like, exists, unique, atMost, because } = constraint;
+/** Of a constraint that does not hold on that agent. */
+export function whyBroken(constraint: Constraint, agent: OpenAgent): string {
+  const { attribute, because } = constraint;
   if (because !== undefined) return because;
+  if (attributeOf(agent, attribute) === undefined) return `it has no attribute ${attribute}`;
+  return `the task asks that ${wordsOf(constraint)}`;
+}
+
+/** In words, as a person would say it. */
+function wordsOf(constraint: Constraint): string {
+  const { attribute, equals, not, in: among, like, exists, unique, atMost } = constraint;
   const words: string[] = [];
   if (equals !== undefined) words.push(`is ${equals}`);
   if (not !== undefined) words.push(`is not ${not}`);

@@ -12,7 +12,7 @@ import {
 import { bookedOn } from '../../../protocol/resources/unnamed.ts';
 import type { WaitingRequest } from '../allocator/contract.ts';
 import { type AgentBooks, attemptsPerAgentMax, type Ledger } from '../ledger/ledger.ts';
-import { Constraints, wordsOf } from './constraints.ts';
+import { Constraints, whyBroken } from './constraints.ts';
 
 export interface Lack {
   /** What is lacking, without the agent's own numbers: many agents share it. */
@@ -46,7 +46,7 @@ export function lacksOf(
     const lacks: Lack[] = [];
     const broken = constraints.broken(agent);
     if (broken !== undefined) {
-      const words = `not allowed: ${wordsOf(broken)}`;
+      const words = `not allowed: ${whyBroken(broken, agent)}`;
       lacks.push({ reason: words, words, missing: 1 });
     }
     if (!canRunAs(agent.account, wants.account)) {
