@@ -76,6 +76,7 @@ async function endTask(taskId: string, file: string): Promise<void> {
 }
 
 let agentMachine: string;
+const psByContext = () => mesozoo('ps', '--context', agentMachine);
 let withItsKey: (server: string) => Promise<NatsConnection>;
 
 beforeAll(async () => {
@@ -132,8 +133,10 @@ test(
     expect(output).toBe('hi');
     await endTask(taskId, 'before');
     await expect(plainly()).rejects.toThrow(/Authorization/);
-    // Its command line finds the cluster, and is nobody there.
-    expect((await mesozoo('ps')).all).toMatch(/tls:.* refuses a connection without credentials/);
+    // By its context the command line finds the cluster, and is nobody there.
+    expect((await psByContext()).all).toMatch(/tls:.* refuses a connection without credentials/);
+    // That is not the usual one where the cluster runs on the same machine.
+    expect((await mesozoo('ps')).all).not.toContain('tls:');
   },
   LIMIT_MS,
 );
@@ -191,7 +194,7 @@ test(
     const coords = async () => (await machines()).map((machine) => machine.coords);
     await expect.poll(coords).toEqual([[1], [], [4], [5]]);
     await expect.poll(() => readEnrolment(dataOf(agentMachine))?.servers.length).toBe(3);
-    expect((await mesozoo('ps')).all).toContain('refuses a connection without credentials');
+    expect((await psByContext()).all).toContain('refuses a connection without credentials');
     // Not killed: no connection is closed, as when a machine loses its power.
     signalAll('first', 'SIGSTOP');
     at = 'd';
