@@ -3,13 +3,14 @@
  * the parent of a process learns how it ended. An agent is ended as a crash would, so that its tasks go on running
  * and the next agent process finds them.
  */
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { MesozooError } from '../../protocol/errors.ts';
 import { lockDirectory } from '../../runtime/directory-lock.ts';
 import { END_TASKS_SIGNAL } from '../../runtime/machine/stop-note.ts';
 import { type PartKind, partKinds, stopGraceMs } from './cluster.ts';
 import { usualCommand } from './command-link.ts';
 import type { DataDirectory, PartRecord, ProcessesRecord } from './data-directory.ts';
-import { isAlive, signalRecorded } from './process-identity.ts';
+import { isAlive, signalRecorded, startOf } from './process-identity.ts';
 
 const RECORDED_WITHIN_MS = 300;
 const LOOK_AGAIN_MS = 30;
@@ -41,6 +42,35 @@ export function assertNoSupervisor(data: DataDirectory): void {
 
 export function findLeftovers(record: ProcessesRecord): readonly PartRecord[] {
   return record.parts.filter(isAlive);
+}
+
+/**
+ * A supervisor that is killed between the start of a coord and its record leaves one that only its arguments tell of.
+ * None where there is no /proc.
+ */
+export function findUnrecordedCoords(
+  data: DataDirectory,
+  known: readonly PartRecord[],
+): PartRecord[] {
+  const pids = existsSync('/proc/self') ? readdirSync('/proc').map(Number).filter(Boolean) : [];
+  return pids.flatMap((pid) => {
+    const name = coordOf(data, pid);
+    const startedAt = name && startOf(pid);
+    if (!name || !startedAt || known.some((part) => part.pid === pid)) return [];
+    return [{ name, pid, startedAt }];
+  });
+}
+
+function coordOf(data: DataDirectory, pid: number): string | undefined {
+  let args: string[];
+  try {
+    args = readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0');
+  } catch {
+    return undefined; // it has ended
+  }
+  const after = (option: string) => (args.includes(option) ? args[args.indexOf(option) + 1] : '');
+  const name = `coord-${after('--member')}`;
+  return after('--data') === data.of(name) ? name : undefined;
 }
 
 /** Agents, masters, coords, NATS; resolves when all are gone. */

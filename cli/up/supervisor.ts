@@ -14,7 +14,12 @@ import { type ClusterSight, ClusterSighting } from './cluster-sight.ts';
 import type { CommandPlace } from './command-link.ts';
 import type { DataDirectory, PartRecord, Secrets } from './data-directory.ts';
 import { showExample } from './example.ts';
-import { endLeftovers, findLeftovers, lockForSupervisor } from './leftovers.ts';
+import {
+  endLeftovers,
+  findLeftovers,
+  findUnrecordedCoords,
+  lockForSupervisor,
+} from './leftovers.ts';
 import { Logins } from './logins/logins.ts';
 import { assertClientPortsFree } from './member-ports.ts';
 import { acceptsConnections, assertPortFree, ensureNatsServer } from './nats-server.ts';
@@ -128,7 +133,8 @@ export class Supervisor {
     const record = data.openCluster(options.coords);
     const former = data.processes().parts;
     this.note(former);
-    const leftovers = findLeftovers({ parts: former });
+    const recorded = findLeftovers({ parts: former });
+    const leftovers = [...recorded, ...findUnrecordedCoords(this.data, recorded)];
     if (leftovers.length > 0) {
       const names = leftovers.map(({ name }) => name).join(', ');
       terminal.busy(`ending what a former start has left behind: ${names}`);

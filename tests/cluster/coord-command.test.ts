@@ -123,6 +123,10 @@ it(
     const gone = new Promise((resolve) => adding.once('close', resolve));
     adding.kill('SIGKILL');
     await gone;
+    // As coord-4 is when the kill comes between its start and its record.
+    const record = data.processes();
+    const parts = record.parts.filter(({ name }) => name !== 'coord-3');
+    data.write('processes.json', { ...record, parts });
     await up();
     expect(running()).toEqual([1, 2, 3, 4]);
     expect(await coord('add')).toMatchObject({
