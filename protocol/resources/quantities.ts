@@ -65,7 +65,7 @@ export function subtract(sum: Tally, less: Quantities): void {
   for (const name in less) sum[name] = (sum[name] ?? 0) - less[name]!;
 }
 
-/** `add` or `subtract` in a quarter of the time, for what each placement changes: a name in a variable is looked up. */
+/** `add` or `subtract` for what each placement changes: those look each name up, which is slower. */
 export function change(sum: FullTally, by: FullQuantities, sign: 1 | -1): void {
   sum.cpus += sign * by.cpus;
   sum.mem += sign * by.mem;

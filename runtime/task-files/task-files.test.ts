@@ -48,7 +48,7 @@ beforeEach(() => {
     seal,
     store,
     readers,
-    visitors: new Visitors(async () => ({})),
+    visitors: new Visitors(async () => ({}), console),
     url: undefined,
     rootsOf: () => [work],
     nameOf: (_, name) => name,

@@ -104,8 +104,10 @@ export class LocalTaskFiles implements TaskFiles {
     const { seal, subjects } = this.options;
     const { transport } = this.ports;
     const url = this.options.url?.replace(/\/?$/, FILES_PATH);
-    const visitors = new Visitors((name) =>
-      this.asker.ask(subjects.agentAsks('login'), { name }, { deadlineMs: LOGIN_ANSWER_MS }),
+    const visitors = new Visitors(
+      (name) =>
+        this.asker.ask(subjects.agentAsks('login'), { name }, { deadlineMs: LOGIN_ANSWER_MS }),
+      this.ports.log,
     );
     const server = new FileServer({
       agentId,

@@ -6,12 +6,14 @@ const olga = { name: 'olga', asOperator: true };
 const user: AgentLoginReply = { owner: 'olga', grants: [] };
 const operator: AgentLoginReply = { owner: 'olga', grants: [{ to: 'olga', right: 'operate' }] };
 const leader = vi.fn<(name: string) => Promise<AgentLoginReply>>();
+const warn = vi.fn();
 let visitors: Visitors;
 
 beforeEach(() => {
   vi.useFakeTimers();
   leader.mockReset();
-  visitors = new Visitors(leader);
+  warn.mockReset();
+  visitors = new Visitors(leader, { warn });
 });
 afterEach(() => vi.useRealTimers());
 
@@ -47,4 +49,12 @@ test('a leader that is silent is waited for once', async () => {
   vi.advanceTimersByTime(2000);
   expect(await visitors.lostRight(olga)).toBeUndefined();
   expect(leader).toHaveBeenCalledTimes(2);
+});
+
+test('a silence of long ago is in the log, and lets nobody in who was removed since', async () => {
+  leader.mockRejectedValueOnce(new Error('no answer')).mockResolvedValue({});
+  await visitors.lostRight(olga);
+  expect(warn).toHaveBeenCalledOnce();
+  vi.advanceTimersByTime(60_000);
+  expect(await visitors.lostRight(olga)).toMatch(/was removed/);
 });

@@ -1,25 +1,30 @@
 /** A grant holds for a day, and its holder's rights may not: the leader's word on them is at most a second old. */
+import type { Logger } from '../../actors/actor.ts';
 import { lostRight } from '../../actors/agent/visits.ts';
 import type { AgentLoginReply, Visitor } from '../../protocol/user-api.ts';
 
 /** A refusal is checked sooner, since the right may have been given meanwhile; those of a flood share a question. */
 const FRESH_MS = { toAllow: 1_000, toRefuse: 100 };
+/** For so long after a question without an answer nobody waits for the next. */
+const SILENT_MS = 5_000;
 
 interface Word {
   /** Undefined: no leader has answered yet. */
   login: AgentLoginReply | undefined;
   askedAtMs: number;
   asking: Promise<void> | undefined;
-  /** The last question had no answer: nobody waits for the next. */
-  isLeaderSilent: boolean;
+  /** When the last question was found to have no answer; never, where it had one. */
+  failedAtMs: number;
 }
 
 export class Visitors {
   private readonly askLeader: (name: string) => Promise<AgentLoginReply>;
+  private readonly log: Pick<Logger, 'warn'>;
   /** By name: only of those for whom a master has signed a grant. */
   private readonly words = new Map<string, Word>();
 
-  constructor(askLeader: Visitors['askLeader']) {
+  constructor(askLeader: Visitors['askLeader'], log: Visitors['log']) {
+    this.log = log;
     this.askLeader = askLeader;
   }
 
@@ -29,14 +34,14 @@ export class Visitors {
     const judge = () => word.login && lostRight(visitor, word.login);
     const freshMs = judge() === undefined ? FRESH_MS.toAllow : FRESH_MS.toRefuse;
     if (performance.now() - word.askedAtMs >= freshMs) word.asking ??= this.ask(visitor.name, word);
-    if (!word.isLeaderSilent) await word.asking;
+    if (performance.now() - word.failedAtMs >= SILENT_MS) await word.asking;
     return judge();
   }
 
   private wordOn(name: string): Word {
     const word = this.words.get(name) ?? {
       ...{ login: undefined, askedAtMs: Number.NEGATIVE_INFINITY },
-      ...{ asking: undefined, isLeaderSilent: false },
+      ...{ asking: undefined, failedAtMs: Number.NEGATIVE_INFINITY },
     };
     this.words.set(name, word);
     return word;
@@ -44,9 +49,12 @@ export class Visitors {
 
   private async ask(name: string, word: Word): Promise<void> {
     word.askedAtMs = performance.now();
-    const login = await this.askLeader(name).catch(() => undefined);
+    const login = await this.askLeader(name).catch((error: unknown) => {
+      this.log.warn('files are served without a new word of the leader', { user: name, error });
+      return undefined;
+    });
     word.login = login ?? word.login;
-    word.isLeaderSilent = login === undefined;
+    word.failedAtMs = login === undefined ? performance.now() : Number.NEGATIVE_INFINITY;
     word.asking = undefined;
   }
 }

@@ -80,6 +80,7 @@ export class OtherNodes {
     this.task ??= askTask(call, 'get', { taskId: job.taskId });
     const ranges = (await this.task).attempt?.parts?.[node]?.resources.ports ?? [];
     const forwarding = new Forwarding(await call.connect(), job.taskId, node, failed);
+    void forwarding.refusal.then(({ message }) => failed(message));
     this.forwardings.push(forwarding);
     const ways: Way[] = [];
     for (const [first, last] of ranges)
