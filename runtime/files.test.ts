@@ -9,7 +9,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { storageConformance } from '../tests/conformance/storage.ts';
 import { openFiles } from './files.ts';
 
@@ -18,7 +18,9 @@ const disk = vi.hoisted(() => ({
   afterSync: (_descriptor: number): void => undefined,
   writtenAt: [] as unknown[],
   syncFails: false,
-  takeFailure() {
+  lastSync: '',
+  takeFailure(where: string) {
+    this.lastSync = where;
     const fails = this.syncFails;
     this.syncFails = false;
     return fails
@@ -39,12 +41,12 @@ vi.mock('node:fs', async (original) => {
       return actual.writeSync(...args);
     },
     fdatasync: (descriptor: number, done: (error: Error | null) => void) => {
-      const failure = disk.takeFailure();
+      const failure = disk.takeFailure('done elsewhere');
       if (failure === undefined) actual.fdatasync(descriptor, done);
       else done(failure);
     },
     fdatasyncSync: (descriptor: number) => {
-      const failure = disk.takeFailure();
+      const failure = disk.takeFailure('waited for');
       if (failure !== undefined) throw failure;
       actual.fdatasyncSync(descriptor);
     },
@@ -150,7 +152,10 @@ describe('files', () => {
     ['done elsewhere', 1024 * 1024],
   ])(
     'reports a sync that fails once as DISK_FAILED, and nothing is written after it: %s',
-    async (_, size) => {
+    async (where, size) => {
+      // However long this machine's disk takes: it is a quick one.
+      const clock = vi.spyOn(performance, 'now').mockReturnValue(0);
+      onTestFinished(() => clock.mockRestore());
       const bytes = new Uint8Array(size);
       const directory = temporaryDirectory();
       const storage = openFiles(directory);
@@ -166,6 +171,7 @@ describe('files', () => {
       disk.syncFails = true;
       for (const name of ['log', 'log', 'other']) await append(name);
       expect(codes).toEqual([undefined, 'DISK_FAILED', 'DISK_FAILED', 'DISK_FAILED']);
+      expect(disk.lastSync).toBe(where);
       expect(storage.list()).toEqual([{ name: 'log', bytes: 2 * size }]);
       await storage.close();
     },

@@ -25,14 +25,13 @@ import {
   unlink,
   unlinkSync,
   writeSync,
-  writev,
-  writevSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import type { Saved, Storage, StorageFailure } from '../actors/actor.ts';
-import { assert, MesozooError } from '../protocol/errors.ts';
+import { assert, InvariantError, MesozooError } from '../protocol/errors.ts';
 import { SyncPace } from './sync-pace.ts';
+import { byteLengthOf, writeFully, writeFullyNow } from './write-fully.ts';
 
 const openFile = promisify(open);
 const closeFile = promisify(close);
@@ -40,7 +39,6 @@ const syncData = promisify(fdatasync);
 const syncAll = promisify(fsync);
 const renameFile = promisify(rename);
 const unlinkFile = promisify(unlink);
-const writeVector = promisify(writev);
 
 /** A new content grows under such a name until it takes the place of the old one. */
 export const TEMPORARY = '.new-';
@@ -54,15 +52,17 @@ interface OpenFile {
   bytes: number;
 }
 
+interface Write {
+  readonly kind: 'write';
+  readonly name: string;
+  /** Undefined: at the end. */
+  readonly at: number | undefined;
+  readonly pieces: readonly Uint8Array[];
+  readonly saved: Saved;
+}
+
 type Task =
-  | {
-      readonly kind: 'write';
-      readonly name: string;
-      /** Undefined: at the end. */
-      readonly at: number | undefined;
-      readonly pieces: readonly Uint8Array[];
-      readonly saved: Saved;
-    }
+  | Write
   | {
       readonly kind: 'other';
       readonly names: readonly string[];
@@ -78,11 +78,11 @@ export function openFiles(directory: string): Storage & { close(): Promise<void>
 class Files implements Storage {
   private readonly directory: string;
   private readonly tasks: Task[] = [];
-  private underway: readonly Task[] = [];
+  private underway: Task | undefined;
   private working: Promise<void> | undefined;
   private closed = false;
   private readonly pace = new SyncPace();
-  /** The one used last stands last. */
+  /** The one opened last stands last. */
   private readonly opened = new Map<string, OpenFile>();
   /**
    * The first write or sync that failed. Nothing is written after it, to no file: what waits was asked for in the belief
@@ -135,12 +135,12 @@ class Files implements Storage {
   }
 
   append(name: string, pieces: readonly Uint8Array[], saved: Saved): void {
-    this.path(name);
+    checkName(name);
     this.add({ kind: 'write', name, at: undefined, pieces, saved });
   }
 
   write(name: string, at: number, pieces: readonly Uint8Array[], saved: Saved): void {
-    this.path(name);
+    checkName(name);
     this.add({ kind: 'write', name, at, pieces, saved });
   }
 
@@ -211,17 +211,12 @@ class Files implements Storage {
   }
 
   private path(name: string): string {
-    assert(
-      name !== '' && !name.includes('/') && !name.startsWith('.'),
-      `not a name for a file: ${JSON.stringify(name)}`,
-    );
+    checkName(name);
     return join(this.directory, name);
   }
 
   private waitsFor(name: string): boolean {
-    return [...this.underway, ...this.tasks].some((task) =>
-      task.kind === 'write' ? task.name === name : task.names.includes(name),
-    );
+    return [this.underway, ...this.tasks].some((task) => task && namesOf(task).includes(name));
   }
 
   private other(names: readonly string[], saved: Saved, run: () => Promise<void>): void {
@@ -236,81 +231,70 @@ class Files implements Storage {
 
   private async work(): Promise<void> {
     // Not within the call: what the caller does next in this turn joins the same sync.
-    await Promise.resolve();
-    for (let batch = this.takeBatch(); batch !== undefined; batch = this.takeBatch()) {
-      this.underway = batch;
-      const failure = await this.carryOut(batch);
-      this.underway = [];
-      for (const task of batch) task.saved(failure);
+    await undefined;
+    for (let task = this.takeTask(); task !== undefined; task = this.takeTask()) {
+      this.underway = task;
+      try {
+        if (this.failure === undefined && !this.writeAtOnce(task))
+          await (task.kind === 'write' ? this.writeElsewhere(task) : task.run());
+      } catch (error) {
+        this.failure = failureOf(namesOf(task).join(' '), error);
+      }
+      this.underway = undefined;
+      task.saved(this.failure);
     }
     this.working = undefined;
   }
 
-  /** One task, or all the appends to one file that follow each other. */
-  private takeBatch(): Task[] | undefined {
-    const first = this.tasks[0];
-    if (first === undefined) return undefined;
-    let count = 1;
-    if (first.kind === 'write' && first.at === undefined)
-      while (count < this.tasks.length && isAppendTo(this.tasks[count], first.name)) count += 1;
-    return this.tasks.splice(0, count);
+  /** Appends to one file that follow each other become one. */
+  private takeTask(): Task | undefined {
+    const first = this.tasks.shift();
+    if (first?.kind !== 'write' || first.at !== undefined) return first;
+    const appends = [first];
+    while (isAppendTo(this.tasks[0], first.name)) appends.push(this.tasks.shift() as Write);
+    return {
+      ...first,
+      pieces: appends.flatMap(({ pieces }) => pieces),
+      saved: (failure) => {
+        for (const append of appends) append.saved(failure);
+      },
+    };
   }
 
-  private async carryOut(batch: readonly Task[]): Promise<StorageFailure | undefined> {
-    const first = batch[0] as Task;
-    if (this.failure !== undefined) return this.failure;
-    try {
-      if (first.kind === 'write') {
-        const pieces = batch.flatMap((task) => (task.kind === 'write' ? task.pieces : []));
-        await this.writeTo(first.name, first.at, pieces);
-      } else await first.run();
-      return undefined;
-    } catch (error) {
-      const names = first.kind === 'write' ? [first.name] : first.names;
-      this.failure = failureOf(names.join(' '), error);
-      return this.failure;
-    }
+  /** False, and nothing was done, where the loop is not to wait for it. */
+  private writeAtOnce(task: Task): boolean {
+    if (task.kind !== 'write' || !this.pace.isQuick) return false;
+    const file = this.opened.get(task.name);
+    const bytes = byteLengthOf(task.pieces);
+    if (file === undefined || bytes > SMALL_BYTES_MAX) return false;
+    const at = task.at ?? file.bytes;
+    const begunMs = performance.now();
+    writeFullyNow(file.descriptor, at, task.pieces);
+    fdatasyncSync(file.descriptor);
+    this.pace.took(performance.now() - begunMs);
+    file.bytes = Math.max(file.bytes, at + bytes);
+    return true;
   }
 
-  private async writeTo(
-    name: string,
-    at: number | undefined,
-    pieces: readonly Uint8Array[],
-  ): Promise<void> {
+  private async writeElsewhere({ name, at: given, pieces }: Write): Promise<void> {
     let file = this.opened.get(name);
     let created = false;
     if (file === undefined) {
       [file, created] = await openToWrite(this.path(name));
       await this.closeOldest();
+      this.opened.set(name, file);
     }
-    this.opened.delete(name);
-    this.opened.set(name, file);
-    await this.writeDurably(file, at ?? file.bytes, pieces);
-    if (created) await this.syncDirectory();
-  }
-
-  private async writeDurably(
-    file: OpenFile,
-    at: number,
-    pieces: readonly Uint8Array[],
-  ): Promise<void> {
-    const { pace } = this;
-    const { descriptor } = file;
-    const bytes = pieces.reduce((sum, { length }) => sum + length, 0);
+    const at = given ?? file.bytes;
+    const bytes = byteLengthOf(pieces);
     const isSmall = bytes <= SMALL_BYTES_MAX;
     const begunMs = performance.now();
-    if (isSmall && pace.isQuick) {
-      writeFullyNow(descriptor, at, pieces);
-      fdatasyncSync(descriptor);
-      pace.waited(performance.now() - begunMs);
-    } else {
-      // Into the page cache: to wake another thread takes longer.
-      if (isSmall) writeFullyNow(descriptor, at, pieces);
-      else await writeFully(descriptor, at, pieces);
-      await syncData(descriptor);
-      if (isSmall) pace.passed(performance.now() - begunMs);
-    }
+    // Into the page cache: to wake another thread takes longer.
+    if (isSmall) writeFullyNow(file.descriptor, at, pieces);
+    else await writeFully(file.descriptor, at, pieces);
+    await syncData(file.descriptor);
+    if (isSmall) this.pace.took(performance.now() - begunMs);
     file.bytes = Math.max(file.bytes, at + bytes);
+    if (created) await this.syncDirectory();
   }
 
   private async closeOldest(): Promise<void> {
@@ -335,6 +319,15 @@ class Files implements Storage {
   }
 }
 
+function checkName(name: string): void {
+  if (name === '' || name.includes('/') || name.startsWith('.'))
+    throw new InvariantError(`not a name for a file: ${JSON.stringify(name)}`);
+}
+
+function namesOf(task: Task): readonly string[] {
+  return task.kind === 'write' ? [task.name] : task.names;
+}
+
 function isAppendTo(task: Task | undefined, name: string): boolean {
   return task?.kind === 'write' && task.name === name && task.at === undefined;
 }
@@ -347,46 +340,6 @@ async function openToWrite(path: string): Promise<[file: OpenFile, created: bool
     const descriptor = await openFile(path, 'r+');
     return [{ descriptor, bytes: fstatSync(descriptor).size }, false];
   }
-}
-
-async function writeFully(
-  descriptor: number,
-  at: number,
-  pieces: readonly Uint8Array[],
-): Promise<void> {
-  let done = 0;
-  for (let left = withoutEmpty(pieces); left.length > 0; ) {
-    const { bytesWritten } = await writeVector(descriptor, left, at + done);
-    done += bytesWritten;
-    left = leftOf(left, bytesWritten);
-  }
-}
-
-function writeFullyNow(descriptor: number, at: number, pieces: readonly Uint8Array[]): void {
-  let done = 0;
-  for (let left = withoutEmpty(pieces); left.length > 0; ) {
-    const bytesWritten = writevSync(descriptor, left, at + done);
-    done += bytesWritten;
-    left = leftOf(left, bytesWritten);
-  }
-}
-
-function withoutEmpty(pieces: readonly Uint8Array[]): Uint8Array[] {
-  return pieces.filter((piece) => piece.length > 0);
-}
-
-function leftOf(pieces: readonly Uint8Array[], bytesWritten: number): Uint8Array[] {
-  let rest = bytesWritten;
-  let whole = 0;
-  for (const piece of pieces) {
-    if (rest < piece.length) break;
-    rest -= piece.length;
-    whole += 1;
-  }
-  const left = pieces.slice(whole);
-  const torn = left[0];
-  if (rest > 0 && torn !== undefined) left[0] = torn.subarray(rest);
-  return left;
 }
 
 /** The same bytes at the same place. */

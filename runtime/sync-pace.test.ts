@@ -9,8 +9,8 @@ function played(syncsMs: readonly number[], pace = new SyncPace(), overheadMs = 
     if (pace.isQuick) {
       waits += 1;
       waitedMs += tookMs;
-      pace.waited(tookMs);
-    } else pace.passed(tookMs + overheadMs);
+      pace.took(tookMs);
+    } else pace.took(tookMs + overheadMs);
   }
   return { waits, waitedMs, pace };
 }
@@ -18,23 +18,26 @@ function played(syncsMs: readonly number[], pace = new SyncPace(), overheadMs = 
 const times = (count: number, ms: number) => Array.from({ length: count }, () => ms);
 
 describe('a sync', () => {
-  it('is waited for on a quick disk', () => {
-    expect(played(times(10_000, 0.1)).waits).toBe(10_000);
+  it('is waited for on a quick disk, from the second on', () => {
+    expect(played(times(10_000, 0.1)).waits).toBe(9999);
   });
 
-  it('is waited for where another thread takes far longer', () => {
-    expect(played(times(10_000, 0.8), new SyncPace(), 2).waits).toBeGreaterThan(9000);
-    expect(played(times(10_000, 0.8), new SyncPace(), 0.2).waits).toBeLessThan(500);
+  it('of a quick disk is waited for where most have to wait for a processor too', () => {
+    const some = Array.from({ length: 10_000 }, (_, index) => (index % 20 === 0 ? 0.3 : 2));
+    expect(played(some, new SyncPace(), 0.1).waits).toBe(9999);
   });
 
-  it('of a slow disk is waited for once', () => {
-    expect(played(times(100_000, 200)).waits).toBe(1);
+  it.each([0.8, 4, 200])('of a disk that takes %d ms is never waited for', (ms) => {
+    expect(played(times(10_000, ms)).waits).toBe(0);
   });
 
-  it('of a disk of a few milliseconds is tried now and then, ever more rarely', () => {
-    const { waits, waitedMs } = played(times(100_000, 4));
-    expect(waits).toBeLessThan(120);
-    expect(waitedMs).toBeLessThan(500);
+  it.each([
+    [0.8, 52],
+    [4, 260],
+    [30, 151],
+    [200, 201],
+  ])('of a disk that comes to take %d ms holds the loop for less than %d ms', (ms, heldMs) => {
+    expect(played([0.1, ...times(10_000, ms)]).waitedMs).toBeLessThan(heldMs + 0.1);
   });
 
   it('is waited for again once the disk is quick again', () => {
@@ -45,7 +48,7 @@ describe('a sync', () => {
 
   it('may be late once in a while', () => {
     const some = Array.from({ length: 10_000 }, (_, index) => (index % 500 === 499 ? 4 : 0.1));
-    expect(played(some).waits).toBe(10_000);
+    expect(played(some).waits).toBe(9999);
   });
 
   it('that stalls now and then is waited for ever more rarely', () => {
