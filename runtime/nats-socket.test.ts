@@ -1,6 +1,7 @@
 import { createSocket } from 'node:dgram';
 import { Resolver } from 'node:dns/promises';
 import { once } from 'node:events';
+import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { connect } from 'nats';
 import { expect, it, onTestFinished } from 'vitest';
 import { startNatsServer } from '../tests/support/nats-server.ts';
@@ -26,4 +27,23 @@ it("lets a program's own connection dial again after one of ours was made", asyn
   await own.reconnect();
   for await (const { type } of own.status()) if (type === 'reconnect') break;
   await own.flush();
+});
+
+it('dials again when what comes is no NATS', async () => {
+  const sockets: Socket[] = [];
+  const server = createServer((socket) => {
+    sockets.push(socket.on('error', () => undefined));
+    socket.on('data', (bytes) => bytes.includes('PING') && socket.write('PONG\r\n'));
+    socket.write('INFO {"version":"2.9.10"}\r\n');
+  }).listen(0, '127.0.0.1');
+  onTestFinished(() => void server.close());
+  await once(server, 'listening');
+  const servers = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const connection = await connectHard({ servers, reconnectTimeWait: 20, heard: () => undefined });
+  onTestFinished(() => connection.close());
+  const statuses = connection.status();
+  sockets[0]!.write('hello\r\n');
+  for await (const { type } of statuses) if (type === 'reconnect') break;
+  await connection.flush();
+  expect(sockets).toHaveLength(2);
 });

@@ -14,8 +14,8 @@ import type { ConnectionOptions, NatsConnection } from 'nats/lib/src/mod.js';
 import { NodeTransport } from 'nats/lib/src/node_transport.js';
 
 const RESOLVE_MS = 1000;
-/** For all connections: what was read is copied out at once. */
-const readBuffer = Buffer.allocUnsafeSlow(64 * 1024);
+/** For all connections: what was read is copied out at once. A message that comes in pieces the package copies again and again. */
+const readBuffer = Buffer.allocUnsafeSlow(512 * 1024);
 
 /**
  * The addresses of a server, or its name as it is where the name servers have none. One of several servers that is down
@@ -39,6 +39,8 @@ export async function resolveBriefly(
 export interface HardOptions extends ConnectionOptions {
   /** The server has sent something. */
   readonly heard: () => void;
+  /** The package's parser, once the connection is there: reads go to it at once, not through a promise each. */
+  parse?: (bytes: Uint8Array) => void;
 }
 
 class HardClosingSocket extends NodeTransport {
@@ -57,10 +59,14 @@ class HardClosingSocket extends NodeTransport {
     }
     // The package's handler would resolve the same promise with each read, which Node reports each time.
     this.socket?.removeAllListeners('data').on('data', (bytes: Buffer) => {
-      this.yields.push(bytes);
       // The package has one factory for a process: a program's own connections come here too when they dial again.
       options.heard?.();
-      this.handOn();
+      if (options.parse !== undefined && this.reader !== undefined)
+        this.parse(options.parse, bytes);
+      else {
+        this.yields.push(bytes);
+        this.handOn();
+      }
     });
   }
 
@@ -116,6 +122,15 @@ class HardClosingSocket extends NodeTransport {
     super.disconnect();
   }
 
+  /** What is no NATS ends the connection, and another is dialled. */
+  private parse(parse: (bytes: Uint8Array) => void, bytes: Uint8Array): void {
+    try {
+      parse(bytes);
+    } catch (error) {
+      this.socket?.destroy(error as Error);
+    }
+  }
+
   private handOn(): void {
     const { reader } = this;
     if (reader === undefined || this.yields.length === 0) return;
@@ -134,8 +149,9 @@ export async function connectHard(options: HardOptions): Promise<NatsConnection>
     dnsResolveFn: (hostname: string) => resolveBriefly(hostname),
   });
   const connection = await NatsConnectionImpl.connect({ ...options, ignoreClusterUpdates: true });
-  if (options.ignoreClusterUpdates) return connection;
   const { protocol } = connection as NatsConnectionImpl;
+  (protocol.options as HardOptions).parse = (bytes) => protocol.parser.parse(bytes);
+  if (options.ignoreClusterUpdates) return connection;
   protocol.options.ignoreClusterUpdates = false;
   protocol.servers.update(protocol.info!, protocol.transport.isEncrypted());
   return connection;

@@ -381,13 +381,10 @@ class NatsTransport implements Transport {
 
 function deliver(message: Msg, handler: (delivery: Delivery) => void): void {
   const payload = message.data;
-  const status = payload.length === 0 && message.headers?.code === NO_RESPONDERS;
-  const delivery: Delivery = {
-    subject: message.subject,
-    payload,
-    ...(message.reply && { reply: message.reply }),
-    ...(status && { status: NO_RESPONDERS }),
-  };
+  const { subject, reply } = message;
+  const delivery: Delivery = reply ? { subject, payload, reply } : { subject, payload };
+  if (payload.length === 0 && message.headers?.code === NO_RESPONDERS)
+    Object.assign(delivery, { status: NO_RESPONDERS });
   try {
     handler(delivery);
   } catch (error) {

@@ -27,7 +27,7 @@ export function openTcp({ tls, log }: TcpOptions): Tcp & { close(): void } {
     listen(address, accept, failed) {
       const { host, port, backlog } = address;
       const accepted = (socket: Socket, subject?: string) =>
-        attend(socket, accept(connectionOf(socket, subject)));
+        attend(socket, accept(new SocketConnection(socket, subject)));
       const secure =
         address.tls === undefined ? undefined : secureServer(address, tls, log, keep, accepted);
       const open = (plain: (socket: Socket) => void) =>
@@ -136,33 +136,44 @@ function sortByFirstByte(
   });
 }
 
-function isTls(socket: Socket): socket is TLSSocket {
-  return 'encrypted' in socket;
-}
+class SocketConnection implements TcpConnection {
+  readonly remoteAddress: string;
+  readonly remotePort: number;
+  readonly isSecure: boolean;
+  readonly subject: string | undefined;
+  private readonly socket: Socket;
 
-function connectionOf(socket: Socket, subject: string | undefined): TcpConnection {
-  return {
-    remoteAddress: plainAddress(socket.remoteAddress ?? ''),
-    remotePort: socket.remotePort ?? 0,
-    isSecure: isTls(socket),
-    subject,
-    get waitingBytes() {
-      return socket.writableLength;
-    },
-    write: (bytes) => {
-      if (socket.writable) socket.write(bytes);
-    },
-    pause: () => {
-      socket.pause();
-    },
-    resume: () => {
-      socket.resume();
-    },
-    end: () => socket.destroySoon(),
-    destroy: () => {
-      socket.destroy();
-    },
-  };
+  constructor(socket: Socket, subject: string | undefined) {
+    this.remoteAddress = plainAddress(socket.remoteAddress ?? '');
+    this.remotePort = socket.remotePort ?? 0;
+    this.isSecure = 'encrypted' in socket;
+    this.subject = subject;
+    this.socket = socket;
+  }
+
+  get waitingBytes(): number {
+    return this.socket.writableLength;
+  }
+
+  write(bytes: Uint8Array): void {
+    if (this.socket.writable) this.socket.write(bytes);
+  }
+
+  pause(): void {
+    this.socket.pause();
+  }
+
+  resume(): void {
+    this.socket.resume();
+  }
+
+  end(): void {
+    this.socket.destroySoon();
+  }
+
+  destroy(): void {
+    this.socket.destroy();
+  }
 }
 
 function attend(socket: Socket, handlers: TcpHandlers): void {
