@@ -191,6 +191,24 @@ describe('the log', () => {
     expect(opened.recovered.mayVote).toBe(true);
   });
 
+  it('lays out further ahead for larger batches, within bounds', () => {
+    const aheadOf = (valueBytes: number) => {
+      const storage = new MemoryStorage();
+      const { log } = openLog(storage, { aheadBytes: 20_000, segmentBytes: 1_000_000 });
+      const value = { kind: 'entry', bytes: new Uint8Array(valueBytes).fill(1) } as const;
+      log.append([{ ...accept(1, 257), value } as LogRecord], 1);
+      log.flush();
+      storage.settle();
+      const [zeros] = scanRecords(storage.read(segmentName(1)), 1).damage;
+      expect(acceptedOf(openLog(storage))).toHaveLength(1);
+      return zeros === undefined ? 0 : zeros.to - zeros.from;
+    };
+    expect(aheadOf(10)).toBe(20_000);
+    expect(aheadOf(1000)).toBe(64 * (1000 + 2 * HEADER_BYTES));
+    expect(aheadOf(50_000)).toBe(16 * 20_000);
+    expect(aheadOf(1_000_000)).toBe(0);
+  });
+
   it('goes on in a new segment, and repeats the promise at its head', () => {
     const storage = written(
       [[promise(770)], [accept(1, 770)], [accept(2, 770)], [accept(3, 770)]],

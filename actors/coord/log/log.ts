@@ -30,6 +30,10 @@ export interface CoordLogOptions {
   readonly saved: (token: number) => void;
 }
 
+/** Zeros are written for so many batches like the present one: `aheadBytes` at least, and at most so many times that. */
+const BATCHES_AHEAD = 64;
+const AHEAD_PIECES_MAX = 16;
+
 export class CoordLog {
   /** Bytes of records since the start, for deciding on snapshots. */
   bytesAppended = 0;
@@ -151,7 +155,7 @@ export class CoordLog {
       this.bytesAppended += bytes;
     }
     const pieces = encodeRecords(segment.number, batch);
-    if (segment.bytes > segment.laidOutTo) pieces.push(this.layOut(segment));
+    if (segment.bytes > segment.laidOutTo) pieces.push(...this.layOut(segment, segment.bytes - at));
     this.storage.write(segmentName(segment.number), at, pieces, (failure) => {
       stopOnFailure(failure);
       this.inFlight = false;
@@ -161,11 +165,18 @@ export class CoordLog {
   }
 
   /** Never beyond where the segment is sealed: only the last one ends with zeros, and recovery cuts it. */
-  private layOut(segment: { readonly bytes: number; laidOutTo: number }): Uint8Array {
+  private layOut(
+    segment: { readonly bytes: number; laidOutTo: number },
+    batchBytes: number,
+  ): Uint8Array[] {
     const { segmentBytes, aheadBytes } = this.options;
-    const ahead = Math.min(aheadBytes, Math.max(0, segmentBytes - segment.bytes));
-    segment.laidOutTo = segment.bytes + ahead;
-    return this.zeros.subarray(0, ahead);
+    const pieces: Uint8Array[] = [];
+    const wantedBytes = Math.min(BATCHES_AHEAD * batchBytes, AHEAD_PIECES_MAX * aheadBytes);
+    const end = Math.min(segment.bytes + Math.max(aheadBytes, wantedBytes), segmentBytes);
+    for (let at = segment.bytes; at < end; at += aheadBytes)
+      pieces.push(this.zeros.subarray(0, end - at));
+    segment.laidOutTo = Math.max(segment.bytes, end);
+    return pieces;
   }
 
   /** Everything before is synced, since no batch is under way. The identity names the new segment once its head is there. */
