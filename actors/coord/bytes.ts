@@ -9,6 +9,10 @@ const TWO_TO_31 = 0x8000_0000;
 
 const POOL_BYTES = 64 * 1024;
 const SHARED_COPY_BYTES_MAX = 4096;
+/** Behind a long block: a number that follows it must not have it moved. */
+const TAIL_BYTES = 64;
+/** So few a loop has copied before a call of the runtime has looked at its arguments. */
+const LOOPED_BYTES_MAX = 16;
 let pool: Buffer<ArrayBuffer> = Buffer.from(new ArrayBuffer(POOL_BYTES));
 let poolTaken = 0;
 
@@ -17,6 +21,8 @@ export class ByteWriter {
   length = 0;
   /** What stands before it was taken. */
   private start = 0;
+  /** Of `bytes` and `buffer`: to ask a view for it takes as long as to make another. */
+  private memory: ArrayBuffer;
   private bytes: Uint8Array<ArrayBuffer>;
   private buffer: Buffer;
   /** Those of `lastHex8`; none: undefined. */
@@ -24,12 +30,18 @@ export class ByteWriter {
   private readonly lastHex8 = Buffer.alloc(8);
 
   constructor(capacity = 1024) {
-    this.bytes = new Uint8Array(capacity);
-    this.buffer = Buffer.from(this.bytes.buffer);
+    this.memory = new ArrayBuffer(capacity);
+    this.bytes = new Uint8Array(this.memory);
+    this.buffer = Buffer.from(this.memory);
   }
 
   clear(): void {
     this.length = this.start;
+  }
+
+  /** For so many more bytes: who knows how many are to come has them written without being moved. */
+  room(count: number): void {
+    if (this.length + count > this.bytes.length) this.move(count);
   }
 
   u8(value: number): void {
@@ -39,7 +51,12 @@ export class ByteWriter {
 
   u32(value: number): void {
     this.room(4);
-    this.length = this.buffer.writeUInt32LE(value, this.length);
+    const { bytes, length: at } = this;
+    bytes[at] = value;
+    bytes[at + 1] = value >>> 8;
+    bytes[at + 2] = value >>> 16;
+    bytes[at + 3] = value >>> 24;
+    this.length = at + 4;
   }
 
   /** A whole number from 0 to 2^53 - 1, seven bits a byte, the lowest first. */
@@ -64,11 +81,15 @@ export class ByteWriter {
   }
 
   string(text: string): void {
-    if (text.length < 0x80 && this.shortAscii(text)) return;
-    const size = Buffer.byteLength(text);
-    this.varuint(size);
-    this.room(size);
-    this.length += this.buffer.write(text, this.length, 'utf8');
+    if (text.length <= LOOPED_BYTES_MAX && this.shortAscii(text)) return;
+    // The length of a short one takes one byte, whatever its characters take: it is put right afterwards.
+    const isShort = 3 * text.length < 0x80;
+    const sizeMax = isShort ? 3 * text.length : Buffer.byteLength(text);
+    this.varuint(sizeMax);
+    this.room(sizeMax);
+    const size = this.buffer.write(text, this.length);
+    if (isShort) this.bytes[this.length - 1] = size;
+    this.length += size;
   }
 
   /** Length, then the bytes. */
@@ -78,9 +99,12 @@ export class ByteWriter {
   }
 
   raw(bytes: Uint8Array): void {
-    this.room(bytes.length);
-    this.bytes.set(bytes, this.length);
-    this.length += bytes.length;
+    const { length } = bytes;
+    this.room(length);
+    const { bytes: target, length: at } = this;
+    if (length > LOOPED_BYTES_MAX) target.set(bytes, at);
+    else for (let index = 0; index < length; index++) target[at + index] = bytes[index]!;
+    this.length = at + length;
   }
 
   /** Text whose characters are all below 256, one byte each. */
@@ -95,7 +119,7 @@ export class ByteWriter {
     if (digits !== this.lastDigits) {
       this.lastDigits = undefined;
       const isWhole = digits.length === 16 && this.lastHex8.write(digits, 'hex') === 8;
-      assert(isWhole, `no 16 hex digits: ${digits}`);
+      assert(isWhole, 'a session has 16 hex digits');
       this.lastDigits = digits;
     }
     this.raw(this.lastHex8);
@@ -117,7 +141,7 @@ export class ByteWriter {
 
   /** All that was written, without a copy: what comes next is written behind it. */
   take(): Uint8Array {
-    const taken = new Uint8Array(this.bytes.buffer, this.start, this.length - this.start);
+    const taken = new Uint8Array(this.memory, this.start, this.length - this.start);
     this.start = this.length;
     return taken;
   }
@@ -151,17 +175,14 @@ export class ByteWriter {
     return true;
   }
 
-  private room(count: number): void {
-    if (this.length + count > this.bytes.length) this.move(count);
-  }
-
   /** Into new memory, with room for so much more. What was taken keeps the old. */
   private move(count: number): void {
     const needed = this.length - this.start + count;
     const size = this.start === 0 ? this.bytes.length * 2 : POOL_BYTES;
-    const next = Buffer.allocUnsafeSlow(Math.max(needed, size));
+    const next = Buffer.allocUnsafeSlow(Math.max(needed + TAIL_BYTES, size));
     next.set(this.bytes.subarray(this.start, this.length));
-    this.bytes = new Uint8Array(next.buffer);
+    this.memory = next.buffer;
+    this.bytes = new Uint8Array(this.memory);
     this.buffer = next;
     this.length -= this.start;
     this.start = 0;
@@ -170,9 +191,13 @@ export class ByteWriter {
 
 /** Texts that exist, and need not be made again of their bytes. */
 export interface KnownTexts {
-  /** The text whose UTF-8 these bytes are; undefined: it is not known. */
-  textOf(bytes: Uint8Array, start: number, length: number): string | undefined;
+  /** The text whose UTF-8 these bytes are. */
+  textOf(bytes: Buffer, start: number, length: number): string;
 }
+
+export const NO_KNOWN_TEXTS: KnownTexts = {
+  textOf: (bytes, start, length) => bytes.toString('utf8', start, start + length),
+};
 
 /** Eight bytes and their hexadecimal digits, of those that were read lately: there are far more operations than sessions. */
 class Hex8Texts {
@@ -197,7 +222,8 @@ const HEX8_KEPT = 1024;
 const HEX8_SHIFT = 32 - Math.log2(HEX8_KEPT);
 const hex8Texts = new Hex8Texts();
 
-function wordAt(bytes: Uint8Array, at: number): number {
+/** The lowest byte first, as a word stands in memory. */
+export function wordAt(bytes: Uint8Array, at: number): number {
   return bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24);
 }
 
@@ -299,7 +325,7 @@ export class ByteReader {
   knownString(known: KnownTexts): string {
     const size = this.varuint();
     const at = this.advance(size);
-    return known.textOf(this.bytes, at, size) ?? this.buffer.toString('utf8', at, at + size);
+    return known.textOf(this.buffer, at, size);
   }
 
   /** Passes over these bytes if they come next. */

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { systemClock } from '../../runtime/clock.ts';
-import { collectSeldom } from '../../runtime/collector.ts';
+import { collectSeldom, expectEarlyDeaths } from '../../runtime/collector.ts';
 import { lockDirectory } from '../../runtime/directory-lock.ts';
 import { openFiles } from '../../runtime/files.ts';
 import { openHttp } from '../../runtime/http/http.ts';
@@ -26,6 +26,7 @@ const LOOPBACK = '127.0.0.1';
 const BULK_QUIET_MS = 5_000;
 
 collectSeldom();
+expectEarlyDeaths();
 
 void runProcess({
   kind: 'coord',

@@ -115,7 +115,7 @@ export const defaultTiming: CoordTiming = {
 export interface CoordBounds {
   /** A segment of the log is sealed when it has grown to this. */
   readonly segmentBytes: number;
-  /** Zeros that a segment is laid out with, ahead of its records. */
+  /** Zeros that a segment is laid out with at the least, ahead of its records. */
   readonly aheadBytes: number;
   /**
    * A snapshot is taken after so many slots, so many operations (or half as many as there are znodes, and under load
@@ -147,5 +147,5 @@ export const defaultBounds: CoordBounds = {
   slotsBeforeGathering: 4,
   gatheredOperations: 256,
   keptSlots: 4096,
-  memoryBytes: 2 * 1024 * 1024,
+  memoryBytes: 256 * 1024,
 };

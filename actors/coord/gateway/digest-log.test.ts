@@ -21,8 +21,8 @@ it('every 128th zxid is kept once, the newest 1024 of them', () => {
   expect(entries.at(-1)?.zxid).toBe(128n * 1025n);
 });
 
-it('of a slot that passes a 128th zxid its last one is kept', () => {
-  expect(logOf(4, 100).entries.map(({ zxid }) => zxid)).toEqual([200n, 300n, 400n]);
-  expect(logOf(2, 300).entries.map(({ zxid }) => zxid)).toEqual([300n, 600n]);
+it('of slots with many operations about every 128th is kept, by its last zxid', () => {
+  expect(logOf(200, 100).entries.map(({ zxid }) => zxid)).toEqual([8200n, 16_400n]);
+  expect(logOf(256, 2).entries.map(({ zxid }) => zxid)).toEqual([256n, 512n]);
   expect(logOf(3, 0).entries).toEqual([]);
 });

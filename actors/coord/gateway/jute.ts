@@ -4,6 +4,7 @@
  */
 import { MesozooError } from '../../../protocol/errors.ts';
 import type { AclEntry, Stat } from '../../../protocol/operations.ts';
+import { type KnownTexts, NO_KNOWN_TEXTS } from '../bytes.ts';
 
 const FIRST_BYTES = 4096;
 /** Instead of the length of a string, a buffer or a vector that is not there. */
@@ -17,11 +18,14 @@ export class JuteReader {
   private readonly bytes: Buffer;
   position: number;
   readonly end: number;
+  private readonly paths: KnownTexts;
 
-  constructor(bytes: Buffer, position = 0, end = bytes.length) {
+  /** `paths`: those that there are, which `path` need not make again. */
+  constructor(bytes: Buffer, position = 0, paths = NO_KNOWN_TEXTS) {
     this.bytes = bytes;
     this.position = position;
-    this.end = end;
+    this.end = bytes.length;
+    this.paths = paths;
   }
 
   get left(): number {
@@ -65,6 +69,14 @@ export class JuteReader {
   text(): string {
     this.refuseNull();
     return this.string();
+  }
+
+  /** As `text`, of a znode that is likely to be there; `ifNull` where it need not be given. */
+  path(ifNull?: string): string {
+    const length = this.int();
+    if (length === NULL_LENGTH && ifNull !== undefined) return ifNull;
+    if (length < 0) throw unreadable();
+    return this.paths.textOf(this.bytes, this.advance(length), length);
   }
 
   /** A view. */

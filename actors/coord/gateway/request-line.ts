@@ -84,7 +84,7 @@ export class RequestLine {
   }
 
   private take(frame: Buffer): void {
-    const reader = new JuteReader(frame);
+    const reader = new JuteReader(frame, 0, this.options.quorum.state().paths);
     const xid = reader.int();
     const type = reader.int();
     if (type === opcodes.auth) this.authenticate(xid, reader);
@@ -254,8 +254,9 @@ export class RequestLine {
       this.out.buffer(null);
       this.out.end();
     } else if (isRead(type)) {
-      answerRead(request, new JuteReader(frame!, 8), this.out, {
-        state: this.options.quorum.state(),
+      const state = this.options.quorum.state();
+      answerRead(request, new JuteReader(frame!, 8, state.paths), this.out, {
+        state,
         session: this.connection.session,
         identities: this.identities,
         watches: this.options.watches,

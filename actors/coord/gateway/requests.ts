@@ -12,6 +12,7 @@ import type {
   WriteOperation,
   ZnodeOperation,
 } from '../../../protocol/operations.ts';
+import type { CreateInMaking } from '../znodes/operation-codec.ts';
 import { multiFailure } from '../znodes/result-codec.ts';
 import type { JuteReader } from './jute.ts';
 import { createFlags, opcodes } from './opcodes.ts';
@@ -117,14 +118,14 @@ function readOne(type: number, reader: JuteReader, asker: Asker): ZnodeOperation
       return readCreate(type, reader, asker);
     case opcodes.delete:
       return { kind: 'delete', path: reader.text(), version: reader.int() };
-    case opcodes.setData:
-      return {
-        kind: 'set',
-        path: reader.string(),
-        data: reader.buffer(),
-        version: reader.int(),
-        ...(asker.settings.enforceQuota && { enforceQuota: true }),
-      };
+    case opcodes.setData: {
+      const path = reader.path('');
+      const data = reader.buffer();
+      const version = reader.int();
+      return asker.settings.enforceQuota
+        ? { kind: 'set', path, data, version, enforceQuota: true }
+        : { kind: 'set', path, data, version };
+    }
     case opcodes.check:
       return { kind: 'check', path: reader.string(), version: reader.int() };
     case opcodes.setAcl: {
@@ -138,11 +139,7 @@ function readOne(type: number, reader: JuteReader, asker: Asker): ZnodeOperation
   }
 }
 
-function readCreate(
-  type: number,
-  reader: JuteReader,
-  asker: Asker,
-): Extract<ZnodeOperation, { kind: 'create' }> {
+function readCreate(type: number, reader: JuteReader, asker: Asker): ZnodeOperation {
   const path = reader.text();
   const data = reader.buffer();
   const entries = reader.acl();
@@ -163,7 +160,7 @@ function readCreate(
     throw new MesozooError('UNIMPLEMENTED', 'extendedTypesEnabled is false');
   if (isTtl && (ttlMs === undefined || ttlMs < 1 || ttlMs > TTL_MS_MAX))
     throw new MesozooError('BAD_REQUEST', `a time to live is 1 to ${TTL_MS_MAX} ms`);
-  return {
+  const create: CreateInMaking = {
     kind: 'create',
     path,
     data,
@@ -175,10 +172,11 @@ function readCreate(
       flags === createFlags.sequential ||
       flags === createFlags.ephemeralSequential ||
       flags === createFlags.sequentialTtl,
-    ...(isContainer && { container: true }),
-    ...(isTtl && { ttlMs }),
-    ...(asker.settings.enforceQuota && { enforceQuota: true }),
   };
+  if (asker.settings.enforceQuota) create.enforceQuota = true;
+  if (isContainer) create.container = true;
+  if (ttlMs !== undefined) create.ttlMs = ttlMs;
+  return create;
 }
 
 /** As EphemeralType.TTL bounds it. */

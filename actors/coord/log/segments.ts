@@ -60,8 +60,10 @@ export function toDisk(record: LogRecord): DiskRecord {
       return { kind: recordKinds.promise, slot: 0, ballot: record.ballot, payload: NO_PAYLOAD };
     case 'decided':
       return { kind: recordKinds.decided, slot: record.slot, ballot: 0, payload: NO_PAYLOAD };
-    case 'accept':
-      return { slot: record.slot, ballot: record.ballot, ...valueToDisk(record.value) };
+    case 'accept': {
+      const { kind, payload } = valueToDisk(record.value);
+      return { kind, slot: record.slot, ballot: record.ballot, payload };
+    }
     default:
       return record satisfies never;
   }

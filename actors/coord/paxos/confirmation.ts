@@ -100,6 +100,7 @@ export function heard(
 
 /** A majority has acknowledged the round, and everything up to the slot is decided here: so it will be everywhere. */
 export function confirmReached({ state }: Context, leadership: Leadership): void {
+  if (leadership.confirmations.length === 0) return;
   const round = reachedByMajority(state.configuration, leadership.acknowledged);
   for (;;) {
     const first = leadership.confirmations[0];

@@ -42,7 +42,8 @@ export function putEntry(log: LogView, entry: LogEntry): void {
 }
 
 export function markDecided(log: LogView, entry: LogEntry): void {
-  if (!entry.decided) log.entries.set(entry.slot, { ...entry, decided: true });
+  const { slot, ballot, value, decided } = entry;
+  if (!decided) log.entries.set(slot, { slot, ballot, value, decided: true });
 }
 
 /** Forgets from the front until at most `slotsMax` entries and `bytesMax` bytes up to `upTo` are left. */

@@ -61,8 +61,9 @@ export function flushAccepted(context: Context): void {
   if (accepted === undefined) return;
   context.state.accepted = undefined;
   const { me, disk } = context;
-  const message = { type: 'accepted', from: me, disk, ...accepted } as const;
-  sendAfterSave(context, whoCounts(context, accepted.ballot), message);
+  const { ballot, slots } = accepted;
+  const message = { type: 'accepted', from: me, disk, ballot, slots } as const;
+  sendAfterSave(context, whoCounts(context, ballot), message);
   sendAfterSave(context, me, message);
 }
 
@@ -108,12 +109,12 @@ export function takeOutput(context: Context): PaxosOutput {
   }
   const output: PaxosOutput = {
     records,
-    ...(token !== undefined && { token }),
+    token,
     messages: state.messages,
     decided: state.decided,
     confirmed: state.confirmed,
     unconfirmed: state.unconfirmed,
-    ...(state.snapshotWanted !== undefined && { snapshotWanted: state.snapshotWanted }),
+    snapshotWanted: state.snapshotWanted,
   };
   state.records = [];
   state.messages = [];

@@ -119,7 +119,7 @@ export function propose(context: Context, value: Value): boolean {
 function proposeNext(context: Context, leadership: Leadership, value: Value): void {
   const { state } = context;
   const { ballot } = state.candidacy!;
-  assert(state.promised === ballot, `leading under ${ballot}, but ${state.promised} is promised`);
+  assert(state.promised === ballot, 'a leader has promised its own ballot');
   const slot = leadership.nextSlot;
   leadership.nextSlot = (slot + 1) as Slot;
   if (value.kind === 'configuration') leadership.barrier = slot;
@@ -173,7 +173,7 @@ function decideVoted(context: Context, leadership: Leadership, ballot: Ballot): 
     if (!isMajority(state.configuration, flight.votes, options.planted)) return;
     leadership.inFlight.delete(slot);
     const entry = state.log.entries.get(slot);
-    assert(entry?.ballot === ballot, `slot ${slot} was lost while it was in flight`);
+    assert(entry?.ballot === ballot, 'a slot was lost while it was in flight');
     markDecided(state.log, entry);
     advance(context);
     // The others count with this member's vote, and its disk is slower than theirs.

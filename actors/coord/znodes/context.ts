@@ -23,9 +23,9 @@ export function tell(
   event: TreeEvent,
   ofParent?: TreeEvent,
 ): void {
-  if (context.events === NO_EVENTS) context.events = [];
-  context.events.push(event);
-  if (ofParent !== undefined) context.events.push(ofParent);
+  const events = ofParent === undefined ? [event] : [event, ofParent];
+  if (context.events === NO_EVENTS) context.events = events;
+  else context.events.push(...events);
 }
 
 /** Stands for none until there are some; frozen. */

@@ -13,6 +13,7 @@ import type {
   Stat,
   TreeEvent,
 } from '../../../protocol/operations.ts';
+import type { KnownTexts } from '../bytes.ts';
 
 /**
  * What became of one operation; the member that holds the session turns it into a reply. Bytes that are no operation
@@ -109,6 +110,8 @@ export interface ZnodeState {
   /** Whether a client's session has this password; false for a session that is not known. */
   isPassword(id: SessionId, password: Uint8Array): boolean;
   readonly nodeCount: number;
+  /** Of the nodes: one that is read through these is found at once by the next question about it. */
+  readonly paths: KnownTexts;
   /** Of all paths and data, as ZooKeeper's `approximate_data_size` counts them. */
   readonly approximateBytes: number;
   /** Paths in byte order. */

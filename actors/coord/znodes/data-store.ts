@@ -1,5 +1,5 @@
 /**
- * The data of all znodes, outside of V8's heap: its collector would go through a million strings or buffers again and
+ * The data and paths of all znodes, outside of V8's heap: its collector would go through a million strings or buffers again and
  * again, and keep the member from its clients meanwhile.
  *
  * Blocks of 16 bytes and multiples of it are cut from regions, and a block that was given back is taken again by data
@@ -23,10 +23,14 @@ const NULL = 1;
 class Region {
   readonly bytes: Uint8Array;
   readonly words: Int32Array;
+  readonly memory: ArrayBuffer;
+  readonly buffer: Buffer;
 
   constructor(size: number) {
-    this.bytes = new Uint8Array(size);
-    this.words = new Int32Array(this.bytes.buffer);
+    this.memory = new ArrayBuffer(size);
+    this.bytes = new Uint8Array(this.memory);
+    this.words = new Int32Array(this.memory);
+    this.buffer = Buffer.from(this.memory);
   }
 }
 
@@ -68,7 +72,34 @@ export class DataStore {
     const firstFrom = startOf(reference) >>> 2;
     const firstTo = start >>> 2;
     for (let word = 0; word < size >>> 2; word++) to[firstTo + word] = from[firstFrom + word]!;
-    return new Uint8Array(this.pool.bytes.buffer, start, length);
+    return new Uint8Array(this.pool.memory, start, length);
+  }
+
+  /** No copy: of use until something is put or given. */
+  view(reference: number, length: number): Uint8Array {
+    if (reference === NULL) return NULL_DATA;
+    if (reference === NOTHING) return NO_DATA;
+    if (reference < 0) return this.longOf(reference).subarray(0, length);
+    return new Uint8Array(this.regionOf(reference).memory, startOf(reference), length);
+  }
+
+  /** Of the first bytes, which are UTF-8; there is one at least. */
+  text(reference: number, length: number): string {
+    if (reference < 0)
+      return Buffer.from(this.longOf(reference).buffer).toString('utf8', 0, length);
+    const start = startOf(reference);
+    return this.regionOf(reference).buffer.toString('utf8', start, start + length);
+  }
+
+  /** Whether they begin with so many of these words; one at least, and no more than they have. */
+  beginsWith(reference: number, words: Int32Array, count: number): boolean {
+    const isLong = reference < 0;
+    const own = isLong
+      ? new Int32Array(this.longOf(reference).buffer, 0, count)
+      : this.regionOf(reference).words;
+    const first = isLong ? 0 : startOf(reference) >>> 2;
+    for (let at = 0; at < count; at++) if (own[first + at] !== words[at]) return false;
+    return true;
   }
 
   /** The result is the hasher's. */

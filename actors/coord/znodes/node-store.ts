@@ -10,6 +10,7 @@ import type { Acl } from './acl.ts';
 import { openAcl } from './acl.ts';
 import type { ChildNames } from './children.ts';
 import { DataStore } from './data-store.ts';
+import { type PathKey, paddedLength } from './path-key.ts';
 
 export const NO_NODE = 0;
 
@@ -51,13 +52,17 @@ export const narrow = {
   sum: 17,
   /** 1: `dataHigh` and `dataLow` are of the present data. */
   dataHashed: 18,
+  pathReference: 19,
+  pathLength: 20,
 } as const;
-export const NARROW_COLUMNS = 19;
+export const NARROW_COLUMNS = 21;
+
+/** Paths that are kept as texts too, by the lowest bits of their nodes' numbers. */
+const TEXTS_KEPT = 512;
 
 export class NodePage {
   readonly wide = new Float64Array(PAGE_NODES * WIDE_COLUMNS);
   readonly narrow = new Int32Array(PAGE_NODES * NARROW_COLUMNS);
-  readonly paths = new Array<string>(PAGE_NODES).fill('');
   readonly acls = new Array<Acl>(PAGE_NODES).fill(openAcl);
 }
 
@@ -70,6 +75,8 @@ export class NodeStore {
   private readonly pages: NodePage[] = [];
   private readonly free: number[] = [];
   private last = NO_NODE;
+  private readonly texts = new Array<string>(TEXTS_KEPT).fill('');
+  private readonly textNumbers = new Int32Array(TEXTS_KEPT);
 
   page(number: number): NodePage {
     return this.pages[number >>> PAGE_BITS]!;
@@ -94,15 +101,39 @@ export class NodeStore {
     const row = NodeStore.row(number);
     const at = row * NARROW_COLUMNS;
     this.data.give(page.narrow[at + narrow.dataReference]!, page.narrow[at + narrow.dataLength]!);
-    page.paths[row] = '';
+    const pathLength = paddedLength(page.narrow[at + narrow.pathLength]!);
+    this.data.give(page.narrow[at + narrow.pathReference]!, pathLength);
     page.acls[row] = openAcl;
     this.owners.delete(number);
     this.names.delete(number);
     this.free.push(number);
   }
 
+  /** Of a number that was just taken; `key` holds the path. */
+  setPath(number: number, path: string, key: PathKey): void {
+    this.link(number, narrow.pathReference, this.data.put(key.padded));
+    this.link(number, narrow.pathLength, key.length);
+    this.keepText(number, path);
+  }
+
+  hasPath(number: number, { words, length }: PathKey): boolean {
+    if (this.linked(number, narrow.pathLength) !== length) return false;
+    const reference = this.linked(number, narrow.pathReference);
+    return this.data.beginsWith(reference, words, paddedLength(length) >>> 2);
+  }
+
   pathOf(number: number): string {
-    return this.page(number).paths[NodeStore.row(number)]!;
+    const place = number & (TEXTS_KEPT - 1);
+    if (this.textNumbers[place] !== number) {
+      const reference = this.linked(number, narrow.pathReference);
+      this.keepText(number, this.data.text(reference, this.linked(number, narrow.pathLength)));
+    }
+    return this.texts[place]!;
+  }
+
+  private keepText(number: number, path: string): void {
+    this.textNumbers[number & (TEXTS_KEPT - 1)] = number;
+    this.texts[number & (TEXTS_KEPT - 1)] = path;
   }
 
   linked(number: number, column: number): number {

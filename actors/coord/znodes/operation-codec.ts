@@ -5,7 +5,7 @@
  * Operation: kind (1 byte), session (8), incarnation, number, tag (4), identities (a block), body. Integers are of
  * variable length. An ACL that is open to everybody, as nearly all are, is one bit.
  */
-import { assert } from '../../../protocol/errors.ts';
+import { assert, InvariantError } from '../../../protocol/errors.ts';
 import type { MemberId, SessionId, SessionIncarnation } from '../../../protocol/ids.ts';
 import {
   type AclEntry,
@@ -16,7 +16,7 @@ import {
   type WriteOperation,
   type ZnodeOperation,
 } from '../../../protocol/operations.ts';
-import { ByteReader, ByteWriter, type KnownTexts, unreadable } from '../bytes.ts';
+import { ByteReader, ByteWriter, type KnownTexts, NO_KNOWN_TEXTS, unreadable } from '../bytes.ts';
 import { openAcl } from './acl.ts';
 import { framesOf, type OperationFrames } from './operation-frames.ts';
 
@@ -49,8 +49,7 @@ const TTL = 16;
 const ENFORCE_QUOTA = 32;
 /** The data are null: no bytes stand for them. */
 const NULL_DATA = 64;
-const SPECIAL = CONTAINER | TTL | ENFORCE_QUOTA;
-const ALL_FLAGS = EPHEMERAL | SEQUENTIAL | OPEN_ACL | SPECIAL | NULL_DATA;
+const ALL_FLAGS = EPHEMERAL | SEQUENTIAL | OPEN_ACL | CONTAINER | TTL | ENFORCE_QUOTA | NULL_DATA;
 /** Stand in for the kind of a `set` that enforces quotas, of one to null, and of one that does both. */
 const ENFORCED_SET = 12;
 const NULL_SET = 13;
@@ -58,8 +57,11 @@ const ENFORCED_NULL_SET = 14;
 /** Stands in for the kind of a `removeStale` with `unusedMs`. */
 const REMOVE_UNUSED = 15;
 
+type Create = Extract<ZnodeOperation, { kind: 'create' }>;
+/** What only some have is added to it: a spread would take longer than all the reading. */
+export type CreateInMaking = { -readonly [Field in keyof Create]: Create[Field] };
+
 const nobody: readonly Identity[] = Object.freeze([]);
-const NONE_KNOWN: KnownTexts = { textOf: () => undefined };
 
 const writer = new ByteWriter();
 const blockWriter = new ByteWriter();
@@ -164,12 +166,13 @@ function writeZnodeOperation(operation: ZnodeOperation): void {
 }
 
 function writeCount(value: number, what: string): void {
-  assert(Number.isSafeInteger(value) && value >= 0, `${what} must be a whole number: ${value}`);
+  if (!Number.isSafeInteger(value) || value < 0)
+    throw new InvariantError(`${what} must be a whole number: ${value}`);
   writer.varuint(value);
 }
 
 function writeVersion(version: number): void {
-  assert(Number.isInteger(version) && (version | 0) === version, `no version: ${version}`);
+  if ((version | 0) !== version) throw new InvariantError(`no version: ${version}`);
   writer.varint(version);
 }
 
@@ -223,7 +226,7 @@ export function decodeOperation(bytes: Uint8Array): Operation {
  * Reads one operation that ends at `reader.end`; `paths`: those that there are. Throws MesozooError BAD_REQUEST. Data are
  * views.
  */
-export function readOperation(reader: ByteReader, paths: KnownTexts = NONE_KNOWN): Operation {
+export function readOperation(reader: ByteReader, paths: KnownTexts = NO_KNOWN_TEXTS): Operation {
   const kind = reader.u8();
   const operation: Operation = {
     session: reader.hex8() as SessionId,
@@ -281,20 +284,8 @@ function readMulti(reader: ByteReader, paths: KnownTexts): WriteOperation {
 
 function readZnodeOperation(reader: ByteReader, kind: number, paths: KnownTexts): ZnodeOperation {
   switch (kind) {
-    case kindCodes.create: {
-      const flags = reader.u8();
-      if (flags > ALL_FLAGS) throw unreadable('unknown flags');
-      const special = (flags & SPECIAL) === 0 ? NOT_SPECIAL : readSpecial(reader, flags);
-      return {
-        kind: 'create',
-        path: reader.knownString(paths),
-        data: (flags & NULL_DATA) !== 0 ? null : reader.block(),
-        acl: (flags & OPEN_ACL) !== 0 ? openAcl.entries : readAcl(reader),
-        ephemeral: (flags & EPHEMERAL) !== 0,
-        sequential: (flags & SEQUENTIAL) !== 0,
-        ...special,
-      };
-    }
+    case kindCodes.create:
+      return readCreate(reader, paths);
     case kindCodes.delete:
       return { kind: 'delete', path: reader.knownString(paths), version: readVersion(reader) };
     case kindCodes.set:
@@ -333,17 +324,22 @@ function readSet(reader: ByteReader, kind: number, paths: KnownTexts): ZnodeOper
     : { kind: 'set', path, data, version };
 }
 
-const NOT_SPECIAL = Object.freeze({});
-
-function readSpecial(
-  reader: ByteReader,
-  flags: number,
-): { container?: true; ttlMs?: number; enforceQuota?: true } {
-  return {
-    ...((flags & CONTAINER) === 0 ? NOT_SPECIAL : { container: true }),
-    ...((flags & TTL) === 0 ? NOT_SPECIAL : { ttlMs: reader.varuint() }),
-    ...((flags & ENFORCE_QUOTA) === 0 ? NOT_SPECIAL : { enforceQuota: true }),
+function readCreate(reader: ByteReader, paths: KnownTexts): ZnodeOperation {
+  const flags = reader.u8();
+  if (flags > ALL_FLAGS) throw unreadable('unknown flags');
+  const ttlMs = (flags & TTL) === 0 ? undefined : reader.varuint();
+  const create: CreateInMaking = {
+    kind: 'create',
+    path: reader.knownString(paths),
+    data: (flags & NULL_DATA) !== 0 ? null : reader.block(),
+    acl: (flags & OPEN_ACL) !== 0 ? openAcl.entries : readAcl(reader),
+    ephemeral: (flags & EPHEMERAL) !== 0,
+    sequential: (flags & SEQUENTIAL) !== 0,
   };
+  if ((flags & ENFORCE_QUOTA) !== 0) create.enforceQuota = true;
+  if ((flags & CONTAINER) !== 0) create.container = true;
+  if (ttlMs !== undefined) create.ttlMs = ttlMs;
+  return create;
 }
 
 function readVersion(reader: ByteReader): number {
@@ -402,13 +398,14 @@ export function encodeEntry(wallMs: number, operations: readonly Uint8Array[]): 
 /** The same, of operations that have their lengths already. */
 export function encodeFramedEntry(wallMs: number, frames: readonly OperationFrames[]): Uint8Array {
   const whole = Math.floor(wallMs);
-  assert(whole >= 0 && whole < WALL_MS_MAX, `no wall time: ${wallMs}`);
+  assert(whole >= 0 && whole < WALL_MS_MAX, 'the wall time is within bounds');
   entryWriter.clear();
   entryWriter.u8(ENTRY_FORMAT);
   entryWriter.varuint(whole);
   entryWriter.varuint(frames.reduce((sum, { count }) => sum + count, 0));
+  entryWriter.room(frames.reduce((sum, { bytes }) => sum + bytes.length, 0));
   for (const { bytes } of frames) entryWriter.raw(bytes);
-  return entryWriter.copy();
+  return entryWriter.take();
 }
 
 /** Throws MesozooError BAD_REQUEST. The operations are views of `bytes`. */

@@ -9,12 +9,15 @@ export interface OperationFrames {
   readonly bytes: Uint8Array;
 }
 
+const LENGTH_BYTES_MAX = 4;
+
 const writer = new ByteWriter(64 * 1024);
 
 export function framesOf(operations: readonly Uint8Array[]): OperationFrames {
   writer.clear();
+  writer.room(operations.reduce((sum, { length }) => sum + LENGTH_BYTES_MAX + length, 0));
   for (let at = 0; at < operations.length; at++) writer.block(operations[at]!);
-  return { count: operations.length, bytes: writer.copy() };
+  return { count: operations.length, bytes: writer.take() };
 }
 
 /** Throws MesozooError BAD_REQUEST where they are not whole. */

@@ -10,11 +10,9 @@ function indexed() {
   const there = new Map<string, number>();
   const add = (path: string) => {
     const number = store.take();
-    store.page(number).paths[NodeStore.row(number)] = path;
     const added = index.add(path, number);
     expect(added).toBe(!there.has(path));
     if (added) there.set(path, number);
-    else store.give(number);
   };
   const remove = (path: string) => {
     const number = there.get(path)!;
@@ -22,7 +20,7 @@ function indexed() {
     store.give(number);
     there.delete(path);
   };
-  return { index, there, add, remove };
+  return { store, index, there, add, remove };
 }
 
 describe('the index of paths', () => {
@@ -46,11 +44,39 @@ describe('the index of paths', () => {
   });
 
   test('finds each of many thousands, and none that is gone', () => {
-    const { index, there, add, remove } = indexed();
+    const { store, index, there, add, remove } = indexed();
     const paths = Array.from({ length: 20_000 }, (_, at) => `/a/${at % 100}/member-${at}`);
     for (const path of paths) add(path);
     for (const path of paths.slice(0, 10_000)) remove(path);
     for (const path of paths) expect(index.get(path)).toBe(there.get(path) ?? NO_NODE);
     expect(index.size).toBe(10_000);
+    for (const [path, number] of there) expect(store.pathOf(number)).toBe(path);
+  });
+
+  test('finds by its bytes what it finds by its text, of any length and script', () => {
+    const { store, index, there, add, remove } = indexed();
+    const lengths = [1, 2, 3, 4, 5, 15, 16, 17, 341, 342, 1022, 1023, 1024, 1025, 1365];
+    const paths = lengths.flatMap((length) => ['a', 'é', '語'].map((c) => `/${c.repeat(length)}`));
+    for (const path of paths) add(path);
+    // So many others that the texts of these are no longer kept.
+    for (let other = 0; other < 5000; other++) add(`/other-${other}`);
+    for (const path of paths.filter((_, at) => at % 4 === 0)) remove(path);
+    for (const path of [...paths, `/${'a'.repeat(20_000)}`, '/a\0', '']) {
+      const bytes = Buffer.from(`before${path}behind`);
+      const number = there.get(path) ?? NO_NODE;
+      expect(index.get(path)).toBe(number);
+      expect(index.textOf(bytes, 6, bytes.length - 12)).toBe(path);
+      expect(index.get(path)).toBe(number);
+      if (number !== NO_NODE) expect(store.pathOf(number)).toBe(path);
+    }
+  });
+
+  test('does not go by what it has found last once that has changed', () => {
+    const { index, there, add, remove } = indexed();
+    expect(index.textOf(Buffer.from('/a'), 0, 2)).toBe('/a');
+    add('/a');
+    expect(index.get('/a')).toBe(there.get('/a'));
+    remove('/a');
+    expect(index.get('/a')).toBe(NO_NODE);
   });
 });

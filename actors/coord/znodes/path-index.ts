@@ -5,7 +5,9 @@
  * Many small tables instead of one, since a table that has become too small is replaced in one step. A map of V8 would
  * be copied likewise, takes several times the memory, and is gone through by the collector.
  */
+import { assert } from '../../../protocol/errors.ts';
 import { NO_NODE, type NodeStore } from './node-store.ts';
+import { PathKey } from './path-key.ts';
 
 const TABLE_BITS = 8;
 const TABLES = 1 << TABLE_BITS;
@@ -22,7 +24,8 @@ export class PathIndex {
   );
   private readonly counts = new Int32Array(TABLES);
   private count = 0;
-  /** Of the last node that was found by its bytes; '' is no path. */
+  private readonly key = new PathKey();
+  /** The last that was looked for by its bytes; '' is no path. */
   private lastPath = '';
   private lastNumber = NO_NODE;
 
@@ -37,62 +40,66 @@ export class PathIndex {
   /** NO_NODE: there is none. */
   get(path: string): number {
     if (path === this.lastPath) return this.lastNumber;
-    const hash = hashOf(path);
-    const table = this.tableOf(hash);
-    return table[this.placeOf(path, hash, table)]!;
+    return this.key.setText(path) ? this.numberOfKey() : NO_NODE;
   }
 
-  /** Of a node that is there: it is the next to be asked for. */
-  textOf(bytes: Uint8Array, start: number, length: number): string | undefined {
-    const hash = hashOfBytes(bytes, start, length);
-    if (hash === undefined) return undefined;
-    const table = this.tableOf(hash);
-    for (let at = firstPlace(hash, table); table[at] !== NO_NODE; at = nextPlace(at, table)) {
-      if (table[at + 1] !== hash) continue;
-      const path = this.store.pathOf(table[at]!);
-      if (!isText(path, bytes, start, length)) continue;
-      this.lastPath = path;
-      this.lastNumber = table[at]!;
-      return path;
-    }
-    return undefined;
+  /** It is the next to be asked for, whether it is there or not. */
+  textOf(bytes: Buffer, start: number, length: number): string {
+    const number = this.key.setBytes(bytes, start, length) ? this.numberOfKey() : NO_NODE;
+    this.lastNumber = number;
+    this.lastPath =
+      number === NO_NODE
+        ? bytes.toString('utf8', start, start + length)
+        : this.store.pathOf(number);
+    return this.lastPath;
   }
 
-  /** False, and nothing has changed, when the path is there already. */
+  /** Gives a new node its path, which is a legal one. False, and nothing has changed, when it is there already. */
   add(path: string, number: number): boolean {
-    const hash = hashOf(path);
+    if (!this.enter(path, number)) return false;
+    this.store.setPath(number, path, this.key);
+    return true;
+  }
+
+  /** As `add`, of a node that was deleted here and still has its path. */
+  enter(path: string, number: number): boolean {
+    assert(this.key.setText(path), 'a path is not too long');
+    const { hash } = this.key;
     this.makeRoom(hash & (TABLES - 1));
     const table = this.tableOf(hash);
-    const at = this.placeOf(path, hash, table);
+    const at = this.placeOfKey(table);
     if (table[at] !== NO_NODE) return false;
     table[at] = number;
     table[at + 1] = hash;
     this.counts[hash & (TABLES - 1)]! += 1;
     this.count += 1;
+    if (path === this.lastPath) this.lastNumber = number;
     return true;
   }
 
   /** The path must be there. */
   delete(path: string): void {
-    if (path === this.lastPath) this.forgetLast();
-    const hash = hashOf(path);
+    if (path === this.lastPath) this.lastNumber = NO_NODE;
+    this.key.setText(path);
+    const { hash } = this.key;
     const table = this.tableOf(hash);
-    closeGap(table, this.placeOf(path, hash, table));
+    closeGap(table, this.placeOfKey(table));
     this.counts[hash & (TABLES - 1)]! -= 1;
     this.count -= 1;
   }
 
-  private forgetLast(): void {
-    this.lastPath = '';
-    this.lastNumber = NO_NODE;
+  private numberOfKey(): number {
+    const table = this.tableOf(this.key.hash);
+    return table[this.placeOfKey(table)]!;
   }
 
   /** Where it is, or the free place where it would be. */
-  private placeOf(path: string, hash: number, table: Int32Array): number {
-    for (let at = firstPlace(hash, table); ; at = nextPlace(at, table)) {
+  private placeOfKey(table: Int32Array): number {
+    const { key } = this;
+    for (let at = firstPlace(key.hash, table); ; at = nextPlace(at, table)) {
       const number = table[at]!;
       if (number === NO_NODE) return at;
-      if (table[at + 1] === hash && this.store.pathOf(number) === path) return at;
+      if (table[at + 1] === key.hash && this.store.hasPath(number, key)) return at;
     }
   }
 
@@ -136,37 +143,4 @@ function closeGap(table: Int32Array, freed: number): void {
     gap = at;
   }
   table[gap] = NO_NODE;
-}
-
-function hashOf(path: string): number {
-  const { length } = path;
-  let hash = length;
-  for (let at = 0; at < length; at++) hash = mix(hash, path.charCodeAt(at));
-  return spread(hash);
-}
-
-/** As `hashOf` of their text; undefined when some stand for a character together. */
-function hashOfBytes(bytes: Uint8Array, start: number, length: number): number | undefined {
-  let hash = length;
-  for (let at = start; at < start + length; at++) {
-    const code = bytes[at]!;
-    if (code >= 0x80) return undefined;
-    hash = mix(hash, code);
-  }
-  return spread(hash);
-}
-
-function mix(hash: number, code: number): number {
-  return Math.imul(hash ^ code, 0x5bd1e995);
-}
-
-function spread(hash: number): number {
-  const mixed = Math.imul(hash ^ (hash >>> 15), 0x85ebca6b);
-  return mixed ^ (mixed >>> 13);
-}
-
-function isText(text: string, bytes: Uint8Array, start: number, length: number): boolean {
-  if (text.length !== length) return false;
-  for (let at = 0; at < length; at++) if (text.charCodeAt(at) !== bytes[start + at]) return false;
-  return true;
 }

@@ -114,6 +114,8 @@ const WAITING_SESSIONS_MAX = 4096;
 
 export class Sessions {
   readonly all = new Map<SessionId, Session>();
+  /** That was found: writes of one session stand together. */
+  private last: Session | undefined;
   private readonly sum = new HashSum();
   /** Sessions to be hashed when the sum is asked for; some may have ended since. */
   private waiting: Session[] = [];
@@ -130,13 +132,15 @@ export class Sessions {
   }
 
   find(id: SessionId): Session | undefined {
-    return this.all.get(id);
+    if (this.last?.id !== id) this.last = this.all.get(id);
+    return this.last;
   }
 
   add(session: Session): void {
     session.snapshot = this.snapshot;
     this.replyBytes += session.replies.byteLength;
     this.all.set(session.id, session);
+    this.last = session;
     this.wait(session);
   }
 
@@ -162,6 +166,7 @@ export class Sessions {
     this.changing(session);
     this.replyBytes -= session.replies.byteLength;
     this.all.delete(session.id);
+    this.last = undefined;
   }
 
   /** A write was carried out or failed; either way its number is used up. */

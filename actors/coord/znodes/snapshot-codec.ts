@@ -19,7 +19,7 @@ import { type Acl, aclOf } from './acl.ts';
 import { NULL_DATA } from './data.ts';
 import { readAcl, writeAcl } from './operation-codec.ts';
 import type { Beginning, SessionRecord } from './sessions.ts';
-import type { NodeRecord } from './tree.ts';
+import type { NodeBytes, NodeRecord } from './tree.ts';
 
 /** Another format also when something else is hashed: the digest in the last record is compared at the restore. */
 const FORMAT = 1;
@@ -102,12 +102,16 @@ export function writeSession(target: ByteWriter, session: SessionImage): void {
   finish(target);
 }
 
-export function writeNode(target: ByteWriter, node: NodeRecord): void {
+/** `bytes`: of its path and data, where they are to be had without a copy. */
+export function writeNode(
+  target: ByteWriter,
+  node: NodeRecord,
+  { path, data }: NodeBytes = { path: Buffer.from(node.path), data: node.data },
+): void {
   begin(kinds.node);
-  const { data } = node;
-  body.string(node.path);
+  body.block(path);
   body.block(data);
-  writeAcl(body, node.acl.entries);
+  body.raw(bytesOf(node.acl));
   body.varuint(node.czxid);
   body.varuint(node.mzxid);
   body.varuint(node.pzxid);
@@ -124,6 +128,18 @@ export function writeNode(target: ByteWriter, node: NodeRecord): void {
     body.varuint(node.ttlMs);
   }
   finish(target);
+}
+
+/** Most nodes have that of the node before them. */
+const aclWriter = new ByteWriter();
+let written: { readonly acl: Acl; readonly bytes: Uint8Array } | undefined;
+
+function bytesOf(acl: Acl): Uint8Array {
+  if (written?.acl !== acl) {
+    writeAcl(aclWriter, acl.entries);
+    written = { acl, bytes: aclWriter.take() };
+  }
+  return written.bytes;
 }
 
 export function writeEnd(target: ByteWriter, end: SnapshotEnd): void {

@@ -116,7 +116,7 @@ export class Snapshot implements SnapshotReader, TreeObserver {
 
   private writeNode(node: Znode): void {
     if (node.snapshot !== this.mark) {
-      writeNode(this.writer, node);
+      writeNode(this.writer, node, node.bytes);
       node.snapshot = this.mark;
       return;
     }

@@ -16,7 +16,7 @@ import { PathIndex } from './path-index.ts';
 import { limitedBy } from './quotas.ts';
 import { type NodeRecord, Znode } from './znode.ts';
 
-export type { NodeRecord, Znode } from './znode.ts';
+export type { NodeBytes, NodeRecord, Znode } from './znode.ts';
 
 /** Told what happens to nodes, each time before it happens. */
 export interface TreeObserver {
@@ -45,8 +45,8 @@ export class Tree {
   private journal: (() => void)[] | undefined;
   /** Nodes that were removed and may still be looked at, or come back. */
   private readonly removed = new Set<number>();
-  /** The parent of the last node that was restored: the next one often has the same. */
-  private restoring: { readonly path: string; readonly node: Znode } | undefined;
+  /** The last parent that was asked for: the next node often has the same. */
+  private lastParent: Znode | undefined;
 
   /** The nodes that are always there, as in a new ZooKeeper. */
   static initial(): Tree {
@@ -85,7 +85,7 @@ export class Tree {
    */
   restore(record: NodeRecord): boolean {
     const { path } = record;
-    const parent = path === '/' ? undefined : this.parentToRestore(path);
+    const parent = path === '/' ? undefined : this.findParent(path);
     if (path === '/' ? this.size > 0 : parent === undefined) return false;
     if (parent !== undefined) this.changing(parent);
     const node = Znode.from(record, parent, this.store);
@@ -94,15 +94,12 @@ export class Tree {
     return true;
   }
 
-  private parentToRestore(path: string): Znode | undefined {
-    const slash = path.lastIndexOf('/');
-    const last = this.restoring;
-    if (last !== undefined && slash === last.path.length && path.startsWith(last.path))
-      return last.node;
-    const parentPath = parentOf(path);
-    const node = this.find(parentPath);
-    this.restoring = node && { path: parentPath, node };
-    return node;
+  /** Of a path that has a slash. */
+  findParent(path: string): Znode | undefined {
+    const last = this.lastParent;
+    if (last !== undefined && isChildOf(last.path, path)) return last;
+    this.lastParent = this.find(parentOf(path));
+    return this.lastParent;
   }
 
   create(parent: Znode, record: NodeRecord): Znode {
@@ -113,7 +110,7 @@ export class Tree {
     this.changing(parent);
     parent.creates = creates + 1;
     parent.pzxid = record.czxid;
-    this.enter(node);
+    assert(this.index.add(record.path, node.number), 'a path is there already');
     this.attach(node, parent);
     this.journal?.push(() => {
       this.changing(parent);
@@ -127,7 +124,7 @@ export class Tree {
   remove(node: Znode, zxid: Zxid): void {
     this.releaseRemoved();
     const { parent } = node;
-    assert(parent !== undefined && node.childCount === 0, `${node.path} cannot be removed`);
+    assert(parent !== undefined && node.childCount === 0, 'only a leaf is removed');
     const { pzxid } = parent;
     this.changing(parent);
     parent.pzxid = zxid;
@@ -135,7 +132,7 @@ export class Tree {
     this.journal?.push(() => {
       this.changing(parent);
       parent.pzxid = pzxid;
-      this.enter(node);
+      assert(this.index.enter(node.path, node.number), 'a path is there already');
       this.attach(node, parent);
     });
   }
@@ -217,14 +214,10 @@ export class Tree {
     this.sum.changing(node, bytes);
   }
 
-  private enter({ path, number }: Znode): void {
-    assert(this.index.add(path, number), `${path} is there already`);
-  }
-
   /** It is in the index; the parent, if any, is about to be changed. */
   private attach(node: Znode, parent: Znode | undefined): void {
     const { path, owner, number } = node;
-    this.removed.delete(number);
+    if (this.removed.size > 0) this.removed.delete(number);
     this.byteLength += path.length + node.dataLength;
     this.sum.add(node);
     if (parent !== undefined) node.attach();
@@ -241,6 +234,7 @@ export class Tree {
     const { path, owner, number } = node;
     this.observer?.removing(node);
     this.index.delete(path);
+    if (this.lastParent?.number === number) this.lastParent = undefined;
     this.removed.add(number);
     this.byteLength -= path.length + node.dataLength;
     this.sum.remove(node);
@@ -253,6 +247,10 @@ export class Tree {
     owned.delete(number);
     if (owned.size === 0) this.ephemerals.delete(owner);
   }
+}
+
+function isChildOf(parent: string, path: string): boolean {
+  return path.lastIndexOf('/') === parent.length && path.startsWith(parent);
 }
 
 /** 32 bits, as ZooKeeper's; -1 is left out, since it means "any version" in requests. */

@@ -11,7 +11,7 @@ import {
   TTL_MS_MAX,
   type ZnodeOperation,
 } from '../../../protocol/operations.ts';
-import { parentOf, pathProblem, treePaths } from '../../../protocol/paths.ts';
+import { pathProblem, treePaths } from '../../../protocol/paths.ts';
 import { aclOf, allows, eventOf } from './acl.ts';
 import { type Context, tell, UNTOLD } from './context.ts';
 import { dataOrNull } from './data.ts';
@@ -58,7 +58,7 @@ function createNode(context: Context, operation: Create): OperationResult {
   if (badAcl !== undefined) return failure('INVALID_ACL', badAcl);
   if (operation.ephemeral && session.ofMember)
     return failure('BAD_REQUEST', 'an ephemeral znode needs a session of its own');
-  const parent = tree.find(parentOf(operation.path));
+  const parent = tree.findParent(operation.path);
   if (parent === undefined) return failure('NO_NODE', 'the parent of the znode does not exist');
   if (!allows(parent.acl, permissions.create, identities)) return failure('NO_AUTH');
   const problem = pathProblem(operation.path, operation.sequential);
@@ -119,7 +119,7 @@ function deleteNode(context: Context, operation: Delete): OperationResult {
   const { path } = operation;
   if (isProtected(path)) return failure('BAD_REQUEST', 'this znode cannot be deleted');
   if (isNoPath(path)) return failure('BAD_PATH', 'the path must begin with "/"');
-  const parent = context.tree.find(parentOf(path));
+  const parent = context.tree.findParent(path);
   if (parent === undefined) return failure('NO_NODE');
   if (!allows(parent.acl, permissions.delete, context.identities)) return failure('NO_AUTH');
   const node = context.tree.find(path);

@@ -36,6 +36,11 @@ export interface NodeRecord {
   readonly ttlMs: number;
 }
 
+export interface NodeBytes {
+  readonly path: Uint8Array;
+  readonly data: Uint8Array;
+}
+
 /** Of use until something else is created or removed after it was removed itself. */
 export class Znode implements NodeRecord {
   readonly number: number;
@@ -54,11 +59,10 @@ export class Znode implements NodeRecord {
     this.narrowAt = this.row * NARROW_COLUMNS;
   }
 
-  /** A row of its own for a node that is nowhere in the tree yet. */
+  /** A row of its own for a node that is nowhere in the tree yet: the index gives it its path. */
   static from(record: NodeRecord, parent: Znode | undefined, store: NodeStore): Znode {
     const node = new Znode(store, store.take());
-    const { page, row, wideAt, narrowAt } = node;
-    page.paths[row] = record.path;
+    const { page, row, wideAt } = node;
     page.acls[row] = record.acl;
     const wideRow = page.wide;
     wideRow[wideAt + wide.czxid] = record.czxid;
@@ -68,7 +72,7 @@ export class Znode implements NodeRecord {
     wideRow[wideAt + wide.mtimeMs] = record.mtimeMs;
     wideRow[wideAt + wide.creates] = record.creates;
     wideRow[wideAt + wide.ttlMs] = record.ttlMs;
-    page.narrow.fill(0, narrowAt, narrowAt + NARROW_COLUMNS);
+    for (let column = 0; column < NARROW_COLUMNS; column++) node.setNarrow(column, 0);
     node.setNarrow(narrow.version, record.version);
     node.setNarrow(narrow.aversion, record.aversion);
     node.setNarrow(narrow.container, record.container ? 1 : 0);
@@ -87,7 +91,7 @@ export class Znode implements NodeRecord {
   }
 
   get path(): string {
-    return this.page.paths[this.row]!;
+    return this.store.pathOf(this.number);
   }
   get acl(): Acl {
     return this.page.acls[this.row]!;
@@ -134,6 +138,14 @@ export class Znode implements NodeRecord {
   /** A copy. */
   get data(): Uint8Array {
     return this.store.data.get(this.narrow(narrow.dataReference), this.dataLength);
+  }
+  /** Views, of use until the tree changes. */
+  get bytes(): NodeBytes {
+    const { data } = this.store;
+    return {
+      path: data.view(this.narrow(narrow.pathReference), this.narrow(narrow.pathLength)),
+      data: data.view(this.narrow(narrow.dataReference), this.dataLength),
+    };
   }
   get parent(): Znode | undefined {
     return this.linked(narrow.parent);

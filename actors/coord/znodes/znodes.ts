@@ -5,7 +5,7 @@
  * repeat or out of order (here), is carried out (writes.ts, multi.ts, session-operations.ts), and leaves a reply
  * (replies.ts) and events for the watches (watches.ts).
  */
-import { assert, MesozooError } from '../../../protocol/errors.ts';
+import { assert, InvariantError, MesozooError } from '../../../protocol/errors.ts';
 import type { SessionId, SessionIncarnation, Slot, Zxid } from '../../../protocol/ids.ts';
 import { limits } from '../../../protocol/limits.ts';
 import {
@@ -20,7 +20,7 @@ import {
   type WriteOperation,
 } from '../../../protocol/operations.ts';
 import { NO_PLANTED_BUGS, type PlantedBugs } from '../../planted.ts';
-import { ByteReader } from '../bytes.ts';
+import { ByteReader, type KnownTexts } from '../bytes.ts';
 import { allows } from './acl.ts';
 import { tellConfiguration } from './config-node.ts';
 import { type Context, NO_EVENTS } from './context.ts';
@@ -118,7 +118,8 @@ class Znodes implements ZnodeState {
   }
 
   private advance(slot: Slot): void {
-    assert(slot === this.slot + 1, `slot ${slot} does not follow ${this.slot}`);
+    if (slot !== this.slot + 1)
+      throw new InvariantError(`slot ${slot} does not follow ${this.slot}`);
     this.slot = slot;
   }
 
@@ -233,6 +234,10 @@ class Znodes implements ZnodeState {
 
   get approximateBytes(): number {
     return this.tree.byteLength;
+  }
+
+  get paths(): KnownTexts {
+    return this.tree.paths;
   }
 
   get nodeCount(): number {

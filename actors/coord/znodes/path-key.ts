@@ -1,0 +1,59 @@
+/** A path as it is looked for and kept: its UTF-8 as whole words, which are hashed and compared four bytes at a time. */
+import { limits } from '../../../protocol/limits.ts';
+import { wordAt } from '../bytes.ts';
+
+/** A character takes three bytes at most; and one word more, to fill up the last. */
+const KEY_BYTES = 3 * limits.pathBytes + 4;
+
+/** Holds one path at a time. */
+export class PathKey {
+  readonly words = new Int32Array(KEY_BYTES >>> 2);
+  private readonly buffer = Buffer.from(this.words.buffer);
+  /** In bytes. */
+  length = 0;
+  hash = 0;
+
+  /** False for what is longer than any path. */
+  setText(path: string): boolean {
+    if (path.length > limits.pathBytes) return false;
+    const { buffer } = this;
+    const length = buffer.write(path);
+    for (let at = length; at < paddedLength(length); at++) buffer[at] = 0;
+    this.finish(length);
+    return true;
+  }
+
+  /** False for what is longer than any path. */
+  setBytes(bytes: Uint8Array, start: number, length: number): boolean {
+    if (length > KEY_BYTES - 4) return false;
+    const { buffer, words } = this;
+    const whole = length >>> 2;
+    for (let word = 0; word < whole; word++) words[word] = wordAt(bytes, start + 4 * word);
+    words[whole] = 0;
+    for (let at = 4 * whole; at < length; at++) buffer[at] = bytes[start + at]!;
+    this.finish(length);
+    return true;
+  }
+
+  /** With the zeros that fill up its last word; a view, until the next is set. */
+  get padded(): Uint8Array {
+    return this.buffer.subarray(0, paddedLength(this.length));
+  }
+
+  private finish(length: number): void {
+    const { words } = this;
+    const end = paddedLength(length);
+    let hash = length;
+    for (let at = 0; at < end >>> 2; at++) {
+      hash = Math.imul(hash ^ words[at]!, 0x5bd1e995);
+      hash ^= hash >>> 15;
+    }
+    hash = Math.imul(hash, 0x85ebca6b);
+    this.hash = hash ^ (hash >>> 13);
+    this.length = length;
+  }
+}
+
+export function paddedLength(length: number): number {
+  return (length + 3) & ~3;
+}

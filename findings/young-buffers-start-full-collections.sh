@@ -1,0 +1,27 @@
+#!/bin/bash
+# Node 24.21.0: buffers that are garbage at once start full collections, also with a small `--max-semi-space-size`. V8 does
+# collect its young generation for their sake, but only at a size that it derives from its own default for that option,
+# and its bound for all memory outside of the heap is met first. With `--scavenger-max-new-space-capacity-mb` there are none.
+#
+# Seen, for 20,000 buffers of 64 KiB of which none is kept (full collections):
+#   --max-semi-space-size=4: 13
+#   and --scavenger-max-new-space-capacity-mb=4: 0
+set -euo pipefail
+folder=$(mktemp -d)
+trap 'rm -rf "$folder"' EXIT
+cd "$folder"
+npm install --silent --no-audit --no-fund --prefix . node@24.21.0
+
+cat > buffers.js <<'END'
+let left = 20_000;
+(function next() {
+  Buffer.allocUnsafeSlow(64 * 1024).fill(1, 0, 8);
+  if (--left > 0) setImmediate(next);
+})();
+END
+full() { node_modules/.bin/node --trace-gc "$@" buffers.js | grep -c Mark-Compact || true; }
+small=$(full --max-semi-space-size=4)
+capped=$(full --max-semi-space-size=4 --scavenger-max-new-space-capacity-mb=4)
+echo "--max-semi-space-size=4: $small"
+echo "and --scavenger-max-new-space-capacity-mb=4: $capped"
+((small >= 10 && capped <= 2))
