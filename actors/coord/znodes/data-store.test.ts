@@ -56,11 +56,15 @@ describe('a store of data', () => {
     );
   });
 
-  test('takes the room again of what was given back', () => {
-    const store = new DataStore();
-    const references = Array.from({ length: 1000 }, () => store.put(new Uint8Array(100)));
-    for (const reference of references) store.give(reference, 100);
-    const again = Array.from({ length: 1000 }, () => store.put(new Uint8Array(105)));
-    expect(new Set(again)).toEqual(new Set(references));
-  });
+  test.each([100, 2000])(
+    'takes the references of %d bytes again that were given back',
+    (length) => {
+      const store = new DataStore();
+      const references = Array.from({ length: 1000 }, () => store.put(new Uint8Array(length)));
+      for (const reference of references) store.give(reference, length);
+      const again = Array.from({ length: 1000 }, () => store.put(new Uint8Array(length + 5)));
+      expect(new Set(again)).toEqual(new Set(references));
+      expect(references).not.toContain(store.put(new Uint8Array(length)));
+    },
+  );
 });

@@ -1,6 +1,6 @@
 /**
- * The data and paths of all znodes, outside of V8's heap: its collector would go through a million strings or buffers again and
- * again, and keep the member from its clients meanwhile.
+ * The data and paths of all znodes, outside of V8's heap: its collector would go through a million strings or buffers
+ * again and again, and keep the member from its clients meanwhile.
  *
  * Blocks of 16 bytes and multiples of it are cut from regions, and a block that was given back is taken again by data
  * that need one of the same size. Long data have a buffer each. A reference is meaningful with the length that it was
@@ -41,7 +41,8 @@ export class DataStore {
   /** By their size in units. */
   private readonly free: number[][] = [];
   private readonly long = new Map<number, Uint8Array>();
-  private lastLong = 0;
+  /** References have 32 bits, and a member may see more writes than that. */
+  private readonly freeLong: number[] = [];
   private pool = new Region(0);
   private poolTaken = 0;
 
@@ -118,6 +119,7 @@ export class DataStore {
     if (reference === NOTHING || reference === NULL) return;
     if (reference < 0) {
       this.long.delete(reference);
+      this.freeLong.push(reference);
       return;
     }
     const units = unitsOf(length);
@@ -139,9 +141,9 @@ export class DataStore {
   }
 
   private putLong(data: Uint8Array): number {
-    this.lastLong -= 1;
-    this.long.set(this.lastLong, new Uint8Array(data));
-    return this.lastLong;
+    const reference = this.freeLong.pop() ?? -1 - this.long.size;
+    this.long.set(reference, new Uint8Array(data));
+    return reference;
   }
 
   private longOf(reference: number): Uint8Array {

@@ -1,5 +1,6 @@
 /** Reads the chunks of a snapshot back. Anything that is not exactly a whole snapshot is LOG_DAMAGED. */
 import { MesozooError } from '../../../protocol/errors.ts';
+import { limits } from '../../../protocol/limits.ts';
 import { pathProblem } from '../../../protocol/paths.ts';
 import { ByteReader } from '../bytes.ts';
 import { Session, Sessions } from './sessions.ts';
@@ -72,8 +73,17 @@ function restoreSession(sessions: Sessions, image: SessionImage): void {
   sessions.add(session);
 }
 
+/** Whatever `create` takes must be restored: it counts a path's bytes without the number of a sequential znode. */
+function mayHaveBeenCreated(path: string): boolean {
+  if (pathProblem(path) === undefined) return true;
+  const asked = path.replace(/(\d{10}|-\d{9,10})$/, '');
+  return (
+    path.length <= limits.pathBytes && asked !== path && pathProblem(asked, true) === undefined
+  );
+}
+
 function restoreNode(tree: Tree, sessions: Sessions, record: NodeRecord): void {
-  if (pathProblem(record.path) !== undefined) throw damaged('a path is not legal');
+  if (!mayHaveBeenCreated(record.path)) throw damaged('a path is not legal');
   if (
     record.owner !== '' &&
     (isProtected(record.path) || sessions.find(record.owner) === undefined)
