@@ -16,7 +16,7 @@ export function countBuffersWithHeap(): void {
   setFlagsFromString('--external-memory-accounted-in-global-limit');
 }
 
-/** For a coord: what lasts lies outside of its heap, and all else is gone when its write is answered (decision 55). */
+/** For a coord: what lasts lies outside of its heap, and nearly all else is gone when its write is answered (decision 55). */
 export function expectEarlyDeaths(): void {
   // Young buffers are collected when they are twice this. Left to itself V8 meets its bound for all buffers first.
   setFlagsFromString('--scavenger-max-new-space-capacity-mb=4');

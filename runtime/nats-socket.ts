@@ -14,8 +14,10 @@ import type { ConnectionOptions, NatsConnection } from 'nats/lib/src/mod.js';
 import { NodeTransport } from 'nats/lib/src/node_transport.js';
 
 const RESOLVE_MS = 1000;
-/** For all connections: what was read is copied out at once. A message that comes in pieces the package copies again and again. */
+/** For all connections: what was read is copied out at once. */
 const readBuffer = Buffer.allocUnsafeSlow(512 * 1024);
+/** A payload that is kept keeps all that was read with it. */
+const USUAL_READ_BYTES = 64 * 1024;
 
 /**
  * The addresses of a server, or its name as it is where the name servers have none. One of several servers that is down
@@ -39,7 +41,9 @@ export async function resolveBriefly(
 export interface HardOptions extends ConnectionOptions {
   /** The server has sent something. */
   readonly heard: () => void;
-  /** The package's parser, once the connection is there: reads go to it at once, not through a promise each. */
+  /** They are read in larger pieces: one that comes in several the package copies again and again. */
+  readonly hasLargeMessages?: boolean | undefined;
+  /** Set by `connectHard` to the package's parser: reads go to it at once, not through a promise each. */
   parse?: (bytes: Uint8Array) => void;
 }
 
@@ -76,7 +80,9 @@ class HardClosingSocket extends NodeTransport {
       socket.emit('data', Buffer.from(readBuffer.subarray(0, length)));
       return true;
     };
-    const onread = { buffer: readBuffer, callback };
+    const { hasLargeMessages } = this.options as Partial<HardOptions>;
+    const buffer = hasLargeMessages ? readBuffer : readBuffer.subarray(0, USUAL_READ_BYTES);
+    const onread = { buffer, callback };
     const socket: Socket = createConnection({ host: hostname, port, noDelay: true, onread });
     await once(socket, 'connect');
     return socket;

@@ -142,6 +142,7 @@ async function firstConnection(
         ignoreClusterUpdates: options.staysWithUrl ?? false,
         timeout: Math.min(DIAL_TIMEOUT_MS, options.firstConnectTimeoutMs ?? DIAL_TIMEOUT_MS),
         heard,
+        hasLargeMessages: options.role === 'coord',
         reconnect: true,
         maxReconnectAttempts: -1,
         reconnectDelayHandler: () => RECONNECT_WAIT_MS + Math.random() * RECONNECT_JITTER_MS,

@@ -27,17 +27,28 @@ describe('a sync', () => {
     expect(played(some, new SyncPace(), 0.1).waits).toBe(9999);
   });
 
-  it.each([0.8, 4, 200])('of a disk that takes %d ms is never waited for', (ms) => {
+  it('of a quick disk is waited for where another thread takes far longer', () => {
+    expect(played(times(10_000, 0.3), new SyncPace(), 2).waits).toBe(9999);
+  });
+
+  it('of a disk of a millisecond is tried now and then', () => {
+    expect(played(times(6400, 1)).waits).toBe(100);
+  });
+
+  it.each([4, 200])('of a disk that takes %d ms is never waited for', (ms) => {
     expect(played(times(10_000, ms)).waits).toBe(0);
   });
 
+  it.each([4, 30, 200])('of a disk that comes to take %d ms is soon done elsewhere', (ms) => {
+    expect(played([0.1, ...times(10_000, ms)]).waitedMs).toBeLessThanOrEqual(256);
+  });
+
   it.each([
-    [0.8, 52],
-    [4, 260],
-    [30, 151],
-    [200, 201],
-  ])('of a disk that comes to take %d ms holds the loop for less than %d ms', (ms, heldMs) => {
-    expect(played([0.1, ...times(10_000, ms)]).waitedMs).toBeLessThan(heldMs + 0.1);
+    ['slow, and now and then quick', (index: number) => (index % 50 === 0 ? 0.3 : 5)],
+    ['quick, and often very slow', (index: number) => (index % 20 === 19 ? 90 : 0.2)],
+  ])('of a disk that is %s is waited for ever more rarely', (_, tookMs) => {
+    const some = Array.from({ length: 100_000 }, (_, index) => tookMs(index));
+    expect(played(some).waits).toBeLessThan(1000);
   });
 
   it('is waited for again once the disk is quick again', () => {

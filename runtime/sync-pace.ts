@@ -11,7 +11,7 @@
 const QUICK_MS = 0.5;
 const QUICK_ONE_OF = 64;
 /** What syncs take beyond the one is a debt, which quicker ones pay; with more of it than the other the disk stalls. */
-const ALLOWED_MS = 5;
+const ALLOWED_MS = 3;
 const DEBT_MS_MAX = 100;
 /** Syncs elsewhere after a stall; twice as many after each further one. */
 const PAUSE_FIRST = 64;
@@ -21,6 +21,7 @@ const FORGIVEN_AFTER = 1024;
 
 export class SyncPace {
   private sinceQuick = QUICK_ONE_OF;
+  private lastMs = Number.POSITIVE_INFINITY;
   private debtMs = 0;
   private pause = PAUSE_FIRST;
   /** Above 0: so many more are done elsewhere. */
@@ -29,7 +30,10 @@ export class SyncPace {
 
   /** Whether the next sync is to be waited for. */
   get isQuick(): boolean {
-    return this.paused === 0 && this.sinceQuick < QUICK_ONE_OF;
+    if (this.paused > 0) return false;
+    // Now and then one is tried: it may be the other thread that is slow, and not the disk.
+    const isTrial = this.sinceQuick % QUICK_ONE_OF === 1 && this.lastMs <= ALLOWED_MS;
+    return this.sinceQuick < QUICK_ONE_OF || isTrial;
   }
 
   /** Of one on another thread with all that it took to hear of it. */
@@ -37,6 +41,7 @@ export class SyncPace {
     if (this.isQuick) this.waited(ms);
     else if (this.paused > 0) this.paused -= 1;
     this.sinceQuick = ms <= QUICK_MS ? 0 : this.sinceQuick + 1;
+    this.lastMs = ms;
   }
 
   private waited(ms: number): void {

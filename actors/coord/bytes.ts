@@ -50,6 +50,7 @@ export class ByteWriter {
   }
 
   u32(value: number): void {
+    assert(value >>> 0 === value, 'a word has 32 bits');
     this.room(4);
     const { bytes, length: at } = this;
     bytes[at] = value;

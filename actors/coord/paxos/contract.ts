@@ -133,7 +133,7 @@ export interface Decided {
 export interface PaxosOutput {
   /**
    * Append in order and sync, then call `saved(token)`; tokens ascend, and one says that all before it are saved too.
-   * Empty when there is nothing to save; token is then absent.
+   * Empty when there is nothing to save; token is then undefined.
    */
   readonly records: readonly LogRecord[];
   readonly token?: number;

@@ -61,9 +61,10 @@ export class PathIndex {
     return true;
   }
 
-  /** As `add`, of a node that was deleted here and still has its path. */
+  /** As `add`, of a node that was deleted here and still has its path. The key holds it afterwards. */
   enter(path: string, number: number): boolean {
-    assert(this.key.setText(path), 'a path is not too long');
+    const fits = this.key.setText(path);
+    assert(fits, 'a path is not too long');
     const { hash } = this.key;
     this.makeRoom(hash & (TABLES - 1));
     const table = this.tableOf(hash);

@@ -130,8 +130,8 @@ export function writeNode(
   finish(target);
 }
 
-/** Most nodes have that of the node before them. */
 const aclWriter = new ByteWriter();
+/** Most nodes have that of the node before them. */
 let written: { readonly acl: Acl; readonly bytes: Uint8Array } | undefined;
 
 function bytesOf(acl: Acl): Uint8Array {
