@@ -4,7 +4,7 @@
  * the coords of another checkout: what a change gives.
  *
  * Both run all the time, are warmed up with each load, and are then measured one after the other, load by load: what
- * else the machine does, and how it feels, is the same for both.
+ * else the machine does, and how it feels, is the same for both. Each measurement begins when both are at rest.
  */
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -14,7 +14,7 @@ import { isLoadName, loads } from './load/loads.ts';
 import { startedElsewhere, startOurs } from './rivals/ours.ts';
 import type { Rival } from './rivals/rival.ts';
 import { startZookeeper } from './rivals/zookeeper.ts';
-import { measureFailover, measureLoad, measureMemory, warmUp } from './round.ts';
+import { measureFailover, measureLoad, measureMemory, untilAtRest, warmUp } from './round.ts';
 
 const values = readOptions({
   against: { type: 'string' },
@@ -68,8 +68,10 @@ try {
   for (let round = 1; round <= rounds; round++) {
     const progress = `round ${round} of ${rounds}`;
     for (const name of chosen)
-      for (const rival of rivals)
+      for (const rival of rivals) {
+        await untilAtRest(rivals);
         await measureLoad(rival, name, { ...optionsFor(rival, progress), first: round });
+      }
   }
   for (const rival of rivals) measureMemory(rival, optionsFor(rival, ''));
   for (let round = 1; round <= rounds && !values['no-failover']; round++)

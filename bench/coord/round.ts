@@ -1,4 +1,5 @@
 /** What is measured of an ensemble. */
+import { pause } from '../../tests/cluster/harness.ts';
 import { cpuTimeMs } from '../load/cpu-time.ts';
 import { median } from '../load/histogram.ts';
 import type { Comparison, Goal } from './comparison.ts';
@@ -19,6 +20,10 @@ const goals: Readonly<Record<LoadName, { rate?: Goal; p50?: Goal; p99?: Goal }>>
   'set-1k': { rate: { ratioAtLeast: 3 } },
 };
 const MIB = 2 ** 20;
+/** A coord knows within so long that a rush is over, and begins the snapshot that it has put off. */
+const REST_MS = 2500;
+const REST_CPU_SHARE_MAX = 0.1;
+const REST_LOOKS_MAX = 20;
 
 export interface MeasureOptions {
   readonly seconds: number;
@@ -35,6 +40,21 @@ export async function warmUp(
   for (const name of names) await drive(rival.servers, loads[name], { seconds, cpuMs: () => 0 });
 }
 
+/** What one of them has left to do after its load, a snapshot or a collection, must not count against the other. */
+export async function untilAtRest(rivals: readonly Rival[]): Promise<void> {
+  const cpuMs = () => rivals.reduce((sum, rival) => sum + cpuMsOf(rival), 0);
+  for (let looks = 0; looks < REST_LOOKS_MAX; looks++) {
+    const beforeMs = cpuMs();
+    await pause(REST_MS);
+    if (cpuMs() - beforeMs <= REST_CPU_SHARE_MAX * REST_MS) return;
+  }
+  console.error('the servers do not come to rest: what follows is measured beside their work');
+}
+
+function cpuMsOf(rival: Rival): number {
+  return cpuTimeMs(withDescendants([...rival.serverPids(), ...rival.helperPids()]));
+}
+
 /** `first`: which of the servers has the first connection; a single one so is with another server each time. */
 export async function measureLoad(
   rival: Rival,
@@ -45,7 +65,7 @@ export async function measureLoad(
   const { title } = load;
   const goal = goals[name];
   const { seconds, first } = options;
-  const cpuMs = () => cpuTimeMs(withDescendants([...rival.serverPids(), ...rival.helperPids()]));
+  const cpuMs = () => cpuMsOf(rival);
   const at = first % rival.servers.length;
   const servers = [...rival.servers.slice(at), ...rival.servers.slice(0, at)];
   const driven = await drive(servers, load, { seconds, cpuMs });
