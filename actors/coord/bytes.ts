@@ -66,7 +66,7 @@ export class ByteWriter {
     const { bytes } = this;
     let rest = value;
     while (rest >= TWO_TO_31) {
-      bytes[this.length++] = (rest % 128) | 0x80;
+      bytes[this.length++] = (rest & 0x7f) | 0x80;
       rest = Math.floor(rest / 128);
     }
     while (rest >= 0x80) {

@@ -153,18 +153,19 @@ describe('a snapshot of another member', () => {
   }
   const { snapshotOperations } = defaultBounds;
 
-  it('is taken after twice the operations under load, and after the usual ones when it is quiet', () => {
+  it('is taken after four times the operations under load, and after the usual ones when it is quiet', () => {
     const isTakenAfter = takenAfter();
     expect(isTakenAfter(snapshotOperations, 20e6, 1)).toBe(false);
     expect(isTakenAfter(snapshotOperations / 2, 10e6, 0.5)).toBe(false);
     expect(isTakenAfter(0, 0, 1)).toBe(false);
     expect(isTakenAfter(0, 1000, 1)).toBe(true);
-    expect(takenAfter()(2 * snapshotOperations, 20e6, 1)).toBe(true);
+    expect(takenAfter()(4 * snapshotOperations - 1, 20e6, 1)).toBe(false);
+    expect(takenAfter()(4 * snapshotOperations, 20e6, 1)).toBe(true);
   });
 
   it('is taken after few operations when the log is long', () => {
     // As those of long values, or of multis.
-    const bytes = 2 * snapshotOperations * 1024;
+    const bytes = 4 * snapshotOperations * 1024;
     expect(takenAfter()(300, bytes - 1, 1)).toBe(false);
     expect(takenAfter()(300, bytes, 1)).toBe(true);
   });

@@ -39,7 +39,7 @@ const KEPT_BYTES_MAX = 64 * 1024 * 1024;
  * A snapshot takes a good part of a member's time while it is written: under load it waits for so many times the
  * operations that are enough in quiet times, or for those.
  */
-const BUSY_FACTOR = 2;
+const BUSY_FACTOR = 4;
 /** So much log counts for an operation. */
 const OPERATION_BYTES = 1024;
 /** Less log than this in a second is quiet. */
