@@ -1,3 +1,5 @@
+import { intAt } from './jute.ts';
+
 /** Cuts what a connection receives into frames: a length of four bytes, then so many bytes. */
 export class Framing {
   private pieces: Buffer[] = [];
@@ -21,7 +23,7 @@ export class Framing {
   /** A view of the next frame; undefined when it is not whole yet; 'bad' when its length is none. */
   next(maxBytes: number): Buffer | 'bad' | undefined {
     if (!this.gather(Math.max(4, this.wanted))) return undefined;
-    const size = this.bytes.readInt32BE(this.position);
+    const size = intAt(this.bytes, this.position);
     if (size < 0 || size > maxBytes) return 'bad';
     this.wanted = 4 + size;
     if (!this.gather(this.wanted)) return undefined;

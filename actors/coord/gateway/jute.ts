@@ -6,7 +6,10 @@ import { MesozooError } from '../../../protocol/errors.ts';
 import type { AclEntry, Stat } from '../../../protocol/operations.ts';
 import { type KnownTexts, NO_KNOWN_TEXTS } from '../bytes.ts';
 
-const FIRST_BYTES = 4096;
+/** Bounds of what a writer begins with: the least is cut from Node's pool. */
+const FIRST_BYTES_MIN = 512;
+const FIRST_BYTES_MAX = 64 * 1024;
+const STAT_BYTES = 68;
 /** Instead of the length of a string, a buffer or a vector that is not there. */
 const NULL_LENGTH = -1;
 const TWO_32 = 0x1_0000_0000;
@@ -33,7 +36,7 @@ export class JuteReader {
   }
 
   int(): number {
-    return this.bytes.readInt32BE(this.advance(4));
+    return intAt(this.bytes, this.advance(4));
   }
 
   bool(): boolean {
@@ -126,6 +129,11 @@ export class JuteReader {
   }
 }
 
+/** Of four bytes that are there: a buffer's own method checks far more than is needed. */
+export function intAt(bytes: Uint8Array, at: number): number {
+  return (bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!;
+}
+
 function unreadable(): MesozooError {
   return new MesozooError('MARSHALLING_ERROR', 'the request ends too early, or a length is none');
 }
@@ -137,10 +145,14 @@ export class JuteWriter {
   private words = NO_WORDS;
   length = 0;
   private frameStart = 0;
+  /** A little more than was taken lately: who asks for much at once does so again. */
+  private firstBytes = FIRST_BYTES_MIN;
 
   /** What was written since the last `take`. */
   take(): Buffer {
     const taken = this.bytes.subarray(0, this.length);
+    const likelyBytes = Math.max(this.length * 1.25, this.firstBytes * 0.875, FIRST_BYTES_MIN);
+    this.firstBytes = Math.ceil(Math.min(likelyBytes, FIRST_BYTES_MAX));
     this.bytes = NO_BYTES;
     this.words = NO_WORDS;
     this.length = 0;
@@ -166,8 +178,7 @@ export class JuteWriter {
     this.frameStart = this.length;
     const at = this.room(20);
     this.words.setInt32(at + 4, xid);
-    this.words.setInt32(at + 8, Math.floor(zxid / TWO_32));
-    this.words.setInt32(at + 12, zxid | 0);
+    setLong(this.words, at + 8, zxid);
     this.words.setInt32(at + 16, error);
   }
 
@@ -183,17 +194,12 @@ export class JuteWriter {
 
   long(value: number): void {
     const at = this.room(8);
-    this.words.setInt32(at, Math.floor(value / TWO_32));
-    this.words.setInt32(at + 4, value | 0);
+    setLong(this.words, at, value);
   }
 
   /** 16 hex digits as a long; '' is 0. */
   hex(digits: string): void {
-    if (digits === '') this.long(0);
-    else {
-      const at = this.room(8);
-      this.bytes.write(digits, at, 'hex');
-    }
+    this.setHex(this.room(8), digits);
   }
 
   string(text: string): void {
@@ -233,28 +239,44 @@ export class JuteWriter {
   }
 
   stat(stat: Stat): void {
-    this.long(stat.czxid);
-    this.long(stat.mzxid);
-    this.long(stat.ctimeMs);
-    this.long(stat.mtimeMs);
-    this.int(stat.version);
-    this.int(stat.cversion);
-    this.int(stat.aversion);
-    this.hex(stat.ephemeralOwner);
-    this.int(stat.dataLength);
-    this.int(stat.numChildren);
-    this.long(stat.pzxid);
+    const at = this.room(STAT_BYTES);
+    const { words } = this;
+    setLong(words, at, stat.czxid);
+    setLong(words, at + 8, stat.mzxid);
+    setLong(words, at + 16, stat.ctimeMs);
+    setLong(words, at + 24, stat.mtimeMs);
+    words.setInt32(at + 32, stat.version);
+    words.setInt32(at + 36, stat.cversion);
+    words.setInt32(at + 40, stat.aversion);
+    this.setHex(at + 44, stat.ephemeralOwner);
+    words.setInt32(at + 52, stat.dataLength);
+    words.setInt32(at + 56, stat.numChildren);
+    setLong(words, at + 60, stat.pzxid);
+  }
+
+  private setHex(at: number, digits: string): void {
+    if (digits === '') setLong(this.words, at, 0);
+    else this.bytes.write(digits, at, 'hex');
   }
 
   private room(count: number): number {
     const at = this.length;
     this.length = at + count;
-    if (this.length > this.bytes.length) {
-      const larger = Buffer.allocUnsafe(Math.max(FIRST_BYTES, 2 * this.bytes.length, this.length));
-      larger.set(this.bytes.subarray(0, at));
-      this.bytes = larger;
-      this.words = new DataView(larger.buffer, larger.byteOffset, larger.length);
-    }
+    if (this.length > this.bytes.length) this.grow(at);
     return at;
   }
+
+  private grow(keptBytes: number): void {
+    const larger = Buffer.allocUnsafe(
+      Math.max(this.firstBytes, 2 * this.bytes.length, this.length),
+    );
+    if (keptBytes > 0) larger.set(this.bytes.subarray(0, keptBytes));
+    this.bytes = larger;
+    this.words = new DataView(larger.buffer, larger.byteOffset, larger.length);
+  }
+}
+
+function setLong(words: DataView, at: number, value: number): void {
+  words.setInt32(at, Math.floor(value / TWO_32));
+  words.setInt32(at + 4, value | 0);
 }

@@ -22,6 +22,8 @@ export class LatencySummary {
   private present = new Uint32Array(BUCKETS);
   private former = new Uint32Array(BUCKETS);
   private presentSinceMs = 0;
+  private lastMs = 0;
+  private lastBucket = bucketOf(0);
 
   constructor(name: string) {
     this.name = name;
@@ -32,7 +34,10 @@ export class LatencySummary {
     this.mostMs = Math.max(this.mostMs, latencyMs);
     this.count += 1;
     this.sumMs += latencyMs;
-    this.present[bucketOf(latencyMs)]! += 1;
+    // Requests that came together are answered together.
+    if (latencyMs !== this.lastMs) this.lastBucket = bucketOf(latencyMs);
+    this.lastMs = latencyMs;
+    this.present[this.lastBucket]! += 1;
   }
 
   /** To be told of now and then. */

@@ -28,7 +28,7 @@ const reads: Readonly<Record<number, Read>> = {
   [opcodes.getData]: (reader, out, context) => {
     const path = reader.path();
     const isWatched = reader.bool();
-    const { data, isNull, stat } = context.state.get(path, context.identities);
+    const { data, isNull, stat } = context.state.view(path, context.identities);
     if (isWatched) context.watches.add(context.session, 'data', path);
     out.buffer(isNull ? null : data);
     out.stat(stat);
@@ -168,7 +168,7 @@ function readOfMany(type: number, reader: JuteReader, out: JuteWriter, context: 
   const path = reader.text();
   reader.bool();
   if (type === opcodes.getData) {
-    const { data, isNull, stat } = context.state.get(path, context.identities);
+    const { data, isNull, stat } = context.state.view(path, context.identities);
     out.buffer(isNull ? null : data);
     out.stat(stat);
   } else {

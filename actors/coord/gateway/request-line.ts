@@ -106,7 +106,7 @@ export class RequestLine {
   /** What need not wait is carried out at once. */
   private queue(request: Waiting): void {
     if (this.waiting.length === 0 || this.options.planted?.has('read-overtakes-write'))
-      this.carryOut(request);
+      this.carryOut(request, this.connection.heardMs);
     else this.waiting.push(request);
   }
 
@@ -210,12 +210,13 @@ export class RequestLine {
     }
     assert(this.waiting.shift() === request, 'writes are applied in the order of their numbers');
     writeReply(this.out, request, result, zxid);
-    this.answered(request, zxid, this.options.clock.monotonicMs());
+    const nowMs = this.options.clock.monotonicMs();
+    this.answered(request, zxid, nowMs);
     this.connection.touch();
-    this.carryOutWaiting();
+    this.carryOutWaiting(nowMs);
   }
 
-  private carryOutWaiting(): void {
+  private carryOutWaiting(nowMs: number): void {
     for (
       let next = this.waiting.peek();
       next?.frame !== undefined &&
@@ -223,11 +224,12 @@ export class RequestLine {
       next = this.waiting.peek()
     ) {
       this.waiting.shift();
-      this.carryOut(next);
+      this.carryOut(next, nowMs);
     }
   }
 
-  private carryOut(request: Waiting): void {
+  /** `nowMs`: as last known; to ask the clock takes a good part of a read. */
+  private carryOut(request: Waiting, nowMs: number): void {
     const { type, frame, refused } = request;
     if (refused !== undefined) {
       const { zxid } = this.options.quorum.state();
@@ -267,16 +269,8 @@ export class RequestLine {
       this.replyError(request, 'UNIMPLEMENTED', -1);
       this.connection.close();
     }
-    if (!isBarrier(type)) this.answeredNow(request);
+    if (!isBarrier(type)) this.answered(request, this.options.quorum.state().zxid, nowMs);
     this.connection.touch();
-  }
-
-  /** A request that is carried out as it comes has waited for nobody: the clock need not be asked. */
-  private answeredNow(request: Waiting): void {
-    const { clock, quorum } = this.options;
-    const hasWaited = request.sinceMs !== this.connection.heardMs;
-    const nowMs = hasWaited ? clock.monotonicMs() : this.connection.heardMs;
-    this.answered(request, quorum.state().zxid, nowMs);
   }
 
   private answered(request: Waiting, zxid: number, nowMs: number): void {

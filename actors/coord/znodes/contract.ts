@@ -82,6 +82,8 @@ export interface ZnodeState {
 
   /** Reads throw MesozooError: NO_NODE, NO_AUTH; BAD_PATH for what can be no path. */
   get(path: string, identities: readonly Identity[]): ReadNode;
+  /** As `get`, without a copy of the data: they are of use until the tree changes. */
+  view(path: string, identities: readonly Identity[]): ReadNode;
   /** Undefined where there is no such node: everybody may know that. */
   stat(path: string, identities: readonly Identity[]): Stat | undefined;
   /** For the member itself: whoever may read the node. */

@@ -25,6 +25,13 @@ export function readNode(tree: Tree, path: string, identities: readonly Identity
   return { data, isNull: data === NULL_DATA, stat: node.stat() };
 }
 
+export function viewNode(tree: Tree, path: string, identities: readonly Identity[]): ReadNode {
+  const node = find(tree, path);
+  demand(node, permissions.read, identities);
+  const data = node.dataView;
+  return { data, isNull: data === NULL_DATA, stat: node.stat() };
+}
+
 export function readStat(
   tree: Tree,
   path: string,

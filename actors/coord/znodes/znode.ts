@@ -139,12 +139,16 @@ export class Znode implements NodeRecord {
   get data(): Uint8Array {
     return this.store.data.get(this.narrow(narrow.dataReference), this.dataLength);
   }
+  /** No copy: of use until the tree changes. */
+  get dataView(): Uint8Array {
+    return this.store.data.view(this.narrow(narrow.dataReference), this.dataLength);
+  }
   /** Views, of use until the tree changes. */
   get bytes(): NodeBytes {
     const { data } = this.store;
     return {
       path: data.view(this.narrow(narrow.pathReference), this.narrow(narrow.pathLength)),
-      data: data.view(this.narrow(narrow.dataReference), this.dataLength),
+      data: this.dataView,
     };
   }
   get parent(): Znode | undefined {

@@ -44,6 +44,7 @@ import {
   readNode,
   readStat,
   stalePaths,
+  viewNode,
 } from './reads.ts';
 import { damaged, SnapshotRestore } from './restore.ts';
 import { failure } from './result-codec.ts';
@@ -185,6 +186,10 @@ class Znodes implements ZnodeState {
     return readNode(this.tree, path, identities);
   }
 
+  view(path: string, identities: readonly Identity[]): ReadNode {
+    return viewNode(this.tree, path, identities);
+  }
+
   stat(path: string, identities: readonly Identity[]): Stat | undefined {
     return readStat(this.tree, path, identities);
   }
@@ -220,7 +225,7 @@ class Znodes implements ZnodeState {
 
   session(id: SessionId): SessionView | undefined {
     const session = this.known.find(id);
-    return session === undefined ? undefined : this.view(session);
+    return session === undefined ? undefined : this.viewOf(session);
   }
 
   isPassword(id: SessionId, password: Uint8Array): boolean {
@@ -229,7 +234,7 @@ class Znodes implements ZnodeState {
   }
 
   *sessions(): Iterable<SessionView> {
-    for (const session of this.known.all.values()) yield this.view(session);
+    for (const session of this.known.all.values()) yield this.viewOf(session);
   }
 
   get approximateBytes(): number {
@@ -302,7 +307,7 @@ class Znodes implements ZnodeState {
     return this.running;
   }
 
-  private view(session: Session): SessionView {
+  private viewOf(session: Session): SessionView {
     const { id, incarnation, holder, timeoutMs, number, clientNumbered, ofMember } = session;
     const ephemeralCount = this.tree.ephemeralCount(id);
     return {
