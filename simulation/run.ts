@@ -92,6 +92,7 @@ class Simulation {
       snapshotChunkBytes: random.pick([100, 2000, 256 * 1024]),
       keptSlots: random.pick([1, 20, 4096]),
       memoryBytes: 2048,
+      crowdOperations: world.random.fork('crowd').pick([2, 16]),
     };
     // A day is long, and about others: the coords do not make a snapshot every second.
     const bounds = profile.day === undefined ? chosen : { snapshotSlots: 50, keptSlots: 10 };

@@ -22,6 +22,7 @@ import { ownAddress } from './own-address.ts';
 import type { Parts } from './parts.ts';
 import { createPaxos } from './paxos/core.ts';
 import { runCoordinatorChart } from './paxos/lifecycle.ts';
+import { Proposals } from './proposals.ts';
 import { SessionReports } from './session-reports.ts';
 import { SnapshotKeeper } from './snapshot-keeper.ts';
 import { Succession } from './succession.ts';
@@ -199,10 +200,12 @@ export function assemble(assembling: Assembling): Parts {
   });
   const firstTag = Math.floor(random.next() * 2 ** 32);
   const outbox = new Outbox(member, run, firstTag, messageBytesMax);
+  const inbox = new Inbox(planted, messageBytesMax);
   return {
     ...{ chart, paxos, log, snapshots, outbox, digests, nats },
     doors: gateway === undefined ? [nats] : [nats, gateway],
-    inbox: new Inbox(planted, messageBytesMax),
+    inbox,
+    proposals: new Proposals({ paxos, inbox, clock, bounds, timing }),
     confirmations,
     reports,
     agreement: new Agreement({

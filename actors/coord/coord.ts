@@ -6,7 +6,6 @@
  */
 import { assert, MesozooError } from '../../protocol/errors.ts';
 import type { Ballot, MemberId, Slot } from '../../protocol/ids.ts';
-import { limits } from '../../protocol/limits.ts';
 import type { Operation } from '../../protocol/operations.ts';
 import { type Subjects, subjectsOf } from '../../protocol/subjects.ts';
 import type { Actor, Delivery, Subscription, Timer } from '../actor.ts';
@@ -37,7 +36,6 @@ import type { Decided, Paxos, PaxosOutput, PaxosStatus } from './paxos/contract.
 import { decodeQuorumMessage, encodeQuorumMessage, type QuorumMessage } from './paxos/messages.ts';
 import { answerState, describeMember } from './state-answer.ts';
 import type { Applied, ZnodeState } from './znodes/contract.ts';
-import { encodeFramedEntry } from './znodes/operation-codec.ts';
 import { znodeStates } from './znodes/znodes.ts';
 
 export type { CoordBounds, CoordOptions, CoordPorts, CoordTiming } from './options.ts';
@@ -157,6 +155,7 @@ export class CoordActor implements Actor {
     for (const door of parts.doors) door.stop();
     parts.snapshots.stop();
     parts.leaderWatch.stop();
+    parts.proposals.clear();
     const { role, leaderBallot } = parts.paxos.status();
     // What it has proposed is the next leader's to settle; what others have sent, they send again.
     if (role === 'leading')
@@ -219,14 +218,14 @@ export class CoordActor implements Actor {
       this.ports.log.info('role changed', { role: status.role, ballot: status.leaderBallot });
       const led = this.role === 'leading';
       this.role = status.role;
-      if (led || status.role === 'leading') parts.inbox.clear();
+      if (led || status.role === 'leading') parts.proposals.clear();
       if (status.role === 'leading') parts.expiry.begin(this.ports.clock.monotonicMs());
     }
     if (status.leader !== undefined && status.leaderBallot !== this.streamBallot) {
       this.ports.log.info('leader known', { leader: status.leader, ballot: status.leaderBallot });
       // This member may have been deposed and elected again between two looks.
       if (status.role === 'leading') {
-        parts.inbox.clear();
+        parts.proposals.clear();
         parts.expiry.begin(this.ports.clock.monotonicMs());
       }
       this.streamBallot = status.leaderBallot;
@@ -248,21 +247,9 @@ export class CoordActor implements Actor {
   }
 
   private propose(parts: Parts): void {
-    const { inbox, paxos } = parts;
-    this.proposeConfiguration(paxos);
+    this.proposeConfiguration(parts.paxos);
     parts.membership.decideRequests();
-    while (inbox.size > 0) {
-      const room = paxos.room();
-      if (room === 0) return;
-      // With some slots under way the next ones may as well be fuller: what waits leaves when one of them is decided.
-      const underWay = this.bounds.slotsInFlight - room;
-      const isSmall =
-        inbox.size < this.bounds.gatheredOperations && inbox.byteLength < limits.batchBytes / 8;
-      if (isSmall && underWay >= this.bounds.slotsBeforeGathering) return;
-      const bytes = encodeFramedEntry(this.ports.clock.wallMs(), inbox.shiftBatch());
-      const taken = paxos.propose({ kind: 'entry', bytes });
-      assert(taken, 'a value was refused although there was room');
-    }
+    parts.proposals.propose();
   }
 
   /** The bootstrap's configuration is the first entry, so that whoever joins later learns it like everything else. */

@@ -87,6 +87,8 @@ export interface CoordTiming {
   readonly transferTimeoutMs: number;
   /** Decided entries are applied this long at a stretch, then messages and timers have their turn. */
   readonly applyStretchMs: number;
+  /** An operation waits for the rest of a crowd of writers no longer than this (proposals.ts). */
+  readonly crowdPatienceMs: number;
 }
 
 /**
@@ -110,6 +112,7 @@ export const defaultTiming: CoordTiming = {
   snapshotPauseMs: 2,
   transferTimeoutMs: 1000,
   applyStretchMs: 20,
+  crowdPatienceMs: 4,
 };
 
 export interface CoordBounds {
@@ -119,7 +122,7 @@ export interface CoordBounds {
   readonly aheadBytes: number;
   /**
    * A snapshot is taken after so many slots, so many operations (or half as many as there are znodes, and under load
-   * twice that), or so many bytes of log (or twice as many as the last snapshot has).
+   * four times that), or so many bytes of log (or twice as many as the last snapshot has).
    */
   readonly snapshotSlots: number;
   readonly snapshotOperations: number;
@@ -129,7 +132,10 @@ export interface CoordBounds {
   readonly slotsInFlight: number;
   /** With so many slots in flight, a small batch waits for company. */
   readonly slotsBeforeGathering: number;
+  /** A batch of so many operations is not small. */
   readonly gatheredOperations: number;
+  /** From so many operations on, under way and waiting together, their writers are a crowd (proposals.ts). */
+  readonly crowdOperations: number;
   /** Entries that the Paxos core keeps below the snapshot, for members who lag a little. */
   readonly keptSlots: number;
   /** Of decided values, beside those on disk. */
@@ -146,6 +152,7 @@ export const defaultBounds: CoordBounds = {
   slotsInFlight: limits.slotsInFlight,
   slotsBeforeGathering: 4,
   gatheredOperations: 256,
+  crowdOperations: 16,
   keptSlots: 4096,
   memoryBytes: 256 * 1024,
 };

@@ -11,6 +11,7 @@ import type { CoordLog } from './log/log.ts';
 import type { MemberSession } from './member-session.ts';
 import type { Membership } from './membership/membership.ts';
 import type { CoordinatorLifecycle, Paxos } from './paxos/contract.ts';
+import type { Proposals } from './proposals.ts';
 import type { SessionReports } from './session-reports.ts';
 import type { SnapshotKeeper } from './snapshot-keeper.ts';
 import type { Succession } from './succession.ts';
@@ -24,6 +25,7 @@ export interface Parts {
   readonly snapshots: SnapshotKeeper;
   readonly outbox: Outbox;
   readonly inbox: Inbox;
+  readonly proposals: Proposals;
   readonly confirmations: Confirmations;
   readonly agreement: Agreement;
   readonly expiry: SessionExpiry;
