@@ -3,8 +3,8 @@
  *
  * Calls are carried out one after another, in their order; appends to one file that wait together are one write and
  * one `fdatasync`. That a file exists, and under which name, is made durable by a sync of the directory. Nothing
- * blocks the loop but the reads and `truncate`, which the port keeps for recovery and small pieces, and appends on a disk
- * that is quicker than another thread (sync-pace.ts).
+ * blocks the loop but the reads and `truncate`, which the port keeps for recovery and small pieces, and writes on a disk
+ * that is quicker than another thread (sync-pace.ts). Those that name their place pass by the page cache (direct-writes.ts).
  */
 import {
   close,
@@ -30,8 +30,10 @@ import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import type { Saved, Storage, StorageFailure } from '../actors/actor.ts';
 import { assert, InvariantError, MesozooError } from '../protocol/errors.ts';
+import { DirectWrites } from './direct-writes.ts';
+import { type Change, OpenFile, SMALL_BYTES_MAX } from './open-file.ts';
 import { SyncPace } from './sync-pace.ts';
-import { byteLengthOf, writeFully, writeFullyNow } from './write-fully.ts';
+import { byteLengthOf, writeFully } from './write-fully.ts';
 
 const openFile = promisify(open);
 const closeFile = promisify(close);
@@ -42,22 +44,12 @@ const unlinkFile = promisify(unlink);
 
 /** A new content grows under such a name until it takes the place of the old one. */
 export const TEMPORARY = '.new-';
-/** What is larger takes any disk its time. */
-const SMALL_BYTES_MAX = 512 * 1024;
 /** Files that stay open for more appends. */
 const OPEN_FILES_MAX = 16;
 
-interface OpenFile {
-  readonly descriptor: number;
-  bytes: number;
-}
-
-interface Write {
+interface Write extends Change {
   readonly kind: 'write';
   readonly name: string;
-  /** Undefined: at the end. */
-  readonly at: number | undefined;
-  readonly pieces: readonly Uint8Array[];
   readonly saved: Saved;
 }
 
@@ -82,6 +74,7 @@ class Files implements Storage {
   private working: Promise<void> | undefined;
   private closed = false;
   private readonly pace = new SyncPace();
+  private readonly direct = new DirectWrites();
   /** The one opened last stands last. */
   private readonly opened = new Map<string, OpenFile>();
   /**
@@ -172,8 +165,7 @@ class Files implements Storage {
       } finally {
         closeSync(descriptor);
       }
-      const file = this.opened.get(name);
-      if (file !== undefined) file.bytes = bytes;
+      this.opened.get(name)?.wasCutTo(bytes);
       // A process that died right after it had created the file has not made sure that the file is found again.
       syncDirectoryNow(this.directory);
     });
@@ -265,36 +257,26 @@ class Files implements Storage {
   private writeAtOnce(task: Task): boolean {
     if (task.kind !== 'write' || !this.pace.isQuick) return false;
     const file = this.opened.get(task.name);
-    const bytes = byteLengthOf(task.pieces);
-    if (file === undefined || bytes > SMALL_BYTES_MAX) return false;
-    const at = task.at ?? file.bytes;
+    if (file === undefined || byteLengthOf(task.pieces) > SMALL_BYTES_MAX) return false;
     const begunMs = performance.now();
-    writeFullyNow(file.descriptor, at, task.pieces);
+    file.writeNow(task);
     fdatasyncSync(file.descriptor);
     this.pace.took(performance.now() - begunMs);
-    file.bytes = Math.max(file.bytes, at + bytes);
     return true;
   }
 
-  private async writeElsewhere({ name, at: given, pieces }: Write): Promise<void> {
-    let file = this.opened.get(name);
-    let created = false;
-    if (file === undefined) {
-      [file, created] = await openToWrite(this.path(name));
+  private async writeElsewhere(task: Write): Promise<void> {
+    const opened = this.opened.get(task.name);
+    const file = opened ?? (await OpenFile.open(this.path(task.name), this.direct));
+    if (opened === undefined) {
       await this.closeOldest();
-      this.opened.set(name, file);
+      this.opened.set(task.name, file);
     }
-    const at = given ?? file.bytes;
-    const bytes = byteLengthOf(pieces);
-    const isSmall = bytes <= SMALL_BYTES_MAX;
     const begunMs = performance.now();
-    // Into the page cache: to wake another thread takes longer.
-    if (isSmall) writeFullyNow(file.descriptor, at, pieces);
-    else await writeFully(file.descriptor, at, pieces);
+    await file.write(task);
     await syncData(file.descriptor);
-    if (isSmall) this.pace.took(performance.now() - begunMs);
-    file.bytes = Math.max(file.bytes, at + bytes);
-    if (created) await this.syncDirectory();
+    if (byteLengthOf(task.pieces) <= SMALL_BYTES_MAX) this.pace.took(performance.now() - begunMs);
+    if (opened === undefined && file.isCreated) await this.syncDirectory();
   }
 
   private async closeOldest(): Promise<void> {
@@ -306,7 +288,7 @@ class Files implements Storage {
     const file = this.opened.get(name);
     if (file === undefined) return;
     this.opened.delete(name);
-    await closeFile(file.descriptor);
+    await file.close();
   }
 
   private async syncDirectory(): Promise<void> {
@@ -330,16 +312,6 @@ function namesOf(task: Task): readonly string[] {
 
 function isAppendTo(task: Task | undefined, name: string): boolean {
   return task?.kind === 'write' && task.name === name && task.at === undefined;
-}
-
-async function openToWrite(path: string): Promise<[file: OpenFile, created: boolean]> {
-  try {
-    return [{ descriptor: await openFile(path, 'wx', 0o600), bytes: 0 }, true];
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
-    const descriptor = await openFile(path, 'r+');
-    return [{ descriptor, bytes: fstatSync(descriptor).size }, false];
-  }
 }
 
 /** The same bytes at the same place. */

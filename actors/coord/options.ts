@@ -118,7 +118,7 @@ export const defaultTiming: CoordTiming = {
 export interface CoordBounds {
   /** A segment of the log is sealed when it has grown to this. */
   readonly segmentBytes: number;
-  /** Zeros that a segment is laid out with at the least, ahead of its records. */
+  /** Zeros that a segment is laid out with at a time, ahead of its records: whole blocks of a disk. */
   readonly aheadBytes: number;
   /**
    * A snapshot is taken after so many slots, so many operations (or half as many as there are znodes, and under load

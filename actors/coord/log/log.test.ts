@@ -191,8 +191,8 @@ describe('the log', () => {
     expect(opened.recovered.mayVote).toBe(true);
   });
 
-  it('lays out further ahead for larger batches, within bounds', () => {
-    const aheadOf = (valueBytes: number) => {
+  it('lays out further ahead for larger batches, in whole pieces and within bounds', () => {
+    const zerosEndAfter = (valueBytes: number) => {
       const storage = new MemoryStorage();
       const { log } = openLog(storage, { aheadBytes: 20_000, segmentBytes: 1_000_000 });
       const value = { kind: 'entry', bytes: new Uint8Array(valueBytes).fill(1) } as const;
@@ -201,12 +201,12 @@ describe('the log', () => {
       storage.settle();
       const [zeros] = scanRecords(storage.read(segmentName(1)), 1).damage;
       expect(acceptedOf(openLog(storage))).toHaveLength(1);
-      return zeros === undefined ? 0 : zeros.to - zeros.from;
+      return zeros?.to;
     };
-    expect(aheadOf(10)).toBe(20_000);
-    expect(aheadOf(1000)).toBe(64 * (1000 + 2 * HEADER_BYTES));
-    expect(aheadOf(50_000)).toBe(16 * 20_000);
-    expect(aheadOf(1_000_000)).toBe(0);
+    expect(zerosEndAfter(10)).toBe(20_000);
+    expect(zerosEndAfter(1250 - 2 * HEADER_BYTES)).toBe(64 * 1250);
+    expect(zerosEndAfter(40_000)).toBe(40_000 + 16 * 20_000);
+    expect(zerosEndAfter(1_000_000)).toBeUndefined();
   });
 
   it('goes on in a new segment, and repeats the promise at its head', () => {

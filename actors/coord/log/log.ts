@@ -30,7 +30,7 @@ export interface CoordLogOptions {
   readonly saved: (token: number) => void;
 }
 
-/** Zeros are written for so many batches like the present one: `aheadBytes` at least, and at most so many times that. */
+/** Zeros are written for so many batches like the present one: about `aheadBytes` at least, and at most so many times that. */
 const BATCHES_AHEAD = 64;
 const AHEAD_PIECES_MAX = 16;
 
@@ -172,7 +172,9 @@ export class CoordLog {
     const { segmentBytes, aheadBytes } = this.options;
     const pieces: Uint8Array[] = [];
     const wantedBytes = Math.min(BATCHES_AHEAD * batchBytes, AHEAD_PIECES_MAX * aheadBytes);
-    const end = Math.min(segment.bytes + Math.max(aheadBytes, wantedBytes), segmentBytes);
+    const wantedEnd = segment.bytes + Math.max(aheadBytes, wantedBytes);
+    // In whole pieces, which are whole blocks of a disk.
+    const end = Math.min(Math.round(wantedEnd / aheadBytes) * aheadBytes, segmentBytes);
     for (let at = segment.bytes; at < end; at += aheadBytes)
       pieces.push(this.zeros.subarray(0, end - at));
     segment.laidOutTo = Math.max(segment.bytes, end);

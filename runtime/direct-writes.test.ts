@@ -1,0 +1,174 @@
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import type { Saved } from '../actors/actor.ts';
+import { SeededRandom } from '../simulation/random.ts';
+import { openFiles } from './files.ts';
+
+const disk = vi.hoisted(() => ({
+  /** Descriptors that were opened for direct writes. */
+  direct: new Set<number>(),
+  calls: [] as string[],
+  openError: undefined as string | undefined,
+  writeError: undefined as string | undefined,
+}));
+vi.mock('node:fs', async (original) => {
+  const actual = await original<typeof import('node:fs')>();
+  const { promisify } = await import('node:util');
+  const failure = (code: string) => Object.assign(new Error(code), { code });
+  const write = (descriptor: number, pieces: Uint8Array[], at: number) => {
+    const isDirect = disk.direct.has(descriptor);
+    if (isDirect && disk.writeError !== undefined) throw failure(disk.writeError);
+    disk.calls.push(isDirect ? 'direct' : 'cached');
+    return actual.writevSync(descriptor, pieces, at);
+  };
+  const writeLater = async (...args: Parameters<typeof write>) => ({
+    bytesWritten: write(...args),
+  });
+  return {
+    ...actual,
+    openSync: (path: string, flags: string | number) => {
+      const isDirect = typeof flags === 'number' && (flags & actual.constants.O_DIRECT) !== 0;
+      if (isDirect && disk.openError !== undefined) throw failure(disk.openError);
+      const descriptor = actual.openSync(path, flags);
+      if (isDirect) disk.direct.add(descriptor);
+      return descriptor;
+    },
+    closeSync: (descriptor: number) => {
+      disk.direct.delete(descriptor);
+      actual.closeSync(descriptor);
+    },
+    readSync: (...args: [number, Uint8Array, number, number, number]) => {
+      disk.calls.push('read');
+      return actual.readSync(...args);
+    },
+    writevSync: write,
+    writev: Object.assign(() => undefined, { [promisify.custom]: writeLater }),
+    fdatasync: (_: number, done: () => void) => {
+      disk.calls.push('sync');
+      done();
+    },
+    fdatasyncSync: () => void disk.calls.push('sync'),
+  };
+});
+
+const BLOCK = 4096;
+
+beforeEach(() => {
+  Object.assign(disk, { calls: [], openError: undefined, writeError: undefined });
+});
+
+describe.each([
+  ['waited for', 0],
+  ['done elsewhere', 10],
+])('writes that are %s', (_, syncMs) => {
+  function directory() {
+    let nowMs = 0;
+    const clock = vi.spyOn(performance, 'now').mockImplementation(() => {
+      nowMs += syncMs;
+      return nowMs;
+    });
+    // Some temporary folders lie in memory, where no write is direct.
+    const path = mkdtempSync(join('/var/tmp', 'mesozoo-'));
+    const storage = openFiles(path);
+    onTestFinished(async () => {
+      clock.mockRestore();
+      await storage.close();
+      rmSync(path, { recursive: true });
+      expect(disk.direct.size).toBe(0);
+    });
+    const done = (ask: (saved: Saved) => void) =>
+      new Promise<string | undefined>((resolve) => ask((failure) => resolve(failure?.code)));
+    return {
+      storage,
+      done,
+      write: (at: number, ...pieces: Uint8Array[]) =>
+        done((saved) => storage.write('log', at, pieces, saved)),
+      content: (name = 'log') => readFileSync(join(path, name)),
+    };
+  }
+
+  it('pass by the cache where a log is laid out, are synced, and read its first block only', async () => {
+    const { write, content } = directory();
+    await write(0, Buffer.from('head'));
+    await write(4, Buffer.alloc(5000, 1), Buffer.alloc(2 * BLOCK - 5004));
+    await write(5004, Buffer.alloc(100, 2));
+    await write(5104, Buffer.alloc(5000, 3), Buffer.alloc(4 * BLOCK - 10_104));
+    expect(disk.calls.join(' ')).toBe('cached sync read direct sync direct sync direct sync');
+    const parts = [Buffer.from('head'), Buffer.alloc(5000, 1), Buffer.alloc(100, 2)];
+    expect(content().equals(Buffer.concat([...parts, Buffer.alloc(5000, 3)], 4 * BLOCK))).toBe(
+      true,
+    );
+  });
+
+  it('leave what plain ones would, among appends, cuts, renamings and another file', async () => {
+    const { storage, done, content } = directory();
+    const random = new SeededRandom(`direct/${syncMs}`);
+    const upTo = (most: number) => Math.floor(random.next() * (most + 1));
+    const models = new Map([
+      ['a', Buffer.alloc(0)],
+      ['b', Buffer.alloc(0)],
+    ]);
+    for (const name of models.keys()) await done((saved) => storage.append(name, [], saved));
+    for (let step = 0; step < 600; step++) {
+      const name = random.pick(['a', 'a', 'a', 'a', 'b']);
+      const before = models.get(name)!;
+      const kind = random.pick([...Array(12).fill('write'), 'append', 'cut', 'rename']);
+      const at = kind === 'append' ? before.length : before.length - upTo(before.length / 2);
+      const toBorder = BLOCK - (at % BLOCK) + BLOCK * upTo(3);
+      const bytes = Buffer.alloc(random.pick([upTo(200), upTo(9000), toBorder]), 1 + (step % 255));
+      const pieces = [bytes.subarray(0, 7), bytes.subarray(7)];
+      let after = Buffer.concat([
+        before.subarray(0, at),
+        bytes,
+        before.subarray(at + bytes.length),
+      ]);
+      if (kind === 'write') await done((saved) => storage.write(name, at, pieces, saved));
+      else if (kind === 'append') await done((saved) => storage.append(name, pieces, saved));
+      else if (kind === 'cut') {
+        storage.truncate(name, at);
+        after = before.subarray(0, at);
+      } else {
+        after = Buffer.alloc(3 * BLOCK, 1 + (step % 255));
+        storage.append('new', [after], () => undefined);
+        await done((saved) => storage.rename('new', name, saved));
+      }
+      models.set(name, after);
+      expect(content(name).equals(after), `${kind} of step ${step}`).toBe(true);
+    }
+    expect(disk.calls.filter((call) => call === 'direct').length).toBeGreaterThan(200);
+  });
+
+  it.each(['openError', 'writeError'] as const)(
+    'go through the cache where direct ones are refused: %s',
+    async (error) => {
+      const { write, content } = directory();
+      await write(0, Buffer.from('head'));
+      disk[error] = 'EINVAL';
+      expect(await write(4, Buffer.alloc(BLOCK - 4, 1))).toBeUndefined();
+      disk[error] = undefined;
+      expect(await write(BLOCK, Buffer.alloc(BLOCK, 1))).toBeUndefined();
+      expect(disk.calls).not.toContain('direct');
+      expect(content().toString('latin1')).toBe('head'.padEnd(2 * BLOCK, '\u0001'));
+    },
+  );
+
+  it.each([
+    ['ENOSPC', 'DISK_FULL'],
+    ['EIO', 'DISK_FAILED'],
+  ])('are not made again when they fail with %s', async (error, code) => {
+    const { write, content } = directory();
+    await write(0, Buffer.from('head'));
+    disk.writeError = error;
+    expect(await write(4, Buffer.alloc(BLOCK - 4, 1))).toBe(code);
+    expect(content().toString()).toBe('head');
+  });
+
+  it('go through the cache when they are larger than the window', async () => {
+    const { write, content } = directory();
+    await write(0, Buffer.alloc(BLOCK, 1));
+    await write(1, Buffer.alloc(9 * 1024 * 1024 - 1, 2));
+    await write(2, Buffer.from([3]));
+    expect([...content().subarray(0, 4)]).toEqual([1, 2, 3, 2]);
+  });
+});
