@@ -87,16 +87,16 @@ describe('a crowd', () => {
 
   it('gets one slot when most of it is back', () => {
     const { come, timers } = crowd();
-    expect([come(30), come(30), come(15)]).toEqual([[], [], [75]]);
+    expect([come(30), come(30), come(27)]).toEqual([[], [], [87]]);
     expect(timers.size).toBe(0);
   });
 
-  it('is brought together where it has come in parts, each with a slot of its own', () => {
+  it('that comes in parts, each with a slot of its own, gets fuller ones from its fourth return on', () => {
     const { come, decide } = leader();
     for (let part = 0; part < 3; part++) come(30);
     const slots = Array.from({ length: 4 }, () => [...decide(1), ...come(30)]);
     expect(slots).toEqual([[30], [30], [30], []]);
-    expect([decide(1), come(30), decide(1), come(30)]).toEqual([[], [], [], [90]]);
+    expect([decide(1), come(30)]).toEqual([[], [60]]);
   });
 
   it('is waited for only so long, counted from the first who waits', () => {
@@ -124,5 +124,17 @@ describe('a crowd', () => {
     steps.proposals.clear();
     expect(steps.timers.size).toBe(0);
     steps.rounds(1);
+  });
+});
+
+describe('writers who do not wait for their answers', () => {
+  it('get no larger slots than what comes while one is under way, however long they go on', () => {
+    const { come, decide } = leader();
+    const [each, stepsUnderWay] = [5, 8];
+    const sent: number[][] = [];
+    for (let step = 0; step < 400; step++)
+      sent.push([...decide(sent[step - stepsUnderWay]?.length ?? 0), ...come(each)]);
+    expect(Math.max(...sent.flat())).toBeGreaterThan(each);
+    expect(Math.max(...sent.slice(200).flat())).toBeLessThanOrEqual(each * stepsUnderWay);
   });
 });

@@ -16,7 +16,7 @@ import { encodeFramedEntry } from './znodes/operation-codec.ts';
 /** The smallest of the last so many counts is the crowd's size: one burst makes nobody wait. */
 const COUNTS_KEPT = 4;
 /** Not all: some are late, and some have done. */
-const CROWD_SHARE = 0.8;
+const CROWD_SHARE = 0.95;
 
 export interface ProposalsOptions {
   readonly paxos: Pick<Paxos, 'room' | 'propose'>;
@@ -28,9 +28,12 @@ export interface ProposalsOptions {
 
 export class Proposals {
   private readonly options: ProposalsOptions;
-  /** Operations in each slot that is under way, the oldest first. */
+  /** Operations in each slot that is under way, the oldest first. Slots that others have proposed only make them count a little longer. */
   private underWay: number[] = [];
-  /** Of operations under way and waiting, taken when slots were decided. */
+  /**
+   * Of operations under way, taken when slots were decided. Not of those that wait: where writers do not wait for their
+   * answers, waiting would make the crowd grow that is waited for.
+   */
   private readonly counts = new Array<number>(COUNTS_KEPT).fill(0);
   private patience: Timer | 'over' | undefined;
 
@@ -65,7 +68,7 @@ export class Proposals {
 
   private countCrowd(slotsLeft: number): void {
     this.counts.shift();
-    this.counts.push(this.underWay.reduce((sum, count) => sum + count, this.options.inbox.size));
+    this.counts.push(this.underWay.reduce((sum, count) => sum + count, 0));
     this.underWay.splice(0, this.underWay.length - slotsLeft);
   }
 
