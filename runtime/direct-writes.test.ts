@@ -11,20 +11,21 @@ const disk = vi.hoisted(() => ({
   calls: [] as string[],
   openError: undefined as string | undefined,
   writeError: undefined as string | undefined,
+  takenBytesMax: undefined as number | undefined,
 }));
 vi.mock('node:fs', async (original) => {
   const actual = await original<typeof import('node:fs')>();
   const { promisify } = await import('node:util');
   const failure = (code: string) => Object.assign(new Error(code), { code });
-  const write = (descriptor: number, pieces: Uint8Array[], at: number) => {
+  const write = (where: string, descriptor: number, pieces: Uint8Array[], at: number) => {
     const isDirect = disk.direct.has(descriptor);
     if (isDirect && disk.writeError !== undefined) throw failure(disk.writeError);
-    disk.calls.push(isDirect ? 'direct' : 'cached');
-    return actual.writevSync(descriptor, pieces, at);
+    disk.calls.push(`${isDirect ? 'direct' : 'cached'}${where}`);
+    const taken = isDirect ? [pieces[0]!.subarray(0, disk.takenBytesMax)] : pieces;
+    return actual.writevSync(descriptor, taken, at);
   };
-  const writeLater = async (...args: Parameters<typeof write>) => ({
-    bytesWritten: write(...args),
-  });
+  type Write = [number, Uint8Array[], number];
+  const writeLater = async (...args: Write) => ({ bytesWritten: write('-elsewhere', ...args) });
   return {
     ...actual,
     openSync: (path: string, flags: string | number) => {
@@ -42,7 +43,7 @@ vi.mock('node:fs', async (original) => {
       disk.calls.push('read');
       return actual.readSync(...args);
     },
-    writevSync: write,
+    writevSync: (...args: Write) => write('', ...args),
     writev: Object.assign(() => undefined, { [promisify.custom]: writeLater }),
     fdatasync: (_: number, done: () => void) => {
       disk.calls.push('sync');
@@ -53,15 +54,25 @@ vi.mock('node:fs', async (original) => {
 });
 
 const BLOCK = 4096;
+/** More than is written on the loop. */
+const LARGE = 256 * BLOCK;
 
 beforeEach(() => {
-  Object.assign(disk, { calls: [], openError: undefined, writeError: undefined });
+  Object.assign(disk, {
+    calls: [],
+    openError: undefined,
+    writeError: undefined,
+    takenBytesMax: undefined,
+  });
 });
 
 describe.each([
-  ['waited for', 0],
-  ['done elsewhere', 10],
-])('writes that are %s', (_, syncMs) => {
+  ['quick', 0, 'direct'],
+  ['slow', 10, 'cached'],
+])('writes to a %s disk', (_, syncMs, smallWrite) => {
+  /** Of one that is direct. */
+  const directBytes = smallWrite === 'direct' ? BLOCK : LARGE;
+
   function directory() {
     let nowMs = 0;
     const clock = vi.spyOn(performance, 'now').mockImplementation(() => {
@@ -88,17 +99,41 @@ describe.each([
     };
   }
 
-  it('pass by the cache where a log is laid out, are synced, and read its first block only', async () => {
+  it('are synced each, wait on the loop for a quick disk only, and read the first block of a log only', async () => {
     const { write, content } = directory();
     await write(0, Buffer.from('head'));
-    await write(4, Buffer.alloc(5000, 1), Buffer.alloc(2 * BLOCK - 5004));
+    await write(4, Buffer.alloc(5000, 1), Buffer.alloc(LARGE - 5004));
     await write(5004, Buffer.alloc(100, 2));
-    await write(5104, Buffer.alloc(5000, 3), Buffer.alloc(4 * BLOCK - 10_104));
-    expect(disk.calls.join(' ')).toBe('cached sync read direct sync direct sync direct sync');
-    const parts = [Buffer.from('head'), Buffer.alloc(5000, 1), Buffer.alloc(100, 2)];
-    expect(content().equals(Buffer.concat([...parts, Buffer.alloc(5000, 3)], 4 * BLOCK))).toBe(
-      true,
+    await write(5104, Buffer.alloc(LARGE, 3), Buffer.alloc(LARGE - 5104));
+    expect(disk.calls.join(' ')).toBe(
+      `cached sync read direct-elsewhere sync ${smallWrite} sync direct-elsewhere sync`,
     );
+    const parts = [
+      Buffer.from('head'),
+      Buffer.alloc(5000, 1),
+      Buffer.alloc(100, 2),
+      Buffer.alloc(LARGE, 3),
+    ];
+    expect(content().equals(Buffer.concat(parts, 2 * LARGE))).toBe(true);
+  });
+
+  it('go on where the system has taken only some blocks', async () => {
+    const { write, content } = directory();
+    await write(0, Buffer.from('head'));
+    disk.takenBytesMax = BLOCK;
+    const bytes = Buffer.alloc(3 * directBytes - 4, 'five.');
+    await write(4, bytes);
+    expect(content().equals(Buffer.concat([Buffer.from('head'), bytes]))).toBe(true);
+  });
+
+  it('are direct again after a file could not be opened for another reason', async () => {
+    const { write } = directory();
+    await write(0, Buffer.from('head'));
+    disk.openError = 'EMFILE';
+    expect(await write(0, Buffer.alloc(LARGE))).toBeUndefined();
+    disk.openError = undefined;
+    await write(0, Buffer.alloc(LARGE));
+    expect(disk.calls.join(' ')).toBe('cached sync cached-elsewhere sync direct-elsewhere sync');
   });
 
   it('leave what plain ones would, among appends, cuts, renamings and another file', async () => {
@@ -136,7 +171,7 @@ describe.each([
       models.set(name, after);
       expect(content(name).equals(after), `${kind} of step ${step}`).toBe(true);
     }
-    expect(disk.calls.filter((call) => call === 'direct').length).toBeGreaterThan(200);
+    expect(disk.calls.filter((call) => call === smallWrite).length).toBeGreaterThan(200);
   });
 
   it.each(['openError', 'writeError'] as const)(
@@ -145,11 +180,11 @@ describe.each([
       const { write, content } = directory();
       await write(0, Buffer.from('head'));
       disk[error] = 'EINVAL';
-      expect(await write(4, Buffer.alloc(BLOCK - 4, 1))).toBeUndefined();
+      expect(await write(4, Buffer.alloc(directBytes - 4, 1))).toBeUndefined();
       disk[error] = undefined;
-      expect(await write(BLOCK, Buffer.alloc(BLOCK, 1))).toBeUndefined();
-      expect(disk.calls).not.toContain('direct');
-      expect(content().toString('latin1')).toBe('head'.padEnd(2 * BLOCK, '\u0001'));
+      expect(await write(directBytes, Buffer.alloc(directBytes, 1))).toBeUndefined();
+      expect(disk.calls.join()).not.toContain('direct');
+      expect(content().toString('latin1')).toBe('head'.padEnd(2 * directBytes, '\u0001'));
     },
   );
 
@@ -160,7 +195,7 @@ describe.each([
     const { write, content } = directory();
     await write(0, Buffer.from('head'));
     disk.writeError = error;
-    expect(await write(4, Buffer.alloc(BLOCK - 4, 1))).toBe(code);
+    expect(await write(4, Buffer.alloc(directBytes - 4, 1))).toBe(code);
     expect(content().toString()).toBe('head');
   });
 

@@ -69,8 +69,7 @@ export class DirectWrites {
   /** Whether a write has failed only because it was direct: then it is to be made again, and none is direct any more. */
   giveUp(write: Placed, error: unknown): boolean {
     const { window } = this;
-    if (write.descriptor !== window?.descriptor) return false;
-    if ((error as NodeJS.ErrnoException).code !== 'EINVAL') return false;
+    if (write.descriptor !== window?.descriptor || !isRefusal(error)) return false;
     this.forget(window.path);
     this.isRefused = true;
     return true;
@@ -91,12 +90,16 @@ export class DirectWrites {
       this.memory ??= alignedBytes(WINDOW_BYTES_MAX);
       const descriptor = openSync(path, constants.O_WRONLY | constants.O_DIRECT);
       this.window = { path, descriptor, memory: this.memory, from: 0, to: 0 };
-    } catch {
-      // Not every file system knows it. What else may be wrong the write through the cache meets too.
-      this.isRefused = true;
+    } catch (error) {
+      // No room for the memory, or a file system that does not know it. What else is wrong may pass.
+      this.isRefused = this.memory === undefined || isRefusal(error);
     }
     return this.window;
   }
+}
+
+function isRefusal(error: unknown): boolean {
+  return (error as NodeJS.ErrnoException).code === 'EINVAL';
 }
 
 /** Onto the blocks of a write that ends at `end`, with what stands in them before it and behind it. */

@@ -55,14 +55,13 @@ export class OpenFile {
     }
   }
 
-  /** Waits for the disk on another thread. */
+  /** Waits for no disk on the loop. */
   async write(change: Change): Promise<void> {
     const write = this.place(change);
     const { descriptor, at, pieces } = write;
-    // Into the page cache: to wake another thread takes longer.
-    const isCopy = descriptor === this.descriptor && byteLengthOf(pieces) <= SMALL_BYTES_MAX;
     try {
-      if (isCopy) writeFullyNow(descriptor, at, pieces);
+      // Into the page cache: to wake another thread takes longer. Of whole blocks nothing has to be read for that.
+      if (byteLengthOf(pieces) <= SMALL_BYTES_MAX) writeFullyNow(this.descriptor, at, pieces);
       else await writeFully(descriptor, at, pieces);
       this.wrote(write);
     } catch (error) {
