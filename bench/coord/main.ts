@@ -4,7 +4,8 @@
  * the coords of another checkout: what a change gives.
  *
  * Both run all the time, are warmed up with each load, and are then measured one after the other, load by load: what
- * else the machine does, and how it feels, is the same for both. Each measurement begins when both are at rest.
+ * else the machine does, and how it feels, is the same for both. Each load begins when both are at rest: what
+ * either puts off until then is counted for neither.
  */
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';

@@ -4,6 +4,7 @@ import { cpuTimeMs } from '../load/cpu-time.ts';
 import { median } from '../load/histogram.ts';
 import type { Comparison, Goal } from './comparison.ts';
 import { longestWithoutWrite } from './failover.ts';
+import { untilLed } from './four-letters.ts';
 import { drive } from './load/drive.ts';
 import { type Load, type LoadName, loads } from './load/loads.ts';
 import { residentBytes, withDescendants } from './process-tree.ts';
@@ -101,6 +102,8 @@ export function measureMemory(rival: Rival, options: MeasureOptions): void {
 
 /** Kills the leader, and starts it again: when all else is measured. */
 export async function measureFailover(rival: Rival, options: MeasureOptions): Promise<void> {
+  // Who was killed before takes a while to read a large tree.
+  await untilLed(rival.servers);
   const leader = await rival.leader();
   const seconds = await longestWithoutWrite(rival, leader);
   rival.revive(leader);
