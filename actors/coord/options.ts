@@ -121,8 +121,8 @@ export interface CoordBounds {
   /** Zeros that a segment is laid out with at a time, ahead of its records: whole blocks of a disk. */
   readonly aheadBytes: number;
   /**
-   * A snapshot is taken after so many slots, so many operations (or half as many as there are znodes, and under load
-   * four times that), or so many bytes of log (or twice as many as the last snapshot has).
+   * A snapshot is taken after so many slots, so many operations (or half as many as there are znodes), or so many bytes
+   * of log (or half as many as the last snapshot has). Under load it takes four times the operations or bytes.
    */
   readonly snapshotSlots: number;
   readonly snapshotOperations: number;
@@ -134,7 +134,7 @@ export interface CoordBounds {
   readonly slotsBeforeGathering: number;
   /** A batch of so many operations is not small. */
   readonly gatheredOperations: number;
-  /** From so many operations on, under way and waiting together, their writers are a crowd (proposals.ts). */
+  /** With so many operations under way their writers are a crowd (proposals.ts). */
   readonly crowdOperations: number;
   /** Entries that the Paxos core keeps below the snapshot, for members who lag a little. */
   readonly keptSlots: number;
@@ -147,7 +147,7 @@ export const defaultBounds: CoordBounds = {
   aheadBytes: 256 * 1024,
   snapshotSlots: 100_000,
   snapshotOperations: 50_000,
-  snapshotLogBytes: 256 * 1024 * 1024,
+  snapshotLogBytes: 64 * 1024 * 1024,
   snapshotChunkBytes: SNAPSHOT_CHUNK_BYTES,
   slotsInFlight: limits.slotsInFlight,
   slotsBeforeGathering: 4,

@@ -75,7 +75,7 @@ function sound(at: number): MemoryStorage {
 }
 
 describe('a snapshot of another member', () => {
-  function keeper() {
+  function keeper(snapshotBytes = 0) {
     const storage = new MemoryStorage();
     const { log } = openLog(storage);
     const clock = new HandClock();
@@ -97,7 +97,7 @@ describe('a snapshot of another member', () => {
       bounds: defaultBounds,
       timing: defaultTiming,
       snapshotSlot: slot(0),
-      snapshotBytes: 0,
+      snapshotBytes,
       messageBytesMax: 1e6,
       send: (_, message) => asked.push(message as SnapshotRead),
       install: (state) => installed.push(state),
@@ -135,11 +135,14 @@ describe('a snapshot of another member', () => {
     expect(keeping.lastSaved).toEqual({ zxid: state.zxid, savedAtMs: 5_000 });
   });
 
-  function takenAfter() {
-    const { keeping, clock, log, step } = keeper();
+  function takenAfter(snapshotBytes = 0, nodeCount = 5) {
+    const { keeping, clock, log, step } = keeper(snapshotBytes);
     const state = stateAt(5);
     let operations = 0;
-    const later = Object.create(state, { zxid: { get: () => state.zxid + operations } });
+    const later = Object.create(state, {
+      zxid: { get: () => state.zxid + operations },
+      nodeCount: { value: nodeCount },
+    });
     keeping.consider(later);
     /** Whether one was taken after so many more operations and bytes in so many seconds. */
     return (more: number, bytes: number, seconds: number) => {
@@ -168,6 +171,17 @@ describe('a snapshot of another member', () => {
     const bytes = 4 * snapshotOperations * 1024;
     expect(takenAfter()(300, bytes - 1, 1)).toBe(false);
     expect(takenAfter()(300, bytes, 1)).toBe(true);
+  });
+
+  it('of a large tree is taken after twice its bytes under load, and after half of them when it is quiet', () => {
+    const bytes = 400e6;
+    const large = () => takenAfter(bytes, 10e6);
+    expect(large()(300, 2 * bytes - 1, 1)).toBe(false);
+    expect(large()(300, 2 * bytes, 1)).toBe(true);
+    const isTakenAfter = large();
+    expect(isTakenAfter(300, bytes / 2 - 1, 1)).toBe(false);
+    expect(isTakenAfter(0, 0, 1)).toBe(false);
+    expect(isTakenAfter(0, 1, 1)).toBe(true);
   });
 
   it('is read back in steps, and until the last this member counts as behind', () => {

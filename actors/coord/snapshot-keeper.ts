@@ -37,7 +37,7 @@ const KEPT_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
  * A snapshot takes a good part of a member's time while it is written: under load it waits for so many times the
- * operations that are enough in quiet times, or for those.
+ * log that is enough in quiet times, or for those.
  */
 const BUSY_FACTOR = 4;
 /** So much log counts for an operation. */
@@ -93,10 +93,11 @@ export class SnapshotKeeper {
     const operations = Math.max(state.zxid - this.lastZxid, bytes / OPERATION_BYTES);
     // The next start reads the snapshot and applies the log: a znode of the one costs it more than an operation of the other.
     const enough = Math.max(bounds.snapshotOperations, state.nodeCount / 2);
-    const isDue = operations >= (this.isQuiet ? enough : BUSY_FACTOR * enough);
     // Long values are soon applied, but fill the disk.
-    const isLong = bytes >= Math.max(bounds.snapshotLogBytes, 2 * this.lastBytes);
-    if (slots >= bounds.snapshotSlots || isDue || isLong) this.take(state);
+    const enoughBytes = Math.max(bounds.snapshotLogBytes, this.lastBytes / 2);
+    const factor = this.isQuiet ? 1 : BUSY_FACTOR;
+    const isDue = operations >= factor * enough || bytes >= factor * enoughBytes;
+    if (isDue || slots >= bounds.snapshotSlots) this.take(state);
   }
 
   private measure(): void {
