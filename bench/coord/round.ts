@@ -1,6 +1,6 @@
 /** What is measured of an ensemble. */
 import { pause } from '../../tests/cluster/harness.ts';
-import { cpuTimeMs } from '../load/cpu-time.ts';
+import { cpuTimeMs, stolenShareFromNow } from '../load/cpu-time.ts';
 import { median } from '../load/histogram.ts';
 import type { Comparison, Goal } from './comparison.ts';
 import { longestWithoutWrite } from './failover.ts';
@@ -22,7 +22,7 @@ const goals: Readonly<Record<LoadName, { rate?: Goal; p50?: Goal; p99?: Goal }>>
 };
 const MIB = 2 ** 20;
 /** A coord knows within so long that a rush is over, and begins the snapshot that it has put off. */
-const REST_MS = 2500;
+const REST_MS = 3500;
 const REST_CPU_SHARE_MAX = 0.1;
 const REST_LOOKS_MAX = 20;
 
@@ -69,11 +69,13 @@ export async function measureLoad(
   const cpuMs = () => cpuMsOf(rival);
   const at = first % rival.servers.length;
   const servers = [...rival.servers.slice(at), ...rival.servers.slice(0, at)];
+  const stolenShare = stolenShareFromNow();
   const driven = await drive(servers, load, { seconds, cpuMs });
+  const stolenPercent = 100 * stolenShare();
   const eachUs = (driven.cpuMs * 1000) / (driven.perSecond * seconds);
   const errors = driven.errors > 0 ? `, ${driven.errors} ERRORS` : '';
   options.progress(
-    `${title}: ${Math.round(driven.perSecond)}/s, ${eachUs.toFixed(1)} µs of processor time each, p50 ${driven.p50Ms.toFixed(2)} ms, p99 ${driven.p99Ms.toFixed(2)} ms${errors}`,
+    `${title}: ${Math.round(driven.perSecond)}/s, ${eachUs.toFixed(1)} µs of processor time each, p50 ${driven.p50Ms.toFixed(2)} ms, p99 ${driven.p99Ms.toFixed(2)} ms, ${stolenPercent.toFixed(0)} % stolen${errors}`,
   );
   const figure = (what: string, unit: string, value: number, wanted?: Goal) =>
     options.figure(
@@ -87,6 +89,7 @@ export async function measureLoad(
   figure(': p50', 'ms', driven.p50Ms, goal.p50);
   figure(': p99', 'ms', driven.p99Ms, goal.p99);
   figure(': p99.9', 'ms', driven.p999Ms);
+  figure(': processor time that the host has stolen', '%', stolenPercent);
   figure(': errors', '', driven.errors);
 }
 

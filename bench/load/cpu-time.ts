@@ -30,6 +30,21 @@ function ticksOf(pid: number, withChildren = false): number {
   return fields.slice(11, withChildren ? 15 : 13).reduce((sum, field) => sum + Number(field), 0);
 }
 
+/** Gives the share of this virtual machine's processors that its host has kept from it since this call. */
+export function stolenShareFromNow(): () => number {
+  const before = machineTicks();
+  return () => {
+    const { stolen, all } = machineTicks();
+    return (stolen - before.stolen) / Math.max(1, all - before.all);
+  };
+}
+
+/** proc(5): of the first line's numbers the eighth is `steal`, and those behind it are counted twice. */
+function machineTicks(): { readonly stolen: number; readonly all: number } {
+  const ticks = readFileSync('/proc/stat', 'utf8').split(/\s+/, 9).slice(1).map(Number);
+  return { stolen: ticks[7] ?? 0, all: ticks.reduce((sum, count) => sum + count, 0) };
+}
+
 /** What this process needs for it, in milliseconds. */
 export function cpuMsOf(run: () => void): number {
   const before = process.cpuUsage();
