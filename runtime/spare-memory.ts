@@ -10,6 +10,12 @@ import { runInNewContext } from 'node:vm';
 const LOOK_MS = { afterWork: 5_000, atRest: 15_000 };
 /** Of one processor, since the last look. */
 const RESTING_SHARE = 0.02;
+/**
+ * A collection throws compiled code away too, and the next rush runs at half its speed for a second or two. So after
+ * much work it waits for a longer rest: so many times the processor time of that work, within a bound.
+ */
+const REST_BY_WORK = 10;
+const REST_MS_MAX = 60_000;
 /** Less is not worth a collection: after work, and where nothing has happened, since the young generation fills again. */
 const GROWN_BYTES = { afterWork: 3 * 1024 ** 2, atRest: 8 * 1024 ** 2 };
 /** After so much only the young generation is collected, and the C library asked. */
@@ -27,6 +33,8 @@ export function giveBackSpareMemory(): void {
   let leastBytes = 0;
   let tidiedBytes = 0;
   let hasWorked = true;
+  let workMs = 0;
+  let restMs = 0;
   const trimmed = () => {
     trim?.();
     cpu = process.cpuUsage();
@@ -37,12 +45,18 @@ export function giveBackSpareMemory(): void {
   const look = (afterMs: number) => {
     const { user, system } = process.cpuUsage(cpu);
     cpu = process.cpuUsage();
-    if ((user + system) / 1000 > RESTING_SHARE * afterMs) {
+    const cpuMs = (user + system) / 1000;
+    if (cpuMs > RESTING_SHARE * afterMs) {
       hasWorked = true;
+      workMs += cpuMs;
+      restMs = 0;
       lookAfter(LOOK_MS.afterWork);
       return;
     }
     lookAfter(LOOK_MS.atRest);
+    restMs += afterMs;
+    if (restMs < Math.min(REST_BY_WORK * workMs, REST_MS_MAX)) return;
+    workMs = 0;
     const bytes = process.memoryUsage.rss();
     if (bytes - leastBytes >= (hasWorked ? GROWN_BYTES.afterWork : GROWN_BYTES.atRest)) {
       trim ??= loadTrim();
