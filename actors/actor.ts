@@ -160,6 +160,8 @@ export interface Storage {
   write(name: string, at: number, pieces: readonly Uint8Array[], saved: Saved): void;
   /** Whole content at once: after a crash there is the old content or the new, never a mixture. */
   replace(name: string, content: Uint8Array, saved: Saved): void;
+  /** The same for a large content, piece by piece. */
+  draft(name: string): Draft;
   /**
    * Cuts a torn tail at recovery; synchronous and synced on return. What stands from `doubtfulFrom` on is written once
    * more: after a sync that failed it may be in the cache only, where the system takes it for written, and a sync would
@@ -169,6 +171,18 @@ export interface Storage {
   /** Removing a file that is not there is no failure. */
   remove(name: string, saved: Saved): void;
   rename(from: string, to: string, saved: Saved): void;
+}
+
+/**
+ * A file in the making: it is neither listed nor read, no other call waits for its pieces, and a crash leaves nothing of
+ * it. The last call is `finish` or `abandon`.
+ */
+export interface Draft {
+  /** `taken`: there is room for more. That says nothing of what is on disk. */
+  append(pieces: readonly Uint8Array[], taken: Saved): void;
+  /** Gives it its name, not before all that was asked of the storage until now is carried out. */
+  finish(saved: Saved): void;
+  abandon(): void;
 }
 
 // ── TCP: connections of clients ─────────────────────────────────────────────────────────────────────────────

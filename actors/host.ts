@@ -16,6 +16,7 @@ import type {
   HttpRequest,
   Ports,
   Random,
+  Saved,
   Storage,
   Subscription,
   Tcp,
@@ -212,14 +213,24 @@ export class Host<P extends HostedPorts> {
   }
 
   private wrapStorage(storage: Storage): Storage {
-    const saved = (handler: (failure?: Parameters<Parameters<Storage['append']>[2]>[0]) => void) =>
-      ((failure) => this.input(() => handler(failure))) satisfies Parameters<Storage['append']>[2];
+    const saved =
+      (handler: Saved): Saved =>
+      (failure) =>
+        this.input(() => handler(failure));
     return {
       list: () => storage.list(),
       read: (name, offset, length) => storage.read(name, offset, length),
       append: (name, pieces, done) => storage.append(name, pieces, saved(done)),
       write: (name, at, pieces, done) => storage.write(name, at, pieces, saved(done)),
       replace: (name, content, done) => storage.replace(name, content, saved(done)),
+      draft: (name) => {
+        const draft = storage.draft(name);
+        return {
+          append: (pieces, taken) => draft.append(pieces, saved(taken)),
+          finish: (done) => draft.finish(saved(done)),
+          abandon: () => draft.abandon(),
+        };
+      },
       truncate: (name, bytes, doubtfulFrom) => storage.truncate(name, bytes, doubtfulFrom),
       remove: (name, done) => storage.remove(name, saved(done)),
       rename: (from, to, done) => storage.rename(from, to, saved(done)),

@@ -2,6 +2,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { Saved } from '../actors/actor.ts';
+import { silentLog } from '../actors/testing/silent-log.ts';
 import { SeededRandom } from '../simulation/random.ts';
 import { openFiles } from './files.ts';
 
@@ -81,7 +82,8 @@ describe.each([
     });
     // Some temporary folders lie in memory, where no write is direct.
     const path = mkdtempSync(join('/var/tmp', 'mesozoo-'));
-    const storage = openFiles(path);
+    const logged: string[] = [];
+    const storage = openFiles(path, { ...silentLog, info: (message) => logged.push(message) });
     onTestFinished(async () => {
       clock.mockRestore();
       await storage.close();
@@ -92,6 +94,7 @@ describe.each([
       new Promise<string | undefined>((resolve) => ask((failure) => resolve(failure?.code)));
     return {
       storage,
+      logged,
       done,
       write: (at: number, ...pieces: Uint8Array[]) =>
         done((saved) => storage.write('log', at, pieces, saved)),
@@ -177,13 +180,14 @@ describe.each([
   it.each(['openError', 'writeError'] as const)(
     'go through the cache where direct ones are refused: %s',
     async (error) => {
-      const { write, content } = directory();
+      const { write, content, logged } = directory();
       await write(0, Buffer.from('head'));
       disk[error] = 'EINVAL';
       expect(await write(4, Buffer.alloc(directBytes - 4, 1))).toBeUndefined();
       disk[error] = undefined;
       expect(await write(directBytes, Buffer.alloc(directBytes, 1))).toBeUndefined();
       expect(disk.calls.join()).not.toContain('direct');
+      expect(logged).toEqual([expect.stringContaining('direct writes are refused')]);
       expect(content().toString('latin1')).toBe('head'.padEnd(2 * directBytes, '\u0001'));
     },
   );
@@ -197,6 +201,49 @@ describe.each([
     disk.writeError = error;
     expect(await write(4, Buffer.alloc(directBytes - 4, 1))).toBe(code);
     expect(content().toString()).toBe('head');
+  });
+
+  it('of a draft are made on another thread, in whole blocks but for the last, and synced at the end', async () => {
+    const { storage, done, content } = directory();
+    const draft = storage.draft('snapshot');
+    const pieces = [10, BLOCK, BLOCK - 20, 3 * BLOCK].map((size, at) => Buffer.alloc(size, at + 1));
+    for (const piece of pieces) await done((taken) => draft.append([piece], taken));
+    await done((saved) => draft.finish(saved));
+    expect(disk.calls.join(' ')).toBe('direct-elsewhere direct-elsewhere cached-elsewhere sync');
+    expect(content('snapshot').equals(Buffer.concat(pieces))).toBe(true);
+  });
+
+  it.each([
+    ['EINVAL', undefined, ['snapshot']],
+    ['ENOSPC', 'DISK_FULL', []],
+  ])('of a draft that fail with %s end with %s', async (error, code, names) => {
+    const { storage, done } = directory();
+    const draft = storage.draft('snapshot');
+    disk.writeError = error;
+    expect(await done((taken) => draft.append([Buffer.alloc(BLOCK)], taken))).toBe(code);
+    expect(await done((saved) => draft.finish(saved))).toBe(code);
+    expect(storage.list().map(({ name }) => name)).toEqual(names);
+  });
+
+  it('are read as they stand, also from a block that was read before and while the next are under way', async () => {
+    const { storage, write } = directory();
+    await write(0, Buffer.alloc(LARGE));
+    const record = (number: number) => Buffer.alloc(directBytes + 100, number);
+    const { length } = record(0);
+    await write(0, record(1));
+    for (let number = 1; number < 20; number++) {
+      const zeros = Buffer.alloc(BLOCK - (((number + 1) * length) % BLOCK));
+      let isSaved = false;
+      void write(number * length, record(number + 1), zeros).then(() => {
+        isSaved = true;
+      });
+      while (!isSaved) {
+        expect(record(number).equals(storage.read('log', (number - 1) * length, length))).toBe(
+          true,
+        );
+        await new Promise(setImmediate);
+      }
+    }
   });
 
   it('go through the cache when they are larger than the window', async () => {

@@ -14,7 +14,7 @@ declare const WebAssembly: {
 };
 
 /** A multiple of the sectors of all usual disks. */
-const BLOCK_BYTES = 4096;
+export const BLOCK_BYTES = 4096;
 const WASM_PAGE_BYTES = 64 * 1024;
 /** Only what is used of it takes memory. */
 const WINDOW_BYTES_MAX = 8 * 1024 * 1024;
@@ -40,6 +40,12 @@ export class DirectWrites {
   private isRefused = constants.O_DIRECT === undefined;
   private memory: Uint8Array | undefined;
   private window: Window | undefined;
+  private readonly refused: (error: unknown) => void;
+
+  /** `refused`: told once, when no write will be direct any more. */
+  constructor(refused: (error: unknown) => void = () => undefined) {
+    this.refused = refused;
+  }
 
   /**
    * The same change of a file of `fileBytes` in whole blocks, of use until the next call; or `write` itself, where it has
@@ -71,7 +77,7 @@ export class DirectWrites {
     const { window } = this;
     if (write.descriptor !== window?.descriptor || !isRefusal(error)) return false;
     this.forget(window.path);
-    this.isRefused = true;
+    this.refuse(error);
     return true;
   }
 
@@ -92,9 +98,14 @@ export class DirectWrites {
       this.window = { path, descriptor, memory: this.memory, from: 0, to: 0 };
     } catch (error) {
       // No room for the memory, or a file system that does not know it. What else is wrong may pass.
-      this.isRefused = this.memory === undefined || isRefusal(error);
+      if (this.memory === undefined || isRefusal(error)) this.refuse(error);
     }
     return this.window;
+  }
+
+  private refuse(error: unknown): void {
+    this.isRefused = true;
+    this.refused(error);
   }
 }
 

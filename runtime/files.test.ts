@@ -2,6 +2,7 @@ import {
   fstatSync,
   mkdtempSync,
   readdirSync,
+  readlinkSync,
   rmSync,
   symlinkSync,
   unlinkSync,
@@ -17,6 +18,8 @@ const disk = vi.hoisted(() => ({
   beforeStat: (_path: unknown): void => undefined,
   afterSync: (_descriptor: number): void => undefined,
   writtenAt: [] as unknown[],
+  /** Is given the next sync on another thread, instead of its being carried out. */
+  holdSync: undefined as ((sync: () => void) => void) | undefined,
   syncFails: false,
   lastSync: '',
   takeFailure(where: string) {
@@ -42,7 +45,9 @@ vi.mock('node:fs', async (original) => {
     },
     fdatasync: (descriptor: number, done: (error: Error | null) => void) => {
       const failure = disk.takeFailure('done elsewhere');
-      if (failure === undefined) actual.fdatasync(descriptor, done);
+      const { holdSync = (sync) => sync() } = disk;
+      disk.holdSync = undefined;
+      if (failure === undefined) holdSync(() => actual.fdatasync(descriptor, done));
       else done(failure);
     },
     fdatasyncSync: (descriptor: number) => {
@@ -62,6 +67,16 @@ function temporaryDirectory(): string {
   const directory = mkdtempSync(join(tmpdir(), 'mesozoo-files-'));
   directories.push(directory);
   return directory;
+}
+function descriptorsIn(directory: string): string[] {
+  return readdirSync('/proc/self/fd').filter((descriptor) => {
+    try {
+      return readlinkSync(`/proc/self/fd/${descriptor}`).startsWith(directory);
+    } catch {
+      // That of the listing itself.
+      return false;
+    }
+  });
 }
 afterEach(() => {
   disk.beforeStat = () => undefined;
@@ -102,6 +117,36 @@ describe('files', () => {
     expect(storage.list()).toEqual([]);
     expect(readdirSync(directory)).toEqual([]);
     await storage.close();
+  });
+
+  it('has no descriptor left of a large file that was removed, nor of a draft that was abandoned', async () => {
+    const directory = temporaryDirectory();
+    writeFileSync(join(directory, 'large'), new Uint8Array(5 * 1024 * 1024));
+    const storage = openFiles(directory);
+    const draft = storage.draft('other');
+    await new Promise((taken) => draft.append([new Uint8Array(9000)], taken));
+    expect(descriptorsIn(directory)).not.toEqual([]);
+    draft.abandon();
+    storage.remove('large', () => undefined);
+    await storage.close();
+    expect(readdirSync(directory)).toEqual([]);
+    expect(descriptorsIn(directory)).toEqual([]);
+  });
+
+  it('writes its files while a draft waits for the disk', async () => {
+    const storage = openFiles(temporaryDirectory());
+    const goOn = new Promise<() => void>((resolve) => {
+      disk.holdSync = resolve;
+    });
+    const draft = storage.draft('snapshot');
+    draft.append([bytes], () => undefined);
+    draft.finish(() => undefined);
+    const sync = await goOn;
+    await new Promise((saved) => storage.append('log', [bytes], saved));
+    expect(storage.list()).toEqual([{ name: 'log', bytes: 1 }]);
+    sync();
+    await storage.close();
+    expect(storage.list().map(({ name }) => name)).toEqual(['log', 'snapshot']);
   });
 
   it('leaves a file out of the list that goes while it is made', async () => {

@@ -5,32 +5,30 @@
  * one `fdatasync`. That a file exists, and under which name, is made durable by a sync of the directory. Nothing
  * blocks the loop but the reads and `truncate`, which the port keeps for recovery and small pieces, and writes on a disk
  * that is quicker than another thread (sync-pace.ts). Those that name their place pass by the page cache (direct-writes.ts).
+ * What takes long and is not urgent has a line of its own beside them: drafts, and the freeing of large files.
  */
 import {
   close,
-  closeSync,
   fdatasync,
   fdatasyncSync,
-  fstatSync,
   fsync,
-  fsyncSync,
-  ftruncateSync,
+  lstatSync,
   mkdirSync,
   open,
-  openSync,
   readdirSync,
-  readSync,
   rename,
+  rm,
   statSync,
   unlink,
   unlinkSync,
-  writeSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
-import type { Saved, Storage, StorageFailure } from '../actors/actor.ts';
+import type { Draft, Logger, Saved, Storage, StorageFailure } from '../actors/actor.ts';
 import { assert, InvariantError, MesozooError } from '../protocol/errors.ts';
+import { cutNow, readNow, syncDirectoryNow } from './blocking-files.ts';
 import { DirectWrites } from './direct-writes.ts';
+import { DraftFile } from './draft-file.ts';
 import { type Change, OpenFile, SMALL_BYTES_MAX } from './open-file.ts';
 import { SyncPace } from './sync-pace.ts';
 import { byteLengthOf, writeFully } from './write-fully.ts';
@@ -41,11 +39,14 @@ const syncData = promisify(fdatasync);
 const syncAll = promisify(fsync);
 const renameFile = promisify(rename);
 const unlinkFile = promisify(unlink);
+const removeFile = promisify(rm);
 
 /** A new content grows under such a name until it takes the place of the old one. */
 export const TEMPORARY = '.new-';
 /** Files that stay open for more appends. */
 const OPEN_FILES_MAX = 16;
+/** To free a file takes about a millisecond for each four megabytes. */
+const SOON_FREED_BYTES_MAX = 4 * 1024 * 1024;
 
 interface Write extends Change {
   readonly kind: 'write';
@@ -63,8 +64,8 @@ type Task =
     };
 
 /** Opens the directory, making it where it is not there. Throws MesozooError DISK_FAILED, DISK_FULL. */
-export function openFiles(directory: string): Storage & { close(): Promise<void> } {
-  return new Files(directory);
+export function openFiles(directory: string, log?: Logger): Storage & { close(): Promise<void> } {
+  return new Files(directory, log);
 }
 
 class Files implements Storage {
@@ -74,7 +75,11 @@ class Files implements Storage {
   private working: Promise<void> | undefined;
   private closed = false;
   private readonly pace = new SyncPace();
-  private readonly direct = new DirectWrites();
+  private readonly direct: DirectWrites;
+  private readonly directAside = new DirectWrites();
+  /** The last of what is done beside `tasks`. */
+  private aside: Promise<void> = Promise.resolve();
+  private draftCount = 0;
   /** The one opened last stands last. */
   private readonly opened = new Map<string, OpenFile>();
   /**
@@ -83,8 +88,14 @@ class Files implements Storage {
    */
   private failure: StorageFailure | undefined;
 
-  constructor(directory: string) {
+  constructor(directory: string, log: Logger | undefined) {
     this.directory = directory;
+    this.direct = new DirectWrites((error) =>
+      log?.info('direct writes are refused: writes go through the page cache', {
+        directory,
+        error,
+      }),
+    );
     attempt(`open ${directory}`, () => {
       const made = mkdirSync(directory, { recursive: true, mode: 0o700 });
       if (made !== undefined) syncDirectoryNow(dirname(made));
@@ -108,23 +119,7 @@ class Files implements Storage {
   }
 
   read(name: string, offset = 0, length?: number): Uint8Array {
-    return attempt(`read ${name}`, () => {
-      const descriptor = openSync(this.path(name), 'r');
-      try {
-        const size = fstatSync(descriptor).size;
-        const wanted = Math.max(0, Math.min(length ?? size, size - offset));
-        const bytes = new Uint8Array(wanted);
-        let done = 0;
-        while (done < wanted) {
-          const count = readSync(descriptor, bytes, done, wanted - done, offset + done);
-          if (count === 0) break;
-          done += count;
-        }
-        return done === wanted ? bytes : bytes.slice(0, done);
-      } finally {
-        closeSync(descriptor);
-      }
-    });
+    return attempt(`read ${name}`, () => readNow(this.path(name), offset, length));
   }
 
   append(name: string, pieces: readonly Uint8Array[], saved: Saved): void {
@@ -138,7 +133,7 @@ class Files implements Storage {
   }
 
   replace(name: string, content: Uint8Array, saved: Saved): void {
-    const path = this.path(name);
+    checkName(name);
     this.other([name], saved, async () => {
       const temporary = join(this.directory, TEMPORARY + name);
       const descriptor = await openFile(temporary, 'w', 0o600);
@@ -148,23 +143,40 @@ class Files implements Storage {
       } finally {
         await closeFile(descriptor);
       }
-      await this.forget(name);
-      await renameFile(temporary, path);
-      await this.syncDirectory();
+      await this.giveName(temporary, name);
     });
+  }
+
+  draft(name: string): Draft {
+    checkName(name);
+    const temporary = join(this.directory, `${TEMPORARY}${++this.draftCount}-${name}`);
+    const file = new DraftFile(temporary, this.directAside);
+    const step = (run: () => Promise<void>) =>
+      this.besides(name, async () => (this.failure === undefined ? run() : file.close()));
+    return {
+      append: (pieces, taken) =>
+        void step(() => file.append(pieces)).then(() => taken(this.failure)),
+      finish: (saved) =>
+        void step(() => file.finish()).then(() =>
+          this.enqueue({
+            kind: 'other',
+            names: [name],
+            saved,
+            run: () => this.giveName(temporary, name),
+          }),
+        ),
+      abandon: () =>
+        void this.besides(name, async () => {
+          await file.close();
+          await removeFile(temporary, { force: true });
+        }),
+    };
   }
 
   truncate(name: string, bytes: number, doubtfulFrom = bytes): void {
     assert(!this.waitsFor(name), `${name} cannot be cut while something is on its way to it`);
     attempt(`truncate ${name}`, () => {
-      const descriptor = openSync(this.path(name), 'r+');
-      try {
-        ftruncateSync(descriptor, bytes);
-        writeAgain(descriptor, doubtfulFrom, bytes);
-        fsyncSync(descriptor);
-      } finally {
-        closeSync(descriptor);
-      }
+      cutNow(this.path(name), bytes, doubtfulFrom);
       this.opened.get(name)?.wasCutTo(bytes);
       // A process that died right after it had created the file has not made sure that the file is found again.
       syncDirectoryNow(this.directory);
@@ -175,30 +187,35 @@ class Files implements Storage {
     const path = this.path(name);
     this.other([name], saved, async () => {
       await this.forget(name);
+      const bytes = lstatSync(path, { throwIfNoEntry: false })?.size;
+      if (bytes === undefined) return;
+      // An open file only loses its name. Its blocks are freed when it is closed, for which nobody need wait.
+      const held = bytes > SOON_FREED_BYTES_MAX ? await openFile(path, 'r') : undefined;
       try {
         await unlinkFile(path);
-      } catch (error) {
-        if ((error as NodeJS.ErrnoException).code === 'ENOENT') return;
-        throw error;
+        await this.syncDirectory();
+      } finally {
+        if (held !== undefined) void this.besides(name, () => closeFile(held));
       }
-      await this.syncDirectory();
     });
   }
 
   rename(from: string, to: string, saved: Saved): void {
-    const [fromPath, toPath] = [this.path(from), this.path(to)];
+    const fromPath = this.path(from);
+    checkName(to);
     this.other([from, to], saved, async () => {
       await this.forget(from);
-      await this.forget(to);
-      await renameFile(fromPath, toPath);
-      await this.syncDirectory();
+      await this.giveName(fromPath, to);
     });
   }
 
   /** Waits for what is on its way; nothing is taken any more. */
   async close(): Promise<void> {
     this.closed = true;
+    // A draft goes on among the tasks, and a removal beside them.
+    await this.aside;
     await this.working;
+    await this.aside;
     for (const name of [...this.opened.keys()]) await this.forget(name);
   }
 
@@ -217,6 +234,18 @@ class Files implements Storage {
 
   private add(task: Task): void {
     assert(!this.closed, 'the directory is closed');
+    this.enqueue(task);
+  }
+
+  /** Resolves when it is done, or has failed. */
+  private besides(name: string, run: () => Promise<void>): Promise<void> {
+    this.aside = this.aside.then(run).catch((error) => {
+      this.failure ??= failureOf(name, error);
+    });
+    return this.aside;
+  }
+
+  private enqueue(task: Task): void {
     this.tasks.push(task);
     this.working ??= this.work();
   }
@@ -230,7 +259,7 @@ class Files implements Storage {
         if (this.failure === undefined && !this.writeAtOnce(task))
           await (task.kind === 'write' ? this.writeElsewhere(task) : task.run());
       } catch (error) {
-        this.failure = failureOf(namesOf(task).join(' '), error);
+        this.failure ??= failureOf(namesOf(task).join(' '), error);
       }
       this.underway = undefined;
       task.saved(this.failure);
@@ -291,6 +320,12 @@ class Files implements Storage {
     await file.close();
   }
 
+  private async giveName(path: string, name: string): Promise<void> {
+    await this.forget(name);
+    await renameFile(path, this.path(name));
+    await this.syncDirectory();
+  }
+
   private async syncDirectory(): Promise<void> {
     const descriptor = await openFile(this.directory, 'r');
     try {
@@ -312,23 +347,6 @@ function namesOf(task: Task): readonly string[] {
 
 function isAppendTo(task: Task | undefined, name: string): boolean {
   return task?.kind === 'write' && task.name === name && task.at === undefined;
-}
-
-/** The same bytes at the same place. */
-function writeAgain(descriptor: number, from: number, to: number): void {
-  const bytes = new Uint8Array(Math.max(0, to - from));
-  const length = readSync(descriptor, bytes, 0, bytes.length, from);
-  for (let done = 0; done < length; )
-    done += writeSync(descriptor, bytes, done, length - done, from + done);
-}
-
-function syncDirectoryNow(directory: string): void {
-  const descriptor = openSync(directory, 'r');
-  try {
-    fsyncSync(descriptor);
-  } finally {
-    closeSync(descriptor);
-  }
 }
 
 function attempt<Result>(what: string, run: () => Result): Result {

@@ -55,18 +55,20 @@ export class OpenFile {
     }
   }
 
-  /** Waits for no disk on the loop. */
-  async write(change: Change): Promise<void> {
+  /**
+   * Up to `cachedBytesMax` go into the page cache at once, since to wake another thread takes longer; more go to the disk
+   * from there. The loop waits for the disk only where a write begins or ends in a block that has to be read first.
+   */
+  async write(change: Change, cachedBytesMax = SMALL_BYTES_MAX): Promise<void> {
     const write = this.place(change);
     const { descriptor, at, pieces } = write;
     try {
-      // Into the page cache: to wake another thread takes longer. Of whole blocks nothing has to be read for that.
-      if (byteLengthOf(pieces) <= SMALL_BYTES_MAX) writeFullyNow(this.descriptor, at, pieces);
+      if (byteLengthOf(pieces) <= cachedBytesMax) writeFullyNow(this.descriptor, at, pieces);
       else await writeFully(descriptor, at, pieces);
       this.wrote(write);
     } catch (error) {
       if (!this.direct.giveUp(write, error)) throw error;
-      await this.write(change);
+      await this.write(change, cachedBytesMax);
     }
   }
 

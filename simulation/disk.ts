@@ -5,6 +5,7 @@
  * `rot` is asked for.
  */
 import type { Saved, Storage, StorageFailure } from '../actors/actor.ts';
+import { draftInMemory } from '../actors/memory-draft.ts';
 import { assert, MesozooError } from '../protocol/errors.ts';
 import type { Life } from './life.ts';
 import type { SeededRandom } from './random.ts';
@@ -76,7 +77,7 @@ export class SimulatedDisk {
       (saved: Saved): Saved =>
       (failure) =>
         life.input(() => saved(failure));
-    return {
+    const storage: Storage = {
       list: () =>
         [...this.files].map(([name, file]) => ({ name, bytes: file.length })).sort(byName),
       read: (name, offset, length) => this.read(name, offset, length),
@@ -97,12 +98,20 @@ export class SimulatedDisk {
           content: new Uint8Array(content),
           saved: through(saved),
         }),
+      draft: (name) => {
+        checkName(name);
+        return draftInMemory(storage, name, (taken) => {
+          const tookUs = this.random.between(...this.settings.syncUs);
+          this.scheduler.after(tookUs, () => through(taken)(this.broken));
+        });
+      },
       truncate: (name, bytes, doubtfulFrom) => {
         if (life.mayCall()) this.truncate(name, bytes, doubtfulFrom);
       },
       remove: (name, saved) => issue({ kind: 'remove', name, saved: through(saved) }),
       rename: (from, to, saved) => issue({ kind: 'rename', from, to, saved: through(saved) }),
     };
+    return storage;
   }
 
   // ── Faults ──────────────────────────────────────────────────────────────────────────────────────────────────

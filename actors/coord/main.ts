@@ -33,7 +33,7 @@ void runProcess({
   name: (config) => `coord-${config.member}`,
   async prepare(config, log) {
     const unlock = await lockDirectory(config.data);
-    const storage = openFiles(join(config.data, 'state'));
+    const storage = openFiles(join(config.data, 'state'), log);
     const name = `coord-${config.member}`;
     // What a member publishes to all is not for itself: its own part of it happens within the process.
     const [main, bulk] = await Promise.all([

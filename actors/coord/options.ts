@@ -81,7 +81,7 @@ export interface CoordTiming {
   readonly withdrawAfterMs: number;
   /** A member that stops answers what is under way, but waits no longer than this. */
   readonly leavePatienceMs: number;
-  /** Between two chunks of a snapshot. */
+  /** Between two chunks of a snapshot, at least. */
   readonly snapshotPauseMs: number;
   /** Without a piece of a snapshot for this long it is asked for again. */
   readonly transferTimeoutMs: number;

@@ -19,7 +19,10 @@ class HandClock implements Clock {
   monotonicMs = () => this.nowMs;
   wallMs = () => 5_000;
 
-  after(_: number, run: () => void) {
+  readonly delaysMs: number[] = [];
+
+  after(delayMs: number, run: () => void) {
+    this.delaysMs.push(delayMs);
     this.later.push(run);
     return {
       cancel: () => {
@@ -37,7 +40,14 @@ function written(reader: SnapshotReader): MemoryStorage {
   const storage = new MemoryStorage();
   const clock = new HandClock();
   let done = false;
-  const options = { storage, clock, reader, promised: ballot(257), clusterId: 'test', pauseMs: 1 };
+  const options = {
+    storage,
+    clock,
+    reader,
+    promised: ballot(257),
+    clusterId: 'test',
+    pauseMs: () => 1,
+  };
   new SnapshotWriter({
     ...options,
     done: () => {
@@ -182,6 +192,28 @@ describe('a snapshot of another member', () => {
     expect(isTakenAfter(300, bytes / 2 - 1, 1)).toBe(false);
     expect(isTakenAfter(0, 0, 1)).toBe(false);
     expect(isTakenAfter(0, 1, 1)).toBe(true);
+  });
+
+  it('pauses three times as long as it works while writes come, unless the next is due already', () => {
+    const { keeping, clock, log, storage } = keeper();
+    const state = stateAt(defaultBounds.snapshotSlots);
+    const endless = { slot: state.slot, next: () => new Uint8Array(1), cancel: () => undefined };
+    state.snapshot = () => endless;
+    keeping.consider(state);
+    storage.settle();
+    const pauseAfter = (meanwhile: () => unknown) => {
+      clock.pass();
+      clock.nowMs += 10;
+      meanwhile();
+      storage.settle();
+      return clock.delaysMs.at(-1);
+    };
+    const write = () => state.applyOther(slot(state.slot + 1));
+    expect(pauseAfter(write)).toBe(30);
+    expect(pauseAfter(() => undefined)).toBe(defaultTiming.snapshotPauseMs);
+    expect(pauseAfter(write)).toBe(30);
+    log.bytesAppended += 4 * defaultBounds.snapshotLogBytes;
+    expect(pauseAfter(write)).toBe(defaultTiming.snapshotPauseMs);
   });
 
   it('is read back in steps, and until the last this member counts as behind', () => {

@@ -40,6 +40,8 @@ const KEPT_BYTES_MAX = 64 * 1024 * 1024;
  * log that is enough in quiet times, or for those.
  */
 const BUSY_FACTOR = 4;
+/** While clients write, a snapshot pauses so many times as long as it works (decision 58). */
+const PAUSE_BY_WORK = 3;
 /** So much log counts for an operation. */
 const OPERATION_BYTES = 1024;
 /** Less log than this in a second is quiet. */
@@ -84,8 +86,13 @@ export class SnapshotKeeper {
   /** After entries were applied, and from time to time. */
   consider(state: ZnodeState): void {
     this.measure();
-    const slots = state.slot - this.lastSlot;
-    if (this.writer !== undefined || this.fetch !== undefined || slots === 0) return;
+    if (this.writer !== undefined || this.fetch !== undefined || state.slot === this.lastSlot)
+      return;
+    if (this.isDue(state, this.isQuiet ? 1 : BUSY_FACTOR)) this.take(state);
+  }
+
+  /** `factor`: times the log that is enough in quiet times. */
+  private isDue(state: ZnodeState, factor: number): boolean {
     const { bounds, log } = this.options;
     this.lastZxid ??= state.zxid;
     const bytes = log.bytesAppended - this.logBytesThen;
@@ -95,9 +102,11 @@ export class SnapshotKeeper {
     const enough = Math.max(bounds.snapshotOperations, state.nodeCount / 2);
     // Long values are soon applied, but fill the disk.
     const enoughBytes = Math.max(bounds.snapshotLogBytes, this.lastBytes / 2);
-    const factor = this.isQuiet ? 1 : BUSY_FACTOR;
-    const isDue = operations >= factor * enough || bytes >= factor * enoughBytes;
-    if (isDue || slots >= bounds.snapshotSlots) this.take(state);
+    return (
+      operations >= factor * enough ||
+      bytes >= factor * enoughBytes ||
+      state.slot - this.lastSlot >= bounds.snapshotSlots
+    );
   }
 
   private measure(): void {
@@ -111,7 +120,7 @@ export class SnapshotKeeper {
   }
 
   private take(state: ZnodeState): void {
-    const { storage, clock, log, timing, paxos, logger } = this.options;
+    const { storage, clock, log, paxos, logger } = this.options;
     this.logBytesThen = log.bytesAppended;
     this.lastSlot = state.slot;
     const { zxid } = state;
@@ -122,7 +131,7 @@ export class SnapshotKeeper {
       reader: state.snapshot(this.options.bounds.snapshotChunkBytes),
       promised: paxos.status().promised,
       clusterId: log.identity.clusterId,
-      pauseMs: timing.snapshotPauseMs,
+      pauseMs: this.pausesFor(state),
       done: (slot, bytes) => {
         this.writer = undefined;
         this.lastBytes = bytes;
@@ -132,6 +141,17 @@ export class SnapshotKeeper {
       },
     });
     this.writer.start();
+  }
+
+  /** Long ones while writes come, unless the log has grown so far meanwhile that the next snapshot is due. */
+  private pausesFor(state: ZnodeState): (tookMs: number) => number {
+    const { timing } = this.options;
+    let { slot } = state;
+    return (tookMs) => {
+      const yields = state.slot > slot && !this.isDue(state, BUSY_FACTOR);
+      slot = state.slot;
+      return Math.max(timing.snapshotPauseMs, yields ? PAUSE_BY_WORK * tookMs : 0);
+    };
   }
 
   private forget(slot: Slot): void {

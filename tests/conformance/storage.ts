@@ -16,6 +16,14 @@ const text = (value: string) => new TextEncoder().encode(value);
 const read = (storage: Storage, name: string, offset?: number, length?: number) =>
   new TextDecoder().decode(storage.read(name, offset, length));
 
+/** A draft is not among what `settle` waits for. */
+async function until(settle: () => Promise<void>, isAnswered: () => boolean): Promise<void> {
+  do {
+    await new Promise(setImmediate);
+    await settle();
+  } while (!isAnswered());
+}
+
 export function storageConformance(name: string, create: () => Promise<StorageUnderTest>): void {
   describe(`${name} is a Storage`, () => {
     it('has no files at first', async () => {
@@ -125,6 +133,52 @@ export function storageConformance(name: string, create: () => Promise<StorageUn
       await settle();
       expect(read(storage, 'file')).toBe('newer');
       expect(storage.list()).toEqual([{ name: 'file', bytes: 5 }]);
+    });
+
+    it('shows nothing of a draft until it is finished, and then it takes the place of the file', async () => {
+      const { storage, settle, reopen } = await create();
+      const pieces = ['a'.repeat(5000), '', 'b'.repeat(3192), 'end'];
+      const answers: (StorageFailure | undefined)[] = [];
+      storage.append('file', [text('old')], () => undefined);
+      const draft = storage.draft('file');
+      for (const piece of pieces) draft.append([text(piece)], (failure) => answers.push(failure));
+      expect(answers).toEqual([]);
+      await until(settle, () => answers.length === pieces.length);
+      expect(storage.list()).toEqual([{ name: 'file', bytes: 3 }]);
+      draft.finish((failure) => answers.push(failure));
+      await until(settle, () => answers.length > pieces.length);
+      expect(answers).toEqual(Array(5).fill(undefined));
+      storage.append('file', [text('!')], () => undefined);
+      await settle();
+      expect(read(await reopen(), 'file')).toBe(`${pieces.join('')}!`);
+    });
+
+    it('finishes a draft after what was asked before, and none after a failure', async () => {
+      const { storage, settle } = await create();
+      const answers: string[] = [];
+      for (let index = 0; index < 20; index++) storage.replace('log', text('x'), () => undefined);
+      storage.replace('log', text('x'), () => answers.push('log'));
+      storage.draft('empty').finish(() => answers.push('empty'));
+      await until(settle, () => answers.length === 2);
+      storage.rename('missing', 'log', () => undefined);
+      storage.draft('late').finish((failure) => answers.push(`${failure?.code}`));
+      await until(settle, () => answers.length === 3);
+      expect(answers).toEqual(['log', 'empty', 'DISK_FAILED']);
+      expect(storage.list().map(({ name }) => name)).toEqual(['empty', 'log']);
+    });
+
+    it('keeps two drafts of one name apart, and nothing of one that is abandoned', async () => {
+      const { storage, settle, reopen } = await create();
+      const [first, second] = [storage.draft('file'), storage.draft('file')];
+      let isSaved = false;
+      first.append([text('1'.repeat(9000))], () => undefined);
+      second.append([text('2'.repeat(5000))], () => undefined);
+      first.abandon();
+      second.finish(() => {
+        isSaved = true;
+      });
+      await until(settle, () => isSaved);
+      expect(read(await reopen(), 'file')).toBe('2'.repeat(5000));
     });
 
     it('cuts a file, and appends after the cut', async () => {

@@ -4,10 +4,11 @@ import type { TerminalSize } from '../../../protocol/attachment.ts';
 import { MesozooError } from '../../../protocol/errors.ts';
 import type { Epoch, MasterId, SessionId } from '../../../protocol/ids.ts';
 import type { TaskSignal } from '../../../protocol/signals.ts';
-import type { Clock, Delivery, Storage, Transport } from '../../actor.ts';
+import type { Clock, Delivery, Draft, Storage, Transport } from '../../actor.ts';
 import type { Answer, CoordClient, Followed, SessionState } from '../../client/contract.ts';
 import { timingOf } from '../../client/timing.ts';
 import type { InsideHandlers, ProbeResult, ProbeTarget } from '../../inside.ts';
+import { draftInMemory } from '../../memory-draft.ts';
 import type {
   LaunchSpec,
   Pipe,
@@ -108,6 +109,10 @@ export class FakeStorage implements Storage {
 
   replace(name: string, content: Uint8Array, saved: () => void): void {
     this.operate(() => this.files.set(name, content.slice()), saved);
+  }
+
+  draft(name: string): Draft {
+    return draftInMemory(this, name, (taken) => this.clock.after(0, taken));
   }
 
   truncate(name: string, bytes: number): void {

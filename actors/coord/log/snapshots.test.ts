@@ -60,7 +60,7 @@ function write(storage: MemoryStorage, at: number, chunks: readonly Uint8Array[]
     reader: readerOf(at, chunks),
     promised: ballot(513),
     clusterId: 'test',
-    pauseMs: 1,
+    pauseMs: () => 1,
     done: () => {
       done = true;
     },
@@ -127,20 +127,21 @@ describe('a snapshot file', () => {
   it('has its name only when it is whole, and leaves nothing behind when it was interrupted', () => {
     const storage = new MemoryStorage();
     const clock = new HandClock();
-    const options = { storage, clock, promised: ballot(1), clusterId: 'test', pauseMs: 1 };
+    const options = { storage, clock, promised: ballot(1), clusterId: 'test', pauseMs: () => 1 };
     const reader = readerOf(5, chunksOf(3, 10));
     new SnapshotWriter({ ...options, reader, done: () => undefined }).start();
     storage.settle();
     clock.pass(1);
     storage.settle();
-    expect(listSnapshots(storage)).toEqual([]);
-    expect(storage.files.size).toBe(1);
+    expect(storage.files.size).toBe(0);
+    // Former versions did.
+    storage.files.set('snapshot.partial', new Uint8Array(1));
     removeLeftovers(storage);
     storage.settle();
     expect(storage.files.size).toBe(0);
   });
 
-  it.each([0, 1, 2, 3, 4, 5])(
+  it.each([0, 1, 2, 3, 4])(
     'is not published, nor gone on with, when cancelled before write %i is on disk',
     (writes) => {
       const storage = new MemoryStorage();
@@ -151,12 +152,12 @@ describe('a snapshot file', () => {
         clock,
         promised: ballot(1),
         clusterId: 'test',
-        pauseMs: 1,
+        pauseMs: () => 1,
         reader: readerOf(5, chunksOf(2, 10)),
         done: (at) => done.push(at),
       });
       writer.start();
-      // Removal of a former one, head, two chunks, end, and the new name.
+      // Head, two chunks, end, and the name.
       for (let count = 0; count < writes; count++) {
         storage.settleOne();
         clock.pass(1);
@@ -170,7 +171,7 @@ describe('a snapshot file', () => {
       expect(done).toEqual([]);
       // Only the last write gives the name, and then the snapshot is whole.
       for (const { slot: at } of listSnapshots(storage)) {
-        expect(writes).toBe(5);
+        expect(writes).toBe(4);
         const name = snapshotName(at);
         expect(readWhole(storage, name, at).chunks).toHaveLength(2);
       }

@@ -1,13 +1,13 @@
 /**
  * Snapshot files `snapshot-<slot>`: the state machine at one slot, as checksummed chunks between a head and an end
- * record with count and digest. A file gets its name when it is whole and on disk; until then it has another.
+ * record with count and digest. A file gets its name when it is whole and on disk.
  */
 import { createHash } from 'node:crypto';
 import { crc32 } from 'node:zlib';
 import { pack, unpack } from '../../../protocol/codec.ts';
 import { MesozooError } from '../../../protocol/errors.ts';
 import type { Ballot, Slot } from '../../../protocol/ids.ts';
-import type { Clock, Storage, Timer } from '../../actor.ts';
+import type { Clock, Draft, Storage, Timer } from '../../actor.ts';
 import type { SnapshotReader } from '../znodes/contract.ts';
 import { FORMAT_VERSION } from './identity.ts';
 import { stopOnFailure } from './log.ts';
@@ -20,11 +20,12 @@ import {
   recordKinds,
 } from './records.ts';
 
-/** One sync each: small enough that the log's own syncs do not queue long behind it. */
+/** Made in one turn, which clients have to wait for. */
 export const SNAPSHOT_CHUNK_BYTES = 256 * 1024;
 /** Two, so that a damaged newest one can be replaced by the former and the log after it. */
 const SNAPSHOTS_KEPT = 2;
 
+/** Where former versions wrote a snapshot until it was whole. */
 const PARTIAL_FILE = 'snapshot.partial';
 export const FETCHED_FILE = 'snapshot.fetched';
 
@@ -101,8 +102,8 @@ export interface SnapshotWriterOptions {
   readonly reader: SnapshotReader;
   readonly promised: Ballot;
   readonly clusterId: string;
-  /** Between two chunks, for the log's writes and everything else. */
-  readonly pauseMs: number;
+  /** Before the next chunk, for everything else; after one that took so long to be made and written. */
+  readonly pauseMs: (tookMs: number) => number;
   readonly done: (slot: Slot, bytes: number) => void;
 }
 
@@ -111,6 +112,8 @@ export class SnapshotWriter {
   private readonly options: SnapshotWriterOptions;
   private readonly slot: Slot;
   private readonly digest = new CrcDigest();
+  /** Undefined once nothing more is asked of it. */
+  private draft: Draft | undefined;
   private chunks = 0;
   private bytes = 0;
   private timer: Timer | undefined;
@@ -123,7 +126,7 @@ export class SnapshotWriter {
 
   start(): void {
     const { storage, promised, clusterId } = this.options;
-    storage.remove(PARTIAL_FILE, stopOnFailure);
+    this.draft = storage.draft(snapshotName(this.slot));
     this.write(
       {
         kind: recordKinds.snapshotHead,
@@ -135,15 +138,19 @@ export class SnapshotWriter {
     );
   }
 
-  /** What is on its way to disk still gets there; nothing follows it, and `done` is not called. */
+  /** One that is whole already still gets its name; `done` is not called. */
   cancel(): void {
     this.cancelled = true;
     this.timer?.cancel();
     this.options.reader.cancel();
+    this.draft?.abandon();
+    this.draft = undefined;
   }
 
   private step(): void {
-    const chunk = this.options.reader.next();
+    const { clock, reader, pauseMs } = this.options;
+    const begunMs = clock.monotonicMs();
+    const chunk = reader.next();
     if (chunk === undefined) {
       this.finish();
       return;
@@ -157,7 +164,7 @@ export class SnapshotWriter {
       payload: chunk,
     };
     this.write(record, () => {
-      this.timer = this.options.clock.after(this.options.pauseMs, () => this.step());
+      this.timer = clock.after(pauseMs(clock.monotonicMs() - begunMs), () => this.step());
     });
   }
 
@@ -169,20 +176,21 @@ export class SnapshotWriter {
       payload: pack([this.chunks, this.digest.text()]),
     };
     this.write(record, () => {
-      this.options.storage.rename(PARTIAL_FILE, snapshotName(this.slot), (failure) => {
+      this.draft?.finish((failure) => {
         stopOnFailure(failure);
         if (!this.cancelled) this.options.done(this.slot, this.bytes);
       });
+      this.draft = undefined;
     });
   }
 
-  private write(record: DiskRecord, saved: () => void): void {
+  private write(record: DiskRecord, taken: () => void): void {
     const pieces = encodeRecords(fileNumber(this.slot), [record]);
     for (const piece of pieces) this.bytes += piece.length;
-    this.options.storage.append(PARTIAL_FILE, pieces, (failure) => {
+    this.draft?.append(pieces, (failure) => {
       stopOnFailure(failure);
       // The reader of one that was cancelled has no more chunks, which must not pass for the snapshot's end.
-      if (!this.cancelled) saved();
+      if (!this.cancelled) taken();
     });
   }
 }

@@ -1,6 +1,7 @@
 /** Storage in memory: what was written waits until `settle`, and a crash leaves as much of it as the test says. */
 import { MesozooError } from '../../../protocol/errors.ts';
-import type { Saved, Storage, StorageFailure } from '../../actor.ts';
+import type { Draft, Saved, Storage, StorageFailure } from '../../actor.ts';
+import { draftInMemory } from '../../memory-draft.ts';
 
 interface Write {
   /** Carries it out; with `bytes`, only so many of an append. */
@@ -35,6 +36,10 @@ export class MemoryStorage implements Storage {
     this.wait(1, saved, (count) => {
       if (count !== 0) this.files.set(name, new Uint8Array(content));
     });
+  }
+
+  draft(name: string): Draft {
+    return draftInMemory(this, name, (taken) => this.wait(0, taken, () => undefined));
   }
 
   truncate(name: string, bytes: number): void {

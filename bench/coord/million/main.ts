@@ -6,11 +6,12 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pause, startCluster, type TestCluster } from '../../../tests/cluster/harness.ts';
+import { Histogram } from '../../load/histogram.ts';
 import { readOptions } from '../../options.ts';
 import { type Figure, printFigures } from '../../report.ts';
 import { answerOf } from '../four-letters.ts';
 import { openConnection, type Server } from '../load/connection.ts';
-import { createTemplate, getTemplate } from '../load/frames.ts';
+import { createTemplate, getTemplate, setTemplate } from '../load/frames.ts';
 import { residentBytes } from '../process-tree.ts';
 import { fill, KNOWN_PATH, ROOT, setMany, VALUE_BYTES, ZNODES_MIN } from './fill.ts';
 import { Stalls } from './stalls.ts';
@@ -36,6 +37,10 @@ if (![sets, rounds].every((count) => count >= 1) || !(znodes >= ZNODES_MIN)) {
 const MEMBERS = [1, 2, 3];
 /** After which nothing more is expected to happen by itself. */
 const SETTLE_MS = 3000;
+/** After which a member knows that a rush is over. */
+const QUIET_MS = 2000;
+/** A small tree may need none. */
+const SNAPSHOT_MS_MAX = 60_000;
 const LOOK_MS = 20;
 const PAUSE_GOAL = { atMost: 50 };
 const figures = new Map<string, Figure & { values: number[] }>();
@@ -63,12 +68,37 @@ async function measureGrowth(cluster: TestCluster, stalls: Stalls): Promise<void
   const fromMs = Date.now();
   add('znodes created', await fill(cluster.zookeeperAddresses, znodes), '/s');
   addPause('while they are created', 'a member', stalls.worst(pidsOf(cluster), fromMs));
+  const measuring = measureLoneWriter(cluster);
   await pause(SETTLE_MS);
   const each = pidsOf(cluster).map((pid, index) => {
     const grown = residentBytes([pid]) - (before[index] as number);
     return grown / znodes - VALUE_BYTES;
   });
   add('resident memory a znode, beside its data', Math.max(...each), 'B', { atMost: 600 });
+  await measuring;
+}
+
+/** From the end of a rush until the snapshots that were put off are saved. */
+async function measureLoneWriter(cluster: TestCluster): Promise<void> {
+  const fromMs = Date.now();
+  const writer = await openConnection(addressOf(cluster, 1));
+  const set = setTemplate(KNOWN_PATH, Buffer.alloc(VALUE_BYTES));
+  const latencies = new Histogram();
+  await pause(QUIET_MS);
+  writer.start(
+    1,
+    () => set,
+    (_now, latencyMs) => latencies.add(latencyMs),
+  );
+  const isOver = () =>
+    snapshotsSince(cluster, fromMs) >= MEMBERS.length || Date.now() - fromMs > SNAPSHOT_MS_MAX;
+  do await pause(10 * LOOK_MS);
+  while (!isOver());
+  await writer.stop();
+  writer.close();
+  add('snapshots saved after the last creation', (Date.now() - fromMs) / 1000, 's');
+  add('meanwhile one set at a time: p50', latencies.percentile(0.5), 'ms');
+  add('meanwhile one set at a time: p99', latencies.percentile(0.99), 'ms');
 }
 
 async function measureSnapshots(cluster: TestCluster, stalls: Stalls): Promise<void> {
