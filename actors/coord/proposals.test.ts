@@ -121,9 +121,9 @@ describe('a crowd', () => {
   it('is forgotten with the leadership, and leaves no timer', () => {
     const steps = crowd();
     steps.come(1);
-    steps.proposals.clear();
+    steps.proposals.reset();
     expect(steps.timers.size).toBe(0);
-    steps.rounds(1);
+    expect(steps.come(0)).toEqual([1]);
   });
 });
 

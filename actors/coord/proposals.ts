@@ -58,9 +58,8 @@ export class Proposals {
     }
   }
 
-  /** Leadership has begun or ended: what waits is sent again by those who hold it. */
-  clear(): void {
-    this.options.inbox.clear();
+  /** Leadership has begun or ended: no crowd is known, and nobody waited for. */
+  reset(): void {
     this.underWay = [];
     this.counts.fill(0);
     this.endPatience();

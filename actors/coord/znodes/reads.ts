@@ -18,17 +18,16 @@ const COMPARED_MAX = 17;
 /** Different ACLs in one page: long ones, for each znode anew, would hold a member up for seconds. */
 const JUDGED_MAX = 1000;
 
-export function readNode(tree: Tree, path: string, identities: readonly Identity[]): ReadNode {
+/** `how`: a copy of its data, or a view that is of use until the tree changes. */
+export function readNode(
+  tree: Tree,
+  path: string,
+  identities: readonly Identity[],
+  how: 'copy' | 'view',
+): ReadNode {
   const node = find(tree, path);
   demand(node, permissions.read, identities);
-  const { data } = node;
-  return { data, isNull: data === NULL_DATA, stat: node.stat() };
-}
-
-export function viewNode(tree: Tree, path: string, identities: readonly Identity[]): ReadNode {
-  const node = find(tree, path);
-  demand(node, permissions.read, identities);
-  const data = node.dataView;
+  const data = how === 'copy' ? node.data : node.dataView;
   return { data, isNull: data === NULL_DATA, stat: node.stat() };
 }
 

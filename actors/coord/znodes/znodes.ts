@@ -44,7 +44,6 @@ import {
   readNode,
   readStat,
   stalePaths,
-  viewNode,
 } from './reads.ts';
 import { damaged, SnapshotRestore } from './restore.ts';
 import { failure } from './result-codec.ts';
@@ -183,11 +182,11 @@ class Znodes implements ZnodeState {
   }
 
   get(path: string, identities: readonly Identity[]): ReadNode {
-    return readNode(this.tree, path, identities);
+    return readNode(this.tree, path, identities, 'copy');
   }
 
   view(path: string, identities: readonly Identity[]): ReadNode {
-    return viewNode(this.tree, path, identities);
+    return readNode(this.tree, path, identities, 'view');
   }
 
   stat(path: string, identities: readonly Identity[]): Stat | undefined {
