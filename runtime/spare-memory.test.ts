@@ -1,0 +1,48 @@
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { giveBackSpareMemory } from './spare-memory.ts';
+
+const collections = vi.hoisted(() => [] as { readonly type: string }[]);
+vi.mock('node:vm', () => ({
+  runInNewContext: () => (how: { type: string }) => collections.push(how),
+}));
+vi.mock('node:v8', () => ({
+  setFlagsFromString: () => undefined,
+  getHeapStatistics: () => ({ used_heap_size: 0 }),
+}));
+
+/** Each call is a stretch of work, and gives the seconds from its end to the next full collection. */
+function processThatWorks() {
+  vi.useFakeTimers();
+  onTestFinished(() => {
+    vi.useRealTimers();
+    vi.restoreAllMocks();
+  });
+  let [usedUs, residentBytes] = [0, 0];
+  vi.spyOn(process, 'cpuUsage').mockImplementation((before) => ({
+    user: usedUs - (before?.user ?? 0),
+    system: 0,
+  }));
+  vi.spyOn(process.memoryUsage, 'rss').mockImplementation(() => residentBytes);
+  giveBackSpareMemory();
+  return (cpuMs: number) => {
+    collections.length = 0;
+    usedUs += 1000 * cpuMs;
+    residentBytes += 10 * 1024 ** 2;
+    vi.advanceTimersToNextTimer();
+    const endedMs = Date.now();
+    for (let looks = 0; looks < 100 && !collections.some(({ type }) => type === 'major'); looks++)
+      vi.advanceTimersToNextTimer();
+    const seconds = (Date.now() - endedMs) / 1000;
+    // The C library's part.
+    vi.advanceTimersToNextTimer();
+    return seconds;
+  };
+}
+
+it('collects soon after a little work, later after more, and about a minute after a rush', () => {
+  const secondsAfter = processThatWorks();
+  expect(secondsAfter(400)).toBe(5);
+  expect(secondsAfter(2000)).toBe(20);
+  expect(secondsAfter(100_000)).toBe(65);
+  expect(secondsAfter(400)).toBe(5);
+});
