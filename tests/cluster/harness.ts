@@ -25,6 +25,7 @@ import { createLogger } from '../../runtime/log.ts';
 import { connectTransport } from '../../runtime/nats.ts';
 import { accepts, freePort, freePortOffset } from '../support/nats-server.ts';
 import { Relay } from '../support/relay.ts';
+import { alsoWhenInterrupted } from './interrupted.ts';
 
 export interface CoordState {
   readonly id: number;
@@ -235,7 +236,7 @@ export async function startCluster(
       cluster.start();
       await untilWell();
     },
-    async stop() {
+    stop: alsoWhenInterrupted(async () => {
       await Promise.all(clients.map((client) => client.close()));
       await Promise.all(connections.map((connection) => connection.close()));
       logins?.close();
@@ -244,7 +245,7 @@ export async function startCluster(
       await cluster.stop(() => undefined);
       for (const relay of relays) relay.close();
       rmSync(directory, { recursive: true, force: true });
-    },
+    }),
   };
 }
 
