@@ -174,8 +174,8 @@ export interface Storage {
 }
 
 /**
- * A file in the making: it is neither listed nor read, no other call waits for its pieces, and a crash leaves nothing of
- * it. The last call is `finish` or `abandon`.
+ * A file in the making: it is neither listed nor read, no other call waits for its pieces, and nothing of it is there after
+ * a crash and the next start. The last call is `finish` or `abandon`.
  */
 export interface Draft {
   /** `taken`: there is room for more. That says nothing of what is on disk. */

@@ -213,6 +213,14 @@ describe.each([
     expect(content('snapshot').equals(Buffer.concat(pieces))).toBe(true);
   });
 
+  it('of a draft are synced every 8 MiB', async () => {
+    const { storage, done } = directory();
+    const draft = storage.draft('snapshot');
+    for (let count = 0; count < 4; count++)
+      await done((taken) => draft.append([Buffer.alloc(4 * LARGE)], taken));
+    expect(disk.calls.join(' ')).toMatch(/^(direct-elsewhere direct-elsewhere sync ?){2}$/);
+  });
+
   it.each([
     ['EINVAL', undefined, ['snapshot']],
     ['ENOSPC', 'DISK_FULL', []],

@@ -1,5 +1,6 @@
 /** A large file that grows under a temporary name (decision 58). Nothing of it waits for the disk on the loop. */
 import { fdatasync } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import { promisify } from 'node:util';
 import { BLOCK_BYTES, type DirectWrites } from './direct-writes.ts';
 import { OpenFile } from './open-file.ts';
@@ -35,6 +36,11 @@ export class DraftFile {
   async finish(): Promise<void> {
     await this.write(this.rest, 0);
     await this.close();
+  }
+
+  async remove(): Promise<void> {
+    await this.close();
+    await rm(this.path, { force: true });
   }
 
   async close(): Promise<void> {

@@ -133,8 +133,22 @@ describe('files', () => {
     expect(descriptorsIn(directory)).toEqual([]);
   });
 
-  it('writes its files while a draft waits for the disk', async () => {
-    const storage = openFiles(temporaryDirectory());
+  it('takes nothing more for a draft that has ended, and abandons at its close one that has not', async () => {
+    const directory = temporaryDirectory();
+    const storage = openFiles(directory);
+    const [abandoned, left] = [storage.draft('a'), storage.draft('b')];
+    left.append([new Uint8Array(9000)], () => undefined);
+    abandoned.abandon();
+    expect(() => abandoned.finish(() => undefined)).toThrow('has ended');
+    await storage.close();
+    expect(() => left.finish(() => undefined)).toThrow('has ended');
+    expect([...readdirSync(directory), ...descriptorsIn(directory)]).toEqual([]);
+  });
+
+  it('writes its files while a draft waits for the disk, and a large file to be freed', async () => {
+    const directory = temporaryDirectory();
+    writeFileSync(join(directory, 'large'), new Uint8Array(5 * 1024 * 1024));
+    const storage = openFiles(directory);
     const goOn = new Promise<() => void>((resolve) => {
       disk.holdSync = resolve;
     });
@@ -142,8 +156,10 @@ describe('files', () => {
     draft.append([bytes], () => undefined);
     draft.finish(() => undefined);
     const sync = await goOn;
+    storage.remove('large', () => undefined);
     await new Promise((saved) => storage.append('log', [bytes], saved));
     expect(storage.list()).toEqual([{ name: 'log', bytes: 1 }]);
+    expect(descriptorsIn(join(directory, 'large'))).toHaveLength(1);
     sync();
     await storage.close();
     expect(storage.list().map(({ name }) => name)).toEqual(['log', 'snapshot']);

@@ -17,7 +17,6 @@ import {
   open,
   readdirSync,
   rename,
-  rm,
   statSync,
   unlink,
   unlinkSync,
@@ -39,7 +38,6 @@ const syncData = promisify(fdatasync);
 const syncAll = promisify(fsync);
 const renameFile = promisify(rename);
 const unlinkFile = promisify(unlink);
-const removeFile = promisify(rm);
 
 /** A new content grows under such a name until it takes the place of the old one. */
 export const TEMPORARY = '.new-';
@@ -79,6 +77,8 @@ class Files implements Storage {
   private readonly directAside = new DirectWrites();
   /** The last of what is done beside `tasks`. */
   private aside: Promise<void> = Promise.resolve();
+  /** Neither finished nor abandoned. */
+  private readonly drafts = new Set<Draft>();
   private draftCount = 0;
   /** The one opened last stands last. */
   private readonly opened = new Map<string, OpenFile>();
@@ -149,28 +149,29 @@ class Files implements Storage {
 
   draft(name: string): Draft {
     checkName(name);
+    assert(!this.closed, 'the directory is closed');
     const temporary = join(this.directory, `${TEMPORARY}${++this.draftCount}-${name}`);
     const file = new DraftFile(temporary, this.directAside);
-    const step = (run: () => Promise<void>) =>
-      this.besides(name, async () => (this.failure === undefined ? run() : file.close()));
-    return {
-      append: (pieces, taken) =>
-        void step(() => file.append(pieces)).then(() => taken(this.failure)),
-      finish: (saved) =>
-        void step(() => file.finish()).then(() =>
-          this.enqueue({
-            kind: 'other',
-            names: [name],
-            saved,
-            run: () => this.giveName(temporary, name),
-          }),
-        ),
-      abandon: () =>
-        void this.besides(name, async () => {
-          await file.close();
-          await removeFile(temporary, { force: true });
-        }),
+    const step = (run: () => Promise<void>, isLast = false) => {
+      assert(this.drafts.has(draft), `the draft of ${name} has ended`);
+      if (isLast) this.drafts.delete(draft);
+      return this.besides(name, run);
     };
+    const write = (run: () => Promise<void>) => () =>
+      this.failure === undefined ? run() : file.close();
+    const giveName = () => this.giveName(temporary, name);
+    const draft: Draft = {
+      append: (pieces, taken) =>
+        void step(write(() => file.append(pieces))).then(() => taken(this.failure)),
+      finish: (saved) =>
+        void step(
+          write(() => file.finish()),
+          true,
+        ).then(() => this.enqueue({ kind: 'other', names: [name], run: giveName, saved })),
+      abandon: () => void step(() => file.remove(), true),
+    };
+    this.drafts.add(draft);
+    return draft;
   }
 
   truncate(name: string, bytes: number, doubtfulFrom = bytes): void {
@@ -212,6 +213,7 @@ class Files implements Storage {
   /** Waits for what is on its way; nothing is taken any more. */
   async close(): Promise<void> {
     this.closed = true;
+    for (const draft of this.drafts) draft.abandon();
     // A draft goes on among the tasks, and a removal beside them.
     await this.aside;
     await this.working;

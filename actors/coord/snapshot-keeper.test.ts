@@ -201,9 +201,9 @@ describe('a snapshot of another member', () => {
     state.snapshot = () => endless;
     keeping.consider(state);
     storage.settle();
-    const pauseAfter = (meanwhile: () => unknown) => {
+    const pauseAfter = (meanwhile: () => unknown, tookMs = 10) => {
       clock.pass();
-      clock.nowMs += 10;
+      clock.nowMs += tookMs;
       meanwhile();
       storage.settle();
       return clock.delaysMs.at(-1);
@@ -211,7 +211,7 @@ describe('a snapshot of another member', () => {
     const write = () => state.applyOther(slot(state.slot + 1));
     expect(pauseAfter(write)).toBe(30);
     expect(pauseAfter(() => undefined)).toBe(defaultTiming.snapshotPauseMs);
-    expect(pauseAfter(write)).toBe(30);
+    expect(pauseAfter(write, 10_000)).toBe(150);
     log.bytesAppended += 4 * defaultBounds.snapshotLogBytes;
     expect(pauseAfter(write)).toBe(defaultTiming.snapshotPauseMs);
   });

@@ -42,6 +42,8 @@ const KEPT_BYTES_MAX = 64 * 1024 * 1024;
 const BUSY_FACTOR = 4;
 /** While clients write, a snapshot pauses so many times as long as it works (decision 58). */
 const PAUSE_BY_WORK = 3;
+/** What took longer was no work, but a disk or a machine that stood still. */
+const WORK_MS_MAX = 50;
 /** So much log counts for an operation. */
 const OPERATION_BYTES = 1024;
 /** Less log than this in a second is quiet. */
@@ -150,7 +152,8 @@ export class SnapshotKeeper {
     return (tookMs) => {
       const yields = state.slot > slot && !this.isDue(state, BUSY_FACTOR);
       slot = state.slot;
-      return Math.max(timing.snapshotPauseMs, yields ? PAUSE_BY_WORK * tookMs : 0);
+      const pauseMs = yields ? PAUSE_BY_WORK * Math.min(tookMs, WORK_MS_MAX) : 0;
+      return Math.max(timing.snapshotPauseMs, pauseMs);
     };
   }
 

@@ -139,6 +139,11 @@ export async function startCluster(
     : undefined;
   await logins?.open();
   cluster.start();
+  const stopParts = alsoWhenInterrupted(async () => {
+    await cluster.stop(() => undefined);
+    for (const relay of relays) relay.close();
+    rmSync(directory, { recursive: true, force: true });
+  });
   const sighting = await connectTransport({
     ...{ url: cluster.natsUrl, role: 'master', user: 'master', pass: secrets.master },
     name: 'test',
@@ -236,16 +241,14 @@ export async function startCluster(
       cluster.start();
       await untilWell();
     },
-    stop: alsoWhenInterrupted(async () => {
+    async stop() {
       await Promise.all(clients.map((client) => client.close()));
       await Promise.all(connections.map((connection) => connection.close()));
       logins?.close();
       tree?.client.close();
       await sighting.close();
-      await cluster.stop(() => undefined);
-      for (const relay of relays) relay.close();
-      rmSync(directory, { recursive: true, force: true });
-    }),
+      await stopParts();
+    },
   };
 }
 

@@ -18,6 +18,8 @@ export function alsoWhenInterrupted(stop: () => Promise<void>): () => Promise<vo
 }
 
 function interrupted(signal: NodeJS.Signals): void {
+  // A second one ends the process at once.
+  for (const each of SIGNALS) process.off(each, interrupted);
   const stopped = Promise.allSettled([...stops].map((stop) => stop()));
   void stopped.then(() => process.kill(process.pid, signal));
 }

@@ -169,6 +169,7 @@ describe('a snapshot file', () => {
         clock.pass(1);
       }
       expect(done).toEqual([]);
+      expect(storage.openDrafts).toBe(0);
       // Only the last write gives the name, and then the snapshot is whole.
       for (const { slot: at } of listSnapshots(storage)) {
         expect(writes).toBe(4);

@@ -13,6 +13,8 @@ interface Write {
 export class MemoryStorage implements Storage {
   readonly files = new Map<string, Uint8Array>();
   failNext: StorageFailure | undefined;
+  /** Neither finished nor abandoned. */
+  openDrafts = 0;
   private waiting: Write[] = [];
 
   list() {
@@ -39,7 +41,19 @@ export class MemoryStorage implements Storage {
   }
 
   draft(name: string): Draft {
-    return draftInMemory(this, name, (taken) => this.wait(0, taken, () => undefined));
+    const draft = draftInMemory(this, name, (taken) => this.wait(0, taken, () => undefined));
+    this.openDrafts += 1;
+    return {
+      append: draft.append,
+      finish: (saved) => {
+        this.openDrafts -= 1;
+        draft.finish(saved);
+      },
+      abandon: () => {
+        this.openDrafts -= 1;
+        draft.abandon();
+      },
+    };
   }
 
   truncate(name: string, bytes: number): void {

@@ -37,8 +37,6 @@ if (![sets, rounds].every((count) => count >= 1) || !(znodes >= ZNODES_MIN)) {
 const MEMBERS = [1, 2, 3];
 /** After which nothing more is expected to happen by itself. */
 const SETTLE_MS = 3000;
-/** After which a member knows that a rush is over. */
-const QUIET_MS = 2000;
 /** A small tree may need none. */
 const SNAPSHOT_MS_MAX = 60_000;
 const LOOK_MS = 20;
@@ -68,23 +66,21 @@ async function measureGrowth(cluster: TestCluster, stalls: Stalls): Promise<void
   const fromMs = Date.now();
   add('znodes created', await fill(cluster.zookeeperAddresses, znodes), '/s');
   addPause('while they are created', 'a member', stalls.worst(pidsOf(cluster), fromMs));
-  const measuring = measureLoneWriter(cluster);
+  const filledMs = Date.now();
   await pause(SETTLE_MS);
   const each = pidsOf(cluster).map((pid, index) => {
     const grown = residentBytes([pid]) - (before[index] as number);
     return grown / znodes - VALUE_BYTES;
   });
   add('resident memory a znode, beside its data', Math.max(...each), 'B', { atMost: 600 });
-  await measuring;
+  await measureLoneWriter(cluster, filledMs);
 }
 
-/** From the end of a rush until the snapshots that were put off are saved. */
-async function measureLoneWriter(cluster: TestCluster): Promise<void> {
-  const fromMs = Date.now();
+/** Until the snapshots are saved that were put off during a rush, which ended at `fromMs`. */
+async function measureLoneWriter(cluster: TestCluster, fromMs: number): Promise<void> {
   const writer = await openConnection(addressOf(cluster, 1));
   const set = setTemplate(KNOWN_PATH, Buffer.alloc(VALUE_BYTES));
   const latencies = new Histogram();
-  await pause(QUIET_MS);
   writer.start(
     1,
     () => set,
