@@ -5,7 +5,8 @@
  *
  * Both run all the time, are warmed up with each load, and are then measured one after the other, load by load: what
  * else the machine does, and how it feels, is the same for both. Each load begins when both are at rest: what
- * either puts off until then is counted for neither.
+ * either puts off until then is counted for neither. On a shared host `--stolen-percent-max 8` runs a load again, for
+ * either side, when the host has taken more than that of the processors meanwhile.
  */
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -24,12 +25,14 @@ const values = readOptions({
   seconds: { type: 'string', default: '8' },
   'warm-up': { type: 'string', default: '20' },
   loads: { type: 'string', default: Object.keys(loads).join(',') },
+  'stolen-percent-max': { type: 'string', default: '100' },
   'no-failover': { type: 'boolean', default: false },
   json: { type: 'boolean', default: false },
 });
 const rounds = Number(values.rounds);
 const seconds = Number(values.seconds);
 const warmUpSeconds = Number(values['warm-up']);
+const stolenPercentMax = Number(values['stolen-percent-max']);
 const names = values.loads.split(',').filter((name) => name !== '');
 const chosen = names.filter(isLoadName);
 const servers = values.servers?.split(',').map((address) => {
@@ -38,11 +41,12 @@ const servers = values.servers?.split(',').map((address) => {
 });
 const wellFormed =
   [rounds, seconds, warmUpSeconds].every((count) => Number.isInteger(count) && count >= 1) &&
+  stolenPercentMax >= 0 &&
   chosen.length === names.length &&
   (servers ?? []).every(({ host, port }) => host !== '' && port >= 1 && port <= 65_535);
 if (!wellFormed) {
   console.error(
-    `usage: npm run bench:coord -- [--against zookeeper|DIRECTORY] [--servers host:port,…] [--rounds N] [--seconds N] [--warm-up SECONDS] [--no-failover] [--json] [--loads ${Object.keys(loads).join(',')}]`,
+    `usage: npm run bench:coord -- [--against zookeeper|DIRECTORY] [--servers host:port,…] [--rounds N] [--seconds N] [--warm-up SECONDS] [--stolen-percent-max N] [--no-failover] [--json] [--loads ${Object.keys(loads).join(',')}]`,
   );
   process.exit(2);
 }
@@ -69,10 +73,11 @@ try {
   for (let round = 1; round <= rounds; round++) {
     const progress = `round ${round} of ${rounds}`;
     for (const name of chosen)
-      for (const rival of rivals) {
-        await untilAtRest(rivals);
-        await measureLoad(rival, name, { ...optionsFor(rival, progress), first: round });
-      }
+      for (const rival of rivals)
+        await measureLoad(rival, name, {
+          ...optionsFor(rival, progress),
+          ...{ first: round, stolenPercentMax, untilAtRest: () => untilAtRest(rivals) },
+        });
   }
   for (const rival of rivals) measureMemory(rival, optionsFor(rival, ''));
   for (let round = 1; round <= rounds && !values['no-failover']; round++)

@@ -25,6 +25,7 @@ const MIB = 2 ** 20;
 const REST_MS = 3500;
 const REST_CPU_SHARE_MAX = 0.1;
 const REST_LOOKS_MAX = 20;
+const TRIES_MAX = 4;
 
 export interface MeasureOptions {
   readonly seconds: number;
@@ -56,22 +57,46 @@ function cpuMsOf(rival: Rival): number {
   return cpuTimeMs(withDescendants([...rival.serverPids(), ...rival.helperPids()]));
 }
 
-/** `first`: which of the servers has the first connection; a single one so is with another server each time. */
+export interface LoadOptions extends MeasureOptions {
+  /** Which of the servers has the first connection; a single one so is with another server each time. */
+  readonly first: number;
+  /** Of processor time, by the host of a virtual machine: with more a load is run again. */
+  readonly stolenPercentMax: number;
+  readonly untilAtRest: () => Promise<void>;
+}
+
+/** The first try in which the host was quiet enough, or that in which it was quietest; never chosen by its result. */
+async function driveWhenQuiet(rival: Rival, load: Load, options: LoadOptions) {
+  const { seconds, first, stolenPercentMax } = options;
+  const at = first % rival.servers.length;
+  const servers = [...rival.servers.slice(at), ...rival.servers.slice(0, at)];
+  const tryOnce = async () => {
+    await options.untilAtRest();
+    const stolenShare = stolenShareFromNow();
+    const driven = await drive(servers, load, { seconds, cpuMs: () => cpuMsOf(rival) });
+    return { driven, stolenPercent: 100 * stolenShare() };
+  };
+  let quietest = await tryOnce();
+  for (let tries = 1; tries < TRIES_MAX && quietest.stolenPercent > stolenPercentMax; tries++) {
+    options.progress(
+      `${load.title}: ${quietest.stolenPercent.toFixed(0)} % stolen at best, once more`,
+    );
+    const next = await tryOnce();
+    if (next.stolenPercent < quietest.stolenPercent) quietest = next;
+  }
+  return quietest;
+}
+
 export async function measureLoad(
   rival: Rival,
   name: LoadName,
-  options: MeasureOptions & { readonly first: number },
+  options: LoadOptions,
 ): Promise<void> {
   const load: Load = loads[name];
   const { title } = load;
   const goal = goals[name];
-  const { seconds, first } = options;
-  const cpuMs = () => cpuMsOf(rival);
-  const at = first % rival.servers.length;
-  const servers = [...rival.servers.slice(at), ...rival.servers.slice(0, at)];
-  const stolenShare = stolenShareFromNow();
-  const driven = await drive(servers, load, { seconds, cpuMs });
-  const stolenPercent = 100 * stolenShare();
+  const { seconds } = options;
+  const { driven, stolenPercent } = await driveWhenQuiet(rival, load, options);
   const eachUs = (driven.cpuMs * 1000) / (driven.perSecond * seconds);
   const errors = driven.errors > 0 ? `, ${driven.errors} ERRORS` : '';
   options.progress(
