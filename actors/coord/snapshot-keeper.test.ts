@@ -176,6 +176,14 @@ describe('a snapshot of another member', () => {
     expect(takenAfter()(4 * snapshotOperations, 20e6, 1)).toBe(true);
   });
 
+  it('is not begun in the first moments of a rush, for which quiet times have nearly saved up', () => {
+    const isTakenAfter = takenAfter();
+    expect(isTakenAfter(snapshotOperations - 20_000, 0, 5)).toBe(false);
+    expect(isTakenAfter(20_000, 4e6, 0.2)).toBe(false);
+    expect(isTakenAfter(0, 0, 1)).toBe(false);
+    expect(isTakenAfter(0, 0, 1)).toBe(true);
+  });
+
   it('is taken after few operations when the log is long', () => {
     // As those of long values, or of multis.
     const bytes = 4 * snapshotOperations * 1024;

@@ -114,8 +114,12 @@ export class SnapshotKeeper {
   private measure(): void {
     const { clock, log } = this.options;
     const seconds = (clock.monotonicMs() - this.measuredAtMs) / 1000;
-    if (seconds < 1) return;
     const bytes = log.bytesAppended - this.measuredBytes;
+    if (seconds < 1) {
+      // A rush shows before its first second is over.
+      if (bytes >= QUIET_BYTES_PER_SECOND) this.isQuiet = false;
+      return;
+    }
     this.isQuiet = bytes < seconds * QUIET_BYTES_PER_SECOND;
     this.measuredAtMs += seconds * 1000;
     this.measuredBytes += bytes;
