@@ -5,10 +5,10 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { ask, startCluster, type TestCluster } from './harness.ts';
+import { ask, pause, startCluster, type TestCluster } from './harness.ts';
 
 const ZNODES = 10_000;
-/** Of their data, all together: the others take a snapshot in the midst of them, and forget what was before it. */
+/** Of their data, all together: the others take a snapshot when the rush is over, and forget what was before it. */
 const SETS = 120_000;
 const VALUE_BYTES = 1000;
 const PER_MULTI = 200;
@@ -19,6 +19,9 @@ beforeAll(async () => {
   cluster = await startCluster({ masters: 1, agents: 0 });
 }, 120_000);
 afterAll(() => cluster.stop());
+
+const logOf = (part: string) =>
+  readFileSync(join(cluster.directory, 'logs', `${part}.log`), 'utf8');
 
 it('a member that was away for many writes becomes equal to the others', async () => {
   const client = await cluster.client();
@@ -46,6 +49,8 @@ it('a member that was away for many writes becomes equal to the others', async (
   };
   await writeMany(ZNODES, 'create');
   await writeMany(SETS, 'set');
+  for (const other of ['coord-1', 'coord-2', 'coord-3'].filter((name) => name !== away))
+    while (!logOf(other).includes('"snapshot saved"')) await pause(100);
 
   cluster.start(away);
   // The others serve meanwhile, and what they write then is not lost either.
@@ -64,7 +69,6 @@ it('a member that was away for many writes becomes equal to the others', async (
     expect(states[0]?.nodes).toBeGreaterThan(ZNODES + written);
     break;
   }
-  const log = readFileSync(join(cluster.directory, 'logs', `${away}.log`), 'utf8');
-  expect(log).toContain('"snapshot installed"');
+  expect(logOf(away)).toContain('"snapshot installed"');
   expect(cluster.deaths).toEqual([]);
 }, 180_000);
