@@ -126,7 +126,6 @@ export class CoordActor implements Actor {
     const housekeeping = new Housekeeping({
       ...{ ports, member, systemDigest, timing, parts, tree },
       send: (to, message) => exchange.sendTo(to, message),
-      sendForward: (to, forward) => exchange.sendForward(to, forward),
       askCluster: () => mail.send('all', { type: 'clusterAsked', from: member }),
     });
     return { ...parts, leadership, applier, exchange, housekeeping };

@@ -54,12 +54,7 @@ export class Exchange {
     if (!this.parts.outbox.hasUnsent()) return;
     const { leader, leaderBallot } = this.parts.paxos.status();
     if (leader === undefined || leaderBallot !== this.leadership.streamBallot) return;
-    for (const forward of this.parts.outbox.takeForwards()) this.sendForward(leader, forward);
-  }
-
-  sendForward(leader: MemberId, forward: Forward): void {
-    if (leader === this.member) this.receiveForward(forward);
-    else this.mail.send(leader, forward);
+    for (const forward of this.parts.outbox.takeForwards()) this.sendTo(leader, forward);
   }
 
   /** What cannot be read is logged, and changes nothing. */
@@ -174,20 +169,13 @@ export class Exchange {
     this.leadership.follow();
     const taken = this.parts.inbox.take(forward);
     if (taken === undefined) return;
-    const resend: Resend = {
-      type: 'resend',
-      from: this.member,
-      stream: forward.stream,
-      taken,
-    };
-    if (forward.from === this.member) this.receiveResend(resend);
-    else this.mail.send(forward.from, resend);
+    this.sendTo(forward.from, { type: 'resend', from: this.member, stream: forward.stream, taken });
   }
 
   private receiveResend(resend: Resend): void {
     const { leader } = this.parts.paxos.status();
     if (leader === undefined) return;
-    for (const forward of this.parts.outbox.resend(resend)) this.sendForward(leader, forward);
+    for (const forward of this.parts.outbox.resend(resend)) this.sendTo(leader, forward);
   }
 
   private tellCluster(to: MemberId): void {

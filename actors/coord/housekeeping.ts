@@ -7,7 +7,7 @@ import { treePaths } from '../../protocol/paths.ts';
 import type { Ports } from '../actor.ts';
 import { digestIdentity, NOBODY } from './door/credentials.ts';
 import type { Standing } from './doors.ts';
-import type { Forward, MemberMessage } from './member-messages.ts';
+import type { MemberMessage } from './member-messages.ts';
 import type { CoordTiming } from './options.ts';
 import type { Parts } from './parts.ts';
 import type { PaxosStatus } from './paxos/contract.ts';
@@ -24,7 +24,6 @@ export interface HousekeepingOptions {
   readonly tree: () => ZnodeState;
   /** To this member itself as well. */
   readonly send: (to: MemberId, message: MemberMessage) => void;
-  readonly sendForward: (leader: MemberId, forward: Forward) => void;
   /** The member does not know which cluster it has joined. */
   readonly askCluster: () => void;
 }
@@ -47,7 +46,7 @@ export class Housekeeping {
 
   /** `isCurrent`: everything decided is applied, and no snapshot is needed. */
   run(nowMs: number, isCurrent: boolean): void {
-    const { parts, sendForward, askCluster } = this.options;
+    const { parts, send, askCluster } = this.options;
     const status = parts.paxos.status();
     const { leader, role } = status;
     parts.log.flushLazily();
@@ -57,7 +56,7 @@ export class Housekeeping {
     if (mayWrite) parts.memberSession.ensure();
     if (leader !== undefined) {
       const probe = parts.outbox.probe();
-      if (probe !== undefined) sendForward(leader, probe);
+      if (probe !== undefined) send(leader, probe);
     }
     this.reportSessions();
     if (role === 'leading') {
