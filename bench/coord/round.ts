@@ -65,7 +65,7 @@ export interface LoadOptions extends MeasureOptions {
   readonly untilAtRest: () => Promise<void>;
 }
 
-/** The first try in which the host was quiet enough, or that in which it was quietest; never chosen by its result. */
+/** The first try in which the host was quiet enough, or that in which it was quietest; never chosen by its result. Errors are of all. */
 async function driveWhenQuiet(rival: Rival, load: Load, options: LoadOptions) {
   const { seconds, first, stolenPercentMax } = options;
   const at = first % rival.servers.length;
@@ -77,14 +77,16 @@ async function driveWhenQuiet(rival: Rival, load: Load, options: LoadOptions) {
     return { driven, stolenPercent: 100 * stolenShare() };
   };
   let quietest = await tryOnce();
+  let { errors } = quietest.driven;
   for (let tries = 1; tries < TRIES_MAX && quietest.stolenPercent > stolenPercentMax; tries++) {
     options.progress(
       `${load.title}: ${quietest.stolenPercent.toFixed(0)} % stolen at best, once more`,
     );
     const next = await tryOnce();
+    errors += next.driven.errors;
     if (next.stolenPercent < quietest.stolenPercent) quietest = next;
   }
-  return quietest;
+  return { ...quietest, driven: { ...quietest.driven, errors } };
 }
 
 export async function measureLoad(
