@@ -2,7 +2,9 @@
  * `node cli/mesozoo.mjs run bench/apply.ts [NODES] [BYTES] [SETS]`: how fast the state machine alone applies, on one
  * core, without Paxos, disk or NATS; and what a snapshot costs.
  */
-import { encodeEntry, encodeOperation } from '../actors/coord/znodes/operation-codec.ts';
+
+import { encodeEntry } from '../actors/coord/znodes/entry-codec.ts';
+import { encodeOperation } from '../actors/coord/znodes/operation-codec.ts';
 import { znodeStates } from '../actors/coord/znodes/znodes.ts';
 import type { MemberId, SessionId, SessionIncarnation, Slot } from '../protocol/ids.ts';
 import type { Operation, ZnodeOperation } from '../protocol/operations.ts';

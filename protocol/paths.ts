@@ -91,21 +91,11 @@ export function pathProblem(path: string, sequential = false): string | undefine
 
 /** Nearly all are, and need no closer look: ASCII that can be printed, not too long, and no name begins with a dot. */
 function isPlain(path: string): boolean {
-  const { length } = path;
-  if (length === 0 || length > limits.pathBytes) return false;
-  let before = 0;
-  for (let index = 0; index < length; index++) {
-    const code = path.charCodeAt(index);
-    if (code < 0x20 || code > 0x7e) return false;
-    if (before === SLASH ? code === SLASH || code === DOT : index === 0 && code !== SLASH)
-      return false;
-    before = code;
-  }
-  return before !== SLASH;
+  return path.length <= limits.pathBytes && PLAIN.test(path);
 }
 
-const SLASH = 0x2f;
-const DOT = 0x2e;
+/** From the space to the tilde, without the slash; and at first without the dot. */
+const PLAIN = /^(?:\/[ -\-0-~][ -.0-~]*)+$/;
 
 function utf8Bytes(text: string): number {
   return new TextEncoder().encode(text).length;

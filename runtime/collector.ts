@@ -11,6 +11,12 @@ export function collectSeldom(): void {
   setFlagsFromString('--no-parallel-scavenge');
 }
 
+/** For a coord: a write passes through dozens of small functions, of which V8 would put only a few into one (decision 59). */
+export function inlineMore(): void {
+  setFlagsFromString('--max-inlined-bytecode-size=900');
+  setFlagsFromString('--max-inlined-bytecode-size-cumulative=3000');
+}
+
 /** For a large heap. Otherwise every few large buffers start a full collection, during which each new buffer marks for milliseconds. */
 export function countBuffersWithHeap(): void {
   setFlagsFromString('--external-memory-accounted-in-global-limit');

@@ -12,7 +12,7 @@ import {
   type MemberMessage,
 } from './member-messages.ts';
 import { valueBytes } from './paxos/log-view.ts';
-import { decodeEntry, encodeFramedEntry } from './znodes/operation-codec.ts';
+import { decodeEntry, encodeFramedEntry } from './znodes/entry-codec.ts';
 import { framesOf } from './znodes/operation-frames.ts';
 
 const one = 1 as MemberId;

@@ -3,6 +3,8 @@
  * entries, and V8 keeps all that stood in a former table until its next full collection.
  */
 
+/** Tags begin again behind it. A larger one would be an object of its own for V8, wherever it is kept. */
+const TAG_MAX = 0x7fff_ffff;
 const PLACES_FIRST = 64;
 /** When a burst is over. */
 const PLACES_KEPT = 2048;
@@ -17,14 +19,14 @@ export class KeptByTag<Value extends { readonly tag: number }> {
   private places = freePlaces<Value>(PLACES_FIRST);
   private lastTag: number;
 
-  /** Tags have 32 bits, and begin behind this one. */
+  /** Tags begin behind this one. */
   constructor(lastTag: number) {
-    this.lastTag = lastTag >>> 0;
+    this.lastTag = lastTag & TAG_MAX;
   }
 
   /** One that nothing here has. It can be added until the next one is taken. */
   takeTag(): number {
-    do this.lastTag = (this.lastTag + 1) >>> 0;
+    do this.lastTag = (this.lastTag + 1) & TAG_MAX;
     while (this.places[this.placeOf(this.lastTag)] !== undefined);
     return this.lastTag;
   }
@@ -67,7 +69,7 @@ export class KeptByTag<Value extends { readonly tag: number }> {
 
   /** How many tags were taken since. */
   private ageOf({ tag }: Value): number {
-    return (this.lastTag - tag) >>> 0;
+    return (this.lastTag - tag) & TAG_MAX;
   }
 
   private placeOf(tag: number): number {

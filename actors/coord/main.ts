@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { systemClock } from '../../runtime/clock.ts';
-import { collectSeldom, expectEarlyDeaths } from '../../runtime/collector.ts';
+import { collectSeldom, expectEarlyDeaths, inlineMore } from '../../runtime/collector.ts';
 import { lockDirectory } from '../../runtime/directory-lock.ts';
 import { openFiles } from '../../runtime/files.ts';
 import { openHttp } from '../../runtime/http/http.ts';
@@ -27,6 +27,7 @@ const BULK_QUIET_MS = 5_000;
 
 collectSeldom();
 expectEarlyDeaths();
+inlineMore();
 
 void runProcess({
   kind: 'coord',

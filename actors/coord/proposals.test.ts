@@ -5,7 +5,7 @@ import { Inbox } from './forwarding.ts';
 import { defaultBounds, defaultTiming } from './options.ts';
 import type { Value } from './paxos/contract.ts';
 import { Proposals } from './proposals.ts';
-import { readEntryHead } from './znodes/operation-codec.ts';
+import { readEntryHead } from './znodes/entry-codec.ts';
 
 /** Each step is a turn, and gives the operations in each slot that it has led to. */
 function leader() {

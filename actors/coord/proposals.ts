@@ -11,7 +11,7 @@ import type { Clock, Timer } from '../actor.ts';
 import type { Inbox } from './forwarding.ts';
 import type { CoordBounds, CoordTiming } from './options.ts';
 import type { Paxos } from './paxos/contract.ts';
-import { encodeFramedEntry } from './znodes/operation-codec.ts';
+import { encodeFramedEntry } from './znodes/entry-codec.ts';
 
 /** The smallest of the last so many counts is the crowd's size: one burst makes nobody wait. */
 const COUNTS_KEPT = 4;

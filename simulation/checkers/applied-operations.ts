@@ -1,5 +1,7 @@
 /** The operations of a slot that have changed the tree, for checkers that look at certain paths. */
-import { decodeEntry, decodeOperation } from '../../actors/coord/znodes/operation-codec.ts';
+
+import { decodeEntry } from '../../actors/coord/znodes/entry-codec.ts';
+import { decodeOperation } from '../../actors/coord/znodes/operation-codec.ts';
 import type { ZnodeOperation } from '../../protocol/operations.ts';
 import type { AppliedSlot } from './truth.ts';
 

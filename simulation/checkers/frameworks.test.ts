@@ -3,7 +3,8 @@
  * one without it. Some of the flaws are planted as bugs as well (simulation/planted.test.ts).
  */
 import { describe, expect, test } from 'vitest';
-import { encodeEntry, encodeOperation } from '../../actors/coord/znodes/operation-codec.ts';
+import { encodeEntry } from '../../actors/coord/znodes/entry-codec.ts';
+import { encodeOperation } from '../../actors/coord/znodes/operation-codec.ts';
 import type { LaunchNode } from '../../actors/master/launches/launch.ts';
 import type { TaskStatus } from '../../protocol/framework-api.ts';
 import type { Operation, ZnodeOperation } from '../../protocol/operations.ts';

@@ -23,6 +23,8 @@ export interface ConnectionOptions {
   /** The session is this connection's from now on. */
   readonly opened: (connection: ClientConnection) => void;
   readonly closed: (connection: ClientConnection) => void;
+  /** When the turn's first write was answered: the replies leave together, and to ask the clock for each would cost. */
+  readonly answeredMs: () => number;
   /** A request was answered after so long. */
   readonly answered: (latencyMs: number, isWrite: boolean) => void;
   /** Credentials were wrong. */

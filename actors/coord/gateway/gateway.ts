@@ -63,6 +63,8 @@ export class Gateway implements Door {
   private readonly options: GatewayOptions;
   private readonly sessions = new Map<SessionId, ClientConnection>();
   private readonly byAddress = new Map<string, number>();
+  /** Of this turn. */
+  private answeredMs: number | undefined;
   private touched: ClientConnection[] = [];
   private listeners: { close(): void }[] = [];
   private contactMs = 0;
@@ -114,6 +116,7 @@ export class Gateway implements Door {
   /** Once a turn: what was answered leaves, and who waited for room reads on. */
   flush(): void {
     this.gate?.endTurn();
+    this.answeredMs = undefined;
     const touched = this.touched;
     this.touched = [];
     for (const connection of touched) connection.flush();
@@ -227,6 +230,7 @@ export class Gateway implements Door {
       admits: (isRenewal) => this.admits(isRenewal),
       planted,
       wrote: (bytes) => this.responseBytes.add(bytes),
+      answeredMs: () => (this.answeredMs ??= this.options.clock.monotonicMs()),
       answered: (latencyMs, isWrite) => {
         this.sent += 1;
         this.latencyMs.add(latencyMs);

@@ -5,6 +5,7 @@
 import { MesozooError } from '../../../protocol/errors.ts';
 import type { AclEntry, Stat } from '../../../protocol/operations.ts';
 import { type KnownTexts, NO_KNOWN_TEXTS } from '../bytes.ts';
+import { openAcl } from '../znodes/acl.ts';
 
 /** Bounds of what a writer begins with: the least is cut from Node's pool. */
 const FIRST_BYTES_MIN = 512;
@@ -106,7 +107,8 @@ export class JuteReader {
     return this.vector(() => this.string());
   }
 
-  acl(): AclEntry[] {
+  acl(): readonly AclEntry[] {
+    if (this.skipEqual(OPEN_ACL_BYTES)) return openAcl.entries;
     return this.vector(() => {
       const permissions = this.int();
       const scheme = this.string();
@@ -114,6 +116,16 @@ export class JuteReader {
       const id = scheme === 'auth' || scheme === '' ? this.string() : this.text();
       return { permissions, scheme, id };
     });
+  }
+
+  /** Passes over these bytes if they come next. */
+  private skipEqual(bytes: Uint8Array): boolean {
+    if (bytes.length > this.left) return false;
+    const at = this.position;
+    for (let index = 0; index < bytes.length; index++)
+      if (this.bytes[at + index] !== bytes[index]) return false;
+    this.position += bytes.length;
+    return true;
   }
 
   private refuseNull(): void {
@@ -274,6 +286,15 @@ export class JuteWriter {
     this.bytes = larger;
     this.words = new DataView(larger.buffer, larger.byteOffset, larger.length);
   }
+}
+
+/** Nearly every create has it, and to make its two strings takes longer than to read all the rest. */
+const OPEN_ACL_BYTES = bytesOfAcl(openAcl.entries);
+
+function bytesOfAcl(entries: readonly AclEntry[]): Uint8Array {
+  const writer = new JuteWriter();
+  writer.acl(entries);
+  return new Uint8Array(writer.take());
 }
 
 function setLong(words: DataView, at: number, value: number): void {

@@ -210,7 +210,7 @@ export class RequestLine {
     }
     assert(this.waiting.shift() === request, 'writes are applied in the order of their numbers');
     writeReply(this.out, request, result, zxid);
-    const nowMs = this.options.clock.monotonicMs();
+    const nowMs = this.options.answeredMs();
     this.answered(request, zxid, nowMs);
     this.connection.touch();
     this.carryOutWaiting(nowMs);

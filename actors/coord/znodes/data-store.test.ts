@@ -28,6 +28,31 @@ describe('a store of data', () => {
     );
   });
 
+  test('replaces data by any others, and leaves their neighbours alone', () => {
+    const lengths = [0, 1, 15, 16, 17, 32, 1009, 1024, 1025, 1040];
+    const data = fc.oneof(
+      fc.constant(NULL_DATA),
+      fc
+        .tuple(fc.constantFrom(...lengths), fc.nat(255))
+        .map(([length, fill]) => new Uint8Array(length).fill(fill)),
+    );
+    fc.assert(
+      fc.property(fc.array(fc.tuple(fc.nat(2), data), { minLength: 40 }), (steps) => {
+        const store = new DataStore();
+        const kept = [0, 1, 2].map(() => ({ reference: store.put(NO_DATA), data: NO_DATA }));
+        for (const [at, next] of steps) {
+          const { reference, data: former } = kept[at]!;
+          kept[at] = { reference: store.replace(reference, former.length, next), data: next };
+          for (const one of kept) {
+            const got = store.get(one.reference, one.data.length);
+            expect(Buffer.compare(got, one.data)).toBe(0);
+            expect(got === NULL_DATA).toBe(one.data === NULL_DATA);
+          }
+        }
+      }),
+    );
+  });
+
   test('gives copies', () => {
     const store = new DataStore();
     for (const length of [10, 5000]) {

@@ -11,7 +11,8 @@ import { NO_DATA, NULL_DATA } from './data.ts';
 import { hasher } from './hash.ts';
 
 const UNIT_BYTES = 16;
-const REGION_UNITS = 4096;
+const REGION_BITS = 12;
+const REGION_UNITS = 1 << REGION_BITS;
 const LONG_BYTES = 1024;
 /** Small copies share a buffer of so many: one for each would cost more than its content. */
 const POOL_BYTES = 32 * 1024;
@@ -53,6 +54,27 @@ export class DataStore {
     if (length > LONG_BYTES) return this.putLong(data);
     const reference = this.take(unitsOf(length));
     this.regionOf(reference).bytes.set(data, startOf(reference));
+    return reference;
+  }
+
+  /** As `give` and `put`. Most data are about as long as those before them, and stay in their block. */
+  replace(reference: number, length: number, data: Uint8Array): number {
+    if (reference > NULL && unitsOf(length) === unitsOf(data.length)) {
+      this.regionOf(reference).bytes.set(data, startOf(reference));
+      return reference;
+    }
+    this.give(reference, length);
+    return this.put(data);
+  }
+
+  /** As `put`, of the first `count` words, one at least: for so few as a path has, a view costs more than a loop. */
+  putWords(words: Int32Array, count: number): number {
+    const length = 4 * count;
+    if (length > LONG_BYTES) return this.putLong(new Uint8Array(words.buffer, 0, length));
+    const reference = this.take(unitsOf(length));
+    const own = this.regionOf(reference).words;
+    const first = startOf(reference) >>> 2;
+    for (let at = 0; at < count; at++) own[first + at] = words[at]!;
     return reference;
   }
 
@@ -153,7 +175,7 @@ export class DataStore {
   }
 
   private regionOf(reference: number): Region {
-    return this.regions[Math.floor(reference / REGION_UNITS)]!;
+    return this.regions[reference >>> REGION_BITS]!;
   }
 }
 
@@ -162,5 +184,5 @@ function unitsOf(length: number): number {
 }
 
 function startOf(reference: number): number {
-  return (reference % REGION_UNITS) * UNIT_BYTES;
+  return (reference & (REGION_UNITS - 1)) * UNIT_BYTES;
 }

@@ -17,10 +17,8 @@ class Hasher {
 
   /** One 32-bit word. */
   word(word: number): void {
-    const low = Math.imul(this.low ^ word, 0x85ebca6b);
-    this.low = (low << 13) | (low >>> 19);
-    const high = Math.imul(this.high + word, 0xc2b2ae35);
-    this.high = (high ^ (high >>> 15) ^ this.low) | 0;
+    this.low = nextLow(this.low, word);
+    this.high = nextHigh(this.high, this.low, word);
   }
 
   /** A whole number within ±2^53. */
@@ -31,7 +29,14 @@ class Hasher {
 
   text(text: string): void {
     this.word(text.length);
-    for (let index = 0; index < text.length; index++) this.word(text.charCodeAt(index));
+    let { high, low } = this;
+    for (let index = 0; index < text.length; index++) {
+      const word = text.charCodeAt(index);
+      low = nextLow(low, word);
+      high = nextHigh(high, low, word);
+    }
+    this.high = high;
+    this.low = low;
   }
 
   /** Text whose characters are all below 256. */
@@ -68,7 +73,14 @@ class Hasher {
     this.word(length);
     const first = start >>> 2;
     const whole = length >>> 2;
-    for (let index = first; index < first + whole; index++) this.word(words[index]!);
+    let { high, low } = this;
+    for (let index = first; index < first + whole; index++) {
+      const word = words[index]!;
+      low = nextLow(low, word);
+      high = nextHigh(high, low, word);
+    }
+    this.high = high;
+    this.low = low;
     for (let index = start + 4 * whole; index < start + length; index++)
       this.word(bytes[index]! | 0x100);
   }
@@ -79,6 +91,18 @@ class Hasher {
     this.low = finalize(this.low ^ Math.imul(this.high, 0x165667b1));
     this.high = finalize(this.high + Math.imul(mixed, 0x27d4eb2f));
   }
+}
+
+/** The steps of `word`, for loops that keep both halves in registers. */
+function nextLow(low: number, word: number): number {
+  const mixed = Math.imul(low ^ word, 0x85ebca6b);
+  return (mixed << 13) | (mixed >>> 19);
+}
+
+/** `low`: with the word already. */
+function nextHigh(high: number, low: number, word: number): number {
+  const mixed = Math.imul(high + word, 0xc2b2ae35);
+  return mixed ^ (mixed >>> 15) ^ low;
 }
 
 function finalize(value: number): number {

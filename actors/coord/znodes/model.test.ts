@@ -4,7 +4,8 @@ import { describe, expect, test } from 'vitest';
 import type { MemberId, SessionIncarnation, Slot } from '../../../protocol/ids.ts';
 import type { Operation, ZnodeOperation } from '../../../protocol/operations.ts';
 import type { Applied, SnapshotReader, ZnodeState } from './contract.ts';
-import { encodeEntry, encodeOperation } from './operation-codec.ts';
+import { encodeEntry } from './entry-codec.ts';
+import { encodeOperation } from './operation-codec.ts';
 import {
   bytesOf,
   check,

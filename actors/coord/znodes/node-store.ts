@@ -63,7 +63,18 @@ const TEXTS_KEPT = 512;
 export class NodePage {
   readonly wide = new Float64Array(PAGE_NODES * WIDE_COLUMNS);
   readonly narrow = new Int32Array(PAGE_NODES * NARROW_COLUMNS);
-  readonly acls = new Array<Acl>(PAGE_NODES).fill(openAcl);
+  /** None while all are open, as in most pages: the collector would look at each of a million. */
+  private acls: Acl[] | undefined;
+
+  aclOf(row: number): Acl {
+    return this.acls === undefined ? openAcl : this.acls[row]!;
+  }
+
+  setAcl(row: number, acl: Acl): void {
+    if (this.acls === undefined && acl === openAcl) return;
+    this.acls ??= new Array<Acl>(PAGE_NODES).fill(openAcl);
+    this.acls[row] = acl;
+  }
 }
 
 export class NodeStore {
@@ -103,7 +114,7 @@ export class NodeStore {
     this.data.give(page.narrow[at + narrow.dataReference]!, page.narrow[at + narrow.dataLength]!);
     const pathLength = paddedLength(page.narrow[at + narrow.pathLength]!);
     this.data.give(page.narrow[at + narrow.pathReference]!, pathLength);
-    page.acls[row] = openAcl;
+    page.setAcl(row, openAcl);
     this.owners.delete(number);
     this.names.delete(number);
     this.free.push(number);
@@ -111,7 +122,8 @@ export class NodeStore {
 
   /** Of a number that was just taken; `key` holds the path. */
   setPath(number: number, path: string, key: PathKey): void {
-    this.link(number, narrow.pathReference, this.data.put(key.padded));
+    const reference = this.data.putWords(key.words, paddedLength(key.length) >>> 2);
+    this.link(number, narrow.pathReference, reference);
     this.link(number, narrow.pathLength, key.length);
     this.keepText(number, path);
   }

@@ -3,7 +3,8 @@ import { describe, expect, test } from 'vitest';
 import { MesozooError } from '../../../protocol/errors.ts';
 import type { MemberId, SessionId, SessionIncarnation } from '../../../protocol/ids.ts';
 import type { Operation, ZnodeOperation } from '../../../protocol/operations.ts';
-import { decodeEntry, decodeOperation, encodeEntry, encodeOperation } from './operation-codec.ts';
+import { decodeEntry, encodeEntry, forEachNewPath } from './entry-codec.ts';
+import { decodeOperation, encodeOperation } from './operation-codec.ts';
 import { create, multi, openAclEntries, set } from './testing/driver.ts';
 
 const text = fc.string({ unit: 'binary', maxLength: 200 });
@@ -195,6 +196,32 @@ describe('entries', () => {
       }),
       { numRuns: 2000 },
     );
+  });
+
+  test('tell the paths of their creates', () => {
+    fc.assert(
+      fc.property(fc.array(operation, { maxLength: 8 }), (operations) => {
+        const entry = Buffer.from(encodeEntry(1, operations.map(encodeOperation)));
+        const told: string[] = [];
+        forEachNewPath(entry, (start, length) =>
+          told.push(entry.toString('utf8', start, start + length)),
+        );
+        expect(told).toEqual(
+          operations.flatMap(({ body }) => (body.kind === 'create' ? [body.path] : [])),
+        );
+      }),
+    );
+  });
+
+  test('tell no path that is cut short', () => {
+    const whole = encodeOperation({ ...sample, body: create('/a/path') });
+    const pathEnd = Buffer.from(whole).indexOf('/a/path') + '/a/path'.length;
+    for (let length = 0; length <= whole.length; length++) {
+      let count = 0;
+      const entry = encodeEntry(1, [whole.subarray(0, length), encodeOperation(sample)]);
+      forEachNewPath(entry, () => count++);
+      expect(count).toBe(length >= pathEnd ? 1 : 0);
+    }
   });
 
   test.each([-1, Number.NaN, Number.POSITIVE_INFINITY, 2 ** 48])(

@@ -1,7 +1,6 @@
 /**
- * The bytes of operations and entries: encoded where a request enters, decoded by `apply` alone.
+ * The bytes of operations: encoded where a request enters, decoded by `apply` alone.
  *
- * Entry: format (1 byte), wall time in whole ms, number of operations, then each with its length before it.
  * Operation: kind (1 byte), session (8), incarnation, number, tag (4), identities (a block), body. Integers are of
  * variable length. An ACL that is open to everybody, as nearly all are, is one bit.
  */
@@ -18,11 +17,6 @@ import {
 } from '../../../protocol/operations.ts';
 import { ByteReader, ByteWriter, type KnownTexts, NO_KNOWN_TEXTS, unreadable } from '../bytes.ts';
 import { openAcl } from './acl.ts';
-import { framesOf, type OperationFrames } from './operation-frames.ts';
-
-const ENTRY_FORMAT = 1;
-/** Beyond any year that matters, and small enough for the differences of two times to be exact. */
-const WALL_MS_MAX = 2 ** 48;
 
 const kindCodes = {
   create: 1,
@@ -342,6 +336,18 @@ function readCreate(reader: ByteReader, paths: KnownTexts): ZnodeOperation {
   return create;
 }
 
+/** Of the operation that begins here: false unless it is a create, whose path then comes next. Throws as `readOperation`. */
+export function skipToNewPath(reader: ByteReader): boolean {
+  if (reader.u8() !== kindCodes.create) return false;
+  reader.hex8();
+  reader.varuint();
+  reader.varuint();
+  reader.u32();
+  reader.skip(reader.varuint());
+  if ((reader.u8() & TTL) !== 0) reader.varuint();
+  return true;
+}
+
 function readVersion(reader: ByteReader): number {
   const version = reader.varint();
   if ((version | 0) !== version) throw unreadable('a version is too large');
@@ -386,46 +392,4 @@ function readIdentities(reader: ByteReader): readonly Identity[] {
   lastBytes = reader.since(start);
   lastIdentities = Object.freeze(identities);
   return identities;
-}
-
-const entryWriter = new ByteWriter(64 * 1024);
-
-/** `wallMs` is cut to whole milliseconds. */
-export function encodeEntry(wallMs: number, operations: readonly Uint8Array[]): Uint8Array {
-  return encodeFramedEntry(wallMs, [framesOf(operations)]);
-}
-
-/** The same, of operations that have their lengths already. */
-export function encodeFramedEntry(wallMs: number, frames: readonly OperationFrames[]): Uint8Array {
-  const whole = Math.floor(wallMs);
-  assert(whole >= 0 && whole < WALL_MS_MAX, 'the wall time is within bounds');
-  entryWriter.clear();
-  entryWriter.u8(ENTRY_FORMAT);
-  entryWriter.varuint(whole);
-  entryWriter.varuint(frames.reduce((sum, { count }) => sum + count, 0));
-  entryWriter.room(frames.reduce((sum, { bytes }) => sum + bytes.length, 0));
-  for (const { bytes } of frames) entryWriter.raw(bytes);
-  return entryWriter.take();
-}
-
-/** Throws MesozooError BAD_REQUEST. The operations are views of `bytes`. */
-export function decodeEntry(bytes: Uint8Array): {
-  readonly wallMs: number;
-  readonly operations: readonly Uint8Array[];
-} {
-  const reader = new ByteReader(bytes);
-  const { wallMs, count } = readEntryHead(reader);
-  const operations: Uint8Array[] = [];
-  for (let index = 0; index < count; index++) operations.push(reader.block());
-  reader.finish();
-  return { wallMs, operations };
-}
-
-export function readEntryHead(reader: ByteReader): { wallMs: number; count: number } {
-  if (reader.u8() !== ENTRY_FORMAT) throw unreadable('it is no entry');
-  const wallMs = reader.varuint();
-  if (wallMs >= WALL_MS_MAX) throw unreadable('the time is too large');
-  const count = reader.varuint();
-  if (count > reader.left) throw unreadable('it ends too early');
-  return { wallMs, count };
 }

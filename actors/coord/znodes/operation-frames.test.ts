@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { decodeEntry, encodeFramedEntry } from './operation-codec.ts';
+import { decodeEntry, encodeFramedEntry } from './entry-codec.ts';
 import { countOfFrames, cutFrames, framesOf, type OperationFrames } from './operation-frames.ts';
 
 const operations = fc.array(fc.uint8Array({ maxLength: 300 }), { maxLength: 20 });

@@ -71,6 +71,28 @@ describe('the index of paths', () => {
     }
   });
 
+  test('enters the path that it is given, whatever was looked for or expected in between', () => {
+    const { store, index, there, add } = indexed();
+    const tooLong = Buffer.from(`/${'a'.repeat(20_000)}`);
+    const between = [
+      () => index.expect(Buffer.from('/other'), 0, 6),
+      () => index.expect(tooLong, 0, tooLong.length),
+      () => index.textOf(tooLong, 0, tooLong.length),
+      () => index.get('/other'),
+      () => index.fetchExpected(),
+    ];
+    for (const [at, look] of between.entries()) {
+      index.textOf(Buffer.from(`/${at}`), 0, 2);
+      look();
+      add(`/${at}`);
+    }
+    expect(index.get('/other')).toBe(NO_NODE);
+    for (const [path, number] of there) {
+      expect(index.get(path)).toBe(number);
+      expect(store.pathOf(number)).toBe(path);
+    }
+  });
+
   test('does not go by what it has found last once that has changed', () => {
     const { index, there, add, remove } = indexed();
     expect(index.textOf(Buffer.from('/a'), 0, 2)).toBe('/a');

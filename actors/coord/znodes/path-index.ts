@@ -28,6 +28,10 @@ export class PathIndex {
   /** The last that was looked for by its bytes; '' is no path. */
   private lastPath = '';
   private lastNumber = NO_NODE;
+  /** Hashes of paths. */
+  private expected: number[] = [];
+  /** Means nothing: V8 leaves out reads that are not used. */
+  private fetched = 0;
 
   constructor(store: NodeStore) {
     this.store = store;
@@ -45,23 +49,43 @@ export class PathIndex {
 
   /** It is the next to be asked for, whether it is there or not. */
   textOf(bytes: Buffer, start: number, length: number): string {
-    const number = this.key.setBytes(bytes, start, length) ? this.numberOfKey() : NO_NODE;
+    const fits = this.key.setBytes(bytes, start, length);
+    const number = fits ? this.numberOfKey() : NO_NODE;
     this.lastNumber = number;
     this.lastPath =
       number === NO_NODE
         ? bytes.toString('utf8', start, start + length)
         : this.store.pathOf(number);
+    // A new path is entered next. Bytes that are no UTF-8 give a text that is no legal path, and has no node either.
+    if (fits) this.key.text = this.lastPath;
     return this.lastPath;
+  }
+
+  /**
+   * Of a path that is about to be added; changes nothing. Its place is in no cache of the processor, and a create that
+   * finds that out by itself waits for the memory alone: `fetchExpected` waits for many at once.
+   */
+  expect(bytes: Uint8Array, start: number, length: number): void {
+    if (this.key.setBytes(bytes, start, length)) this.expected.push(this.key.hash);
+  }
+
+  fetchExpected(): void {
+    for (const hash of this.expected) {
+      const table = this.tableOf(hash);
+      this.fetched ^= table[firstPlace(hash, table)]!;
+    }
+    this.expected = [];
   }
 
   /** Gives a new node its path, which is a legal one. False, and nothing has changed, when it is there already. */
   add(path: string, number: number): boolean {
     if (!this.enter(path, number)) return false;
+    this.key.setText(path);
     this.store.setPath(number, path, this.key);
     return true;
   }
 
-  /** As `add`, of a node that was deleted here and still has its path. The key holds it afterwards. */
+  /** As `add`, of a node that was deleted here and still has its path. */
   enter(path: string, number: number): boolean {
     const fits = this.key.setText(path);
     assert(fits, 'a path is not too long');

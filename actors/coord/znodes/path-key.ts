@@ -12,14 +12,18 @@ export class PathKey {
   /** In bytes. */
   length = 0;
   hash = 0;
+  /** What it holds, where that is known as a text: to set it to the same costs nothing. */
+  text: string | undefined;
 
   /** False for what is longer than any path. */
   setText(path: string): boolean {
     if (path.length > limits.pathBytes) return false;
+    if (path === this.text) return true;
     const { buffer } = this;
     const length = buffer.write(path);
     for (let at = length; at < paddedLength(length); at++) buffer[at] = 0;
     this.finish(length);
+    this.text = path;
     return true;
   }
 
@@ -35,11 +39,6 @@ export class PathKey {
     return true;
   }
 
-  /** With the zeros that fill up its last word; a view, until the next is set. */
-  get padded(): Uint8Array {
-    return this.buffer.subarray(0, paddedLength(this.length));
-  }
-
   private finish(length: number): void {
     const { words } = this;
     const end = paddedLength(length);
@@ -51,6 +50,7 @@ export class PathKey {
     hash = Math.imul(hash, 0x85ebca6b);
     this.hash = hash ^ (hash >>> 13);
     this.length = length;
+    this.text = undefined;
   }
 }
 

@@ -29,7 +29,7 @@ export class Tree {
   private readonly store = new NodeStore();
   private readonly index = new PathIndex(this.store);
   /** Those of the nodes that there are. */
-  readonly paths: KnownTexts = this.index;
+  readonly paths: KnownTexts & Pick<PathIndex, 'expect' | 'fetchExpected'> = this.index;
   /** By the session that owns them, then by their numbers. */
   private readonly ephemerals = new Map<SessionId, Map<number, Znode>>();
   /** Containers and nodes that have a `ttlMs`, by their numbers. */
@@ -250,7 +250,8 @@ export class Tree {
 }
 
 function isChildOf(parent: string, path: string): boolean {
-  return path.lastIndexOf('/') === parent.length && path.startsWith(parent);
+  const { length } = parent;
+  return path[length] === '/' && !path.includes('/', length + 1) && path.startsWith(parent);
 }
 
 /** 32 bits, as ZooKeeper's; -1 is left out, since it means "any version" in requests. */

@@ -2,7 +2,8 @@ import { describe, expect, test } from 'vitest';
 import type { Slot } from '../../../protocol/ids.ts';
 import { limits } from '../../../protocol/limits.ts';
 import { permissions, type Stat, type ZnodeOperation } from '../../../protocol/operations.ts';
-import { encodeEntry, encodeOperation } from './operation-codec.ts';
+import { encodeEntry } from './entry-codec.ts';
+import { encodeOperation } from './operation-codec.ts';
 import {
   bytesOf,
   check,

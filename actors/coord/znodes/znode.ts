@@ -63,7 +63,7 @@ export class Znode implements NodeRecord {
   static from(record: NodeRecord, parent: Znode | undefined, store: NodeStore): Znode {
     const node = new Znode(store, store.take());
     const { page, row, wideAt } = node;
-    page.acls[row] = record.acl;
+    page.setAcl(row, record.acl);
     const wideRow = page.wide;
     wideRow[wideAt + wide.czxid] = record.czxid;
     wideRow[wideAt + wide.mzxid] = record.mzxid;
@@ -94,7 +94,7 @@ export class Znode implements NodeRecord {
     return this.store.pathOf(this.number);
   }
   get acl(): Acl {
-    return this.page.acls[this.row]!;
+    return this.page.aclOf(this.row);
   }
   get czxid(): Zxid {
     return this.wide(wide.czxid) as Zxid;
@@ -175,7 +175,7 @@ export class Znode implements NodeRecord {
     this.setNarrow(narrow.snapshot, mark);
   }
   set acl(acl: Acl) {
-    this.page.acls[this.row] = acl;
+    this.page.setAcl(this.row, acl);
   }
   set mzxid(zxid: Zxid) {
     this.page.wide[this.wideAt + wide.mzxid] = zxid;
@@ -197,9 +197,8 @@ export class Znode implements NodeRecord {
   }
 
   setData(data: Uint8Array): void {
-    const { store } = this;
-    store.data.give(this.narrow(narrow.dataReference), this.dataLength);
-    const reference = store.data.put(data);
+    const former = this.narrow(narrow.dataReference);
+    const reference = this.store.data.replace(former, this.dataLength, data);
     this.setNarrow(narrow.dataReference, reference);
     this.setNarrow(narrow.dataLength, data.length);
     this.setNarrow(narrow.dataHashed, 0);

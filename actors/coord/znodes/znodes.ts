@@ -33,9 +33,10 @@ import type {
   ZnodeState,
   ZnodeStateFactory,
 } from './contract.ts';
+import { forEachNewPath, isEntry, readEntryHead } from './entry-codec.ts';
 import { hasher, hexOf } from './hash.ts';
 import { writeMulti } from './multi.ts';
-import { readEntryHead, readOperation } from './operation-codec.ts';
+import { readOperation } from './operation-codec.ts';
 import {
   changedAmong,
   countBelow,
@@ -91,9 +92,12 @@ class Znodes implements ZnodeState {
 
   applyEach(slot: Slot, entry: Uint8Array, listener: ApplyListener): void {
     this.advance(slot);
+    // Of bytes that are no whole entry nothing is carried out.
+    if (!isEntry(entry)) return;
+    const { paths } = this.tree;
+    forEachNewPath(entry, (start, length) => paths.expect(entry, start, length));
+    paths.fetchExpected();
     const reader = new ByteReader(entry);
-    if (!isEntry(reader)) return;
-    reader.position = 0;
     const { wallMs, count } = readEntryHead(reader);
     for (let index = 0; index < count; index++) {
       reader.end = entry.length;
@@ -319,19 +323,6 @@ class Znodes implements ZnodeState {
       ephemeralCount,
       ofMember,
     };
-  }
-}
-
-/** Of bytes that are no whole entry nothing is carried out. */
-function isEntry(reader: ByteReader): boolean {
-  try {
-    const { count } = readEntryHead(reader);
-    for (let index = 0; index < count; index++) reader.skip(reader.varuint());
-    reader.finish();
-    return true;
-  } catch (error) {
-    if (error instanceof MesozooError) return false;
-    throw error;
   }
 }
 

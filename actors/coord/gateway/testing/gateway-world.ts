@@ -5,7 +5,8 @@ import type { Clock, Logger, Tcp, TcpConnection, TcpHandlers } from '../../../ac
 import type { Quorum } from '../../door/quorum.ts';
 import type { OperationDone } from '../../forwarding.ts';
 import type { ReconfigDone, Wanted } from '../../membership/membership.ts';
-import { encodeEntry, encodeOperation } from '../../znodes/operation-codec.ts';
+import { encodeEntry } from '../../znodes/entry-codec.ts';
+import { encodeOperation } from '../../znodes/operation-codec.ts';
 import { znodeStates } from '../../znodes/znodes.ts';
 import { Gateway, type GatewayOptions } from '../gateway.ts';
 import { type GatewaySettings, generousSettings } from '../settings.ts';

@@ -9,7 +9,8 @@ import {
 } from '../../../../protocol/operations.ts';
 import type { PlantedBugs } from '../../../planted.ts';
 import type { Applied, ZnodeState } from '../contract.ts';
-import { encodeEntry, encodeOperation } from '../operation-codec.ts';
+import { encodeEntry } from '../entry-codec.ts';
+import { encodeOperation } from '../operation-codec.ts';
 import { znodeStates } from '../znodes.ts';
 
 export const START_MS = 1_700_000_000_000;

@@ -1,0 +1,94 @@
+/**
+ * The bytes of an entry, which is what a slot holds: format (1 byte), wall time in whole ms, number of operations, then each
+ * (operation-codec.ts) with its length before it.
+ */
+import { assert, MesozooError } from '../../../protocol/errors.ts';
+import { ByteReader, ByteWriter, unreadable } from '../bytes.ts';
+import { skipToNewPath } from './operation-codec.ts';
+import { framesOf, type OperationFrames } from './operation-frames.ts';
+
+const ENTRY_FORMAT = 1;
+/** Beyond any year that matters, and small enough for the differences of two times to be exact. */
+const WALL_MS_MAX = 2 ** 48;
+
+const entryWriter = new ByteWriter(64 * 1024);
+
+/** `wallMs` is cut to whole milliseconds. */
+export function encodeEntry(wallMs: number, operations: readonly Uint8Array[]): Uint8Array {
+  return encodeFramedEntry(wallMs, [framesOf(operations)]);
+}
+
+/** The same, of operations that have their lengths already. */
+export function encodeFramedEntry(wallMs: number, frames: readonly OperationFrames[]): Uint8Array {
+  const whole = Math.floor(wallMs);
+  assert(whole >= 0 && whole < WALL_MS_MAX, 'the wall time is within bounds');
+  entryWriter.clear();
+  entryWriter.u8(ENTRY_FORMAT);
+  entryWriter.varuint(whole);
+  entryWriter.varuint(frames.reduce((sum, { count }) => sum + count, 0));
+  entryWriter.room(frames.reduce((sum, { bytes }) => sum + bytes.length, 0));
+  for (const { bytes } of frames) entryWriter.raw(bytes);
+  return entryWriter.take();
+}
+
+/** Throws MesozooError BAD_REQUEST. The operations are views of `bytes`. */
+export function decodeEntry(bytes: Uint8Array): {
+  readonly wallMs: number;
+  readonly operations: readonly Uint8Array[];
+} {
+  const reader = new ByteReader(bytes);
+  const { wallMs, count } = readEntryHead(reader);
+  const operations: Uint8Array[] = [];
+  for (let index = 0; index < count; index++) operations.push(reader.block());
+  reader.finish();
+  return { wallMs, operations };
+}
+
+export function readEntryHead(reader: ByteReader): { wallMs: number; count: number } {
+  if (reader.u8() !== ENTRY_FORMAT) throw unreadable('it is no entry');
+  const wallMs = reader.varuint();
+  if (wallMs >= WALL_MS_MAX) throw unreadable('the time is too large');
+  const count = reader.varuint();
+  if (count > reader.left) throw unreadable('it ends too early');
+  return { wallMs, count };
+}
+
+/** Whether its operations are all there; one of them may still be unreadable. */
+export function isEntry(bytes: Uint8Array): boolean {
+  return isReadable(() => {
+    const reader = new ByteReader(bytes);
+    const { count } = readEntryHead(reader);
+    for (let index = 0; index < count; index++) reader.skip(reader.varuint());
+    reader.finish();
+  });
+}
+
+/** Where in it the paths of single creates stand, up to the first operation that is unreadable. */
+export function forEachNewPath(
+  bytes: Uint8Array,
+  visit: (start: number, length: number) => void,
+): void {
+  isReadable(() => {
+    const reader = new ByteReader(bytes);
+    const { count } = readEntryHead(reader);
+    for (let index = 0; index < count; index++) {
+      const size = reader.varuint();
+      const end = reader.position + size;
+      if (skipToNewPath(reader)) {
+        const length = reader.varuint();
+        if (reader.position + length <= end) visit(reader.position, length);
+      }
+      reader.position = end;
+    }
+  });
+}
+
+function isReadable(read: () => void): boolean {
+  try {
+    read();
+    return true;
+  } catch (error) {
+    if (error instanceof MesozooError) return false;
+    throw error;
+  }
+}
