@@ -3,6 +3,7 @@ import type { Transport } from '../../actors/actor.ts';
 import type { AgentEntry, AgentReplies } from '../../protocol/agent-api.ts';
 import type { AgentView, ClusterState } from '../../protocol/cluster-api.ts';
 import { decode, encode } from '../../protocol/codec.ts';
+import type { LogLevelReply } from '../../protocol/log-api.ts';
 import { subjectsOf } from '../../protocol/subjects.ts';
 import { isFinal, taskStates } from '../../protocol/task-states.ts';
 
@@ -63,6 +64,20 @@ export class ClusterSighting {
     const missing = new Set(coords);
     await this.ask(subjectsOf(this.cluster).quorumState(), (answer): answer is CoordState => {
       if (isCoord(answer) && answer.isOffered) missing.delete(answer.id);
+      return missing.size === 0;
+    });
+    return missing.size === 0;
+  }
+
+  /**
+   * Whether all these processes have begun: the leader still counts an agent that has just died, and knows no other master.
+   * Every process tells its log level, with its name.
+   */
+  async doAnswer(processes: readonly string[]): Promise<boolean> {
+    const missing = new Set(processes);
+    if (missing.size === 0) return true;
+    await this.ask(subjectsOf(this.cluster).logLevel(), (answer): answer is LogLevelReply => {
+      missing.delete((answer as LogLevelReply).process);
       return missing.size === 0;
     });
     return missing.size === 0;

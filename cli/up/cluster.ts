@@ -95,6 +95,8 @@ export class Cluster {
   private readonly options: ClusterOptions;
   private readonly events: ClusterEvents;
   private parts: { readonly kind: PartKind; readonly part: Part }[] = [];
+  /** By the name of the part: what the process of a master or an agent that was started last calls itself. */
+  private readonly ownNames = new Map<string, string>();
   private record: ClusterRecord;
   private hasStarted = false;
   private isStopping = false;
@@ -264,6 +266,11 @@ export class Cluster {
     );
   }
 
+  /** Of the masters and agents that run, as they call themselves. */
+  get processNames(): readonly string[] {
+    return this.running().flatMap(({ name }) => this.ownNames.get(name) ?? []);
+  }
+
   private coordCommand(member: number): readonly string[] {
     const bootstrap = [
       ...['--bootstrap-cluster', this.record.clusterId],
@@ -290,6 +297,7 @@ export class Cluster {
   private masterCommand(number: number): readonly string[] {
     const id = `master-${number}-${randomBytes(4).toString('hex')}`;
     const port = pagePort('master', number, this.options.portOffset);
+    this.ownNames.set(`master-${number}`, id);
     const identity = ['--id', id, '--port', String(port)];
     const more = this.options.argumentsOf?.('master', port) ?? [];
     const history = ['--history', this.options.data.of(`master-${number}`)];
@@ -302,13 +310,15 @@ export class Cluster {
     const [first, last] = portShare(number, this.options.agents);
     const { portOffset, taskPorts, argumentsOf } = this.options;
     const port = pagePort('agent', number, portOffset);
-    return this.nodeCommand('agent', this.natsUrl, [
+    const command = this.nodeCommand('agent', this.natsUrl, [
       ...['--name', `agent-${number}`, '--data', this.options.data.of(`agent-${number}`)],
       ...['--port', String(port)],
       ...['--ports', taskPorts ?? `${first + portOffset}-${last + portOffset}`],
       ...['--agents-on-machine', String(this.options.agents), '--agent-number', String(number)],
       ...(argumentsOf?.('agent', port) ?? []),
     ]);
+    this.ownNames.set(`agent-${number}`, command[command.lastIndexOf('--name') + 1]!);
+    return command;
   }
 
   private nodeCommand(

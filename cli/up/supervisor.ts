@@ -363,6 +363,7 @@ export class Supervisor {
       ];
       if (!whole || coords === undefined || masters === undefined) continue;
       if (!(await this.sighting?.doServe(this.cluster.coords))) continue;
+      if (!(await this.sighting?.doAnswer(this.cluster.processNames))) continue;
       const seconds = ((performance.now() - sinceMs) / 1000).toFixed(1);
       this.terminal.done('well', `after ${seconds} s: coords ${coords}; masters ${masters}`);
       this.watching = false;

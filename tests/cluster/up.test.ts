@@ -201,6 +201,29 @@ describe('mesozoo up', () => {
     LIMIT_MS,
   );
 
+  it.each(['master-2', 'agent-1'])(
+    'does not say that all is well before the new process of %s answers',
+    async (name) => {
+      const run = up('--no-example', '--coords', '1', '--agents', '1', '--masters', '2');
+      await run.says('Ctrl-C stops');
+      const former = partPid(name);
+      const parts = () => new DataDirectory(directory).processes().parts;
+      const successor = () => parts().find((part) => part.name === name && part.pid !== former);
+      const log = new DataDirectory(directory).logOf(name);
+      const starts = () => readFileSync(log, 'utf8').split('"started"').length - 1;
+      while (starts() === 0) await pause(20);
+      process.kill(former, 'SIGKILL');
+      while (successor() === undefined) await pause(2);
+      process.kill(partPid(name), 'SIGSTOP');
+      await pause(1500);
+      // On a busy machine it may have begun before it was stopped.
+      expect(run.output.includes('✓ well') && starts() === 1).toBe(false);
+      process.kill(partPid(name), 'SIGCONT');
+      await run.says(/✓ well .*masters 2 running/);
+    },
+    LIMIT_MS,
+  );
+
   it(
     'goes on when nothing can be written down, and writes it as soon as it can',
     async () => {
