@@ -30,6 +30,11 @@ describe('decode', () => {
     ['bytes as a MessagePack text', hex('81 a161 a2fffe')],
     ['bytes as the name of a field', hex('81 a2c328 01')],
     ['bytes as a long text in a list', hex(`81 a161 91 d928 ${'61'.repeat(38)}c328`)],
+    ['bytes as a text beside a replacement character', hex('82 a161 a3efbfbd a162 a1ff')],
+    [
+      'bytes as a text beside those of a replacement character',
+      hex('82 a161 c403efbfbd a162 a1ff'),
+    ],
     ['half a surrogate pair', text('{"a":["\\ud800"]}')],
     ['half a surrogate pair in a name', text('{"a":{"\\uDFFFx":1}}')],
   ])('refuses %s with BAD_REQUEST', (_, bytes) => {

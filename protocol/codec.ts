@@ -6,6 +6,7 @@
  */
 import { Packr } from 'msgpackr';
 import { MesozooError } from './errors.ts';
+import { textsIn } from './packed-texts.ts';
 
 export type Form = 'json' | 'msgpack';
 
@@ -63,7 +64,7 @@ export function decode(bytes: Uint8Array): Decoded {
   let value: unknown;
   try {
     value = form === 'msgpack' ? packr.unpack(bytes) : JSON.parse(textDecoder.decode(bytes));
-    if (!everyText(value, (text) => isAsSent(text, form, bytes)))
+    if (!areTextsAsSent(value, form, bytes))
       throw new TypeError('a text in it is not UTF-8: send bytes as the type "bin"');
   } catch (cause) {
     throw new MesozooError(
@@ -86,14 +87,11 @@ export function decode(bytes: Uint8Array): Decoded {
   return { form, value: value as Record<string, unknown> };
 }
 
-/**
- * Whether a text is there as it was sent. msgpackr reads bytes that are no UTF-8 as U+FFFD; one that was sent is found in the
- * payload. JSON can name half a surrogate pair, which no UTF-8 holds.
- */
-function isAsSent(text: string, form: Form, payload: Uint8Array): boolean {
-  if (form === 'json') return text.isWellFormed();
-  if (!text.includes('\ufffd')) return true;
-  return Buffer.from(payload.buffer, payload.byteOffset, payload.length).includes(text);
+/** msgpackr reads bytes that are no UTF-8 as U+FFFD. JSON can name half a surrogate pair, which no UTF-8 holds. */
+function areTextsAsSent(value: unknown, form: Form, payload: Uint8Array): boolean {
+  if (form === 'json') return everyText(value, (text) => text.isWellFormed());
+  if (everyText(value, (text) => !text.includes('\ufffd'))) return true;
+  return textsIn(payload).every((bytes) => textOf(bytes) !== undefined);
 }
 
 function everyText(value: unknown, holds: (text: string) => boolean): boolean {
