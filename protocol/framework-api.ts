@@ -21,7 +21,13 @@ import type { CheckStatus } from './check-results.ts';
 import { constraints } from './constraints.ts';
 import type { ContainerStatus } from './container-info.ts';
 import { messageData, type StatusDetails } from './executor-api.ts';
-import { frameworkDescription, frameworkId, NOT_BOTH, roleNames } from './framework-info.ts';
+import {
+  frameworkDescription,
+  frameworkId,
+  NOT_BOTH,
+  roleNames,
+  withoutInfinity,
+} from './framework-info.ts';
 import { checkExec, type ExecReply, execFields } from './inside-api.ts';
 import { limits } from './limits.ts';
 import { type OperationStatus, operation } from './operation-api.ts';
@@ -41,7 +47,7 @@ export const REQUESTED_OFFERS = 'REQUESTED_OFFERS';
 
 const filters = z.object({
   /** As in Mesos a negative number stands for the master's default, and more than its greatest for that. */
-  refuse_seconds: z.number().optional(),
+  refuse_seconds: z.preprocess(withoutInfinity, z.number()).optional(),
 });
 export type Filters = z.output<typeof filters>;
 

@@ -17,6 +17,12 @@ export const frameworkId = z.object({
 const YEAR_SECONDS = 31_536_000;
 const atMostAYear = (seconds: number) => Math.min(seconds, YEAR_SECONDS);
 
+/** MessagePack and protobuf can say "for ever", which is more than a year too. */
+export const withoutInfinity = (seconds: unknown) =>
+  typeof seconds === 'number'
+    ? Math.max(-Number.MAX_VALUE, Math.min(seconds, Number.MAX_VALUE))
+    : seconds;
+
 export const ROLES_MAX = 64;
 export const roleNames = z
   .array(roleName)
@@ -45,7 +51,10 @@ export const frameworkInfo = z
     name: z.string().max(256),
     id: frameworkId.optional(),
     /** Seconds for which the tasks of a disconnected framework are kept. Some say "for ever" by a huge number. */
-    failover_timeout: z.number().min(0).transform(atMostAYear).default(0),
+    failover_timeout: z
+      .preprocess(withoutInfinity, z.number().min(0))
+      .transform(atMostAYear)
+      .default(0),
     checkpoint: z.boolean().optional(),
     role: roleName.optional(),
     roles: roleNames.optional(),

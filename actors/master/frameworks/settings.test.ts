@@ -38,6 +38,8 @@ test.each([
   ['nothing', undefined],
   ['less than nothing', { refuse_seconds: -1 }],
   ['more than the most', { refuse_seconds: 1e12 }],
+  ['for ever', { refuse_seconds: Number.POSITIVE_INFINITY }],
+  ['less than anything', { refuse_seconds: Number.NEGATIVE_INFINITY }],
 ])('how long a refusal holds that says %s', (_, filters) => {
   const { cluster, framework } = withSettings({ refuseSeconds: 20, refuseSecondsMax: 20 });
   framework.scheduler.decline(framework.take(), filters);
