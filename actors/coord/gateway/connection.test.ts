@@ -44,6 +44,17 @@ describe('a request', () => {
     expect(repliesOf(other)).toMatchObject([{ xid: 1, error: 0 }]);
   });
 
+  it('that writes counts with the time until the turn that answers it', () => {
+    const world = new GatewayWorld();
+    const peer = open(world);
+    for (const [xid, tookMs] of [3, 7].entries()) {
+      peer.send(request(xid + 1, opcodes.setData, setBody('/', 'x')));
+      world.nowMs += tookMs;
+      world.run();
+    }
+    expect(world.gateway.latencyMs.report()).toMatchObject({ min: 3, max: 7 });
+  });
+
   it('behind closeSession is not carried out', () => {
     const world = new GatewayWorld();
     const peer = open(world);

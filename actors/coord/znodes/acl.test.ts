@@ -155,7 +155,7 @@ describe('each action needs its permission', () => {
     expect(session.outcome(remove('/mesos'))).toBe('deleted');
   });
 
-  test('exists needs none', () => {
+  test("the member's own look at a znode needs none", () => {
     const driver = new Driver();
     driver.open().write(create('/secret', { acl: [digest(all)] }));
     expect(driver.state.exists('/secret')?.version).toBe(0);

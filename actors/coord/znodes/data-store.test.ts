@@ -53,6 +53,16 @@ describe('a store of data', () => {
     );
   });
 
+  test.each([100, 2000])(
+    'takes the block again whose %d bytes were replaced by fewer',
+    (length) => {
+      const store = new DataStore();
+      const reference = store.put(new Uint8Array(length));
+      store.replace(reference, length, new Uint8Array(1));
+      expect(store.put(new Uint8Array(length))).toBe(reference);
+    },
+  );
+
   test('gives copies', () => {
     const store = new DataStore();
     for (const length of [10, 5000]) {
