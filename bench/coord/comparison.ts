@@ -1,9 +1,10 @@
 /** Figures of two ensembles side by side. */
 import { cpus } from 'node:os';
 import { median } from '../load/histogram.ts';
+import { ZOOKEEPER } from './rivals/rival.ts';
 
 export type Goal =
-  /** Of ours to the other's. */
+  /** Of ours to ZooKeeper's. */
   | { readonly ratioAtLeast: number }
   | { readonly ratioAtMost: number }
   /** Of ours alone, in the unit of the figure. */
@@ -32,40 +33,52 @@ export class Comparisons {
   }
 }
 
-/** Median of `ours` by that of `other`; undefined when one of them has no figure. */
-export function ratio(comparison: Comparison, ours: string, other: string): number | undefined {
-  const [of, to] = [comparison.values.get(ours), comparison.values.get(other)];
+/** The names of the ensembles; there is no other in a run of one alone. */
+export interface Sides {
+  readonly ours: string;
+  readonly other: string | undefined;
+}
+
+/** Median of ours by that of the other; undefined when one of them has no figure. */
+function ratio({ values }: Comparison, { ours, other }: Sides): number | undefined {
+  if (other === undefined) return undefined;
+  const [of, to] = [values.get(ours), values.get(other)];
   if (of === undefined || to === undefined || median(to) === 0) return undefined;
   return median(of) / median(to);
 }
 
 /** Empty without a goal or without what it takes to judge it. */
-export function verdict(comparison: Comparison, ours: string, other: string): string {
+function verdict(comparison: Comparison, sides: Sides): string {
   const { goal, values } = comparison;
-  const mine = values.get(ours);
+  const mine = values.get(sides.ours);
   if (goal === undefined || mine === undefined) return '';
   if ('atMost' in goal)
     return `at most ${goal.atMost} ${comparison.unit}: ${median(mine) <= goal.atMost ? 'reached' : 'MISSED'}`;
-  const times = ratio(comparison, ours, other);
-  if (times === undefined) return '';
+  const times = ratio(comparison, sides);
+  if (times === undefined || sides.other !== ZOOKEEPER) return '';
   return 'ratioAtLeast' in goal
     ? `at least ${goal.ratioAtLeast}×: ${times >= goal.ratioAtLeast ? 'reached' : 'MISSED'}`
     : `at most ${goal.ratioAtMost}×: ${times <= goal.ratioAtMost ? 'reached' : 'MISSED'}`;
 }
 
-export function printComparisons(all: readonly Comparison[], ours: string, other: string): void {
-  console.log(`\n${cpus().length} cores (${cpus()[0]?.model.trim()}); medians of the rounds\n`);
-  const names = [other, ours].filter((name) => all.some(({ values }) => values.has(name)));
+/** The header, then a row of cells for each comparison. */
+export function tableOf(all: readonly Comparison[], sides: Sides): string[][] {
+  const names = [sides.other, sides.ours].filter((name) => name !== undefined);
   const rows = all.map((comparison) => {
-    const times = ratio(comparison, ours, other);
+    const times = ratio(comparison, sides);
     return [
       comparison.what,
       ...names.map((name) => cell(comparison.values.get(name), comparison.unit)),
       times === undefined ? '' : `${times.toFixed(2)}×`,
-      verdict(comparison, ours, other),
+      verdict(comparison, sides),
     ];
   });
-  const header = ['what', ...names, 'ratio', 'goal'];
+  return [['what', ...names, 'ratio', 'goal'], ...rows];
+}
+
+export function printComparisons(all: readonly Comparison[], sides: Sides): void {
+  console.log(`\n${cpus().length} cores (${cpus()[0]?.model.trim()}); medians of the rounds\n`);
+  const [header = [], ...rows] = tableOf(all, sides);
   const widths = header.map((title, column) =>
     Math.max(title.length, ...rows.map((row) => row[column]?.length ?? 0)),
   );

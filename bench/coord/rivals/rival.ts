@@ -15,3 +15,6 @@ export interface Rival {
   revive(server: number): void;
   stop(): Promise<void>;
 }
+
+/** The name of the rival to whom the goals' ratios refer. */
+export const ZOOKEEPER = 'ZooKeeper';

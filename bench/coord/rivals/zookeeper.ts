@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { freePort } from '../../../tests/support/nats-server.ts';
 import { untilLed } from '../four-letters.ts';
-import type { Rival } from './rival.ts';
+import { type Rival, ZOOKEEPER } from './rival.ts';
 
 const JAR = '/usr/share/java/zookeeper.jar';
 const MAIN = 'org.apache.zookeeper.server.quorum.QuorumPeerMain';
@@ -48,7 +48,7 @@ export async function startZookeeper(): Promise<Rival> {
     throw error;
   }
   return {
-    name: 'ZooKeeper',
+    name: ZOOKEEPER,
     servers,
     serverPids: () => processes.flatMap(({ pid }) => (pid === undefined ? [] : [pid])),
     helperPids: () => [],

@@ -1,0 +1,14 @@
+import { expect, test } from 'vitest';
+import { Comparisons, tableOf } from './comparison.ts';
+
+test.each([
+  ['ZooKeeper', ['set', '100 /s', '200 /s', '2.00×', 'at least 8×: MISSED']],
+  ['other', ['set', '100 /s', '200 /s', '2.00×', '']],
+  [undefined, ['set', '200 /s', '', '']],
+])('a goal for a ratio is judged beside ZooKeeper alone: %s', (other, row) => {
+  const comparisons = new Comparisons();
+  const figure = { what: 'set', unit: '/s', goal: { ratioAtLeast: 8 } };
+  comparisons.add('ours', figure, 200);
+  if (other !== undefined) comparisons.add(other, figure, 100);
+  expect(tableOf(comparisons.all, { ours: 'ours', other })[1]).toEqual(row);
+});
