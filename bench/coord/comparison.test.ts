@@ -10,5 +10,5 @@ test.each([
   const figure = { what: 'set', unit: '/s', goal: { ratioAtLeast: 8 } };
   comparisons.add('ours', figure, 200);
   if (other !== undefined) comparisons.add(other, figure, 100);
-  expect(tableOf(comparisons.all, { ours: 'ours', other })[1]).toEqual(row);
+  expect(tableOf(comparisons.all, 'ours')[1]).toEqual(row);
 });

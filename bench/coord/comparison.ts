@@ -34,7 +34,7 @@ export class Comparisons {
 }
 
 /** The names of the ensembles; there is no other in a run of one alone. */
-export interface Sides {
+interface Sides {
   readonly ours: string;
   readonly other: string | undefined;
 }
@@ -62,8 +62,10 @@ function verdict(comparison: Comparison, sides: Sides): string {
 }
 
 /** The header, then a row of cells for each comparison. */
-export function tableOf(all: readonly Comparison[], sides: Sides): string[][] {
-  const names = [sides.other, sides.ours].filter((name) => name !== undefined);
+export function tableOf(all: readonly Comparison[], ours: string): string[][] {
+  const other = all.flatMap(({ values }) => [...values.keys()]).find((name) => name !== ours);
+  const sides = { ours, other };
+  const names = other === undefined ? [ours] : [other, ours];
   const rows = all.map((comparison) => {
     const times = ratio(comparison, sides);
     return [
@@ -76,9 +78,9 @@ export function tableOf(all: readonly Comparison[], sides: Sides): string[][] {
   return [['what', ...names, 'ratio', 'goal'], ...rows];
 }
 
-export function printComparisons(all: readonly Comparison[], sides: Sides): void {
+export function printComparisons(all: readonly Comparison[], ours: string): void {
   console.log(`\n${cpus().length} cores (${cpus()[0]?.model.trim()}); medians of the rounds\n`);
-  const [header = [], ...rows] = tableOf(all, sides);
+  const [header = [], ...rows] = tableOf(all, ours);
   const widths = header.map((title, column) =>
     Math.max(title.length, ...rows.map((row) => row[column]?.length ?? 0)),
   );

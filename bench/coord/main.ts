@@ -87,14 +87,13 @@ try {
 } finally {
   for (const rival of rivals) await rival.stop();
 }
-const other = rivals.find(({ name }) => name !== ours)?.name;
 if (values.json)
   console.log(
     JSON.stringify(
       comparisons.all.map((row) => ({ ...row, values: Object.fromEntries(row.values) })),
     ),
   );
-else printComparisons(comparisons.all, { ours, other });
+else printComparisons(comparisons.all, ours);
 process.exit(0);
 
 async function startCheckout(directory: string): Promise<Rival> {
