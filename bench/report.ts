@@ -32,6 +32,11 @@ export function printFigures(figures: readonly Figure[], json: boolean): void {
   ]);
   const header = ['what', 'median', 'range', 'goal'];
   if (figures.some(({ peers }) => peers !== undefined)) header.push('others (ours ÷ theirs)');
+  printTable([header, ...rows]);
+}
+
+/** The first row is the header. */
+export function printTable([header = [], ...rows]: readonly (readonly string[])[]): void {
   const widths = header.map((title, column) =>
     Math.max(title.length, ...rows.map((row) => row[column]?.length ?? 0)),
   );

@@ -1,6 +1,7 @@
 /** Figures of two ensembles side by side. */
 import { cpus } from 'node:os';
 import { median } from '../load/histogram.ts';
+import { printTable } from '../report.ts';
 import { ZOOKEEPER } from './rivals/rival.ts';
 
 export type Goal =
@@ -80,17 +81,7 @@ export function tableOf(all: readonly Comparison[], ours: string): string[][] {
 
 export function printComparisons(all: readonly Comparison[], ours: string): void {
   console.log(`\n${cpus().length} cores (${cpus()[0]?.model.trim()}); medians of the rounds\n`);
-  const [header = [], ...rows] = tableOf(all, ours);
-  const widths = header.map((title, column) =>
-    Math.max(title.length, ...rows.map((row) => row[column]?.length ?? 0)),
-  );
-  for (const row of [header, widths.map((width) => '─'.repeat(width)), ...rows])
-    console.log(
-      row
-        .map((text, column) => text.padEnd(widths[column] ?? 0))
-        .join('  ')
-        .trimEnd(),
-    );
+  printTable(tableOf(all, ours));
 }
 
 function cell(values: readonly number[] | undefined, unit: string): string {
