@@ -1,3 +1,6 @@
+/** Few, so that the array of a busy queue stays young: to put something into an old one costs V8 more. */
+const TAKEN_MAX = 64;
+
 /** A queue whose head is taken without moving the rest; the space of taken items is given back in pieces. */
 export class Fifo<Item> {
   private items: (Item | undefined)[] = [];
@@ -21,7 +24,7 @@ export class Fifo<Item> {
     // Otherwise it outlives the young generation, with all that it holds.
     this.items[this.head] = undefined;
     this.head += 1;
-    if (this.head >= 1024 && this.head * 2 >= this.items.length) {
+    if (this.head >= TAKEN_MAX && this.head * 2 >= this.items.length) {
       this.items = this.items.slice(this.head);
       this.head = 0;
     }

@@ -6,7 +6,7 @@ import type { Leadership } from './leadership.ts';
 import type { CoordOptions, CoordPorts, CoordTiming } from './options.ts';
 import type { Parts } from './parts.ts';
 import type { Decided } from './paxos/contract.ts';
-import type { Applied, ZnodeState } from './znodes/contract.ts';
+import type { Applied, ApplyListener, ZnodeState } from './znodes/contract.ts';
 
 export interface ApplierOptions {
   readonly ports: Pick<CoordPorts, 'clock' | 'log'>;
@@ -17,7 +17,7 @@ export interface ApplierOptions {
   tree(): ZnodeState;
 }
 
-export class Applier {
+export class Applier implements ApplyListener {
   private readonly parts: Parts;
   private readonly options: ApplierOptions;
   private decided: Decided[] = [];
@@ -124,19 +124,27 @@ export class Applier {
   }
 
   private applyEntry(slot: Slot, entry: Uint8Array): readonly Applied[] {
-    const isObserved = this.options.observe !== undefined;
+    const tree = this.options.tree();
+    if (this.options.observe === undefined) {
+      tree.applyEach(slot, entry, this);
+      return NOTHING;
+    }
     const all: Applied[] = [];
-    this.options.tree().applyEach(slot, entry, {
-      isAsked: (tag) => isObserved || this.parts.outbox.has(tag),
+    tree.applyEach(slot, entry, {
+      isAsked: () => true,
       applied: (one) => {
-        if (isObserved) all.push(one);
+        all.push(one);
         this.applied(one);
       },
     });
     return all;
   }
 
-  private applied(applied: Applied): void {
+  isAsked(tag: number): boolean {
+    return this.parts.outbox.has(tag);
+  }
+
+  applied(applied: Applied): void {
     const { session, result, ended } = applied;
     // Its events go out before any answer that shows it.
     const isEventLate = this.options.planted?.has('event-after-answer') === true;

@@ -4,8 +4,11 @@
  * Written by hand because every operation passes here: nothing is allocated but the strings and views themselves.
  */
 import { assert, MesozooError } from '../../protocol/errors.ts';
+import { type KnownTexts, Span } from './span.ts';
 
 const TWO_TO_31 = 0x8000_0000;
+/** Of a number's first four bytes. */
+const SMALL_BITS = 28;
 
 const POOL_BYTES = 64 * 1024;
 const SHARED_COPY_BYTES_MAX = 4096;
@@ -190,28 +193,18 @@ export class ByteWriter {
   }
 }
 
-/** Texts that exist, and need not be made again of their bytes. */
-export interface KnownTexts {
-  /** The text whose UTF-8 these bytes are. */
-  textOf(bytes: Buffer, start: number, length: number): string;
-}
-
-export const NO_KNOWN_TEXTS: KnownTexts = {
-  textOf: (bytes, start, length) => bytes.toString('utf8', start, start + length),
-};
-
 /** Eight bytes and their hexadecimal digits, of those that were read lately: there are far more operations than sessions. */
 class Hex8Texts {
   private readonly high = new Int32Array(HEX8_KEPT);
   private readonly low = new Int32Array(HEX8_KEPT);
   private readonly texts: string[] = new Array(HEX8_KEPT).fill('0'.repeat(16));
 
-  get(bytes: Uint8Array, at: number): string {
-    const high = wordAt(bytes, at);
-    const low = wordAt(bytes, at + 4);
+  get(span: Span, at: number): string {
+    const high = span.words.getInt32(at, true);
+    const low = span.words.getInt32(at + 4, true);
     const place = Math.imul(high ^ low, 0x9e3779b1) >>> HEX8_SHIFT;
     if (this.high[place] === high && this.low[place] === low) return this.texts[place]!;
-    const text = Buffer.from(bytes.buffer, bytes.byteOffset + at, 8).toString('hex');
+    const text = span.text(at, 8, 'hex');
     this.high[place] = high;
     this.low[place] = low;
     this.texts[place] = text;
@@ -223,33 +216,17 @@ const HEX8_KEPT = 1024;
 const HEX8_SHIFT = 32 - Math.log2(HEX8_KEPT);
 const hex8Texts = new Hex8Texts();
 
-/** The lowest byte first, as a word stands in memory. */
-export function wordAt(bytes: Uint8Array, at: number): number {
-  return bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24);
-}
-
 /** Reads within bounds: every method throws MesozooError BAD_REQUEST instead of reading past `end`. */
 export class ByteReader {
-  position: number;
-  end: number;
-  private readonly bytes: Uint8Array;
-  /** Of `bytes`: to ask a view for it takes as long as to make another. */
-  private memory: ArrayBufferLike | undefined;
-  private asBuffer: Buffer | undefined;
+  position = 0;
+  end = 0;
+  readonly span: Span;
+  private readonly words: DataView;
 
   constructor(bytes: Uint8Array) {
-    this.bytes = bytes;
-    this.memory = undefined;
-    this.asBuffer = undefined;
-    this.position = 0;
+    this.span = new Span(bytes);
+    this.words = this.span.words;
     this.end = bytes.length;
-  }
-
-  /** Made when a text is read: it costs more than all else here, and many readers read none. */
-  private get buffer(): Buffer {
-    const { bytes } = this;
-    this.asBuffer ??= Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-    return this.asBuffer;
   }
 
   get left(): number {
@@ -258,7 +235,7 @@ export class ByteReader {
 
   u8(): number {
     if (this.position >= this.end) throw unreadable('it ends too early');
-    return this.bytes[this.position++]!;
+    return this.words.getUint8(this.position++);
   }
 
   flag(): boolean {
@@ -268,41 +245,50 @@ export class ByteReader {
   }
 
   u32(): number {
-    const at = this.advance(4);
-    return wordAt(this.bytes, at) >>> 0;
+    return this.words.getUint32(this.advance(4), true);
   }
 
+  /** Nearly all are small, and are put together without floating point. */
   varuint(): number {
-    let byte = this.u8();
-    if (byte < 0x80) return byte;
-    let value = byte & 0x7f;
-    let unit = 128;
-    do {
-      byte = this.u8();
+    let value = 0;
+    for (let shift = 0; shift < SMALL_BITS; shift += 7) {
+      const byte = this.u8();
+      value |= (byte & 0x7f) << shift;
+      if (byte >= 0x80) continue;
+      // One encoding a number.
+      if (byte === 0 && shift > 0) throw unreadable('a number has needless bytes');
+      return value;
+    }
+    return this.largeVaruint(value);
+  }
+
+  private largeVaruint(lowBits: number): number {
+    let value = lowBits;
+    for (let unit = 2 ** SMALL_BITS; unit <= Number.MAX_SAFE_INTEGER; unit *= 128) {
+      const byte = this.u8();
       value += (byte & 0x7f) * unit;
-      unit *= 128;
-      if (value > Number.MAX_SAFE_INTEGER) throw unreadable('a number is too large');
-    } while (byte >= 0x80);
-    // One encoding a number.
-    if (byte === 0) throw unreadable('a number has needless bytes');
-    return value;
+      if (byte === 0) throw unreadable('a number has needless bytes');
+      if (byte < 0x80 && value <= Number.MAX_SAFE_INTEGER) return value;
+    }
+    throw unreadable('a number is too large');
   }
 
   varint(): number {
     const value = this.varuint();
+    if (value < TWO_TO_31) return (value >> 1) ^ -(value & 1);
     return value % 2 === 0 ? value / 2 : -(value + 1) / 2;
   }
 
   string(): string {
     const size = this.varuint();
     const at = this.advance(size);
-    return size === 0 ? '' : this.buffer.toString('utf8', at, at + size);
+    return size === 0 ? '' : this.span.text(at, size);
   }
 
   latin1(): string {
     const size = this.varuint();
     const at = this.advance(size);
-    return this.buffer.toString('latin1', at, at + size);
+    return this.span.text(at, size, 'latin1');
   }
 
   /** A view, not a copy. */
@@ -312,37 +298,31 @@ export class ByteReader {
 
   /** A view, not a copy. */
   raw(size: number): Uint8Array {
-    const at = this.advance(size);
-    this.memory ??= this.bytes.buffer;
-    return new Uint8Array(this.memory, this.bytes.byteOffset + at, size);
+    return this.span.view(this.advance(size), size);
   }
 
   hex8(): string {
     const at = this.advance(8);
-    return hex8Texts.get(this.bytes, at);
+    return hex8Texts.get(this.span, at);
   }
 
   /** A string, which `known` may have already. */
   knownString(known: KnownTexts): string {
     const size = this.varuint();
     const at = this.advance(size);
-    return known.textOf(this.buffer, at, size);
+    return known.textOf(this.span, at, size);
   }
 
   /** Passes over these bytes if they come next. */
-  skipEqual(bytes: Uint8Array): boolean {
-    const { length } = bytes;
-    if (length > this.left) return false;
-    const at = this.position;
-    for (let index = 0; index < length; index++)
-      if (this.bytes[at + index] !== bytes[index]) return false;
-    this.position += length;
+  skipEqual(bytes: Span): boolean {
+    if (bytes.length > this.left || !this.span.hasAt(this.position, bytes)) return false;
+    this.position += bytes.length;
     return true;
   }
 
-  /** A copy of what was read from `start` on; `slice` of a Node Buffer, which a payload may be, would be a view. */
-  since(start: number): Uint8Array {
-    return Uint8Array.prototype.slice.call(this.bytes, start, this.position);
+  /** A copy of what was read from `start` on. */
+  since(start: number): Span {
+    return new Span(this.span.view(start, this.position - start).slice());
   }
 
   skip(size: number): void {

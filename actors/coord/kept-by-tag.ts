@@ -17,6 +17,8 @@ export class KeptByTag<Value extends { readonly tag: number }> {
   size = 0;
   /** By the lowest bits of the tag; at least half are free. */
   private places = freePlaces<Value>(PLACES_FIRST);
+  /** Of what stands or stood in each place. Most that are asked for are another member's: no value is fetched for them. */
+  private tags = new Int32Array(PLACES_FIRST);
   private lastTag: number;
 
   /** Tags begin behind this one. */
@@ -32,24 +34,21 @@ export class KeptByTag<Value extends { readonly tag: number }> {
   }
 
   get(tag: number): Value | undefined {
-    const value = this.places[this.placeOf(tag)];
-    return value?.tag === tag ? value : undefined;
+    const place = this.placeOf(tag);
+    return this.tags[place] === tag ? this.places[place] : undefined;
   }
 
   add(value: Value): void {
-    this.places[this.placeOf(value.tag)] = value;
+    this.put(value);
     this.size += 1;
-    if (2 * this.size <= this.places.length) return;
-    const before = this.places;
-    this.places = freePlaces(2 * before.length);
-    for (const kept of before) if (kept !== undefined) this.places[this.placeOf(kept.tag)] = kept;
+    if (2 * this.size > this.places.length) this.resize(2 * this.places.length);
   }
 
   /** It must be here. */
   delete({ tag }: Value): void {
     this.places[this.placeOf(tag)] = undefined;
     this.size -= 1;
-    if (this.size === 0 && this.places.length > PLACES_KEPT) this.places = freePlaces(PLACES_KEPT);
+    if (this.size === 0 && this.places.length > PLACES_KEPT) this.resize(PLACES_KEPT);
   }
 
   /** Of those that came before `than`; the nearest are asked first. */
@@ -65,6 +64,19 @@ export class KeptByTag<Value extends { readonly tag: number }> {
   oldestFirst(): Value[] {
     const all = this.places.filter((value) => value !== undefined);
     return all.sort((a, b) => this.ageOf(b) - this.ageOf(a));
+  }
+
+  private put(value: Value): void {
+    const place = this.placeOf(value.tag);
+    this.places[place] = value;
+    this.tags[place] = value.tag;
+  }
+
+  private resize(count: number): void {
+    const before = this.places;
+    this.places = freePlaces(count);
+    this.tags = new Int32Array(count);
+    for (const kept of before) if (kept !== undefined) this.put(kept);
   }
 
   /** How many tags were taken since. */

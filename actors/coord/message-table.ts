@@ -8,6 +8,7 @@
 import { assert } from '../../protocol/errors.ts';
 import type { Ballot, DiskId, MemberId, SessionId, Slot } from '../../protocol/ids.ts';
 import { ByteReader, ByteWriter, unreadable } from './bytes.ts';
+import type { Span } from './span.ts';
 
 /** Reading throws MesozooError BAD_REQUEST for whatever writing does not write. `from` is the sender of the message. */
 export interface Field<Value> {
@@ -126,7 +127,7 @@ const REPEATED_LENGTH_MAX = 128;
 
 /** One that a sender says again and again: the last one of each is kept, and made no second time. */
 export function repeatedText(): Field<string> {
-  const last: { readonly bytes: Uint8Array; readonly text: string }[] = [];
+  const last: { readonly bytes: Span; readonly text: string }[] = [];
   return {
     write: text.write,
     read(reader, from) {

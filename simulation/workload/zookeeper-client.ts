@@ -2,10 +2,12 @@
  * A client that was written for ZooKeeper: the same registers, queue and nodes of its own as the clients over NATS use,
  * written down in the same history, so that the same checkers see what one door shows of the other.
  */
+
 import type { Actor, Ports, TcpConnection, TcpHandlers } from '../../actors/actor.ts';
 import { JuteReader, type JuteWriter } from '../../actors/coord/gateway/jute.ts';
 import { opcodes } from '../../actors/coord/gateway/opcodes.ts';
 import { createBody, readBody, setBody } from '../../actors/coord/gateway/testing/frames.ts';
+import { Span } from '../../actors/coord/span.ts';
 import type { ReplyOrderChecker } from '../checkers/reply-order.ts';
 import type { SeededRandom } from '../random.ts';
 import type { ClientOperation, History, HistoryEntry } from './history.ts';
@@ -249,7 +251,7 @@ export class ZookeeperClient implements Actor {
     }
     entry.outcome = 'ok';
     entry.zxid = reply.zxid;
-    const reader = new JuteReader(reply.body);
+    const reader = new JuteReader(new Span(reply.body));
     if (entry.operation === 'create') {
       entry.createdPath = reader.string();
       return;

@@ -1,7 +1,9 @@
 /** What no recorded ZooKeeper can be asked, since it would stop, or since it answers now this and now that. */
+
 import { describe, expect, it } from 'vitest';
 import { MesozooError } from '../../../protocol/errors.ts';
 import type { SessionId } from '../../../protocol/ids.ts';
+import { Span } from '../span.ts';
 import { Framing } from './framing.ts';
 import { JuteReader, type JuteWriter } from './jute.ts';
 import { opcodes } from './opcodes.ts';
@@ -20,10 +22,10 @@ function open(world: GatewayWorld): Peer {
 
 /** As the welcome says. */
 function sessionOf(peer: Peer): { id: string; password: Buffer } {
-  const reader = new JuteReader(peer.frames()[0]!);
+  const reader = new JuteReader(new Span(peer.frames()[0]!));
   reader.int();
   reader.int();
-  return { id: reader.hex(), password: reader.buffer()! };
+  return { id: reader.hex(), password: Buffer.from(reader.buffer()!) };
 }
 
 const repliesOf = (peer: Peer) => peer.frames().slice(1).map(header);
@@ -150,7 +152,7 @@ describe('a number that is announced', () => {
     const bytes = Buffer.alloc(1000);
     bytes.writeInt32BE(2 ** 31 - 1);
     let asked = 0;
-    const reader = new JuteReader(bytes);
+    const reader = new JuteReader(new Span(bytes));
     expect(() => reader.vector(() => ++asked)).toThrow(/ends too early/);
     expect(asked).toBe(0);
   });
@@ -167,8 +169,8 @@ describe('a number that is announced', () => {
   it.each([-2, -(2 ** 31), 8, 2 ** 31 - 1])('of %i bytes of a string is refused', (length) => {
     const bytes = Buffer.alloc(8);
     bytes.writeInt32BE(length);
-    expect(() => new JuteReader(bytes).string()).toThrow(/length is none/);
-    expect(() => new JuteReader(bytes).buffer()).toThrow(/length is none/);
+    expect(() => new JuteReader(new Span(bytes)).string()).toThrow(/length is none/);
+    expect(() => new JuteReader(new Span(bytes)).buffer()).toThrow(/length is none/);
   });
 });
 

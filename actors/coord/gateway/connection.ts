@@ -10,7 +10,7 @@ import type { ConnectionOptions } from './connection-options.ts';
 import { ConnectionStatistics } from './connection-statistics.ts';
 import { Framing } from './framing.ts';
 import { type Greeted, Greeting, NO_INCARNATION } from './greeting.ts';
-import { JuteWriter } from './jute.ts';
+import { type JuteReader, JuteWriter } from './jute.ts';
 import { SYNC_CONNECTED, specialXids } from './opcodes.ts';
 import { RequestLine } from './request-line.ts';
 import { SessionBelief } from './session-belief.ts';
@@ -194,14 +194,14 @@ export class ClientConnection implements TcpHandlers {
   private isWord(): boolean {
     const first = this.framing.peek();
     if (first === undefined) return false;
-    const answer = this.options.word(first.toString('latin1'));
+    const answer = this.options.word(first);
     if (answer === undefined) return false;
     this.options.tcp.write(Buffer.from(answer));
     this.close();
     return true;
   }
 
-  private greet(frame: Buffer): void {
+  private greet(frame: JuteReader): void {
     const { options } = this;
     this.askedMs = this.heardMs;
     const { quorum, settings, random, log, admits, tcp } = options;
@@ -252,7 +252,7 @@ export class ClientConnection implements TcpHandlers {
     if (!this.isReadOnly) this.options.quorum.touch(this.session);
   }
 
-  private receive(frame: Buffer): void {
+  private receive(frame: JuteReader): void {
     this.statistics.received += 1;
     this.options.heard();
     this.requests.receive(frame);

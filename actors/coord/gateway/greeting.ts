@@ -7,7 +7,7 @@ import type { MemberId, SessionId, SessionIncarnation } from '../../../protocol/
 import type { Identity, OperationResult, SessionOperation } from '../../../protocol/operations.ts';
 import type { Logger, Random } from '../../actor.ts';
 import type { Quorum } from '../door/quorum.ts';
-import { JuteReader, type JuteWriter, NO_BYTES } from './jute.ts';
+import { type JuteReader, type JuteWriter, NO_BYTES } from './jute.ts';
 import type { GatewaySettings } from './settings.ts';
 
 export interface Greeted {
@@ -60,9 +60,8 @@ export class Greeting {
   }
 
   /** Throws MARSHALLING_ERROR, TOO_MANY_REQUESTS. */
-  read(frame: Buffer): void {
+  read(reader: JuteReader): void {
     const { quorum, admits, turnAway } = this.options;
-    const reader = new JuteReader(frame);
     reader.int();
     const seenZxid = reader.long();
     const askedMs = reader.int();

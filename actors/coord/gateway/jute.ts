@@ -4,7 +4,7 @@
  */
 import { MesozooError } from '../../../protocol/errors.ts';
 import type { AclEntry, Stat } from '../../../protocol/operations.ts';
-import { type KnownTexts, NO_KNOWN_TEXTS } from '../bytes.ts';
+import { type KnownTexts, Span } from '../span.ts';
 import { openAcl } from '../znodes/acl.ts';
 
 /** Bounds of what a writer begins with: the least is cut from Node's pool. */
@@ -19,17 +19,15 @@ const NO_WORDS: DataView = new DataView(NO_BYTES.buffer, 0, 0);
 
 /** Reads one frame. Throws MesozooError MARSHALLING_ERROR for what ends too early or has an impossible length. */
 export class JuteReader {
-  private readonly bytes: Buffer;
-  position: number;
-  readonly end: number;
-  private readonly paths: KnownTexts;
+  private readonly span: Span;
+  private position = 0;
+  private readonly end: number = 0;
 
-  /** `paths`: those that there are, which `path` need not make again. */
-  constructor(bytes: Buffer, position = 0, paths = NO_KNOWN_TEXTS) {
-    this.bytes = bytes;
-    this.position = position;
-    this.end = bytes.length;
-    this.paths = paths;
+  /** The frame stands in `span` from `start` to `end`, without its length. */
+  constructor(span: Span, start = 0, end = span.length) {
+    this.span = span;
+    this.position = start;
+    this.end = end;
   }
 
   get left(): number {
@@ -37,23 +35,22 @@ export class JuteReader {
   }
 
   int(): number {
-    return intAt(this.bytes, this.advance(4));
+    return this.span.words.getInt32(this.advance(4));
   }
 
   bool(): boolean {
-    return this.bytes[this.advance(1)] !== 0;
+    return this.span.words.getUint8(this.advance(1)) !== 0;
   }
 
   /** Whole numbers within ±2^53; larger ones lose their last bits, which no bound here can tell. */
   long(): number {
     const at = this.advance(8);
-    return this.bytes.readInt32BE(at) * TWO_32 + this.bytes.readUInt32BE(at + 4);
+    return this.span.words.getInt32(at) * TWO_32 + this.span.words.getUint32(at + 4);
   }
 
   /** A long as 16 hex digits. */
   hex(): string {
-    const at = this.advance(8);
-    return this.bytes.toString('hex', at, at + 8);
+    return this.span.text(this.advance(8), 8, 'hex');
   }
 
   /** Null is ''. */
@@ -65,8 +62,7 @@ export class JuteReader {
     const length = this.int();
     if (length === NULL_LENGTH) return null;
     if (length < 0) throw unreadable();
-    const at = this.advance(length);
-    return this.bytes.toString('utf8', at, at + length);
+    return this.span.text(this.advance(length), length);
   }
 
   /** A string that has to be there, as paths have to in most requests. */
@@ -75,21 +71,20 @@ export class JuteReader {
     return this.string();
   }
 
-  /** As `text`, of a znode that is likely to be there; `ifNull` where it need not be given. */
-  path(ifNull?: string): string {
+  /** As `text`, of a znode that is likely to be among `paths`; `ifNull` where it need not be given. */
+  path(paths: KnownTexts, ifNull?: string): string {
     const length = this.int();
     if (length === NULL_LENGTH && ifNull !== undefined) return ifNull;
     if (length < 0) throw unreadable();
-    return this.paths.textOf(this.bytes, this.advance(length), length);
+    return paths.textOf(this.span, this.advance(length), length);
   }
 
   /** A view. */
-  buffer(): Buffer | null {
+  buffer(): Uint8Array | null {
     const length = this.int();
     if (length === NULL_LENGTH) return null;
     if (length < 0) throw unreadable();
-    const at = this.advance(length);
-    return this.bytes.subarray(at, at + length);
+    return this.span.view(this.advance(length), length);
   }
 
   /** Each item takes at least four bytes, so a count that lies is found before anything is allocated for it. */
@@ -118,19 +113,21 @@ export class JuteReader {
     });
   }
 
+  /** So many bytes that were read are read again. */
+  unread(count: number): void {
+    this.position -= count;
+  }
+
   /** Passes over these bytes if they come next. */
-  private skipEqual(bytes: Uint8Array): boolean {
-    if (bytes.length > this.left) return false;
-    const at = this.position;
-    for (let index = 0; index < bytes.length; index++)
-      if (this.bytes[at + index] !== bytes[index]) return false;
+  private skipEqual(bytes: Span): boolean {
+    if (bytes.length > this.left || !this.span.hasAt(this.position, bytes)) return false;
     this.position += bytes.length;
     return true;
   }
 
   private refuseNull(): void {
     if (this.int() === NULL_LENGTH) throw unreadable();
-    this.position -= 4;
+    this.unread(4);
   }
 
   private advance(count: number): number {
@@ -139,11 +136,6 @@ export class JuteReader {
     this.position = at + count;
     return at;
   }
-}
-
-/** Of four bytes that are there: a buffer's own method checks far more than is needed. */
-export function intAt(bytes: Uint8Array, at: number): number {
-  return (bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!;
 }
 
 function unreadable(): MesozooError {
@@ -291,10 +283,10 @@ export class JuteWriter {
 /** Nearly every create has it, and to make its two strings takes longer than to read all the rest. */
 const OPEN_ACL_BYTES = bytesOfAcl(openAcl.entries);
 
-function bytesOfAcl(entries: readonly AclEntry[]): Uint8Array {
+function bytesOfAcl(entries: readonly AclEntry[]): Span {
   const writer = new JuteWriter();
   writer.acl(entries);
-  return new Uint8Array(writer.take());
+  return new Span(new Uint8Array(writer.take()));
 }
 
 function setLong(words: DataView, at: number, value: number): void {

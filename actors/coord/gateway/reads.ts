@@ -26,7 +26,7 @@ type Read = (reader: JuteReader, out: JuteWriter, context: ReadContext) => void;
  */
 const reads: Readonly<Record<number, Read>> = {
   [opcodes.getData]: (reader, out, context) => {
-    const path = reader.path();
+    const path = reader.path(context.state.paths);
     const isWatched = reader.bool();
     const { data, isNull, stat } = context.state.view(path, context.identities);
     if (isWatched) context.watches.add(context.session, 'data', path);
@@ -34,7 +34,7 @@ const reads: Readonly<Record<number, Read>> = {
     out.stat(stat);
   },
   [opcodes.exists]: (reader, out, context) => {
-    const path = reader.path();
+    const path = reader.path(context.state.paths);
     const isWatched = reader.bool();
     // The one read that ZooKeeper looks for this; others find no znode there.
     if (path.includes('\0')) throw new MesozooError('BAD_REQUEST');

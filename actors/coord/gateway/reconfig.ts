@@ -6,7 +6,7 @@ import type { ReconfigRules } from '../door/reconfig.ts';
 import type { Wanted } from '../membership/membership.ts';
 import type { ZnodeState } from '../znodes/contract.ts';
 import { superIdentity } from './auth.ts';
-import { JuteReader, type JuteWriter } from './jute.ts';
+import type { JuteReader, JuteWriter } from './jute.ts';
 import type { GatewaySettings } from './settings.ts';
 
 /** For the door of NATS, which knows no super users of its own: the same settings hold. */
@@ -27,11 +27,10 @@ function reconfigIdentities(
 
 /** Throws MARSHALLING_ERROR. */
 export function readReconfig(
-  frame: Buffer,
+  reader: JuteReader,
   identities: readonly Identity[],
   settings: GatewaySettings,
 ): Wanted {
-  const reader = new JuteReader(frame, 8);
   const reconfigByAnyone = settings.reconfigByAnyone && settings.isLocked?.() !== true;
   return {
     joining: reader.stringOrNull(),

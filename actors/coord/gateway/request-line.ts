@@ -12,7 +12,7 @@ import type { ClientConnection } from './connection.ts';
 import type { ConnectionOptions } from './connection-options.ts';
 import { Credentials } from './credentials.ts';
 import { NOBODY } from './greeting.ts';
-import { JuteReader, type JuteWriter, NO_BYTES } from './jute.ts';
+import { type JuteReader, type JuteWriter, NO_BYTES } from './jute.ts';
 import { isOfTree, opcodes } from './opcodes.ts';
 import { answerRead, isRead } from './reads.ts';
 import { isDefinite, readReconfig, writeConfiguration } from './reconfig.ts';
@@ -32,6 +32,8 @@ import {
 
 /** Of an event that is told late: which change it was is not known any more. As ZooKeeper's. */
 const UNKNOWN_ZXID = -1;
+/** Of a request: its xid and its type. */
+const HEADER_BYTES = 8;
 
 export class RequestLine {
   /** Of the session's last write. */
@@ -43,7 +45,7 @@ export class RequestLine {
   private readonly waiting = new Fifo<Waiting>();
   /** A `sync` or `closeSession` waits or is under way; what came behind it. */
   private isHeldBack = false;
-  private held: Buffer[] = [];
+  private held: JuteReader[] = [];
   /** How many of those the question covers that has left; undefined while it has not. */
   private confirmedCount: number | undefined;
   private isConfirmed = false;
@@ -78,21 +80,20 @@ export class RequestLine {
   // ── As they come ────────────────────────────────────────────────────────────────────────────────────────────
 
   /** In the order in which they came. */
-  receive(frame: Buffer): void {
+  receive(frame: JuteReader): void {
     if (this.isHeldBack) this.held.push(frame);
     else this.take(frame);
   }
 
-  private take(frame: Buffer): void {
-    const reader = new JuteReader(frame, 0, this.options.quorum.state().paths);
-    const xid = reader.int();
-    const type = reader.int();
-    if (type === opcodes.auth) this.authenticate(xid, reader);
-    else if (type === opcodes.sasl) this.answerSasl(xid, reader);
+  private take(frame: JuteReader): void {
+    const xid = frame.int();
+    const type = frame.int();
+    if (type === opcodes.auth) this.authenticate(xid, frame);
+    else if (type === opcodes.sasl) this.answerSasl(xid, frame);
     else if (!this.credentials.areEnough) this.refuseForGood(xid, type, 'SESSION_REQUIRES_AUTH');
     else if (this.connection.isReadOnly && needsQuorum(type))
       this.refuse(xid, type, 'NOT_READ_ONLY');
-    else if (isWrite(type)) this.write(xid, type, reader);
+    else if (isWrite(type)) this.write(xid, type, frame);
     else if (this.mustConfirm(type)) this.confirm(frame);
     else if (type === opcodes.deleteContainer) this.refuse(xid, type, 'BAD_REQUEST');
     else if (type === opcodes.reconfig && !this.options.settings.reconfigEnabled)
@@ -118,8 +119,9 @@ export class RequestLine {
    * A read that must be as new as its question: nothing passes it until the leader has said how far this member must be.
    * That holds for all that came until the question left, at the end of the turn.
    */
-  private confirm(frame: Buffer): void {
+  private confirm(frame: JuteReader): void {
     this.isHeldBack = true;
+    frame.unread(HEADER_BYTES);
     this.held.push(frame);
     this.confirmedCount = undefined;
     this.connection.touch();
@@ -129,15 +131,16 @@ export class RequestLine {
   private write(xid: number, type: number, reader: JuteReader): void {
     const { quorum } = this.options;
     try {
-      const asked = readWrite(type, reader, {
+      const { operation, types, refused } = readWrite(type, reader, {
         identities: this.identities,
         settings: this.options.settings,
+        paths: quorum.state().paths,
       });
       const request: Waiting = {
         xid,
         type,
-        types: asked.types,
         frame: undefined,
+        types,
         sinceMs: this.connection.heardMs,
       };
       quorum.submit(
@@ -146,9 +149,9 @@ export class RequestLine {
           incarnation: this.connection.incarnation,
           number: this.number + 1,
           identities: this.identities,
-          body: asked.operation,
+          body: operation,
         },
-        (result, zxid) => this.written(request, wholeResult(asked, result), zxid),
+        (result, zxid) => this.written(request, wholeResult(result, types, refused), zxid),
       );
       this.number += 1;
       this.waiting.push(request);
@@ -161,14 +164,14 @@ export class RequestLine {
   private authenticate(xid: number, reader: JuteReader): void {
     reader.int();
     const scheme = reader.string();
-    const outcome = this.credentials.prove(scheme, reader.buffer() ?? NO_BYTES);
+    const outcome = this.credentials.prove(scheme, Buffer.from(reader.buffer() ?? NO_BYTES));
     if (outcome === 'elsewhere') this.connection.close();
     else if (outcome === 'refused') this.refuseForGood(xid, opcodes.auth, 'AUTH_FAILED');
     else this.reply(xid, opcodes.auth);
   }
 
   private answerSasl(xid: number, reader: JuteReader): void {
-    const outcome = this.credentials.answerSasl(reader.buffer() ?? NO_BYTES);
+    const outcome = this.credentials.answerSasl(Buffer.from(reader.buffer() ?? NO_BYTES));
     if ('refused' in outcome) this.refuseForGood(xid, opcodes.sasl, outcome.refused);
     else this.reply(xid, opcodes.sasl, outcome);
   }
@@ -194,8 +197,8 @@ export class RequestLine {
     this.queue({
       xid,
       type,
-      types: NO_TYPES,
       frame: NO_FRAME,
+      types: NO_TYPES,
       sinceMs: this.connection.heardMs,
       ...more,
     });
@@ -257,12 +260,12 @@ export class RequestLine {
       this.out.end();
     } else if (isRead(type)) {
       const state = this.options.quorum.state();
-      answerRead(request, new JuteReader(frame!, 8, state.paths), this.out, {
+      answerRead(request, frame!, this.out, {
         state,
         session: this.connection.session,
         identities: this.identities,
         watches: this.options.watches,
-        notify: (event, path) => this.connection.notify(event, path, UNKNOWN_ZXID),
+        notify: this.notifyLate,
       });
     } else {
       // ZooKeeper closes as well: it cannot know what else such a client sends.
@@ -272,6 +275,9 @@ export class RequestLine {
     if (!isBarrier(type)) this.answered(request, this.options.quorum.state().zxid, nowMs);
     this.connection.touch();
   }
+
+  private readonly notifyLate = (type: number, path: string): void =>
+    this.connection.notify(type, path, UNKNOWN_ZXID);
 
   private answered(request: Waiting, zxid: number, nowMs: number): void {
     const latencyMs = this.connection.statistics.answered(request, zxid, nowMs);

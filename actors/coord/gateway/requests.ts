@@ -12,6 +12,7 @@ import type {
   WriteOperation,
   ZnodeOperation,
 } from '../../../protocol/operations.ts';
+import type { KnownTexts } from '../span.ts';
 import type { CreateInMaking } from '../znodes/operation-codec.ts';
 import { multiFailure } from '../znodes/result-codec.ts';
 import type { JuteReader } from './jute.ts';
@@ -21,6 +22,8 @@ import type { GatewaySettings } from './settings.ts';
 export interface Asker {
   readonly identities: readonly Identity[];
   readonly settings: GatewaySettings;
+  /** Those that there are. */
+  readonly paths: KnownTexts;
 }
 
 /** Also the types of the operations of a multi, in order: their results are told apart by it. */
@@ -98,8 +101,9 @@ function readMulti(reader: JuteReader, asker: Asker): ReadWrite {
 
 /** What is told of a multi that was cut off at the operation that was refused. */
 export function wholeResult(
-  { types, refused }: ReadWrite,
   result: OperationResult,
+  types: readonly number[],
+  refused: Refused | undefined,
 ): OperationResult {
   if (refused === undefined || result.kind !== 'error' || result.failures === undefined)
     return result;
@@ -119,7 +123,7 @@ function readOne(type: number, reader: JuteReader, asker: Asker): ZnodeOperation
     case opcodes.delete:
       return { kind: 'delete', path: reader.text(), version: reader.int() };
     case opcodes.setData: {
-      const path = reader.path('');
+      const path = reader.path(asker.paths, '');
       const data = reader.buffer();
       const version = reader.int();
       return asker.settings.enforceQuota

@@ -1,6 +1,7 @@
 /** A request whose turn has not come yet, and what can be told from its number. */
 import { type ErrorCode, MesozooError } from '../../../protocol/errors.ts';
 import type { OperationResult } from '../../../protocol/operations.ts';
+import { EMPTY_SPAN } from '../span.ts';
 import { JuteReader } from './jute.ts';
 import { opcodes } from './opcodes.ts';
 import { isWrite } from './requests.ts';
@@ -8,8 +9,8 @@ import { isWrite } from './requests.ts';
 export interface Waiting {
   readonly xid: number;
   readonly type: number;
-  /** Undefined for a write that is under way. */
-  readonly frame: Buffer | undefined;
+  /** Read up to its body. Undefined for a write that is under way. */
+  readonly frame: JuteReader | undefined;
   readonly types: readonly number[];
   readonly sinceMs: number;
   /** The reply, in its turn. */
@@ -21,7 +22,7 @@ export interface Waiting {
 }
 
 export const NO_TYPES: readonly number[] = Object.freeze([]);
-export const NO_FRAME = Buffer.alloc(0);
+export const NO_FRAME = new JuteReader(EMPTY_SPAN);
 /** Of an answer to credentials, which stand outside the order of changes. */
 export const NO_ZXID = 0;
 
@@ -29,9 +30,9 @@ export const failure = (code: ErrorCode) =>
   ({ kind: 'error', error: new MesozooError(code).toBody() }) as const;
 
 /** Of a `sync`; undefined when it is not there. */
-export function pathOf(frame: Buffer): string | undefined {
+export function pathOf(frame: JuteReader): string | undefined {
   try {
-    return new JuteReader(frame, 8).string();
+    return frame.string();
   } catch (error) {
     if (error instanceof MesozooError) return undefined;
     throw error;

@@ -13,7 +13,7 @@ import type {
   Stat,
   TreeEvent,
 } from '../../../protocol/operations.ts';
-import type { KnownTexts } from '../bytes.ts';
+import type { KnownTexts } from '../span.ts';
 
 /**
  * What became of one operation; the member that holds the session turns it into a reply. Bytes that are no operation

@@ -4,6 +4,7 @@
  */
 import { assert, MesozooError } from '../../../protocol/errors.ts';
 import { ByteReader, ByteWriter, unreadable } from '../bytes.ts';
+import type { Span } from '../span.ts';
 import { skipToNewPath } from './operation-codec.ts';
 import { framesOf, type OperationFrames } from './operation-frames.ts';
 
@@ -53,42 +54,38 @@ export function readEntryHead(reader: ByteReader): { wallMs: number; count: numb
   return { wallMs, count };
 }
 
-/** Whether its operations are all there; one of them may still be unreadable. */
-export function isEntry(bytes: Uint8Array): boolean {
-  return isReadable(() => {
-    const reader = new ByteReader(bytes);
-    const { count } = readEntryHead(reader);
-    for (let index = 0; index < count; index++) reader.skip(reader.varuint());
-    reader.finish();
-  });
-}
-
-/** Where in it the paths of single creates stand, up to the first operation that is unreadable. */
-export function forEachNewPath(
-  bytes: Uint8Array,
-  visit: (start: number, length: number) => void,
-): void {
-  isReadable(() => {
-    const reader = new ByteReader(bytes);
+/**
+ * Whether its operations are all there; one of them may still be unreadable. On the way `newPath` is told where the paths
+ * of single creates stand.
+ */
+export function surveyEntry(bytes: Uint8Array, newPath: PathVisitor): boolean {
+  const reader = new ByteReader(bytes);
+  try {
     const { count } = readEntryHead(reader);
     for (let index = 0; index < count; index++) {
       const size = reader.varuint();
-      const end = reader.position + size;
-      if (skipToNewPath(reader)) {
-        const length = reader.varuint();
-        if (reader.position + length <= end) visit(reader.position, length);
-      }
-      reader.position = end;
+      if (size > reader.left) return false;
+      reader.end = reader.position + size;
+      visitNewPath(reader, newPath);
+      reader.position = reader.end;
+      reader.end = bytes.length;
     }
-  });
-}
-
-function isReadable(read: () => void): boolean {
-  try {
-    read();
-    return true;
+    return reader.left === 0;
   } catch (error) {
     if (error instanceof MesozooError) return false;
     throw error;
+  }
+}
+
+type PathVisitor = (span: Span, start: number, length: number) => void;
+
+function visitNewPath(reader: ByteReader, visit: PathVisitor): void {
+  try {
+    if (!skipToNewPath(reader)) return;
+    const length = reader.varuint();
+    if (length <= reader.left) visit(reader.span, reader.position, length);
+  } catch (error) {
+    // It fails when its turn comes, and the others are carried out.
+    if (!(error instanceof MesozooError)) throw error;
   }
 }

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { MesozooError } from '../../../protocol/errors.ts';
 import type { MemberId, SessionId, SessionIncarnation } from '../../../protocol/ids.ts';
 import type { Operation, ZnodeOperation } from '../../../protocol/operations.ts';
-import { decodeEntry, encodeEntry, forEachNewPath } from './entry-codec.ts';
+import { decodeEntry, encodeEntry, surveyEntry } from './entry-codec.ts';
 import { decodeOperation, encodeOperation } from './operation-codec.ts';
 import { create, multi, openAclEntries, set } from './testing/driver.ts';
 
@@ -203,14 +203,21 @@ describe('entries', () => {
       fc.property(fc.array(operation, { maxLength: 8 }), (operations) => {
         const entry = Buffer.from(encodeEntry(1, operations.map(encodeOperation)));
         const told: string[] = [];
-        forEachNewPath(entry, (start, length) =>
-          told.push(entry.toString('utf8', start, start + length)),
-        );
+        surveyEntry(entry, (span, start, length) => told.push(span.text(start, length)));
         expect(told).toEqual(
           operations.flatMap(({ body }) => (body.kind === 'create' ? [body.path] : [])),
         );
       }),
     );
+  });
+
+  test('are whole with all their bytes, and no more', () => {
+    const entry = encodeEntry(1, [sample, { ...sample, body: create('/a') }].map(encodeOperation));
+    const longer = Uint8Array.of(...entry, 0);
+    for (let length = 0; length <= longer.length; length++)
+      expect(surveyEntry(longer.subarray(0, length), () => undefined)).toBe(
+        length === entry.length,
+      );
   });
 
   test('tell no path that is cut short', () => {
@@ -219,7 +226,7 @@ describe('entries', () => {
     for (let length = 0; length <= whole.length; length++) {
       let count = 0;
       const entry = encodeEntry(1, [whole.subarray(0, length), encodeOperation(sample)]);
-      forEachNewPath(entry, () => count++);
+      expect(surveyEntry(entry, () => count++)).toBe(true);
       expect(count).toBe(length >= pathEnd ? 1 : 0);
     }
   });

@@ -15,7 +15,8 @@ import {
   type WriteOperation,
   type ZnodeOperation,
 } from '../../../protocol/operations.ts';
-import { ByteReader, ByteWriter, type KnownTexts, NO_KNOWN_TEXTS, unreadable } from '../bytes.ts';
+import { ByteReader, ByteWriter, unreadable } from '../bytes.ts';
+import { EMPTY_SPAN, type KnownTexts, NO_KNOWN_TEXTS } from '../span.ts';
 import { openAcl } from './acl.ts';
 
 const kindCodes = {
@@ -374,7 +375,7 @@ function readPermissions(reader: ByteReader): number {
 }
 
 /** Requests of one client come with the same identities again and again: the last ones are kept, with their length. */
-let lastBytes: Uint8Array = new Uint8Array();
+let lastBytes = EMPTY_SPAN;
 let lastIdentities: readonly Identity[] = nobody;
 
 function readIdentities(reader: ByteReader): readonly Identity[] {

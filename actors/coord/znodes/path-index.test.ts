@@ -1,7 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { Span } from '../span.ts';
 import { NO_NODE, NodeStore } from './node-store.ts';
 import { PathIndex } from './path-index.ts';
+
+const spanOf = (text: string) => new Span(Buffer.from(text));
 
 /** An index beside a map that says what it must answer. */
 function indexed() {
@@ -33,6 +36,7 @@ describe('the index of paths', () => {
           if (there.has(one) && step % 3 !== 0) remove(one);
           else add(one);
           expect(index.size).toBe(there.size);
+          expect(index.get(one)).toBe(there.get(one) ?? NO_NODE);
         }
         for (let name = 0; name <= 60; name++) {
           const one = `/parent/${name}`;
@@ -62,7 +66,7 @@ describe('the index of paths', () => {
     for (let other = 0; other < 5000; other++) add(`/other-${other}`);
     for (const path of paths.filter((_, at) => at % 4 === 0)) remove(path);
     for (const path of [...paths, `/${'a'.repeat(20_000)}`, '/a\0', '']) {
-      const bytes = Buffer.from(`before${path}behind`);
+      const bytes = spanOf(`before${path}behind`);
       const number = there.get(path) ?? NO_NODE;
       expect(index.get(path)).toBe(number);
       expect(index.textOf(bytes, 6, bytes.length - 12)).toBe(path);
@@ -73,16 +77,16 @@ describe('the index of paths', () => {
 
   test('enters the path that it is given, whatever was looked for or expected in between', () => {
     const { store, index, there, add } = indexed();
-    const tooLong = Buffer.from(`/${'a'.repeat(20_000)}`);
+    const tooLong = spanOf(`/${'a'.repeat(20_000)}`);
     const between = [
-      () => index.expect(Buffer.from('/other'), 0, 6),
+      () => index.expect(spanOf('/other'), 0, 6),
       () => index.expect(tooLong, 0, tooLong.length),
       () => index.textOf(tooLong, 0, tooLong.length),
       () => index.get('/other'),
       () => index.fetchExpected(),
     ];
     for (const [at, look] of between.entries()) {
-      index.textOf(Buffer.from(`/${at}`), 0, 2);
+      index.textOf(spanOf(`/${at}`), 0, 2);
       look();
       add(`/${at}`);
     }
@@ -95,7 +99,7 @@ describe('the index of paths', () => {
 
   test('does not go by what it has found last once that has changed', () => {
     const { index, there, add, remove } = indexed();
-    expect(index.textOf(Buffer.from('/a'), 0, 2)).toBe('/a');
+    expect(index.textOf(spanOf('/a'), 0, 2)).toBe('/a');
     add('/a');
     expect(index.get('/a')).toBe(there.get('/a'));
     remove('/a');

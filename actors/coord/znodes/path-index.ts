@@ -6,6 +6,7 @@
  * be copied likewise, takes several times the memory, and is gone through by the collector.
  */
 import { assert } from '../../../protocol/errors.ts';
+import type { Span } from '../span.ts';
 import { NO_NODE, type NodeStore } from './node-store.ts';
 import { PathKey } from './path-key.ts';
 
@@ -15,6 +16,7 @@ const TABLES = 1 << TABLE_BITS;
 const PLACE_WORDS = 2;
 const PLACES_FIRST = 4;
 const TAKEN_SHARE_MAX = 0.75;
+const RECENT_PLACES = 1024;
 
 export class PathIndex {
   private readonly store: NodeStore;
@@ -24,6 +26,8 @@ export class PathIndex {
   );
   private readonly counts = new Int32Array(TABLES);
   private count = 0;
+  /** Places of paths that were found lately, close together: the way to one in `tables` passes three pieces of memory. */
+  private readonly recent = new Int32Array(RECENT_PLACES * PLACE_WORDS);
   private readonly key = new PathKey();
   /** The last that was looked for by its bytes; '' is no path. */
   private lastPath = '';
@@ -48,14 +52,11 @@ export class PathIndex {
   }
 
   /** It is the next to be asked for, whether it is there or not. */
-  textOf(bytes: Buffer, start: number, length: number): string {
-    const fits = this.key.setBytes(bytes, start, length);
+  textOf(span: Span, start: number, length: number): string {
+    const fits = this.key.setBytes(span, start, length);
     const number = fits ? this.numberOfKey() : NO_NODE;
     this.lastNumber = number;
-    this.lastPath =
-      number === NO_NODE
-        ? bytes.toString('utf8', start, start + length)
-        : this.store.pathOf(number);
+    this.lastPath = number === NO_NODE ? span.text(start, length) : this.store.pathOf(number);
     // A new path is entered next. Bytes that are no UTF-8 give a text that is no legal path, and has no node either.
     if (fits) this.key.text = this.lastPath;
     return this.lastPath;
@@ -65,8 +66,8 @@ export class PathIndex {
    * Of a path that is about to be added; changes nothing. Its place is in no cache of the processor, and a create that
    * finds that out by itself waits for the memory alone: `fetchExpected` waits for many at once.
    */
-  expect(bytes: Uint8Array, start: number, length: number): void {
-    if (this.key.setBytes(bytes, start, length)) this.expected.push(this.key.hash);
+  expect(span: Span, start: number, length: number): void {
+    if (this.key.setBytes(span, start, length)) this.expected.push(this.key.hash);
   }
 
   fetchExpected(): void {
@@ -108,14 +109,22 @@ export class PathIndex {
     this.key.setText(path);
     const { hash } = this.key;
     const table = this.tableOf(hash);
+    this.recent[firstPlace(hash, this.recent)] = NO_NODE;
     closeGap(table, this.placeOfKey(table));
     this.counts[hash & (TABLES - 1)]! -= 1;
     this.count -= 1;
   }
 
   private numberOfKey(): number {
-    const table = this.tableOf(this.key.hash);
-    return table[this.placeOfKey(table)]!;
+    const { key, recent } = this;
+    const at = firstPlace(key.hash, recent);
+    const likely = recent[at + 1] === key.hash ? recent[at]! : NO_NODE;
+    if (likely !== NO_NODE && this.store.hasPath(likely, key)) return likely;
+    const table = this.tableOf(key.hash);
+    const number = table[this.placeOfKey(table)]!;
+    recent[at] = number;
+    recent[at + 1] = key.hash;
+    return number;
   }
 
   /** Where it is, or the free place where it would be. */

@@ -1,6 +1,6 @@
 /** A path as it is looked for and kept: its UTF-8 as whole words, which are hashed and compared four bytes at a time. */
 import { limits } from '../../../protocol/limits.ts';
-import { wordAt } from '../bytes.ts';
+import type { Span } from '../span.ts';
 
 /** A character takes three bytes at most; and one word more, to fill up the last. */
 const KEY_BYTES = 3 * limits.pathBytes + 4;
@@ -28,13 +28,13 @@ export class PathKey {
   }
 
   /** False for what is longer than any path. */
-  setBytes(bytes: Uint8Array, start: number, length: number): boolean {
+  setBytes({ words: from }: Span, start: number, length: number): boolean {
     if (length > KEY_BYTES - 4) return false;
     const { buffer, words } = this;
     const whole = length >>> 2;
-    for (let word = 0; word < whole; word++) words[word] = wordAt(bytes, start + 4 * word);
+    for (let word = 0; word < whole; word++) words[word] = from.getInt32(start + 4 * word, true);
     words[whole] = 0;
-    for (let at = 4 * whole; at < length; at++) buffer[at] = bytes[start + at]!;
+    for (let at = 4 * whole; at < length; at++) buffer[at] = from.getUint8(start + at);
     this.finish(length);
     return true;
   }

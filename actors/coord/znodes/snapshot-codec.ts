@@ -15,6 +15,7 @@ import type {
 } from '../../../protocol/ids.ts';
 import type { Configuration, QuorumMember } from '../../../protocol/operations.ts';
 import { type ByteReader, ByteWriter, unreadable } from '../bytes.ts';
+import { EMPTY_SPAN } from '../span.ts';
 import { type Acl, aclOf } from './acl.ts';
 import { NULL_DATA } from './data.ts';
 import { readAcl, writeAcl } from './operation-codec.ts';
@@ -242,7 +243,7 @@ function readSession(reader: ByteReader): SessionImage {
 }
 
 /** The same as before, mostly: so the bytes of the last one are kept. */
-let lastAclBytes: Uint8Array = new Uint8Array(0);
+let lastAclBytes = EMPTY_SPAN;
 let lastAcl: Acl | undefined;
 
 function readKeptAcl(reader: ByteReader): Acl {

@@ -7,7 +7,7 @@
 import { assert } from '../../../protocol/errors.ts';
 import type { SessionId, Zxid } from '../../../protocol/ids.ts';
 import { parentOf } from '../../../protocol/paths.ts';
-import type { KnownTexts } from '../bytes.ts';
+import type { KnownTexts } from '../span.ts';
 import { type Acl, openAcl, readOnlyAcl } from './acl.ts';
 import { NO_DATA } from './data.ts';
 import { NO_NODE, NodeStore } from './node-store.ts';
@@ -139,20 +139,22 @@ export class Tree {
 
   setData(node: Znode, data: Uint8Array, zxid: Zxid, wallMs: number): void {
     this.changing(node, data.length);
-    if (this.journal !== undefined) {
-      const { data: oldData, version, mzxid, mtimeMs } = node;
-      this.journal.push(() => {
-        this.changing(node, oldData.length);
-        node.version = version;
-        node.mzxid = mzxid;
-        node.mtimeMs = mtimeMs;
-        this.putData(node, oldData);
-      });
-    }
+    this.journal?.push(this.undoOfSet(node));
     node.version = nextVersion(node.version);
     node.mzxid = zxid;
     node.mtimeMs = wallMs;
     this.putData(node, data);
+  }
+
+  private undoOfSet(node: Znode): () => void {
+    const { data, version, mzxid, mtimeMs } = node;
+    return () => {
+      this.changing(node, data.length);
+      node.version = version;
+      node.mzxid = mzxid;
+      node.mtimeMs = mtimeMs;
+      this.putData(node, data);
+    };
   }
 
   /** Without a new version, and nobody is told. */

@@ -51,7 +51,13 @@ class Watches implements WatchTable {
     event: TreeEvent,
     mayHear?: (session: SessionId, event: TreeEvent) => boolean,
   ): readonly SessionId[] {
-    if (!this.mayFire(event)) return NO_SESSIONS;
+    return this.mayFire(event) ? this.takeWatchers(event, mayHear) : NO_SESSIONS;
+  }
+
+  private takeWatchers(
+    event: TreeEvent,
+    mayHear: ((session: SessionId, event: TreeEvent) => boolean) | undefined,
+  ): readonly SessionId[] {
     const { type, path } = event;
     const sets: ReadonlySet<SessionId>[] = [];
     const note = (sessions: ReadonlySet<SessionId> | undefined) => {

@@ -153,21 +153,23 @@ function removeStale(context: Context, { path, unusedMs }: RemoveStale): Operati
 }
 
 function setData(context: Context, operation: SetData): OperationResult {
+  const { path } = operation;
   const bytes = operation.data?.length ?? 0;
   if (bytes > limits.znodeDataBytes) return tooLarge();
-  const node = context.tree.find(operation.path);
-  if (node === undefined) return missing(operation.path);
-  if (!allows(node.acl, permissions.write, context.identities)) return failure('NO_AUTH');
+  const node = context.tree.find(path);
+  if (node === undefined) return missing(path);
+  const { acl } = node;
+  if (!allows(acl, permissions.write, context.identities)) return failure('NO_AUTH');
   const more = bytes - node.dataLength;
-  if (operation.enforceQuota === true && isExceeded(context.tree, node.path, 0, more))
+  if (operation.enforceQuota === true && isExceeded(context.tree, path, 0, more))
     return failure('QUOTA_EXCEEDED');
   if (operation.version !== ANY_VERSION && operation.version !== node.version)
     return failure('BAD_VERSION');
   const data = dataOrNull(operation.data);
   context.tree.setData(node, data, context.zxid, context.wallMs);
-  tell(context, eventOf('dataChanged', node.path, node.acl));
+  tell(context, eventOf('dataChanged', path, acl));
   const result = context.isAsked ? ({ kind: 'stat', stat: node.stat() } as const) : UNTOLD;
-  account(context.tree, node.path, 0, more);
+  account(context.tree, path, 0, more);
   return result;
 }
 

@@ -20,7 +20,8 @@ import {
   type WriteOperation,
 } from '../../../protocol/operations.ts';
 import { NO_PLANTED_BUGS, type PlantedBugs } from '../../planted.ts';
-import { ByteReader, type KnownTexts } from '../bytes.ts';
+import { ByteReader } from '../bytes.ts';
+import type { KnownTexts } from '../span.ts';
 import { allows } from './acl.ts';
 import { tellConfiguration } from './config-node.ts';
 import { type Context, NO_EVENTS } from './context.ts';
@@ -33,7 +34,7 @@ import type {
   ZnodeState,
   ZnodeStateFactory,
 } from './contract.ts';
-import { forEachNewPath, isEntry, readEntryHead } from './entry-codec.ts';
+import { readEntryHead, surveyEntry } from './entry-codec.ts';
 import { hasher, hexOf } from './hash.ts';
 import { writeMulti } from './multi.ts';
 import { readOperation } from './operation-codec.ts';
@@ -92,11 +93,11 @@ class Znodes implements ZnodeState {
 
   applyEach(slot: Slot, entry: Uint8Array, listener: ApplyListener): void {
     this.advance(slot);
-    // Of bytes that are no whole entry nothing is carried out.
-    if (!isEntry(entry)) return;
     const { paths } = this.tree;
-    forEachNewPath(entry, (start, length) => paths.expect(entry, start, length));
+    const isWhole = surveyEntry(entry, (span, start, length) => paths.expect(span, start, length));
     paths.fetchExpected();
+    // Of bytes that are no whole entry nothing is carried out.
+    if (!isWhole) return;
     const reader = new ByteReader(entry);
     const { wallMs, count } = readEntryHead(reader);
     for (let index = 0; index < count; index++) {
