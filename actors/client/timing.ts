@@ -1,5 +1,6 @@
-/** The client's intervals and margins, all made here from the session's timeout and the coords' own times (contract.ts). */
+/** The client's intervals, made from the session's timeout and the coords' own times (contract.ts). */
 import { BEAT_MS, SLOW_BEAT_MS } from '../beat.ts';
+import { clientMarginMs } from '../session-margins.ts';
 import type { ClientTiming } from './contract.ts';
 
 /** Until a session is open and its holder has said how often the quorum hears of sessions. */
@@ -21,8 +22,7 @@ export function timingOf(
 ): ClientTiming {
   const pingIntervalMs =
     given.pingIntervalMs ?? Math.min(PING_MAX_MS, Math.max(reportIntervalMs, timeoutMs / 8));
-  // Clocks that run apart by a hundredth, and a busy program whose timers come late.
-  const marginMs = timeoutMs / 100 + reportIntervalMs;
+  const marginMs = clientMarginMs(timeoutMs, reportIntervalMs);
   const beatMs = timeoutMs - marginMs - ELECTION_MS >= SLOW_BEAT_MS ? SLOW_BEAT_MS : BEAT_MS;
   return {
     tickMs: Math.min(200, Math.max(20, timeoutMs / 40)),

@@ -1,6 +1,7 @@
 /** Puts a coord together: each part is given what it needs of the others. */
 import type { Operation } from '../../protocol/operations.ts';
 import type { Subjects } from '../../protocol/subjects.ts';
+import { expiryGraceMs, urgentAfterMs } from '../session-margins.ts';
 import { Agreement } from './agreement.ts';
 import { Confirmations } from './confirmations.ts';
 import { NatsDoor } from './door/door.ts';
@@ -110,7 +111,10 @@ export function assemble(assembling: Assembling): Parts {
     resendMs: timing.resendMs,
     firstId: Math.floor(random.next() * 2 ** 48),
     urgentAfterMs: (id) =>
-      (tree().session(id)?.timeoutMs ?? Number.POSITIVE_INFINITY) - 2 * timing.housekeepingMs,
+      urgentAfterMs(
+        tree().session(id)?.timeoutMs ?? Number.POSITIVE_INFINITY,
+        timing.housekeepingMs,
+      ),
   });
   const memberSession = new MemberSession(member, submit, logger);
   const membership = new Membership({
@@ -214,7 +218,7 @@ export function assemble(assembling: Assembling): Parts {
     }),
     expiry: new SessionExpiry(
       timing.housekeepingMs * 2 + timing.electionTimeoutMs,
-      timing.housekeepingMs + 2 * timing.heartbeatMs,
+      expiryGraceMs(timing.housekeepingMs, timing.heartbeatMs),
     ),
     memberSession,
     membership,

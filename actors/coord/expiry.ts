@@ -35,8 +35,7 @@ export class SessionExpiry {
 
   /**
    * A check that comes later than `patienceMs` after the last one shows that this process did not run. `graceMs` is added
-   * to the timeout of clients that are not ours: they keep no margin, and may be answered for a report's interval longer
-   * than a majority's word covers (gateway/session-belief.ts).
+   * to the timeout of clients that are not ours (actors/session-margins.ts).
    */
   constructor(patienceMs: number, graceMs: number) {
     this.patienceMs = patienceMs;

@@ -9,6 +9,7 @@
  *
  * One that says nothing for a third of the timeout sends a ping: in quiet times nothing waits, and nothing is closed.
  */
+import { answeredForMs, toleratedSilenceMs } from '../../session-margins.ts';
 
 export interface BeliefOptions {
   readonly timeoutMs: number;
@@ -35,14 +36,12 @@ export class SessionBelief {
   /** Whether what came then may be answered. */
   mayAnswer(heardMs: number): boolean {
     const { timeoutMs, reportIntervalMs } = this.options;
-    // Until a majority knows of a ping it takes a report: what comes meanwhile need not wait for that, since the leader
-    // ends such a session later by as much (expiry.ts).
-    return this.isKnownWithin(timeoutMs / 3 + reportIntervalMs, heardMs);
+    return this.isKnownWithin(answeredForMs(timeoutMs, reportIntervalMs), heardMs);
   }
 
   /** Now and then, with when the client was heard last: whether its connection must be closed. */
   isOver(heardMs: number, nowMs: number): boolean {
-    const isKnown = this.isKnownWithin((this.options.timeoutMs * 2) / 3, nowMs);
+    const isKnown = this.isKnownWithin(toleratedSilenceMs(this.options.timeoutMs), nowMs);
     // Of a client that is silent itself there is nothing that anybody else should have heard.
     this.looksInDoubt = isKnown || heardMs <= this.knownMs ? 0 : this.looksInDoubt + 1;
     return this.looksInDoubt >= LOOKS;
