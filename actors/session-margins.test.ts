@@ -7,9 +7,9 @@ import { answeredForMs, expiryGraceMs, toleratedSilenceMs } from './session-marg
 const { housekeepingMs, heartbeatMs } = defaultTiming;
 
 describe.each([limits.sessionTimeoutMinMs, 10_000, 60_000])('a session of %i ms', (timeoutMs) => {
-  it('is given up by our client before it may end, also on a clock that loses a hundredth', () => {
+  it('is given up by our client before it may end, on a clock that loses a hundredth and 150 ms late', () => {
     const { marginMs } = timingOf(timeoutMs, housekeepingMs);
-    expect((timeoutMs - marginMs) / 0.99).toBeLessThan(timeoutMs);
+    expect((timeoutMs - marginMs) / 0.99 + 150).toBeLessThan(timeoutMs);
   });
 
   it.each([housekeepingMs, 5 * housekeepingMs])(

@@ -218,6 +218,7 @@ const hex8Texts = new Hex8Texts();
 
 /** Reads within bounds: every method throws MesozooError BAD_REQUEST instead of reading past `end`. */
 export class ByteReader {
+  // With a number from the start: a field that was undefined once, V8 checks at each use.
   position = 0;
   end = 0;
   readonly span: Span;

@@ -7,7 +7,7 @@ import type { MemberId, SessionId, SessionIncarnation } from '../../../protocol/
 import type { Identity, OperationResult, SessionOperation } from '../../../protocol/operations.ts';
 import type { Logger, Random } from '../../actor.ts';
 import type { Quorum } from '../door/quorum.ts';
-import { type JuteReader, type JuteWriter, NO_BYTES } from './jute.ts';
+import type { JuteReader, JuteWriter } from './jute.ts';
 import type { GatewaySettings } from './settings.ts';
 
 export interface Greeted {
@@ -66,7 +66,7 @@ export class Greeting {
     const seenZxid = reader.long();
     const askedMs = reader.int();
     const former = reader.hex();
-    const password = Buffer.from(reader.buffer() ?? NO_BYTES);
+    const password = reader.ownBuffer();
     // Old clients do not send it, and do not read it either.
     this.hasReadOnlyFlag = reader.left > 0;
     const mayBeReadOnly = this.hasReadOnlyFlag && reader.bool();

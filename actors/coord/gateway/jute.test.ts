@@ -28,5 +28,5 @@ test.each<[string, readonly AclEntry[]]>([
 test('the open ACL is refused where it is cut short', () => {
   const whole = bytesOf([open]);
   for (let length = 0; length < whole.length; length++)
-    expect(() => new JuteReader(new Span(whole.subarray(0, length))).acl()).toThrow(MesozooError);
+    expect(() => new JuteReader(new Span(whole), 0, length).acl()).toThrow(MesozooError);
 });

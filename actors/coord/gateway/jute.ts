@@ -14,12 +14,13 @@ const STAT_BYTES = 68;
 /** Instead of the length of a string, a buffer or a vector that is not there. */
 const NULL_LENGTH = -1;
 const TWO_32 = 0x1_0000_0000;
-export const NO_BYTES = Buffer.alloc(0);
+const NO_BYTES = Buffer.alloc(0);
 const NO_WORDS: DataView = new DataView(NO_BYTES.buffer, 0, 0);
 
 /** Reads one frame. Throws MesozooError MARSHALLING_ERROR for what ends too early or has an impossible length. */
 export class JuteReader {
   private readonly span: Span;
+  // With a number from the start: a field that was undefined once, V8 checks at each use.
   private position = 0;
   private readonly end: number = 0;
 
@@ -85,6 +86,11 @@ export class JuteReader {
     if (length === NULL_LENGTH) return null;
     if (length < 0) throw unreadable();
     return this.span.view(this.advance(length), length);
+  }
+
+  /** A copy, to be kept; null is no bytes. */
+  ownBuffer(): Buffer {
+    return Buffer.from(this.buffer() ?? NO_BYTES);
   }
 
   /** Each item takes at least four bytes, so a count that lies is found before anything is allocated for it. */

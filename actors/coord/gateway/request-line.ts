@@ -12,7 +12,7 @@ import type { ClientConnection } from './connection.ts';
 import type { ConnectionOptions } from './connection-options.ts';
 import { Credentials } from './credentials.ts';
 import { NOBODY } from './greeting.ts';
-import { type JuteReader, type JuteWriter, NO_BYTES } from './jute.ts';
+import type { JuteReader, JuteWriter } from './jute.ts';
 import { isOfTree, opcodes } from './opcodes.ts';
 import { answerRead, isRead } from './reads.ts';
 import { isDefinite, readReconfig, writeConfiguration } from './reconfig.ts';
@@ -164,14 +164,14 @@ export class RequestLine {
   private authenticate(xid: number, reader: JuteReader): void {
     reader.int();
     const scheme = reader.string();
-    const outcome = this.credentials.prove(scheme, Buffer.from(reader.buffer() ?? NO_BYTES));
+    const outcome = this.credentials.prove(scheme, reader.ownBuffer());
     if (outcome === 'elsewhere') this.connection.close();
     else if (outcome === 'refused') this.refuseForGood(xid, opcodes.auth, 'AUTH_FAILED');
     else this.reply(xid, opcodes.auth);
   }
 
   private answerSasl(xid: number, reader: JuteReader): void {
-    const outcome = this.credentials.answerSasl(Buffer.from(reader.buffer() ?? NO_BYTES));
+    const outcome = this.credentials.answerSasl(reader.ownBuffer());
     if ('refused' in outcome) this.refuseForGood(xid, opcodes.sasl, outcome.refused);
     else this.reply(xid, opcodes.sasl, outcome);
   }

@@ -9,7 +9,7 @@ import { isWrite } from './requests.ts';
 export interface Waiting {
   readonly xid: number;
   readonly type: number;
-  /** Read up to its body. Undefined for a write that is under way. */
+  /** Stands at its body, which can be read once. Undefined for a write that is under way. */
   readonly frame: JuteReader | undefined;
   readonly types: readonly number[];
   readonly sinceMs: number;

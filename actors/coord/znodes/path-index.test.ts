@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { Span } from '../span.ts';
 import { NO_NODE, NodeStore } from './node-store.ts';
 import { PathIndex } from './path-index.ts';
+import { PathKey } from './path-key.ts';
 
 const spanOf = (text: string) => new Span(Buffer.from(text));
 
@@ -95,6 +96,18 @@ describe('the index of paths', () => {
       expect(index.get(path)).toBe(number);
       expect(store.pathOf(number)).toBe(path);
     }
+  });
+
+  test('tells two paths of one hash apart', () => {
+    const { index, there, add, remove } = indexed();
+    const twins = ['/node-150804', '/node-190000'];
+    const key = new PathKey();
+    expect(new Set(twins.map((path) => key.setText(path) && key.hash)).size).toBe(1);
+    for (const change of [add, remove])
+      for (const changed of twins) {
+        change(changed);
+        for (const path of twins) expect(index.get(path)).toBe(there.get(path) ?? NO_NODE);
+      }
   });
 
   test('does not go by what it has found last once that has changed', () => {
