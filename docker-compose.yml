@@ -27,7 +27,7 @@ x-coord: &coord
 
 x-coord-environment: &coord-environment
   <<: *connection
-  # As in cli/up/server-command.ts.
+  # As in supervisor/children/server-command.ts.
   NODE_OPTIONS: --max-semi-space-size=8
   MESOZOO_ZOO_CFG: /etc/mesozoo/zoo.cfg
   MESOZOO_COORD_SECRET: ${MESOZOO_COORD_SECRET:?make the secrets first with "npm run secrets"}
@@ -80,7 +80,7 @@ x-nats: &nats
     start_period: 10s
 
 x-nats-environment: &nats-environment
-  # As in cli/up/cluster.ts.
+  # As in supervisor/cluster.ts.
   GOGC: 400
   MESOZOO_COORD_SECRET: ${MESOZOO_COORD_SECRET}
   MESOZOO_MASTER_SECRET: ${MESOZOO_MASTER_SECRET}
@@ -113,7 +113,7 @@ services:
     <<: *mesozoo
     build: { context: ., dockerfile: infra/Dockerfile }
     pull_policy: missing
-    command: [node, cli/containers/found.ts, 1=/data/coord-1, 2=/data/coord-2, 3=/data/coord-3]
+    command: [node, supervisor/install/compose/found.ts, 1=/data/coord-1, 2=/data/coord-2, 3=/data/coord-3]
     network_mode: none
     restart: "no"
     healthcheck: { disable: true }

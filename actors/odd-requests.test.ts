@@ -1,7 +1,7 @@
 /** Requests with one odd value, all the way from the door to the process, and through a restart of master and agent. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { encode } from '../protocol/codec.ts';
+import { encode } from '../protocol/core/codec.ts';
 import { WholeWay } from './testing/whole-way.ts';
 
 type Step = readonly [door: string, request: unknown];

@@ -1,7 +1,7 @@
 /** Groups and custom executors, while anything happens at any moment. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { limits } from '../protocol/limits.ts';
+import { limits } from '../protocol/core/limits.ts';
 import { WholeWay } from './testing/whole-way.ts';
 
 const caller = { framework_id: { value: 'fw' }, executor_id: { value: 'e' } };

@@ -3,11 +3,11 @@
  * core, without Paxos, disk or NATS; and what a snapshot costs.
  */
 
-import { encodeEntry } from '../actors/coord/znodes/entry-codec.ts';
-import { encodeOperation } from '../actors/coord/znodes/operation-codec.ts';
+import { encodeEntry } from '../actors/coord/znodes/codec/entry-codec.ts';
+import { encodeOperation } from '../actors/coord/znodes/codec/operation-codec.ts';
 import { znodeStates } from '../actors/coord/znodes/znodes.ts';
-import type { MemberId, SessionId, SessionIncarnation, Slot } from '../protocol/ids.ts';
-import type { Operation, ZnodeOperation } from '../protocol/operations.ts';
+import type { MemberId, SessionId, SessionIncarnation, Slot } from '../protocol/core/ids.ts';
+import type { Operation, ZnodeOperation } from '../protocol/znodes/operations.ts';
 
 const [nodes = 100_000, bytes = 100, sets = 300_000] = process.argv.slice(2).map(Number);
 const OPERATIONS_PER_SLOT = 100;

@@ -12,7 +12,7 @@ import {
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { programStart } from '../runtime/programs.ts';
+import { programStart } from '../runtime/process/programs.ts';
 import { bundleProgram, requiredWhenUsed } from './bundle.ts';
 
 const root = fileURLToPath(new URL('../', import.meta.url));
@@ -130,7 +130,9 @@ describe('a server', () => {
     const [bundled, plain] = [stackOf({}), stackOf({ MESOZOO_FROM_SOURCES: '1' })];
     expect(bundled).toContain('modules/cjs/');
     expect(plain).toContain('modules/esm/');
-    expect(places(bundled)).toContainEqual(expect.stringContaining(`${root}runtime/config.ts:`));
+    expect(places(bundled)).toContainEqual(
+      expect.stringContaining(`${root}runtime/process/config.ts:`),
+    );
     expect(places(bundled)).toEqual(places(plain));
     expect(bundled).toMatch(/^MesozooError: .*\n +at readConfig /);
   }, 60_000);

@@ -14,7 +14,7 @@ import {
   type Plugin,
   rolldown,
 } from 'rolldown';
-import { programSources } from '../runtime/programs.ts';
+import { programSources } from '../runtime/process/programs.ts';
 import { inAscii, placesOf } from './bundle-places.ts';
 
 const require = createRequire(import.meta.url);

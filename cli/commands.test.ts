@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import type { ClusterState } from '../protocol/cluster-api.ts';
-import { MesozooError } from '../protocol/errors.ts';
+import type { ClusterState } from '../protocol/cluster/cluster-api.ts';
+import { MesozooError } from '../protocol/core/errors.ts';
 import { FakeCluster, FakeTask, taskView } from './testing/fake-cluster.ts';
 import { someMetrics } from './testing/metrics.ts';
 

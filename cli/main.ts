@@ -1,11 +1,11 @@
 /** The command line: `mesozoo COMMAND`. Entered through quick.cjs. */
 
-import { connectCluster } from './connection.ts';
-import type { Interrupt, Surroundings } from './context.ts';
-import { pipedInput } from './input-source.ts';
+import { connectCluster } from '../runtime/nats/client-connection.ts';
+import type { Interrupt, Surroundings } from './core/context.ts';
+import { pipedInput } from './core/input-source.ts';
+import { terminalOf } from './core/terminal.ts';
 import { type CommandTable, runCommandLine } from './program.ts';
-import { placeOf } from './tasks/callers-world.ts';
-import { terminalOf } from './terminal.ts';
+import { placeOf } from './tasks/options/callers-world.ts';
 
 /** One Ctrl-C may arrive twice: from the terminal, and passed on by mesozoo.mjs. */
 const SAME_SIGNAL_MS = 300;
@@ -61,8 +61,8 @@ for (const stream of [process.stdout, process.stderr])
 const clusterCommands: CommandTable = {
   up: async () => (await import('./up/commands.ts')).addUp,
   down: async () => (await import('./up/commands.ts')).addDown,
-  join: async () => (await import('./commands/join.ts')).addJoin,
-  leave: async () => (await import('./commands/leave.ts')).addLeave,
+  join: async () => (await import('./commands/cluster/join.ts')).addJoin,
+  leave: async () => (await import('./commands/cluster/leave.ts')).addLeave,
 };
 
 // No await out here: the bundle is CommonJS.

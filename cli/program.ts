@@ -3,56 +3,56 @@
  * is run: all of them, with the schemas that they need, take longer than most requests.
  */
 import { Command } from 'commander';
-import { version } from '../runtime/version.ts';
-import type { Surroundings } from './context.ts';
-import { exitCodeOfError, exitCodes, exitCodesHelp, messageOf } from './exit-codes.ts';
-import { addClusterOptions } from './options.ts';
-import type { CommandParts } from './run-command.ts';
+import { version } from '../runtime/process/version.ts';
+import type { Surroundings } from './core/context.ts';
+import { exitCodeOfError, exitCodes, exitCodesHelp, messageOf } from './core/exit-codes.ts';
+import { addClusterOptions } from './core/options.ts';
+import type { CommandParts } from './core/run-command.ts';
 
 type AddCommand = (program: Command, parts: CommandParts) => void;
 /** By the command's name, in the order of the help. */
 export type CommandTable = Readonly<Record<string, () => Promise<AddCommand>>>;
 
 const ownCommands: CommandTable = {
-  submit: async () => (await import('./commands/submit.ts')).addSubmit,
-  ps: async () => (await import('./commands/ps.ts')).addPs,
-  logs: async () => (await import('./commands/logs.ts')).addLogs,
-  ls: async () => (await import('./commands/cp.ts')).addLs,
-  cp: async () => (await import('./commands/cp.ts')).addCp,
-  attach: async () => (await import('./commands/attach.ts')).addAttach,
-  exec: async () => (await import('./commands/exec.ts')).addExec,
-  stats: async () => (await import('./commands/stats.ts')).addStats,
-  forward: async () => (await import('./commands/forward.ts')).addForward,
-  kill: async () => (await import('./commands/kill.ts')).addKill,
-  hold: async () => (await import('./commands/kill.ts')).addHold,
-  release: async () => (await import('./commands/kill.ts')).addRelease,
-  change: async () => (await import('./commands/change.ts')).addChange,
-  retry: async () => (await import('./commands/retry.ts')).addRetry,
-  wait: async () => (await import('./commands/wait.ts')).addWait,
-  cron: async () => (await import('./commands/cron.ts')).addCron,
-  explain: async () => (await import('./commands/explain.ts')).addExplain,
-  events: async () => (await import('./commands/events.ts')).addEvents,
-  status: async () => (await import('./commands/status.ts')).addStatus,
-  usage: async () => (await import('./commands/usage.ts')).addUsage,
-  history: async () => (await import('./commands/history.ts')).addHistory,
-  metrics: async () => (await import('./commands/metrics.ts')).addMetrics,
-  top: async () => (await import('./commands/top.ts')).addTop,
-  page: async () => (await import('./commands/page.ts')).addPage,
-  inspect: async () => (await import('./commands/inspect.ts')).addInspect,
-  'log-level': async () => (await import('./commands/log-level.ts')).addLogLevel,
-  agent: async () => (await import('./commands/agent.ts')).addAgent,
-  volume: async () => (await import('./commands/volume.ts')).addVolume,
-  coord: async () => (await import('./commands/coord.ts')).addCoord,
-  invite: async () => (await import('./commands/machines.ts')).addInvite,
-  machines: async () => (await import('./commands/machines.ts')).addMachines,
-  role: async () => (await import('./commands/role.ts')).addRole,
-  policy: async () => (await import('./commands/policy.ts')).addPolicy,
-  whoami: async () => (await import('./commands/whoami.ts')).addWhoami,
-  user: async () => (await import('./commands/user.ts')).addUser,
-  grant: async () => (await import('./commands/grant.ts')).addGrant,
-  revoke: async () => (await import('./commands/grant.ts')).addRevoke,
-  audit: async () => (await import('./commands/audit.ts')).addAudit,
-  zk: async () => (await import('./commands/zk.ts')).addZk,
+  submit: async () => (await import('./commands/tasks/submit.ts')).addSubmit,
+  ps: async () => (await import('./commands/tasks/ps.ts')).addPs,
+  logs: async () => (await import('./commands/tasks/logs.ts')).addLogs,
+  ls: async () => (await import('./commands/running/cp.ts')).addLs,
+  cp: async () => (await import('./commands/running/cp.ts')).addCp,
+  attach: async () => (await import('./commands/running/attach.ts')).addAttach,
+  exec: async () => (await import('./commands/running/exec.ts')).addExec,
+  stats: async () => (await import('./commands/running/stats.ts')).addStats,
+  forward: async () => (await import('./commands/running/forward.ts')).addForward,
+  kill: async () => (await import('./commands/tasks/kill.ts')).addKill,
+  hold: async () => (await import('./commands/tasks/kill.ts')).addHold,
+  release: async () => (await import('./commands/tasks/kill.ts')).addRelease,
+  change: async () => (await import('./commands/tasks/change.ts')).addChange,
+  retry: async () => (await import('./commands/tasks/retry.ts')).addRetry,
+  wait: async () => (await import('./commands/tasks/wait.ts')).addWait,
+  cron: async () => (await import('./commands/tasks/cron.ts')).addCron,
+  explain: async () => (await import('./commands/tasks/explain.ts')).addExplain,
+  events: async () => (await import('./commands/cluster/events.ts')).addEvents,
+  status: async () => (await import('./commands/cluster/status.ts')).addStatus,
+  usage: async () => (await import('./commands/tasks/usage.ts')).addUsage,
+  history: async () => (await import('./commands/tasks/history.ts')).addHistory,
+  metrics: async () => (await import('./commands/cluster/metrics.ts')).addMetrics,
+  top: async () => (await import('./commands/cluster/top.ts')).addTop,
+  page: async () => (await import('./commands/cluster/page.ts')).addPage,
+  inspect: async () => (await import('./commands/cluster/inspect.ts')).addInspect,
+  'log-level': async () => (await import('./commands/cluster/log-level.ts')).addLogLevel,
+  agent: async () => (await import('./commands/cluster/agent.ts')).addAgent,
+  volume: async () => (await import('./commands/admin/volume.ts')).addVolume,
+  coord: async () => (await import('./commands/cluster/coord.ts')).addCoord,
+  invite: async () => (await import('./commands/cluster/machines.ts')).addInvite,
+  machines: async () => (await import('./commands/cluster/machines.ts')).addMachines,
+  role: async () => (await import('./commands/admin/role.ts')).addRole,
+  policy: async () => (await import('./commands/admin/policy.ts')).addPolicy,
+  whoami: async () => (await import('./commands/admin/whoami.ts')).addWhoami,
+  user: async () => (await import('./commands/admin/user.ts')).addUser,
+  grant: async () => (await import('./commands/admin/grant.ts')).addGrant,
+  revoke: async () => (await import('./commands/admin/grant.ts')).addRevoke,
+  audit: async () => (await import('./commands/admin/audit.ts')).addAudit,
+  zk: async () => (await import('./commands/zk/zk.ts')).addZk,
   slurm: async () => (await import('./slurm/slurm.ts')).addSlurm,
   context: async () => (await import('./commands/context.ts')).addContext,
   completion: async () => (await import('./commands/completion.ts')).addCompletion,

@@ -69,7 +69,7 @@ async function tests(title, args, niceness = 0) {
 }
 
 const started = Date.now();
-await step('nats-server', node, [join(root, 'cli', 'up', 'ensure-nats-server.ts')]);
+await step('nats-server', node, [join(root, 'supervisor/nats/ensure-nats-server.ts')]);
 // Otherwise the first tests would wait for them, and a program that cannot be bundled would run from its sources unnoticed.
 await step('bundles', node, [
   join(root, 'cli', 'bundle-anew.mjs'),
@@ -77,7 +77,7 @@ await step('bundles', node, [
 ]);
 await step('browser', node, [join(root, 'tests', 'support', 'ensure-browser.ts')]);
 await step('clients of ZooKeeper, to test with', node, [
-  join(root, 'tests', 'zookeeper', 'ensure-foreign-clients.ts'),
+  join(root, 'tests/zookeeper/support/ensure-foreign-clients.ts'),
 ]);
 await step('programs for archives, to test with', node, [
   join(root, 'tests', 'support', 'ensure-archivers.ts'),

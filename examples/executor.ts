@@ -5,8 +5,8 @@
 import { randomUUID } from 'node:crypto';
 import { type IncomingMessage, request } from 'node:http';
 import { setTimeout } from 'node:timers/promises';
-import type { ExecutorEvent, ExecutorStatus } from '../protocol/executor-api.ts';
-import type { TaskInfo } from '../protocol/task-info.ts';
+import type { ExecutorEvent, ExecutorStatus } from '../protocol/frameworks/executor-api.ts';
+import type { TaskInfo } from '../protocol/tasks/spec/task-info.ts';
 
 const { env } = process;
 /** As MESOS_RECOVERY_TIMEOUT says. */

@@ -20,11 +20,11 @@ RUN install -d -o node -g node /data /data/coord-1 /data/coord-2 /data/coord-3 /
     && chmod 755 /usr/local/bin/mesozoo
 USER node
 # Each program is begun once, to fill its user's compile cache: without options it says what it misses.
-RUN mesozoo --version && node cli/containers/found.ts 2>/dev/null; \
+RUN mesozoo --version && node supervisor/install/compose/found.ts 2>/dev/null; \
     for actor in coord master agent; do \
       node "actors/$actor/main.ts" >/dev/null; [ $? -eq 64 ] || exit 1; \
     done
-# The process keeps this file young while it does its work, and only then (runtime/ready-file.ts).
+# The process keeps this file young while it does its work, and only then (runtime/process/ready-file.ts).
 HEALTHCHECK --interval=3s --timeout=3s --retries=2 --start-period=90s \
   CMD ["sh", "-c", "find \"$MESOZOO_READY_FILE\" -newermt '5 seconds ago' | grep -q ."]
 CMD ["mesozoo", "--help"]

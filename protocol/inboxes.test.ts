@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { inboxPrefixOf, originToken } from './owners.ts';
-import { inboxFor, isInbox } from './subjects.ts';
+import { inboxPrefixOf, originToken } from './auth/owners.ts';
+import { inboxFor, isInbox } from './nats/subjects.ts';
 
 test('the longest inbox of our own clients is one, and a much longer subject is none', () => {
   const own = `${inboxPrefixOf(`a${'.'.repeat(63)}`)}.${'0'.repeat(24)}-${originToken('.'.repeat(64))}`;

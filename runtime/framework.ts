@@ -2,15 +2,16 @@
  * The way in for programs of users (`import … from 'mesozoo/framework'`): a connection to NATS as its user,
  * and all that a framework needs on it.
  */
-import type { Logger, Ports } from '../actors/actor.ts';
+
 import { Framework, type SubscribeOptions } from '../actors/framework/sdk/promises.ts';
-import { systemClock } from './clock.ts';
-import { createLogger } from './log.ts';
-import { systemRandom } from './random.ts';
-import { readServers } from './servers.ts';
-import { authorityIn } from './tls/authority-word.ts';
-import { connectUser, wantedOwnerOf } from './user-connection.ts';
-import { version } from './version.ts';
+import type { Logger, Ports } from '../actors/ports/actor.ts';
+import { systemClock } from './basics/clock.ts';
+import { createLogger } from './basics/log.ts';
+import { systemRandom } from './basics/random.ts';
+import { readServers } from './nats/servers.ts';
+import { connectUser, wantedOwnerOf } from './nats/user-connection.ts';
+import { authorityIn } from './net/tls/authority-word.ts';
+import { version } from './process/version.ts';
 
 export { type CoordSession, connect as openSession } from '../actors/client/promises.ts';
 export { recipesOf } from '../actors/client/recipes/promises.ts';
@@ -23,8 +24,8 @@ export {
 } from '../actors/framework/sdk/promises.ts';
 export { Scheduler, type SchedulerHandlers } from '../actors/framework/sdk/scheduler.ts';
 export { type TaskDescription, taskInfo } from '../actors/framework/sdk/task-info.ts';
-export { MesozooError } from '../protocol/errors.ts';
-export type { FrameworkInfo, Offer, TaskStatus } from '../protocol/framework-api.ts';
+export { MesozooError } from '../protocol/core/errors.ts';
+export type { FrameworkInfo, Offer, TaskStatus } from '../protocol/frameworks/framework-api.ts';
 export { fromMesos, toMesos } from '../protocol/resources/entries.ts';
 export {
   addResources,
@@ -32,7 +33,7 @@ export {
   type Resources,
   subtractResources,
 } from '../protocol/resources/resources.ts';
-export { isFinal, type TaskState } from '../protocol/task-states.ts';
+export { isFinal, type TaskState } from '../protocol/tasks/task-states.ts';
 
 export interface NatsOptions {
   /** `nats://user:password@host:4222`, several with commas; MESOZOO_NATS, or this machine's, where it is left out. */

@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { silentLog } from '../actors/testing/silent-log.ts';
 import { startNatsServer } from '../tests/support/nats-server.ts';
-import { connectTransport } from './nats.ts';
+import { connectTransport } from './nats/nats.ts';
 
 it('a process that stands still while it dials does not blame the server', async () => {
   const server = await startNatsServer();

@@ -5,7 +5,7 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
-import type { PlantedBug } from '../actors/planted.ts';
+import type { PlantedBug } from '../actors/core/planted.ts';
 import { type ProfileName, profileOfSeed } from './faults/profiles.ts';
 import type { RunOptions, RunResult } from './run.ts';
 

@@ -1,5 +1,5 @@
 /** A process's clock over virtual time: with a start of its own, a rate that drifts, and a wall clock that is off. */
-import type { Clock, Timer } from '../actors/actor.ts';
+import type { Clock, Timer } from '../actors/ports/actor.ts';
 import type { Life } from './life.ts';
 import type { Scheduler } from './scheduler.ts';
 

@@ -4,9 +4,10 @@
  * reads it although it is not on disk yet; a machine that dies loses that too. Synced data stay as they are, unless
  * `rot` is asked for.
  */
-import type { Saved, Storage, StorageFailure } from '../actors/actor.ts';
-import { draftInMemory } from '../actors/memory-draft.ts';
-import { assert, MesozooError } from '../protocol/errors.ts';
+
+import { draftInMemory } from '../actors/core/memory-draft.ts';
+import type { Saved, Storage, StorageFailure } from '../actors/ports/actor.ts';
+import { assert, MesozooError } from '../protocol/core/errors.ts';
 import type { Life } from './life.ts';
 import type { SeededRandom } from './random.ts';
 import type { Scheduler } from './scheduler.ts';

@@ -1,11 +1,11 @@
 /** A cluster in which nothing happens (decision 53): what it still does, and that faults find it no worse prepared. */
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import type { Actor } from '../actors/actor.ts';
-import { certainForMs } from '../actors/client/certainty.ts';
-import { SessionClient } from '../actors/client/session-client.ts';
+import { certainForMs } from '../actors/client/session/certainty.ts';
+import { SessionClient } from '../actors/client/session/session-client.ts';
 import { CLUSTER, Cluster, type Member, subjects } from '../actors/coord/testing/cluster.ts';
-import type { HostedPorts } from '../actors/host.ts';
-import { taskBuckets } from '../protocol/paths.ts';
+import type { HostedPorts } from '../actors/core/host.ts';
+import type { Actor } from '../actors/ports/actor.ts';
+import { taskBuckets } from '../protocol/znodes/paths.ts';
 import { SimulatedClock } from './clock.ts';
 import { makeAgentNode } from './nodes/agent.ts';
 import { makeMasterNode } from './nodes/master.ts';

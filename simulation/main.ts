@@ -3,7 +3,7 @@
  * Exits with 1 when something was found.
  */
 import { parseArgs } from 'node:util';
-import type { PlantedBug } from '../actors/planted.ts';
+import type { PlantedBug } from '../actors/core/planted.ts';
 import { campaign } from './campaign.ts';
 import { type ProfileName, profileOfSeed, profiles } from './faults/profiles.ts';
 import { type RunResult, run } from './run.ts';
@@ -14,7 +14,7 @@ const HELP = `npm run simulate -- [options]
   --seeds N         runs N seeds, on all processors
   --from M          the first of them (1)
   --profile NAME    ${Object.keys(profiles).join(', ')}; without it the seed picks
-  --planted NAME    plants a bug (actors/planted.ts), to see whether it is found
+  --planted NAME    plants a bug (actors/core/planted.ts), to see whether it is found
   --quiet           only the outcome of --seed
   --jobs N          processes for --seeds
 

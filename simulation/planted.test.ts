@@ -3,7 +3,7 @@
  * checker that should see it; checkers for which no bug is planted are shown a doctored history (checkers.test.ts).
  */
 import { describe, expect, test } from 'vitest';
-import type { PlantedBug } from '../actors/planted.ts';
+import type { PlantedBug } from '../actors/core/planted.ts';
 import { campaign } from './campaign.ts';
 import type { ProfileName } from './faults/profiles.ts';
 import type { CheckerName } from './violations.ts';

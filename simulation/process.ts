@@ -2,9 +2,10 @@
  * One simulated operating-system process that runs an actor in its Host: started, crashed, paused and started again.
  * Each run has a Life of its own with new connections; disk, machine and clock errors stay.
  */
-import type { Actor, Logger } from '../actors/actor.ts';
-import { Host, type HostedPorts } from '../actors/host.ts';
-import { MesozooError } from '../protocol/errors.ts';
+
+import { Host, type HostedPorts } from '../actors/core/host.ts';
+import type { Actor, Logger } from '../actors/ports/actor.ts';
+import { MesozooError } from '../protocol/core/errors.ts';
 import { type ClockError, PERFECT_CLOCK, SimulatedClock } from './clock.ts';
 import type { SimulatedDisk } from './disk.ts';
 import { type Death, Life } from './life.ts';

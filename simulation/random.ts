@@ -4,7 +4,7 @@
  * `fork(name)` derives a generator from the names on the way to it and not from how much was drawn before, so that
  * a new consumer does not shift what the others draw, and a seed goes on meaning what it meant.
  */
-import type { Random } from '../actors/actor.ts';
+import type { Random } from '../actors/ports/actor.ts';
 
 export class SeededRandom implements Random {
   private readonly path: string;

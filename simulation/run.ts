@@ -2,10 +2,10 @@
  * One seed: builds the world, lets faults happen under load, puts everything right, waits for the good end that must
  * then come, and asks every checker.
  */
-import { NO_PLANTED_BUGS, type PlantedBug } from '../actors/planted.ts';
-import { decode } from '../protocol/codec.ts';
-import { SessionOrderChecker } from './checkers/session-order.ts';
+import { NO_PLANTED_BUGS, type PlantedBug } from '../actors/core/planted.ts';
+import { decode } from '../protocol/core/codec.ts';
 import { Truth } from './checkers/truth.ts';
+import { SessionOrderChecker } from './checkers/znodes/session-order.ts';
 import { Hours } from './faults/hours.ts';
 import { FaultInjector } from './faults/injector.ts';
 import { type ProfileName, profiles } from './faults/profiles.ts';
@@ -13,14 +13,14 @@ import type { Message } from './network/server.ts';
 import { type CoordNode, coordStatus, makeCoordNode } from './nodes/coord.ts';
 import { CLUSTER, type ClusterNode } from './nodes/node.ts';
 import type { Violation } from './violations.ts';
-import { FrameworkWorkload } from './workload/frameworks.ts';
-import { LocksWorkload } from './workload/locks.ts';
-import { ObserversWorkload } from './workload/observers.ts';
+import { FrameworkWorkload } from './workload/frameworks/frameworks.ts';
+import { ServiceWorkload } from './workload/frameworks/service.ts';
 import { OperatorsWorkload } from './workload/operators.ts';
-import { ServiceWorkload } from './workload/service.ts';
 import { AGENT, TaskWorkload } from './workload/tasks.ts';
 import type { Workload } from './workload/workload.ts';
-import { ZnodeWorkload } from './workload/znodes.ts';
+import { LocksWorkload } from './workload/znodes/locks.ts';
+import { ObserversWorkload } from './workload/znodes/observers.ts';
+import { ZnodeWorkload } from './workload/znodes/znodes.ts';
 import { World } from './world.ts';
 
 export interface RunOptions {

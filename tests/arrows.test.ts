@@ -48,7 +48,11 @@ test('no file of the tree breaks a rule', () => {
 describe('the rules see', () => {
   const planted = plantedBugNames()[0]!;
   test.each([
-    ['machines/x.ts', "import { a } from '../protocol/errors.ts';", 'machines import only xstate'],
+    [
+      'machines/x.ts',
+      "import { a } from '../protocol/core/errors.ts';",
+      'machines import only xstate',
+    ],
     ['protocol/x.ts', "import { readFileSync } from 'node:fs';", 'protocol imports only'],
     ['actors/master/x.ts', "import { a } from '../../runtime/nats.ts';", 'actors import only'],
     ['actors/master/x.ts', "import {\n  a,\n} from 'nats';", 'actors import only'],
@@ -64,7 +68,11 @@ describe('the rules see', () => {
       "import { a } from '../coord/znodes/acl.ts';",
       'actor folders meet only',
     ],
-    ['simulation/x.ts', "import { a } from '../runtime/clock.ts';", 'simulation never imports'],
+    [
+      'simulation/x.ts',
+      "import { a } from '../runtime/basics/clock.ts';",
+      'simulation never imports',
+    ],
     ['runtime/x.ts', "import { a } from '../simulation/disk.ts';", 'nobody but simulation'],
     ['actors/coord/x.ts', 'const now = Date.now();', 'uses Date'],
     ['actors/coord/x.ts', 'const now = new Date();', 'uses Date'],
@@ -118,7 +126,7 @@ describe('the rules allow', () => {
     ['web/chart/x.ts', "import { a } from '../model/history.ts';"],
     ['web/view/x.ts', 'const box = document.body;'],
     ['web/server/x.ts', "import { a } from '../../runtime/clock.ts';"],
-    ['cli/x.ts', "import { a } from '../web/server/server.ts';"],
+    ['cli/x.ts', "import { a } from '../web/server/inspector/server.ts';"],
     ['cli/help.ts', "const example = 'nats req mz.task.submit';"],
   ])('%s: %s', (path, text) => {
     expect(breachesOf([{ path, text }])).toEqual([]);

@@ -70,13 +70,14 @@ const importRules: readonly {
       ['xstate', 'zod', 'croner', 'node:crypto', 'node:zlib'].includes(to),
   },
   {
-    says: 'actor folders meet only in protocol/, actors/client and actors/http',
+    says: 'actor folders meet only in protocol/, actors/client and actors/shared/http',
     allows: (from, to) => {
       const source = /^actors\/([a-z]+)\//.exec(from)?.[1];
       const target = /^actors\/([a-z]+)\//.exec(to)?.[1];
       return (
         isMain(from) ||
-        target === 'http' ||
+        ['core', 'ports', 'shared'].includes(target ?? '') ||
+        ['core', 'ports', 'shared'].includes(source ?? '') ||
         source === undefined ||
         target === undefined ||
         source === target ||
@@ -119,7 +120,8 @@ const importRules: readonly {
     allows: (from, to) =>
       !to.startsWith('web/') ||
       (folderOf(from) === 'web' && (!isServerOfWeb(to) || isServerOfWeb(from))) ||
-      ((folderOf(from) === 'cli' || from === 'actors/master/main.ts') && isServerOfWeb(to)) ||
+      ((['cli', 'supervisor'].includes(folderOf(from)!) || from === 'actors/master/main.ts') &&
+        isServerOfWeb(to)) ||
       ['tests', 'bench'].includes(folderOf(from)!),
   },
 ];
@@ -253,10 +255,10 @@ const subjectWords = 'task|znode|session|cluster|metrics|quorum|master|agent|fra
 export const checkSubjects: Rule = (file) => {
   const folder = folderOf(file.path)!;
   if (!['machines', 'protocol', 'actors', 'runtime', 'simulation'].includes(folder)) return [];
-  if (file.path === 'protocol/subjects.ts' || isTestOrTool(file.path)) return [];
+  if (file.path === 'protocol/nats/subjects.ts' || isTestOrTool(file.path)) return [];
   return search(file, withoutComments(file.text), [
     [
-      'has a subject of its own: protocol/subjects.ts builds them',
+      'has a subject of its own: protocol/nats/subjects.ts builds them',
       new RegExp(`['"\`](?:mz|\\$\\{[^}]*cluster[^}]*\\})\\.(?:${subjectWords})\\b`, 'g'),
     ],
   ]);

@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { nkeys } from 'nats';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { type ClusterAddress, connectCluster } from '../cli/connection.ts';
-import { ensureNatsServer } from '../cli/up/nats-server.ts';
+import { type ClusterAddress, connectCluster } from '../runtime/nats/client-connection.ts';
+import { ensureNatsServer } from '../supervisor/nats/nats-server.ts';
 import { accepts, freePort } from './support/nats-server.ts';
 
 let directory: string;

@@ -2,11 +2,11 @@
 import { once } from 'node:events';
 import { createConnection, type Socket } from 'node:net';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { MemberMail } from '../actors/coord/member-mail.ts';
+import { MemberMail } from '../actors/coord/peers/member-mail.ts';
 import { silentLog } from '../actors/testing/silent-log.ts';
-import type { MemberId } from '../protocol/ids.ts';
-import { subjectsOf } from '../protocol/subjects.ts';
-import { type ConnectedTransport, connectTransport } from '../runtime/nats.ts';
+import type { MemberId } from '../protocol/core/ids.ts';
+import { subjectsOf } from '../protocol/nats/subjects.ts';
+import { type ConnectedTransport, connectTransport } from '../runtime/nats/nats.ts';
 import { startNatsServer, type TestNatsServer, testSecrets } from './support/nats-server.ts';
 
 const subjects = subjectsOf('mz');

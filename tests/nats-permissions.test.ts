@@ -1,7 +1,7 @@
 /** infra/nats.conf against the table of subjects, on a real server: every row, every role, both directions. */
 import { connect, type NatsConnection } from 'nats';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { inboxPrefixes, type Role, subjectTable } from '../protocol/subjects.ts';
+import { inboxPrefixes, type Role, subjectTable } from '../protocol/nats/subjects.ts';
 import { startNatsServer, type TestNatsServer, testSecrets } from './support/nats-server.ts';
 
 const roles: readonly Role[] = ['coord', 'master', 'agent', 'client'];

@@ -1,10 +1,10 @@
 /** What the guide of security and monitoring shows is what a member reads and serves. */
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { adminCommandNames } from '../actors/coord/gateway/admin/commands.ts';
-import { jaasLogin } from '../actors/coord/gateway/sasl/jaas.ts';
-import { parseZooCfg, zooCfgKeys } from '../actors/coord/gateway/zoo-cfg.ts';
-import { whyUseless } from '../actors/coord/gateway/zoo-cfg-keys.ts';
+import { adminCommandNames } from '../actors/coord/api/zookeeper/admin/commands.ts';
+import { parseZooCfg, zooCfgKeys } from '../actors/coord/api/zookeeper/config/zoo-cfg.ts';
+import { whyUseless } from '../actors/coord/api/zookeeper/config/zoo-cfg-keys.ts';
+import { jaasLogin } from '../actors/coord/api/zookeeper/sasl/jaas.ts';
 
 const guide = readFileSync(
   new URL('../docs/guides/zookeeper-security-and-monitoring.md', import.meta.url),

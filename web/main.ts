@@ -2,9 +2,9 @@
 import { render } from 'preact';
 import { start } from './store.ts';
 import { App } from './view/app.ts';
+import { elk } from './view/chart/layouts.ts';
 import { html } from './view/html.ts';
 import { listenToKeys } from './view/keyboard.ts';
-import { elk } from './view/layouts.ts';
 import { applyTheme } from './view/theme.ts';
 
 applyTheme();

@@ -7,47 +7,47 @@
  * in one append; what depends on it leaves when it is there.
  */
 
-import { pack } from '../../protocol/codec.ts';
-import type { AttemptId, MasterId } from '../../protocol/ids.ts';
-import { type AgentMessageBody, ORDERS_VERSION } from '../../protocol/orders.ts';
-import { type Subjects, subjectsOf } from '../../protocol/subjects.ts';
-import type { Actor, Http, Logger, Ports, Storage } from '../actor.ts';
-import type { MachineUse } from '../machine-use.ts';
-import { NO_PLANTED_BUGS, type PlantedBugs } from '../planted.ts';
-import type { Processes } from '../processes.ts';
-import type { MetricFamily } from '../prometheus.ts';
-import { Seal } from '../seal.ts';
-import type { TaskFiles } from '../task-files.ts';
-import type { VolumeFolders } from '../volume-folders.ts';
-import { type Access, openAccess } from './access.ts';
-import { withAccount } from './account.ts';
-import { hasUris } from './attempt-files.ts';
-import { Attempts } from './attempts.ts';
+import { type AgentMessageBody, ORDERS_VERSION } from '../../protocol/agents/orders.ts';
+import { pack } from '../../protocol/core/codec.ts';
+import type { AttemptId, MasterId } from '../../protocol/core/ids.ts';
+import { type Subjects, subjectsOf } from '../../protocol/nats/subjects.ts';
+import { NO_PLANTED_BUGS, type PlantedBugs } from '../core/planted.ts';
+import type { Actor, Http, Logger, Ports, Storage } from '../ports/actor.ts';
+import type { MachineUse } from '../ports/machine-use.ts';
+import type { Processes } from '../ports/processes.ts';
+import type { TaskFiles } from '../ports/task-files.ts';
+import type { VolumeFolders } from '../ports/volume-folders.ts';
+import { Seal } from '../shared/auth/seal.ts';
+import type { MetricFamily } from '../shared/prometheus.ts';
+import { openHttpDoor } from './api/door.ts';
+import { hasUris } from './attempts/attempt-files.ts';
+import { Attempts } from './attempts/attempts.ts';
 import {
   type AgentIdentity,
   newIdentity,
   readIdentity,
   saveIdentity,
-} from './checkpoint/identity.ts';
-import { Journal } from './checkpoint/journal.ts';
-import type { Replayed } from './checkpoint/records.ts';
-import { Departure, type StopReport } from './departure.ts';
-import { Devices } from './devices.ts';
-import { openHttpDoor } from './doors/http/door.ts';
+} from './attempts/checkpoint/identity.ts';
+import { Journal } from './attempts/checkpoint/journal.ts';
+import type { Replayed } from './attempts/checkpoint/records.ts';
+import { StatusUpdates } from './attempts/status-updates.ts';
+import { Ties, type TiesParts } from './attempts/ties.ts';
+import { type Access, openAccess } from './exec/access.ts';
 import type { Executors } from './executors/contract.ts';
 import { noopExecutor } from './executors/noop.ts';
 import { processExecutor } from './executors/process.ts';
 import { Housekeeping } from './housekeeping.ts';
-import { agentFamilies } from './metrics.ts';
+import { withAccount } from './launch/account.ts';
+import { Departure, type StopReport } from './master/departure.ts';
+import { Orders } from './master/orders.ts';
+import type { AgentPresence } from './master/presence/contract.ts';
+import { type OpenCoordClient, TreePresence } from './master/presence/in-tree.ts';
+import { MachinePresence } from './master/presence/of-machine.ts';
+import { Registration } from './master/registration.ts';
 import { type AgentOptions, type AgentTiming, defaultAgentTiming } from './options.ts';
-import { Orders } from './orders.ts';
-import type { AgentPresence } from './presence/contract.ts';
-import { type OpenCoordClient, TreePresence } from './presence/in-tree.ts';
-import { MachinePresence } from './presence/of-machine.ts';
-import { Registration } from './registration.ts';
-import { Sandboxes } from './sandboxes.ts';
-import { StatusUpdates } from './status-updates.ts';
-import { Ties, type TiesParts } from './ties.ts';
+import { Devices } from './resources/devices.ts';
+import { agentFamilies } from './resources/metrics.ts';
+import { Sandboxes } from './resources/sandboxes.ts';
 
 export type AgentPorts = Ports & {
   readonly storage: Storage;

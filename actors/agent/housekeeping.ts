@@ -1,14 +1,15 @@
 /** What an agent does from time to time: it clears up sandboxes, looks at what attempts use, and tells the master. */
-import type { Clock, Logger, Timer } from '../actor.ts';
-import { untilBeatMs } from '../beat.ts';
-import type { Processes } from '../processes.ts';
-import type { TaskFiles } from '../task-files.ts';
-import type { Attempts } from './attempts.ts';
-import type { Journal } from './checkpoint/journal.ts';
-import { DiskLimits } from './disk-limits.ts';
-import { Monitor } from './monitor.ts';
-import type { Registration } from './registration.ts';
-import type { Sandboxes } from './sandboxes.ts';
+
+import { untilBeatMs } from '../core/beat.ts';
+import type { Clock, Logger, Timer } from '../ports/actor.ts';
+import type { Processes } from '../ports/processes.ts';
+import type { TaskFiles } from '../ports/task-files.ts';
+import type { Attempts } from './attempts/attempts.ts';
+import type { Journal } from './attempts/checkpoint/journal.ts';
+import type { Registration } from './master/registration.ts';
+import { DiskLimits } from './resources/disk-limits.ts';
+import { Monitor } from './resources/monitor.ts';
+import type { Sandboxes } from './resources/sandboxes.ts';
 
 export interface HousekeepingParts {
   readonly clock: Clock;

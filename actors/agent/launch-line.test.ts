@@ -1,6 +1,6 @@
 /** Many launches at once: only a few are with the executor, where nothing can hold them back any more. */
 import { expect, it } from 'vitest';
-import type { AttemptId } from '../../protocol/ids.ts';
+import type { AttemptId } from '../../protocol/core/ids.ts';
 import { NOTHING } from '../../protocol/resources/resources.ts';
 import { AgentWorld } from './testing/world.ts';
 

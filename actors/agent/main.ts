@@ -1,36 +1,36 @@
-/** The process of one agent: `node actors/agent/main.ts --data DIR`. Its options: runtime/config.ts. */
+/** The process of one agent: `node actors/agent/main.ts --data DIR`. Its options: runtime/process/config.ts. */
 
 import { join, resolve } from 'node:path';
-import { DAY_MS } from '../../protocol/history-api.ts';
-import { subjectsOf } from '../../protocol/subjects.ts';
-import { Cgroups } from '../../runtime/cgroups/cgroups.ts';
-import { systemClock } from '../../runtime/clock.ts';
-import { ContainedProcesses } from '../../runtime/containers/contained-processes.ts';
-import { lockDirectory } from '../../runtime/directory-lock.ts';
-import { makeRoomToStart } from '../../runtime/disk-reserve.ts';
-import { openFiles } from '../../runtime/files.ts';
-import { openHttp } from '../../runtime/http/http.ts';
-import { guardedLikeNats, httpSettingsOf } from '../../runtime/http/settings.ts';
-import { AgentStop } from '../../runtime/machine/agent-stop.ts';
-import { machineUse } from '../../runtime/machine/machine-use.ts';
-import { Nvidia } from '../../runtime/machine/nvidia.ts';
-import { ownIp } from '../../runtime/machine/own-ip.ts';
-import { removeStopNote, writeStopNote } from '../../runtime/machine/stop-note.ts';
-import { uptime } from '../../runtime/machine/uptime.ts';
-import { machineResources } from '../../runtime/machine-resources.ts';
-import { ownAccount } from '../../runtime/own-account.ts';
-import { makePassable } from '../../runtime/passable.ts';
-import { processSeries } from '../../runtime/process-facts.ts';
-import { systemRandom } from '../../runtime/random.ts';
-import { runProcess } from '../../runtime/run.ts';
-import { Stranger } from '../../runtime/stranger.ts';
-import { LocalTaskFiles, urlOf } from '../../runtime/task-files/task-files.ts';
-import { version } from '../../runtime/version.ts';
-import { openVolumeFolders } from '../../runtime/volume-folders.ts';
-import { Seal } from '../seal.ts';
-import { type Ability, attributesOf, lineOf, requireIsolation } from './abilities.ts';
+import { subjectsOf } from '../../protocol/nats/subjects.ts';
+import { DAY_MS } from '../../protocol/tasks/history-api.ts';
+import { Cgroups } from '../../runtime/agent/cgroups/cgroups.ts';
+import { ContainedProcesses } from '../../runtime/agent/containers/contained-processes.ts';
+import { AgentStop } from '../../runtime/agent/host/agent-stop.ts';
+import { makeRoomToStart } from '../../runtime/agent/host/disk-reserve.ts';
+import { machineResources } from '../../runtime/agent/host/machine-resources.ts';
+import { machineUse } from '../../runtime/agent/host/machine-use.ts';
+import { Nvidia } from '../../runtime/agent/host/nvidia.ts';
+import { ownIp } from '../../runtime/agent/host/own-ip.ts';
+import { makePassable } from '../../runtime/agent/host/passable.ts';
+import { removeStopNote, writeStopNote } from '../../runtime/agent/host/stop-note.ts';
+import { uptime } from '../../runtime/agent/host/uptime.ts';
+import { openVolumeFolders } from '../../runtime/agent/host/volume-folders.ts';
+import { LocalTaskFiles, urlOf } from '../../runtime/agent/task-files/task-files.ts';
+import { ownAccount } from '../../runtime/auth/own-account.ts';
+import { systemClock } from '../../runtime/basics/clock.ts';
+import { systemRandom } from '../../runtime/basics/random.ts';
+import { Stranger } from '../../runtime/nats/stranger.ts';
+import { openHttp } from '../../runtime/net/http/http.ts';
+import { guardedLikeNats, httpSettingsOf } from '../../runtime/net/http/settings.ts';
+import { processSeries } from '../../runtime/process/process-facts.ts';
+import { runProcess } from '../../runtime/process/run.ts';
+import { version } from '../../runtime/process/version.ts';
+import { lockDirectory } from '../../runtime/storage/directory-lock.ts';
+import { openFiles } from '../../runtime/storage/files.ts';
+import { Seal } from '../shared/auth/seal.ts';
 import { AgentActor, type AgentPorts } from './agent.ts';
-import { throughLeader } from './presence/of-machine.ts';
+import { throughLeader } from './master/presence/of-machine.ts';
+import { type Ability, attributesOf, lineOf, requireIsolation } from './resources/abilities.ts';
 
 void runProcess({
   kind: 'agent',

@@ -1,13 +1,13 @@
 /** What an agent is started with, and the times by which it acts. */
 
-import type { Account } from '../../protocol/accounts.ts';
+import type { Account } from '../../protocol/auth/accounts.ts';
 import type { Resources } from '../../protocol/resources/resources.ts';
-import type { HttpSettings } from '../http/server.ts';
-import type { PlantedBugs } from '../planted.ts';
-import type { SingleMetric } from '../prometheus.ts';
-import type { TasksAtStop } from './departure.ts';
-import type { MachineGpus } from './gpus.ts';
-import type { Uptime } from './run-time.ts';
+import type { PlantedBugs } from '../core/planted.ts';
+import type { HttpSettings } from '../shared/http/server.ts';
+import type { SingleMetric } from '../shared/prometheus.ts';
+import type { Uptime } from './attempts/run-time.ts';
+import type { TasksAtStop } from './master/departure.ts';
+import type { MachineGpus } from './resources/gpus.ts';
 
 export interface AgentOptions {
   readonly cluster: string;

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { AttemptId } from '../../protocol/ids.ts';
+import type { AttemptId } from '../../protocol/core/ids.ts';
 import { AgentWorld } from './testing/world.ts';
 
 it('sends a signal once, however often it is ordered, and only to what runs', () => {

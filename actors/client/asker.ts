@@ -2,10 +2,10 @@
  * Requests to any endpoint for programs that await: a thin façade over Requests. It loads nothing of the sessions: the
  * command line waits for every file that it needs.
  */
-import { decode, encode, type Form } from '../../protocol/codec.ts';
-import { MesozooError } from '../../protocol/errors.ts';
-import { limits } from '../../protocol/limits.ts';
-import type { Ports } from '../actor.ts';
+import { decode, encode, type Form } from '../../protocol/core/codec.ts';
+import { MesozooError } from '../../protocol/core/errors.ts';
+import { limits } from '../../protocol/core/limits.ts';
+import type { Ports } from '../ports/actor.ts';
 import { type Outcome, Requests } from './requests.ts';
 
 export interface Asker {

@@ -1,8 +1,8 @@
 /** Bytes from the network that are not what they should be: left out, never a crash of the host. */
 import { describe, expect, test } from 'vitest';
-import { pack } from '../../protocol/codec.ts';
-import type { Logger } from '../actor.ts';
-import { SessionClient } from './session-client.ts';
+import { pack } from '../../protocol/core/codec.ts';
+import type { Logger } from '../ports/actor.ts';
+import { SessionClient } from './session/session-client.ts';
 import { FakeCoord } from './testing/fake-coord.ts';
 import { VirtualWorld } from './testing/virtual-world.ts';
 

@@ -6,15 +6,15 @@
  * applied once and answered with its own reply; it sets its watches again and fires those whose node has changed.
  */
 
-import type { MesozooError } from '../../protocol/errors.ts';
-import type { SessionId, Zxid } from '../../protocol/ids.ts';
-import type { AclEntry, TreeEvent } from '../../protocol/operations.ts';
+import type { MesozooError } from '../../protocol/core/errors.ts';
+import type { SessionId, Zxid } from '../../protocol/core/ids.ts';
+import type { AclEntry, TreeEvent } from '../../protocol/znodes/operations.ts';
 import type {
   StatBody,
   ZnodeReplies,
   ZnodeRequest,
   ZnodeRequestName,
-} from '../../protocol/znode-api.ts';
+} from '../../protocol/znodes/znode-api.ts';
 
 export type Answer<Reply> =
   | { readonly ok: true; readonly value: Reply }

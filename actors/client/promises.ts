@@ -2,12 +2,16 @@
  * Sessions for programs that await: a thin façade over SessionClient. Requests without a session: asker.ts. Promises are
  * allowed under `actors/` in such façades alone.
  */
-import { MesozooError } from '../../protocol/errors.ts';
-import { limits } from '../../protocol/limits.ts';
-import type { ZnodeReplies, ZnodeRequest, ZnodeRequestName } from '../../protocol/znode-api.ts';
-import type { Ports } from '../actor.ts';
+import { MesozooError } from '../../protocol/core/errors.ts';
+import { limits } from '../../protocol/core/limits.ts';
+import type {
+  ZnodeReplies,
+  ZnodeRequest,
+  ZnodeRequestName,
+} from '../../protocol/znodes/znode-api.ts';
+import type { Ports } from '../ports/actor.ts';
 import type { CoordClient, CoordClientOptions } from './contract.ts';
-import { SessionClient } from './session-client.ts';
+import { SessionClient } from './session/session-client.ts';
 
 export interface CoordSession {
   /** The synchronous client: state, events, following. */

@@ -1,14 +1,14 @@
 /** The client over three real members of the quorum, in virtual time. */
 import { describe, expect, test } from 'vitest';
-import { limits } from '../../protocol/limits.ts';
+import { limits } from '../../protocol/core/limits.ts';
 import { SimulatedProcess } from '../../simulation/process.ts';
-import type { Actor } from '../actor.ts';
 import { CLUSTER, Cluster } from '../coord/testing/cluster.ts';
-import type { HostedPorts } from '../host.ts';
+import type { HostedPorts } from '../core/host.ts';
+import type { Actor } from '../ports/actor.ts';
 import type { Answer, CoordClientOptions, Leader, SessionState } from './contract.ts';
-import { watchLeader } from './leader-watch.ts';
 import { candidateAt } from './recipes/candidacy.ts';
-import { SessionClient } from './session-client.ts';
+import { SessionClient } from './session/session-client.ts';
+import { watchLeader } from './watches/leader-watch.ts';
 
 class Holder implements Actor {
   readonly client: SessionClient;

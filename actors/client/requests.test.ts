@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { encode, pack } from '../../protocol/codec.ts';
-import { MesozooError } from '../../protocol/errors.ts';
-import type { Delivery } from '../actor.ts';
+import { encode, pack } from '../../protocol/core/codec.ts';
+import { MesozooError } from '../../protocol/core/errors.ts';
+import type { Delivery } from '../ports/actor.ts';
 import { asker } from './asker.ts';
 import { connect } from './promises.ts';
 import { type Outcome, Requests } from './requests.ts';

@@ -6,10 +6,10 @@
  * open (`expectMore`) may be sent again under the same reply subject, so that the answer to any of its sendings counts.
  */
 
-import { decode } from '../../protocol/codec.ts';
-import { type ErrorBody, MesozooError } from '../../protocol/errors.ts';
-import { inboxFor, machineAt } from '../../protocol/subjects.ts';
-import type { Delivery, Ports, Subscription, Timer } from '../actor.ts';
+import { decode } from '../../protocol/core/codec.ts';
+import { type ErrorBody, MesozooError } from '../../protocol/core/errors.ts';
+import { inboxFor, machineAt } from '../../protocol/nats/subjects.ts';
+import type { Delivery, Ports, Subscription, Timer } from '../ports/actor.ts';
 
 export type Outcome =
   | { readonly kind: 'reply'; readonly value: Record<string, unknown> }

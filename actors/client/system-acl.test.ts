@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { digestIdentity } from '../coord/door/credentials.ts';
+import { digestIdentity } from '../coord/api/nats/credentials.ts';
 import { digestId, systemAcl } from './system-acl.ts';
 
 test('anyone reads, and who proves the digest to the door may do everything', () => {

@@ -1,7 +1,7 @@
 /** Digest credentials, and the ACL of the znodes that the system keeps for itself. */
 import { createHash } from 'node:crypto';
-import { MesozooError } from '../../protocol/errors.ts';
-import { type AclEntry, permissions } from '../../protocol/operations.ts';
+import { MesozooError } from '../../protocol/core/errors.ts';
+import { type AclEntry, permissions } from '../../protocol/znodes/operations.ts';
 
 /** Anyone reads, the system alone changes. `digest` is `user:password`; throws AUTH_FAILED for anything else. */
 export function systemAcl(digest: string): AclEntry[] {

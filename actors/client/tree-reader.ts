@@ -6,9 +6,13 @@
  *
  * What a reader has made of `records` it leaves in its `memory`; the next one reads only those that have changed.
  */
-import type { ZnodeReplies, ZnodeRequest, ZnodeRequestName } from '../../protocol/znode-api.ts';
-import type { Clock, Logger } from '../actor.ts';
-import { interned } from '../shared-parts.ts';
+import type {
+  ZnodeReplies,
+  ZnodeRequest,
+  ZnodeRequestName,
+} from '../../protocol/znodes/znode-api.ts';
+import type { Clock, Logger } from '../ports/actor.ts';
+import { interned } from '../shared/shared-parts.ts';
 import type { CoordClient } from './contract.ts';
 
 const READS_AT_ONCE = 16;

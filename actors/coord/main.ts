@@ -1,24 +1,24 @@
-/** The process of one coord: `node actors/coord/main.ts --member 1 --data DIR`. Its options: runtime/config.ts. */
+/** The process of one coord: `node actors/coord/main.ts --member 1 --data DIR`. Its options: runtime/process/config.ts. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { systemClock } from '../../runtime/clock.ts';
-import { collectSeldom, expectEarlyDeaths, inlineMore } from '../../runtime/collector.ts';
-import { lockDirectory } from '../../runtime/directory-lock.ts';
-import { openFiles } from '../../runtime/files.ts';
-import { openHttp } from '../../runtime/http/http.ts';
-import { processFacts } from '../../runtime/process-facts.ts';
-import { systemRandom } from '../../runtime/random.ts';
-import { connectRole } from '../../runtime/role-connection.ts';
-import { runProcess } from '../../runtime/run.ts';
-import { openSasl } from '../../runtime/sasl.ts';
-import { Stranger } from '../../runtime/stranger.ts';
-import { openTcp } from '../../runtime/tcp.ts';
-import { openClientTls } from '../../runtime/tls/client-tls.ts';
-import type { Gss, Http, Ports, Storage, Tcp, Transport } from '../actor.ts';
-import { CoordActor } from './coord.ts';
-import { withoutSecrets } from './gateway/properties.ts';
-import { generousSettings, withPorts } from './gateway/settings.ts';
-import { parseZooCfg } from './gateway/zoo-cfg.ts';
+import { openSasl } from '../../runtime/auth/sasl.ts';
+import { systemClock } from '../../runtime/basics/clock.ts';
+import { systemRandom } from '../../runtime/basics/random.ts';
+import { connectRole } from '../../runtime/nats/role-connection.ts';
+import { Stranger } from '../../runtime/nats/stranger.ts';
+import { openHttp } from '../../runtime/net/http/http.ts';
+import { openTcp } from '../../runtime/net/tcp.ts';
+import { openClientTls } from '../../runtime/net/tls/client-tls.ts';
+import { collectSeldom, expectEarlyDeaths, inlineMore } from '../../runtime/process/collector.ts';
+import { processFacts } from '../../runtime/process/process-facts.ts';
+import { runProcess } from '../../runtime/process/run.ts';
+import { lockDirectory } from '../../runtime/storage/directory-lock.ts';
+import { openFiles } from '../../runtime/storage/files.ts';
+import type { Gss, Http, Ports, Storage, Tcp, Transport } from '../ports/actor.ts';
+import { withoutSecrets } from './api/zookeeper/config/properties.ts';
+import { generousSettings, withPorts } from './api/zookeeper/config/settings.ts';
+import { parseZooCfg } from './api/zookeeper/config/zoo-cfg.ts';
+import { CoordActor } from './server/coord.ts';
 
 /** Whoever wants clients of other machines says so: `--zookeeper-host` or `clientPortAddress`. */
 const LOOPBACK = '127.0.0.1';

@@ -1,11 +1,11 @@
 /** What a coord is started with, and its times. */
-import type { MemberId, Slot } from '../../protocol/ids.ts';
-import { limits } from '../../protocol/limits.ts';
-import type { Gss, Http, Ports, Storage, Tcp, Transport } from '../actor.ts';
-import { BEAT_MS, SLOW_BEAT_MS } from '../beat.ts';
-import type { PlantedBugs } from '../planted.ts';
-import type { ProcessFacts } from './gateway/server-report.ts';
-import type { GatewaySettings } from './gateway/settings.ts';
+import type { MemberId, Slot } from '../../protocol/core/ids.ts';
+import { limits } from '../../protocol/core/limits.ts';
+import { BEAT_MS, SLOW_BEAT_MS } from '../core/beat.ts';
+import type { PlantedBugs } from '../core/planted.ts';
+import type { Gss, Http, Ports, Storage, Tcp, Transport } from '../ports/actor.ts';
+import type { GatewaySettings } from './api/zookeeper/config/settings.ts';
+import type { ProcessFacts } from './api/zookeeper/stats/server-report.ts';
 import type { Bootstrap } from './log/identity.ts';
 import { SNAPSHOT_CHUNK_BYTES } from './log/snapshots.ts';
 import type { Applied } from './znodes/contract.ts';

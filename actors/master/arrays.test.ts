@@ -1,8 +1,8 @@
 /** Tasks that run once for each of many elements, over one master with fake agents. */
 import { describe, expect, test } from 'vitest';
-import { treePaths } from '../../protocol/paths.ts';
-import type { TaskView } from '../../protocol/task-api.ts';
-import type { SubmitInput } from '../../protocol/task-request.ts';
+import type { TaskView } from '../../protocol/tasks/task-api.ts';
+import type { SubmitInput } from '../../protocol/tasks/task-request.ts';
+import { treePaths } from '../../protocol/znodes/paths.ts';
 import { SmallCluster } from './testing/small-cluster.ts';
 
 function started({ cpus = 4, ends = true } = {}) {

@@ -1,8 +1,8 @@
 /** Schedules, over masters that come and go. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import type { ScheduleView } from '../../protocol/cron-api.ts';
-import { treePaths } from '../../protocol/paths.ts';
-import type { TaskView } from '../../protocol/task-api.ts';
+import type { ScheduleView } from '../../protocol/tasks/cron-api.ts';
+import type { TaskView } from '../../protocol/tasks/task-api.ts';
+import { treePaths } from '../../protocol/znodes/paths.ts';
 import type { FakeAgent } from './testing/fake-agent.ts';
 import { type RunningMaster, SmallCluster } from './testing/small-cluster.ts';
 

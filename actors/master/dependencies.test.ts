@@ -1,6 +1,6 @@
 /** Tasks that wait for others, whatever becomes of those, and tasks that are to be alone; over one master. */
 import { describe, expect, test } from 'vitest';
-import type { SubmitInput } from '../../protocol/task-request.ts';
+import type { SubmitInput } from '../../protocol/tasks/task-request.ts';
 import { SmallCluster } from './testing/small-cluster.ts';
 
 function started() {

@@ -1,9 +1,9 @@
 /** Who is told that a task has ended: `wait` and `notify`. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { encode } from '../../protocol/codec.ts';
-import type { TaskId } from '../../protocol/ids.ts';
-import { treePaths } from '../../protocol/paths.ts';
-import type { TaskView } from '../../protocol/task-api.ts';
+import { encode } from '../../protocol/core/codec.ts';
+import type { TaskId } from '../../protocol/core/ids.ts';
+import type { TaskView } from '../../protocol/tasks/task-api.ts';
+import { treePaths } from '../../protocol/znodes/paths.ts';
 import type { FakeAgent } from './testing/fake-agent.ts';
 import { type RunningMaster, SmallCluster } from './testing/small-cluster.ts';
 

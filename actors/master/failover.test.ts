@@ -1,6 +1,6 @@
 /** Several masters over a fake quorum: what a new leader takes over, and what a deposed one can no longer do. */
 import { describe, expect, test } from 'vitest';
-import { encode } from '../../protocol/codec.ts';
+import { encode } from '../../protocol/core/codec.ts';
 import type { MasterTiming } from './options.ts';
 import { SmallCluster } from './testing/small-cluster.ts';
 

@@ -1,6 +1,6 @@
 /** Which files a task gets, and of which agents, over one master with fake agents. */
 import { expect, test } from 'vitest';
-import type { InputSource } from '../../protocol/task-files.ts';
+import type { InputSource } from '../../protocol/tasks/spec/task-files.ts';
 import { MemoryHistory } from '../framework/tasks/history/memory-store.ts';
 import { SmallCluster } from './testing/small-cluster.ts';
 

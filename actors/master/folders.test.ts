@@ -1,8 +1,8 @@
 /** Tasks that start in the folder from which they were submitted: they go only where that very folder is. */
 import { beforeEach, expect, test } from 'vitest';
-import { unpack } from '../../protocol/codec.ts';
-import { treePaths } from '../../protocol/paths.ts';
-import { Seal } from '../seal.ts';
+import { unpack } from '../../protocol/core/codec.ts';
+import { treePaths } from '../../protocol/znodes/paths.ts';
+import { Seal } from '../shared/auth/seal.ts';
 import type { FakeAgent } from './testing/fake-agent.ts';
 import { type RunningMaster, SmallCluster } from './testing/small-cluster.ts';
 

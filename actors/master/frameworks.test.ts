@@ -1,11 +1,11 @@
 /** One master over a fake quorum with fake agents, and frameworks that come to it over NATS by the SDK's link. */
 import { describe, expect, test } from 'vitest';
-import { decode, encode } from '../../protocol/codec.ts';
-import type { CallType } from '../../protocol/framework-api.ts';
-import type { AttemptId } from '../../protocol/ids.ts';
+import { decode, encode } from '../../protocol/core/codec.ts';
+import type { AttemptId } from '../../protocol/core/ids.ts';
+import type { CallType } from '../../protocol/frameworks/framework-api.ts';
 import { fromMesos } from '../../protocol/resources/entries.ts';
-import { containerIdOf } from '../container-status.ts';
 import { TestFramework } from '../framework/testing/test-framework.ts';
+import { containerIdOf } from '../shared/scheduler/container-status.ts';
 import { SmallCluster } from './testing/small-cluster.ts';
 
 function started() {

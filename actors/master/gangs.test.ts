@@ -1,7 +1,7 @@
 /** Tasks that run in several parts at once, over one master with fake agents. */
 import { describe, expect, test } from 'vitest';
-import type { AttemptId } from '../../protocol/ids.ts';
-import type { SubmitInput } from '../../protocol/task-request.ts';
+import type { AttemptId } from '../../protocol/core/ids.ts';
+import type { SubmitInput } from '../../protocol/tasks/task-request.ts';
 import { SmallCluster } from './testing/small-cluster.ts';
 
 const threeParts: Partial<SubmitInput> & { name: string } = {

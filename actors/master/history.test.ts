@@ -1,11 +1,11 @@
 /** Tasks that have left the tree: what is still known of them, whatever happens to masters and their disks. */
 import { afterEach, expect, test } from 'vitest';
-import { AUTOMATIC_KEY_PREFIX, type HistoryView } from '../../protocol/history-api.ts';
-import type { TaskReplies } from '../../protocol/task-api.ts';
-import type { SubmitInput } from '../../protocol/task-request.ts';
-import type { Saved } from '../actor.ts';
+import { AUTOMATIC_KEY_PREFIX, type HistoryView } from '../../protocol/tasks/history-api.ts';
+import type { TaskReplies } from '../../protocol/tasks/task-api.ts';
+import type { SubmitInput } from '../../protocol/tasks/task-request.ts';
 import { MemoryHistory } from '../framework/tasks/history/memory-store.ts';
-import type { HistoryChange } from '../history-store.ts';
+import type { Saved } from '../ports/actor.ts';
+import type { HistoryChange } from '../ports/history-store.ts';
 import type { FakeAgent } from './testing/fake-agent.ts';
 import { type RunningMaster, SmallCluster } from './testing/small-cluster.ts';
 

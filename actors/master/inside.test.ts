@@ -1,7 +1,7 @@
 /** Checks, `exec` and `stats`, as far as they are the master's business. */
 import { expect, test } from 'vitest';
-import { HEALTH_REASON } from '../../protocol/check-results.ts';
-import type { AttemptId } from '../../protocol/ids.ts';
+import { HEALTH_REASON } from '../../protocol/agents/check-results.ts';
+import type { AttemptId } from '../../protocol/core/ids.ts';
 import { SmallCluster } from './testing/small-cluster.ts';
 
 function started(request: object = {}) {

@@ -1,9 +1,9 @@
 /** Requests that fit a message and grow in the master: none may cost it its life or its lead. */
 import { createHash } from 'node:crypto';
 import { expect, test } from 'vitest';
-import type { TaskId } from '../../protocol/ids.ts';
-import { limits } from '../../protocol/limits.ts';
-import { treePaths } from '../../protocol/paths.ts';
+import type { TaskId } from '../../protocol/core/ids.ts';
+import { limits } from '../../protocol/core/limits.ts';
+import { treePaths } from '../../protocol/znodes/paths.ts';
 import { SmallCluster } from './testing/small-cluster.ts';
 
 function started() {

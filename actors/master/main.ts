@@ -1,24 +1,28 @@
-/** The process of one master: `node actors/master/main.ts --history DIR`. Its options: runtime/config.ts. */
+/** The process of one master: `node actors/master/main.ts --history DIR`. Its options: runtime/process/config.ts. */
 
 import { hostname } from 'node:os';
 import { join } from 'node:path';
-import { isRoot } from '../../protocol/accounts.ts';
-import { DAY_MS } from '../../protocol/history-api.ts';
-import { systemClock } from '../../runtime/clock.ts';
-import { collectSeldom, countBuffersWithHeap } from '../../runtime/collector.ts';
-import { lockDirectory } from '../../runtime/directory-lock.ts';
-import { openFiles } from '../../runtime/files.ts';
-import { SqliteHistory } from '../../runtime/history/store.ts';
-import { openHttp } from '../../runtime/http/http.ts';
-import { guardedLikeNats, httpSettingsOf, isOnlyAtLocalhost } from '../../runtime/http/settings.ts';
-import { ownIp } from '../../runtime/machine/own-ip.ts';
-import { ownAccount } from '../../runtime/own-account.ts';
-import { processSeries } from '../../runtime/process-facts.ts';
-import { systemRandom } from '../../runtime/random.ts';
-import { connectRole } from '../../runtime/role-connection.ts';
-import { runProcess } from '../../runtime/run.ts';
-import { Stranger } from '../../runtime/stranger.ts';
-import { version } from '../../runtime/version.ts';
+import { isRoot } from '../../protocol/auth/accounts.ts';
+import { DAY_MS } from '../../protocol/tasks/history-api.ts';
+import { ownIp } from '../../runtime/agent/host/own-ip.ts';
+import { ownAccount } from '../../runtime/auth/own-account.ts';
+import { systemClock } from '../../runtime/basics/clock.ts';
+import { systemRandom } from '../../runtime/basics/random.ts';
+import { connectRole } from '../../runtime/nats/role-connection.ts';
+import { Stranger } from '../../runtime/nats/stranger.ts';
+import { openHttp } from '../../runtime/net/http/http.ts';
+import {
+  guardedLikeNats,
+  httpSettingsOf,
+  isOnlyAtLocalhost,
+} from '../../runtime/net/http/settings.ts';
+import { collectSeldom, countBuffersWithHeap } from '../../runtime/process/collector.ts';
+import { processSeries } from '../../runtime/process/process-facts.ts';
+import { runProcess } from '../../runtime/process/run.ts';
+import { version } from '../../runtime/process/version.ts';
+import { lockDirectory } from '../../runtime/storage/directory-lock.ts';
+import { openFiles } from '../../runtime/storage/files.ts';
+import { SqliteHistory } from '../../runtime/storage/history/store.ts';
 import { withPage } from '../../web/server/front.ts';
 import { bundledTasks } from '../framework/tasks/tasks-framework.ts';
 import { MasterActor } from './master.ts';

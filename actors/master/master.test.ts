@@ -1,9 +1,9 @@
 /** One master over a fake quorum with fake agents: the life of tasks, from the request to the final state. */
 import { describe, expect, test } from 'vitest';
-import { pack } from '../../protocol/codec.ts';
-import { ORDERS_VERSION } from '../../protocol/orders.ts';
+import { ORDERS_VERSION } from '../../protocol/agents/orders.ts';
+import { pack } from '../../protocol/core/codec.ts';
 import { fromMesos } from '../../protocol/resources/entries.ts';
-import type { ExplainReply } from '../../protocol/task-api.ts';
+import type { ExplainReply } from '../../protocol/tasks/task-api.ts';
 import { SmallCluster } from './testing/small-cluster.ts';
 
 function started(options = {}) {

@@ -3,25 +3,25 @@
  * is a Term (term.ts). This file joins the session with the quorum, the election and the chart.
  */
 import { masterMachine } from '../../machines/master.ts';
-import type { Epoch } from '../../protocol/ids.ts';
-import { treePaths } from '../../protocol/paths.ts';
-import type { Actor, Http, Ports, Storage } from '../actor.ts';
-import { SLOW_BEAT_MS, untilBeatMs } from '../beat.ts';
-import { certainForMs } from '../client/certainty.ts';
+import type { Epoch } from '../../protocol/core/ids.ts';
+import { treePaths } from '../../protocol/znodes/paths.ts';
 import { candidateAt } from '../client/recipes/candidacy.ts';
 import type { Entered, Holding } from '../client/recipes/contender.ts';
-import { SessionClient } from '../client/session-client.ts';
+import { certainForMs } from '../client/session/certainty.ts';
+import { SessionClient } from '../client/session/session-client.ts';
 import { systemAcl } from '../client/system-acl.ts';
-import { Lifecycle } from '../lifecycle.ts';
-import type { MetricFamily } from '../prometheus.ts';
-import { HttpDoor } from './doors/http/door.ts';
-import { masterInfo } from './master-info.ts';
+import { SLOW_BEAT_MS, untilBeatMs } from '../core/beat.ts';
+import { Lifecycle } from '../core/lifecycle.ts';
+import type { Actor, Http, Ports, Storage } from '../ports/actor.ts';
+import type { MetricFamily } from '../shared/prometheus.ts';
+import { HttpDoor } from './api/http/door.ts';
+import { SecretsCopy } from './auth/secrets/copy.ts';
+import { masterInfo } from './leadership/master-info.ts';
+import { ReadAhead } from './leadership/read-ahead.ts';
+import { awaitOtherCandidate, awaitSystemTree } from './leadership/system-tree.ts';
+import { Term } from './leadership/term.ts';
 import { masterFamilies } from './metrics/prometheus.ts';
 import { defaultTiming, type MasterOptions } from './options.ts';
-import { ReadAhead } from './read-ahead.ts';
-import { SecretsCopy } from './secrets/copy.ts';
-import { awaitOtherCandidate, awaitSystemTree } from './system-tree.ts';
-import { Term } from './term.ts';
 
 export type { MasterOptions } from './options.ts';
 

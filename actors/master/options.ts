@@ -1,12 +1,13 @@
 /** What a master is started with, and the times by which it acts. */
-import type { MasterId } from '../../protocol/ids.ts';
-import type { ExecutorName } from '../../protocol/orders.ts';
-import type { BundledMaker } from '../bundled.ts';
-import type { HttpSettings } from '../http/server.ts';
-import type { PlantedBugs } from '../planted.ts';
-import type { SingleMetric } from '../prometheus.ts';
-import { defaultLeastOffer, type LeastOffer } from './allocator/least-offer.ts';
-import type { PolicyName } from './policies/contract.ts';
+
+import type { ExecutorName } from '../../protocol/agents/orders.ts';
+import type { MasterId } from '../../protocol/core/ids.ts';
+import type { PlantedBugs } from '../core/planted.ts';
+import type { HttpSettings } from '../shared/http/server.ts';
+import type { SingleMetric } from '../shared/prometheus.ts';
+import type { BundledMaker } from '../shared/scheduler/bundled.ts';
+import { defaultLeastOffer, type LeastOffer } from './scheduling/allocator/least-offer.ts';
+import type { PolicyName } from './scheduling/policies/contract.ts';
 
 export interface MasterOptions {
   readonly cluster: string;

@@ -1,6 +1,6 @@
 /** RESERVE and UNRESERVE by frameworks, over one master with fake agents. */
 import { describe, expect, test } from 'vitest';
-import type { AttemptId } from '../../protocol/ids.ts';
+import type { AttemptId } from '../../protocol/core/ids.ts';
 import { fromMesos, type MesosResource, toMesos } from '../../protocol/resources/entries.ts';
 import { NOTHING } from '../../protocol/resources/resources.ts';
 import type { Operation } from '../framework/sdk/scheduler.ts';

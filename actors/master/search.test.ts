@@ -1,10 +1,10 @@
 /** Tasks found by words, on a whole master: what is counted is what is listed, and what is acted on. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { newAgentId } from '../../protocol/agent-ids.ts';
-import { encode } from '../../protocol/codec.ts';
-import { limits } from '../../protocol/limits.ts';
-import type { TaskReplies } from '../../protocol/task-api.ts';
-import type { SearchReply, TaskLine } from '../../protocol/task-search.ts';
+import { newAgentId } from '../../protocol/agents/agent-ids.ts';
+import { encode } from '../../protocol/core/codec.ts';
+import { limits } from '../../protocol/core/limits.ts';
+import type { TaskReplies } from '../../protocol/tasks/task-api.ts';
+import type { SearchReply, TaskLine } from '../../protocol/tasks/task-search.ts';
 import type { FakeAgent } from './testing/fake-agent.ts';
 import { type RunningMaster, SmallCluster } from './testing/small-cluster.ts';
 

@@ -2,9 +2,9 @@
 
 import fc from 'fast-check';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import type { TaskId } from '../../protocol/ids.ts';
-import { treePaths } from '../../protocol/paths.ts';
-import { isFinal } from '../../protocol/task-states.ts';
+import type { TaskId } from '../../protocol/core/ids.ts';
+import { isFinal } from '../../protocol/tasks/task-states.ts';
+import { treePaths } from '../../protocol/znodes/paths.ts';
 import { SmallCluster } from './testing/small-cluster.ts';
 
 function started() {

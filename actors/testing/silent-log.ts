@@ -1,5 +1,5 @@
 /** A log for tests that do not look at it. */
-import type { Logger } from '../actor.ts';
+import type { Logger } from '../ports/actor.ts';
 
 export const silentLog: Logger = {
   debug: () => undefined,

@@ -1,5 +1,5 @@
 /** For transports that hand over what they carry within the call: nothing is ever under way. */
-import type { Subscription } from '../actor.ts';
+import type { Subscription } from '../ports/actor.ts';
 
 export function subscriptionOf(unsubscribe: () => void): Subscription {
   return {

@@ -1,20 +1,21 @@
 /** For tests: a real master, a real agent over a fake machine, a framework, and the programs of its custom executors. */
-import { encode } from '../../protocol/codec.ts';
-import { EXECUTOR_PATH } from '../../protocol/executor-api.ts';
-import { limits } from '../../protocol/limits.ts';
-import { readAgentMessage, readOrder } from '../../protocol/orders.ts';
-import { inboxOfMachine } from '../../protocol/subjects.ts';
-import type { Http, HttpReply } from '../actor.ts';
+
+import { readAgentMessage, readOrder } from '../../protocol/agents/orders.ts';
+import { encode } from '../../protocol/core/codec.ts';
+import { limits } from '../../protocol/core/limits.ts';
+import { EXECUTOR_PATH } from '../../protocol/frameworks/executor-api.ts';
+import { inboxOfMachine } from '../../protocol/nats/subjects.ts';
 import { AgentActor, type AgentPorts } from '../agent/agent.ts';
+import { throughLeader } from '../agent/master/presence/of-machine.ts';
 import type { AgentOptions } from '../agent/options.ts';
-import { throughLeader } from '../agent/presence/of-machine.ts';
 import { type FakeClock, FakeProcesses, FakeStorage } from '../agent/testing/fakes.ts';
+import { Host } from '../core/host.ts';
 import type { Operation } from '../framework/sdk/scheduler.ts';
 import { TestFramework } from '../framework/testing/test-framework.ts';
-import { Host } from '../host.ts';
 import { SmallCluster } from '../master/testing/small-cluster.ts';
-import { machineSecretOf } from '../seal.ts';
-import type { TaskFiles } from '../task-files.ts';
+import type { Http, HttpReply } from '../ports/actor.ts';
+import type { TaskFiles } from '../ports/task-files.ts';
+import { machineSecretOf } from '../shared/auth/seal.ts';
 
 export class WholeWay {
   readonly cluster = new SmallCluster();

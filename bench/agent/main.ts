@@ -1,6 +1,6 @@
 /** `npm run bench:agent`: what it costs an agent to start tasks, to watch them, and to find them again. */
 
-import { lineOf } from '../../actors/agent/abilities.ts';
+import { lineOf } from '../../actors/agent/resources/abilities.ts';
 import { Rig } from '../../tests/limits/rig.ts';
 import { readOptions } from '../options.ts';
 import { type Figure, printFigures } from '../report.ts';

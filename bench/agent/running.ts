@@ -1,7 +1,7 @@
 /** A real agent with many tasks that sleep: what it costs to watch them, and how soon it has them again after kill -9. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { ProcessTable } from '../../runtime/processes/process-table.ts';
+import { ProcessTable } from '../../runtime/agent/processes/linux/process-table.ts';
 import { ask, pause, startCluster, type TestCluster } from '../../tests/cluster/harness.ts';
 import { cpuTimeMs } from '../load/cpu-time.ts';
 import type { Figure } from '../report.ts';

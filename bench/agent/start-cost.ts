@@ -4,7 +4,7 @@
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { ProcessTable } from '../../runtime/processes/process-table.ts';
+import { ProcessTable } from '../../runtime/agent/processes/linux/process-table.ts';
 import { collectGarbage, cpuTimeWithChildrenMs } from '../load/cpu-time.ts';
 
 /** `unlike`: each has other limits than the one before, so it needs new cgroups, as one that comes alone does. */

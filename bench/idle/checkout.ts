@@ -15,7 +15,7 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { ensureNatsServer } from '../../cli/up/nats-server.ts';
+import { ensureNatsServer } from '../../supervisor/nats/nats-server.ts';
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
 /** What a start writes, and Node. */

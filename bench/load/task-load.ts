@@ -1,12 +1,12 @@
 /** Load of task requests: submitted with a number outstanding, timed from the submission to the event of the final state. */
 import { connect } from 'nats';
-import { decode } from '../../protocol/codec.ts';
-import type { Login } from '../../protocol/logins.ts';
-import { ownerOfLogin } from '../../protocol/logins.ts';
-import { inboxPrefixOf } from '../../protocol/owners.ts';
-import { subjectsOf } from '../../protocol/subjects.ts';
-import type { TaskEvent } from '../../protocol/task-api.ts';
-import { isFinal } from '../../protocol/task-states.ts';
+import type { Login } from '../../protocol/auth/logins.ts';
+import { ownerOfLogin } from '../../protocol/auth/logins.ts';
+import { inboxPrefixOf } from '../../protocol/auth/owners.ts';
+import { decode } from '../../protocol/core/codec.ts';
+import { subjectsOf } from '../../protocol/nats/subjects.ts';
+import type { TaskEvent } from '../../protocol/tasks/task-api.ts';
+import { isFinal } from '../../protocol/tasks/task-states.ts';
 import { Histogram } from './histogram.ts';
 import { ask } from './znode-load.ts';
 

@@ -1,11 +1,11 @@
 /**
  * Load on the znode API over NATS, from sessions that keep a number of writes outstanding. Speaks the public
- * protocol only (protocol/znode-api.ts), so that what is measured is what a client of another language would see.
+ * protocol only (protocol/znodes/znode-api.ts), so that what is measured is what a client of another language would see.
  */
 import { connect, type Msg, type NatsConnection } from 'nats';
-import { pack, unpack } from '../../protocol/codec.ts';
-import { type Subjects, subjectsOf } from '../../protocol/subjects.ts';
-import type { SessionReplies } from '../../protocol/znode-api.ts';
+import { pack, unpack } from '../../protocol/core/codec.ts';
+import { type Subjects, subjectsOf } from '../../protocol/nats/subjects.ts';
+import type { SessionReplies } from '../../protocol/znodes/znode-api.ts';
 import { Histogram } from './histogram.ts';
 
 export interface ZnodeLoadOptions {

@@ -2,15 +2,16 @@
  * What inspection costs one transition of a chart, in processor time of one process: without the port, with the port
  * while nobody looks, and while somebody does, up to the published bytes.
  */
-import type { Clock, Transport } from '../../actors/actor.ts';
-import type { Inspection } from '../../actors/inspection.ts';
-import { Lifecycle } from '../../actors/lifecycle.ts';
+
+import { Lifecycle } from '../../actors/core/lifecycle.ts';
+import type { Clock, Transport } from '../../actors/ports/actor.ts';
+import type { Inspection } from '../../actors/ports/inspection.ts';
 import { subscriptionOf } from '../../actors/testing/subscription.ts';
 import { frameworkMachine } from '../../machines/framework.ts';
-import { encode } from '../../protocol/codec.ts';
-import { systemClock } from '../../runtime/clock.ts';
+import { encode } from '../../protocol/core/codec.ts';
+import { systemClock } from '../../runtime/basics/clock.ts';
+import { createLogger } from '../../runtime/basics/log.ts';
 import { ProcessInspection } from '../../runtime/inspection/process-inspection.ts';
-import { createLogger } from '../../runtime/log.ts';
 import type { Figure } from '../report.ts';
 
 const TRANSITIONS = 40_000;

@@ -3,13 +3,13 @@
  * with one actor inspected in full, and with a list of all actors, which hears of every task, launch and attempt. The
  * three take turns.
  */
-import type { InspectStartInput } from '../../protocol/inspection-api.ts';
-import { limits } from '../../protocol/limits.ts';
-import { systemClock } from '../../runtime/clock.ts';
+import type { InspectStartInput } from '../../protocol/cluster/inspection-api.ts';
+import { limits } from '../../protocol/core/limits.ts';
+import { systemClock } from '../../runtime/basics/clock.ts';
+import { createLogger } from '../../runtime/basics/log.ts';
+import { systemRandom } from '../../runtime/basics/random.ts';
 import { InspectionListener } from '../../runtime/inspection/listener.ts';
-import { createLogger } from '../../runtime/log.ts';
-import { connectTransport } from '../../runtime/nats.ts';
-import { systemRandom } from '../../runtime/random.ts';
+import { connectTransport } from '../../runtime/nats/nats.ts';
 import { startCluster } from '../../tests/cluster/harness.ts';
 import { cpuTimeMs } from '../load/cpu-time.ts';
 import { median } from '../load/histogram.ts';

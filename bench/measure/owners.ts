@@ -2,7 +2,7 @@
  * What it costs that a request has an owner: the same load from a user, who has his right through a group, and from
  * `local`, of whom nothing is asked. They take turns on one cluster, and each goes first in every second round.
  */
-import type { Login } from '../../protocol/logins.ts';
+import type { Login } from '../../protocol/auth/logins.ts';
 import { startCluster } from '../../tests/cluster/harness.ts';
 import { connectLoad, taskLoad } from '../load/task-load.ts';
 import { ask } from '../load/znode-load.ts';

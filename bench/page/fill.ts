@@ -1,8 +1,8 @@
 /** Fills a cluster with separate tasks of many names and roles: the first end, and leave for the history; the others wait. */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { NatsConnection } from 'nats';
-import { subjectsOf } from '../../protocol/subjects.ts';
-import type { TaskReplies } from '../../protocol/task-api.ts';
+import { subjectsOf } from '../../protocol/nats/subjects.ts';
+import type { TaskReplies } from '../../protocol/tasks/task-api.ts';
 import { ask } from '../load/znode-load.ts';
 
 const OUTSTANDING = 500;

@@ -4,12 +4,12 @@ import {
   type AllocateOptions,
   Allocator,
   PLACED_A_TURN,
-} from '../../actors/master/allocator/allocator.ts';
-import { type Holding, Ledger } from '../../actors/master/ledger/ledger.ts';
-import type { PolicyName } from '../../actors/master/policies/contract.ts';
-import { policies } from '../../actors/master/policies/policies.ts';
-import { Roles } from '../../actors/master/roles/roles.ts';
-import type { AgentId, FrameworkId, RequestId } from '../../protocol/ids.ts';
+} from '../../actors/master/scheduling/allocator/allocator.ts';
+import { type Holding, Ledger } from '../../actors/master/scheduling/ledger/ledger.ts';
+import type { PolicyName } from '../../actors/master/scheduling/policies/contract.ts';
+import { policies } from '../../actors/master/scheduling/policies/policies.ts';
+import { Roles } from '../../actors/master/scheduling/roles/roles.ts';
+import type { AgentId, FrameworkId, RequestId } from '../../protocol/core/ids.ts';
 import { threadCpuMs } from '../load/cpu-time.ts';
 
 export interface ClusterSize {

@@ -5,8 +5,8 @@
  * the rounds stands beside their median.
  */
 
-import { type PolicyName, policyNames } from '../../actors/master/policies/contract.ts';
-import { collectSeldom } from '../../runtime/collector.ts';
+import { type PolicyName, policyNames } from '../../actors/master/scheduling/policies/contract.ts';
+import { collectSeldom } from '../../runtime/process/collector.ts';
 import { collectGarbage, cpuMsOf } from '../load/cpu-time.ts';
 import { median } from '../load/histogram.ts';
 import { readOptions } from '../options.ts';

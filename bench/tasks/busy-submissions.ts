@@ -1,8 +1,8 @@
 /** Many submissions while the first of them keep all processors busy: is one lost, or sent again for want of an answer? */
 import { connect, type ServiceStats } from 'nats';
-import { connectCluster } from '../../cli/connection.ts';
 import { listTasks } from '../../cli/tasks/lookup.ts';
-import { taskStates } from '../../protocol/task-states.ts';
+import { taskStates } from '../../protocol/tasks/task-states.ts';
+import { connectCluster } from '../../runtime/nats/client-connection.ts';
 import type { Figure } from '../report.ts';
 import { runCommand, withJob } from './run-command.ts';
 

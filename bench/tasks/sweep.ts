@@ -1,7 +1,8 @@
 /** Five hundred tasks of one file, as somebody tries parameters: until the shell asks for the next command. */
-import { connectCluster } from '../../cli/connection.ts';
+
 import { listTasks } from '../../cli/tasks/lookup.ts';
-import { isFinal, taskStates } from '../../protocol/task-states.ts';
+import { isFinal, taskStates } from '../../protocol/tasks/task-states.ts';
+import { connectCluster } from '../../runtime/nats/client-connection.ts';
 import { pause } from '../../tests/cluster/harness.ts';
 import type { Figure } from '../report.ts';
 import { type CommandCost, runCommand, withJob } from './run-command.ts';

@@ -1,14 +1,14 @@
 /** `mesozoo completion SHELL`, and `__complete`, which its scripts call at each TAB. */
 import { Argument, type Command } from 'commander';
+import type { Connection } from '../../runtime/nats/client-connection.ts';
 import { completionScripts, type Shell, shells } from '../completion/scripts.ts';
 import { escapedForShell, shellWords } from '../completion/shell-words.ts';
 import { type Found, sources } from '../completion/sources.ts';
 import { type Candidate, type Wanted, wantedAt } from '../completion/wanted.ts';
-import { resolveAddress } from '../config/address.ts';
-import type { Connection } from '../connection.ts';
-import type { Surroundings } from '../context.ts';
-import { exitCodes } from '../exit-codes.ts';
-import type { CommandParts } from '../run-command.ts';
+import { resolveAddress } from '../core/config/address.ts';
+import type { Surroundings } from '../core/context.ts';
+import { exitCodes } from '../core/exit-codes.ts';
+import type { CommandParts } from '../core/run-command.ts';
 
 /** Whoever presses a key waits for it. */
 const CONNECT_MS = 700;

@@ -1,20 +1,25 @@
 /** `mesozoo context …`: the clusters that the configuration file knows, and which one is in use. */
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
-import { MesozooError } from '../../protocol/errors.ts';
-import { type Credentials, readServers } from '../../runtime/servers.ts';
-import { resolveAddress } from '../config/address.ts';
-import { configPath, contextOf, readConfigFile, writeConfigFile } from '../config/config-file.ts';
+import { MesozooError } from '../../protocol/core/errors.ts';
+import { type Credentials, readServers } from '../../runtime/nats/servers.ts';
+import { resolveAddress } from '../core/config/address.ts';
+import {
+  configPath,
+  contextOf,
+  readConfigFile,
+  writeConfigFile,
+} from '../core/config/config-file.ts';
 import {
   type Config,
   type ContextEntry,
   contextName,
   parseConfig,
-} from '../config/config-schema.ts';
-import { exitCodes } from '../exit-codes.ts';
-import { clusterOptionsOf, given } from '../options.ts';
-import type { CommandParts } from '../run-command.ts';
-import { pairs, table } from '../table.ts';
+} from '../core/config/config-schema.ts';
+import { exitCodes } from '../core/exit-codes.ts';
+import { clusterOptionsOf, given } from '../core/options.ts';
+import type { CommandParts } from '../core/run-command.ts';
+import { pairs, table } from '../format/table.ts';
 
 interface AddOptions {
   readonly user?: string;

@@ -1,17 +1,17 @@
 /** What may stand for a placeholder: from the cluster, the configuration file, or the shell itself. */
-import type { AgentReplies } from '../../protocol/agent-api.ts';
-import type { ClusterState, Metrics } from '../../protocol/cluster-api.ts';
-import type { CronReplies } from '../../protocol/cron-api.ts';
-import { actorKinds } from '../../protocol/inspection-api.ts';
-import { limits } from '../../protocol/limits.ts';
-import type { RoleReplies } from '../../protocol/role-api.ts';
-import type { TaskReplies } from '../../protocol/task-api.ts';
-import { isFinal, taskStates } from '../../protocol/task-states.ts';
-import type { UserReplies } from '../../protocol/user-api.ts';
-import type { VolumeReplies } from '../../protocol/volume-api.ts';
-import type { ZnodeReplies } from '../../protocol/znode-api.ts';
-import { configPath, readConfigFile } from '../config/config-file.ts';
-import type { Connection } from '../connection.ts';
+import type { AgentReplies } from '../../protocol/agents/agent-api.ts';
+import type { VolumeReplies } from '../../protocol/agents/volume-api.ts';
+import type { UserReplies } from '../../protocol/auth/user-api.ts';
+import type { ClusterState, Metrics } from '../../protocol/cluster/cluster-api.ts';
+import { actorKinds } from '../../protocol/cluster/inspection-api.ts';
+import type { RoleReplies } from '../../protocol/cluster/role-api.ts';
+import { limits } from '../../protocol/core/limits.ts';
+import type { CronReplies } from '../../protocol/tasks/cron-api.ts';
+import type { TaskReplies } from '../../protocol/tasks/task-api.ts';
+import { isFinal, taskStates } from '../../protocol/tasks/task-states.ts';
+import type { ZnodeReplies } from '../../protocol/znodes/znode-api.ts';
+import type { Connection } from '../../runtime/nats/client-connection.ts';
+import { configPath, readConfigFile } from '../core/config/config-file.ts';
 import type { Candidate, Wanted } from './wanted.ts';
 
 /** What the shell completes by itself. */

@@ -1,6 +1,6 @@
 /** From what is typed to what may come next: read from the program's own definition, so that it never falls behind. */
 import type { Argument, Command, Option } from 'commander';
-import type { GivenAddress } from '../config/address.ts';
+import type { GivenAddress } from '../core/config/address.ts';
 
 export interface Candidate {
   readonly value: string;

@@ -2,7 +2,7 @@
 import { createInspectorServer } from '@statelyai/inspect/server';
 import { describe, expect, it, test, vi } from 'vitest';
 import { WebSocket } from 'ws';
-import type { InspectionEvent } from '../../protocol/inspection-api.ts';
+import type { InspectionEvent } from '../../protocol/cluster/inspection-api.ts';
 import { freePort } from '../../tests/support/nats-server.ts';
 import { FakeCluster } from '../testing/fake-cluster.ts';
 import { InspectionLines } from './lines.ts';

@@ -1,12 +1,12 @@
 /** Inspection events as lines for people: `12:03:04.123  master.master-1  ELECTED  contending → elected.recovering`. */
 
 import { styleText } from 'node:util';
-import type { InspectedEvent, InspectionEvent } from '../../protocol/inspection-api.ts';
-import { statePath } from '../../protocol/state-path.ts';
+import type { InspectedEvent, InspectionEvent } from '../../protocol/cluster/inspection-api.ts';
+import { statePath } from '../../protocol/cluster/state-path.ts';
 import { PROCESS_SILENT } from '../../runtime/inspection/listener.ts';
-import { foreignText } from '../foreign-text.ts';
-import { duration } from '../table.ts';
-import { localClock } from '../times.ts';
+import { foreignText } from '../format/foreign-text.ts';
+import { duration } from '../format/table.ts';
+import { localClock } from '../format/times.ts';
 
 const PAYLOAD_MAX = 200;
 

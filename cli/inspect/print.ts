@@ -1,9 +1,9 @@
 /** `mesozoo inspect [ACTOR]`: a line for each event, until Ctrl-C. */
-import type { Inspected } from '../../protocol/inspection-api.ts';
+import type { Inspected } from '../../protocol/cluster/inspection-api.ts';
 import { InspectionListener } from '../../runtime/inspection/listener.ts';
-import { type Context, interrupted } from '../context.ts';
-import { exitCodeOfSignal } from '../exit-codes.ts';
-import { foreignText } from '../foreign-text.ts';
+import { type Context, interrupted } from '../core/context.ts';
+import { exitCodeOfSignal } from '../core/exit-codes.ts';
+import { foreignText } from '../format/foreign-text.ts';
 import { InspectionLines } from './lines.ts';
 
 export async function printEvents(

@@ -1,9 +1,9 @@
 /** `mesozoo inspect --serve`: the page, until Ctrl-C. */
 import { spawn } from 'node:child_process';
-import { version } from '../../runtime/version.ts';
-import { serveInspection } from '../../web/server/server.ts';
-import { type Context, interrupted } from '../context.ts';
-import { exitCodeOfSignal } from '../exit-codes.ts';
+import { version } from '../../runtime/process/version.ts';
+import { serveInspection } from '../../web/server/inspector/server.ts';
+import { type Context, interrupted } from '../core/context.ts';
+import { exitCodeOfSignal } from '../core/exit-codes.ts';
 
 export interface ServeOptions {
   readonly host: string;

@@ -1,14 +1,14 @@
 /** `mesozoo inspect --stately URL`: sends the events to a receiver of Stately's inspector, until Ctrl-C. */
 import { once } from 'node:events';
 import { WebSocket } from 'ws';
-import { MesozooError } from '../../protocol/errors.ts';
-import type { Inspected } from '../../protocol/inspection-api.ts';
+import type { Inspected } from '../../protocol/cluster/inspection-api.ts';
+import { MesozooError } from '../../protocol/core/errors.ts';
 import { InspectionListener } from '../../runtime/inspection/listener.ts';
-import { Feed } from '../../web/server/feed.ts';
-import { StatelyFilter, statelyWanted } from '../../web/server/stately.ts';
-import { type Context, interrupted } from '../context.ts';
-import { exitCodeOfSignal } from '../exit-codes.ts';
-import { foreignText } from '../foreign-text.ts';
+import { Feed } from '../../web/server/inspector/feed.ts';
+import { StatelyFilter, statelyWanted } from '../../web/server/inspector/stately.ts';
+import { type Context, interrupted } from '../core/context.ts';
+import { exitCodeOfSignal } from '../core/exit-codes.ts';
+import { foreignText } from '../format/foreign-text.ts';
 
 const OPEN_MS = 5000;
 

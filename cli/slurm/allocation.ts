@@ -1,7 +1,7 @@
 /** How many nodes a job gets, which ones, and what of each. A node is an agent, and each gives the job the same. */
-import type { AgentEntry } from '../../protocol/agent-api.ts';
-import type { Constraint } from '../../protocol/constraints.ts';
-import { limits } from '../../protocol/limits.ts';
+import type { AgentEntry } from '../../protocol/agents/agent-api.ts';
+import { limits } from '../../protocol/core/limits.ts';
+import type { Constraint } from '../../protocol/frameworks/constraints.ts';
 import { refuse } from './call.ts';
 import type { Options, Reader } from './getopt.ts';
 import { count, countRange, hostList, mebibytes } from './values.ts';

@@ -1,9 +1,9 @@
 /** What each of Slurm's commands is, and what it works with. */
 import { join } from 'node:path';
-import { MesozooError } from '../../protocol/errors.ts';
-import type { TaskReplies } from '../../protocol/task-api.ts';
-import type { Connection } from '../connection.ts';
-import type { Surroundings } from '../context.ts';
+import { MesozooError } from '../../protocol/core/errors.ts';
+import type { TaskReplies } from '../../protocol/tasks/task-api.ts';
+import type { Connection } from '../../runtime/nats/client-connection.ts';
+import type { Surroundings } from '../core/context.ts';
 import type { Options, Syntax } from './getopt.ts';
 
 /** Whose manual these commands follow. */

@@ -1,11 +1,11 @@
 /** One row of squeue or sacct: a task, however it was submitted, in Slurm's words. */
 import { constants } from 'node:os';
 import { resolve } from 'node:path';
-import { fillPattern } from '../../protocol/file-patterns.ts';
-import { LOCAL_USER } from '../../protocol/owners.ts';
-import type { AttemptView, ExplainReply, TaskView } from '../../protocol/task-api.ts';
-import { isFinal, type TaskState } from '../../protocol/task-states.ts';
-import { ownAccount } from '../../runtime/own-account.ts';
+import { LOCAL_USER } from '../../protocol/auth/owners.ts';
+import { fillPattern } from '../../protocol/tasks/spec/file-patterns.ts';
+import type { AttemptView, ExplainReply, TaskView } from '../../protocol/tasks/task-api.ts';
+import { isFinal, type TaskState } from '../../protocol/tasks/task-states.ts';
+import { ownAccount } from '../../runtime/auth/own-account.ts';
 import { bookedFor } from '../tasks/booked.ts';
 import { isCalled } from './allocation.ts';
 import { askTask, type Call, refuse } from './call.ts';

@@ -1,8 +1,9 @@
 /** Tasks as Slurm lists jobs: by number, and an array as its elements, of which those that wait share a row. */
-import { IndexSet, parseIndices } from '../../protocol/index-ranges.ts';
-import { limits } from '../../protocol/limits.ts';
-import type { TaskView } from '../../protocol/task-api.ts';
-import { isFinal, taskStates } from '../../protocol/task-states.ts';
+
+import { limits } from '../../protocol/core/limits.ts';
+import { IndexSet, parseIndices } from '../../protocol/tasks/arrays/index-ranges.ts';
+import type { TaskView } from '../../protocol/tasks/task-api.ts';
+import { isFinal, taskStates } from '../../protocol/tasks/task-states.ts';
 import { listTasks } from '../tasks/lookup.ts';
 import { type Call, refuse } from './call.ts';
 import { Job, stateOf } from './job.ts';

@@ -1,7 +1,7 @@
 /** Agents as Slurm's nodes, and queues as its partitions: each of these has all nodes. */
-import type { AgentEntry } from '../../protocol/agent-api.ts';
-import { allAgents } from '../agent-lookup.ts';
-import { allRoles } from '../role-lookup.ts';
+import type { AgentEntry } from '../../protocol/agents/agent-api.ts';
+import { allAgents } from '../core/agent-lookup.ts';
+import { allRoles } from '../core/role-lookup.ts';
 import { type Call, DEFAULT_PARTITION } from './call.ts';
 
 export const shortNodeStates = {

@@ -3,9 +3,9 @@
  * server of steps on the others. They travel sealed, with the script, into a folder of the sandbox.
  */
 import { hostname } from 'node:os';
-import { parseIndices } from '../../protocol/index-ranges.ts';
-import type { SubmitInput } from '../../protocol/task-request.ts';
-import { entropy } from '../../runtime/entropy.ts';
+import { parseIndices } from '../../protocol/tasks/arrays/index-ranges.ts';
+import type { SubmitInput } from '../../protocol/tasks/task-request.ts';
+import { entropy } from '../../runtime/basics/entropy.ts';
 import { type Allocation, spread, tasksPerNodeOf } from './allocation.ts';
 import { commandsFolder, DEFAULT_PARTITION } from './call.ts';
 import type { Options } from './getopt.ts';

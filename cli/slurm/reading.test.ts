@@ -1,6 +1,6 @@
 /** What is read and worked out before a cluster is asked; the rest is tried in tests/cluster/slurm/. */
 import { describe, expect, test } from 'vitest';
-import type { AgentEntry } from '../../protocol/agent-api.ts';
+import type { AgentEntry } from '../../protocol/agents/agent-api.ts';
 import { allocationOf } from './allocation.ts';
 import { sbatch } from './commands/sbatch.ts';
 import { accountingTable, type Field, formatOf, formatted } from './formats.ts';

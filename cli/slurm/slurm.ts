@@ -1,10 +1,10 @@
 /** `mesozoo slurm COMMAND`, which the links in bin/ stand for: docs/guides/slurm.md. */
 import type { Command } from 'commander';
-import { version } from '../../runtime/version.ts';
-import type { Connection } from '../connection.ts';
-import { exitCodes, messageOf } from '../exit-codes.ts';
-import { addClusterOptions, clusterOptionsOf, given } from '../options.ts';
-import type { CommandParts } from '../run-command.ts';
+import type { Connection } from '../../runtime/nats/client-connection.ts';
+import { version } from '../../runtime/process/version.ts';
+import { exitCodes, messageOf } from '../core/exit-codes.ts';
+import { addClusterOptions, clusterOptionsOf, given } from '../core/options.ts';
+import type { CommandParts } from '../core/run-command.ts';
 import { type Call, commandsFolder, SLURM_VERSION, type SlurmCommand } from './call.ts';
 import { helpOf, readOptions } from './getopt.ts';
 

@@ -1,10 +1,10 @@
 /** A job of sbatch or srun as a task request, and its way to the cluster. */
 import { resolve } from 'node:path';
-import type { TaskView } from '../../protocol/task-api.ts';
-import type { DependencyEnd, SubmitInput } from '../../protocol/task-request.ts';
-import { allAgents } from '../agent-lookup.ts';
-import { submitTask } from '../jobs/run.ts';
-import { callersWorld, exported } from '../tasks/callers-world.ts';
+import type { TaskView } from '../../protocol/tasks/task-api.ts';
+import type { DependencyEnd, SubmitInput } from '../../protocol/tasks/task-request.ts';
+import { allAgents } from '../core/agent-lookup.ts';
+import { submitTask } from '../tasks/jobs/run.ts';
+import { callersWorld, exported } from '../tasks/options/callers-world.ts';
 import { allocationOf } from './allocation.ts';
 import { askTask, type Call, refuse } from './call.ts';
 import type { Options, Reader } from './getopt.ts';

@@ -1,10 +1,10 @@
 /** Sizes, times, signals and lists of hosts, as Slurm reads and writes them. */
 import { constants } from 'node:os';
 import { InvalidArgumentError } from 'commander';
-import { parseIndices } from '../../protocol/index-ranges.ts';
-import { limits } from '../../protocol/limits.ts';
-import { type TaskSignal, taskSignals } from '../../protocol/signals.ts';
-import { localTime, momentValue } from '../times.ts';
+import { limits } from '../../protocol/core/limits.ts';
+import { parseIndices } from '../../protocol/tasks/arrays/index-ranges.ts';
+import { type TaskSignal, taskSignals } from '../../protocol/tasks/spec/signals.ts';
+import { localTime, momentValue } from '../format/times.ts';
 import type { Reader } from './getopt.ts';
 
 const HOSTS_MAX = 65_536;

@@ -1,6 +1,6 @@
 import { DEFAULT_CPUS } from '../../protocol/resources/unnamed.ts';
-import type { TaskView } from '../../protocol/task-api.ts';
-import { mebibytes } from '../table.ts';
+import type { TaskView } from '../../protocol/tasks/task-api.ts';
+import { mebibytes } from '../format/table.ts';
 
 /** Of each part of a task: what it named, or else what it got. Unnamed memory (MiB) is not known before it has an agent. */
 export function bookedFor({ request, attempt }: TaskView): { cpus: number; mem?: number } {

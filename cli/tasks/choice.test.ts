@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { MesozooError } from '../../protocol/errors.ts';
-import type { Connection } from '../connection.ts';
+import { MesozooError } from '../../protocol/core/errors.ts';
+import type { Connection } from '../../runtime/nats/client-connection.ts';
 import { choose } from './choice.ts';
 
 test('a failure while the array of an element is looked for is not told as "no such task"', async () => {

@@ -1,8 +1,8 @@
 /** The tasks that a word means: one task, the elements of an array, or a range of them. */
-import { MesozooError } from '../../protocol/errors.ts';
-import { type Indices, indicesOf, parseIndices } from '../../protocol/index-ranges.ts';
-import type { TaskView } from '../../protocol/task-api.ts';
-import type { Connection } from '../connection.ts';
+import { MesozooError } from '../../protocol/core/errors.ts';
+import { type Indices, indicesOf, parseIndices } from '../../protocol/tasks/arrays/index-ranges.ts';
+import type { TaskView } from '../../protocol/tasks/task-api.ts';
+import type { Connection } from '../../runtime/nats/client-connection.ts';
 import { findTask, pagesOf } from './lookup.ts';
 
 export interface Choice {

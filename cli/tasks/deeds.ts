@@ -1,16 +1,16 @@
 /** How `kill`, `hold`, `release`, `change` and `retry` choose their tasks: by id or name, or all that a filter names. */
 
 import type { Command } from 'commander';
-import { MesozooError } from '../../protocol/errors.ts';
-import type { TaskReplies } from '../../protocol/task-api.ts';
-import type { TaskState } from '../../protocol/task-states.ts';
-import { findAgent } from '../agent-lookup.ts';
-import { states } from '../arguments.ts';
-import type { AskOptions, Connection } from '../connection.ts';
-import type { Context } from '../context.ts';
-import { exitCodes } from '../exit-codes.ts';
-import { addClusterOptions } from '../options.ts';
-import { type CommandParts, runWithCluster } from '../run-command.ts';
+import { MesozooError } from '../../protocol/core/errors.ts';
+import type { TaskReplies } from '../../protocol/tasks/task-api.ts';
+import type { TaskState } from '../../protocol/tasks/task-states.ts';
+import type { AskOptions, Connection } from '../../runtime/nats/client-connection.ts';
+import { findAgent } from '../core/agent-lookup.ts';
+import { states } from '../core/arguments.ts';
+import type { Context } from '../core/context.ts';
+import { exitCodes } from '../core/exit-codes.ts';
+import { addClusterOptions } from '../core/options.ts';
+import { type CommandParts, runWithCluster } from '../core/run-command.ts';
 import { choose } from './choice.ts';
 import { findLiveTask, findTask } from './lookup.ts';
 

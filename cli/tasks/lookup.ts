@@ -1,10 +1,10 @@
 /** Finds the task that an argument means: by its id or number, by the beginning of an id (with or without `key-`), or by name. */
-import { MesozooError } from '../../protocol/errors.ts';
-import { type Indices, indicesOf } from '../../protocol/index-ranges.ts';
-import type { TaskReplies, TaskView } from '../../protocol/task-api.ts';
-import { isFinal, taskStates } from '../../protocol/task-states.ts';
-import type { Connection } from '../connection.ts';
-import { didYouMean } from '../nearest.ts';
+import { MesozooError } from '../../protocol/core/errors.ts';
+import { type Indices, indicesOf } from '../../protocol/tasks/arrays/index-ranges.ts';
+import type { TaskReplies, TaskView } from '../../protocol/tasks/task-api.ts';
+import { isFinal, taskStates } from '../../protocol/tasks/task-states.ts';
+import type { Connection } from '../../runtime/nats/client-connection.ts';
+import { didYouMean } from '../format/nearest.ts';
 
 /** Never taken for the beginning of an id: `kill 12` must not hit `key-12ab…` when task 12 is gone. */
 const NUMBER = /^[1-9]\d{0,5}$/;

@@ -4,20 +4,21 @@
  * Chunks that are published while the lease is held are the fast way; whatever they leave out (before the lease, or
  * lost on the way) is read with `task.output`. Events may be lost too, so the task is asked for now and then.
  */
-import type { Timer } from '../../actors/actor.ts';
+
 import { readEvent } from '../../actors/client/asker.ts';
-import { type ErrorCode, MesozooError } from '../../protocol/errors.ts';
-import { LOCAL_USER } from '../../protocol/owners.ts';
-import { outputTopic, subjectsOf } from '../../protocol/subjects.ts';
+import type { Timer } from '../../actors/ports/actor.ts';
+import { LOCAL_USER } from '../../protocol/auth/owners.ts';
+import { type ErrorCode, MesozooError } from '../../protocol/core/errors.ts';
+import { outputTopic, subjectsOf } from '../../protocol/nats/subjects.ts';
 import type {
   OutputChunk,
   TaskEvent,
   TaskReplies,
   TaskRequestName,
   TaskView,
-} from '../../protocol/task-api.ts';
-import { isFinal } from '../../protocol/task-states.ts';
-import type { Connection } from '../connection.ts';
+} from '../../protocol/tasks/task-api.ts';
+import { isFinal } from '../../protocol/tasks/task-states.ts';
+import type { Connection } from '../../runtime/nats/client-connection.ts';
 
 export type Stream = 'stdout' | 'stderr';
 

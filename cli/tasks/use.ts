@@ -1,7 +1,7 @@
 /** What a task has used, beside what it asked for. */
-import type { AttemptView, TaskView, Used } from '../../protocol/task-api.ts';
-import { duration, mebibytes, round, table } from '../table.ts';
-import { localTime } from '../times.ts';
+import type { AttemptView, TaskView, Used } from '../../protocol/tasks/task-api.ts';
+import { duration, mebibytes, round, table } from '../format/table.ts';
+import { localTime } from '../format/times.ts';
 import { bookedFor } from './booked.ts';
 
 type Use = Partial<Used> & { readonly wallSeconds: number };

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import { senderRequest } from '../../actors/framework/tasks/endings/sender.ts';
-import { howItEnded } from '../../protocol/end-words.ts';
-import { causesOf } from '../arrays/run.ts';
-import { jobPrinter } from '../jobs/run.ts';
+import { howItEnded } from '../../protocol/tasks/text/end-words.ts';
 import { taskView } from '../testing/fake-cluster.ts';
+import { causesOf } from './arrays/run.ts';
+import { jobPrinter } from './jobs/run.ts';
 
 const timedOut = 'REASON_MAX_COMPLETION_TIME_REACHED';
 

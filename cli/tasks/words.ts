@@ -1,9 +1,9 @@
 /** How tasks are spoken of: their state, and what the command line exits with. */
 
 import { styleText } from 'node:util';
-import type { TaskSummary } from '../../protocol/task-endings.ts';
-import type { TaskState } from '../../protocol/task-states.ts';
-import { exitCodeOfSignal, exitCodes } from '../exit-codes.ts';
+import type { TaskSummary } from '../../protocol/tasks/task-endings.ts';
+import type { TaskState } from '../../protocol/tasks/task-states.ts';
+import { exitCodeOfSignal, exitCodes } from '../core/exit-codes.ts';
 
 type Colour = Parameters<typeof styleText>[0];
 const colours: Partial<Record<TaskState, Colour>> = {

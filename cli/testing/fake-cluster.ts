@@ -1,15 +1,15 @@
 /** For tests of the commands: answers by subject, events by hand, and what was written to the terminal. */
 
 import { subscriptionOf } from '../../actors/testing/subscription.ts';
-import { encode } from '../../protocol/codec.ts';
-import { MesozooError } from '../../protocol/errors.ts';
-import { subjectsOf } from '../../protocol/subjects.ts';
-import type { TaskView } from '../../protocol/task-api.ts';
-import type { TaskState } from '../../protocol/task-states.ts';
-import { systemClock } from '../../runtime/clock.ts';
-import { systemRandom } from '../../runtime/random.ts';
-import { type Connection, NoConnection } from '../connection.ts';
-import type { InputSource, Interrupt, Surroundings, Terminal } from '../context.ts';
+import { encode } from '../../protocol/core/codec.ts';
+import { MesozooError } from '../../protocol/core/errors.ts';
+import { subjectsOf } from '../../protocol/nats/subjects.ts';
+import type { TaskView } from '../../protocol/tasks/task-api.ts';
+import type { TaskState } from '../../protocol/tasks/task-states.ts';
+import { systemClock } from '../../runtime/basics/clock.ts';
+import { systemRandom } from '../../runtime/basics/random.ts';
+import { type Connection, NoConnection } from '../../runtime/nats/client-connection.ts';
+import type { InputSource, Interrupt, Surroundings, Terminal } from '../core/context.ts';
 import { runCommandLine } from '../program.ts';
 
 type Respond = (request: Record<string, unknown>) => unknown;

@@ -1,5 +1,5 @@
 /** What a leading master would tell. */
-import type { Metrics, Ratios } from '../../protocol/cluster-api.ts';
+import type { Metrics, Ratios } from '../../protocol/cluster/cluster-api.ts';
 
 export const someRatios: Ratios = {
   resourceAllocationRatio: { cpus: 0.125, mem: 0, disk: null },

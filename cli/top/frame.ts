@@ -1,11 +1,11 @@
 /** One frame of `mesozoo top`: from what was seen, and how large the screen is, to lines. Pure. */
 
-import type { ClusterState } from '../../protocol/cluster-api.ts';
-import { isFinal, type TaskState, taskStates } from '../../protocol/task-states.ts';
-import { foreignText } from '../foreign-text.ts';
-import { duration, percent, round } from '../table.ts';
+import type { ClusterState } from '../../protocol/cluster/cluster-api.ts';
+import { isFinal, type TaskState, taskStates } from '../../protocol/tasks/task-states.ts';
+import { foreignText } from '../format/foreign-text.ts';
+import { duration, percent, round } from '../format/table.ts';
+import { localClock } from '../format/times.ts';
 import { stateText } from '../tasks/words.ts';
-import { localClock } from '../times.ts';
 import type { Rates } from './rates.ts';
 import type { Sample } from './sample.ts';
 import {

@@ -1,6 +1,6 @@
 /** The loop of `mesozoo top`: look, draw, wait; keys, changes of size and the end come in between. */
-import { type Context, interrupted, type Terminal } from '../context.ts';
-import { exitCodeOfSignal, exitCodes } from '../exit-codes.ts';
+import { type Context, interrupted, type Terminal } from '../core/context.ts';
+import { exitCodeOfSignal, exitCodes } from '../core/exit-codes.ts';
 import { frame, type Model } from './frame.ts';
 import { RateKeeper } from './rates.ts';
 import { readSample, type Sample, type TaskWish } from './sample.ts';

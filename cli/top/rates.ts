@@ -1,5 +1,5 @@
 /** How much happens in a second, from counters that only grow while one master leads. */
-import { isFinal, type TaskState } from '../../protocol/task-states.ts';
+import { isFinal, type TaskState } from '../../protocol/tasks/task-states.ts';
 import type { Sample } from './sample.ts';
 
 export interface Rates {

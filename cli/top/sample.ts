@@ -1,8 +1,8 @@
 /** One look at the cluster: everything that a frame of `mesozoo top` shows. */
-import type { TaskReplies, TaskView } from '../../protocol/task-api.ts';
-import type { TaskState } from '../../protocol/task-states.ts';
-import { orUndefined, readStatus, type Status } from '../cluster-status.ts';
-import type { Connection } from '../connection.ts';
+import type { TaskReplies, TaskView } from '../../protocol/tasks/task-api.ts';
+import type { TaskState } from '../../protocol/tasks/task-states.ts';
+import type { Connection } from '../../runtime/nats/client-connection.ts';
+import { orUndefined, readStatus, type Status } from '../core/cluster-status.ts';
 
 export const taskChoices = {
   'waiting and running': 'live',

@@ -1,5 +1,5 @@
 /** Draws frames on the alternate screen of a terminal: only lines that have changed, and in one piece. */
-import type { Output, Terminal } from '../context.ts';
+import type { Output, Terminal } from '../core/context.ts';
 
 const enter = '\u001b[?1049h\u001b[?25l\u001b[2J';
 const leave = '\u001b[?25h\u001b[?1049l';

@@ -1,10 +1,10 @@
 /** The sections of a frame: resources, agents, queues, tasks. Each row fits the columns. */
-import { agentStateOf } from '../../protocol/agent-api.ts';
-import type { AgentView, FrameworkView, Metrics } from '../../protocol/cluster-api.ts';
-import { howItEnded } from '../../protocol/end-words.ts';
-import type { TaskView } from '../../protocol/task-api.ts';
-import { isFinal } from '../../protocol/task-states.ts';
-import { duration, mebibytes, percent, round } from '../table.ts';
+import { agentStateOf } from '../../protocol/agents/agent-api.ts';
+import type { AgentView, FrameworkView, Metrics } from '../../protocol/cluster/cluster-api.ts';
+import type { TaskView } from '../../protocol/tasks/task-api.ts';
+import { isFinal } from '../../protocol/tasks/task-states.ts';
+import { howItEnded } from '../../protocol/tasks/text/end-words.ts';
+import { duration, mebibytes, percent, round } from '../format/table.ts';
 import { bookedFor, bookedMemoryText } from '../tasks/booked.ts';
 import { stateText } from '../tasks/words.ts';
 import type { Sample } from './sample.ts';

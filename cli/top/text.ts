@@ -1,6 +1,6 @@
 /** Lines of a screen: as wide as there is room, bars, and columns that give way. */
 import { styleText } from 'node:util';
-import { foreignText } from '../foreign-text.ts';
+import { foreignText } from '../format/foreign-text.ts';
 
 export type Colour = Parameters<typeof styleText>[0];
 export type Paint = (colour: Colour, text: string) => string;

@@ -1,5 +1,5 @@
 /** What somebody has chosen to see, and the keys that choose. */
-import type { AgentView } from '../../protocol/cluster-api.ts';
+import type { AgentView } from '../../protocol/cluster/cluster-api.ts';
 import { type TaskChoice, type TaskOrder, taskChoices } from './sample.ts';
 
 export type AgentOrder = 'id' | 'cpus' | 'mem' | 'tasks';

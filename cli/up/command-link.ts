@@ -1,7 +1,7 @@
 /** Puts the command `mesozoo` on the PATH of whoever starts a cluster: a link, in a folder where programs of his belong. */
 import { lstatSync, realpathSync } from 'node:fs';
 import { dirname, isAbsolute, join } from 'node:path';
-import { isPackage } from '../../runtime/version.ts';
+import { isPackage } from '../../runtime/process/version.ts';
 import { linkSlurmCommands } from '../slurm/links.ts';
 import { isLeftOver, isThere, makeLink, targetOf } from './links.ts';
 

@@ -1,14 +1,19 @@
 /** `mesozoo up` and `mesozoo down`, for the command line's table of commands. */
 import { fileURLToPath } from 'node:url';
 import { type Command, Option } from 'commander';
-import { upOptionsFor } from '../machines/up-options.ts';
-import { noteReady, startAtBoot, stopAtBoot } from './boot/at-boot.ts';
+import { noteReady, startAtBoot, stopAtBoot } from '../../supervisor/boot/at-boot.ts';
+import {
+  detachedReady,
+  detachedWrite,
+  isDetached,
+  startDetached,
+} from '../../supervisor/children/detach.ts';
+import { isAlive } from '../../supervisor/children/process-identity.ts';
+import { dataDirectoryOf, type UpOptions } from '../../supervisor/config/options.ts';
+import { upOptionsFor } from '../../supervisor/hosts/up-options.ts';
+import { Supervisor } from '../../supervisor/supervisor.ts';
 import { type CommandPlace, linkCommand } from './command-link.ts';
-import { detachedReady, detachedWrite, isDetached, startDetached } from './detach.ts';
 import { stopCluster } from './down.ts';
-import { dataDirectoryOf, type UpOptions } from './options.ts';
-import { isAlive } from './process-identity.ts';
-import { Supervisor } from './supervisor.ts';
 import { createTerminal, type Terminal, wantsColour } from './terminal.ts';
 
 export function addUp(program: Command): void {

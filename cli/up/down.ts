@@ -1,8 +1,9 @@
 /** `mesozoo down`: stops the cluster of a data directory, whoever started it and whether that one still lives. */
-import type { DataDirectory } from './data-directory.ts';
-import { endLeftovers, findLeftovers } from './leftovers.ts';
-import { isAlive, signalRecorded } from './process-identity.ts';
-import { agentsOf, endLeftTasks, tellEndedTasks } from './task-cleanup.ts';
+
+import { endLeftovers, findLeftovers } from '../../supervisor/children/leftovers.ts';
+import { isAlive, signalRecorded } from '../../supervisor/children/process-identity.ts';
+import { agentsOf, endLeftTasks, tellEndedTasks } from '../../supervisor/children/task-cleanup.ts';
+import type { DataDirectory } from '../../supervisor/config/data-directory.ts';
 import type { Terminal } from './terminal.ts';
 
 /** Longer than the supervisor itself waits for its parts. */

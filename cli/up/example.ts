@@ -2,12 +2,12 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { howItEnded } from '../../protocol/end-words.ts';
-import type { TaskReplies } from '../../protocol/task-api.ts';
-import { type Connection, connectCluster } from '../connection.ts';
-import { readJob } from '../jobs/job.ts';
-import { type SubmittedTask, submitJob } from '../jobs/submit.ts';
-import { LineCutter } from '../line-cutter.ts';
+import type { TaskReplies } from '../../protocol/tasks/task-api.ts';
+import { howItEnded } from '../../protocol/tasks/text/end-words.ts';
+import { type Connection, connectCluster } from '../../runtime/nats/client-connection.ts';
+import { LineCutter } from '../format/line-cutter.ts';
+import { readJob } from '../tasks/jobs/job.ts';
+import { type SubmittedTask, submitJob } from '../tasks/jobs/submit.ts';
 import { followTask } from '../tasks/stream.ts';
 import { stateText } from '../tasks/words.ts';
 import { shown } from './telling.ts';

@@ -1,13 +1,13 @@
 /** What the supervisor says of the cluster, in words for people. */
 import { relative } from 'node:path';
-import { pageLink } from '../page-link.ts';
-import type { Cluster } from './cluster.ts';
-import type { ClusterSight } from './cluster-sight.ts';
+import type { PartDeath } from '../../supervisor/children/part.ts';
+import type { Cluster } from '../../supervisor/cluster.ts';
+import { addressLines, LOOPBACK } from '../../supervisor/config/member-ports.ts';
+import { dataDirectoryOf, type UpOptions } from '../../supervisor/config/options.ts';
+import type { Logins } from '../../supervisor/logins/logins.ts';
+import type { ClusterSight } from '../../supervisor/nats/cluster-sight.ts';
+import { pageLink } from '../format/page-link.ts';
 import { type CommandPlace, usualCommand } from './command-link.ts';
-import type { Logins } from './logins/logins.ts';
-import { addressLines, LOOPBACK } from './member-ports.ts';
-import { dataDirectoryOf, type UpOptions } from './options.ts';
-import type { PartDeath } from './part.ts';
 import type { Terminal } from './terminal.ts';
 
 /** Undefined while nobody leads. */

@@ -1,5 +1,5 @@
 /** What happens, for people: a time, a message, and what it is about. */
-import type { Logger } from '../../actors/actor.ts';
+import type { Logger } from '../../actors/ports/actor.ts';
 
 export function logForPeople(): Logger {
   const line = (message: string, fields: Record<string, unknown> = {}) => {

@@ -21,7 +21,7 @@ export interface Step {
   readonly event: string;
   /**
    * `refused`: no transition; `ignored`: the chart says that nothing happens. Both are impossible to `send` and are
-   * not taken by `offer` (actors/lifecycle.ts). `stays`: actions only. Otherwise the innermost state that follows,
+   * not taken by `offer` (actors/core/lifecycle.ts). `stays`: actions only. Otherwise the innermost state that follows,
    * or two, where the first is left at once.
    */
   readonly to: string;

@@ -1,5 +1,5 @@
 /** Durations as Mesos writes them in queries, flags and an executor's environment: `1.5secs`. */
-import { MesozooError } from '../errors.ts';
+import { MesozooError } from '../core/errors.ts';
 
 const NANOSECONDS = new Map([
   ['weeks', 604_800e9],

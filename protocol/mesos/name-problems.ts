@@ -1,5 +1,5 @@
 /** What is wrong with an id or the name of a role, in the words that clients of Mesos know; undefined if nothing is. */
-import { roleProblem } from '../role-names.ts';
+import { roleProblem } from '../cluster/role-names.ts';
 
 export function idProblem(id: string): string | undefined {
   if (id === '') return 'ID must not be empty';

@@ -1,6 +1,6 @@
 /** Mesos' messages as the endpoints of before v1 show them, on masters and agents. What is undefined is not written. */
 import { orderedPorts, type PortRange } from '../resources/resources.ts';
-import { withDefaults } from './json-writer.ts';
+import { withDefaults } from './codec/json-writer.ts';
 import type { Mesos } from './messages.ts';
 
 type Valued = Pick<Mesos<'Attribute'>, 'name' | 'scalar' | 'ranges' | 'text'>;

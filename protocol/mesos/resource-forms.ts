@@ -1,6 +1,7 @@
 /** Resources as Mesos shows them: in the form that the reader understands, and as text in its messages. */
+
+import { DEFAULT_ROLE } from '../cluster/role-names.ts';
 import { type MesosResource, reservationOf } from '../resources/entries.ts';
-import { DEFAULT_ROLE } from '../role-names.ts';
 
 export type ShownResource = MesosResource & {
   readonly allocation_info?: { readonly role: string };

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { executorInfo } from '../executor-api.ts';
+import { executorInfo } from '../frameworks/executor-api.ts';
 import { executorSettings } from './shown-settings.ts';
 
 test('environments and the options of drivers are not shown', () => {

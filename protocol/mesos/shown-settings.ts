@@ -1,7 +1,8 @@
 /** What masters and agents show of how a task or an executor was set up. No environment: it is where people put their secrets. */
-import type { ContainerVolume } from '../container-info.ts';
-import type { ExecutorInfo } from '../executor-api.ts';
-import type { TaskInfo } from '../task-info.ts';
+
+import type { ExecutorInfo } from '../frameworks/executor-api.ts';
+import type { ContainerVolume } from '../tasks/spec/container-info.ts';
+import type { TaskInfo } from '../tasks/spec/task-info.ts';
 
 type KeptInfo = Omit<TaskInfo, 'agent_id' | 'command'> & {
   readonly command?: { readonly user?: string };

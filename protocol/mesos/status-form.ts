@@ -1,6 +1,6 @@
 /** A status of a task as Mesos tells it: its states for what is lost, its reasons, and the end of a command in its words. */
-import type { TaskStatus } from '../framework-api.ts';
-import type { TaskReason } from '../task-states.ts';
+import type { TaskStatus } from '../frameworks/framework-api.ts';
+import type { TaskReason } from '../tasks/task-states.ts';
 
 export interface ShownStatus
   extends Omit<TaskStatus, 'state' | 'reason' | 'exit_code' | 'signal' | 'used'> {

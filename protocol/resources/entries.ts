@@ -1,8 +1,8 @@
 /** Resources and attributes in the form of Mesos' v1 protocol buffers, and in ours. */
 import { z } from 'zod';
-import { limits } from '../limits.ts';
-import { roleProblem } from '../role-names.ts';
-import { volumePath } from '../volume-api.ts';
+import { volumePath } from '../agents/volume-api.ts';
+import { roleProblem } from '../cluster/role-names.ts';
+import { limits } from '../core/limits.ts';
 import {
   addResources,
   amountOf,

@@ -3,7 +3,7 @@
  * under names of one's own, such as `licence`.
  */
 import { z } from 'zod';
-import { limits } from '../limits.ts';
+import { limits } from '../core/limits.ts';
 import {
   isOwnName,
   problemOfName,

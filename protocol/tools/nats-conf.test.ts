@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { natsConfigForOthers } from '../nats-config.ts';
+import { natsConfigForOthers } from '../nats/nats-config.ts';
 
 it('infra/nats.conf is what "npm run docs" writes', () => {
   expect(readFileSync(new URL('../../infra/nats.conf', import.meta.url), 'utf8')).toBe(

@@ -3,20 +3,20 @@
  * test, so that the pages never fall behind the code.
  */
 import { z } from 'zod';
-import { agentRequests } from '../agent-api.ts';
-import { cronRequests } from '../cron-api.ts';
-import { errorCatalogue } from '../errors.ts';
-import { inspectStart } from '../inspection-api.ts';
-import { jobJsonSchema } from '../job-file.ts';
-import { limits } from '../limits.ts';
-import { logLevelRequest } from '../log-api.ts';
-import { overviewRequests } from '../overview-api.ts';
-import { policyRequests, roleChangeRequests, roleRequests } from '../role-api.ts';
-import { subjectTable } from '../subjects.ts';
-import { taskRequests } from '../task-api.ts';
-import { userRequests } from '../user-api.ts';
-import { volumeRequests } from '../volume-api.ts';
-import { sessionRequests, znodeRequests } from '../znode-api.ts';
+import { agentRequests } from '../agents/agent-api.ts';
+import { volumeRequests } from '../agents/volume-api.ts';
+import { userRequests } from '../auth/user-api.ts';
+import { inspectStart } from '../cluster/inspection-api.ts';
+import { logLevelRequest } from '../cluster/log-api.ts';
+import { overviewRequests } from '../cluster/overview-api.ts';
+import { policyRequests, roleChangeRequests, roleRequests } from '../cluster/role-api.ts';
+import { errorCatalogue } from '../core/errors.ts';
+import { limits } from '../core/limits.ts';
+import { subjectTable } from '../nats/subjects.ts';
+import { cronRequests } from '../tasks/cron-api.ts';
+import { jobJsonSchema } from '../tasks/job-file.ts';
+import { taskRequests } from '../tasks/task-api.ts';
+import { sessionRequests, znodeRequests } from '../znodes/znode-api.ts';
 
 interface JsonSchema {
   readonly type?: string | readonly string[];
@@ -177,7 +177,7 @@ function limitsPage(): string {
     '# Limits',
     generated,
     '',
-    'What each is for stands in `protocol/limits.ts`.',
+    'What each is for stands in `protocol/core/limits.ts`.',
     '',
     '| name | value |',
     '| --- | --- |',

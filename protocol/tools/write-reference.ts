@@ -1,6 +1,6 @@
 /** `npm run docs`. */
 import { mkdirSync, writeFileSync } from 'node:fs';
-import { natsConfigForOthers } from '../nats-config.ts';
+import { natsConfigForOthers } from '../nats/nats-config.ts';
 import { referencePages } from './reference.ts';
 
 const directory = new URL('../../docs/reference/', import.meta.url);

@@ -2,9 +2,9 @@
  * What a new listener is told first: every actor of its lease, as it is. There may be very many tasks: they are told
  * a page at a time, with pauses, and an actor that moves before its turn has come is told at once.
  */
-import type { Clock, Timer } from '../../actors/actor.ts';
-import type { InspectedActor } from '../../actors/inspection.ts';
-import type { InspectionDetail } from '../../protocol/inspection-api.ts';
+import type { Clock, Timer } from '../../actors/ports/actor.ts';
+import type { InspectedActor } from '../../actors/ports/inspection.ts';
+import type { InspectionDetail } from '../../protocol/cluster/inspection-api.ts';
 import type { Target } from './leases.ts';
 
 /** Of one page; in full detail, where each has its whole definition, fewer. */

@@ -21,8 +21,8 @@ import type {
   EventEvent,
   InspectionEvent,
   SnapshotEvent,
-} from '../../protocol/inspection-api.ts';
-import { limits } from '../../protocol/limits.ts';
+} from '../../protocol/cluster/inspection-api.ts';
+import { limits } from '../../protocol/core/limits.ts';
 import {
   definitionOf,
   EventForm,

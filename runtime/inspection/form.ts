@@ -1,9 +1,9 @@
 /**
- * Makes of what happens to an actor the messages of `@statelyai/inspect` (see protocol/inspection-api.ts), as JSON
+ * Makes of what happens to an actor the messages of `@statelyai/inspect` (see protocol/cluster/inspection-api.ts), as JSON
  * bytes that fit a message.
  */
 import type { AnyMachineSnapshot, AnyStateMachine, EventObject } from 'xstate';
-import type { InspectedActor } from '../../actors/inspection.ts';
+import type { InspectedActor } from '../../actors/ports/inspection.ts';
 import type {
   ActorEvent,
   EventEvent,
@@ -12,8 +12,8 @@ import type {
   InspectionDetail,
   InspectionEvent,
   SnapshotEvent,
-} from '../../protocol/inspection-api.ts';
-import { limits } from '../../protocol/limits.ts';
+} from '../../protocol/cluster/inspection-api.ts';
+import { limits } from '../../protocol/core/limits.ts';
 import { readable } from './readable.ts';
 
 /** Of the package whose form this is. */

@@ -1,8 +1,8 @@
 /** Who looks at what, and until when. Leases end by themselves. */
-import type { Clock, Timer } from '../../actors/actor.ts';
-import { MesozooError } from '../../protocol/errors.ts';
-import type { InspectionDetail, InspectStart } from '../../protocol/inspection-api.ts';
-import { limits } from '../../protocol/limits.ts';
+import type { Clock, Timer } from '../../actors/ports/actor.ts';
+import type { InspectionDetail, InspectStart } from '../../protocol/cluster/inspection-api.ts';
+import { MesozooError } from '../../protocol/core/errors.ts';
+import { limits } from '../../protocol/core/limits.ts';
 
 /** All actors, those of a kind, or one. */
 export interface Target {

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { decode, encode } from '../../protocol/codec.ts';
-import type { InspectionEvent } from '../../protocol/inspection-api.ts';
+import type { InspectionEvent } from '../../protocol/cluster/inspection-api.ts';
+import { decode, encode } from '../../protocol/core/codec.ts';
 import { InspectionListener } from './listener.ts';
 import { Bus, doorMachine, World } from './testing/world.ts';
 

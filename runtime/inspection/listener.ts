@@ -10,18 +10,18 @@ import type {
   Subscription,
   Timer,
   Transport,
-} from '../../actors/actor.ts';
-import { decode, encode } from '../../protocol/codec.ts';
-import { MesozooError } from '../../protocol/errors.ts';
+} from '../../actors/ports/actor.ts';
 import {
   type InspectionEvent,
   type InspectStartInput,
   inspectionEventForm,
   runOfEvent,
   type SnapshotEvent,
-} from '../../protocol/inspection-api.ts';
-import { problemOf } from '../../protocol/problem.ts';
-import { ANY_MACHINE, inboxFor, type Subjects, subjectsOf } from '../../protocol/subjects.ts';
+} from '../../protocol/cluster/inspection-api.ts';
+import { decode, encode } from '../../protocol/core/codec.ts';
+import { MesozooError } from '../../protocol/core/errors.ts';
+import { problemOf } from '../../protocol/core/problem.ts';
+import { ANY_MACHINE, inboxFor, type Subjects, subjectsOf } from '../../protocol/nats/subjects.ts';
 import { STATELY_INSPECT_VERSION } from './form.ts';
 
 /** More often than the lease needs: the answers tell which processes live. */

@@ -1,19 +1,19 @@
 /** The inspection over a real nats-server: two processes, one listener, and programs that share no code with ours. */
 import { connect } from 'nats';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { Lifecycle } from '../../actors/lifecycle.ts';
-import { decode, pack } from '../../protocol/codec.ts';
-import type { InspectionEvent } from '../../protocol/inspection-api.ts';
-import type { Role } from '../../protocol/subjects.ts';
+import { Lifecycle } from '../../actors/core/lifecycle.ts';
+import type { InspectionEvent } from '../../protocol/cluster/inspection-api.ts';
+import { decode, pack } from '../../protocol/core/codec.ts';
+import type { Role } from '../../protocol/nats/subjects.ts';
 import {
   startNatsServer,
   type TestNatsServer,
   testSecrets,
 } from '../../tests/support/nats-server.ts';
-import { systemClock } from '../clock.ts';
-import { createLogger } from '../log.ts';
-import { connectTransport } from '../nats.ts';
-import { systemRandom } from '../random.ts';
+import { systemClock } from '../basics/clock.ts';
+import { createLogger } from '../basics/log.ts';
+import { systemRandom } from '../basics/random.ts';
+import { connectTransport } from '../nats/nats.ts';
 import { InspectionListener } from './listener.ts';
 import { ProcessInspection } from './process-inspection.ts';
 import { doorMachine } from './testing/world.ts';

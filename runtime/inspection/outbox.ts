@@ -3,10 +3,10 @@
  * published in a later turn of the loop, a bounded piece at a time, so that the actors go first.
  */
 import type { EventObject } from 'xstate';
-import type { Transport } from '../../actors/actor.ts';
-import type { InspectionDetail, InspectionEvent } from '../../protocol/inspection-api.ts';
-import { limits } from '../../protocol/limits.ts';
-import type { Subjects } from '../../protocol/subjects.ts';
+import type { Transport } from '../../actors/ports/actor.ts';
+import type { InspectionDetail, InspectionEvent } from '../../protocol/cluster/inspection-api.ts';
+import { limits } from '../../protocol/core/limits.ts';
+import type { Subjects } from '../../protocol/nats/subjects.ts';
 import { type EventForm, encodeEvent, type Moment } from './form.ts';
 
 export type Waiting =

@@ -3,7 +3,7 @@
  * under a lease do. Only looks, and outside of the actors' mailbox: snapshots are immutable values.
  */
 import type { EventObject } from 'xstate';
-import type { Clock, Delivery, Logger, Subscription, Transport } from '../../actors/actor.ts';
+import type { Clock, Delivery, Logger, Subscription, Transport } from '../../actors/ports/actor.ts';
 import type {
   Entered,
   EnteredGroup,
@@ -11,11 +11,11 @@ import type {
   InspectedGroup,
   Inspection,
   WatchableActor,
-} from '../../actors/inspection.ts';
-import { inspectStart } from '../../protocol/inspection-api.ts';
-import { limits } from '../../protocol/limits.ts';
-import { type Subjects, subjectsOf } from '../../protocol/subjects.ts';
-import { answerRequest } from '../process-requests.ts';
+} from '../../actors/ports/inspection.ts';
+import { inspectStart } from '../../protocol/cluster/inspection-api.ts';
+import { limits } from '../../protocol/core/limits.ts';
+import { type Subjects, subjectsOf } from '../../protocol/nats/subjects.ts';
+import { answerRequest } from '../process/process-requests.ts';
 import { Beginnings } from './beginnings.ts';
 import { EventForm, momentOf } from './form.ts';
 import { Leases, type Target } from './leases.ts';

@@ -3,9 +3,10 @@
  * order of an older one, and an attempt that was ordered in older epochs only does not start there. Reads the
  * messages between masters and agents as they are delivered.
  */
-import { decode } from '../../protocol/codec.ts';
-import type { AgentMessage, MasterOrder } from '../../protocol/orders.ts';
-import { subjectsOf } from '../../protocol/subjects.ts';
+
+import type { AgentMessage, MasterOrder } from '../../protocol/agents/orders.ts';
+import { decode } from '../../protocol/core/codec.ts';
+import { subjectsOf } from '../../protocol/nats/subjects.ts';
 import type { VirtualProcess } from '../processes/processes.ts';
 import type { Violations } from '../violations.ts';
 

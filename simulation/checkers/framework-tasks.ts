@@ -3,15 +3,15 @@
  * was decided was told, in order, under one uuid; the launch was kept until the end was acknowledged; the end is a true
  * one; and nothing was said to be unknown that was there.
  */
-import type { TaskStatus } from '../../protocol/framework-api.ts';
-import { isFinal } from '../../protocol/task-states.ts';
+import type { TaskStatus } from '../../protocol/frameworks/framework-api.ts';
+import { isFinal } from '../../protocol/tasks/task-states.ts';
 import type { VirtualProcess } from '../processes/processes.ts';
 import type { Violations } from '../violations.ts';
 import {
   type FrameworkRecords,
   type FrameworkTask,
   refusalOf,
-} from '../workload/framework-records.ts';
+} from '../workload/frameworks/framework-records.ts';
 import { falseEnd } from './ends.ts';
 import type { KnownLaunch, LaunchTruth } from './launch-truth.ts';
 import type { ProcessTruth } from './process-truth.ts';

@@ -3,20 +3,20 @@
  * one without it. Some of the flaws are planted as bugs as well (simulation/planted.test.ts).
  */
 import { describe, expect, test } from 'vitest';
-import { encodeEntry } from '../../actors/coord/znodes/entry-codec.ts';
-import { encodeOperation } from '../../actors/coord/znodes/operation-codec.ts';
+import { encodeEntry } from '../../actors/coord/znodes/codec/entry-codec.ts';
+import { encodeOperation } from '../../actors/coord/znodes/codec/operation-codec.ts';
 import type { LaunchNode } from '../../actors/master/launches/launch.ts';
-import type { TaskStatus } from '../../protocol/framework-api.ts';
-import type { Operation, ZnodeOperation } from '../../protocol/operations.ts';
+import type { TaskStatus } from '../../protocol/frameworks/framework-api.ts';
 import {
   NOTHING,
   type Resources,
   type StandardResources,
 } from '../../protocol/resources/resources.ts';
+import type { Operation, ZnodeOperation } from '../../protocol/znodes/operations.ts';
 import type { VirtualProcess } from '../processes/processes.ts';
 import { Trace } from '../trace.ts';
 import { Violations } from '../violations.ts';
-import { FrameworkRecords } from '../workload/framework-records.ts';
+import { FrameworkRecords } from '../workload/frameworks/framework-records.ts';
 import { checkDismissals, checkFrameworkTasks } from './framework-tasks.ts';
 import { LaunchTruth } from './launch-truth.ts';
 import type { AppliedSlot } from './truth.ts';

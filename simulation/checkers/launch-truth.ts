@@ -5,14 +5,14 @@
 import { launchChart } from '../../actors/master/launches/chart.ts';
 import type { LaunchNode } from '../../actors/master/launches/launch.ts';
 import { PENDING_MAX } from '../../actors/master/launches/statuses.ts';
-import type { TaskStatus } from '../../protocol/framework-api.ts';
-import type { ZnodeOperation } from '../../protocol/operations.ts';
-import { treePaths } from '../../protocol/paths.ts';
+import type { TaskStatus } from '../../protocol/frameworks/framework-api.ts';
 import type { Resources } from '../../protocol/resources/resources.ts';
+import type { ZnodeOperation } from '../../protocol/znodes/operations.ts';
+import { treePaths } from '../../protocol/znodes/paths.ts';
 import type { Violations } from '../violations.ts';
-import { appliedOperations } from './applied-operations.ts';
 import { tooMuchOf } from './held-resources.ts';
 import type { AppliedSlot } from './truth.ts';
+import { appliedOperations } from './znodes/applied-operations.ts';
 
 export interface KnownLaunch {
   readonly frameworkId: string;

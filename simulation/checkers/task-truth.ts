@@ -3,19 +3,19 @@
  * keeps it, and no agent is given more than it has.
  */
 
-import type { ZnodeOperation } from '../../protocol/operations.ts';
-import { treePaths } from '../../protocol/paths.ts';
 import type { Resources } from '../../protocol/resources/resources.ts';
 import {
   agentLossReasons,
   isFinal,
   type TaskReason,
   type TaskState,
-} from '../../protocol/task-states.ts';
+} from '../../protocol/tasks/task-states.ts';
+import type { ZnodeOperation } from '../../protocol/znodes/operations.ts';
+import { treePaths } from '../../protocol/znodes/paths.ts';
 import type { Violations } from '../violations.ts';
-import { appliedOperations } from './applied-operations.ts';
 import { tooMuchOf } from './held-resources.ts';
 import type { AppliedSlot } from './truth.ts';
+import { appliedOperations } from './znodes/applied-operations.ts';
 
 /** As much of a task's state znode as is looked at here. */
 interface TaskStateData {

@@ -2,8 +2,8 @@
  * What became of each acknowledged task, compared with what really ran: one final state, a true one, told truly, and
  * nothing left running of a task that has ended.
  */
-import { dependenciesOf } from '../../protocol/task-request.ts';
-import { isFinal } from '../../protocol/task-states.ts';
+import { dependenciesOf } from '../../protocol/tasks/task-request.ts';
+import { isFinal } from '../../protocol/tasks/task-states.ts';
 import type { VirtualProcess } from '../processes/processes.ts';
 import type { Violations } from '../violations.ts';
 import type { TaskRecord, TaskRecords } from '../workload/task-records.ts';

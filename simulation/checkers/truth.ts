@@ -4,7 +4,7 @@
  * member too, must have the same value and the same tree.
  */
 import type { Applied } from '../../actors/coord/znodes/contract.ts';
-import type { TreeEvent } from '../../protocol/operations.ts';
+import type { TreeEvent } from '../../protocol/znodes/operations.ts';
 import { Hash64 } from '../hash.ts';
 import type { Violations } from '../violations.ts';
 

@@ -2,7 +2,7 @@
  * Lets things go wrong at random moments, each kind at its own mean interval, and puts them right again; `heal` puts
  * everything right at once. It never takes more than a minority of the disks: what the system promises ends there.
  */
-import { MesozooError } from '../../protocol/errors.ts';
+import { MesozooError } from '../../protocol/core/errors.ts';
 import type { Truth } from '../checkers/truth.ts';
 import { GOOD_DISK } from '../disk.ts';
 import { GOOD_NETWORK, type NetworkSettings } from '../network/settings.ts';

@@ -8,8 +8,8 @@ import type {
   PublishOptions,
   Subscription,
   Transport,
-} from '../../actors/actor.ts';
-import { MesozooError } from '../../protocol/errors.ts';
+} from '../../actors/ports/actor.ts';
+import { MesozooError } from '../../protocol/core/errors.ts';
 import type { Death, Life } from '../life.ts';
 import type { SeededRandom } from '../random.ts';
 import {

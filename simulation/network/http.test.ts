@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { HttpStream } from '../../actors/actor.ts';
+import type { HttpStream } from '../../actors/ports/actor.ts';
 import { httpConformance } from '../../tests/conformance/http.ts';
 import { Life } from '../life.ts';
 import { World } from '../world.ts';

@@ -14,10 +14,10 @@ import type {
   HttpUploadHandlers,
   TcpConnection,
   TcpHandlers,
-} from '../../actors/actor.ts';
-import { piecesOf } from '../../actors/http/answers.ts';
-import { pack, unpack } from '../../protocol/codec.ts';
-import { assert } from '../../protocol/errors.ts';
+} from '../../actors/ports/actor.ts';
+import { piecesOf } from '../../actors/shared/http/answers.ts';
+import { pack, unpack } from '../../protocol/core/codec.ts';
+import { assert } from '../../protocol/core/errors.ts';
 import type { Life } from '../life.ts';
 import type { SimulatedTcp } from './tcp.ts';
 

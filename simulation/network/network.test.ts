@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { Delivery } from '../../actors/actor.ts';
+import type { Delivery } from '../../actors/ports/actor.ts';
 import { Life } from '../life.ts';
 import { World } from '../world.ts';
 import { SimulatedConnection } from './connection.ts';

@@ -3,9 +3,9 @@
  * break, and faults. Between one publisher and one subscriber messages keep their order while both stay connected,
  * but for those whose protocol takes disorder for granted (`isLoose`).
  */
-import type { Delivery, Endpoint } from '../../actors/actor.ts';
-import type { ErrorBody } from '../../protocol/errors.ts';
-import { limits } from '../../protocol/limits.ts';
+import type { Delivery, Endpoint } from '../../actors/ports/actor.ts';
+import type { ErrorBody } from '../../protocol/core/errors.ts';
+import { limits } from '../../protocol/core/limits.ts';
 import type { SeededRandom } from '../random.ts';
 import type { Scheduler } from '../scheduler.ts';
 import type { Trace } from '../trace.ts';

@@ -1,6 +1,6 @@
 /** What the simulated TCP keeps to, over many seeds: order, nothing twice, one end told once, and held-back bytes. */
 import { describe, expect, test } from 'vitest';
-import type { TcpConnection, TcpHandlers } from '../../actors/actor.ts';
+import type { TcpConnection, TcpHandlers } from '../../actors/ports/actor.ts';
 import { Life } from '../life.ts';
 import { World } from '../world.ts';
 

@@ -3,7 +3,7 @@
  * times. A partition holds them back; a connection that is held back too long, or whose process dies, is over for both
  * ends, each of which hears of it in its own time.
  */
-import type { Tcp, TcpConnection, TcpHandlers } from '../../actors/actor.ts';
+import type { Tcp, TcpConnection, TcpHandlers } from '../../actors/ports/actor.ts';
 import type { Death, Life } from '../life.ts';
 import type { SeededRandom } from '../random.ts';
 import type { Scheduler } from '../scheduler.ts';

@@ -1,8 +1,8 @@
 /** An agent with its machine: what runs there outlives the agent, but not the machine. */
 import { AgentActor } from '../../actors/agent/agent.ts';
-import type { PlantedBugs } from '../../actors/planted.ts';
+import type { PlantedBugs } from '../../actors/core/planted.ts';
+import { inboxPrefixes } from '../../protocol/nats/subjects.ts';
 import type { Resources } from '../../protocol/resources/resources.ts';
-import { inboxPrefixes } from '../../protocol/subjects.ts';
 import { SimulatedDisk } from '../disk.ts';
 import { isDiskFailure, SimulatedProcess } from '../process.ts';
 import { MachineProcesses, type VirtualProcess } from '../processes/processes.ts';

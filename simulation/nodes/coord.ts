@@ -1,9 +1,10 @@
 /** A member of the quorum with its disk. */
-import { CoordActor, type CoordBounds } from '../../actors/coord/coord.ts';
-import { generousSettings } from '../../actors/coord/gateway/settings.ts';
-import type { PlantedBugs } from '../../actors/planted.ts';
-import type { MemberId } from '../../protocol/ids.ts';
-import { inboxPrefixes } from '../../protocol/subjects.ts';
+
+import { generousSettings } from '../../actors/coord/api/zookeeper/config/settings.ts';
+import { CoordActor, type CoordBounds } from '../../actors/coord/server/coord.ts';
+import type { PlantedBugs } from '../../actors/core/planted.ts';
+import type { MemberId } from '../../protocol/core/ids.ts';
+import { inboxPrefixes } from '../../protocol/nats/subjects.ts';
 import type { Truth } from '../checkers/truth.ts';
 import { SimulatedDisk } from '../disk.ts';
 import { isDiskFailure, SimulatedProcess } from '../process.ts';

@@ -1,10 +1,11 @@
 /** A master. */
+
+import type { PlantedBugs } from '../../actors/core/planted.ts';
 import { bundledTasks } from '../../actors/framework/tasks/tasks-framework.ts';
 import { MasterActor } from '../../actors/master/master.ts';
-import type { PlantedBugs } from '../../actors/planted.ts';
-import type { MasterId } from '../../protocol/ids.ts';
-import { policyNames } from '../../protocol/role-api.ts';
-import { inboxPrefixes } from '../../protocol/subjects.ts';
+import { policyNames } from '../../protocol/cluster/role-api.ts';
+import type { MasterId } from '../../protocol/core/ids.ts';
+import { inboxPrefixes } from '../../protocol/nats/subjects.ts';
 import { SimulatedProcess } from '../process.ts';
 import type { World } from '../world.ts';
 import { CLUSTER, type ClusterNode, clockErrorOf, SYSTEM_DIGEST } from './node.ts';

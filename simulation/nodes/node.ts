@@ -1,6 +1,6 @@
 /** What all nodes of a simulated cluster have in common. */
-import type { Actor, Ports } from '../../actors/actor.ts';
-import { inboxPrefixes } from '../../protocol/subjects.ts';
+import type { Actor, Ports } from '../../actors/ports/actor.ts';
+import { inboxPrefixes } from '../../protocol/nats/subjects.ts';
 import type { ClockError } from '../clock.ts';
 import type { SimulatedDisk } from '../disk.ts';
 import type { Life } from '../life.ts';

@@ -1,6 +1,6 @@
 /** Plays a file of recorded decisions, whichever scheduler made them. */
 import type { z } from 'zod';
-import { MesozooError } from '../../protocol/errors.ts';
+import { MesozooError } from '../../protocol/core/errors.ts';
 import { playMesos } from './mesos/play.ts';
 import { mesosScenario } from './mesos/scenario.ts';
 import type { ScenarioResult } from './results.ts';

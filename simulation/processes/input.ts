@@ -1,5 +1,5 @@
 /** The standard input of a virtual process: read as soon as it comes by a script that has a `cat`, else never. */
-import type { Pipe, PipeHandlers } from '../../actors/processes.ts';
+import type { Pipe, PipeHandlers } from '../../actors/ports/processes.ts';
 
 export class VirtualInput {
   private waiting: Uint8Array[] = [];

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { ProcessEnd, ProcessIdentity } from '../../actors/processes.ts';
+import type { ProcessEnd, ProcessIdentity } from '../../actors/ports/processes.ts';
 import { Life } from '../life.ts';
 import { World } from '../world.ts';
 import { MachineProcesses } from './processes.ts';

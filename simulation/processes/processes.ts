@@ -10,7 +10,7 @@ import type {
   Processes as ProcessesPort,
   ProcessIdentity,
   ProcessUsage,
-} from '../../actors/processes.ts';
+} from '../../actors/ports/processes.ts';
 import type { Life } from '../life.ts';
 import type { SeededRandom } from '../random.ts';
 import type { Scheduler } from '../scheduler.ts';

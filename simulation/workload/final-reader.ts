@@ -1,6 +1,7 @@
 /** Reads the whole workload's part of the tree, linearizably, when everything has come to rest. */
-import type { Actor, Ports } from '../../actors/actor.ts';
-import { SessionClient } from '../../actors/client/session-client.ts';
+
+import { SessionClient } from '../../actors/client/session/session-client.ts';
+import type { Actor, Ports } from '../../actors/ports/actor.ts';
 import type { FinalTree } from './history.ts';
 
 export class FinalReader implements Actor {

@@ -2,10 +2,11 @@
  * An operator at work: sets and removes roles, changes the policy, drains agents, takes them back and gives some up. Asks
  * again until it is told that something was done.
  */
-import type { Actor, Ports } from '../../actors/actor.ts';
+
 import { type Outcome, Requests } from '../../actors/client/requests.ts';
-import { encode } from '../../protocol/codec.ts';
-import { policyNames } from '../../protocol/role-api.ts';
+import type { Actor, Ports } from '../../actors/ports/actor.ts';
+import { policyNames } from '../../protocol/cluster/role-api.ts';
+import { encode } from '../../protocol/core/codec.ts';
 import type { LeadersWord } from '../checkers/scheduling/obeyed.ts';
 import type { SeededRandom } from '../random.ts';
 import type { OperatorOrder, OperatorRecords, OrderName } from './operator-records.ts';

@@ -3,13 +3,14 @@
  * fail, are tried again, run out of time or are killed; asks again with the same idempotency key when an answer is
  * lost, and now and then without need.
  */
-import type { Actor, Ports } from '../../actors/actor.ts';
+
 import { type Outcome, Requests } from '../../actors/client/requests.ts';
-import { decode, encode } from '../../protocol/codec.ts';
-import { type Subjects, subjectsOf } from '../../protocol/subjects.ts';
-import type { TaskEvent, TaskRequestName, TaskView } from '../../protocol/task-api.ts';
-import type { SubmitInput } from '../../protocol/task-request.ts';
-import { isFinal } from '../../protocol/task-states.ts';
+import type { Actor, Ports } from '../../actors/ports/actor.ts';
+import { decode, encode } from '../../protocol/core/codec.ts';
+import { type Subjects, subjectsOf } from '../../protocol/nats/subjects.ts';
+import type { TaskEvent, TaskRequestName, TaskView } from '../../protocol/tasks/task-api.ts';
+import type { SubmitInput } from '../../protocol/tasks/task-request.ts';
+import { isFinal } from '../../protocol/tasks/task-states.ts';
 import type { SeededRandom } from '../random.ts';
 import type { TaskRecord, TaskRecords } from './task-records.ts';
 

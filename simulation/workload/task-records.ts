@@ -1,6 +1,6 @@
 /** What the clients asked of the scheduler and were told; checkers read it, the task clients write it. */
-import type { SubmitInput } from '../../protocol/task-request.ts';
-import type { TaskState } from '../../protocol/task-states.ts';
+import type { SubmitInput } from '../../protocol/tasks/task-request.ts';
+import type { TaskState } from '../../protocol/tasks/task-states.ts';
 
 export interface TaskRecord {
   /** The idempotency key, unique to the task. */

@@ -1,7 +1,7 @@
 /** Masters, agents and the users of the scheduler, and the checkers of what becomes of their tasks. */
-import type { PlantedBugs } from '../../actors/planted.ts';
+import type { PlantedBugs } from '../../actors/core/planted.ts';
 import type { Resources } from '../../protocol/resources/resources.ts';
-import { isFinal } from '../../protocol/task-states.ts';
+import { isFinal } from '../../protocol/tasks/task-states.ts';
 import { EpochChecker } from '../checkers/epochs.ts';
 import { LaunchTruth } from '../checkers/launch-truth.ts';
 import { ProcessTruth } from '../checkers/process-truth.ts';

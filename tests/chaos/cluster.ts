@@ -15,9 +15,9 @@ import {
   getContainerRuntimeClient,
   type StartedDockerComposeEnvironment,
 } from 'testcontainers';
-import type { ClusterState } from '../../protocol/cluster-api.ts';
-import { createLogger } from '../../runtime/log.ts';
-import { type ConnectedTransport, connectTransport } from '../../runtime/nats.ts';
+import type { ClusterState } from '../../protocol/cluster/cluster-api.ts';
+import { createLogger } from '../../runtime/basics/log.ts';
+import { type ConnectedTransport, connectTransport } from '../../runtime/nats/nats.ts';
 import { ASK_AGAIN_MS, ask, pause } from '../cluster/harness.ts';
 import { publishedPorts } from './published-ports.ts';
 import { Service } from './service.ts';

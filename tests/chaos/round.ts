@@ -5,11 +5,11 @@
 import { uptime } from 'node:os';
 import { performance } from 'node:perf_hooks';
 import { setTimeout } from 'node:timers/promises';
-import type { ClusterState } from '../../protocol/cluster-api.ts';
-import type { TaskView } from '../../protocol/task-api.ts';
-import { systemClock } from '../../runtime/clock.ts';
-import { createLogger } from '../../runtime/log.ts';
-import { systemRandom } from '../../runtime/random.ts';
+import type { ClusterState } from '../../protocol/cluster/cluster-api.ts';
+import type { TaskView } from '../../protocol/tasks/task-api.ts';
+import { systemClock } from '../../runtime/basics/clock.ts';
+import { createLogger } from '../../runtime/basics/log.ts';
+import { systemRandom } from '../../runtime/basics/random.ts';
 import type { SeededRandom } from '../../simulation/random.ts';
 import { pause } from '../cluster/harness.ts';
 import { Load } from '../cluster/load.ts';

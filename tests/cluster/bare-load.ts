@@ -3,13 +3,13 @@
  * answers it. Nobody asks again, so whatever is no answer is noted.
  */
 import { type Outcome, Requests } from '../../actors/client/requests.ts';
-import { encode } from '../../protocol/codec.ts';
-import { subjectsOf } from '../../protocol/subjects.ts';
-import type { ZnodeRequestName } from '../../protocol/znode-api.ts';
-import { systemClock } from '../../runtime/clock.ts';
-import { createLogger } from '../../runtime/log.ts';
-import { connectTransport } from '../../runtime/nats.ts';
-import { systemRandom } from '../../runtime/random.ts';
+import { encode } from '../../protocol/core/codec.ts';
+import { subjectsOf } from '../../protocol/nats/subjects.ts';
+import type { ZnodeRequestName } from '../../protocol/znodes/znode-api.ts';
+import { systemClock } from '../../runtime/basics/clock.ts';
+import { createLogger } from '../../runtime/basics/log.ts';
+import { systemRandom } from '../../runtime/basics/random.ts';
+import { connectTransport } from '../../runtime/nats/nats.ts';
 import type { TestCluster } from './harness.ts';
 
 /** Longer than a member's patience with a request: by then it has said that it cannot answer. */

@@ -5,10 +5,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import type { CoordSeen } from '../../cli/coords/members.ts';
-import { DataDirectory } from '../../cli/up/data-directory.ts';
-import { endLeftovers, findLeftovers } from '../../cli/up/leftovers.ts';
-import { isAlive, signalRecorded } from '../../cli/up/process-identity.ts';
+import { endLeftovers, findLeftovers } from '../../supervisor/children/leftovers.ts';
+import { isAlive, signalRecorded } from '../../supervisor/children/process-identity.ts';
+import { DataDirectory } from '../../supervisor/config/data-directory.ts';
+import type { CoordSeen } from '../../supervisor/coords/members.ts';
 import { freePortOffset } from '../support/nats-server.ts';
 import { pause } from './harness.ts';
 

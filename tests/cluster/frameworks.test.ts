@@ -3,7 +3,7 @@
  * example of a service kept at N instances, while whatever it stands on is killed.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { AgentView } from '../../protocol/cluster-api.ts';
+import type { AgentView } from '../../protocol/cluster/cluster-api.ts';
 import { ask, patientMasters, pause, startCluster, type TestCluster } from './harness.ts';
 import { ServiceProcess } from './service-process.ts';
 

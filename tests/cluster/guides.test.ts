@@ -8,8 +8,8 @@ import { chmodSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSyn
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { subjectTable } from '../../protocol/subjects.ts';
-import { type TaskRequestName, taskRequests } from '../../protocol/task-api.ts';
+import { subjectTable } from '../../protocol/nats/subjects.ts';
+import { type TaskRequestName, taskRequests } from '../../protocol/tasks/task-api.ts';
 import { startCluster, type TestCluster } from './harness.ts';
 
 const root = resolve(import.meta.dirname, '../..');

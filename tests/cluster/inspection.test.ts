@@ -1,12 +1,12 @@
 /** A leading master dies while somebody watches: seen from outside, over NATS alone, on real processes. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { InspectionEvent } from '../../protocol/inspection-api.ts';
-import { statePath } from '../../protocol/state-path.ts';
-import { systemClock } from '../../runtime/clock.ts';
+import type { InspectionEvent } from '../../protocol/cluster/inspection-api.ts';
+import { statePath } from '../../protocol/cluster/state-path.ts';
+import { systemClock } from '../../runtime/basics/clock.ts';
+import { createLogger } from '../../runtime/basics/log.ts';
+import { systemRandom } from '../../runtime/basics/random.ts';
 import { InspectionListener, PROCESS_SILENT } from '../../runtime/inspection/listener.ts';
-import { createLogger } from '../../runtime/log.ts';
-import { connectTransport } from '../../runtime/nats.ts';
-import { systemRandom } from '../../runtime/random.ts';
+import { connectTransport } from '../../runtime/nats/nats.ts';
 import { ask, pause, startCluster, type TestCluster } from './harness.ts';
 
 let cluster: TestCluster;

@@ -6,10 +6,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { NatsConnection } from 'nats';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
-import { DataDirectory } from '../../cli/up/data-directory.ts';
-import { endLeftTasks } from '../../cli/up/task-cleanup.ts';
-import type { TaskView } from '../../protocol/task-api.ts';
-import { isGone, readStat } from '../../runtime/processes/proc.ts';
+import type { TaskView } from '../../protocol/tasks/task-api.ts';
+import { isGone, readStat } from '../../runtime/agent/processes/linux/proc.ts';
+import { endLeftTasks } from '../../supervisor/children/task-cleanup.ts';
+import { DataDirectory } from '../../supervisor/config/data-directory.ts';
 import { ask, startCluster, type TestCluster } from './harness.ts';
 
 vi.setConfig({ testTimeout: 120_000 });

@@ -1,11 +1,11 @@
 /** The masters' page, and that of `mesozoo inspect --serve`, on one real cluster in a real browser. */
 import type { Browser, Page } from 'puppeteer-core';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { systemClock } from '../../runtime/clock.ts';
-import { createLogger } from '../../runtime/log.ts';
-import { connectTransport } from '../../runtime/nats.ts';
-import { systemRandom } from '../../runtime/random.ts';
-import { type InspectionServer, serveInspection } from '../../web/server/server.ts';
+import { systemClock } from '../../runtime/basics/clock.ts';
+import { createLogger } from '../../runtime/basics/log.ts';
+import { systemRandom } from '../../runtime/basics/random.ts';
+import { connectTransport } from '../../runtime/nats/nats.ts';
+import { type InspectionServer, serveInspection } from '../../web/server/inspector/server.ts';
 import { openClusterPage } from '../../web/testing/cluster-page.ts';
 import { load } from '../../web/testing/page.ts';
 import { browserMissing, launchBrowser } from '../support/browser.ts';

@@ -4,10 +4,10 @@
  * connection, after which the same is asked again, is noted.
  */
 import { type CoordSession, connect } from '../../actors/client/promises.ts';
-import { systemClock } from '../../runtime/clock.ts';
-import { createLogger } from '../../runtime/log.ts';
-import { connectTransport } from '../../runtime/nats.ts';
-import { systemRandom } from '../../runtime/random.ts';
+import { systemClock } from '../../runtime/basics/clock.ts';
+import { createLogger } from '../../runtime/basics/log.ts';
+import { systemRandom } from '../../runtime/basics/random.ts';
+import { connectTransport } from '../../runtime/nats/nats.ts';
 import type { Address } from '../zookeeper/wire/connection.ts';
 import { create, getChildren, getData, sync } from '../zookeeper/wire/requests.ts';
 import { pause, type TestCluster } from './harness.ts';

@@ -15,9 +15,9 @@ import { createConnection } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { type Connection, connectCluster } from '../../cli/connection.ts';
-import { openTaskFolder } from '../../cli/files/task-folder.ts';
-import type { TaskReplies } from '../../protocol/task-api.ts';
+import { openTaskFolder } from '../../cli/tasks/files/task-folder.ts';
+import type { TaskReplies } from '../../protocol/tasks/task-api.ts';
+import { type Connection, connectCluster } from '../../runtime/nats/client-connection.ts';
 import { commandsOn } from './command-run.ts';
 import { startCluster, type TestCluster } from './harness.ts';
 

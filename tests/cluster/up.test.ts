@@ -6,10 +6,10 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { connect, RequestStrategy } from 'nats';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { DataDirectory } from '../../cli/up/data-directory.ts';
-import { endLeftovers, findLeftovers } from '../../cli/up/leftovers.ts';
-import { isAlive, signalRecorded } from '../../cli/up/process-identity.ts';
-import { inboxPrefixes } from '../../protocol/subjects.ts';
+import { inboxPrefixes } from '../../protocol/nats/subjects.ts';
+import { endLeftovers, findLeftovers } from '../../supervisor/children/leftovers.ts';
+import { isAlive, signalRecorded } from '../../supervisor/children/process-identity.ts';
+import { DataDirectory } from '../../supervisor/config/data-directory.ts';
 import { freePortOffset } from '../support/nats-server.ts';
 import { ask, pause } from './harness.ts';
 

@@ -3,7 +3,13 @@
  * `until` lets the world go on until something holds, and fails when it never does.
  */
 import { beforeAll, describe, expect, it } from 'vitest';
-import type { Http, HttpAddress, HttpReply, HttpRequest, HttpStream } from '../../actors/actor.ts';
+import type {
+  Http,
+  HttpAddress,
+  HttpReply,
+  HttpRequest,
+  HttpStream,
+} from '../../actors/ports/actor.ts';
 
 export interface ClientRequest {
   readonly method: string;

@@ -3,7 +3,7 @@
  * `settle` lets the storage work until all that was asked for has been answered.
  */
 import { describe, expect, it } from 'vitest';
-import type { Storage, StorageFailure } from '../../actors/actor.ts';
+import type { Storage, StorageFailure } from '../../actors/ports/actor.ts';
 
 export interface StorageUnderTest {
   readonly storage: Storage;

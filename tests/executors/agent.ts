@@ -3,19 +3,19 @@
 import { join } from 'node:path';
 import type { Handle, LastingExecutor, Launched } from '../../actors/agent/executors/contract.ts';
 import { processExecutor } from '../../actors/agent/executors/process.ts';
-import { type OrderedTask, readTask } from '../../actors/agent/task-process.ts';
+import { type OrderedTask, readTask } from '../../actors/agent/launch/task-process.ts';
 import { type TaskDescription, taskInfo } from '../../actors/framework/sdk/task-info.ts';
-import type { InsideEnd, InsideSpec } from '../../actors/inside.ts';
-import type { ProcessEnd } from '../../actors/processes.ts';
-import { Seal } from '../../actors/seal.ts';
+import type { InsideEnd, InsideSpec } from '../../actors/ports/inside.ts';
+import type { ProcessEnd } from '../../actors/ports/processes.ts';
+import { Seal } from '../../actors/shared/auth/seal.ts';
 import { silentLog } from '../../actors/testing/silent-log.ts';
-import type { AttemptId } from '../../protocol/ids.ts';
+import type { AttemptId } from '../../protocol/core/ids.ts';
 import { NOTHING } from '../../protocol/resources/resources.ts';
-import { Cgroups } from '../../runtime/cgroups/cgroups.ts';
+import { Cgroups } from '../../runtime/agent/cgroups/cgroups.ts';
 import {
   ContainedProcesses,
   type ContainerOptions,
-} from '../../runtime/containers/contained-processes.ts';
+} from '../../runtime/agent/containers/contained-processes.ts';
 
 const seal = new Seal('system:secret');
 export const RESOURCES = { ...NOTHING, cpus: 1, mem: 128 };

@@ -1,7 +1,7 @@
 import { readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import type { ProcessIdentity } from '../../actors/processes.ts';
+import type { ProcessIdentity } from '../../actors/ports/processes.ts';
 import { RESOURCES, TestAgent, type Wish } from './agent.ts';
 import { contains, recovers, runsCommands } from './commands.ts';
 import { IMAGE, TestEngine } from './engine.ts';

@@ -9,8 +9,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { which } from '../../cli/up/nats-server.ts';
-import { Engine } from '../../runtime/containers/engine.ts';
+import { Engine } from '../../runtime/agent/containers/docker/engine.ts';
+import { which } from '../../supervisor/nats/nats-server.ts';
 import { BUSYBOX } from './programs.ts';
 
 export const IMAGE = 'busybox:test';

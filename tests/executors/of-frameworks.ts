@@ -2,10 +2,10 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { type OrderedTask, readTask } from '../../actors/agent/task-process.ts';
-import { Seal } from '../../actors/seal.ts';
-import type { AttemptId } from '../../protocol/ids.ts';
-import { fromJson } from '../../protocol/mesos/json-reader.ts';
+import { type OrderedTask, readTask } from '../../actors/agent/launch/task-process.ts';
+import { Seal } from '../../actors/shared/auth/seal.ts';
+import type { AttemptId } from '../../protocol/core/ids.ts';
+import { fromJson } from '../../protocol/mesos/codec/json-reader.ts';
 import { IMAGE, type TestEngine } from './engine.ts';
 import { type Setting, soon, WAIT } from './setting.ts';
 

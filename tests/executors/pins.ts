@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { chownSync, mkdirSync, renameSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { Inventory } from '../../runtime/containers/inventory.ts';
+import { Inventory } from '../../runtime/agent/containers/docker/inventory.ts';
 import type { TestEngine } from './engine.ts';
 import { NOBODY, type Setting } from './setting.ts';
 

@@ -11,8 +11,8 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, vi } from 'vitest';
-import type { OrderedTask } from '../../actors/agent/task-process.ts';
-import { allStats, isGone, readEnvironment } from '../../runtime/processes/proc.ts';
+import type { OrderedTask } from '../../actors/agent/launch/task-process.ts';
+import { allStats, isGone, readEnvironment } from '../../runtime/agent/processes/linux/proc.ts';
 import { type Running, TestAgent, taskOf, type Wish } from './agent.ts';
 import type { TestEngine } from './engine.ts';
 

@@ -2,8 +2,8 @@
 import { chmodSync, existsSync, globSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { withVolumes } from '../../actors/agent/volumes/given.ts';
-import { openVolumeFolders } from '../../runtime/volume-folders.ts';
+import { withVolumes } from '../../actors/agent/resources/volumes/given.ts';
+import { openVolumeFolders } from '../../runtime/agent/host/volume-folders.ts';
 import { ensurePrograms } from './programs.ts';
 import { Setting, soon, WAIT } from './setting.ts';
 

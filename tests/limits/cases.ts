@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { existsSync, lstatSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { isGone, readStat } from '../../runtime/processes/proc.ts';
+import { isGone, readStat } from '../../runtime/agent/processes/linux/proc.ts';
 import { AWAIT_GO, Rig, until } from './rig.ts';
 
 type Cases = Readonly<Record<string, (rig: Rig) => Promise<void>>>;

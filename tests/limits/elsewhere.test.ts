@@ -24,7 +24,7 @@ beforeAll(async () => {
     platform: 'node',
     output: { file: join(copy, 'cases.mjs') },
   });
-  cpSync(here('../../runtime/processes'), copy, { recursive: true });
+  cpSync(here('../../runtime/agent/processes'), copy, { recursive: true });
   cpSync(here('version-2.sh'), join(copy, 'version-2.sh'));
   cpSync(process.execPath, join(copy, 'node'));
   execFileSync('chmod', ['-R', 'a+rX', copy]);

@@ -3,8 +3,8 @@ import { execFileSync } from 'node:child_process';
 import { chmodSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { attributesOf, requireIsolation } from '../../actors/agent/abilities.ts';
-import { isGone, readStat } from '../../runtime/processes/proc.ts';
+import { attributesOf, requireIsolation } from '../../actors/agent/resources/abilities.ts';
+import { isGone, readStat } from '../../runtime/agent/processes/linux/proc.ts';
 import { casesOfEnds, casesOfLimits } from './cases.ts';
 import { AWAIT_GO, Rig, until } from './rig.ts';
 

@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process';
-import { sendSignal } from '../../runtime/processes/signals.ts';
+import { sendSignal } from '../../runtime/agent/processes/linux/signals.ts';
 
 /** Both outputs. In a session of its own: user-mode-linux signals its whole process group when it ends. */
 export async function outputOf(

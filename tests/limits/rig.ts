@@ -3,10 +3,10 @@ import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import type { LaunchSpec, ProcessEnd, ProcessIdentity } from '../../actors/processes.ts';
+import type { LaunchSpec, ProcessEnd, ProcessIdentity } from '../../actors/ports/processes.ts';
 import { silentLog } from '../../actors/testing/silent-log.ts';
-import { type CgroupOptions, Cgroups } from '../../runtime/cgroups/cgroups.ts';
-import { LinuxProcesses } from '../../runtime/processes/processes.ts';
+import { type CgroupOptions, Cgroups } from '../../runtime/agent/cgroups/cgroups.ts';
+import { LinuxProcesses } from '../../runtime/agent/processes/processes.ts';
 
 /** A line of shell that waits for `go`, and does not outlive its rig. */
 export const AWAIT_GO = 'until [ -e go ] || [ ! -e stdout ]; do sleep 0.05; done';

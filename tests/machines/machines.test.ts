@@ -16,8 +16,8 @@ import {
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFailed, test } from 'vitest';
-import { archivesFolder, makeArchives } from '../../cli/install/archives.ts';
-import type { MachineReplies } from '../../protocol/machine-api.ts';
+import type { MachineReplies } from '../../protocol/cluster/machine-api.ts';
+import { archivesFolder, makeArchives } from '../../supervisor/install/archives.ts';
 import { type Machine, Network } from './network.ts';
 import { ensurePrograms, fakeTime, natsPrograms } from './programs.ts';
 

@@ -3,7 +3,7 @@ import { execFile, execFileSync } from 'node:child_process';
 import { existsSync, globSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
-import { ensureNatsServer, which } from '../../cli/up/nats-server.ts';
+import { ensureNatsServer, which } from '../../supervisor/nats/nats-server.ts';
 import { installPackages } from '../support/packages.ts';
 
 const TODAYS_NATS = '2.15.3';

@@ -1,5 +1,5 @@
 /** A request over HTTP and what has come of its answer so far: the same under the virtual clock and on real sockets. */
-import { RecordReader } from '../../protocol/mesos/recordio.ts';
+import { RecordReader } from '../../protocol/mesos/codec/recordio.ts';
 
 // biome-ignore lint/suspicious/noExplicitAny: what a foreign client sees has no type of ours
 export type Json = any;

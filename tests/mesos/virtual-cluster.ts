@@ -5,14 +5,13 @@
 
 import { AgentActor, type AgentPorts } from '../../actors/agent/agent.ts';
 import type { AgentOptions } from '../../actors/agent/options.ts';
+import { NO_PLANTED_BUGS } from '../../actors/core/planted.ts';
 import { bundledTasks } from '../../actors/framework/tasks/tasks-framework.ts';
 import { MasterActor, type MasterOptions } from '../../actors/master/master.ts';
-import { NO_PLANTED_BUGS } from '../../actors/planted.ts';
-import { pagePort } from '../../cli/up/page-ports.ts';
-import { decode, encode } from '../../protocol/codec.ts';
-import type { MasterId } from '../../protocol/ids.ts';
-import { inboxPrefixes } from '../../protocol/subjects.ts';
-import { systemFacts } from '../../runtime/machine/system.ts';
+import { decode, encode } from '../../protocol/core/codec.ts';
+import type { MasterId } from '../../protocol/core/ids.ts';
+import { inboxPrefixes } from '../../protocol/nats/subjects.ts';
+import { systemFacts } from '../../runtime/agent/host/system.ts';
 import { Truth } from '../../simulation/checkers/truth.ts';
 import { SimulatedDisk } from '../../simulation/disk.ts';
 import { Life } from '../../simulation/life.ts';
@@ -23,6 +22,7 @@ import { CLUSTER, SYSTEM_DIGEST } from '../../simulation/nodes/node.ts';
 import { SimulatedProcess } from '../../simulation/process.ts';
 import { MachineProcesses } from '../../simulation/processes/processes.ts';
 import { World } from '../../simulation/world.ts';
+import { pagePort } from '../../supervisor/config/page-ports.ts';
 import { Answer, completed, type Json, type Request } from './answer.ts';
 
 export interface VirtualOptions {

@@ -1,6 +1,6 @@
 /** Every path and call at the master's HTTP door, by one who has no business with it, and by one without a password. */
 import { describe, expect, test } from 'vitest';
-import { shapeOf } from '../../protocol/mesos/shapes.ts';
+import { shapeOf } from '../../protocol/mesos/codec/shapes.ts';
 import type { Json, Request } from '../mesos/answer.ts';
 import { machines, reserved, schedule, volume } from '../mesos/operator/calls.ts';
 import { group, launch, task } from '../mesos/scheduler/frameworks.ts';

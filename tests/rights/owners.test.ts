@@ -1,8 +1,8 @@
 /** What follows from having an owner, beside who may ask what. */
 import { expect, test } from 'vitest';
-import { decode } from '../../protocol/codec.ts';
-import type { TaskId } from '../../protocol/ids.ts';
-import { treePaths } from '../../protocol/paths.ts';
+import { decode } from '../../protocol/core/codec.ts';
+import type { TaskId } from '../../protocol/core/ids.ts';
+import { treePaths } from '../../protocol/znodes/paths.ts';
 import { CLUSTER } from '../../simulation/nodes/node.ts';
 import type { Json } from '../mesos/answer.ts';
 import { failOver, launch, scalars, task } from '../mesos/scheduler/frameworks.ts';

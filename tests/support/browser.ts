@@ -1,7 +1,7 @@
 /** A browser without a window, for what only a browser can show: one that the machine has, else Debian's Chromium. */
 import { existsSync } from 'node:fs';
 import puppeteer, { type Browser } from 'puppeteer-core';
-import { asAdministrator, succeeds, which } from '../../cli/up/nats-server.ts';
+import { asAdministrator, succeeds, which } from '../../supervisor/nats/nats-server.ts';
 
 const programs = ['chromium', 'chromium-browser', 'google-chrome', 'google-chrome-stable'];
 const macProgram = '/Applications/Google Chrome.app/Contents/MacOS/Google Chrome';

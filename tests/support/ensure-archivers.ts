@@ -1,5 +1,5 @@
 /** For scripts: makes sure of the programs by which the tests of the fetcher make their archives. */
-import { which } from '../../cli/up/nats-server.ts';
+import { which } from '../../supervisor/nats/nats-server.ts';
 import { installPackages } from './packages.ts';
 
 const packages = ['bzip2', 'xz-utils', 'zip'];

@@ -1,5 +1,5 @@
 /** A step of `npm test`: packs, so that no test that invites a machine has to wait for that. */
-import { archivesFolder, makeArchives } from '../../cli/install/archives.ts';
+import { archivesFolder, makeArchives } from '../../supervisor/install/archives.ts';
 
 const folder = archivesFolder('');
 const { package: packed } = await makeArchives(folder);

@@ -4,9 +4,9 @@ import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import { fileURLToPath } from 'node:url';
-import { ports } from '../../cli/up/cluster.ts';
-import { ensureNatsServer, natsServerCommand } from '../../cli/up/nats-server.ts';
-import { BLOCKED_PORTS } from '../../cli/up/page-ports.ts';
+import { ports } from '../../supervisor/cluster.ts';
+import { BLOCKED_PORTS } from '../../supervisor/config/page-ports.ts';
+import { ensureNatsServer, natsServerCommand } from '../../supervisor/nats/nats-server.ts';
 
 const PORTS_APART = 10;
 const OFFSETS = 1000;

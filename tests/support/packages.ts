@@ -1,5 +1,5 @@
 /** What only tests need, from the packages of Debian. */
-import { asAdministrator, succeeds, which } from '../../cli/up/nats-server.ts';
+import { asAdministrator, succeeds, which } from '../../supervisor/nats/nats-server.ts';
 
 /** False where there is no apt-get, or no right to use it, or nothing came of it. */
 export async function installPackages(

@@ -1,8 +1,8 @@
 /** ZooKeeper's own client in C, as its shell and its load generator show it, unchanged, against an ensemble of ours. */
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { startCluster, type TestCluster } from '../cluster/harness.ts';
-import { foreignClientsMissing, programsOfC } from './foreign-clients.ts';
-import { Interactive } from './interactive.ts';
+import { foreignClientsMissing, programsOfC } from './support/foreign-clients.ts';
+import { Interactive } from './support/interactive.ts';
 
 const LIMIT_MS = 180_000;
 

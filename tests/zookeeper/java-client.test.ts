@@ -1,8 +1,8 @@
 /** ZooKeeper's own client in Java, unchanged, against an ensemble of ours. */
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { startCluster, type TestCluster } from '../cluster/harness.ts';
-import { foreignClientsMissing } from './foreign-clients.ts';
 import { JavaHost } from './java/java-host.ts';
+import { foreignClientsMissing } from './support/foreign-clients.ts';
 import { untilGone } from './until-gone.ts';
 
 if (foreignClientsMissing !== undefined) console.warn(foreignClientsMissing);

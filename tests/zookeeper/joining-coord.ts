@@ -7,7 +7,7 @@ import type { NatsConnection } from 'nats';
 import { afterAll, beforeAll } from 'vitest';
 import { ASK_AGAIN_MS, ask, pause, startCluster, type TestCluster } from '../cluster/harness.ts';
 import { freePort } from '../support/nats-server.ts';
-import { javaShell } from './java-shell.ts';
+import { javaShell } from './support/java-shell.ts';
 
 const root = join(import.meta.dirname, '..', '..');
 

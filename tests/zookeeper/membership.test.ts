@@ -3,8 +3,8 @@
  * killed. Asked for by ZooKeeper's own shell. What was acknowledged is there at the end.
  */
 import { expect, it } from 'vitest';
-import { javaShell } from './java-shell.ts';
 import { clusterAndFourth, isThere, reconfigured, server, Writer } from './joining-coord.ts';
+import { javaShell } from './support/java-shell.ts';
 
 const { cluster, fourth, portOf } = clusterAndFourth();
 

@@ -6,8 +6,8 @@ import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { expect, it } from 'vitest';
 import { pause } from '../cluster/harness.ts';
-import { javaShell } from './java-shell.ts';
 import { clusterAndFourth, isThere, reconfigured, server, Writer } from './joining-coord.ts';
+import { javaShell } from './support/java-shell.ts';
 
 const { cluster, fourth, portOf } = clusterAndFourth();
 

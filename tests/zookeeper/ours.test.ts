@@ -10,9 +10,9 @@ import { Masks } from './masks.ts';
 import { newerAnswers } from './recorded.ts';
 import { play } from './row.ts';
 import { Speaker } from './speaker.ts';
+import { commonSettings, type ServerKind, settingsOf } from './support/zookeeper-server.ts';
 import { createFlags } from './wire/records.ts';
 import { create, exists, sync } from './wire/requests.ts';
-import { commonSettings, type ServerKind, settingsOf } from './zookeeper-server.ts';
 
 /** ZooKeeper looks at what there was before the multi. */
 const WHOLE = 'the parts of a multi see what the parts before them have done, quotas included';

@@ -8,7 +8,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { rowGroups } from './cases/all.ts';
 import { olderAnswers, recordings } from './recorded.ts';
 import { play, type Transcript } from './row.ts';
-import { newerClassPath, startZooKeeper } from './zookeeper-server.ts';
+import { newerClassPath, startZooKeeper } from './support/zookeeper-server.ts';
 
 const [part] = process.argv.slice(2);
 const recorded: Record<string, Transcript> = {};

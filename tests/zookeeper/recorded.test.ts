@@ -8,7 +8,7 @@ import {
   newerClassPath,
   startZooKeeper,
   type ZooKeeperServer,
-} from './zookeeper-server.ts';
+} from './support/zookeeper-server.ts';
 
 const recorded = newerClassPath === undefined ? olderAnswers : newerAnswers;
 const names = rowGroups.flatMap(({ rows }) => rows.map(({ name }) => name));

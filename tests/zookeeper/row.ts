@@ -4,9 +4,9 @@
  */
 import { Masks } from './masks.ts';
 import { Speaker } from './speaker.ts';
+import type { ServerKind } from './support/zookeeper-server.ts';
 import { type Address, WireConnection } from './wire/connection.ts';
 import { create, getChildren, type Request, remove } from './wire/requests.ts';
-import type { ServerKind } from './zookeeper-server.ts';
 
 /** Everything that rows make is below this znode, which is new and empty at the start of each. */
 export const rowRoot = '/t';

@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { startCluster, type TestCluster } from '../cluster/harness.ts';
-import { javaShell } from './java-shell.ts';
 import { openSession } from './session.ts';
+import { javaShell } from './support/java-shell.ts';
+import { isZooKeeperInstalled } from './support/zookeeper-server.ts';
 import { exists } from './wire/requests.ts';
-import { isZooKeeperInstalled } from './zookeeper-server.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'mesozoo-sasl-'));
 const MODULE = 'org.apache.zookeeper.server.auth.DigestLoginModule required';

@@ -14,11 +14,11 @@ import {
   pkcs12TrustStore,
   storePassword,
 } from '../support/certificates.ts';
-import { javaShell } from './java-shell.ts';
 import { openSession } from './session.ts';
+import { javaShell } from './support/java-shell.ts';
+import { isZooKeeperInstalled } from './support/zookeeper-server.ts';
 import { WireConnection } from './wire/connection.ts';
 import { auth, create, getData, whoAmI } from './wire/requests.ts';
-import { isZooKeeperInstalled } from './zookeeper-server.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'mesozoo-tls-'));
 let authority: Authority;

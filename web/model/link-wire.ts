@@ -2,7 +2,7 @@
  * What the cluster's page and a master say to each other on the WebSocket `/web/link`, in JSON. The page begins with a
  * Greeting, also on `/web/live`; one that is not let in is closed with one of `closeCodes`, and the reason.
  */
-import type { ErrorBody } from '../../protocol/errors.ts';
+import type { ErrorBody } from '../../protocol/core/errors.ts';
 
 export const linkPath = '/web/link';
 export const livePath = '/web/live';

@@ -4,9 +4,9 @@
  */
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
-import type { Http, HttpReply, HttpRequest } from '../../actors/actor.ts';
-import { textAnswer } from '../../actors/http/answers.ts';
-import type { NodeHttp } from '../../runtime/http/http.ts';
+import type { Http, HttpReply, HttpRequest } from '../../actors/ports/actor.ts';
+import { textAnswer } from '../../actors/shared/http/answers.ts';
+import type { NodeHttp } from '../../runtime/net/http/http.ts';
 import type { MasterPage, MasterPageOptions } from './master-page.ts';
 
 const isOfPage = (path: string) => path === '/' || /^\/(web|protocol)\//.test(path);

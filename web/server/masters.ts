@@ -1,10 +1,11 @@
 /** Which masters there are, from their znodes: a page goes on with another one when its own is gone. */
-import type { Clock } from '../../actors/actor.ts';
-import { isLoopback } from '../../actors/http/server.ts';
-import { addressIn, type MasterAddress } from '../../actors/master/master-info.ts';
-import { treePaths } from '../../protocol/paths.ts';
-import { subjectsOf } from '../../protocol/subjects.ts';
-import type { ZnodeReplies } from '../../protocol/znode-api.ts';
+
+import { addressIn, type MasterAddress } from '../../actors/master/leadership/master-info.ts';
+import type { Clock } from '../../actors/ports/actor.ts';
+import { isLoopback } from '../../actors/shared/http/server.ts';
+import { subjectsOf } from '../../protocol/nats/subjects.ts';
+import { treePaths } from '../../protocol/znodes/paths.ts';
+import type { ZnodeReplies } from '../../protocol/znodes/znode-api.ts';
 import type { Session } from '../model/link-wire.ts';
 import type { Questions } from './questions.ts';
 

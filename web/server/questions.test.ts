@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { VirtualWorld } from '../../actors/client/testing/virtual-world.ts';
-import { subjectsOf } from '../../protocol/subjects.ts';
+import { subjectsOf } from '../../protocol/nats/subjects.ts';
 import { Questions } from './questions.ts';
 
 /** Of the agent of the joined machine `gpu1`, which answers with `text`. */

@@ -1,9 +1,9 @@
 /** Requests in JSON over the master's own connection with NATS. Answers stay text: most are only passed on. */
-import type { Clock, Random, Transport } from '../../actors/actor.ts';
-import { type ErrorCode, MesozooError } from '../../protocol/errors.ts';
-import { LOCAL_USER, originToken } from '../../protocol/owners.ts';
-import { inboxFor, machineAt, subjectsOf } from '../../protocol/subjects.ts';
-import type { UserView } from '../../protocol/user-api.ts';
+import type { Clock, Random, Transport } from '../../actors/ports/actor.ts';
+import { LOCAL_USER, originToken } from '../../protocol/auth/owners.ts';
+import type { UserView } from '../../protocol/auth/user-api.ts';
+import { type ErrorCode, MesozooError } from '../../protocol/core/errors.ts';
+import { inboxFor, machineAt, subjectsOf } from '../../protocol/nats/subjects.ts';
 import { jsonOf } from './visitor.ts';
 
 export interface QuestionsParts {

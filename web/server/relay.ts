@@ -1,9 +1,9 @@
 /** One page's WebSocket `/web/link` (model/link-wire.ts): its requests go to NATS as those of the person behind it. */
 import type { WebSocket } from 'ws';
 import { z } from 'zod';
-import type { Clock, Timer } from '../../actors/actor.ts';
-import { limits } from '../../protocol/limits.ts';
-import { subjectsOf } from '../../protocol/subjects.ts';
+import type { Clock, Timer } from '../../actors/ports/actor.ts';
+import { limits } from '../../protocol/core/limits.ts';
+import { subjectsOf } from '../../protocol/nats/subjects.ts';
 import { closeCodes, type Session, sessionRequest } from '../model/link-wire.ts';
 import { errorText, type Questions } from './questions.ts';
 import { requestsOf } from './relayed.ts';

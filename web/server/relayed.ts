@@ -2,7 +2,7 @@
  * All that a page may ask and hear. The master's connection reaches more than any client does, so nothing else is passed
  * on; whether the person may is for the door that answers.
  */
-import type { Subjects } from '../../protocol/subjects.ts';
+import type { Subjects } from '../../protocol/nats/subjects.ts';
 
 const ofTasks = [
   ...['submit', 'plan', 'get', 'search', 'explain', 'stats', 'usage'],

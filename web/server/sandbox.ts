@@ -2,7 +2,7 @@
  * The frame in which the page shows HTML that a task has made. Reports need their inline styles and scripts, which the
  * page's own policy forbids, and `srcdoc` would inherit it. This document has no origin, and may load and send nothing.
  */
-import type { HttpAnswer } from '../../actors/actor.ts';
+import type { HttpAnswer } from '../../actors/ports/actor.ts';
 
 const policy = [
   'sandbox allow-scripts',

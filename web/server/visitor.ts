@@ -5,9 +5,15 @@
  */
 import type { WebSocket } from 'ws';
 import { z } from 'zod';
-import type { Clock, HttpAnswer, HttpReply, HttpRequest, TcpEnds } from '../../actors/actor.ts';
-import { piecesOf } from '../../actors/http/answers.ts';
-import { InvariantError } from '../../protocol/errors.ts';
+import type {
+  Clock,
+  HttpAnswer,
+  HttpReply,
+  HttpRequest,
+  TcpEnds,
+} from '../../actors/ports/actor.ts';
+import { piecesOf } from '../../actors/shared/http/answers.ts';
+import { InvariantError } from '../../protocol/core/errors.ts';
 import { closeCodes } from '../model/link-wire.ts';
 
 export type Door = (request: HttpRequest, reply: HttpReply) => void;

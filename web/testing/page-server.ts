@@ -4,7 +4,7 @@ import { createServer } from 'node:http';
 import { type WebSocket, WebSocketServer } from 'ws';
 import { refusedCode, type ServerMessage, type WatchRequest } from '../model/wire.ts';
 import { PageFiles } from '../server/files.ts';
-import { answer } from '../server/server.ts';
+import { answer } from '../server/inspector/server.ts';
 
 const host = '127.0.0.1';
 

@@ -3,13 +3,13 @@ import type { VNode } from 'preact';
 import { around } from '../live/around.ts';
 import * as store from '../store.ts';
 import { ActorSidebar } from './actor-sidebar.ts';
-import { ChartPanels } from './chart-panels.ts';
-import { EventLog } from './event-log.ts';
+import { ChartPanels } from './chart/chart-panels.ts';
 import { Header } from './header.ts';
 import { Help } from './help.ts';
 import { html } from './html.ts';
 import { Notices } from './notices.ts';
-import { TimeBar } from './time-bar.ts';
+import { EventLog } from './timeline/event-log.ts';
+import { TimeBar } from './timeline/time-bar.ts';
 
 export function App(): VNode {
   const open = store.open.value;

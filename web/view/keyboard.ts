@@ -2,8 +2,8 @@
 import type { ActorRow } from '../model/actor-list.ts';
 import * as store from '../store.ts';
 import { filterInputId } from './actor-sidebar.ts';
-import { eventLogId } from './event-log.ts';
 import { nextTheme } from './theme.ts';
+import { eventLogId } from './timeline/event-log.ts';
 
 interface Key {
   /** As `KeyboardEvent.key` has them. */

@@ -1,8 +1,11 @@
 import { expect, it } from 'vitest';
-import { type AttachedClientMessage, CHANNEL_WINDOW_BYTES } from '../../../protocol/attachment.ts';
-import { pack } from '../../../protocol/codec.ts';
-import type { AttemptId } from '../../../protocol/ids.ts';
-import { limits } from '../../../protocol/limits.ts';
+import {
+  type AttachedClientMessage,
+  CHANNEL_WINDOW_BYTES,
+} from '../../../protocol/agents/attachment.ts';
+import { pack } from '../../../protocol/core/codec.ts';
+import type { AttemptId } from '../../../protocol/core/ids.ts';
+import { limits } from '../../../protocol/core/limits.ts';
 import { AgentWorld } from '../testing/world.ts';
 
 const here = { type: 'here', inbox: '_INBOX.one', input: true, interrupts: 0 } as const;

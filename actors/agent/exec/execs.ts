@@ -2,14 +2,15 @@
  * Commands that people run inside attempts (`mz.task.exec`). The master has said who may. One is either answered as a
  * whole at its end, or streamed to a client (streamed-exec.ts).
  */
-import { MesozooError } from '../../../protocol/errors.ts';
-import { limits } from '../../../protocol/limits.ts';
-import type { AgentMessages, MasterOrders } from '../../../protocol/orders.ts';
-import type { Random } from '../../actor.ts';
-import type { InsideCommand, InsideHandlers, InsideSpec } from '../../inside.ts';
-import type { Attempt } from '../attempt.ts';
-import { type Visits, visitorOf } from '../visits.ts';
+
+import type { AgentMessages, MasterOrders } from '../../../protocol/agents/orders.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import { limits } from '../../../protocol/core/limits.ts';
+import type { Random } from '../../ports/actor.ts';
+import type { InsideCommand, InsideHandlers, InsideSpec } from '../../ports/inside.ts';
+import type { Attempt } from '../attempts/attempt.ts';
 import { StreamedExec, type StreamedExecParts } from './streamed-exec.ts';
+import { type Visits, visitorOf } from './visits.ts';
 
 const TOKEN_BYTES = 16;
 /** A repeat of an order follows it closely. */

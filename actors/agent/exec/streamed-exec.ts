@@ -1,5 +1,5 @@
 /**
- * A command inside an attempt and the one client that is attached to it (protocol/attachment.ts). It starts with the
+ * A command inside an attempt and the one client that is attached to it (protocol/agents/attachment.ts). It starts with the
  * client's first word, and is killed when the client leaves or falls silent.
  */
 import {
@@ -11,15 +11,20 @@ import {
   INPUT_CHANNEL,
   OUTPUT_CHANNELS,
   readFromClient,
-} from '../../../protocol/attachment.ts';
-import { pack } from '../../../protocol/codec.ts';
-import { MesozooError } from '../../../protocol/errors.ts';
-import type { AttemptId } from '../../../protocol/ids.ts';
-import { isInbox, type Subjects } from '../../../protocol/subjects.ts';
-import type { Clock, Logger, Subscription, Timer, Transport } from '../../actor.ts';
-import { ByteChannel } from '../../byte-channel.ts';
-import { IDLE_PIPE, type InsideCommand, type InsideEnd, type InsideSpec } from '../../inside.ts';
-import type { Attempts } from '../attempts.ts';
+} from '../../../protocol/agents/attachment.ts';
+import { pack } from '../../../protocol/core/codec.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { AttemptId } from '../../../protocol/core/ids.ts';
+import { isInbox, type Subjects } from '../../../protocol/nats/subjects.ts';
+import type { Clock, Logger, Subscription, Timer, Transport } from '../../ports/actor.ts';
+import {
+  IDLE_PIPE,
+  type InsideCommand,
+  type InsideEnd,
+  type InsideSpec,
+} from '../../ports/inside.ts';
+import { ByteChannel } from '../../shared/byte-channel.ts';
+import type { Attempts } from '../attempts/attempts.ts';
 
 export interface StreamedExecParts {
   readonly clock: Clock;

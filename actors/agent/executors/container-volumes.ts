@@ -1,7 +1,10 @@
 /** What a container is to see: its `volumes`, and its parameters `volume`, as folders to mount and volumes of the engine. */
-import type { ContainerInfo, ContainerVolume } from '../../../protocol/container-info.ts';
-import { valuesOf } from '../../../protocol/docker-parameters.ts';
-import type { EngineVolume, Mount } from '../../containers.ts';
+import type {
+  ContainerInfo,
+  ContainerVolume,
+} from '../../../protocol/tasks/spec/container-info.ts';
+import { valuesOf } from '../../../protocol/tasks/spec/docker-parameters.ts';
+import type { EngineVolume, Mount } from '../../ports/containers.ts';
 
 /** `makesHostPaths`: those that are missing are made, as Mesos has it for the type DOCKER. */
 export function volumesOf({ volumes = [], docker }: ContainerInfo, makesHostPaths = false) {

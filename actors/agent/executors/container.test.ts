@@ -1,6 +1,6 @@
 /** What a framework's `container` means. That it is carried out: tests/executors/. */
 import { expect, test } from 'vitest';
-import { taskInfo } from '../../../protocol/task-info.ts';
+import { taskInfo } from '../../../protocol/tasks/spec/task-info.ts';
 import { contained, containerProblem } from './container.ts';
 
 const plain = { sandbox: 'a.1', argv: ['as-a-process'], env: {} };

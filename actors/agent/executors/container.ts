@@ -1,16 +1,16 @@
 /**
  * The executors *container* and *sandbox*: which tasks are theirs, and what `container` of a TaskInfo means. They share
- * the rest with *process*, since a process stands for each (runtime/containers/).
+ * the rest with *process*, since a process stands for each (runtime/agent/containers/).
  */
 
-import { imageOf } from '../../../protocol/container-info.ts';
-import type { StatusUpdate } from '../../../protocol/orders.ts';
+import type { StatusUpdate } from '../../../protocol/agents/orders.ts';
 import { fromMesos } from '../../../protocol/resources/entries.ts';
-import type { TaskInfo } from '../../../protocol/task-info.ts';
-import type { ImageSpec, Mount, PublishedPort } from '../../containers.ts';
-import type { ProbeTarget } from '../../inside.ts';
-import type { LaunchSpec, ProcessIdentity } from '../../processes.ts';
-import type { Inputs } from '../../task-files.ts';
+import { imageOf } from '../../../protocol/tasks/spec/container-info.ts';
+import type { TaskInfo } from '../../../protocol/tasks/spec/task-info.ts';
+import type { ImageSpec, Mount, PublishedPort } from '../../ports/containers.ts';
+import type { ProbeTarget } from '../../ports/inside.ts';
+import type { LaunchSpec, ProcessIdentity } from '../../ports/processes.ts';
+import type { Inputs } from '../../ports/task-files.ts';
 import { volumesOf } from './container-volumes.ts';
 
 type Container = NonNullable<TaskInfo['container']>;

@@ -3,16 +3,16 @@
  * tells how it ended. It keeps no state of its own that a restart would lose.
  */
 
-import type { TerminalSize } from '../../../protocol/attachment.ts';
-import type { AttemptId } from '../../../protocol/ids.ts';
-import type { ExecutorName, StatusUpdate } from '../../../protocol/orders.ts';
-import type { SignalTarget, TaskSignal } from '../../../protocol/signals.ts';
-import type { TcpEnds } from '../../actor.ts';
-import type { InsideCommand, InsideHandlers, InsideSpec, ProbeTarget } from '../../inside.ts';
-import type { LaunchFailure, ProcessEnd, ProcessUsage } from '../../processes.ts';
-import type { Inputs } from '../../task-files.ts';
-import type { Status } from '../status-updates.ts';
-import type { OrderedTask } from '../task-process.ts';
+import type { TerminalSize } from '../../../protocol/agents/attachment.ts';
+import type { ExecutorName, StatusUpdate } from '../../../protocol/agents/orders.ts';
+import type { AttemptId } from '../../../protocol/core/ids.ts';
+import type { SignalTarget, TaskSignal } from '../../../protocol/tasks/spec/signals.ts';
+import type { TcpEnds } from '../../ports/actor.ts';
+import type { InsideCommand, InsideHandlers, InsideSpec, ProbeTarget } from '../../ports/inside.ts';
+import type { LaunchFailure, ProcessEnd, ProcessUsage } from '../../ports/processes.ts';
+import type { Inputs } from '../../ports/task-files.ts';
+import type { Status } from '../attempts/status-updates.ts';
+import type { OrderedTask } from '../launch/task-process.ts';
 
 /** What an executor knows an attempt by: plain data for the journal, without a field `failure`. Nobody else looks into it. */
 export type Handle = object;

@@ -4,11 +4,11 @@
  *
  * All follows from the attempts as they are, so after a restart there is nothing else to recover.
  */
-import type { AttemptId } from '../../../protocol/ids.ts';
-import { type Attempt, isLive, killGraceMsOf } from '../attempt.ts';
-import type { Attempts } from '../attempts.ts';
-import type { Verdict } from '../checkpoint/records.ts';
-import type { StatusUpdates } from '../status-updates.ts';
+import type { AttemptId } from '../../../protocol/core/ids.ts';
+import { type Attempt, isLive, killGraceMsOf } from '../attempts/attempt.ts';
+import type { Attempts } from '../attempts/attempts.ts';
+import type { Verdict } from '../attempts/checkpoint/records.ts';
+import type { StatusUpdates } from '../attempts/status-updates.ts';
 import type { CustomExecutors } from './custom/custom.ts';
 
 export interface GroupsParts {

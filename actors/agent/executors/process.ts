@@ -1,15 +1,15 @@
 /** Runs an attempt as a process in a session of its own; its sandbox has the attempt's id as its name. */
 
-import { insideOf } from '../../inside.ts';
+import { insideOf } from '../../ports/inside.ts';
 import {
   NOT_EXECUTED,
   type ProcessEnd,
   type Processes,
   type ProcessIdentity,
-} from '../../processes.ts';
-import type { Seal } from '../../seal.ts';
-import { linking, redirections, takingInputs, withPrelude } from '../prelude.ts';
-import { processOf } from '../task-process.ts';
+} from '../../ports/processes.ts';
+import type { Seal } from '../../shared/auth/seal.ts';
+import { linking, redirections, takingInputs, withPrelude } from '../launch/prelude.ts';
+import { processOf } from '../launch/task-process.ts';
 import { addressOf, containerStatusOf, seeing } from './container.ts';
 import type { LastingExecutor } from './contract.ts';
 

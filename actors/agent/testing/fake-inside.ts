@@ -1,8 +1,8 @@
 /** A command inside an attempt that does what its test says. */
-import type { TerminalSize } from '../../../protocol/attachment.ts';
-import type { TaskSignal } from '../../../protocol/signals.ts';
-import type { InsideCommand, InsideEnd, InsideHandlers } from '../../inside.ts';
-import type { LaunchSpec } from '../../processes.ts';
+import type { TerminalSize } from '../../../protocol/agents/attachment.ts';
+import type { TaskSignal } from '../../../protocol/tasks/spec/signals.ts';
+import type { InsideCommand, InsideEnd, InsideHandlers } from '../../ports/inside.ts';
+import type { LaunchSpec } from '../../ports/processes.ts';
 
 export class FakeInside implements InsideCommand {
   readonly spec: LaunchSpec;

@@ -1,14 +1,14 @@
 /** Ports of an agent for tests: a clock that stands until it is moved, a disk that can be torn, processes on command. */
 
-import type { TerminalSize } from '../../../protocol/attachment.ts';
-import { MesozooError } from '../../../protocol/errors.ts';
-import type { Epoch, MasterId, SessionId } from '../../../protocol/ids.ts';
-import type { TaskSignal } from '../../../protocol/signals.ts';
-import type { Clock, Delivery, Draft, Storage, Transport } from '../../actor.ts';
+import type { TerminalSize } from '../../../protocol/agents/attachment.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { Epoch, MasterId, SessionId } from '../../../protocol/core/ids.ts';
+import type { TaskSignal } from '../../../protocol/tasks/spec/signals.ts';
 import type { Answer, CoordClient, Followed, SessionState } from '../../client/contract.ts';
-import { timingOf } from '../../client/timing.ts';
-import type { InsideHandlers, ProbeResult, ProbeTarget } from '../../inside.ts';
-import { draftInMemory } from '../../memory-draft.ts';
+import { timingOf } from '../../client/session/timing.ts';
+import { draftInMemory } from '../../core/memory-draft.ts';
+import type { Clock, Delivery, Draft, Storage, Transport } from '../../ports/actor.ts';
+import type { InsideHandlers, ProbeResult, ProbeTarget } from '../../ports/inside.ts';
 import type {
   LaunchSpec,
   Pipe,
@@ -17,7 +17,7 @@ import type {
   Processes,
   ProcessIdentity,
   ProcessUsage,
-} from '../../processes.ts';
+} from '../../ports/processes.ts';
 import { subscriptionOf } from '../../testing/subscription.ts';
 import { FakeInside } from './fake-inside.ts';
 

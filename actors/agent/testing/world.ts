@@ -1,17 +1,18 @@
 /** An agent with its ports faked and a master that answers as a master must, for tests. */
-import { decode, pack, unpack } from '../../../protocol/codec.ts';
-import type { AttemptId, Epoch, MasterId } from '../../../protocol/ids.ts';
+
 import type {
   AgentMessage,
   AgentMessages,
   ExecutorName,
   OrderBody,
   StatusUpdate,
-} from '../../../protocol/orders.ts';
+} from '../../../protocol/agents/orders.ts';
+import { decode, pack, unpack } from '../../../protocol/core/codec.ts';
+import type { AttemptId, Epoch, MasterId } from '../../../protocol/core/ids.ts';
 import { toMesos } from '../../../protocol/resources/entries.ts';
 import type { Resources } from '../../../protocol/resources/resources.ts';
-import type { TaskInfo } from '../../../protocol/task-info.ts';
-import { Host } from '../../host.ts';
+import type { TaskInfo } from '../../../protocol/tasks/spec/task-info.ts';
+import { Host } from '../../core/host.ts';
 import { silentLog } from '../../testing/silent-log.ts';
 import { AgentActor, type AgentPorts } from '../agent.ts';
 import type { AgentOptions } from '../options.ts';

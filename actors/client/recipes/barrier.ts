@@ -3,7 +3,7 @@
  * of programs begin together and end together (ZooKeeper's recipe): ephemeral members under a path, and `ready` beside
  * them while it is passed.
  */
-import { MesozooError } from '../../../protocol/errors.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
 import {
   childrenOf,
   createEphemeral,

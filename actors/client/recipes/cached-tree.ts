@@ -3,7 +3,7 @@
  * told; of several quick changes of one node the last one is, since what is told is always what was read after it. Each
  * node costs two watches. While the quorum does not answer, and until a new session has read again, the last one told stands.
  */
-import type { StatBody } from '../../../protocol/znode-api.ts';
+import type { StatBody } from '../../../protocol/znodes/znode-api.ts';
 import type { Answer, CoordClient, Followed } from '../contract.ts';
 
 export interface CachedNode {

@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
 import type { Leader } from '../contract.ts';
-import { watchLeader } from '../leader-watch.ts';
-import { SessionClient } from '../session-client.ts';
+import { SessionClient } from '../session/session-client.ts';
 import { FakeCoord } from '../testing/fake-coord.ts';
 import { VirtualWorld } from '../testing/virtual-world.ts';
+import { watchLeader } from '../watches/leader-watch.ts';
 import { candidateAt } from './candidacy.ts';
 import type { Entered } from './contender.ts';
 

@@ -8,11 +8,11 @@
  * away (certainty.ts): nobody else is let in before that. A process that was stopped in the meantime learns it too late;
  * what it touches then is protected by the fencing token only.
  */
-import { MesozooError } from '../../../protocol/errors.ts';
-import type { Zxid } from '../../../protocol/ids.ts';
-import type { AclEntry } from '../../../protocol/operations.ts';
-import type { Timer } from '../../actor.ts';
-import { certainForMs } from '../certainty.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { Zxid } from '../../../protocol/core/ids.ts';
+import type { AclEntry } from '../../../protocol/znodes/operations.ts';
+import type { Timer } from '../../ports/actor.ts';
+import { certainForMs } from '../session/certainty.ts';
 import { type Contestant, lineOf, ownPrefix } from './line.ts';
 import { childrenOf, ensure, insist, type RecipeParts, remove, sessionClosed } from './parts.ts';
 

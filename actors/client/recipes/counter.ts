@@ -3,8 +3,8 @@
  * or forgotten, except where the answer to a change is lost with the session, which is told as an error that is not
  * definite.
  */
-import { MesozooError } from '../../../protocol/errors.ts';
-import { parentOf } from '../../../protocol/paths.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import { parentOf } from '../../../protocol/znodes/paths.ts';
 import type { Answer } from '../contract.ts';
 import { bytesOf, ensure, insist, type RecipeParts, textOf } from './parts.ts';
 

@@ -2,7 +2,7 @@
  * Who belongs to a group (Curator's GroupMember): one ephemeral child a member under its path, named by the member, with
  * data that all see.
  */
-import { nameOf } from '../../../protocol/paths.ts';
+import { nameOf } from '../../../protocol/znodes/paths.ts';
 import type { CoordClient } from '../contract.ts';
 import { type CachedNode, CachedTree } from './cached-tree.ts';
 import type { RecipeParts } from './parts.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { sequenceName } from '../../coord/znodes/writes.ts';
+import { sequenceName } from '../../coord/znodes/operations/writes.ts';
 import { byCounter, counterOf, lineOf } from './line.ts';
 
 const MOST = 2 ** 31 - 1;

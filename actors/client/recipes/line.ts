@@ -2,7 +2,7 @@
  * Who stands in a line: ephemeral sequential children with the names that Curator gives them, for example
  * `_c_e3a2…-lock-0000000007`. The counter says who came first; the part before `_c_…-` and the counter is the kind.
  */
-import type { Random } from '../../actor.ts';
+import type { Random } from '../../ports/actor.ts';
 
 export interface Contestant {
   readonly name: string;

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { SessionClient } from '../session-client.ts';
+import { SessionClient } from '../session/session-client.ts';
 import { FakeCoord } from '../testing/fake-coord.ts';
 import { VirtualWorld } from '../testing/virtual-world.ts';
 import { lineOf } from './line.ts';

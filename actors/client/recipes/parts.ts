@@ -1,10 +1,14 @@
 /** What every recipe is made of: a session, the ports, and requests that are asked until they are answered. */
-import { MesozooError } from '../../../protocol/errors.ts';
-import { parentOf } from '../../../protocol/paths.ts';
-import type { ZnodeReplies, ZnodeRequest, ZnodeRequestName } from '../../../protocol/znode-api.ts';
-import type { Ports } from '../../actor.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import { parentOf } from '../../../protocol/znodes/paths.ts';
+import type {
+  ZnodeReplies,
+  ZnodeRequest,
+  ZnodeRequestName,
+} from '../../../protocol/znodes/znode-api.ts';
+import type { Ports } from '../../ports/actor.ts';
 import type { Answer, CoordClient } from '../contract.ts';
-import { isPassing } from '../lane.ts';
+import { isPassing } from '../session/lane.ts';
 
 export interface RecipeParts {
   readonly client: CoordClient;

@@ -2,9 +2,9 @@
  * An ephemeral node that is kept: made again in a new session, and when somebody has deleted it. What agents, group
  * membership and the service registry are made of (Curator's PersistentNode).
  */
-import type { MesozooError } from '../../../protocol/errors.ts';
-import type { AclEntry } from '../../../protocol/operations.ts';
-import type { Timer } from '../../actor.ts';
+import type { MesozooError } from '../../../protocol/core/errors.ts';
+import type { AclEntry } from '../../../protocol/znodes/operations.ts';
+import type { Timer } from '../../ports/actor.ts';
 import { createEphemeral, type RecipeParts, remove } from './parts.ts';
 
 export interface PresenceHandlers {

@@ -3,9 +3,9 @@
  * reason of the signal that was given.
  */
 import type { z } from 'zod';
-import type { MesozooError } from '../../../protocol/errors.ts';
-import type { Zxid } from '../../../protocol/ids.ts';
-import type { Ports } from '../../actor.ts';
+import type { MesozooError } from '../../../protocol/core/errors.ts';
+import type { Zxid } from '../../../protocol/core/ids.ts';
+import type { Ports } from '../../ports/actor.ts';
 import type { Answer, ElectionOptions } from '../contract.ts';
 import type { CoordSession } from '../promises.ts';
 import { Barrier, DoubleBarrier, type DoubleBarrierOptions } from './barrier.ts';

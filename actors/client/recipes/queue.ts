@@ -3,7 +3,7 @@
  * Queue keeps them. Taking is reading and deleting, and a znode is deleted once: an entry has one taker at most. One whose
  * taker dies after that is lost; who must not lose work keeps it under a lock, or submits it as a task.
  */
-import type { MesozooError } from '../../../protocol/errors.ts';
+import type { MesozooError } from '../../../protocol/core/errors.ts';
 import type { Answer } from '../contract.ts';
 import { byCounter, counterOf } from './line.ts';
 import { childrenOf, ensure, insist, type RecipeParts, sessionClosed } from './parts.ts';

@@ -3,7 +3,7 @@
  * instances that a framework keeps (examples/service.ts) are found in the same place.
  */
 import { z } from 'zod';
-import { nameOf } from '../../../protocol/paths.ts';
+import { nameOf } from '../../../protocol/znodes/paths.ts';
 import type { CoordClient } from '../contract.ts';
 import { watchChildren } from './group.ts';
 import { type RecipeParts, textOf } from './parts.ts';

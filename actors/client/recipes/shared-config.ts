@@ -3,8 +3,8 @@
  * not valid is told as a problem and changes nothing: the last valid value stands.
  */
 import { z } from 'zod';
-import { MesozooError } from '../../../protocol/errors.ts';
-import { parentOf } from '../../../protocol/paths.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import { parentOf } from '../../../protocol/znodes/paths.ts';
 import type { Answer } from '../contract.ts';
 import { bytesOf, ensure, type RecipeParts, textOf } from './parts.ts';
 

@@ -3,11 +3,11 @@
  * with errors and expire sessions as a test says. The semantics of sessions are those of the real one: a session is
  * held by one member at a time, takes exactly the next number, and gives a repeat its former reply.
  */
-import { decode, pack } from '../../../protocol/codec.ts';
-import { type ErrorCode, MesozooError } from '../../../protocol/errors.ts';
-import { parentOf } from '../../../protocol/paths.ts';
-import type { SessionEvent, StatBody } from '../../../protocol/znode-api.ts';
-import type { Delivery } from '../../actor.ts';
+import { decode, pack } from '../../../protocol/core/codec.ts';
+import { type ErrorCode, MesozooError } from '../../../protocol/core/errors.ts';
+import { parentOf } from '../../../protocol/znodes/paths.ts';
+import type { SessionEvent, StatBody } from '../../../protocol/znodes/znode-api.ts';
+import type { Delivery } from '../../ports/actor.ts';
 import type { VirtualTransport, VirtualWorld } from './virtual-world.ts';
 
 type Body = Record<string, unknown>;

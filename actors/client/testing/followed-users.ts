@@ -1,7 +1,8 @@
 /** A tree that has nothing but users, for who follows them. */
-import { encode } from '../../../protocol/codec.ts';
-import { treePaths } from '../../../protocol/paths.ts';
-import type { UserRecord } from '../../../protocol/user-api.ts';
+
+import type { UserRecord } from '../../../protocol/auth/user-api.ts';
+import { encode } from '../../../protocol/core/codec.ts';
+import { treePaths } from '../../../protocol/znodes/paths.ts';
 import type { Answer, CoordClient, Followed } from '../contract.ts';
 
 export function userOf(account: string, more: Partial<UserRecord> = {}): UserRecord {

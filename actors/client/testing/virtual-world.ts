@@ -2,7 +2,7 @@
  * For tests of the client: a virtual clock, and a bus of NATS' manner between transports in one process. What a test
  * wants to go wrong it says in `meddle`. The full simulated world, with seeds and whole clusters, is `simulation/`.
  */
-import { limits } from '../../../protocol/limits.ts';
+import { limits } from '../../../protocol/core/limits.ts';
 import type {
   Clock,
   Delivery,
@@ -11,7 +11,7 @@ import type {
   Subscription,
   Timer,
   Transport,
-} from '../../actor.ts';
+} from '../../ports/actor.ts';
 import { silentLog } from '../../testing/silent-log.ts';
 
 export type Fate = 'deliver' | 'lose' | 'repeat' | { readonly delayMs: number };

@@ -5,10 +5,10 @@
  * are when a disk has spoilt it; the copy may be older, so the disk then counts as one that has lost something.
  */
 import { crc32 } from 'node:zlib';
-import { MesozooError } from '../../../protocol/errors.ts';
-import type { DiskId, MemberId, Slot } from '../../../protocol/ids.ts';
-import type { Configuration } from '../../../protocol/operations.ts';
-import type { Saved, Storage } from '../../actor.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { DiskId, MemberId, Slot } from '../../../protocol/core/ids.ts';
+import type { Configuration } from '../../../protocol/znodes/operations.ts';
+import type { Saved, Storage } from '../../ports/actor.ts';
 
 export const IDENTITY_FILE = 'identity';
 export const IDENTITY_COPY_FILE = 'identity.copy';

@@ -3,9 +3,9 @@
  * it is on disk. One batch is under way at a time; what comes meanwhile goes out together with the next.
  */
 
-import { assert, MesozooError } from '../../../protocol/errors.ts';
-import type { Ballot, Slot } from '../../../protocol/ids.ts';
-import type { Storage, StorageFailure } from '../../actor.ts';
+import { assert, MesozooError } from '../../../protocol/core/errors.ts';
+import type { Ballot, Slot } from '../../../protocol/core/ids.ts';
+import type { Storage, StorageFailure } from '../../ports/actor.ts';
 import type { LogRecord, Value } from '../paxos/contract.ts';
 import { type Identity, type LogExtent, saveIdentity } from './identity.ts';
 import { type Place, readValue } from './places.ts';

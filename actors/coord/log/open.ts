@@ -5,12 +5,12 @@
  * A member that has lost something that was synced keeps every promise that it can still read, but it counts as a new
  * disk: it does not vote until it has fetched what it lost and an entry has admitted it again.
  */
-import { MesozooError } from '../../../protocol/errors.ts';
-import type { Ballot, MemberId, Slot } from '../../../protocol/ids.ts';
-import { NO_BALLOT, NO_SLOT } from '../../../protocol/ids.ts';
-import type { Configuration } from '../../../protocol/operations.ts';
-import type { Logger, Random, Storage } from '../../actor.ts';
-import type { PlantedBugs } from '../../planted.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { Ballot, MemberId, Slot } from '../../../protocol/core/ids.ts';
+import { NO_BALLOT, NO_SLOT } from '../../../protocol/core/ids.ts';
+import type { Configuration } from '../../../protocol/znodes/operations.ts';
+import type { PlantedBugs } from '../../core/planted.ts';
+import type { Logger, Random, Storage } from '../../ports/actor.ts';
 import type { Recovered } from '../paxos/contract.ts';
 import type { ZnodeState, ZnodeStateFactory } from '../znodes/contract.ts';
 import {

@@ -1,7 +1,7 @@
 /** Where the entries of slots stand on disk, as they were accepted last. */
-import { MesozooError } from '../../../protocol/errors.ts';
-import type { Slot } from '../../../protocol/ids.ts';
-import type { Storage } from '../../actor.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { Slot } from '../../../protocol/core/ids.ts';
+import type { Storage } from '../../ports/actor.ts';
 import type { Value } from '../paxos/contract.ts';
 import { recordAt } from './records.ts';
 import { fromDisk, segmentName } from './segments.ts';

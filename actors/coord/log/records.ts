@@ -6,7 +6,7 @@
  * Values are not copied: a record is written as two pieces, and read as a view of what was read.
  */
 import { crc32 } from 'node:zlib';
-import { assert } from '../../../protocol/errors.ts';
+import { assert } from '../../../protocol/core/errors.ts';
 
 export const recordKinds = {
   // log segments

@@ -6,9 +6,9 @@
  * the segment was laid out with. Whatever else is not readable had been synced once: that is damage, and the member no
  * longer knows all that it has promised and accepted.
  */
-import type { Ballot, Slot } from '../../../protocol/ids.ts';
-import { NO_BALLOT, NO_SLOT } from '../../../protocol/ids.ts';
-import type { Storage } from '../../actor.ts';
+import type { Ballot, Slot } from '../../../protocol/core/ids.ts';
+import { NO_BALLOT, NO_SLOT } from '../../../protocol/core/ids.ts';
+import type { Storage } from '../../ports/actor.ts';
 import type { Value } from '../paxos/contract.ts';
 import type { LogExtent } from './identity.ts';
 import { stopOnFailure } from './log.ts';

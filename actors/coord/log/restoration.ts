@@ -1,7 +1,7 @@
 /** From a snapshot's file to the state that it holds, in steps of one chunk: what comes between them is up to the caller. */
-import type { Slot } from '../../../protocol/ids.ts';
-import type { Storage } from '../../actor.ts';
-import type { PlantedBugs } from '../../planted.ts';
+import type { Slot } from '../../../protocol/core/ids.ts';
+import type { PlantedBugs } from '../../core/planted.ts';
+import type { Storage } from '../../ports/actor.ts';
 import type { ZnodeState, ZnodeStateFactory } from '../znodes/contract.ts';
 import { damaged, type SnapshotHead, snapshotChunks } from './snapshots.ts';
 

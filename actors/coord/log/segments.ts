@@ -6,9 +6,9 @@
  * so damage before a mark, or in a sealed segment, is damage of what had been synced, and not a torn tail.
  */
 
-import { pack, unpack } from '../../../protocol/codec.ts';
-import type { Ballot, DiskId, Slot } from '../../../protocol/ids.ts';
-import type { Configuration } from '../../../protocol/operations.ts';
+import { pack, unpack } from '../../../protocol/core/codec.ts';
+import type { Ballot, DiskId, Slot } from '../../../protocol/core/ids.ts';
+import type { Configuration } from '../../../protocol/znodes/operations.ts';
 import type { LogRecord, Value } from '../paxos/contract.ts';
 import { type DiskRecord, NO_PAYLOAD, recordKinds } from './records.ts';
 

@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
-import { pack } from '../../../protocol/codec.ts';
-import type { Clock } from '../../actor.ts';
+import { pack } from '../../../protocol/core/codec.ts';
+import type { Clock } from '../../ports/actor.ts';
 import { silentLog } from '../../testing/silent-log.ts';
-import type { SnapshotRead } from '../member-messages.ts';
+import type { SnapshotRead } from '../peers/member-messages.ts';
 import { MemoryStorage } from '../testing/memory-storage.ts';
 import { ballot, member, slot } from '../testing/open-log.ts';
 import type { SnapshotReader } from '../znodes/contract.ts';

@@ -4,10 +4,10 @@
  */
 import { createHash } from 'node:crypto';
 import { crc32 } from 'node:zlib';
-import { pack, unpack } from '../../../protocol/codec.ts';
-import { MesozooError } from '../../../protocol/errors.ts';
-import type { Ballot, Slot } from '../../../protocol/ids.ts';
-import type { Clock, Draft, Storage, Timer } from '../../actor.ts';
+import { pack, unpack } from '../../../protocol/core/codec.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { Ballot, Slot } from '../../../protocol/core/ids.ts';
+import type { Clock, Draft, Storage, Timer } from '../../ports/actor.ts';
 import type { SnapshotReader } from '../znodes/contract.ts';
 import { FORMAT_VERSION } from './identity.ts';
 import { stopOnFailure } from './log.ts';

@@ -7,11 +7,11 @@
  * when a state has come of it does the file count as a snapshot of this member.
  */
 
-import { MesozooError } from '../../../protocol/errors.ts';
-import type { MemberId, Slot } from '../../../protocol/ids.ts';
-import { NO_SLOT } from '../../../protocol/ids.ts';
-import type { Clock, Logger, Storage, Timer } from '../../actor.ts';
-import type { SnapshotPiece, SnapshotRead } from '../member-messages.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { MemberId, Slot } from '../../../protocol/core/ids.ts';
+import { NO_SLOT } from '../../../protocol/core/ids.ts';
+import type { Clock, Logger, Storage, Timer } from '../../ports/actor.ts';
+import type { SnapshotPiece, SnapshotRead } from '../peers/member-messages.ts';
 import { stopOnFailure } from './log.ts';
 import type { RestoredState } from './restoration.ts';
 import { FETCHED_FILE, listSnapshots, snapshotName } from './snapshots.ts';

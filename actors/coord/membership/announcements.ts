@@ -1,8 +1,8 @@
 /** What the members, and those who could become members, have lately said of themselves. In memory alone. */
-import type { DiskId, MemberId, Slot } from '../../../protocol/ids.ts';
-import type { QuorumMember } from '../../../protocol/operations.ts';
-import type { Announced } from '../member-messages.ts';
+import type { DiskId, MemberId, Slot } from '../../../protocol/core/ids.ts';
+import type { QuorumMember } from '../../../protocol/znodes/operations.ts';
 import { majoritySize } from '../paxos/quorum.ts';
+import type { Announced } from '../peers/member-messages.ts';
 
 interface Heard {
   readonly disk: DiskId;

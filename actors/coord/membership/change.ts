@@ -1,9 +1,13 @@
 /** From what a client asks for to the members that would be: pure. */
-import { MesozooError } from '../../../protocol/errors.ts';
-import type { DiskId, MemberId } from '../../../protocol/ids.ts';
-import type { Configuration, QuorumMember, QuorumObserver } from '../../../protocol/operations.ts';
-import type { ReconfigAsked } from '../member-messages.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { DiskId, MemberId } from '../../../protocol/core/ids.ts';
+import type {
+  Configuration,
+  QuorumMember,
+  QuorumObserver,
+} from '../../../protocol/znodes/operations.ts';
 import { sameServers } from '../paxos/quorum.ts';
+import type { ReconfigAsked } from '../peers/member-messages.ts';
 import { parseServerId, parseServerLine, type ServerLine } from './server-lines.ts';
 
 export type WantedMembers = Pick<ReconfigAsked, 'joining' | 'leaving' | 'newMembers'>;

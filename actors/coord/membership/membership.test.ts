@@ -1,8 +1,8 @@
 /** Members of a whole quorum under virtual time change while clients write and members crash. */
 import { describe, expect, it } from 'vitest';
-import type { MemberId } from '../../../protocol/ids.ts';
-import { CONFIG_PATH } from '../../../protocol/paths.ts';
-import type { ReconfigAsked } from '../member-messages.ts';
+import type { MemberId } from '../../../protocol/core/ids.ts';
+import { CONFIG_PATH } from '../../../protocol/znodes/paths.ts';
+import type { ReconfigAsked } from '../peers/member-messages.ts';
 import { type Client, Cluster, errorCode, subjects } from '../testing/cluster.ts';
 import {
   allLines,

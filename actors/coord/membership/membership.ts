@@ -5,26 +5,26 @@
  * of the configuration by its entry, and answers when most of the new members have stored that and all before it: then
  * those who were left can be stopped.
  */
-import { type ErrorCode, errorCatalogue, MesozooError } from '../../../protocol/errors.ts';
-import type { DiskId, MemberId, Slot } from '../../../protocol/ids.ts';
+import { type ErrorCode, errorCatalogue, MesozooError } from '../../../protocol/core/errors.ts';
+import type { DiskId, MemberId, Slot } from '../../../protocol/core/ids.ts';
 import {
   type Configuration,
   type Identity,
   permissions,
   type QuorumMember,
-} from '../../../protocol/operations.ts';
-import { CONFIG_PATH } from '../../../protocol/paths.ts';
-import type { Clock, Logger } from '../../actor.ts';
+} from '../../../protocol/znodes/operations.ts';
+import { CONFIG_PATH } from '../../../protocol/znodes/paths.ts';
+import type { Clock, Logger } from '../../ports/actor.ts';
+import type { Paxos } from '../paxos/contract.ts';
+import { sameServers } from '../paxos/quorum.ts';
 import type {
   Announced,
   MemberMessage,
   ReconfigAsked,
   ReconfigRefused,
-} from '../member-messages.ts';
-import type { Paxos } from '../paxos/contract.ts';
-import { sameServers } from '../paxos/quorum.ts';
-import { aclOf, allows } from '../znodes/acl.ts';
+} from '../peers/member-messages.ts';
 import type { ZnodeState } from '../znodes/contract.ts';
+import { aclOf, allows } from '../znodes/operations/acl.ts';
 import { Announcements } from './announcements.ts';
 import { type Servers, serversAfter, type WantedMembers, withAddresses } from './change.ts';
 import { refuseNumbersOutOfRange } from './server-lines.ts';

@@ -1,7 +1,7 @@
 /** An observer beside three members, under virtual time: what it does for clients, and that nobody waits for it. */
 import { describe, expect, it } from 'vitest';
-import { isMemberMessage } from '../member-messages.ts';
 import { decodeQuorumMessage } from '../paxos/messages.ts';
+import { isMemberMessage } from '../peers/member-messages.ts';
 import {
   type Body,
   type Client,

@@ -1,6 +1,6 @@
 /** The syntax in which ZooKeeper's clients name servers: `server.4=HOST:2888:3888:participant;HOST:2181`, or `:observer;`. */
-import { MesozooError } from '../../../protocol/errors.ts';
-import type { MemberId } from '../../../protocol/ids.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { MemberId } from '../../../protocol/core/ids.ts';
 
 export interface ServerLine {
   readonly id: MemberId;

@@ -1,5 +1,5 @@
 import { afterEach, expect, it, vi } from 'vitest';
-import { MemberMail } from '../member-mail.ts';
+import { MemberMail } from '../peers/member-mail.ts';
 import { Cluster, errorCode, subjects } from '../testing/cluster.ts';
 import { Membership } from './membership.ts';
 

@@ -8,15 +8,15 @@
  * that entry, and all before it, is decided and durable here. Who is no member any more, an observer or removed, gives
  * its vote up, and gets it again in the same way (decision 0016).
  */
-import type { DiskId, MemberId, Slot } from '../../../protocol/ids.ts';
-import type { Configuration } from '../../../protocol/operations.ts';
+import type { DiskId, MemberId, Slot } from '../../../protocol/core/ids.ts';
+import type { Configuration } from '../../../protocol/znodes/operations.ts';
 import type { Value } from './contract.ts';
-import { entriesBetween } from './log-view.ts';
+import { entriesBetween } from './log/log-view.ts';
 import type { AdmissionRequest } from './messages.ts';
 import { acknowledgeAccept, durableToken, record, send, sendMark } from './outbox.ts';
-import { completePromises, lastReportedSlot } from './promises.ts';
 import { isMajority, isMember, votesIn } from './quorum.ts';
-import { electSoon, mayCampaign, stepDown } from './role.ts';
+import { completePromises, lastReportedSlot } from './roles/promises.ts';
+import { electSoon, mayCampaign, stepDown } from './roles/role.ts';
 import type { Context } from './state.ts';
 
 export function configurationDecided(

@@ -5,9 +5,9 @@
  * decided entries out. It never sees what a value means. Multi-Paxos as in "Paxos Made Simple" (Lamport 2001) and
  * "Paxos Made Moderately Complex" (van Renesse 2015), with a pre-vote as in Raft's (Ongaro 2014, section 9.6).
  */
-import type { Ballot, DiskId, MemberId, Slot } from '../../../protocol/ids.ts';
-import type { Configuration } from '../../../protocol/operations.ts';
-import type { PlantedBugs } from '../../planted.ts';
+import type { Ballot, DiskId, MemberId, Slot } from '../../../protocol/core/ids.ts';
+import type { Configuration } from '../../../protocol/znodes/operations.ts';
+import type { PlantedBugs } from '../../core/planted.ts';
 import type { QuorumMessage } from './messages.ts';
 
 /** What a slot holds. Bytes to the core, but for the entries that change who votes. */

@@ -2,17 +2,23 @@
  * The Paxos core: one member's part, pure and synchronous. This file is its table of contents: what comes in, and
  * which file deals with it. A write passes proposer, acceptor, learner; an election passes election, acceptor, proposer.
  */
-import { assert } from '../../../protocol/errors.ts';
-import type { Ballot, Slot } from '../../../protocol/ids.ts';
-import type { Configuration } from '../../../protocol/operations.ts';
-import { onAccept, onPrepare } from './acceptor.ts';
-import { onFetch, onFetched, onSnapshotNeeded } from './catch-up.ts';
+import { assert } from '../../../protocol/core/errors.ts';
+import type { Ballot, Slot } from '../../../protocol/core/ids.ts';
+import type { Configuration } from '../../../protocol/znodes/operations.ts';
 import {
   admitWhenDurable,
   noticeAdmission,
   noticeRetirement,
   requestAdmission,
 } from './configuration.ts';
+import type { Paxos, PaxosOptions, PaxosOutput, PaxosStatus, Value } from './contract.ts';
+import { checkInvariants } from './invariants.ts';
+import { onFetch, onFetched, onSnapshotNeeded } from './log/catch-up.ts';
+import { fetchMissing } from './log/fetching.ts';
+import { forget, forgetUpTo, leaveToDisk } from './log/log-view.ts';
+import type { QuorumMessage } from './messages.ts';
+import { flushAccepted, recordDecidedMark, releaseSaved, takeOutput } from './outbox.ts';
+import { onAccept, onPrepare } from './roles/acceptor.ts';
 import {
   confirmLeadership,
   finishTurn,
@@ -20,8 +26,7 @@ import {
   onHeartbeatAcknowledged,
   onMark,
   sendHeartbeat,
-} from './confirmation.ts';
-import type { Paxos, PaxosOptions, PaxosOutput, PaxosStatus, Value } from './contract.ts';
+} from './roles/confirmation.ts';
 import {
   electionTick,
   leaderGone,
@@ -30,13 +35,8 @@ import {
   onPreVoted,
   onRefused,
   startPrepare,
-} from './election.ts';
-import { fetchMissing } from './fetching.ts';
-import { checkInvariants } from './invariants.ts';
-import { advance } from './learner.ts';
-import { forget, forgetUpTo, leaveToDisk } from './log-view.ts';
-import type { QuorumMessage } from './messages.ts';
-import { flushAccepted, recordDecidedMark, releaseSaved, takeOutput } from './outbox.ts';
+} from './roles/election.ts';
+import { advance } from './roles/learner.ts';
 import {
   handOver,
   leaderTick,
@@ -46,8 +46,8 @@ import {
   propose,
   room,
   settle,
-} from './proposer.ts';
-import { armElection, stepDown } from './role.ts';
+} from './roles/proposer.ts';
+import { armElection, stepDown } from './roles/role.ts';
 import { type Context, type PaxosState, recoveredState } from './state.ts';
 
 const KEPT_SLOTS_MAX = 4096;

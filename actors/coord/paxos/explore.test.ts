@@ -3,7 +3,7 @@
  * and more than a gigabyte of memory).
  */
 import { describe, expect, test } from 'vitest';
-import type { PlantedBug } from '../../planted.ts';
+import type { PlantedBug } from '../../core/planted.ts';
 import { explore, type World } from './testing/explore.ts';
 
 const small: World = {

@@ -1,7 +1,7 @@
 /** What must hold at every member after every turn. Thrown as InvariantError: a bug of ours. */
-import { assert } from '../../../protocol/errors.ts';
-import { ballotMember } from '../../../protocol/ids.ts';
-import { valueBytes } from './log-view.ts';
+import { assert } from '../../../protocol/core/errors.ts';
+import { ballotMember } from '../../../protocol/core/ids.ts';
+import { valueBytes } from './log/log-view.ts';
 import type { Context } from './state.ts';
 
 /** Election timeouts: of the most patient member, twice as long at random, and a candidacy of its own in between. */

@@ -1,11 +1,11 @@
 /** The coordinator's chart behind the core's contract: as a running actor, and as a plain value that can be copied. */
 import { getNextSnapshot } from 'xstate';
 import { coordinatorMachine } from '../../../machines/coordinator.ts';
-import { InvariantError } from '../../../protocol/errors.ts';
-import type { MemberId } from '../../../protocol/ids.ts';
-import type { Clock } from '../../actor.ts';
-import type { Inspection } from '../../inspection.ts';
-import { Lifecycle } from '../../lifecycle.ts';
+import { InvariantError } from '../../../protocol/core/errors.ts';
+import type { MemberId } from '../../../protocol/core/ids.ts';
+import { Lifecycle } from '../../core/lifecycle.ts';
+import type { Clock } from '../../ports/actor.ts';
+import type { Inspection } from '../../ports/inspection.ts';
 import type { CoordinatorLifecycle } from './contract.ts';
 
 export type CoordinatorRole = ReturnType<CoordinatorLifecycle['role']>;

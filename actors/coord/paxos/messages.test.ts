@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { ballotOf, type DiskId, type MemberId, type Slot } from '../../../protocol/ids.ts';
+import { ballotOf, type DiskId, type MemberId, type Slot } from '../../../protocol/core/ids.ts';
 import { type Accept, decodeQuorumMessage, encodeQuorumMessage } from './messages.ts';
 
 const from = 2 as MemberId;

@@ -4,9 +4,13 @@
  *
  * Any message may be lost, repeated, late or out of order: each carries the ballot, slot or round by which it is matched.
  */
-import { type Ballot, ballotMember, type Slot } from '../../../protocol/ids.ts';
-import type { Configuration, QuorumMember, QuorumObserver } from '../../../protocol/operations.ts';
-import { unreadable } from '../bytes.ts';
+import { type Ballot, ballotMember, type Slot } from '../../../protocol/core/ids.ts';
+import type {
+  Configuration,
+  QuorumMember,
+  QuorumObserver,
+} from '../../../protocol/znodes/operations.ts';
+import { unreadable } from '../codec/bytes.ts';
 import {
   ballot,
   ballotOrNone,
@@ -24,7 +28,7 @@ import {
   record,
   slot,
   text,
-} from '../message-table.ts';
+} from '../peers/message-table.ts';
 import type { Value } from './contract.ts';
 
 /** A slot as its sender holds it. */

@@ -2,7 +2,7 @@
  * What leaves the core, and when. Nothing that depends on a save leaves before it: such a message is held under the
  * token of the records that were written before it. What a member says to itself (its own vote) waits just the same.
  */
-import { type Ballot, ballotMember, type MemberId, type Slot } from '../../../protocol/ids.ts';
+import { type Ballot, ballotMember, type MemberId, type Slot } from '../../../protocol/core/ids.ts';
 import type { LogRecord, PaxosOutput } from './contract.ts';
 import type { QuorumMessage } from './messages.ts';
 import { majoritySize } from './quorum.ts';

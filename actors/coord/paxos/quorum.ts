@@ -1,7 +1,7 @@
 /** Quorum arithmetic. A vote counts for a member only with the disk that the configuration names. */
-import type { DiskId, MemberId } from '../../../protocol/ids.ts';
-import type { Configuration, QuorumObserver } from '../../../protocol/operations.ts';
-import type { PlantedBugs } from '../../planted.ts';
+import type { DiskId, MemberId } from '../../../protocol/core/ids.ts';
+import type { Configuration, QuorumObserver } from '../../../protocol/znodes/operations.ts';
+import type { PlantedBugs } from '../../core/planted.ts';
 
 /** Who voted, and on which disk that vote stands. */
 export type Votes = ReadonlyMap<MemberId, DiskId>;

@@ -4,8 +4,8 @@
  * once the faults stop, everything that was proposed to the leader is decided everywhere. The seed is in the name of the test: it is all that is needed to run it again.
  */
 import { describe, expect, test } from 'vitest';
-import type { DiskId, MemberId, Slot } from '../../../protocol/ids.ts';
-import type { PlantedBug, PlantedBugs } from '../../planted.ts';
+import type { DiskId, MemberId, Slot } from '../../../protocol/core/ids.ts';
+import type { PlantedBug, PlantedBugs } from '../../core/planted.ts';
 import type { Value } from './contract.ts';
 import { decodeQuorumMessage, encodeQuorumMessage, type QuorumMessage } from './messages.ts';
 import { isMajority, isMember } from './quorum.ts';

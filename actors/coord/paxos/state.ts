@@ -8,8 +8,8 @@ import {
   type MemberId,
   NO_BALLOT,
   type Slot,
-} from '../../../protocol/ids.ts';
-import type { Configuration } from '../../../protocol/operations.ts';
+} from '../../../protocol/core/ids.ts';
+import type { Configuration } from '../../../protocol/znodes/operations.ts';
 import type {
   CoordinatorLifecycle,
   Decided,
@@ -19,7 +19,7 @@ import type {
   Recovered,
   Value,
 } from './contract.ts';
-import { emptyLog, type LogView, putEntry } from './log-view.ts';
+import { emptyLog, type LogView, putEntry } from './log/log-view.ts';
 import type { QuorumMessage, ReportedEntry } from './messages.ts';
 
 /** What one member has promised, as far as its chunks have come. */

@@ -1,7 +1,7 @@
 /** Three members of a quorum and bare clients in one process, under virtual time: for tests. */
-import { decode, encode, type Form } from '../../../protocol/codec.ts';
-import type { MemberId } from '../../../protocol/ids.ts';
-import { inboxPrefixes, subjectsOf } from '../../../protocol/subjects.ts';
+import { decode, encode, type Form } from '../../../protocol/core/codec.ts';
+import type { MemberId } from '../../../protocol/core/ids.ts';
+import { inboxPrefixes, subjectsOf } from '../../../protocol/nats/subjects.ts';
 import { Truth } from '../../../simulation/checkers/truth.ts';
 import { SimulatedDisk } from '../../../simulation/disk.ts';
 import { Life } from '../../../simulation/life.ts';
@@ -10,9 +10,14 @@ import { PLAIN_NETWORK } from '../../../simulation/network/settings.ts';
 import { simulatedGateway } from '../../../simulation/nodes/coord.ts';
 import { isDiskFailure, SimulatedProcess } from '../../../simulation/process.ts';
 import { World } from '../../../simulation/world.ts';
-import type { Delivery } from '../../actor.ts';
-import type { PlantedBugs } from '../../planted.ts';
-import { CoordActor, type CoordBounds, type CoordPorts, type CoordTiming } from '../coord.ts';
+import type { PlantedBugs } from '../../core/planted.ts';
+import type { Delivery } from '../../ports/actor.ts';
+import {
+  CoordActor,
+  type CoordBounds,
+  type CoordPorts,
+  type CoordTiming,
+} from '../server/coord.ts';
 
 export const CLUSTER = 'mz';
 export const SYSTEM_DIGEST = 'system:secret';

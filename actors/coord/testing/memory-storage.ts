@@ -1,7 +1,7 @@
 /** Storage in memory: what was written waits until `settle`, and a crash leaves as much of it as the test says. */
-import { MesozooError } from '../../../protocol/errors.ts';
-import type { Draft, Saved, Storage, StorageFailure } from '../../actor.ts';
-import { draftInMemory } from '../../memory-draft.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import { draftInMemory } from '../../core/memory-draft.ts';
+import type { Draft, Saved, Storage, StorageFailure } from '../../ports/actor.ts';
 
 interface Write {
   /** Carries it out; with `bytes`, only so many of an append. */

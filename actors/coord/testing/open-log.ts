@@ -1,6 +1,6 @@
 /** A member's data over a storage of a test: opened, written to, opened again. */
-import type { Ballot, MemberId, Slot } from '../../../protocol/ids.ts';
-import type { Random } from '../../actor.ts';
+import type { Ballot, MemberId, Slot } from '../../../protocol/core/ids.ts';
+import type { Random } from '../../ports/actor.ts';
 import { silentLog } from '../../testing/silent-log.ts';
 import { CoordLog } from '../log/log.ts';
 import { type Opened, openData } from '../log/open.ts';

@@ -1,6 +1,6 @@
 /** Other members for a quorum under virtual time, as if a client had asked a member for them. */
-import type { MemberId, Slot } from '../../../protocol/ids.ts';
-import { encodeMemberMessage, type ReconfigAsked } from '../member-messages.ts';
+import type { MemberId, Slot } from '../../../protocol/core/ids.ts';
+import { encodeMemberMessage, type ReconfigAsked } from '../peers/member-messages.ts';
 import { type Client, type Cluster, subjects } from './cluster.ts';
 
 export const SUPER = [{ scheme: 'super', id: '' }];

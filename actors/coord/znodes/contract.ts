@@ -4,7 +4,13 @@
  * `apply(entry)` is deterministic, failures included: time is in the entry, and members at the same slot hold equal
  * trees. Reads are local.
  */
-import type { MemberId, SessionId, SessionIncarnation, Slot, Zxid } from '../../../protocol/ids.ts';
+import type {
+  MemberId,
+  SessionId,
+  SessionIncarnation,
+  Slot,
+  Zxid,
+} from '../../../protocol/core/ids.ts';
 import type {
   AclEntry,
   Configuration,
@@ -12,8 +18,8 @@ import type {
   OperationResult,
   Stat,
   TreeEvent,
-} from '../../../protocol/operations.ts';
-import type { KnownTexts } from '../span.ts';
+} from '../../../protocol/znodes/operations.ts';
+import type { KnownTexts } from '../codec/span.ts';
 
 /**
  * What became of one operation; the member that holds the session turns it into a reply. Bytes that are no operation
@@ -147,14 +153,17 @@ export interface SnapshotReader {
 }
 
 export interface ZnodeStateFactory {
-  empty(configuration: Configuration, planted?: import('../../planted.ts').PlantedBugs): ZnodeState;
+  empty(
+    configuration: Configuration,
+    planted?: import('../../core/planted.ts').PlantedBugs,
+  ): ZnodeState;
   /** Throws MesozooError LOG_DAMAGED when the chunks are not a whole snapshot. */
   restore(
     chunks: Iterable<Uint8Array>,
-    planted?: import('../../planted.ts').PlantedBugs,
+    planted?: import('../../core/planted.ts').PlantedBugs,
   ): ZnodeState;
   /** The same, a chunk at a time: a large tree takes seconds, in which a member has other things to do. */
-  restoring(planted?: import('../../planted.ts').PlantedBugs): StateRestoration;
+  restoring(planted?: import('../../core/planted.ts').PlantedBugs): StateRestoration;
 }
 
 /** Throws MesozooError LOG_DAMAGED as soon as the chunks cannot be those of a snapshot; it is of no use from then on. */

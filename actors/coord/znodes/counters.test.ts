@@ -1,13 +1,13 @@
 /** The counters of 32 bits at their end, as ZooKeeper's go on: sequence numbers below zero, versions past -1. */
 import { expect, test } from 'vitest';
-import type { SessionId, SessionIncarnation, Zxid } from '../../../protocol/ids.ts';
-import type { OperationResult, ZnodeOperation } from '../../../protocol/operations.ts';
-import { openAcl } from './acl.ts';
-import { NO_DATA } from './data.ts';
-import { Session } from './sessions.ts';
+import type { SessionId, SessionIncarnation, Zxid } from '../../../protocol/core/ids.ts';
+import type { OperationResult, ZnodeOperation } from '../../../protocol/znodes/operations.ts';
+import { openAcl } from './operations/acl.ts';
+import { writeZnode } from './operations/writes.ts';
+import { Session } from './sessions/sessions.ts';
+import { NO_DATA } from './store/data.ts';
+import { type NodeRecord, Tree } from './store/tree.ts';
 import { create, set, setAcl } from './testing/driver.ts';
-import { type NodeRecord, Tree } from './tree.ts';
-import { writeZnode } from './writes.ts';
 
 const LAST = 2 ** 31 - 1;
 

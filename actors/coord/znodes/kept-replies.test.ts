@@ -1,7 +1,7 @@
 /** Whose replies are kept for repeats. */
 import { expect, test } from 'vitest';
-import type { MemberId, SessionIncarnation, Zxid } from '../../../protocol/ids.ts';
-import { Session, Sessions } from './sessions.ts';
+import type { MemberId, SessionIncarnation, Zxid } from '../../../protocol/core/ids.ts';
+import { Session, Sessions } from './sessions/sessions.ts';
 import { create, Driver, passwordOf, sessionIdOf } from './testing/driver.ts';
 
 test('nobody asks again where the holder numbers the writes of a client', () => {

@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
-import type { MemberId, SessionId, Zxid } from '../../../protocol/ids.ts';
-import { limits } from '../../../protocol/limits.ts';
-import { HashSum } from './hash.ts';
-import { changeSession } from './session-operations.ts';
-import { Sessions } from './sessions.ts';
+import type { MemberId, SessionId, Zxid } from '../../../protocol/core/ids.ts';
+import { limits } from '../../../protocol/core/limits.ts';
+import { changeSession } from './sessions/session-operations.ts';
+import { Sessions } from './sessions/sessions.ts';
+import { HashSum } from './store/hash.ts';
 
 const password = new Uint8Array(16);
 const idOf = (index: number) => index.toString(16).padStart(16, '0') as SessionId;

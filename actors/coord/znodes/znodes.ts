@@ -5,9 +5,9 @@
  * repeat or out of order (here), is carried out (writes.ts, multi.ts, session-operations.ts), and leaves a reply
  * (replies.ts) and events for the watches (watches.ts).
  */
-import { assert, InvariantError, MesozooError } from '../../../protocol/errors.ts';
-import type { SessionId, SessionIncarnation, Slot, Zxid } from '../../../protocol/ids.ts';
-import { limits } from '../../../protocol/limits.ts';
+import { assert, InvariantError, MesozooError } from '../../../protocol/core/errors.ts';
+import type { SessionId, SessionIncarnation, Slot, Zxid } from '../../../protocol/core/ids.ts';
+import { limits } from '../../../protocol/core/limits.ts';
 import {
   type AclEntry,
   type Configuration,
@@ -18,13 +18,13 @@ import {
   type Stat,
   type TreeEvent,
   type WriteOperation,
-} from '../../../protocol/operations.ts';
-import { NO_PLANTED_BUGS, type PlantedBugs } from '../../planted.ts';
-import { ByteReader } from '../bytes.ts';
-import type { KnownTexts } from '../span.ts';
-import { allows } from './acl.ts';
-import { tellConfiguration } from './config-node.ts';
-import { type Context, NO_EVENTS } from './context.ts';
+} from '../../../protocol/znodes/operations.ts';
+import { NO_PLANTED_BUGS, type PlantedBugs } from '../../core/planted.ts';
+import { ByteReader } from '../codec/bytes.ts';
+import type { KnownTexts } from '../codec/span.ts';
+import { readEntryHead, surveyEntry } from './codec/entry-codec.ts';
+import { readOperation } from './codec/operation-codec.ts';
+import { failure } from './codec/result-codec.ts';
 import type {
   Applied,
   ApplyListener,
@@ -34,10 +34,10 @@ import type {
   ZnodeState,
   ZnodeStateFactory,
 } from './contract.ts';
-import { readEntryHead, surveyEntry } from './entry-codec.ts';
-import { hasher, hexOf } from './hash.ts';
-import { writeMulti } from './multi.ts';
-import { readOperation } from './operation-codec.ts';
+import { allows } from './operations/acl.ts';
+import { tellConfiguration } from './operations/config-node.ts';
+import { type Context, NO_EVENTS } from './operations/context.ts';
+import { writeMulti } from './operations/multi.ts';
 import {
   changedAmong,
   countBelow,
@@ -46,14 +46,14 @@ import {
   readNode,
   readStat,
   stalePaths,
-} from './reads.ts';
-import { damaged, SnapshotRestore } from './restore.ts';
-import { failure } from './result-codec.ts';
-import { changeSession, samePassword } from './session-operations.ts';
-import { type Session, Sessions } from './sessions.ts';
-import { Snapshot } from './snapshot.ts';
-import { Tree } from './tree.ts';
-import { writeZnode } from './writes.ts';
+} from './operations/reads.ts';
+import { writeZnode } from './operations/writes.ts';
+import { changeSession, samePassword } from './sessions/session-operations.ts';
+import { type Session, Sessions } from './sessions/sessions.ts';
+import { damaged, SnapshotRestore } from './snapshot/restore.ts';
+import { Snapshot } from './snapshot/snapshot.ts';
+import { hasher, hexOf } from './store/hash.ts';
+import { Tree } from './store/tree.ts';
 
 /** Another one when something else is hashed, or otherwise: then digests of before say nothing about those of now. */
 export const DIGEST_FORMAT = 1;

@@ -1,5 +1,5 @@
 /** Offers seen as room on agents, from which a framework takes what its tasks need. */
-import type { Offer } from '../../../protocol/framework-api.ts';
+import type { Offer } from '../../../protocol/frameworks/framework-api.ts';
 import { fromMesos } from '../../../protocol/resources/entries.ts';
 import {
   addResources,

@@ -1,7 +1,11 @@
 /** Checks in Mesos' form, from the shorter one of task requests. */
-import { MesozooError } from '../../../protocol/errors.ts';
-import { type CheckRequests, indexOfPort, NEVER_KILLED } from '../../../protocol/health.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { Resources } from '../../../protocol/resources/resources.ts';
+import {
+  type CheckRequests,
+  indexOfPort,
+  NEVER_KILLED,
+} from '../../../protocol/tasks/spec/health.ts';
 import type { TaskInfoInput } from './scheduler.ts';
 
 /** Throws BAD_REQUEST where a check names a port that is not among `ports`. */

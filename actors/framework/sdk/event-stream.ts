@@ -2,9 +2,9 @@
  * The events of one subscription as they come over NATS, which loses some and repeats some: read, and put to the test of
  * their numbers. The master is believed; that a message is one of its events is checked.
  */
-import { decode } from '../../../protocol/codec.ts';
-import { MesozooError } from '../../../protocol/errors.ts';
-import type { FrameworkEvent } from '../../../protocol/framework-api.ts';
+import { decode } from '../../../protocol/core/codec.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { FrameworkEvent } from '../../../protocol/frameworks/framework-api.ts';
 
 export type NumberedEvent = FrameworkEvent & { readonly sequence: number };
 export type Verdict = 'next' | 'repeat' | 'gap';

@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import { decode, encode } from '../../../protocol/codec.ts';
-import { MesozooError } from '../../../protocol/errors.ts';
-import type { FrameworkEvent } from '../../../protocol/framework-api.ts';
+import { decode, encode } from '../../../protocol/core/codec.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { FrameworkEvent } from '../../../protocol/frameworks/framework-api.ts';
 import { VirtualWorld } from '../../client/testing/virtual-world.ts';
-import type { CallResult } from '../../scheduler-link.ts';
+import type { CallResult } from '../../shared/scheduler/scheduler-link.ts';
 import { FakeMaster } from '../testing/fake-master.ts';
 import { TestFramework } from '../testing/test-framework.ts';
 import { NatsLink } from './nats-link.ts';

@@ -7,18 +7,23 @@
  */
 
 import { subscriptionMachine } from '../../../machines/subscription.ts';
-import { encode, type Form } from '../../../protocol/codec.ts';
-import { type ErrorCode, MesozooError } from '../../../protocol/errors.ts';
-import type { FrameworkEvent } from '../../../protocol/framework-api.ts';
-import { type FrameworkInfoInput, rolesOf } from '../../../protocol/framework-info.ts';
-import { limits } from '../../../protocol/limits.ts';
-import type { OfferConstraints } from '../../../protocol/offer-constraints.ts';
-import { roleNamed } from '../../../protocol/role-names.ts';
-import { subjectsOf } from '../../../protocol/subjects.ts';
-import type { Delivery, Logger, Ports, Subscription, Timer } from '../../actor.ts';
+import { roleNamed } from '../../../protocol/cluster/role-names.ts';
+import { encode, type Form } from '../../../protocol/core/codec.ts';
+import { type ErrorCode, MesozooError } from '../../../protocol/core/errors.ts';
+import { limits } from '../../../protocol/core/limits.ts';
+import type { FrameworkEvent } from '../../../protocol/frameworks/framework-api.ts';
+import { type FrameworkInfoInput, rolesOf } from '../../../protocol/frameworks/framework-info.ts';
+import type { OfferConstraints } from '../../../protocol/frameworks/offer-constraints.ts';
+import { subjectsOf } from '../../../protocol/nats/subjects.ts';
 import { type Call, type Outcome, Requests } from '../../client/requests.ts';
-import { Lifecycle } from '../../lifecycle.ts';
-import type { CallBody, CallBodyOf, CallResult, SchedulerLink } from '../../scheduler-link.ts';
+import { Lifecycle } from '../../core/lifecycle.ts';
+import type { Delivery, Logger, Ports, Subscription, Timer } from '../../ports/actor.ts';
+import type {
+  CallBody,
+  CallBodyOf,
+  CallResult,
+  SchedulerLink,
+} from '../../shared/scheduler/scheduler-link.ts';
 import { EventStream, type NumberedEvent, readEvent } from './event-stream.ts';
 import { OpenCalls } from './open-calls.ts';
 

@@ -1,5 +1,5 @@
 /** The calls of one subscription that have no answer yet: each gets exactly one, the master's or a reason for none. */
-import { MesozooError } from '../../../protocol/errors.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { Call, Outcome, Requests } from '../../client/requests.ts';
 
 export type Settle = (

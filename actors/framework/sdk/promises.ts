@@ -12,7 +12,9 @@
  * ```
  */
 import type { z } from 'zod';
-import { type ErrorCode, MesozooError } from '../../../protocol/errors.ts';
+import { roleNamed } from '../../../protocol/cluster/role-names.ts';
+import { type ErrorCode, MesozooError } from '../../../protocol/core/errors.ts';
+import { limits } from '../../../protocol/core/limits.ts';
 import {
   type CallReply,
   type ExecutorMessage,
@@ -21,12 +23,10 @@ import {
   type Offer,
   rolesOf,
   type TaskStatus,
-} from '../../../protocol/framework-api.ts';
-import type { FrameworkInfoInput } from '../../../protocol/framework-info.ts';
-import { limits } from '../../../protocol/limits.ts';
-import type { OfferConstraints } from '../../../protocol/offer-constraints.ts';
-import { roleNamed } from '../../../protocol/role-names.ts';
-import type { Ports } from '../../actor.ts';
+} from '../../../protocol/frameworks/framework-api.ts';
+import type { FrameworkInfoInput } from '../../../protocol/frameworks/framework-info.ts';
+import type { OfferConstraints } from '../../../protocol/frameworks/offer-constraints.ts';
+import type { Ports } from '../../ports/actor.ts';
 import { NatsLink } from './nats-link.ts';
 import {
   type ExecutorReference,

@@ -1,6 +1,6 @@
 /** The SDK with real masters (over a fake quorum and fake agents), where the other tests have a fake one. */
 import { beforeEach, describe, expect, test } from 'vitest';
-import type { AttemptId } from '../../../protocol/ids.ts';
+import type { AttemptId } from '../../../protocol/core/ids.ts';
 import { fromMesos, toMesos } from '../../../protocol/resources/entries.ts';
 import { countPorts, NOTHING } from '../../../protocol/resources/resources.ts';
 import type { FakeAgent } from '../../master/testing/fake-agent.ts';

@@ -4,8 +4,9 @@
  */
 
 import type { z } from 'zod';
-import type { MesozooError } from '../../../protocol/errors.ts';
-import type { executorInfo } from '../../../protocol/executor-api.ts';
+import type { ExecInput } from '../../../protocol/agents/inside-api.ts';
+import type { MesozooError } from '../../../protocol/core/errors.ts';
+import type { executorInfo } from '../../../protocol/frameworks/executor-api.ts';
 import type {
   CallType,
   ExecutorMessage,
@@ -18,12 +19,16 @@ import type {
   ResourcesRequest,
   TaskStatus,
   taskInfo,
-} from '../../../protocol/framework-api.ts';
-import type { ExecInput } from '../../../protocol/inside-api.ts';
-import type { OperationStatus } from '../../../protocol/operation-api.ts';
+} from '../../../protocol/frameworks/framework-api.ts';
+import type { OperationStatus } from '../../../protocol/frameworks/operation-api.ts';
 import type { MesosResource } from '../../../protocol/resources/entries.ts';
-import type { SignalTarget, TaskSignal } from '../../../protocol/signals.ts';
-import type { CallBody, CallBodyOf, CallResult, SchedulerLink } from '../../scheduler-link.ts';
+import type { SignalTarget, TaskSignal } from '../../../protocol/tasks/spec/signals.ts';
+import type {
+  CallBody,
+  CallBodyOf,
+  CallResult,
+  SchedulerLink,
+} from '../../shared/scheduler/scheduler-link.ts';
 import { nanoseconds } from './task-info.ts';
 
 /** A task as a framework writes it: what has a default may be left out. */

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { type Offer, taskInfo as schema } from '../../../protocol/framework-api.ts';
+import { type Offer, taskInfo as schema } from '../../../protocol/frameworks/framework-api.ts';
 import { fromMesos, toMesos, toMesosAttributes } from '../../../protocol/resources/entries.ts';
 import {
   NOTHING,

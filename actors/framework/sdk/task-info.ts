@@ -1,14 +1,17 @@
 /** A task in Mesos' form, from what a person would write down. */
 
-import type { TerminalSize } from '../../../protocol/attachment.ts';
-import { type ContainerRequest, containerInfoOf } from '../../../protocol/container-request.ts';
-import type { Offer } from '../../../protocol/framework-api.ts';
-import type { CheckRequests } from '../../../protocol/health.ts';
+import type { TerminalSize } from '../../../protocol/agents/attachment.ts';
+import type { Offer } from '../../../protocol/frameworks/framework-api.ts';
 import { toMesos } from '../../../protocol/resources/entries.ts';
 import type { Resources } from '../../../protocol/resources/resources.ts';
-import type { OutputFiles, Promised } from '../../../protocol/task-info.ts';
-import type { ProcessLimits, TaskRequest } from '../../../protocol/task-request.ts';
-import { commandUriOf, type RequestedUri } from '../../../protocol/uris.ts';
+import {
+  type ContainerRequest,
+  containerInfoOf,
+} from '../../../protocol/tasks/spec/container-request.ts';
+import type { CheckRequests } from '../../../protocol/tasks/spec/health.ts';
+import type { OutputFiles, Promised } from '../../../protocol/tasks/spec/task-info.ts';
+import { commandUriOf, type RequestedUri } from '../../../protocol/tasks/spec/uris.ts';
+import type { ProcessLimits, TaskRequest } from '../../../protocol/tasks/task-request.ts';
 import { checkInfoOf } from './check-info.ts';
 import type { ExecutorInfoInput, TaskInfoInput } from './scheduler.ts';
 
@@ -39,10 +42,10 @@ export interface TaskDescription extends CheckRequests, Readonly<ContainerReques
   readonly data?: string;
   /** Files that it writes to instead of those in its sandbox. */
   readonly output?: OutputFiles;
-  /** Of a bundled framework: what agents alone read (actors/seal.ts). */
+  /** Of a bundled framework: what agents alone read (actors/shared/auth/seal.ts). */
   readonly sealed?: string;
   readonly secretsId?: string;
-  /** Of task requests alone: protocol/task-info.ts. */
+  /** Of task requests alone: protocol/tasks/spec/task-info.ts. */
   readonly makes?: Promised;
   readonly inputs?: boolean;
   /** `cpus`, `mem` (MiB) and `processes` of the whole task, or "Infinity"; the others of each of its processes. */

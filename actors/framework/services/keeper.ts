@@ -7,11 +7,11 @@
  * launched in between, and calls of an older subscription have no effect any more: no instance is there twice.
  */
 
-import { HEALTH_REASON, hasPassed } from '../../../protocol/check-results.ts';
-import type { Offer, TaskStatus } from '../../../protocol/framework-api.ts';
-import { isFinal, type TaskState } from '../../../protocol/task-states.ts';
-import type { Clock, Logger, Random, Timer } from '../../actor.ts';
-import type { SchedulerLink } from '../../scheduler-link.ts';
+import { HEALTH_REASON, hasPassed } from '../../../protocol/agents/check-results.ts';
+import type { Offer, TaskStatus } from '../../../protocol/frameworks/framework-api.ts';
+import { isFinal, type TaskState } from '../../../protocol/tasks/task-states.ts';
+import type { Clock, Logger, Random, Timer } from '../../ports/actor.ts';
+import type { SchedulerLink } from '../../shared/scheduler/scheduler-link.ts';
 import { byAgent } from '../sdk/agent-offers.ts';
 import { Scheduler } from '../sdk/scheduler.ts';
 import { CrashBackoff } from './backoff.ts';

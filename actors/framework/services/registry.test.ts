@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from 'vitest';
-import { SessionClient } from '../../client/session-client.ts';
+import { SessionClient } from '../../client/session/session-client.ts';
 import { FakeCoord } from '../../client/testing/fake-coord.ts';
 import { VirtualWorld } from '../../client/testing/virtual-world.ts';
 import { ServiceRegistry } from './registry.ts';

@@ -2,9 +2,9 @@
  * Tells the world where a service's instances are: `/services/<name>/<instance>`, plain znodes, since the instances
  * outlive whoever launched them. Writes until the tree has what was told last.
  */
-import type { MesozooError } from '../../../protocol/errors.ts';
-import type { Clock, Logger } from '../../actor.ts';
+import type { MesozooError } from '../../../protocol/core/errors.ts';
 import type { CoordClient } from '../../client/contract.ts';
+import type { Clock, Logger } from '../../ports/actor.ts';
 import type { InstanceRecord, Registry } from './spec.ts';
 
 export const servicePaths = {

@@ -1,8 +1,8 @@
 /** What a service is, what an instance of it is, and the task that runs one. */
 
-import type { CheckRequests } from '../../../protocol/health.ts';
 import type { ResourceRequest, Resources } from '../../../protocol/resources/resources.ts';
-import type { ProcessLimits } from '../../../protocol/task-request.ts';
+import type { CheckRequests } from '../../../protocol/tasks/spec/health.ts';
+import type { ProcessLimits } from '../../../protocol/tasks/task-request.ts';
 import type { AgentOffers } from '../sdk/agent-offers.ts';
 import type { TaskInfoInput } from '../sdk/scheduler.ts';
 import { taskInfo } from '../sdk/task-info.ts';

@@ -1,11 +1,11 @@
 /** TSD and TSR, from what happened. */
 import { expect, test } from 'vitest';
-import type { AttemptId, TaskId } from '../../../protocol/ids.ts';
+import type { AttemptId, TaskId } from '../../../protocol/core/ids.ts';
 import { NOTHING } from '../../../protocol/resources/resources.ts';
-import { submitRequest } from '../../../protocol/task-request.ts';
-import { type TaskPhase, taskChart } from './chart.ts';
+import { submitRequest } from '../../../protocol/tasks/task-request.ts';
 import { MetricsKeeper } from './metrics.ts';
-import type { Task } from './task.ts';
+import { type TaskPhase, taskChart } from './model/chart.ts';
+import type { Task } from './model/task.ts';
 
 const NOW = 10_000;
 

@@ -7,15 +7,15 @@
  * percentiles are those of the last tasks that started.
  */
 
+import { rolesDownTo } from '../../../protocol/cluster/role-names.ts';
 import { add, type Tally } from '../../../protocol/resources/quantities.ts';
 import type { Resources } from '../../../protocol/resources/resources.ts';
-import { rolesDownTo } from '../../../protocol/role-names.ts';
-import { groupOfState } from '../../../protocol/task-groups.ts';
-import type { TaskState } from '../../../protocol/task-states.ts';
-import type { Clock } from '../../actor.ts';
-import type { Outcomes, TaskMetrics } from '../../bundled.ts';
-import { addTo, RecentSums, type Span, type Sums } from '../../recent-sums.ts';
-import type { Task } from './task.ts';
+import { groupOfState } from '../../../protocol/tasks/task-groups.ts';
+import type { TaskState } from '../../../protocol/tasks/task-states.ts';
+import type { Clock } from '../../ports/actor.ts';
+import { addTo, RecentSums, type Span, type Sums } from '../../shared/recent-sums.ts';
+import type { Outcomes, TaskMetrics } from '../../shared/scheduler/bundled.ts';
+import type { Task } from './model/task.ts';
 
 /** Delays kept for the percentiles. */
 const DELAYS_MAX = 4096;

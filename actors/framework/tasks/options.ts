@@ -1,5 +1,5 @@
 /** What the framework of the task requests is started with. */
-import { DAY_MS } from '../../../protocol/history-api.ts';
+import { DAY_MS } from '../../../protocol/tasks/history-api.ts';
 
 /** Ended tasks move from the tree into the history when they are older or more than this. */
 export interface Retention {

@@ -1,11 +1,11 @@
 /** What a new leader's framework reads from the tree: every task, bucket by bucket. */
 
-import type { TaskId } from '../../../protocol/ids.ts';
-import type { Steps } from '../../../protocol/mesos/long-messages.ts';
-import { taskBuckets, treePaths } from '../../../protocol/paths.ts';
+import type { TaskId } from '../../../protocol/core/ids.ts';
+import type { Steps } from '../../../protocol/mesos/codec/long-messages.ts';
+import { taskBuckets, treePaths } from '../../../protocol/znodes/paths.ts';
 import { type ReadRecord, TreeReader, type TreeReaderParts } from '../../client/tree-reader.ts';
-import { sharingParts } from '../../shared-parts.ts';
-import { inSteps, SlicedWork } from '../../sliced-work.ts';
+import { inSteps, SlicedWork } from '../../core/sliced-work.ts';
+import { sharingParts } from '../../shared/shared-parts.ts';
 import type { Accounts } from './history/accounts.ts';
 import {
   decodeTaskNode,
@@ -14,7 +14,7 @@ import {
   type Task,
   type TaskNode,
   type TaskStateNode,
-} from './task.ts';
+} from './model/task.ts';
 
 /** It becomes a task once its array is there. */
 interface FoundElement {

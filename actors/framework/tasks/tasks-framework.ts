@@ -3,16 +3,23 @@
  * other: it asks for resources by REQUEST, launches out of the offers that answer, and acknowledges what it is told.
  * What it has promised (tasks, dependencies, retries) it keeps in the tree itself.
  */
-import { encode } from '../../../protocol/codec.ts';
-import { type FrameworkInfo, REQUESTED_OFFERS } from '../../../protocol/framework-api.ts';
-import type { FrameworkId, TaskId } from '../../../protocol/ids.ts';
-import { limits } from '../../../protocol/limits.ts';
-import type { Steps } from '../../../protocol/mesos/long-messages.ts';
-import { LOCAL_USER } from '../../../protocol/owners.ts';
-import { roleProblem } from '../../../protocol/role-names.ts';
-import { type Subjects, subjectsOf } from '../../../protocol/subjects.ts';
-import type { TaskEvent } from '../../../protocol/task-api.ts';
-import type { Ports } from '../../actor.ts';
+
+import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
+import { roleProblem } from '../../../protocol/cluster/role-names.ts';
+import { encode } from '../../../protocol/core/codec.ts';
+import type { FrameworkId, TaskId } from '../../../protocol/core/ids.ts';
+import { limits } from '../../../protocol/core/limits.ts';
+import {
+  type FrameworkInfo,
+  REQUESTED_OFFERS,
+} from '../../../protocol/frameworks/framework-api.ts';
+import type { Steps } from '../../../protocol/mesos/codec/long-messages.ts';
+import { type Subjects, subjectsOf } from '../../../protocol/nats/subjects.ts';
+import type { TaskEvent } from '../../../protocol/tasks/task-api.ts';
+import { inSteps } from '../../core/sliced-work.ts';
+import type { Ports } from '../../ports/actor.ts';
+import type { HistoryStore } from '../../ports/history-store.ts';
+import type { Span, Sums } from '../../shared/recent-sums.ts';
 import type {
   BundledFramework,
   BundledMaker,
@@ -20,38 +27,35 @@ import type {
   PastHolding,
   Route,
   WriteGroup,
-} from '../../bundled.ts';
-import { oneAfterAnother } from '../../bundled.ts';
-import type { HistoryStore } from '../../history-store.ts';
-import type { Span, Sums } from '../../recent-sums.ts';
-import { inSteps } from '../../sliced-work.ts';
+} from '../../shared/scheduler/bundled.ts';
+import { oneAfterAnother } from '../../shared/scheduler/bundled.ts';
 import { type RequestInput, Scheduler } from '../sdk/scheduler.ts';
-import { Arrays } from './arrays.ts';
-import { Attempts } from './attempts.ts';
-import { TaskBook } from './book.ts';
+import { killTask } from './actions/kill.ts';
+import { Output } from './api/output.ts';
+import { checkSubmission } from './api/rights.ts';
+import { routesOf } from './api/routes.ts';
 import { routesOfSchedules } from './cron/routes.ts';
 import { Schedules } from './cron/schedules.ts';
 import { Notifications } from './endings/notifications.ts';
 import { Waits } from './endings/waits.ts';
-import { TaskFolders } from './folders.ts';
 import { Archive } from './history/archive.ts';
 import { type CopyOptions, HistoryCopy } from './history/copy.ts';
 import { HistoryHealth } from './history/health.ts';
 import { MemoryHistory } from './history/memory-store.ts';
 import { PastTasks } from './history/records.ts';
-import { killTask } from './kill.ts';
-import { TaskLife } from './life.ts';
 import { MetricsKeeper } from './metrics.ts';
+import { Arrays } from './model/arrays.ts';
+import { Attempts } from './model/attempts.ts';
+import { TaskBook } from './model/book.ts';
+import { TaskLife } from './model/life.ts';
+import { submittedAs, type Task } from './model/task.ts';
 import { defaultRetention, type Retention } from './options.ts';
-import { Output } from './output.ts';
 import { readTasks, TaskRecovery } from './recovery.ts';
-import { checkSubmission } from './rights.ts';
-import { routesOf } from './routes.ts';
 import { Searches } from './search/searches.ts';
-import { secretIdsOf } from './secrets.ts';
-import { type Submission, submitTask } from './submit.ts';
-import { submittedAs, type Task } from './task.ts';
-import { whenAndWhere } from './translation.ts';
+import { TaskFolders } from './submit/folders.ts';
+import { secretIdsOf } from './submit/secrets.ts';
+import { type Submission, submitTask } from './submit/submit.ts';
+import { whenAndWhere } from './submit/translation.ts';
 
 const ID = 'tasks' as FrameworkId;
 

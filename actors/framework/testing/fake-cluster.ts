@@ -2,7 +2,7 @@
  * For tests of frameworks: what outlives a leading master. Agents with their resources, tasks with the updates that were
  * not acknowledged yet, frameworks by id. Everything that is decided is durable at once; what a task does, a test says.
  */
-import type { Offer, TaskInfo, TaskStatus } from '../../../protocol/framework-api.ts';
+import type { Offer, TaskInfo, TaskStatus } from '../../../protocol/frameworks/framework-api.ts';
 import { fromMesos, toMesosAttributes } from '../../../protocol/resources/entries.ts';
 import {
   addResources,
@@ -12,7 +12,7 @@ import {
   type StandardResources,
   subtractResources,
 } from '../../../protocol/resources/resources.ts';
-import { isFinal, type TaskReason, type TaskState } from '../../../protocol/task-states.ts';
+import { isFinal, type TaskReason, type TaskState } from '../../../protocol/tasks/task-states.ts';
 
 export interface FakeAgent {
   readonly id: string;

@@ -1,9 +1,9 @@
 /**
- * For tests of frameworks: leading masters, one after another, that keep the contract of protocol/framework-api.ts over
+ * For tests of frameworks: leading masters, one after another, that keep the contract of protocol/frameworks/framework-api.ts over
  * a VirtualWorld. One that is killed takes its subscriptions and offers with it; the rest is in the FakeCluster.
  */
-import { decode, encode, type Form } from '../../../protocol/codec.ts';
-import { MesozooError } from '../../../protocol/errors.ts';
+import { decode, encode, type Form } from '../../../protocol/core/codec.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
 import {
   type AcceptCall,
   type FrameworkCall,
@@ -11,14 +11,14 @@ import {
   frameworkCall,
   type TaskStatus,
   taskInfo,
-} from '../../../protocol/framework-api.ts';
+} from '../../../protocol/frameworks/framework-api.ts';
+import { subjectsOf } from '../../../protocol/nats/subjects.ts';
 import { toMesos } from '../../../protocol/resources/entries.ts';
 import type { Resources } from '../../../protocol/resources/resources.ts';
 import { subtractResources } from '../../../protocol/resources/resources.ts';
-import { subjectsOf } from '../../../protocol/subjects.ts';
-import { isFinal } from '../../../protocol/task-states.ts';
-import type { Delivery } from '../../actor.ts';
+import { isFinal } from '../../../protocol/tasks/task-states.ts';
 import type { VirtualTransport, VirtualWorld } from '../../client/testing/virtual-world.ts';
+import type { Delivery } from '../../ports/actor.ts';
 import { FakeCluster, type FakeTask } from './fake-cluster.ts';
 
 interface OpenOffer {

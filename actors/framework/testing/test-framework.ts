@@ -1,6 +1,6 @@
 /** For tests of the SDK: a framework that launches nothing by itself, and remembers what it was told. */
-import type { MesozooError } from '../../../protocol/errors.ts';
-import type { Offer, TaskStatus } from '../../../protocol/framework-api.ts';
+import type { MesozooError } from '../../../protocol/core/errors.ts';
+import type { Offer, TaskStatus } from '../../../protocol/frameworks/framework-api.ts';
 import { toMesos } from '../../../protocol/resources/entries.ts';
 import { NOTHING } from '../../../protocol/resources/resources.ts';
 import type { VirtualTransport, VirtualWorld } from '../../client/testing/virtual-world.ts';

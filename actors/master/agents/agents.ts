@@ -1,14 +1,18 @@
 /** The agents that the leading master knows, and which attempts each of them holds. */
 
-import { canRunAs } from '../../../protocol/accounts.ts';
-import type { AgentView } from '../../../protocol/cluster-api.ts';
-import type { AgentId, AttemptId } from '../../../protocol/ids.ts';
-import { type AgentInfo, type AgentMessages, ORDERS_VERSION } from '../../../protocol/orders.ts';
+import {
+  type AgentInfo,
+  type AgentMessages,
+  ORDERS_VERSION,
+} from '../../../protocol/agents/orders.ts';
+import { canRunAs } from '../../../protocol/auth/accounts.ts';
+import type { AgentView } from '../../../protocol/cluster/cluster-api.ts';
+import type { AgentId, AttemptId } from '../../../protocol/core/ids.ts';
 import type { Resources } from '../../../protocol/resources/resources.ts';
 import type { Launch } from '../launches/launch.ts';
-import { leftOf } from '../ledger/books.ts';
-import type { Holding, Ledger } from '../ledger/ledger.ts';
 import { drainViewOf, type Maintenance } from '../operators/maintenance.ts';
+import { leftOf } from '../scheduling/ledger/books.ts';
+import type { Holding, Ledger } from '../scheduling/ledger/ledger.ts';
 import { MeasuredSum, type MeasuredUse, NOTHING_USED, quantitiesUsed } from './measured-use.ts';
 
 /**

@@ -1,10 +1,11 @@
 /**
- * What our own agent never says, and the readers of protocol/orders.ts let pass to stay quick. From a joined machine it is
+ * What our own agent never says, and the readers of protocol/agents/orders.ts let pass to stay quick. From a joined machine it is
  * refused: it would reach znodes, offers and the statuses of frameworks.
  */
-import { statusDetails } from '../../../protocol/executor-api.ts';
-import { limits } from '../../../protocol/limits.ts';
-import type { AgentMessage, StatusUpdate } from '../../../protocol/orders.ts';
+
+import type { AgentMessage, StatusUpdate } from '../../../protocol/agents/orders.ts';
+import { limits } from '../../../protocol/core/limits.ts';
+import { statusDetails } from '../../../protocol/frameworks/executor-api.ts';
 
 /** Of an update beside its message, which is cut, and the data and labels of an executor. */
 const UPDATE_BYTES = 4096;

@@ -1,10 +1,10 @@
 /** Whatever a joined machine says in the right form, the leader lives, its books are right, and tasks elsewhere go on. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { pack } from '../../../protocol/codec.ts';
-import { limits } from '../../../protocol/limits.ts';
-import { ORDERS_VERSION } from '../../../protocol/orders.ts';
-import { taskReasons } from '../../../protocol/task-states.ts';
+import { ORDERS_VERSION } from '../../../protocol/agents/orders.ts';
+import { pack } from '../../../protocol/core/codec.ts';
+import { limits } from '../../../protocol/core/limits.ts';
+import { taskReasons } from '../../../protocol/tasks/task-states.ts';
 import { TestFramework } from '../../framework/testing/test-framework.ts';
 import { SmallCluster, subjects } from '../testing/small-cluster.ts';
 

@@ -3,20 +3,20 @@
  * removed and its attempts are lost (removal.ts says when). Orders of which nothing is heard are sent again.
  */
 
-import type { AgentId } from '../../../protocol/ids.ts';
-import type { ExecutorName } from '../../../protocol/orders.ts';
-import { LOCAL_USER } from '../../../protocol/owners.ts';
+import type { ExecutorName } from '../../../protocol/agents/orders.ts';
+import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
+import type { AgentId } from '../../../protocol/core/ids.ts';
 import { contains, NOTHING, type Resources } from '../../../protocol/resources/resources.ts';
-import type { TaskReason } from '../../../protocol/task-states.ts';
-import type { Clock, Logger } from '../../actor.ts';
-import type { Chronicle } from '../chronicle/chronicle.ts';
-import type { Executors } from '../executors/executors.ts';
-import type { Offers } from '../frameworks/offers.ts';
+import type { TaskReason } from '../../../protocol/tasks/task-states.ts';
+import type { Clock, Logger } from '../../ports/actor.ts';
+import type { SecretKeeper } from '../auth/secrets/keeper.ts';
+import type { Offers } from '../frameworks/offers/offers.ts';
+import type { Executors } from '../launches/executors/executors.ts';
 import { killGraceMsOf, type Launch, ownerOf } from '../launches/launch.ts';
 import type { LaunchLife } from '../launches/life.ts';
-import type { Ledger } from '../ledger/ledger.ts';
+import type { Chronicle } from '../metrics/recent/chronicle.ts';
 import { IDLE_TICKS, type MasterTiming } from '../options.ts';
-import type { SecretKeeper } from '../secrets/keeper.ts';
+import type { Ledger } from '../scheduling/ledger/ledger.ts';
 import type { Agent, Agents } from './agents.ts';
 import type { Orders } from './orders.ts';
 import { Removal } from './removal.ts';

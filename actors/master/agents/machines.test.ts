@@ -1,12 +1,12 @@
 /** What the leader believes of the agent of a joined machine. What NATS lets it say: tests/cluster/hostile-agent.test.ts. */
 import { describe, expect, test } from 'vitest';
-import { decode, encode, pack } from '../../../protocol/codec.ts';
-import type { AgentId } from '../../../protocol/ids.ts';
-import { limits } from '../../../protocol/limits.ts';
-import type { StatusUpdate } from '../../../protocol/orders.ts';
-import { treePaths } from '../../../protocol/paths.ts';
-import { inboxOfMachine } from '../../../protocol/subjects.ts';
-import { machineSecretOf, Seal } from '../../seal.ts';
+import type { StatusUpdate } from '../../../protocol/agents/orders.ts';
+import { decode, encode, pack } from '../../../protocol/core/codec.ts';
+import type { AgentId } from '../../../protocol/core/ids.ts';
+import { limits } from '../../../protocol/core/limits.ts';
+import { inboxOfMachine } from '../../../protocol/nats/subjects.ts';
+import { treePaths } from '../../../protocol/znodes/paths.ts';
+import { machineSecretOf, Seal } from '../../shared/auth/seal.ts';
 import { WholeWay } from '../../testing/whole-way.ts';
 import { SmallCluster, subjects } from '../testing/small-cluster.ts';
 

@@ -2,15 +2,15 @@
  * What the leader does for the agents of joined machines, which are trusted with their own tasks and nothing else
  * (decision 50): it tells them who leads, keeps their znodes, and publishes the output that it has asked them for.
  */
-import { machineOf } from '../../../protocol/agent-ids.ts';
-import { pack } from '../../../protocol/codec.ts';
-import type { AgentId, AttemptId, Epoch, TaskId } from '../../../protocol/ids.ts';
-import { limits } from '../../../protocol/limits.ts';
-import type { AgentMessage, AgentMessages } from '../../../protocol/orders.ts';
-import { isInbox, machineOfInbox, type Subjects } from '../../../protocol/subjects.ts';
-import type { Delivery, Subscription, Transport } from '../../actor.ts';
-import { AgentZnode } from '../../agent-znode.ts';
+import { machineOf } from '../../../protocol/agents/agent-ids.ts';
+import type { AgentMessage, AgentMessages } from '../../../protocol/agents/orders.ts';
+import { pack } from '../../../protocol/core/codec.ts';
+import type { AgentId, AttemptId, Epoch, TaskId } from '../../../protocol/core/ids.ts';
+import { limits } from '../../../protocol/core/limits.ts';
+import { isInbox, machineOfInbox, type Subjects } from '../../../protocol/nats/subjects.ts';
 import type { RecipeParts } from '../../client/recipes/parts.ts';
+import type { Delivery, Subscription, Transport } from '../../ports/actor.ts';
+import { AgentZnode } from '../../shared/scheduler/agent-znode.ts';
 import type { LaunchBook } from '../launches/book.ts';
 import type { MasterOptions } from '../options.ts';
 import type { Agent, Agents } from './agents.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { Role } from '../roles/role.ts';
+import { Role } from '../scheduling/roles/role.ts';
 import { MeasuredSum, quantitiesUsed } from './measured-use.ts';
 
 test('the sum of all agents, whatever order they come and go in, also those that use nothing', () => {

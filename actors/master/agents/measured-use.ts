@@ -7,7 +7,7 @@ import {
   type Tally,
   tally,
 } from '../../../protocol/resources/quantities.ts';
-import type { Role } from '../roles/role.ts';
+import type { Role } from '../scheduling/roles/role.ts';
 
 /** Of one agent, and of all. Each role for itself, without those below it. */
 export interface MeasuredUse {

@@ -1,24 +1,24 @@
 /** What agents tell the leading master: read, and handed to whom it concerns. */
 
-import { machineOf } from '../../../protocol/agent-ids.ts';
-import type { Handlers } from '../../../protocol/checks.ts';
-import type { MesozooError } from '../../../protocol/errors.ts';
-import type { Epoch } from '../../../protocol/ids.ts';
+import { machineOf } from '../../../protocol/agents/agent-ids.ts';
 import {
   type AgentMessage,
   type AgentMessages,
   readAgentMessage,
-} from '../../../protocol/orders.ts';
-import type { Delivery, Logger } from '../../actor.ts';
-import type { Chronicle } from '../chronicle/chronicle.ts';
-import type { Executors } from '../executors/executors.ts';
+} from '../../../protocol/agents/orders.ts';
+import type { Handlers } from '../../../protocol/core/checks.ts';
+import type { MesozooError } from '../../../protocol/core/errors.ts';
+import type { Epoch } from '../../../protocol/core/ids.ts';
+import type { Delivery, Logger } from '../../ports/actor.ts';
+import type { Folders } from '../api/relay/folders.ts';
+import type { OutputRelay } from '../api/relay/relay.ts';
+import type { Audit } from '../auth/audit.ts';
+import type { People } from '../auth/people.ts';
+import type { Executors } from '../launches/executors/executors.ts';
 import type { StatusUpdates } from '../launches/updates.ts';
+import type { Chronicle } from '../metrics/recent/chronicle.ts';
 import type { Maintenance } from '../operators/maintenance.ts';
 import type { Schedule } from '../operators/schedule.ts';
-import type { Audit } from '../people/audit.ts';
-import type { People } from '../people/people.ts';
-import type { Folders } from '../requests/folders.ts';
-import type { OutputRelay } from '../requests/relay.ts';
 import type { Volumes } from '../volumes/volumes.ts';
 import type { Agent, Agents } from './agents.ts';
 import type { Liveness } from './liveness.ts';

@@ -1,11 +1,12 @@
-/** Orders to agents; each carries the epoch. What there is to be ordered: protocol/orders.ts. */
-import { pack } from '../../../protocol/codec.ts';
-import type { AgentId, Epoch, MasterId } from '../../../protocol/ids.ts';
-import type { OrderBody } from '../../../protocol/orders.ts';
-import type { Subjects } from '../../../protocol/subjects.ts';
-import type { TaskInfo } from '../../../protocol/task-info.ts';
-import type { Transport } from '../../actor.ts';
-import type { Seal } from '../../seal.ts';
+/** Orders to agents; each carries the epoch. What there is to be ordered: protocol/agents/orders.ts. */
+
+import type { OrderBody } from '../../../protocol/agents/orders.ts';
+import { pack } from '../../../protocol/core/codec.ts';
+import type { AgentId, Epoch, MasterId } from '../../../protocol/core/ids.ts';
+import type { Subjects } from '../../../protocol/nats/subjects.ts';
+import type { TaskInfo } from '../../../protocol/tasks/spec/task-info.ts';
+import type { Transport } from '../../ports/actor.ts';
+import type { Seal } from '../../shared/auth/seal.ts';
 
 export class Orders {
   private readonly transport: Transport;

@@ -12,20 +12,24 @@
  * it has, and nobody here knows it.
  */
 
-import type { AgentId, AttemptId, Epoch, FrameworkId } from '../../../protocol/ids.ts';
-import { type AgentInfo, type AttemptReport, ORDERS_VERSION } from '../../../protocol/orders.ts';
-import { DEFAULT_ROLE } from '../../../protocol/role-names.ts';
-import { isFinal } from '../../../protocol/task-states.ts';
-import type { Clock, Logger } from '../../actor.ts';
-import type { Chronicle } from '../chronicle/chronicle.ts';
-import type { Offers } from '../frameworks/offers.ts';
+import {
+  type AgentInfo,
+  type AttemptReport,
+  ORDERS_VERSION,
+} from '../../../protocol/agents/orders.ts';
+import { DEFAULT_ROLE } from '../../../protocol/cluster/role-names.ts';
+import type { AgentId, AttemptId, Epoch, FrameworkId } from '../../../protocol/core/ids.ts';
+import { isFinal } from '../../../protocol/tasks/task-states.ts';
+import type { Clock, Logger } from '../../ports/actor.ts';
+import type { Offers } from '../frameworks/offers/offers.ts';
 import type { LaunchEventType } from '../launches/chart.ts';
 import type { Launch } from '../launches/launch.ts';
 import type { LaunchLife } from '../launches/life.ts';
 import { isRefusal, type StatusUpdates } from '../launches/updates.ts';
-import type { Ledger } from '../ledger/ledger.ts';
+import type { Writes } from '../leadership/writes.ts';
+import type { Chronicle } from '../metrics/recent/chronicle.ts';
 import type { MasterTiming } from '../options.ts';
-import type { Writes } from '../writes.ts';
+import type { Ledger } from '../scheduling/ledger/ledger.ts';
 import type { Agent, Agents } from './agents.ts';
 import type { Orders } from './orders.ts';
 

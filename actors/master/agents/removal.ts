@@ -3,7 +3,7 @@
  * what they run goes on: then they go one after the other, so that most tasks are still there when they come back.
  * Mesos bounds the rate of all removals (`--agent_removal_rate_limit`); a single agent is not to wait for others here.
  */
-import type { Logger } from '../../actor.ts';
+import type { Logger } from '../../ports/actor.ts';
 import type { MasterTiming } from '../options.ts';
 import type { Agent, Agents } from './agents.ts';
 

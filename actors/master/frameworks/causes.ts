@@ -1,7 +1,7 @@
 /** Why the master says something, as data beside its own words: a door that has other words makes them of this. */
-import type { AgentId } from '../../../protocol/ids.ts';
+import type { AgentId } from '../../../protocol/core/ids.ts';
 import type { MesosResource } from '../../../protocol/resources/entries.ts';
-import type { TaskState } from '../../../protocol/task-states.ts';
+import type { TaskState } from '../../../protocol/tasks/task-states.ts';
 
 export type OfferProblem =
   | { readonly kind: 'noOffers' }

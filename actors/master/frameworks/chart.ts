@@ -1,12 +1,12 @@
 /** What the chart of a framework does: above all, how it comes to stand in the allocator's lines, and leaves them. */
 
 import { frameworkMachine } from '../../../machines/framework.ts';
-import { REQUESTED_OFFERS } from '../../../protocol/framework-api.ts';
-import type { FrameworkId } from '../../../protocol/ids.ts';
-import type { Allocator } from '../allocator/allocator.ts';
-import type { Ledger } from '../ledger/ledger.ts';
+import type { FrameworkId } from '../../../protocol/core/ids.ts';
+import { REQUESTED_OFFERS } from '../../../protocol/frameworks/framework-api.ts';
+import type { Allocator } from '../scheduling/allocator/allocator.ts';
+import type { Ledger } from '../scheduling/ledger/ledger.ts';
 import type { Framework } from './framework.ts';
-import { isFull, type Offers } from './offers.ts';
+import { isFull, type Offers } from './offers/offers.ts';
 
 interface TakingParts {
   readonly allocator: Allocator;

@@ -1,5 +1,5 @@
 /** Where the events of one subscription go: each door has streams of its own (`doors/`). */
-import type { FrameworkEvent } from '../../../protocol/framework-api.ts';
+import type { FrameworkEvent } from '../../../protocol/frameworks/framework-api.ts';
 import type { Cause } from './causes.ts';
 
 export interface EventStream {

@@ -1,16 +1,16 @@
 /** Says why a request waits, or what the master knows of a launched task beyond its state. */
-import { MesozooError } from '../../../protocol/errors.ts';
-import type { CallReplies, FrameworkCall } from '../../../protocol/framework-api.ts';
-import type { RequestId } from '../../../protocol/ids.ts';
-import { MISSING_FOLDER } from '../../bundled.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { RequestId } from '../../../protocol/core/ids.ts';
+import type { CallReplies, FrameworkCall } from '../../../protocol/frameworks/framework-api.ts';
+import { MISSING_FOLDER } from '../../shared/scheduler/bundled.ts';
 import type { Agents } from '../agents/agents.ts';
-import type { Allocator } from '../allocator/allocator.ts';
-import type { BoundMet } from '../allocator/bounds.ts';
-import type { WaitingRequest } from '../allocator/contract.ts';
-import type { AgentBooks, Ledger } from '../ledger/ledger.ts';
-import { ALONE } from '../placement/gang.ts';
-import { type Lack, lacksOf, OTHER_ACCOUNT, TOO_NEAR } from '../placement/reasons.ts';
-import { requestIdOf } from './calls.ts';
+import type { Allocator } from '../scheduling/allocator/allocator.ts';
+import type { BoundMet } from '../scheduling/allocator/bounds.ts';
+import type { WaitingRequest } from '../scheduling/allocator/contract.ts';
+import type { AgentBooks, Ledger } from '../scheduling/ledger/ledger.ts';
+import { ALONE } from '../scheduling/placement/gang.ts';
+import { type Lack, lacksOf, OTHER_ACCOUNT, TOO_NEAR } from '../scheduling/placement/reasons.ts';
+import { requestIdOf } from './calls/calls.ts';
 import type { Framework } from './framework.ts';
 
 type Asked = Extract<FrameworkCall, { type: 'EXPLAIN' }>['explain'];

@@ -1,24 +1,24 @@
 /** A framework as the leading master holds it. Its chart (machines/framework.ts) owns where it stands. */
 
 import type { frameworkMachine } from '../../../machines/framework.ts';
-import { MesozooError } from '../../../protocol/errors.ts';
+import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { AgentId, FrameworkId, RequestId } from '../../../protocol/core/ids.ts';
 import {
   type FrameworkEvent,
   type FrameworkInfo,
   rolesOf,
-} from '../../../protocol/framework-api.ts';
-import type { AgentId, FrameworkId, RequestId } from '../../../protocol/ids.ts';
-import type { OperationStatus } from '../../../protocol/operation-api.ts';
-import { LOCAL_USER } from '../../../protocol/owners.ts';
-import type { Lifecycle } from '../../lifecycle.ts';
-import type { WaitingRequest } from '../allocator/contract.ts';
-import { Activity } from '../chronicle/activity.ts';
+} from '../../../protocol/frameworks/framework-api.ts';
+import type { OperationStatus } from '../../../protocol/frameworks/operation-api.ts';
+import type { Lifecycle } from '../../core/lifecycle.ts';
 import type { Launch } from '../launches/launch.ts';
+import { Activity } from '../metrics/recent/activity.ts';
+import type { WaitingRequest } from '../scheduling/allocator/contract.ts';
 import type { Cause } from './causes.ts';
 import type { EventStream } from './event-stream.ts';
-import type { Filters } from './filters.ts';
-import type { Offer } from './offers.ts';
-import type { Wishes } from './wishes.ts';
+import type { Filters } from './offers/filters.ts';
+import type { Offer } from './offers/offers.ts';
+import type { Wishes } from './offers/wishes.ts';
 
 export class Framework {
   readonly id: FrameworkId;

@@ -3,33 +3,37 @@
  * framework's znode is written before it is told that it has subscribed.
  */
 
-import type { FrameworkView } from '../../../protocol/cluster-api.ts';
-import { MesozooError } from '../../../protocol/errors.ts';
-import type { FrameworkEvent, FrameworkInfo, MasterInfo } from '../../../protocol/framework-api.ts';
-import type { FrameworkDescription } from '../../../protocol/framework-info.ts';
-import type { FrameworkId } from '../../../protocol/ids.ts';
-import { limits } from '../../../protocol/limits.ts';
-import type { AclEntry } from '../../../protocol/operations.ts';
-import { LOCAL_USER } from '../../../protocol/owners.ts';
-import { roleNamed } from '../../../protocol/role-names.ts';
-import type { Clock, Logger, Random } from '../../actor.ts';
-import type { Asker } from '../../asker.ts';
-import type { Inspection } from '../../inspection.ts';
-import { Lifecycle } from '../../lifecycle.ts';
-import type { Allocator } from '../allocator/allocator.ts';
-import type { Chronicle } from '../chronicle/chronicle.ts';
-import type { Ledger } from '../ledger/ledger.ts';
-import type { People } from '../people/people.ts';
+import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
+import type { FrameworkView } from '../../../protocol/cluster/cluster-api.ts';
+import { roleNamed } from '../../../protocol/cluster/role-names.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { FrameworkId } from '../../../protocol/core/ids.ts';
+import { limits } from '../../../protocol/core/limits.ts';
+import type {
+  FrameworkEvent,
+  FrameworkInfo,
+  MasterInfo,
+} from '../../../protocol/frameworks/framework-api.ts';
+import type { FrameworkDescription } from '../../../protocol/frameworks/framework-info.ts';
+import type { AclEntry } from '../../../protocol/znodes/operations.ts';
+import { Lifecycle } from '../../core/lifecycle.ts';
+import type { Clock, Logger, Random } from '../../ports/actor.ts';
+import type { Inspection } from '../../ports/inspection.ts';
+import type { Asker } from '../../shared/auth/asker.ts';
+import type { People } from '../auth/people.ts';
+import type { Chronicle } from '../metrics/recent/chronicle.ts';
+import type { Allocator } from '../scheduling/allocator/allocator.ts';
+import type { Ledger } from '../scheduling/ledger/ledger.ts';
+import { checkDescription, checkOwner, lostRight } from './calls/rights.ts';
 import { CHART_PREFIX, frameworkChart, takeAnything } from './chart.ts';
 import { type EventStream, HEARTBEAT_SECONDS } from './event-stream.ts';
-import { Filters } from './filters.ts';
 import { checkUpdate, Framework, type FrameworkNode, sizeProblem } from './framework.ts';
 import { HeardClock } from './heard-clock.ts';
-import type { Offers } from './offers.ts';
+import { Filters } from './offers/filters.ts';
+import type { Offers } from './offers/offers.ts';
+import { Wishes } from './offers/wishes.ts';
 import { FrameworkRecords, type FrameworkWrites } from './records.ts';
-import { checkDescription, checkOwner, lostRight } from './rights.ts';
 import { Subscriptions } from './subscriptions.ts';
-import { Wishes } from './wishes.ts';
 
 export interface FrameworksParts {
   readonly clock: Clock;

@@ -2,7 +2,7 @@
  * A clock whose timers run only while this master is heard: what happens to a framework because it was silent for long
  * must not happen because nobody could have heard it. Its timers may be as far away as one likes.
  */
-import type { Clock, Timer } from '../../actor.ts';
+import type { Clock, Timer } from '../../ports/actor.ts';
 
 interface Waiting {
   leftMs: number;

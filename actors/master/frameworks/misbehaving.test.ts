@@ -3,21 +3,21 @@
  * placed, and the other meets a bound and is told so. The bounds: docs/guides/frameworks.md.
  */
 import { beforeEach, describe, expect, test, vi } from 'vitest';
-import { encode } from '../../../protocol/codec.ts';
-import type { CallType } from '../../../protocol/framework-api.ts';
-import type { AgentId } from '../../../protocol/ids.ts';
-import { limits } from '../../../protocol/limits.ts';
+import { encode } from '../../../protocol/core/codec.ts';
+import type { AgentId } from '../../../protocol/core/ids.ts';
+import { limits } from '../../../protocol/core/limits.ts';
+import type { CallType } from '../../../protocol/frameworks/framework-api.ts';
 import { toMesos } from '../../../protocol/resources/entries.ts';
 import { NOTHING } from '../../../protocol/resources/resources.ts';
 import { VirtualWorld } from '../../client/testing/virtual-world.ts';
 import { TestFramework } from '../../framework/testing/test-framework.ts';
-import type { PolicyName } from '../policies/contract.ts';
+import type { PolicyName } from '../scheduling/policies/contract.ts';
 import type { FakeAgent } from '../testing/fake-agent.ts';
 import { SmallCluster } from '../testing/small-cluster.ts';
-import { FILTERS_MAX, Filters } from './filters.ts';
+import { FILTERS_MAX, Filters } from './offers/filters.ts';
 
 /** Smaller ones, so that each is reached soon. */
-vi.mock(import('../../../protocol/limits.ts'), async (original) => {
+vi.mock(import('../../../protocol/core/limits.ts'), async (original) => {
   const { limits } = await original();
   const smaller = {
     callsPerSecond: 500,

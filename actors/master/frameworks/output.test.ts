@@ -1,6 +1,6 @@
 /** What a framework's task has written can be read while its agent keeps it, also when the master has forgotten the task. */
 import { expect, test } from 'vitest';
-import type { TaskStatus } from '../../../protocol/framework-api.ts';
+import type { TaskStatus } from '../../../protocol/frameworks/framework-api.ts';
 import { TestFramework } from '../../framework/testing/test-framework.ts';
 import { SmallCluster } from '../testing/small-cluster.ts';
 

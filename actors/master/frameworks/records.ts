@@ -1,7 +1,7 @@
 /** The frameworks as the tree has them: `/mesozoo/frameworks/<id>`, above what each has launched. */
-import type { AclEntry } from '../../../protocol/operations.ts';
-import { treePaths } from '../../../protocol/paths.ts';
-import type { Write, WriteGroup } from '../../bundled.ts';
+import type { AclEntry } from '../../../protocol/znodes/operations.ts';
+import { treePaths } from '../../../protocol/znodes/paths.ts';
+import type { Write, WriteGroup } from '../../shared/scheduler/bundled.ts';
 import { encodeFramework, type Framework, type FrameworkNode } from './framework.ts';
 
 /** As the tree has a framework: not at all, with or without the znode above its launches. */

@@ -1,6 +1,6 @@
 /** In which roles a framework is, and in which of them it wants offers: SUBSCRIBE, UPDATE_FRAMEWORK, SUPPRESS, REVIVE. */
 import { beforeEach, describe, expect, test } from 'vitest';
-import type { FrameworkInfo, Offer } from '../../../protocol/framework-api.ts';
+import type { FrameworkInfo, Offer } from '../../../protocol/frameworks/framework-api.ts';
 import { TestFramework } from '../../framework/testing/test-framework.ts';
 import { type RunningMaster, SmallCluster } from '../testing/small-cluster.ts';
 

@@ -1,4 +1,4 @@
-/** What a master is told about offers when it is started (runtime/config.ts reads it). */
+/** What a master is told about offers when it is started (runtime/process/config.ts reads it). */
 import { expect, test } from 'vitest';
 import { fromMesos } from '../../../protocol/resources/entries.ts';
 import { TestFramework } from '../../framework/testing/test-framework.ts';

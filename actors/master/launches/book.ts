@@ -1,8 +1,8 @@
 /** All launched tasks that the leading master knows: those that wait for their agent or run, and those whose end was not acknowledged yet. */
-import { assert } from '../../../protocol/errors.ts';
-import type { AttemptId } from '../../../protocol/ids.ts';
-import type { AclEntry } from '../../../protocol/operations.ts';
-import type { WriteGroup } from '../../bundled.ts';
+import { assert } from '../../../protocol/core/errors.ts';
+import type { AttemptId } from '../../../protocol/core/ids.ts';
+import type { AclEntry } from '../../../protocol/znodes/operations.ts';
+import type { WriteGroup } from '../../shared/scheduler/bundled.ts';
 import { creationOf, type Launch, removalOf, updateOf } from './launch.ts';
 
 type Change = 'created' | 'updated' | 'removed';

@@ -1,8 +1,8 @@
 /** The chart of machines/launch.ts, run for all launched tasks. */
 import type { EventFromLogic } from 'xstate';
 import { launchMachine } from '../../../machines/launch.ts';
-import { type TaskState, taskStates } from '../../../protocol/task-states.ts';
-import { type ChartSnapshot, SharedChart } from '../../shared-chart.ts';
+import { type TaskState, taskStates } from '../../../protocol/tasks/task-states.ts';
+import { type ChartSnapshot, SharedChart } from '../../core/shared-chart.ts';
 
 export type LaunchEventType = EventFromLogic<typeof launchMachine>['type'];
 

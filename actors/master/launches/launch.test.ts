@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import type { AttemptId } from '../../../protocol/ids.ts';
-import { taskInfo } from '../../../protocol/task-info.ts';
+import type { AttemptId } from '../../../protocol/core/ids.ts';
+import { taskInfo } from '../../../protocol/tasks/spec/task-info.ts';
 import type { Framework } from '../frameworks/framework.ts';
 import { decodeLaunch, killGraceMsOf, launchOf } from './launch.ts';
 

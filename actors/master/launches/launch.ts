@@ -1,22 +1,22 @@
 /** A launched task as the leading master holds it, and as the tree keeps it until its framework has acknowledged its end. */
 
 import { createHash } from 'node:crypto';
-import type { CheckResults } from '../../../protocol/check-results.ts';
-import type { ExecutorInfo } from '../../../protocol/executor-api.ts';
-import type { TaskInfo, TaskStatus } from '../../../protocol/framework-api.ts';
-import type { AgentId, AttemptId, TaskId } from '../../../protocol/ids.ts';
-import type { AclEntry } from '../../../protocol/operations.ts';
-import type { AgentMessages, Membership, StatusUpdate } from '../../../protocol/orders.ts';
-import { LOCAL_USER } from '../../../protocol/owners.ts';
-import { treePaths } from '../../../protocol/paths.ts';
+import type { CheckResults } from '../../../protocol/agents/check-results.ts';
+import type { AgentMessages, Membership, StatusUpdate } from '../../../protocol/agents/orders.ts';
+import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
+import { DEFAULT_ROLE } from '../../../protocol/cluster/role-names.ts';
+import type { AgentId, AttemptId, TaskId } from '../../../protocol/core/ids.ts';
+import type { ExecutorInfo } from '../../../protocol/frameworks/executor-api.ts';
+import type { TaskInfo, TaskStatus } from '../../../protocol/frameworks/framework-api.ts';
 import type { Resources } from '../../../protocol/resources/resources.ts';
-import { DEFAULT_ROLE } from '../../../protocol/role-names.ts';
-import { graceMsOf } from '../../../protocol/task-info.ts';
-import type { WriteGroup } from '../../bundled.ts';
-import { interned, sharingParts } from '../../shared-parts.ts';
-import type { PastStatus } from '../chronicle/shown-task.ts';
+import { graceMsOf } from '../../../protocol/tasks/spec/task-info.ts';
+import type { AclEntry } from '../../../protocol/znodes/operations.ts';
+import { treePaths } from '../../../protocol/znodes/paths.ts';
+import type { WriteGroup } from '../../shared/scheduler/bundled.ts';
+import { interned, sharingParts } from '../../shared/shared-parts.ts';
 import type { Framework } from '../frameworks/framework.ts';
-import type { Holding } from '../ledger/ledger.ts';
+import type { PastStatus } from '../metrics/recent/shown-task.ts';
+import type { Holding } from '../scheduling/ledger/ledger.ts';
 import { type LaunchChart, type LaunchPhase, launchChart } from './chart.ts';
 
 /** Tasks that were submitted on NATS wait again at their old place, and keep their try. */

@@ -4,16 +4,16 @@
  */
 
 import { launchMachine } from '../../../machines/launch.ts';
-import { assert } from '../../../protocol/errors.ts';
-import type { TaskStatus } from '../../../protocol/framework-api.ts';
-import type { StatusUpdate } from '../../../protocol/orders.ts';
-import type { TaskReason } from '../../../protocol/task-states.ts';
-import type { Clock } from '../../actor.ts';
-import { ShownGroup } from '../../inspected-group.ts';
-import type { Inspection } from '../../inspection.ts';
-import type { PlantedBugs } from '../../planted.ts';
+import type { StatusUpdate } from '../../../protocol/agents/orders.ts';
+import { assert } from '../../../protocol/core/errors.ts';
+import type { TaskStatus } from '../../../protocol/frameworks/framework-api.ts';
+import type { TaskReason } from '../../../protocol/tasks/task-states.ts';
+import { ShownGroup } from '../../core/inspected-group.ts';
+import type { PlantedBugs } from '../../core/planted.ts';
+import type { Clock } from '../../ports/actor.ts';
+import type { Inspection } from '../../ports/inspection.ts';
 import type { Agents } from '../agents/agents.ts';
-import type { Ledger } from '../ledger/ledger.ts';
+import type { Ledger } from '../scheduling/ledger/ledger.ts';
 import type { LaunchBook } from './book.ts';
 import { type LaunchAction, type LaunchEventType, launchChart } from './chart.ts';
 import type { Launch } from './launch.ts';

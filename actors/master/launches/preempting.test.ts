@@ -1,6 +1,6 @@
 /** Roles that are owed something get it back from those that have more than their part. */
 import { expect, test } from 'vitest';
-import type { PolicyName } from '../policies/contract.ts';
+import type { PolicyName } from '../scheduling/policies/contract.ts';
 import { SmallCluster } from '../testing/small-cluster.ts';
 
 function full(policy: PolicyName) {

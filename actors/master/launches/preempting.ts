@@ -1,9 +1,9 @@
 /** Takes back what a role holds beyond its guarantee while another waits for its own: offers, then launched tasks. */
-import type { Clock, Logger } from '../../actor.ts';
-import type { Allocator } from '../allocator/allocator.ts';
-import { whoGivesBack } from '../allocator/preemption.ts';
-import type { Offers } from '../frameworks/offers.ts';
-import type { Holding, Ledger } from '../ledger/ledger.ts';
+import type { Clock, Logger } from '../../ports/actor.ts';
+import type { Offers } from '../frameworks/offers/offers.ts';
+import type { Allocator } from '../scheduling/allocator/allocator.ts';
+import { whoGivesBack } from '../scheduling/allocator/preemption.ts';
+import type { Holding, Ledger } from '../scheduling/ledger/ledger.ts';
 import type { LaunchBook } from './book.ts';
 import type { Launch } from './launch.ts';
 import type { LaunchLife } from './life.ts';

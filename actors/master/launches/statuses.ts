@@ -3,17 +3,17 @@
  * acknowledged. A status is in the tree before it leaves this process.
  */
 
-import { type CheckResults, HEALTH_REASON } from '../../../protocol/check-results.ts';
-import type { TaskStatus } from '../../../protocol/framework-api.ts';
-import { limits } from '../../../protocol/limits.ts';
+import { type CheckResults, HEALTH_REASON } from '../../../protocol/agents/check-results.ts';
+import { limits } from '../../../protocol/core/limits.ts';
+import type { TaskStatus } from '../../../protocol/frameworks/framework-api.ts';
 import { waitStatusOf } from '../../../protocol/mesos/wait-status.ts';
-import type { TaskState } from '../../../protocol/task-states.ts';
-import type { Clock } from '../../actor.ts';
-import { containerStatusOf } from '../../container-status.ts';
-import type { PlantedBugs } from '../../planted.ts';
-import { uuidOf } from '../../status-uuid.ts';
-import type { Chronicle } from '../chronicle/chronicle.ts';
+import type { TaskState } from '../../../protocol/tasks/task-states.ts';
+import type { PlantedBugs } from '../../core/planted.ts';
+import type { Clock } from '../../ports/actor.ts';
+import { containerStatusOf } from '../../shared/scheduler/container-status.ts';
+import { uuidOf } from '../../shared/scheduler/status-uuid.ts';
 import type { Framework } from '../frameworks/framework.ts';
+import type { Chronicle } from '../metrics/recent/chronicle.ts';
 import type { LaunchBook } from './book.ts';
 import type { Launch } from './launch.ts';
 import type { Fact } from './life.ts';

@@ -5,15 +5,15 @@
  * acknowledged too, so that the agent forgets it, and what still runs there is given up.
  */
 
-import { assert } from '../../../protocol/errors.ts';
-import type { AgentId, AttemptId } from '../../../protocol/ids.ts';
-import type { AttemptState, StatusUpdate } from '../../../protocol/orders.ts';
-import { isFinal, refusalReasons } from '../../../protocol/task-states.ts';
-import type { PlantedBugs } from '../../planted.ts';
+import type { AttemptState, StatusUpdate } from '../../../protocol/agents/orders.ts';
+import { assert } from '../../../protocol/core/errors.ts';
+import type { AgentId, AttemptId } from '../../../protocol/core/ids.ts';
+import { isFinal, refusalReasons } from '../../../protocol/tasks/task-states.ts';
+import type { PlantedBugs } from '../../core/planted.ts';
 import type { Agents } from '../agents/agents.ts';
 import type { Orders } from '../agents/orders.ts';
-import type { Chronicle } from '../chronicle/chronicle.ts';
-import type { Writes } from '../writes.ts';
+import type { Writes } from '../leadership/writes.ts';
+import type { Chronicle } from '../metrics/recent/chronicle.ts';
 import type { LaunchBook } from './book.ts';
 import type { LaunchEventType } from './chart.ts';
 import type { Launch } from './launch.ts';

@@ -1,11 +1,11 @@
 /** What the leading master tells of the cluster, over NATS and to Prometheus. */
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import type { Metrics } from '../../../protocol/cluster-api.ts';
-import { limits } from '../../../protocol/limits.ts';
+import type { Metrics } from '../../../protocol/cluster/cluster-api.ts';
+import { limits } from '../../../protocol/core/limits.ts';
 import { readPrometheus } from '../../../tests/support/prometheus.ts';
 import { TestFramework } from '../../framework/testing/test-framework.ts';
-import { prometheusText } from '../../prometheus.ts';
+import { prometheusText } from '../../shared/prometheus.ts';
 import { type RunningMaster, SmallCluster } from '../testing/small-cluster.ts';
 
 function started() {

@@ -5,9 +5,10 @@
  * knows what tasks held that the tree still has: agents are taken to have been those of now.
  */
 
-import type { Metrics, Ratios } from '../../../protocol/cluster-api.ts';
-import { limits } from '../../../protocol/limits.ts';
-import type { Minute } from '../../../protocol/overview-api.ts';
+import type { Metrics, Ratios } from '../../../protocol/cluster/cluster-api.ts';
+import type { Minute } from '../../../protocol/cluster/overview-api.ts';
+import { rolesDownTo } from '../../../protocol/cluster/role-names.ts';
+import { limits } from '../../../protocol/core/limits.ts';
 import {
   add,
   dominantShare,
@@ -16,10 +17,9 @@ import {
   type Tally,
 } from '../../../protocol/resources/quantities.ts';
 import type { Resources } from '../../../protocol/resources/resources.ts';
-import { rolesDownTo } from '../../../protocol/role-names.ts';
-import type { Clock } from '../../actor.ts';
-import type { BundledFramework, PastHolding } from '../../bundled.ts';
-import { addTo, RecentSums, type Span, type Sums, times } from '../../recent-sums.ts';
+import type { Clock } from '../../ports/actor.ts';
+import { addTo, RecentSums, type Span, type Sums, times } from '../../shared/recent-sums.ts';
+import type { BundledFramework, PastHolding } from '../../shared/scheduler/bundled.ts';
 import { ratiosOf, type Whole } from './ratios.ts';
 import { ALL, type Kind, nameOf, presentUse, type UseParts } from './use.ts';
 

@@ -1,13 +1,13 @@
 /** What Prometheus is told by a master; docs/guides/who-gets-what.md lists the names. */
 
-import type { Ratios, ResourceShares } from '../../../protocol/cluster-api.ts';
+import type { Ratios, ResourceShares } from '../../../protocol/cluster/cluster-api.ts';
 import { inUnits } from '../../../protocol/resources/quantities.ts';
 import {
   familyOf,
   type MetricFamily,
   type MetricSample,
   type SingleMetric,
-} from '../../prometheus.ts';
+} from '../../shared/prometheus.ts';
 import type { Report } from './metrics.ts';
 import { resourcesOf } from './metrics.ts';
 import { ALL, type Kind } from './use.ts';

@@ -1,8 +1,8 @@
-/** RAR, RU, TSD and TSR out of sums. What they mean: `Ratios` in protocol/cluster-api.ts. */
+/** RAR, RU, TSD and TSR out of sums. What they mean: `Ratios` in protocol/cluster/cluster-api.ts. */
 
-import type { Ratios, ResourceShares } from '../../../protocol/cluster-api.ts';
+import type { Ratios, ResourceShares } from '../../../protocol/cluster/cluster-api.ts';
 import type { Quantities } from '../../../protocol/resources/quantities.ts';
-import type { Outcomes } from '../../bundled.ts';
+import type { Outcomes } from '../../shared/scheduler/bundled.ts';
 import { type Kind, nameOf } from './use.ts';
 
 /** What there is of each resource; over some time, multiplied by its seconds. */

@@ -2,19 +2,20 @@
  * Who has what at this moment, by role: what tasks hold, what is on offer, what is used, and how much there is. The sums
  * are those of the ledger; what it counts as held and tasks do not hold is taken off here.
  */
+
+import { rolesDownTo } from '../../../protocol/cluster/role-names.ts';
 import {
   add,
   type Quantities,
   quantitiesOf,
   type Tally,
 } from '../../../protocol/resources/quantities.ts';
-import { rolesDownTo } from '../../../protocol/role-names.ts';
-import { addTo, type Sums } from '../../recent-sums.ts';
+import { addTo, type Sums } from '../../shared/recent-sums.ts';
 import type { Agent, Agents } from '../agents/agents.ts';
 import { MeasuredSum } from '../agents/measured-use.ts';
-import type { Offers } from '../frameworks/offers.ts';
-import type { Ledger } from '../ledger/ledger.ts';
-import type { Role } from '../roles/role.ts';
+import type { Offers } from '../frameworks/offers/offers.ts';
+import type { Ledger } from '../scheduling/ledger/ledger.ts';
+import type { Role } from '../scheduling/roles/role.ts';
 
 export interface UseParts {
   readonly ledger: Ledger;

@@ -6,17 +6,17 @@ import {
   type AgentReplies,
   type agentRequests,
   agentStateOf,
-} from '../../../protocol/agent-api.ts';
-import { MesozooError } from '../../../protocol/errors.ts';
-import type { AgentId } from '../../../protocol/ids.ts';
-import type { Clock, Logger } from '../../actor.ts';
+} from '../../../protocol/agents/agent-api.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { AgentId } from '../../../protocol/core/ids.ts';
+import type { Clock, Logger } from '../../ports/actor.ts';
 import type { Agent, Agents } from '../agents/agents.ts';
 import type { Liveness } from '../agents/liveness.ts';
 import type { Orders } from '../agents/orders.ts';
-import type { Offers } from '../frameworks/offers.ts';
+import type { Offers } from '../frameworks/offers/offers.ts';
 import { killGraceMsOf } from '../launches/launch.ts';
 import type { LaunchLife } from '../launches/life.ts';
-import type { Ledger } from '../ledger/ledger.ts';
+import type { Ledger } from '../scheduling/ledger/ledger.ts';
 import { drainViewOf, type Maintenance, type MaintenanceRecord } from './maintenance.ts';
 
 export interface AgentKeeperParts {

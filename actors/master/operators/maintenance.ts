@@ -1,15 +1,15 @@
 /** Which agents operators have taken out of use, for a while or for good: kept in the tree for the next leader. */
 import { z } from 'zod';
-import type { DrainView } from '../../../protocol/cluster-api.ts';
-import { MesozooError } from '../../../protocol/errors.ts';
-import type { AgentId } from '../../../protocol/ids.ts';
-import { limits } from '../../../protocol/limits.ts';
-import type { AclEntry } from '../../../protocol/operations.ts';
-import { treePaths } from '../../../protocol/paths.ts';
-import type { Logger } from '../../actor.ts';
-import type { WriteGroup } from '../../bundled.ts';
+import type { DrainView } from '../../../protocol/cluster/cluster-api.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { AgentId } from '../../../protocol/core/ids.ts';
+import { limits } from '../../../protocol/core/limits.ts';
+import type { AclEntry } from '../../../protocol/znodes/operations.ts';
+import { treePaths } from '../../../protocol/znodes/paths.ts';
 import type { TreeReader } from '../../client/tree-reader.ts';
-import { TreeRecords } from '../tree-records.ts';
+import type { Logger } from '../../ports/actor.ts';
+import type { WriteGroup } from '../../shared/scheduler/bundled.ts';
+import { TreeRecords } from '../leadership/tree-records.ts';
 
 /** Data of `/mesozoo/maintenance/<agent>`. Wall times: the next leader goes by them too. */
 const record = z.discriminatedUnion('state', [

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import { MesozooError } from '../../../protocol/errors.ts';
-import { type PolicyName, roleRequests } from '../../../protocol/role-api.ts';
+import { type PolicyName, roleRequests } from '../../../protocol/cluster/role-api.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
 import { silentLog } from '../../testing/silent-log.ts';
-import { agentOf, requestOf, SmallMaster } from '../allocator/testing/small-master.ts';
+import { agentOf, requestOf, SmallMaster } from '../scheduling/allocator/testing/small-master.ts';
 import { Operators } from './operators.ts';
 import { SmallTree } from './testing/small-tree.ts';
 

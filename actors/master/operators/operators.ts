@@ -1,12 +1,13 @@
 /** What operators set while everything runs: roles, the policy, agents out of use. One for each leadership. */
-import type { AclEntry } from '../../../protocol/operations.ts';
-import type { PolicySetting } from '../../../protocol/role-api.ts';
-import type { Logger } from '../../actor.ts';
-import type { WriteGroup } from '../../bundled.ts';
+
+import type { PolicySetting } from '../../../protocol/cluster/role-api.ts';
+import type { AclEntry } from '../../../protocol/znodes/operations.ts';
 import type { TreeReader } from '../../client/tree-reader.ts';
-import { NO_PLANTED_BUGS, type PlantedBugs } from '../../planted.ts';
-import type { Allocator } from '../allocator/allocator.ts';
-import type { Roles } from '../roles/roles.ts';
+import { NO_PLANTED_BUGS, type PlantedBugs } from '../../core/planted.ts';
+import type { Logger } from '../../ports/actor.ts';
+import type { WriteGroup } from '../../shared/scheduler/bundled.ts';
+import type { Allocator } from '../scheduling/allocator/allocator.ts';
+import type { Roles } from '../scheduling/roles/roles.ts';
 import { Maintenance } from './maintenance.ts';
 import { PolicyKeeper } from './policy-keeper.ts';
 import { RoleKeeper } from './role-keeper.ts';

@@ -1,13 +1,14 @@
 /** The policy as operators choose it. The tree holds it; the configuration gives only the first one. */
-import type { AclEntry } from '../../../protocol/operations.ts';
-import { treePaths } from '../../../protocol/paths.ts';
-import { type PolicySetting, policyRequests } from '../../../protocol/role-api.ts';
-import type { Logger } from '../../actor.ts';
-import type { WriteGroup } from '../../bundled.ts';
+
+import { type PolicySetting, policyRequests } from '../../../protocol/cluster/role-api.ts';
+import type { AclEntry } from '../../../protocol/znodes/operations.ts';
+import { treePaths } from '../../../protocol/znodes/paths.ts';
 import type { TreeReader } from '../../client/tree-reader.ts';
-import type { Allocator } from '../allocator/allocator.ts';
-import { policies } from '../policies/policies.ts';
-import type { Roles } from '../roles/roles.ts';
+import type { Logger } from '../../ports/actor.ts';
+import type { WriteGroup } from '../../shared/scheduler/bundled.ts';
+import type { Allocator } from '../scheduling/allocator/allocator.ts';
+import { policies } from '../scheduling/policies/policies.ts';
+import type { Roles } from '../scheduling/roles/roles.ts';
 
 export interface PolicyKeeperParts {
   readonly roles: Roles;

@@ -2,6 +2,13 @@
  * What changes of roles and of the policy would come to. They are tried on a copy of the roles, by the same checks, and
  * the cluster is shared out anew by the policy's own ranks: as if it were one agent, and what is wanted stayed as it is.
  */
+
+import type {
+  PolicyName,
+  PolicySetting,
+  RoleChanges,
+  RoleReplies,
+} from '../../../protocol/cluster/role-api.ts';
 import {
   add,
   amountsOf,
@@ -12,17 +19,11 @@ import {
   tally,
   times,
 } from '../../../protocol/resources/quantities.ts';
-import type {
-  PolicyName,
-  PolicySetting,
-  RoleChanges,
-  RoleReplies,
-} from '../../../protocol/role-api.ts';
-import type { Kernel } from '../kernel.ts';
-import { isLess, type Policy } from '../policies/contract.ts';
-import { policies } from '../policies/policies.ts';
-import type { Role } from '../roles/role.ts';
-import { Roles } from '../roles/roles.ts';
+import type { Kernel } from '../leadership/kernel.ts';
+import { isLess, type Policy } from '../scheduling/policies/contract.ts';
+import { policies } from '../scheduling/policies/policies.ts';
+import type { Role } from '../scheduling/roles/role.ts';
+import { Roles } from '../scheduling/roles/roles.ts';
 import { RoleKeeper } from './role-keeper.ts';
 import { ignoredBy, viewOf } from './settings.ts';
 

@@ -1,8 +1,9 @@
 /** Whether what roles are guaranteed can be kept: by those above them, and within their maxima. */
+
+import { type Bound, boundText } from '../../../protocol/cluster/role-bounds.ts';
 import type { Quantities, Tally } from '../../../protocol/resources/quantities.ts';
-import { type Bound, boundText } from '../../../protocol/role-bounds.ts';
-import type { Role } from '../roles/role.ts';
-import type { Roles } from '../roles/roles.ts';
+import type { Role } from '../scheduling/roles/role.ts';
+import type { Roles } from '../scheduling/roles/roles.ts';
 
 /** Parts of parts come to fractions of the smallest quantity. */
 const TOLERANCE = 0.5;

@@ -1,6 +1,8 @@
 /** Reservations and volumes as operators change them: without an offer, of whatever no task holds. */
-import { MesozooError } from '../../../protocol/errors.ts';
-import { LOCAL_USER } from '../../../protocol/owners.ts';
+
+import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
+import { DEFAULT_ROLE } from '../../../protocol/cluster/role-names.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
 import {
   type MesosResource,
   type Reservation,
@@ -14,12 +16,11 @@ import {
   type Resources,
   subtractResources,
 } from '../../../protocol/resources/resources.ts';
-import { DEFAULT_ROLE } from '../../../protocol/role-names.ts';
-import type { Logger } from '../../actor.ts';
+import type { Logger } from '../../ports/actor.ts';
 import type { Agent } from '../agents/agents.ts';
-import type { Offers } from '../frameworks/offers.ts';
-import { boundsCheck, keyOf, volumeCheck } from '../frameworks/reserving.ts';
-import type { Ledger } from '../ledger/ledger.ts';
+import { boundsCheck, keyOf, volumeCheck } from '../frameworks/calls/reserving.ts';
+import type { Offers } from '../frameworks/offers/offers.ts';
+import type { Ledger } from '../scheduling/ledger/ledger.ts';
 import type { Volumes } from '../volumes/volumes.ts';
 
 export interface ReservationKeeperParts {

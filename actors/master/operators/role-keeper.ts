@@ -1,16 +1,22 @@
 /** Roles as operators set them: checked, in effect at once, and kept in the tree for the next leader. */
-import { MesozooError } from '../../../protocol/errors.ts';
-import { limits } from '../../../protocol/limits.ts';
-import type { AclEntry } from '../../../protocol/operations.ts';
+
+import type {
+  PolicyName,
+  RoleReplies,
+  RoleView,
+  SetRole,
+} from '../../../protocol/cluster/role-api.ts';
+import { roleProblem } from '../../../protocol/cluster/role-names.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import { limits } from '../../../protocol/core/limits.ts';
 import { amountsOf, type Quantities } from '../../../protocol/resources/quantities.ts';
-import type { PolicyName, RoleReplies, RoleView, SetRole } from '../../../protocol/role-api.ts';
-import { roleProblem } from '../../../protocol/role-names.ts';
-import type { Logger } from '../../actor.ts';
-import type { WriteGroup } from '../../bundled.ts';
+import type { AclEntry } from '../../../protocol/znodes/operations.ts';
 import type { TreeReader } from '../../client/tree-reader.ts';
-import type { Allocator } from '../allocator/allocator.ts';
-import { DEFAULT_SETTINGS, type Role } from '../roles/role.ts';
-import type { Roles } from '../roles/roles.ts';
+import type { Logger } from '../../ports/actor.ts';
+import type { WriteGroup } from '../../shared/scheduler/bundled.ts';
+import type { Allocator } from '../scheduling/allocator/allocator.ts';
+import { DEFAULT_SETTINGS, type Role } from '../scheduling/roles/role.ts';
+import type { Roles } from '../scheduling/roles/roles.ts';
 import { newlyTooMuch, overMaximum, promisesIn } from './promises.ts';
 import { pathOf, ROOT, RoleNodes } from './role-nodes.ts';
 import { changedBy, decodeSettings, encodeSettings, ignoredBy, viewOf } from './settings.ts';

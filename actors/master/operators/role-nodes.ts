@@ -1,7 +1,7 @@
 /** Which znodes there are under `/mesozoo/roles`, and what writes change them. A role's znode lies in its parent's. */
-import type { AclEntry } from '../../../protocol/operations.ts';
-import { treePaths } from '../../../protocol/paths.ts';
-import type { Write, WriteGroup } from '../../bundled.ts';
+import type { AclEntry } from '../../../protocol/znodes/operations.ts';
+import { treePaths } from '../../../protocol/znodes/paths.ts';
+import type { Write, WriteGroup } from '../../shared/scheduler/bundled.ts';
 
 /** Of `/mesozoo/roles` itself, which trees of before do not have. */
 export const ROOT = '';

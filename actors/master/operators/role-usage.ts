@@ -1,8 +1,9 @@
 /** What roles have at one moment, each with those below it, in the terms of Mesos' quota. */
+
+import { rolesDownTo } from '../../../protocol/cluster/role-names.ts';
 import { add, quantitiesOf, subtract, type Tally } from '../../../protocol/resources/quantities.ts';
-import { rolesDownTo } from '../../../protocol/role-names.ts';
-import type { Offers } from '../frameworks/offers.ts';
-import type { Ledger } from '../ledger/ledger.ts';
+import type { Offers } from '../frameworks/offers/offers.ts';
+import type { Ledger } from '../scheduling/ledger/ledger.ts';
 
 /** `consumed`: what is reserved for it, and what its tasks hold beside that. */
 type Sums = Readonly<Record<'allocated' | 'offered' | 'reserved' | 'consumed', Tally>>;

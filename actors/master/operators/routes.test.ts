@@ -1,14 +1,14 @@
 /** Operators at the door of the leading master: bytes in, bytes out, and nothing is told before it is decided. */
 import { expect, test } from 'vitest';
-import { decode, pack } from '../../../protocol/codec.ts';
-import type { Epoch } from '../../../protocol/ids.ts';
-import { policyRequests, roleRequests } from '../../../protocol/role-api.ts';
-import { subjectsOf } from '../../../protocol/subjects.ts';
-import type { Delivery, Endpoint, Transport } from '../../actor.ts';
+import { policyRequests, roleRequests } from '../../../protocol/cluster/role-api.ts';
+import { decode, pack } from '../../../protocol/core/codec.ts';
+import type { Epoch } from '../../../protocol/core/ids.ts';
+import { subjectsOf } from '../../../protocol/nats/subjects.ts';
+import type { Delivery, Endpoint, Transport } from '../../ports/actor.ts';
 import { silentLog } from '../../testing/silent-log.ts';
 import { subscriptionOf } from '../../testing/subscription.ts';
-import { agentOf, SmallMaster } from '../allocator/testing/small-master.ts';
-import { NatsDoor } from '../doors/nats.ts';
+import { NatsDoor } from '../api/nats.ts';
+import { agentOf, SmallMaster } from '../scheduling/allocator/testing/small-master.ts';
 import { forLocalAlone } from '../testing/local-alone.ts';
 import { Operators } from './operators.ts';
 import { routesOfOperators } from './routes.ts';

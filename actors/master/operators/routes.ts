@@ -1,18 +1,18 @@
 /** Where the leading master answers operators. */
 import type { z } from 'zod';
-import { agentRequests } from '../../../protocol/agent-api.ts';
-import { limits } from '../../../protocol/limits.ts';
+import { agentRequests } from '../../../protocol/agents/agent-api.ts';
+import { volumeRequests } from '../../../protocol/agents/volume-api.ts';
 import {
   policyNames,
   policyRequests,
   roleChangeRequests,
   roleRequests,
-} from '../../../protocol/role-api.ts';
-import { descriptionOf, type Subjects } from '../../../protocol/subjects.ts';
-import { volumeRequests } from '../../../protocol/volume-api.ts';
-import type { Asker } from '../../asker.ts';
-import type { Route } from '../../bundled.ts';
-import type { Kernel } from '../kernel.ts';
+} from '../../../protocol/cluster/role-api.ts';
+import { limits } from '../../../protocol/core/limits.ts';
+import { descriptionOf, type Subjects } from '../../../protocol/nats/subjects.ts';
+import type { Asker } from '../../shared/auth/asker.ts';
+import type { Route } from '../../shared/scheduler/bundled.ts';
+import type { Kernel } from '../leadership/kernel.ts';
 import type { VolumeKeeper } from '../volumes/volume-keeper.ts';
 import type { AgentKeeper } from './agent-keeper.ts';
 import type { Operators } from './operators.ts';

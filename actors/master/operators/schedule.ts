@@ -3,17 +3,17 @@
  * its time comes, until an operator takes the machine down. Kept in the tree for the next leader.
  */
 import { z } from 'zod';
-import { MesozooError } from '../../../protocol/errors.ts';
-import type { AgentId, FrameworkId } from '../../../protocol/ids.ts';
-import { limits } from '../../../protocol/limits.ts';
-import type { AclEntry } from '../../../protocol/operations.ts';
-import { treePaths } from '../../../protocol/paths.ts';
-import type { Clock, Logger } from '../../actor.ts';
-import type { WriteGroup } from '../../bundled.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { AgentId, FrameworkId } from '../../../protocol/core/ids.ts';
+import { limits } from '../../../protocol/core/limits.ts';
+import type { AclEntry } from '../../../protocol/znodes/operations.ts';
+import { treePaths } from '../../../protocol/znodes/paths.ts';
 import type { TreeReader } from '../../client/tree-reader.ts';
+import type { Clock, Logger } from '../../ports/actor.ts';
+import type { WriteGroup } from '../../shared/scheduler/bundled.ts';
 import type { Agent, Agents } from '../agents/agents.ts';
 import type { Orders } from '../agents/orders.ts';
-import { TreeRecords } from '../tree-records.ts';
+import { TreeRecords } from '../leadership/tree-records.ts';
 
 const machine = z.object({ hostname: z.string().optional(), ip: z.string().optional() });
 const time = z.object({ nanoseconds: z.number() });

@@ -5,9 +5,9 @@ import {
   type PolicyName,
   type RoleSettingsView,
   roleSettings,
-} from '../../../protocol/role-api.ts';
-import { boundText } from '../../../protocol/role-bounds.ts';
-import { DEFAULT_SETTINGS, type RoleSettings } from '../roles/role.ts';
+} from '../../../protocol/cluster/role-api.ts';
+import { boundText } from '../../../protocol/cluster/role-bounds.ts';
+import { DEFAULT_SETTINGS, type RoleSettings } from '../scheduling/roles/role.ts';
 
 /** What is not given stays, and what is null goes back to the default. */
 export function changedBy(before: RoleSettings, given: GivenRoleSettings): RoleSettings {

@@ -1,8 +1,9 @@
 /** Changes of roles that do not wait for open offers to be answered: those that stand in the way are taken back. */
+
+import type { SetRole } from '../../../protocol/cluster/role-api.ts';
 import { type Quantities, subtract } from '../../../protocol/resources/quantities.ts';
-import type { SetRole } from '../../../protocol/role-api.ts';
-import type { Kernel } from '../kernel.ts';
-import type { Role } from '../roles/role.ts';
+import type { Kernel } from '../leadership/kernel.ts';
+import type { Role } from '../scheduling/roles/role.ts';
 
 type Parts = Pick<Kernel, 'operators' | 'roles' | 'offers' | 'log'>;
 

@@ -1,26 +1,26 @@
 /**
- * An agent for tests of the master: keeps to protocol/orders.ts, and does with its attempts what a test says. It keeps
+ * An agent for tests of the master: keeps to protocol/agents/orders.ts, and does with its attempts what a test says. It keeps
  * updates until they are acknowledged, and remembers every attempt that ever began to run.
  */
 
-import type { Account } from '../../../protocol/accounts.ts';
-import { machineOf } from '../../../protocol/agent-ids.ts';
-import { pack, unpack } from '../../../protocol/codec.ts';
-import type { AgentId, AttemptId, Epoch, MasterId } from '../../../protocol/ids.ts';
-import { findAttempt } from '../../../protocol/latest-attempt.ts';
+import { machineOf } from '../../../protocol/agents/agent-ids.ts';
 import type {
   AgentMessageBody,
   AttemptState,
   MasterOrder,
   MasterOrders,
   StatusUpdate,
-} from '../../../protocol/orders.ts';
-import { ORDERS_VERSION } from '../../../protocol/orders.ts';
+} from '../../../protocol/agents/orders.ts';
+import { ORDERS_VERSION } from '../../../protocol/agents/orders.ts';
+import type { Account } from '../../../protocol/auth/accounts.ts';
+import { pack, unpack } from '../../../protocol/core/codec.ts';
+import type { AgentId, AttemptId, Epoch, MasterId } from '../../../protocol/core/ids.ts';
+import { findAttempt } from '../../../protocol/frameworks/latest-attempt.ts';
+import { subjectsOf } from '../../../protocol/nats/subjects.ts';
 import { fromMesos } from '../../../protocol/resources/entries.ts';
 import type { Resources, StandardResources } from '../../../protocol/resources/resources.ts';
-import { subjectsOf } from '../../../protocol/subjects.ts';
-import { isFinal, type TaskReason } from '../../../protocol/task-states.ts';
-import type { Ports } from '../../actor.ts';
+import { isFinal, type TaskReason } from '../../../protocol/tasks/task-states.ts';
+import type { Ports } from '../../ports/actor.ts';
 
 const subjects = subjectsOf('mz');
 

@@ -1,6 +1,6 @@
 /** For tests of a door in which it does not matter who asks. */
-import { LOCAL_USER } from '../../../protocol/owners.ts';
-import type { Asker } from '../../asker.ts';
+import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
+import type { Asker } from '../../shared/auth/asker.ts';
 
 export const localAsker: Asker = { name: LOCAL_USER, from: 'NATS', may: () => true };
 

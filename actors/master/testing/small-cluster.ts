@@ -2,22 +2,22 @@
  * For tests of the master: masters over a fake quorum and fake agents in one virtual world. The whole cluster with
  * real coords and agents, under seeds, is `simulation/`.
  */
-import { decode, encode, type Form } from '../../../protocol/codec.ts';
-import type { ErrorBody } from '../../../protocol/errors.ts';
-import type { AttemptId, MasterId, TaskId } from '../../../protocol/ids.ts';
-import { parentOf, taskBuckets, treePaths } from '../../../protocol/paths.ts';
+import { decode, encode, type Form } from '../../../protocol/core/codec.ts';
+import type { ErrorBody } from '../../../protocol/core/errors.ts';
+import type { AttemptId, MasterId, TaskId } from '../../../protocol/core/ids.ts';
+import { subjectsOf } from '../../../protocol/nats/subjects.ts';
 import type { StandardResources } from '../../../protocol/resources/resources.ts';
-import { subjectsOf } from '../../../protocol/subjects.ts';
-import type { TaskEvent, TaskView } from '../../../protocol/task-api.ts';
-import type { SubmitInput } from '../../../protocol/task-request.ts';
-import type { Storage } from '../../actor.ts';
+import type { TaskEvent, TaskView } from '../../../protocol/tasks/task-api.ts';
+import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
+import { parentOf, taskBuckets, treePaths } from '../../../protocol/znodes/paths.ts';
 import { FakeCoord } from '../../client/testing/fake-coord.ts';
 import { type VirtualTransport, VirtualWorld } from '../../client/testing/virtual-world.ts';
-import { attemptIdOf } from '../../framework/tasks/identity.ts';
-import { decodeTaskNode } from '../../framework/tasks/task.ts';
+import { Host } from '../../core/host.ts';
+import { decodeTaskNode } from '../../framework/tasks/model/task.ts';
+import { attemptIdOf } from '../../framework/tasks/submit/identity.ts';
 import { bundledTasks, type TasksOptions } from '../../framework/tasks/tasks-framework.ts';
-import type { HistoryStore } from '../../history-store.ts';
-import { Host } from '../../host.ts';
+import type { Storage } from '../../ports/actor.ts';
+import type { HistoryStore } from '../../ports/history-store.ts';
 import { MasterActor } from '../master.ts';
 import type { MasterOptions } from '../options.ts';
 import { FakeAgent } from './fake-agent.ts';

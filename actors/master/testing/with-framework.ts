@@ -1,6 +1,6 @@
 /** For tests: one master, the fake agent `a1` that runs what it is given, and the framework `fw` in the role `db`. */
 import { expect, onTestFinished } from 'vitest';
-import type { MasterOrders } from '../../../protocol/orders.ts';
+import type { MasterOrders } from '../../../protocol/agents/orders.ts';
 import type { Operation } from '../../framework/sdk/scheduler.ts';
 import { TestFramework } from '../../framework/testing/test-framework.ts';
 import { SmallCluster } from './small-cluster.ts';

@@ -1,18 +1,22 @@
 /** What people ask about volumes: `mz.volume.create`, `list` and `remove`. */
 import type { z } from 'zod';
-import { MesozooError } from '../../../protocol/errors.ts';
-import type { AgentId } from '../../../protocol/ids.ts';
-import { limits } from '../../../protocol/limits.ts';
-import { keptName, ownedName, readOwnedName } from '../../../protocol/owned-names.ts';
-import { DEFAULT_ROLE } from '../../../protocol/role-names.ts';
-import type { VolumeReplies, VolumeView, volumeRequests } from '../../../protocol/volume-api.ts';
-import type { Asker } from '../../asker.ts';
-import { demand, demandToManage } from '../../asker.ts';
+import type {
+  VolumeReplies,
+  VolumeView,
+  volumeRequests,
+} from '../../../protocol/agents/volume-api.ts';
+import { keptName, ownedName, readOwnedName } from '../../../protocol/auth/owned-names.ts';
+import { DEFAULT_ROLE } from '../../../protocol/cluster/role-names.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { AgentId } from '../../../protocol/core/ids.ts';
+import { limits } from '../../../protocol/core/limits.ts';
+import type { Asker } from '../../shared/auth/asker.ts';
+import { demand, demandToManage } from '../../shared/auth/asker.ts';
 import type { Agents } from '../agents/agents.ts';
-import type { Offers } from '../frameworks/offers.ts';
-import type { AgentBooks, Ledger } from '../ledger/ledger.ts';
-import type { Volume } from '../ledger/reservations.ts';
-import type { People } from '../people/people.ts';
+import type { People } from '../auth/people.ts';
+import type { Offers } from '../frameworks/offers/offers.ts';
+import type { AgentBooks, Ledger } from '../scheduling/ledger/ledger.ts';
+import type { Volume } from '../scheduling/ledger/reservations.ts';
 import type { Volumes } from './volumes.ts';
 
 export interface VolumeKeeperParts {

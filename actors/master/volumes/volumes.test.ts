@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
+import type { VolumeView } from '../../../protocol/agents/volume-api.ts';
 import { fromMesos } from '../../../protocol/resources/entries.ts';
-import type { VolumeView } from '../../../protocol/volume-api.ts';
 import { withFramework } from '../testing/with-framework.ts';
 
 const disk = (value: number) => ({

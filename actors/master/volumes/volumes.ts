@@ -3,25 +3,26 @@
  * agent makes the folder when a task first needs it, and removes it only on an order that names it, never because a
  * list lacks it: a tree that was lost must not take everybody's data with it.
  */
-import type { Constraint } from '../../../protocol/constraints.ts';
-import { MesozooError } from '../../../protocol/errors.ts';
-import type { AgentId } from '../../../protocol/ids.ts';
-import { limits } from '../../../protocol/limits.ts';
-import type { OrderedVolume } from '../../../protocol/orders.ts';
-import { ownedName } from '../../../protocol/owned-names.ts';
+
+import type { OrderedVolume } from '../../../protocol/agents/orders.ts';
+import { arePathsApart, type NamedVolumes } from '../../../protocol/agents/volume-api.ts';
+import { ownedName } from '../../../protocol/auth/owned-names.ts';
+import { DEFAULT_ROLE } from '../../../protocol/cluster/role-names.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { AgentId } from '../../../protocol/core/ids.ts';
+import { limits } from '../../../protocol/core/limits.ts';
+import type { Constraint } from '../../../protocol/frameworks/constraints.ts';
 import { type Reservation, reservationOf } from '../../../protocol/resources/entries.ts';
-import { DEFAULT_ROLE } from '../../../protocol/role-names.ts';
-import type { TaskInfo } from '../../../protocol/task-info.ts';
-import { arePathsApart, type NamedVolumes } from '../../../protocol/volume-api.ts';
-import type { Clock, Logger, Random } from '../../actor.ts';
-import { mayManage } from '../../asker.ts';
+import type { TaskInfo } from '../../../protocol/tasks/spec/task-info.ts';
+import type { Clock, Logger, Random } from '../../ports/actor.ts';
+import { mayManage } from '../../shared/auth/asker.ts';
 import type { Agents } from '../agents/agents.ts';
 import type { Orders } from '../agents/orders.ts';
+import type { People } from '../auth/people.ts';
 import type { Launch } from '../launches/launch.ts';
 import { ownerOf } from '../launches/launch.ts';
-import type { Ledger } from '../ledger/ledger.ts';
-import type { Volume } from '../ledger/reservations.ts';
-import type { People } from '../people/people.ts';
+import type { Ledger } from '../scheduling/ledger/ledger.ts';
+import type { Volume } from '../scheduling/ledger/reservations.ts';
 
 export interface VolumesParts {
   readonly clock: Clock;

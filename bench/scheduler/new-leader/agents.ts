@@ -1,10 +1,8 @@
 /**
- * Ten thousand agents behind one connection. They keep to protocol/orders.ts as real ones do, but have no processes: what
+ * Ten thousand agents behind one connection. They keep to protocol/agents/orders.ts as real ones do, but have no processes: what
  * they had before goes on running, and what is launched now has finished at once.
  */
-import type { Ports, Timer } from '../../../actors/actor.ts';
-import { pack, unpack } from '../../../protocol/codec.ts';
-import type { AgentId, AttemptId, Epoch, MasterId } from '../../../protocol/ids.ts';
+import type { Ports, Timer } from '../../../actors/ports/actor.ts';
 import {
   type AgentMessageBody,
   type AttemptReport,
@@ -12,8 +10,10 @@ import {
   type MasterOrder,
   ORDERS_VERSION,
   readLeading,
-} from '../../../protocol/orders.ts';
-import { subjectsOf } from '../../../protocol/subjects.ts';
+} from '../../../protocol/agents/orders.ts';
+import { pack, unpack } from '../../../protocol/core/codec.ts';
+import type { AgentId, AttemptId, Epoch, MasterId } from '../../../protocol/core/ids.ts';
+import { subjectsOf } from '../../../protocol/nats/subjects.ts';
 import { RESOURCES } from './records.ts';
 
 /** As real ones: each time twice as long. */

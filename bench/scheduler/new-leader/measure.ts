@@ -4,13 +4,13 @@
  */
 
 import type { CoordClient } from '../../../actors/client/contract.ts';
-import { watchLeader } from '../../../actors/client/leader-watch.ts';
+import { watchLeader } from '../../../actors/client/watches/leader-watch.ts';
 import { silentLog } from '../../../actors/testing/silent-log.ts';
-import { DataDirectory } from '../../../cli/up/data-directory.ts';
-import { openTreeSession } from '../../../cli/up/tree-session.ts';
-import type { Epoch, MasterId } from '../../../protocol/ids.ts';
-import { treePaths } from '../../../protocol/paths.ts';
-import { connectRole } from '../../../runtime/role-connection.ts';
+import type { Epoch, MasterId } from '../../../protocol/core/ids.ts';
+import { treePaths } from '../../../protocol/znodes/paths.ts';
+import { connectRole } from '../../../runtime/nats/role-connection.ts';
+import { DataDirectory } from '../../../supervisor/config/data-directory.ts';
+import { openTreeSession } from '../../../supervisor/nats/tree-session.ts';
 import { pause, startCluster } from '../../../tests/cluster/harness.ts';
 import { cpuTimeMs } from '../../load/cpu-time.ts';
 import { taskLoad } from '../../load/task-load.ts';

@@ -1,20 +1,23 @@
 /** What the tree holds of a cluster in which each agent runs so many tasks: the records that a master writes of them. */
 
-import type { WriteGroup } from '../../../actors/bundled.ts';
 import { systemAcl } from '../../../actors/client/system-acl.ts';
-import { taskChart } from '../../../actors/framework/tasks/chart.ts';
-import { attemptIdOf } from '../../../actors/framework/tasks/identity.ts';
-import { creationOf as creationOfTask, type Task } from '../../../actors/framework/tasks/task.ts';
-import { whatRuns } from '../../../actors/framework/tasks/translation.ts';
+import { taskChart } from '../../../actors/framework/tasks/model/chart.ts';
+import {
+  creationOf as creationOfTask,
+  type Task,
+} from '../../../actors/framework/tasks/model/task.ts';
+import { attemptIdOf } from '../../../actors/framework/tasks/submit/identity.ts';
+import { whatRuns } from '../../../actors/framework/tasks/submit/translation.ts';
 import type { Framework } from '../../../actors/master/frameworks/framework.ts';
 import { launchChart } from '../../../actors/master/launches/chart.ts';
 import { creationOf as creationOfLaunch } from '../../../actors/master/launches/launch.ts';
-import type { FrameworkInfo, Offer, TaskInfo } from '../../../protocol/framework-api.ts';
-import type { AgentId, AttemptId, FrameworkId, TaskId } from '../../../protocol/ids.ts';
-import { LOCAL_USER } from '../../../protocol/owners.ts';
+import type { WriteGroup } from '../../../actors/shared/scheduler/bundled.ts';
+import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
+import { DEFAULT_ROLE } from '../../../protocol/cluster/role-names.ts';
+import type { AgentId, AttemptId, FrameworkId, TaskId } from '../../../protocol/core/ids.ts';
+import type { FrameworkInfo, Offer, TaskInfo } from '../../../protocol/frameworks/framework-api.ts';
 import type { Resources } from '../../../protocol/resources/resources.ts';
-import { DEFAULT_ROLE } from '../../../protocol/role-names.ts';
-import { submitRequest } from '../../../protocol/task-request.ts';
+import { submitRequest } from '../../../protocol/tasks/task-request.ts';
 
 export const RESOURCES: Resources = { cpus: 1, mem: 1024, disk: 0, gpus: 0, ports: [] };
 const REQUEST = submitRequest.parse({

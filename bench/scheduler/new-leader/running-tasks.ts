@@ -1,7 +1,8 @@
 /** The tasks of a large cluster, written into the tree behind the back of its leader. */
-import type { WriteGroup } from '../../../actors/bundled.ts';
+
 import type { CoordClient } from '../../../actors/client/contract.ts';
-import type { AgentId, AttemptId } from '../../../protocol/ids.ts';
+import type { WriteGroup } from '../../../actors/shared/scheduler/bundled.ts';
+import type { AgentId, AttemptId } from '../../../protocol/core/ids.ts';
 import { agentIdOf, runningTask } from './records.ts';
 
 const TASKS_PER_MULTI = 200;

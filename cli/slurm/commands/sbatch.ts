@@ -1,9 +1,9 @@
 /** sbatch(1): submits a script. */
 import { readFileSync } from 'node:fs';
 import { basename, resolve } from 'node:path';
-import { fillPattern } from '../../../protocol/file-patterns.ts';
-import type { TaskView } from '../../../protocol/task-api.ts';
-import type { SubmitInput } from '../../../protocol/task-request.ts';
+import { fillPattern } from '../../../protocol/tasks/spec/file-patterns.ts';
+import type { TaskView } from '../../../protocol/tasks/task-api.ts';
+import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
 import { followTask } from '../../tasks/stream.ts';
 import { exitCodeOfTask } from '../../tasks/words.ts';
 import { type Call, refuse, type SlurmCommand } from '../call.ts';

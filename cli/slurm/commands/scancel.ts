@@ -1,5 +1,5 @@
 /** scancel(1): ends jobs, or signals them. */
-import { MesozooError } from '../../../protocol/errors.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
 import { askTask, type Call, refuse, type SlurmCommand } from '../call.ts';
 import type { Options } from '../getopt.ts';
 import { Job, jobFilter } from '../job.ts';

@@ -1,6 +1,6 @@
 /** scontrol(1): shows jobs, nodes and settings; holds, releases, requeues and changes jobs. */
-import { limits } from '../../../protocol/limits.ts';
-import type { TaskChanges } from '../../../protocol/task-request.ts';
+import { limits } from '../../../protocol/core/limits.ts';
+import type { TaskChanges } from '../../../protocol/tasks/task-request.ts';
 import { isCalled } from '../allocation.ts';
 import {
   askTask,

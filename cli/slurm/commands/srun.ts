@@ -1,10 +1,10 @@
 /** srun(1): inside a job a step within its resources; outside, a job of one step that is waited for. */
 import { basename } from 'node:path';
-import { howItEnded } from '../../../protocol/end-words.ts';
-import { withInput } from '../../attached/requested-input.ts';
-import { stayWith } from '../../attached/session.ts';
-import { contextOf } from '../../context.ts';
-import { exitCodeOfSignal } from '../../exit-codes.ts';
+import { howItEnded } from '../../../protocol/tasks/text/end-words.ts';
+import { contextOf } from '../../core/context.ts';
+import { exitCodeOfSignal } from '../../core/exit-codes.ts';
+import { withInput } from '../../tasks/attached/requested-input.ts';
+import { stayWith } from '../../tasks/attached/session.ts';
 import { exitCodeOfTask } from '../../tasks/words.ts';
 import { type Call, refuse, type SlurmCommand } from '../call.ts';
 import type { Options } from '../getopt.ts';

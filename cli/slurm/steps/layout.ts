@@ -1,5 +1,5 @@
 /** How many tasks a step has, on which of its job's nodes they may run, and what each is told of that. */
-import { STEP_VARIABLE } from '../../../protocol/signals.ts';
+import { STEP_VARIABLE } from '../../../protocol/tasks/spec/signals.ts';
 import { isCalled, spread, tasksPerNodeOf } from '../allocation.ts';
 import { refuse } from '../call.ts';
 import type { Options } from '../getopt.ts';

@@ -5,10 +5,10 @@
 import { connect, type Socket } from 'node:net';
 import { Writable } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
-import { MesozooError } from '../../../protocol/errors.ts';
-import { parseIndices } from '../../../protocol/index-ranges.ts';
-import type { TaskView } from '../../../protocol/task-api.ts';
-import { Forwarding } from '../../attached/forwarding.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import { parseIndices } from '../../../protocol/tasks/arrays/index-ranges.ts';
+import type { TaskView } from '../../../protocol/tasks/task-api.ts';
+import { Forwarding } from '../../tasks/attached/forwarding.ts';
 import { askTask, type Call } from '../call.ts';
 import { connectDirectly } from './direct.ts';
 import type { StepTask, TakeOutput, TaskEnd, TaskOrder } from './local-task.ts';

@@ -1,7 +1,7 @@
 /** What a job runs on each node but its first: it starts the tasks that the job's own srun asks for, until the job ends. */
 import { once } from 'node:events';
 import { createServer, type Socket } from 'node:net';
-import { MesozooError } from '../../../protocol/errors.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
 import { directServer } from './direct.ts';
 import { PASSED_SIGNALS, type StepTask, startLocalTask } from './local-task.ts';
 import { type Environment, type OwnJob, ownJob, tokenOf } from './own-job.ts';

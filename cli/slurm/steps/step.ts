@@ -2,10 +2,10 @@
 import { mkdirSync, readdirSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { join, resolve } from 'node:path';
-import { patternValues } from '../../../protocol/file-patterns.ts';
-import { STEP_VARIABLE } from '../../../protocol/signals.ts';
-import { exitCodeOfSignal } from '../../exit-codes.ts';
-import { exported } from '../../tasks/callers-world.ts';
+import { patternValues } from '../../../protocol/tasks/spec/file-patterns.ts';
+import { STEP_VARIABLE } from '../../../protocol/tasks/spec/signals.ts';
+import { exitCodeOfSignal } from '../../core/exit-codes.ts';
+import { exported } from '../../tasks/options/callers-world.ts';
 import type { Call } from '../call.ts';
 import type { Options } from '../getopt.ts';
 import { ownUser } from '../job.ts';

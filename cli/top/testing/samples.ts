@@ -4,9 +4,9 @@ import type {
   ClusterState,
   FrameworkView,
   Metrics,
-} from '../../../protocol/cluster-api.ts';
-import type { TaskView } from '../../../protocol/task-api.ts';
-import { type TaskState, taskStates } from '../../../protocol/task-states.ts';
+} from '../../../protocol/cluster/cluster-api.ts';
+import type { TaskView } from '../../../protocol/tasks/task-api.ts';
+import { type TaskState, taskStates } from '../../../protocol/tasks/task-states.ts';
 import { taskView } from '../../testing/fake-cluster.ts';
 import { someMetrics } from '../../testing/metrics.ts';
 import type { Model } from '../frame.ts';

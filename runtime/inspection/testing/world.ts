@@ -1,11 +1,11 @@
 /** For tests: a NATS in memory, a clock that is moved by hand, and charts to look at. */
 import { setup } from 'xstate';
-import type { Clock, Delivery, Transport } from '../../../actors/actor.ts';
-import { Lifecycle } from '../../../actors/lifecycle.ts';
+import { Lifecycle } from '../../../actors/core/lifecycle.ts';
+import type { Clock, Delivery, Transport } from '../../../actors/ports/actor.ts';
 import { silentLog } from '../../../actors/testing/silent-log.ts';
 import { subscriptionOf } from '../../../actors/testing/subscription.ts';
-import { decode, encode } from '../../../protocol/codec.ts';
-import type { InspectionEvent } from '../../../protocol/inspection-api.ts';
+import type { InspectionEvent } from '../../../protocol/cluster/inspection-api.ts';
+import { decode, encode } from '../../../protocol/core/codec.ts';
 import { ProcessInspection } from '../process-inspection.ts';
 
 export class HandClock implements Clock {

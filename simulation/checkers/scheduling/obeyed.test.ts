@@ -1,7 +1,7 @@
 /** Leaders that go by something else than operators were told: no bug is planted for them. */
 import { expect, test } from 'vitest';
-import type { AgentEntry } from '../../../protocol/agent-api.ts';
-import type { RoleView } from '../../../protocol/role-api.ts';
+import type { AgentEntry } from '../../../protocol/agents/agent-api.ts';
+import type { RoleView } from '../../../protocol/cluster/role-api.ts';
 import type { OrderName } from '../../workload/operator-records.ts';
 import { World } from '../../world.ts';
 import { checkLeader, checkObeyed, type LeadersWord } from './obeyed.ts';

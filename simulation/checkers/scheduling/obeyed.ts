@@ -1,8 +1,8 @@
 /**
  * What an operator was told was done is in the tree by then and stays there, and whoever leads in the end goes by it.
  */
-import type { AgentReplies } from '../../../protocol/agent-api.ts';
-import type { PolicyReplies, RoleReplies } from '../../../protocol/role-api.ts';
+import type { AgentReplies } from '../../../protocol/agents/agent-api.ts';
+import type { PolicyReplies, RoleReplies } from '../../../protocol/cluster/role-api.ts';
 import type { Violations } from '../../violations.ts';
 import type { OperatorOrder } from '../../workload/operator-records.ts';
 import type { SchedulingTree } from './tree.ts';

@@ -3,10 +3,12 @@
  * for him, a role that has less than its guarantee gets it back under the policy `capacity`, and a drained agent is empty
  * when its time is up. Each says when it is sure, and lets go what it cannot know.
  */
-import { Constraints } from '../../../actors/master/placement/constraints.ts';
-import { partOf } from '../../../actors/master/policies/capacity.ts';
-import { DEFAULT_SETTINGS, type Role } from '../../../actors/master/roles/role.ts';
-import { Roles } from '../../../actors/master/roles/roles.ts';
+import { Constraints } from '../../../actors/master/scheduling/placement/constraints.ts';
+import { partOf } from '../../../actors/master/scheduling/policies/capacity.ts';
+import { DEFAULT_SETTINGS, type Role } from '../../../actors/master/scheduling/roles/role.ts';
+import { Roles } from '../../../actors/master/scheduling/roles/roles.ts';
+import { readBound } from '../../../protocol/cluster/role-bounds.ts';
+import { DEFAULT_ROLE } from '../../../protocol/cluster/role-names.ts';
 import {
   add,
   type Quantities,
@@ -15,8 +17,6 @@ import {
   type Tally,
 } from '../../../protocol/resources/quantities.ts';
 import { addResources, fits, type Resources } from '../../../protocol/resources/resources.ts';
-import { readBound } from '../../../protocol/role-bounds.ts';
-import { DEFAULT_ROLE } from '../../../protocol/role-names.ts';
 import { WALL_START_MS } from '../../clock.ts';
 import type { AgentNode } from '../../nodes/agent.ts';
 import type { CheckerName, Violations } from '../../violations.ts';

@@ -4,15 +4,15 @@
  */
 import type { LaunchNode } from '../../../actors/master/launches/launch.ts';
 import type { MaintenanceRecord } from '../../../actors/master/operators/maintenance.ts';
-import type { ZnodeOperation } from '../../../protocol/operations.ts';
-import { treePaths } from '../../../protocol/paths.ts';
+import type { PolicySetting, RoleSettingsView } from '../../../protocol/cluster/role-api.ts';
 import type { ResourceRequest } from '../../../protocol/resources/resources.ts';
-import type { PolicySetting, RoleSettingsView } from '../../../protocol/role-api.ts';
-import type { TaskRequest } from '../../../protocol/task-request.ts';
-import { isFinal, type TaskState } from '../../../protocol/task-states.ts';
-import { appliedOperations } from '../applied-operations.ts';
+import type { TaskRequest } from '../../../protocol/tasks/task-request.ts';
+import { isFinal, type TaskState } from '../../../protocol/tasks/task-states.ts';
+import type { ZnodeOperation } from '../../../protocol/znodes/operations.ts';
+import { treePaths } from '../../../protocol/znodes/paths.ts';
 import { hasEnded } from '../launch-truth.ts';
 import type { AppliedSlot } from '../truth.ts';
+import { appliedOperations } from '../znodes/applied-operations.ts';
 
 /** The workload names the cpus and memory of all its tasks. */
 export type NamedRequest = TaskRequest & { readonly resources: ResourceRequest };

@@ -3,14 +3,14 @@
  * offered it keeps it. Where frameworks have tasks there is no holder: each puts one task on its offer and gives back the
  * rest.
  */
-import { Allocator } from '../../../actors/master/allocator/allocator.ts';
-import type { Placement } from '../../../actors/master/allocator/contract.ts';
-import { whoGivesBack } from '../../../actors/master/allocator/preemption.ts';
-import { type Holding, Ledger } from '../../../actors/master/ledger/ledger.ts';
-import { policies } from '../../../actors/master/policies/policies.ts';
-import { DEFAULT_SETTINGS } from '../../../actors/master/roles/role.ts';
-import { Roles } from '../../../actors/master/roles/roles.ts';
-import type { AgentId, FrameworkId } from '../../../protocol/ids.ts';
+import { Allocator } from '../../../actors/master/scheduling/allocator/allocator.ts';
+import type { Placement } from '../../../actors/master/scheduling/allocator/contract.ts';
+import { whoGivesBack } from '../../../actors/master/scheduling/allocator/preemption.ts';
+import { type Holding, Ledger } from '../../../actors/master/scheduling/ledger/ledger.ts';
+import { policies } from '../../../actors/master/scheduling/policies/policies.ts';
+import { DEFAULT_SETTINGS } from '../../../actors/master/scheduling/roles/role.ts';
+import { Roles } from '../../../actors/master/scheduling/roles/roles.ts';
+import type { AgentId, FrameworkId } from '../../../protocol/core/ids.ts';
 import { ofAmounts } from '../../../protocol/resources/quantities.ts';
 import {
   amountOf,

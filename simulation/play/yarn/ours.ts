@@ -2,15 +2,15 @@
  * Our ledger and allocator under the policy `capacity`, in the place of YARN: begins each step with what YARN held then,
  * and says what it does.
  */
-import { Allocator } from '../../../actors/master/allocator/allocator.ts';
-import type { Placement } from '../../../actors/master/allocator/contract.ts';
-import { whoGivesBack } from '../../../actors/master/allocator/preemption.ts';
-import { type Holding, Ledger } from '../../../actors/master/ledger/ledger.ts';
-import { partOf } from '../../../actors/master/policies/capacity.ts';
-import { policies } from '../../../actors/master/policies/policies.ts';
-import { type Account, DEFAULT_SETTINGS } from '../../../actors/master/roles/role.ts';
-import { Roles } from '../../../actors/master/roles/roles.ts';
-import type { AgentId, FrameworkId, RequestId } from '../../../protocol/ids.ts';
+import { Allocator } from '../../../actors/master/scheduling/allocator/allocator.ts';
+import type { Placement } from '../../../actors/master/scheduling/allocator/contract.ts';
+import { whoGivesBack } from '../../../actors/master/scheduling/allocator/preemption.ts';
+import { type Holding, Ledger } from '../../../actors/master/scheduling/ledger/ledger.ts';
+import { partOf } from '../../../actors/master/scheduling/policies/capacity.ts';
+import { policies } from '../../../actors/master/scheduling/policies/policies.ts';
+import { type Account, DEFAULT_SETTINGS } from '../../../actors/master/scheduling/roles/role.ts';
+import { Roles } from '../../../actors/master/scheduling/roles/roles.ts';
+import type { AgentId, FrameworkId, RequestId } from '../../../protocol/core/ids.ts';
 import { NOTHING, type Resources } from '../../../protocol/resources/resources.ts';
 import { roleOf, roleOfApp, settingsOf, smallestOf } from './queues.ts';
 import {

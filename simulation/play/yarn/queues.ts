@@ -3,7 +3,7 @@ import {
   type Bound,
   DEFAULT_SETTINGS,
   type RoleSettings,
-} from '../../../actors/master/roles/role.ts';
+} from '../../../actors/master/scheduling/roles/role.ts';
 import { ofAmounts, type Quantities } from '../../../protocol/resources/quantities.ts';
 import type { App, Recorded } from './recorded.ts';
 import { type Capacity, parentOf } from './scenario.ts';

@@ -1,6 +1,6 @@
 /** The form in which it is written down what YARN's CapacityScheduler does, step by step. */
 import { z } from 'zod';
-import type { Bound } from '../../../actors/master/roles/role.ts';
+import type { Bound } from '../../../actors/master/scheduling/roles/role.ts';
 import { ofAmounts } from '../../../protocol/resources/quantities.ts';
 
 /** Of memory (MB) and cpus. */

@@ -1,7 +1,7 @@
 /** A coord's disk is emptied while it is down, or has no room left. */
 
-import { MesozooError } from '../../../protocol/errors.ts';
-import { exitCodeOf } from '../../../runtime/exit-codes.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import { exitCodeOf } from '../../../runtime/process/exit-codes.ts';
 import { type ContainerCluster, coords } from '../cluster.ts';
 import { exits, exitsWith, type Fault, type Harm } from './fault.ts';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it, test } from 'vitest';
-import type { TaskView } from '../../../protocol/task-api.ts';
+import type { TaskView } from '../../../protocol/tasks/task-api.ts';
 import { type AgentLoss, checkRuns, type Run, readRuns } from './runs.ts';
 
 const finished = (more: object = {}) =>

@@ -1,7 +1,7 @@
 /** What the tasks themselves noted about their runs, against what the cluster says became of them. */
 
-import type { TaskView } from '../../../protocol/task-api.ts';
-import { isFinal, type TaskState } from '../../../protocol/task-states.ts';
+import type { TaskView } from '../../../protocol/tasks/task-api.ts';
+import { isFinal, type TaskState } from '../../../protocol/tasks/task-states.ts';
 
 /** One run of a task, by the process that it was. */
 export interface Run {

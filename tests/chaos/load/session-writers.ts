@@ -3,9 +3,10 @@
  * creates a child at every step. A write that was acknowledged is there; what was not may be there or not, but the
  * counter never stands beyond what was asked for, nor before what was acknowledged.
  */
-import type { Ports } from '../../../actors/actor.ts';
+
 import { type CoordSession, connect } from '../../../actors/client/promises.ts';
-import { MesozooError } from '../../../protocol/errors.ts';
+import type { Ports } from '../../../actors/ports/actor.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
 import { pause } from '../../cluster/harness.ts';
 import type { LoadObserver } from '../../cluster/load.ts';
 

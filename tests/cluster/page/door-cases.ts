@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { request } from 'node:http';
 import { expect, onTestFinished, test } from 'vitest';
 import { type ClientOptions, WebSocket } from 'ws';
-import { limits } from '../../../protocol/limits.ts';
+import { limits } from '../../../protocol/core/limits.ts';
 import { closeCodes, type Session } from '../../../web/model/link-wire.ts';
 import { refusedCode } from '../../../web/model/wire.ts';
 import { patiently } from '../harness.ts';
@@ -50,7 +50,7 @@ export function doorCases(world: () => World): void {
       for (const path of [
         '/web/server/front.ts',
         '/web/..%2Fpackage.json',
-        '/protocol/codec.ts',
+        '/protocol/core/codec.ts',
         '/web/lib/ws/index.js',
       ])
         expect((await fetch(`http://${hostOf(0)}${path}`)).status, path).toBe(404);

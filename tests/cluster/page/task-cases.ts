@@ -5,9 +5,9 @@ import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import type { Page } from 'puppeteer-core';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import type { ExplainReply, TaskView } from '../../../protocol/task-api.ts';
-import type { SubmitInput } from '../../../protocol/task-request.ts';
-import type { SearchReply } from '../../../protocol/task-search.ts';
+import type { ExplainReply, TaskView } from '../../../protocol/tasks/task-api.ts';
+import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
+import type { SearchReply } from '../../../protocol/tasks/task-search.ts';
 import { patient, type World } from './world.ts';
 
 const commandFolder = join(import.meta.dirname, '../../../cli');

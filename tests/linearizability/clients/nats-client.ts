@@ -1,12 +1,16 @@
 /** A client with our own session over NATS: sets, conditional sets and reads that ask to be linearizable. */
 
 import type { Answer } from '../../../actors/client/contract.ts';
-import { SessionClient } from '../../../actors/client/session-client.ts';
-import type { ZnodeReplies, ZnodeRequest, ZnodeRequestName } from '../../../protocol/znode-api.ts';
-import { systemClock } from '../../../runtime/clock.ts';
-import { createLogger } from '../../../runtime/log.ts';
-import { type ConnectedTransport, connectTransport } from '../../../runtime/nats.ts';
-import { systemRandom } from '../../../runtime/random.ts';
+import { SessionClient } from '../../../actors/client/session/session-client.ts';
+import type {
+  ZnodeReplies,
+  ZnodeRequest,
+  ZnodeRequestName,
+} from '../../../protocol/znodes/znode-api.ts';
+import { systemClock } from '../../../runtime/basics/clock.ts';
+import { createLogger } from '../../../runtime/basics/log.ts';
+import { systemRandom } from '../../../runtime/basics/random.ts';
+import { type ConnectedTransport, connectTransport } from '../../../runtime/nats/nats.ts';
 import type { SeededRandom } from '../../../simulation/random.ts';
 import { pause } from '../../cluster/harness.ts';
 import type { Write } from '../checker/history.ts';

@@ -1,5 +1,5 @@
 /** Calls to an agent's `/api/v1`, as its clients write them. */
-import { toRecord } from '../../../protocol/mesos/recordio.ts';
+import { toRecord } from '../../../protocol/mesos/codec/recordio.ts';
 import type { Answer, Request } from '../answer.ts';
 
 export function call(type: string, payload?: object): Request {

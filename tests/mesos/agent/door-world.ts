@@ -1,17 +1,18 @@
 /** An agent with fake processes, asked at its HTTP door. It runs `plain.1`, and `terminal.1` in a terminal. */
+
+import type { AgentOptions } from '../../../actors/agent/options.ts';
+import { AgentWorld } from '../../../actors/agent/testing/world.ts';
 import type {
   Http,
   HttpHead,
   HttpReply,
   HttpStreamHandlers,
   HttpUploadHandlers,
-} from '../../../actors/actor.ts';
-import type { AgentOptions } from '../../../actors/agent/options.ts';
-import { AgentWorld } from '../../../actors/agent/testing/world.ts';
-import { containerIdOf } from '../../../actors/container-status.ts';
-import { piecesOf } from '../../../actors/http/answers.ts';
-import { assert } from '../../../protocol/errors.ts';
-import type { AttemptId } from '../../../protocol/ids.ts';
+} from '../../../actors/ports/actor.ts';
+import { piecesOf } from '../../../actors/shared/http/answers.ts';
+import { containerIdOf } from '../../../actors/shared/scheduler/container-status.ts';
+import { assert } from '../../../protocol/core/errors.ts';
+import type { AttemptId } from '../../../protocol/core/ids.ts';
 import { Answer, completed, type Request } from '../answer.ts';
 
 type Door = Parameters<Http['listen']>[1];

@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from 'vitest';
 import { launchOf } from '../../../actors/agent/testing/world.ts';
-import type { AttemptId } from '../../../protocol/ids.ts';
-import { limits } from '../../../protocol/limits.ts';
+import type { AttemptId } from '../../../protocol/core/ids.ts';
+import { limits } from '../../../protocol/core/limits.ts';
 import { attachInput, call, outputOf, resized, typed } from './calls.ts';
 import { DoorWorld, idOf } from './door-world.ts';
 

@@ -1,7 +1,7 @@
 /** Calls with odd values and damaged bytes, in any order, while clients leave and commands and tasks end. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { encodeMessage, PROTOBUF_TYPE } from '../../../protocol/mesos/codec.ts';
+import { encodeMessage, PROTOBUF_TYPE } from '../../../protocol/mesos/codec/codec.ts';
 import { enums } from '../../../protocol/mesos/schema/agent.ts';
 import type { Answer, Json, Request } from '../answer.ts';
 import { attachInput, call, resized, typed } from './calls.ts';

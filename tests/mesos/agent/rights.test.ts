@@ -1,12 +1,12 @@
 /** Every request of an agent's HTTP port, about a task of ada's: with a foreign user, with none, and with who may. */
 import { beforeEach, describe, expect, test } from 'vitest';
-import { containerCalls } from '../../../actors/agent/doors/http/operator/containers.ts';
-import { fileCalls } from '../../../actors/agent/doors/http/operator/files.ts';
-import { readingCalls } from '../../../actors/agent/doors/http/operator/reads.ts';
-import type { TaskFiles } from '../../../actors/task-files.ts';
+import { containerCalls } from '../../../actors/agent/api/operator/containers.ts';
+import { fileCalls } from '../../../actors/agent/api/operator/files.ts';
+import { readingCalls } from '../../../actors/agent/api/operator/reads.ts';
+import type { TaskFiles } from '../../../actors/ports/task-files.ts';
+import { passwordOf } from '../../../actors/shared/auth/user-password.ts';
 import { WholeWay } from '../../../actors/testing/whole-way.ts';
-import { passwordOf } from '../../../actors/user-password.ts';
-import { pack } from '../../../protocol/codec.ts';
+import { pack } from '../../../protocol/core/codec.ts';
 import { completed, type Request } from '../answer.ts';
 import { attachInput, call, typed } from './calls.ts';
 import { askDoor, idOf } from './door-world.ts';

@@ -3,7 +3,7 @@
  * it, and expects what they cannot do without. Their Docker containers are in tests/executors/.
  */
 import { beforeEach, describe, expect, test } from 'vitest';
-import { fromJson } from '../../../protocol/mesos/json-reader.ts';
+import { fromJson } from '../../../protocol/mesos/codec/json-reader.ts';
 import type { Answer, Json } from '../answer.ts';
 import { type Server, VirtualCluster } from '../virtual-cluster.ts';
 

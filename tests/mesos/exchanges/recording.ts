@@ -1,6 +1,6 @@
 /** The form of a recorded exchange (README.md), and what can be read between its lines. */
 import { z } from 'zod';
-import { MesozooError } from '../../../protocol/errors.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { Json } from '../answer.ts';
 
 const headers = z.record(z.string(), z.string());

@@ -1,7 +1,7 @@
 /** What operators change through Mesos' door holds for frameworks and submitted tasks, and under the next leader. */
 
 import { expect, test } from 'vitest';
-import { limits } from '../../../protocol/limits.ts';
+import { limits } from '../../../protocol/core/limits.ts';
 import {
   failOver,
   HttpFramework,

@@ -1,6 +1,6 @@
 /** Good calls with something changed, thrown at the door: no actor ends, and a refusal changes nothing. */
 import { expect, test } from 'vitest';
-import { fromJson } from '../../../protocol/mesos/json-reader.ts';
+import { fromJson } from '../../../protocol/mesos/codec/json-reader.ts';
 import { SeededRandom } from '../../../simulation/random.ts';
 import type { Json, Request } from '../answer.ts';
 import { mutated, type Pick } from '../mutation.ts';

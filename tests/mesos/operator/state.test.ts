@@ -1,12 +1,12 @@
 /** What operators see, beyond the recordings: of submitted tasks, after faults, and in answers that take many slices. */
 
 import { expect, test } from 'vitest';
-import { Snapshot } from '../../../actors/master/doors/http/views/snapshot.ts';
+import { Snapshot } from '../../../actors/master/api/http/views/snapshot.ts';
 import { localAsker } from '../../../actors/master/testing/local-alone.ts';
-import { limits } from '../../../protocol/limits.ts';
-import { decodeMessage, PROTOBUF_TYPE } from '../../../protocol/mesos/codec.ts';
-import { fromJson } from '../../../protocol/mesos/json-reader.ts';
-import { writeJson } from '../../../protocol/mesos/json-writer.ts';
+import { limits } from '../../../protocol/core/limits.ts';
+import { decodeMessage, PROTOBUF_TYPE } from '../../../protocol/mesos/codec/codec.ts';
+import { fromJson } from '../../../protocol/mesos/codec/json-reader.ts';
+import { writeJson } from '../../../protocol/mesos/codec/json-writer.ts';
 import type { Json } from '../answer.ts';
 import {
   capable,

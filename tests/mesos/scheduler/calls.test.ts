@@ -1,6 +1,6 @@
 /** What real frameworks send and need back, and refusals that no recording has. */
 import { describe, expect, test } from 'vitest';
-import { limits } from '../../../protocol/limits.ts';
+import { limits } from '../../../protocol/core/limits.ts';
 import { VirtualCluster } from '../virtual-cluster.ts';
 import { capable, group, HttpFramework, launch, path, scalars, task } from './frameworks.ts';
 

@@ -1,6 +1,6 @@
 /** A framework for tests that is the same through either door, and the parts of its calls. */
 import { NatsLink } from '../../../actors/framework/sdk/nats-link.ts';
-import { inboxPrefixes } from '../../../protocol/subjects.ts';
+import { inboxPrefixes } from '../../../protocol/nats/subjects.ts';
 import { CLUSTER } from '../../../simulation/nodes/node.ts';
 import { SimulatedProcess } from '../../../simulation/process.ts';
 import type { Answer, Json } from '../answer.ts';

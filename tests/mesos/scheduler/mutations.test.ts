@@ -2,8 +2,8 @@
 
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { encodeMessage, PROTOBUF_TYPE } from '../../../protocol/mesos/codec.ts';
-import { fromJson } from '../../../protocol/mesos/json-reader.ts';
+import { encodeMessage, PROTOBUF_TYPE } from '../../../protocol/mesos/codec/codec.ts';
+import { fromJson } from '../../../protocol/mesos/codec/json-reader.ts';
 import { SeededRandom } from '../../../simulation/random.ts';
 import type { Json } from '../answer.ts';
 import { mutated, type Pick } from '../mutation.ts';

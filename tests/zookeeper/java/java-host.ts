@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface, type Interface } from 'node:readline';
 import { text } from 'node:stream/consumers';
-import { classPath } from '../foreign-clients.ts';
+import { classPath } from '../support/foreign-clients.ts';
 
 export class JavaHost {
   readonly #directory: string;

@@ -1,5 +1,5 @@
 /** MIT's KDC, and the library by which a coord understands its tickets, from Debian's packages. */
-import { which } from '../../../cli/up/nats-server.ts';
+import { which } from '../../../supervisor/nats/nats-server.ts';
 import { installPackages } from '../../support/packages.ts';
 
 /** The KDC brings the library with it. */

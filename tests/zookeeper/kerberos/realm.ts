@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { which } from '../../../cli/up/nats-server.ts';
+import { which } from '../../../supervisor/nats/nats-server.ts';
 import { freePort } from '../../support/nats-server.ts';
 
 export const REALM = 'EXAMPLE.COM';

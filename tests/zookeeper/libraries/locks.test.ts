@@ -4,10 +4,10 @@
  */
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { limits } from '../../../protocol/limits.ts';
+import { limits } from '../../../protocol/core/limits.ts';
 import { startCluster, type TestCluster } from '../../cluster/harness.ts';
-import { curatorClassPath, foreignClientsMissing, python } from '../foreign-clients.ts';
-import { Interactive } from '../interactive.ts';
+import { curatorClassPath, foreignClientsMissing, python } from '../support/foreign-clients.ts';
+import { Interactive } from '../support/interactive.ts';
 
 const LIMIT_MS = 120_000;
 const here = import.meta.dirname;

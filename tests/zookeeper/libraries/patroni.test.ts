@@ -2,8 +2,8 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { startCluster, type TestCluster } from '../../cluster/harness.ts';
-import { foreignClientsMissing, python } from '../foreign-clients.ts';
-import { Interactive } from '../interactive.ts';
+import { foreignClientsMissing, python } from '../support/foreign-clients.ts';
+import { Interactive } from '../support/interactive.ts';
 
 const LIMIT_MS = 120_000;
 

@@ -2,9 +2,9 @@
 
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { agentNameOf } from '../../../protocol/agent-ids.ts';
-import type { AgentLine, OverviewReplies } from '../../../protocol/overview-api.ts';
-import type { TaskReplies } from '../../../protocol/task-api.ts';
+import { agentNameOf } from '../../../protocol/agents/agent-ids.ts';
+import type { AgentLine, OverviewReplies } from '../../../protocol/cluster/overview-api.ts';
+import type { TaskReplies } from '../../../protocol/tasks/task-api.ts';
 import { type Content, html } from '../../view/html.ts';
 import { hrefOf } from '../frame/address.ts';
 import { rowKeys, useKeys } from '../frame/keys.ts';

@@ -2,9 +2,9 @@
 
 import type { VNode } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
-import type { AgentState } from '../../../protocol/agent-api.ts';
-import { agentNameOf } from '../../../protocol/agent-ids.ts';
-import type { AgentLine, OverviewReplies } from '../../../protocol/overview-api.ts';
+import type { AgentState } from '../../../protocol/agents/agent-api.ts';
+import { agentNameOf } from '../../../protocol/agents/agent-ids.ts';
+import type { AgentLine, OverviewReplies } from '../../../protocol/cluster/overview-api.ts';
 import { html } from '../../view/html.ts';
 import { useSight } from '../../view/virtual-list.ts';
 import { address, hrefOf, setQuery } from '../frame/address.ts';

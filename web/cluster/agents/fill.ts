@@ -1,8 +1,8 @@
 /** How full agents are: one as a bar, all as columns that line up, so that stranded resources show. */
 
 import type { VNode } from 'preact';
-import { agentNameOf } from '../../../protocol/agent-ids.ts';
-import type { Column, Fill, Overview } from '../../../protocol/overview-api.ts';
+import { agentNameOf } from '../../../protocol/agents/agent-ids.ts';
+import type { Column, Fill, Overview } from '../../../protocol/cluster/overview-api.ts';
 import { html } from '../../view/html.ts';
 import { go, hrefOf } from '../frame/address.ts';
 import { partOf, percent, resourceName } from '../parts/words.ts';

@@ -1,4 +1,4 @@
-import type { AgentState } from '../../../protocol/agent-api.ts';
+import type { AgentState } from '../../../protocol/agents/agent-api.ts';
 import type { MarkKind } from '../parts/mark.ts';
 
 /** Of one agent, and of several; what needs a look first. */

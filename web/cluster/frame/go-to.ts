@@ -2,10 +2,10 @@
 
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { agentNameOf } from '../../../protocol/agent-ids.ts';
-import type { OverviewReplies } from '../../../protocol/overview-api.ts';
-import type { RoleReplies } from '../../../protocol/role-api.ts';
-import type { SearchReply } from '../../../protocol/task-search.ts';
+import { agentNameOf } from '../../../protocol/agents/agent-ids.ts';
+import type { OverviewReplies } from '../../../protocol/cluster/overview-api.ts';
+import type { RoleReplies } from '../../../protocol/cluster/role-api.ts';
+import type { SearchReply } from '../../../protocol/tasks/task-search.ts';
 import { html } from '../../view/html.ts';
 import { type Asked, useAsked } from '../link/use-asked.ts';
 import { go, hrefOf } from './address.ts';

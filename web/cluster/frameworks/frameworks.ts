@@ -1,12 +1,12 @@
 /** Frameworks, and of one of them its open offers and its tasks. */
 
 import type { VNode } from 'preact';
-import { agentNameOf } from '../../../protocol/agent-ids.ts';
+import { agentNameOf } from '../../../protocol/agents/agent-ids.ts';
 import type {
   FrameworkDetails,
   FrameworkLine,
   OverviewReplies,
-} from '../../../protocol/overview-api.ts';
+} from '../../../protocol/cluster/overview-api.ts';
 import { html } from '../../view/html.ts';
 import { address, hrefOf } from '../frame/address.ts';
 import { rowKeys, useKeys } from '../frame/keys.ts';

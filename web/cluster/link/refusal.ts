@@ -1,6 +1,6 @@
-import type { ErrorBody, ErrorCode } from '../../../protocol/errors.ts';
+import type { ErrorBody, ErrorCode } from '../../../protocol/core/errors.ts';
 
-/** An error of protocol/errors.ts, in the browser. */
+/** An error of protocol/core/errors.ts, in the browser. */
 export class Refusal extends Error {
   override readonly name = 'Refusal';
   readonly code: ErrorCode;

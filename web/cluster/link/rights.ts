@@ -1,6 +1,6 @@
 /** What the person may do, and whether any master leads: the leader is asked the one, and so tells the other. */
 import { effect, signal } from '@preact/signals';
-import type { Right, UserView } from '../../../protocol/user-api.ts';
+import type { Right, UserView } from '../../../protocol/auth/user-api.ts';
 import { ask, clusterNowMs, isLive, linkEpoch, session } from './link.ts';
 import { asRefusal } from './refusal.ts';
 import { askAllAgain, repeat } from './use-asked.ts';

@@ -1,9 +1,9 @@
 /** The figures at the top of Now, and how well it goes. */
 import type { VNode } from 'preact';
-import type { AgentState } from '../../../protocol/agent-api.ts';
-import type { Metrics, Ratios } from '../../../protocol/cluster-api.ts';
-import type { Minute, Overview } from '../../../protocol/overview-api.ts';
-import type { SearchReply } from '../../../protocol/task-search.ts';
+import type { AgentState } from '../../../protocol/agents/agent-api.ts';
+import type { Metrics, Ratios } from '../../../protocol/cluster/cluster-api.ts';
+import type { Minute, Overview } from '../../../protocol/cluster/overview-api.ts';
+import type { SearchReply } from '../../../protocol/tasks/task-search.ts';
 import { type Content, html } from '../../view/html.ts';
 import { agentsThat } from '../agents/words.ts';
 import { hrefOf } from '../frame/address.ts';

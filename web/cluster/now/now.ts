@@ -1,9 +1,9 @@
 /** Is all well? If not, what first? And how are mine? */
 import type { VNode } from 'preact';
 import { useRef } from 'preact/hooks';
-import type { Overview } from '../../../protocol/overview-api.ts';
-import type { Amounts, RoleView } from '../../../protocol/role-api.ts';
-import type { SearchReply } from '../../../protocol/task-search.ts';
+import type { Overview } from '../../../protocol/cluster/overview-api.ts';
+import type { Amounts, RoleView } from '../../../protocol/cluster/role-api.ts';
+import type { SearchReply } from '../../../protocol/tasks/task-search.ts';
 import { html } from '../../view/html.ts';
 import { Columns, FillKey } from '../agents/fill.ts';
 import { hrefOf } from '../frame/address.ts';

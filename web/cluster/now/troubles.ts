@@ -1,7 +1,7 @@
 /** What needs a look: sentences, the worst first, each with the one place where something can be done about it. */
-import { agentNameOf } from '../../../protocol/agent-ids.ts';
-import type { Overview } from '../../../protocol/overview-api.ts';
-import type { SearchReply, TaskLine } from '../../../protocol/task-search.ts';
+import { agentNameOf } from '../../../protocol/agents/agent-ids.ts';
+import type { Overview } from '../../../protocol/cluster/overview-api.ts';
+import type { SearchReply, TaskLine } from '../../../protocol/tasks/task-search.ts';
 import { stateWords } from '../agents/agent.ts';
 import { hrefOf } from '../frame/address.ts';
 import { clock } from '../parts/time.ts';

@@ -1,5 +1,5 @@
 /** Who the coords are meant to be, from the tree, beside what those that answer say of themselves. */
-import type { OverviewReplies } from '../../../protocol/overview-api.ts';
+import type { OverviewReplies } from '../../../protocol/cluster/overview-api.ts';
 import { ask } from '../link/link.ts';
 import { type Asked, useLoaded } from '../link/use-asked.ts';
 

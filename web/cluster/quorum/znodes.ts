@@ -1,6 +1,6 @@
 /** The tree, as far as its ACLs show it to everybody: a znode with its children, data and Stat. */
 import type { VNode } from 'preact';
-import type { StatBody, ZnodeReplies } from '../../../protocol/znode-api.ts';
+import type { StatBody, ZnodeReplies } from '../../../protocol/znodes/znode-api.ts';
 import { html } from '../../view/html.ts';
 import { address, go, hrefOf, setQuery } from '../frame/address.ts';
 import { rowKeys, useKeys } from '../frame/keys.ts';

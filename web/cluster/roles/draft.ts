@@ -1,5 +1,5 @@
 /** Changes of roles and policy that are being tried. They stand in the address: a preview can be sent to an operator. */
-import type { PolicyName, PolicySetting, RoleView } from '../../../protocol/role-api.ts';
+import type { PolicyName, PolicySetting, RoleView } from '../../../protocol/cluster/role-api.ts';
 import { address, setQuery } from '../frame/address.ts';
 import { policyWords } from './shares.ts';
 

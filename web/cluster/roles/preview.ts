@@ -1,7 +1,7 @@
 /** What the draft would come to: who gains, who loses, whether anything is ended. Going back is a preview too. */
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type { Amounts, RoleReplies } from '../../../protocol/role-api.ts';
+import type { Amounts, RoleReplies } from '../../../protocol/cluster/role-api.ts';
 import { type Content, html } from '../../view/html.ts';
 import { go, hrefOf } from '../frame/address.ts';
 import { ask, clusterNowMs } from '../link/link.ts';

@@ -1,13 +1,13 @@
 /** Who gets how much, and what if: a changed value is a preview, until it is applied. */
 import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import type { Overview } from '../../../protocol/overview-api.ts';
+import type { Overview } from '../../../protocol/cluster/overview-api.ts';
 import type {
   PolicyName,
   PolicySetting,
   RoleReplies,
   RoleView,
-} from '../../../protocol/role-api.ts';
+} from '../../../protocol/cluster/role-api.ts';
 import { classes, html } from '../../view/html.ts';
 import { address, setQuery } from '../frame/address.ts';
 import { useAsked } from '../link/use-asked.ts';

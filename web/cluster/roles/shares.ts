@@ -6,8 +6,8 @@ import type {
   PolicySetting,
   RoleReplies,
   RoleView,
-} from '../../../protocol/role-api.ts';
-import type { SearchReply } from '../../../protocol/task-search.ts';
+} from '../../../protocol/cluster/role-api.ts';
+import type { SearchReply } from '../../../protocol/tasks/task-search.ts';
 import { classes, html } from '../../view/html.ts';
 import { hrefOf } from '../frame/address.ts';
 import { ask } from '../link/link.ts';

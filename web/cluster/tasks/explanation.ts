@@ -1,7 +1,7 @@
 /** Why a task waits, or would: what `mesozoo explain` and `submit --dry-run` print. */
 import type { VNode } from 'preact';
-import { agentNameOf } from '../../../protocol/agent-ids.ts';
-import { type Explanation, sentencesOf } from '../../../protocol/explain-words.ts';
+import { agentNameOf } from '../../../protocol/agents/agent-ids.ts';
+import { type Explanation, sentencesOf } from '../../../protocol/tasks/text/explain-words.ts';
 import { html } from '../../view/html.ts';
 import { hrefOf } from '../frame/address.ts';
 import { count, plural } from '../parts/words.ts';

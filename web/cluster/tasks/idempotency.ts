@@ -1,4 +1,4 @@
-import { AUTOMATIC_KEY_PREFIX } from '../../../protocol/history-api.ts';
+import { AUTOMATIC_KEY_PREFIX } from '../../../protocol/tasks/history-api.ts';
 
 /** With it a request that makes tasks can be sent again, where the connection broke before its answer. */
 export function newIdempotencyKey(): string {

@@ -1,7 +1,8 @@
 /** A request for a task as a line for a shell: that of `mesozoo submit`, and that of a NATS client. */
-import type { Constraint } from '../../../protocol/constraints.ts';
-import { inboxPrefixOf, LOCAL_USER } from '../../../protocol/owners.ts';
-import type { SubmitInput } from '../../../protocol/task-request.ts';
+
+import { inboxPrefixOf, LOCAL_USER } from '../../../protocol/auth/owners.ts';
+import type { Constraint } from '../../../protocol/frameworks/constraints.ts';
+import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
 import type { Session } from '../../model/link-wire.ts';
 
 /** Fits a phone. */

@@ -1,9 +1,9 @@
 /** How the states of tasks and the progress of arrays are shown. */
 import type { VNode } from 'preact';
-import type { ArrayView } from '../../../protocol/task-api.ts';
-import { groupOfState, type StateGroup } from '../../../protocol/task-groups.ts';
-import type { TaskLine } from '../../../protocol/task-search.ts';
-import type { TaskState } from '../../../protocol/task-states.ts';
+import type { ArrayView } from '../../../protocol/tasks/task-api.ts';
+import { groupOfState, type StateGroup } from '../../../protocol/tasks/task-groups.ts';
+import type { TaskLine } from '../../../protocol/tasks/task-search.ts';
+import type { TaskState } from '../../../protocol/tasks/task-states.ts';
 import { type Content, html } from '../../view/html.ts';
 import { Mark, type MarkKind } from '../parts/mark.ts';
 import { count, duration } from '../parts/words.ts';

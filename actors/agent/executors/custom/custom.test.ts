@@ -1,14 +1,14 @@
 /** The agent with fake ports; the test is the executor's program, at the HTTP door. */
 import { hash } from 'node:crypto';
 import { expect, test } from 'vitest';
-import { encode } from '../../../../protocol/codec.ts';
+import { encode } from '../../../../protocol/core/codec.ts';
+import type { AttemptId } from '../../../../protocol/core/ids.ts';
 import {
   EXECUTOR_PATH,
   type ExecutorEvent,
   executorInfo,
-} from '../../../../protocol/executor-api.ts';
-import type { AttemptId } from '../../../../protocol/ids.ts';
-import type { Http, HttpReply } from '../../../actor.ts';
+} from '../../../../protocol/frameworks/executor-api.ts';
+import type { Http, HttpReply } from '../../../ports/actor.ts';
 import { AgentWorld, launchOf } from '../../testing/world.ts';
 
 const caller = { framework_id: { value: 'fw' }, executor_id: { value: 'e' } };

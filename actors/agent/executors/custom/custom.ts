@@ -3,13 +3,13 @@
  * found again and killed as any command is; program.ts speaks with it, through a door (door.ts).
  */
 import { createHmac, timingSafeEqual } from 'node:crypto';
-import { MesozooError } from '../../../../protocol/errors.ts';
-import type { ExecutorCall } from '../../../../protocol/executor-api.ts';
-import type { AttemptId } from '../../../../protocol/ids.ts';
-import { isFinal } from '../../../../protocol/task-states.ts';
-import { type Attempt, isLive } from '../../attempt.ts';
-import type { Verdict } from '../../checkpoint/records.ts';
-import type { Status } from '../../status-updates.ts';
+import { MesozooError } from '../../../../protocol/core/errors.ts';
+import type { AttemptId } from '../../../../protocol/core/ids.ts';
+import type { ExecutorCall } from '../../../../protocol/frameworks/executor-api.ts';
+import { isFinal } from '../../../../protocol/tasks/task-states.ts';
+import { type Attempt, isLive } from '../../attempts/attempt.ts';
+import type { Verdict } from '../../attempts/checkpoint/records.ts';
+import type { Status } from '../../attempts/status-updates.ts';
 import type { LastingExecutor } from '../contract.ts';
 import type { Answers, Caller, ExecutorService } from './door.ts';
 import { Program, type ProgramParts } from './program.ts';

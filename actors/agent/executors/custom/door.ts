@@ -1,6 +1,6 @@
 /** What a door for custom executors needs of the agent. It reads calls and writes events, and decides nothing. */
-import type { ExecutorCall, ExecutorEvent } from '../../../../protocol/executor-api.ts';
-import type { TcpEnds } from '../../../actor.ts';
+import type { ExecutorCall, ExecutorEvent } from '../../../../protocol/frameworks/executor-api.ts';
+import type { TcpEnds } from '../../../ports/actor.ts';
 
 /** The events of one subscription. */
 export interface EventStream {

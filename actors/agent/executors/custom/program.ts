@@ -1,24 +1,24 @@
 /** One custom executor: its chart, its subscription, and the tasks that it runs. */
 import { executorMachine } from '../../../../machines/executor.ts';
-import { MesozooError } from '../../../../protocol/errors.ts';
+import { MesozooError } from '../../../../protocol/core/errors.ts';
+import type { AttemptId } from '../../../../protocol/core/ids.ts';
 import type {
   ExecutorCall,
   ExecutorEvent,
   ExecutorStatus,
   MesosAgentInfo,
-} from '../../../../protocol/executor-api.ts';
-import type { AttemptId } from '../../../../protocol/ids.ts';
+} from '../../../../protocol/frameworks/executor-api.ts';
 import { addResources, NOTHING } from '../../../../protocol/resources/resources.ts';
-import { isFinal, type TaskReason } from '../../../../protocol/task-states.ts';
-import type { Clock, TcpEnds } from '../../../actor.ts';
-import { containerIdOf } from '../../../container-status.ts';
-import type { Inspection } from '../../../inspection.ts';
-import { Lifecycle } from '../../../lifecycle.ts';
-import { type Attempt, isLive } from '../../attempt.ts';
-import type { Attempts } from '../../attempts.ts';
-import type { Journal } from '../../checkpoint/journal.ts';
-import { statusOfNeverStarted } from '../../refusals.ts';
-import type { Status, StatusUpdates } from '../../status-updates.ts';
+import { isFinal, type TaskReason } from '../../../../protocol/tasks/task-states.ts';
+import { Lifecycle } from '../../../core/lifecycle.ts';
+import type { Clock, TcpEnds } from '../../../ports/actor.ts';
+import type { Inspection } from '../../../ports/inspection.ts';
+import { containerIdOf } from '../../../shared/scheduler/container-status.ts';
+import { type Attempt, isLive } from '../../attempts/attempt.ts';
+import type { Attempts } from '../../attempts/attempts.ts';
+import type { Journal } from '../../attempts/checkpoint/journal.ts';
+import { statusOfNeverStarted } from '../../attempts/refusals.ts';
+import type { Status, StatusUpdates } from '../../attempts/status-updates.ts';
 import type { EventStream, OpenStream } from './door.ts';
 import { neverReceived, statusOf } from './translation.ts';
 

@@ -1,10 +1,13 @@
 /** Between the words of custom executors and those of attempts. */
-import type { ExecutorProgram, ExecutorStatus } from '../../../../protocol/executor-api.ts';
-import { graceMsOf, type TaskInfo, taskInfo } from '../../../../protocol/task-info.ts';
-import { UNLIMITED } from '../../../../protocol/task-limits.ts';
-import type { Verdict } from '../../checkpoint/records.ts';
-import type { Status } from '../../status-updates.ts';
-import { type OrderedTask, withVariables } from '../../task-process.ts';
+import type {
+  ExecutorProgram,
+  ExecutorStatus,
+} from '../../../../protocol/frameworks/executor-api.ts';
+import { graceMsOf, type TaskInfo, taskInfo } from '../../../../protocol/tasks/spec/task-info.ts';
+import { UNLIMITED } from '../../../../protocol/tasks/spec/task-limits.ts';
+import type { Verdict } from '../../attempts/checkpoint/records.ts';
+import type { Status } from '../../attempts/status-updates.ts';
+import { type OrderedTask, withVariables } from '../../launch/task-process.ts';
 
 const MESSAGE_MAX = 2048;
 /** How long an executor is to wait for an agent that has gone. */

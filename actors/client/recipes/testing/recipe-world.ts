@@ -1,10 +1,10 @@
 /** For tests of the recipes: programs with sessions, each a process of its own, over real members in virtual time. */
 import { SimulatedProcess } from '../../../../simulation/process.ts';
-import type { Actor } from '../../../actor.ts';
 import { CLUSTER, Cluster } from '../../../coord/testing/cluster.ts';
-import type { HostedPorts } from '../../../host.ts';
+import type { HostedPorts } from '../../../core/host.ts';
+import type { Actor } from '../../../ports/actor.ts';
 import type { CoordClientOptions } from '../../contract.ts';
-import { SessionClient } from '../../session-client.ts';
+import { SessionClient } from '../../session/session-client.ts';
 import type { Claim } from '../lock.ts';
 import type { RecipeParts } from '../parts.ts';
 

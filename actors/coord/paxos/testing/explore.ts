@@ -8,9 +8,9 @@
  * pre-vote only makes them rarer). What one member does with one input is computed once and then looked up, so that a
  * step of the world costs a few table look-ups. Worlds are told apart by what the members hold, not by how they came to it.
  */
-import type { Ballot, DiskId, MemberId, Slot } from '../../../../protocol/ids.ts';
-import type { Configuration } from '../../../../protocol/operations.ts';
-import { NO_PLANTED_BUGS, type PlantedBugs } from '../../../planted.ts';
+import type { Ballot, DiskId, MemberId, Slot } from '../../../../protocol/core/ids.ts';
+import type { Configuration } from '../../../../protocol/znodes/operations.ts';
+import { NO_PLANTED_BUGS, type PlantedBugs } from '../../../core/planted.ts';
 import type { LogRecord, PaxosOptions, Recovered, Value } from '../contract.ts';
 import { PaxosCore } from '../core.ts';
 import { CoordinatorChartValue, type CoordinatorRole } from '../lifecycle.ts';

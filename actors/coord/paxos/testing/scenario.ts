@@ -24,8 +24,8 @@ import {
   ballotMember,
   type DiskId,
   type MemberId,
-} from '../../../../protocol/ids.ts';
-import type { PlantedBugs } from '../../../planted.ts';
+} from '../../../../protocol/core/ids.ts';
+import type { PlantedBugs } from '../../../core/planted.ts';
 import type { LogRecord, Value } from '../contract.ts';
 import { decodeQuorumMessage, encodeQuorumMessage, type QuorumMessage } from '../messages.ts';
 import { TestMember } from './test-member.ts';

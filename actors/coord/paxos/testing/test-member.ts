@@ -1,8 +1,8 @@
 /** One member with a disk that can lose what was not synced: for scenarios and randomized tests. */
-import { assert } from '../../../../protocol/errors.ts';
-import type { Ballot, DiskId, MemberId, Slot } from '../../../../protocol/ids.ts';
-import type { Configuration } from '../../../../protocol/operations.ts';
-import type { PlantedBugs } from '../../../planted.ts';
+import { assert } from '../../../../protocol/core/errors.ts';
+import type { Ballot, DiskId, MemberId, Slot } from '../../../../protocol/core/ids.ts';
+import type { Configuration } from '../../../../protocol/znodes/operations.ts';
+import type { PlantedBugs } from '../../../core/planted.ts';
 import type { LogRecord, PaxosOptions, PaxosOutput, Recovered, Value } from '../contract.ts';
 import { PaxosCore } from '../core.ts';
 import { CoordinatorChartValue } from '../lifecycle.ts';

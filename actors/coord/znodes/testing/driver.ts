@@ -1,16 +1,21 @@
 /** Helpers of this folder's tests: a state, a session in it, and operations applied one slot each. */
-import type { MemberId, SessionId, SessionIncarnation, Slot } from '../../../../protocol/ids.ts';
+import type {
+  MemberId,
+  SessionId,
+  SessionIncarnation,
+  Slot,
+} from '../../../../protocol/core/ids.ts';
 import {
   type AclEntry,
   type Identity,
   type Operation,
   permissions,
   type ZnodeOperation,
-} from '../../../../protocol/operations.ts';
-import type { PlantedBugs } from '../../../planted.ts';
+} from '../../../../protocol/znodes/operations.ts';
+import type { PlantedBugs } from '../../../core/planted.ts';
+import { encodeEntry } from '../codec/entry-codec.ts';
+import { encodeOperation } from '../codec/operation-codec.ts';
 import type { Applied, ZnodeState } from '../contract.ts';
-import { encodeEntry } from '../entry-codec.ts';
-import { encodeOperation } from '../operation-codec.ts';
 import { znodeStates } from '../znodes.ts';
 
 export const START_MS = 1_700_000_000_000;

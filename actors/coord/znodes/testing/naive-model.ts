@@ -9,7 +9,7 @@ import type {
   OperationResult,
   WriteOperation,
   ZnodeOperation,
-} from '../../../../protocol/operations.ts';
+} from '../../../../protocol/znodes/operations.ts';
 import { textOf } from './driver.ts';
 
 export interface ModelNode {

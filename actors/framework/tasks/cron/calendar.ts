@@ -1,6 +1,6 @@
 /** When a cron expression is due. Croner only calculates here: it is given no function, and so sets no timer. */
 import { Cron } from 'croner';
-import { MesozooError } from '../../../../protocol/errors.ts';
+import { MesozooError } from '../../../../protocol/core/errors.ts';
 
 const EXPECTED =
   'expected minute, hour, day, month and weekday, such as "30 2 * * mon-fri", or @hourly, @daily, @weekly, @monthly';

@@ -1,20 +1,20 @@
 /** The endpoints `mz.cron.…`. */
 import type { z } from 'zod';
+import type { MesozooError } from '../../../../protocol/core/errors.ts';
+import { limits } from '../../../../protocol/core/limits.ts';
+import { descriptionOf, type Subjects } from '../../../../protocol/nats/subjects.ts';
 import {
   type CronReplies,
   type CronRequestName,
   cronRequests,
-} from '../../../../protocol/cron-api.ts';
-import type { MesozooError } from '../../../../protocol/errors.ts';
-import { limits } from '../../../../protocol/limits.ts';
-import { descriptionOf, type Subjects } from '../../../../protocol/subjects.ts';
-import type { Asker } from '../../../asker.ts';
-import type { Route } from '../../../bundled.ts';
-import type { Unpacked } from '../brought.ts';
-import { checkFound } from '../folders.ts';
-import { checkSubmission } from '../rights.ts';
-import { unpackWithSecrets } from '../secrets.ts';
-import { checkSize } from '../size.ts';
+} from '../../../../protocol/tasks/cron-api.ts';
+import type { Asker } from '../../../shared/auth/asker.ts';
+import type { Route } from '../../../shared/scheduler/bundled.ts';
+import { checkSubmission } from '../api/rights.ts';
+import type { Unpacked } from '../submit/brought.ts';
+import { checkFound } from '../submit/folders.ts';
+import { unpackWithSecrets } from '../submit/secrets.ts';
+import { checkSize } from '../submit/size.ts';
 import type { TasksFramework } from '../tasks-framework.ts';
 
 export function routesOfSchedules(

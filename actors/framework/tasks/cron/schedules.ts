@@ -2,20 +2,25 @@
  * Submits the tasks of schedules when they are due. A run has an idempotency key, and its task is written before the
  * schedule notes it: wherever a leader dies, the next one neither loses the run nor makes it twice (decision 32).
  */
-import type { CronReplies, ScheduleRequest, ScheduleView } from '../../../../protocol/cron-api.ts';
-import { MesozooError } from '../../../../protocol/errors.ts';
-import type { TaskId } from '../../../../protocol/ids.ts';
-import { limits } from '../../../../protocol/limits.ts';
-import { keptName, ownedName, readOwnedName } from '../../../../protocol/owned-names.ts';
-import type { Asker } from '../../../asker.ts';
-import { demandToManage } from '../../../asker.ts';
+
+import { keptName, ownedName, readOwnedName } from '../../../../protocol/auth/owned-names.ts';
+import { MesozooError } from '../../../../protocol/core/errors.ts';
+import type { TaskId } from '../../../../protocol/core/ids.ts';
+import { limits } from '../../../../protocol/core/limits.ts';
+import type {
+  CronReplies,
+  ScheduleRequest,
+  ScheduleView,
+} from '../../../../protocol/tasks/cron-api.ts';
 import type { TreeReaderParts } from '../../../client/tree-reader.ts';
-import type { TaskBook } from '../book.ts';
-import { viewOfBrought } from '../brought.ts';
-import { canonical, idOfKey, isSameRequest } from '../identity.ts';
-import { mayLookInto, whatItHolds } from '../rights.ts';
-import type { Submission } from '../submit.ts';
-import type { Task } from '../task.ts';
+import type { Asker } from '../../../shared/auth/asker.ts';
+import { demandToManage } from '../../../shared/auth/asker.ts';
+import { mayLookInto, whatItHolds } from '../api/rights.ts';
+import type { TaskBook } from '../model/book.ts';
+import type { Task } from '../model/task.ts';
+import { viewOfBrought } from '../submit/brought.ts';
+import { canonical, idOfKey, isSameRequest } from '../submit/identity.ts';
+import type { Submission } from '../submit/submit.ts';
 import { Calendar } from './calendar.ts';
 import { type Definition, type Schedule, ScheduleStore } from './store.ts';
 

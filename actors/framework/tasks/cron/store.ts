@@ -1,16 +1,16 @@
 /** The schedules, as the leader holds them and as the tree keeps them. */
-import type { ScheduleView } from '../../../../protocol/cron-api.ts';
-import type { AclEntry } from '../../../../protocol/operations.ts';
-import { treePaths } from '../../../../protocol/paths.ts';
-import type { Write, WriteGroup } from '../../../bundled.ts';
+import type { ScheduleView } from '../../../../protocol/tasks/cron-api.ts';
+import type { AclEntry } from '../../../../protocol/znodes/operations.ts';
+import { treePaths } from '../../../../protocol/znodes/paths.ts';
 import { TreeReader, type TreeReaderParts } from '../../../client/tree-reader.ts';
-import type { Submission } from '../submit.ts';
+import type { Write, WriteGroup } from '../../../shared/scheduler/bundled.ts';
+import type { Submission } from '../submit/submit.ts';
 import { Calendar } from './calendar.ts';
 
 /** Data of `/mesozoo/cron/<name>`: written when it is added or replaced. */
 export interface Definition
   extends Pick<ScheduleView, 'schedule' | 'timeZone' | 'missed' | 'overlap' | 'addedAtMs'> {
-  /** Its owner is in the name of the znode (protocol/owned-names.ts). */
+  /** Its owner is in the name of the znode (protocol/auth/owned-names.ts). */
   readonly submission: Omit<Submission, 'owner'>;
 }
 

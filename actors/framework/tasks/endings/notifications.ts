@@ -2,12 +2,12 @@
  * Sees to it that the URL of `notify` is told. That this is owed is written with the task's end; a small task of its own
  * (sender.ts) does it, and a new leader submits that one where the tree does not have it.
  */
-import { MesozooError } from '../../../../protocol/errors.ts';
-import type { TaskId } from '../../../../protocol/ids.ts';
-import type { TaskBook } from '../book.ts';
-import { idOfKey } from '../identity.ts';
-import type { Submission } from '../submit.ts';
-import { type Task, viewOf } from '../task.ts';
+import { MesozooError } from '../../../../protocol/core/errors.ts';
+import type { TaskId } from '../../../../protocol/core/ids.ts';
+import type { TaskBook } from '../model/book.ts';
+import { type Task, viewOf } from '../model/task.ts';
+import { idOfKey } from '../submit/identity.ts';
+import type { Submission } from '../submit/submit.ts';
 import { senderRequest } from './sender.ts';
 import { summaryOf } from './summary.ts';
 

@@ -3,9 +3,9 @@
  * what that one could reach, and nothing that only a master can (decision 32).
  */
 
-import { endInWords } from '../../../../protocol/end-words.ts';
-import type { NotificationBody, TaskSummary } from '../../../../protocol/task-endings.ts';
-import { submitRequest, type TaskRequest } from '../../../../protocol/task-request.ts';
+import type { NotificationBody, TaskSummary } from '../../../../protocol/tasks/task-endings.ts';
+import { submitRequest, type TaskRequest } from '../../../../protocol/tasks/task-request.ts';
+import { endInWords } from '../../../../protocol/tasks/text/end-words.ts';
 
 /** What says how the submitter reaches the web. */
 const OF_THE_WEB =

@@ -1,6 +1,6 @@
 /** The little that is told of a task's end. */
-import type { TaskView } from '../../../../protocol/task-api.ts';
-import type { TaskSummary } from '../../../../protocol/task-endings.ts';
+import type { TaskView } from '../../../../protocol/tasks/task-api.ts';
+import type { TaskSummary } from '../../../../protocol/tasks/task-endings.ts';
 
 /** So that the summaries of one wait fit a message. */
 const MESSAGE_CHARACTERS_MAX = 300;

@@ -1,16 +1,16 @@
 /** Requests that are answered when tasks have ended. Nothing of them is in the tree: clients ask the next leader again. */
 import type { z } from 'zod';
-import { MesozooError } from '../../../../protocol/errors.ts';
-import type { TaskId } from '../../../../protocol/ids.ts';
-import { limits } from '../../../../protocol/limits.ts';
-import type { taskRequests } from '../../../../protocol/task-api.ts';
-import type { TaskSummary, WaitReply } from '../../../../protocol/task-endings.ts';
-import { isFinal, type TaskState } from '../../../../protocol/task-states.ts';
-import type { Clock } from '../../../actor.ts';
-import type { Asker } from '../../../asker.ts';
-import type { TaskBook } from '../book.ts';
-import { viewFor } from '../rights.ts';
-import type { Task } from '../task.ts';
+import { MesozooError } from '../../../../protocol/core/errors.ts';
+import type { TaskId } from '../../../../protocol/core/ids.ts';
+import { limits } from '../../../../protocol/core/limits.ts';
+import type { taskRequests } from '../../../../protocol/tasks/task-api.ts';
+import type { TaskSummary, WaitReply } from '../../../../protocol/tasks/task-endings.ts';
+import { isFinal, type TaskState } from '../../../../protocol/tasks/task-states.ts';
+import type { Clock } from '../../../ports/actor.ts';
+import type { Asker } from '../../../shared/auth/asker.ts';
+import { viewFor } from '../api/rights.ts';
+import type { TaskBook } from '../model/book.ts';
+import type { Task } from '../model/task.ts';
 import { summaryOf } from './summary.ts';
 
 interface Wait {

@@ -3,17 +3,22 @@
  * and what they used. It changes in the very multi that removes them, so each counts once, whatever becomes of leaders
  * and their disks.
  */
-import { DAY_MS, sumOf, type Usage, type UsageRow } from '../../../../protocol/history-api.ts';
-import type { AclEntry } from '../../../../protocol/operations.ts';
-import { treePaths } from '../../../../protocol/paths.ts';
-import type { TaskReplies } from '../../../../protocol/task-api.ts';
-import type { Logger } from '../../../actor.ts';
-import type { Write } from '../../../bundled.ts';
+import {
+  DAY_MS,
+  sumOf,
+  type Usage,
+  type UsageRow,
+} from '../../../../protocol/tasks/history-api.ts';
+import type { TaskReplies } from '../../../../protocol/tasks/task-api.ts';
+import type { AclEntry } from '../../../../protocol/znodes/operations.ts';
+import { treePaths } from '../../../../protocol/znodes/paths.ts';
 import type { TreeReader } from '../../../client/tree-reader.ts';
-import type { Mark } from '../../../history-store.ts';
-import { columnsOf } from '../filter.ts';
-import type { Task } from '../task.ts';
-import { spentBy } from '../tries.ts';
+import type { Logger } from '../../../ports/actor.ts';
+import type { Mark } from '../../../ports/history-store.ts';
+import type { Write } from '../../../shared/scheduler/bundled.ts';
+import { columnsOf } from '../api/filter.ts';
+import type { Task } from '../model/task.ts';
+import { spentBy } from '../model/tries.ts';
 
 /** Ten years of days on which something ended. */
 const DAYS_KEPT = 3653;

@@ -2,18 +2,18 @@
  * The leader moves ended tasks from the tree into the history, a batch at a time: onto its own disk, from there onto those
  * of the other masters, and only then out of the tree. Whatever a leadership leaves half done, the next does again.
  */
-import { treePaths } from '../../../../protocol/paths.ts';
-import type { BundledParts, WriteGroup } from '../../../bundled.ts';
+import { treePaths } from '../../../../protocol/znodes/paths.ts';
 import { TreeReader } from '../../../client/tree-reader.ts';
-import type { TaskBook } from '../book.ts';
-import type { SealedBrought } from '../brought.ts';
+import type { BundledParts, WriteGroup } from '../../../shared/scheduler/bundled.ts';
 import type { MetricsKeeper } from '../metrics.ts';
+import type { TaskBook } from '../model/book.ts';
+import { decodeTaskNode, removalOf, type Task } from '../model/task.ts';
 import type { Retention } from '../options.ts';
-import { dueTasks, mayLeave } from '../retention.ts';
-import { decodeTaskNode, removalOf, type Task } from '../task.ts';
+import type { SealedBrought } from '../submit/brought.ts';
 import { Accounts, type OwedMark } from './accounts.ts';
 import { type HistoryCopy, reachOf } from './copy.ts';
 import { isLasting, recordOf } from './records.ts';
+import { dueTasks, mayLeave } from './retention.ts';
 
 /** Between two batches while few are due: each costs every master a sync. */
 const PAUSE_MS = 1_000;

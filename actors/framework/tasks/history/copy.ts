@@ -3,21 +3,21 @@
  * fetches what it lacks from whoever has more. Records never change, so no agreement is needed.
  */
 import { z } from 'zod';
-import { pack, unpack } from '../../../../protocol/codec.ts';
-import { MesozooError } from '../../../../protocol/errors.ts';
-import type { MasterId } from '../../../../protocol/ids.ts';
-import { limits } from '../../../../protocol/limits.ts';
-import { type Subjects, subjectsOf } from '../../../../protocol/subjects.ts';
-import { taskStates } from '../../../../protocol/task-states.ts';
-import type { Ports, Saved } from '../../../actor.ts';
-import { untilBeatMs } from '../../../beat.ts';
+import { pack, unpack } from '../../../../protocol/core/codec.ts';
+import { MesozooError } from '../../../../protocol/core/errors.ts';
+import type { MasterId } from '../../../../protocol/core/ids.ts';
+import { limits } from '../../../../protocol/core/limits.ts';
+import { type Subjects, subjectsOf } from '../../../../protocol/nats/subjects.ts';
+import { taskStates } from '../../../../protocol/tasks/task-states.ts';
+import { untilBeatMs } from '../../../core/beat.ts';
+import type { Ports, Saved } from '../../../ports/actor.ts';
 import {
   bytesOf,
   type HistoryRecord,
   type HistoryStore,
   type HistorySummary,
   type Mark,
-} from '../../../history-store.ts';
+} from '../../../ports/history-store.ts';
 import { defaultHistoryBounds, type HistoryBounds } from '../options.ts';
 
 const TELL_MS = 1_000;

@@ -1,8 +1,8 @@
 /** Whether the leader's history is whole: what operators are told, and what it means for idempotency keys. */
-import { MesozooError } from '../../../../protocol/errors.ts';
-import type { HistoryView } from '../../../../protocol/history-api.ts';
-import type { KeyRecord } from '../../../history-store.ts';
-import { idOfKey } from '../identity.ts';
+import { MesozooError } from '../../../../protocol/core/errors.ts';
+import type { HistoryView } from '../../../../protocol/tasks/history-api.ts';
+import type { KeyRecord } from '../../../ports/history-store.ts';
+import { idOfKey } from '../submit/identity.ts';
 import type { Archive, ArchiveParts } from './archive.ts';
 import { type CopyState, reachOf } from './copy.ts';
 import { isLasting } from './records.ts';

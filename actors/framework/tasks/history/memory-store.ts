@@ -1,5 +1,5 @@
 /** The history in memory: for simulations, and for a master that was given no directory. */
-import type { Saved } from '../../../actor.ts';
+import type { Saved } from '../../../ports/actor.ts';
 import {
   bytesOf,
   type Columns,
@@ -14,8 +14,8 @@ import {
   type Mark,
   type Place,
   type TaskRecord,
-} from '../../../history-store.ts';
-import { matcherOf } from '../filter.ts';
+} from '../../../ports/history-store.ts';
+import { matcherOf } from '../api/filter.ts';
 
 export class MemoryHistory implements HistoryStore {
   private readonly tasks = new Map<string, TaskRecord>();

@@ -1,11 +1,18 @@
 /** Tasks as the history keeps them, and back. */
-import { AUTOMATIC_KEY_PREFIX } from '../../../../protocol/history-api.ts';
-import type { TaskId } from '../../../../protocol/ids.ts';
-import type { HistoryStore, TaskRecord } from '../../../history-store.ts';
-import type { SealedBrought } from '../brought.ts';
-import { columnsOf } from '../filter.ts';
-import { digestOf } from '../identity.ts';
-import { nodeOf, recoveredTask, stateNodeOf, type Task, type TaskStateNode } from '../task.ts';
+
+import type { TaskId } from '../../../../protocol/core/ids.ts';
+import { AUTOMATIC_KEY_PREFIX } from '../../../../protocol/tasks/history-api.ts';
+import type { HistoryStore, TaskRecord } from '../../../ports/history-store.ts';
+import { columnsOf } from '../api/filter.ts';
+import {
+  nodeOf,
+  recoveredTask,
+  stateNodeOf,
+  type Task,
+  type TaskStateNode,
+} from '../model/task.ts';
+import type { SealedBrought } from '../submit/brought.ts';
+import { digestOf } from '../submit/identity.ts';
 
 /** Much longer than any client repeats a request. */
 const AUTOMATIC_KEY_MS = 3_600_000;

@@ -2,7 +2,7 @@
  * Tasks as a search goes through them: column by column, each in one piece of memory. To look into a hundred thousand
  * objects that lie all over the heap takes several times as long.
  */
-import type { Columns } from '../../../history-store.ts';
+import type { Columns } from '../../../ports/history-store.ts';
 
 export const ROWS_A_BLOCK = 1024;
 

@@ -1,21 +1,21 @@
 /** `mz.task.many` with `search`: of the tasks that the words mean, those for which the deed makes sense. Elements count one by one. */
-import type { TaskId } from '../../../../protocol/ids.ts';
-import type { Steps } from '../../../../protocol/mesos/long-messages.ts';
-import type { TaskReplies } from '../../../../protocol/task-api.ts';
-import { isFinal } from '../../../../protocol/task-states.ts';
-import { type Asker, mayManage } from '../../../asker.ts';
-import type { Columns } from '../../../history-store.ts';
-import { arrayViewOf } from '../arrays.ts';
-import type { TaskBook } from '../book.ts';
-import { type Many, type SteeringParts, steerEach, type Target } from '../many.ts';
+import type { TaskId } from '../../../../protocol/core/ids.ts';
+import type { Steps } from '../../../../protocol/mesos/codec/long-messages.ts';
+import type { TaskReplies } from '../../../../protocol/tasks/task-api.ts';
+import { isFinal } from '../../../../protocol/tasks/task-states.ts';
+import type { Columns } from '../../../ports/history-store.ts';
+import { type Asker, mayManage } from '../../../shared/auth/asker.ts';
 import {
   checkRetryCount,
   isYetToRunAgain,
   type RetryParts,
   type RetryTarget,
   retryEach,
-} from '../retry.ts';
-import type { Task } from '../task.ts';
+} from '../actions/retry.ts';
+import { type Many, type SteeringParts, steerEach, type Target } from '../api/many.ts';
+import { arrayViewOf } from '../model/arrays.ts';
+import type { TaskBook } from '../model/book.ts';
+import type { Task } from '../model/task.ts';
 import type { Found, FoundElements } from './scan.ts';
 import type { Search } from './words.ts';
 

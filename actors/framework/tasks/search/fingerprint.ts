@@ -1,7 +1,7 @@
 /** Tells in one number whether two searches have found the same. */
-import { groupOfState, stateGroups } from '../../../../protocol/task-groups.ts';
-import type { SearchSort } from '../../../../protocol/task-search.ts';
-import { type TaskState, taskStates } from '../../../../protocol/task-states.ts';
+import { groupOfState, stateGroups } from '../../../../protocol/tasks/task-groups.ts';
+import type { SearchSort } from '../../../../protocol/tasks/task-search.ts';
+import { type TaskState, taskStates } from '../../../../protocol/tasks/task-states.ts';
 
 const ranks = new Map(taskStates.map((state) => [state, stateGroups.indexOf(groupOfState[state])]));
 

@@ -2,8 +2,8 @@
  * The lines that a search has found, as places in their blocks. To put a hundred thousand objects into a list, and again
  * into a sorted one, takes longer than to find them.
  */
-import type { Steps } from '../../../../protocol/mesos/long-messages.ts';
-import type { Columns } from '../../../history-store.ts';
+import type { Steps } from '../../../../protocol/mesos/codec/long-messages.ts';
+import type { Columns } from '../../../ports/history-store.ts';
 import { type Block, ROWS_A_BLOCK } from './block.ts';
 
 /** Stands for one line of its `FoundLines`; greater for what was added later. */

@@ -1,14 +1,14 @@
 /** Tasks as lines of a list: each with a few words on what it does. */
-import { agentNameOf } from '../../../../protocol/agent-ids.ts';
-import { howItEnded } from '../../../../protocol/end-words.ts';
-import type { TaskId } from '../../../../protocol/ids.ts';
-import type { TaskLine } from '../../../../protocol/task-search.ts';
-import { arrayViewOf } from '../arrays.ts';
-import { type ExplainParts, explainTask } from '../explain.ts';
-import { columnsOf } from '../filter.ts';
-import { mayLookInto } from '../rights.ts';
-import { submittedAs, type Task } from '../task.ts';
-import { whenAndWhere } from '../translation.ts';
+import { agentNameOf } from '../../../../protocol/agents/agent-ids.ts';
+import type { TaskId } from '../../../../protocol/core/ids.ts';
+import type { TaskLine } from '../../../../protocol/tasks/task-search.ts';
+import { howItEnded } from '../../../../protocol/tasks/text/end-words.ts';
+import { type ExplainParts, explainTask } from '../api/explain.ts';
+import { columnsOf } from '../api/filter.ts';
+import { mayLookInto } from '../api/rights.ts';
+import { arrayViewOf } from '../model/arrays.ts';
+import { submittedAs, type Task } from '../model/task.ts';
+import { whenAndWhere } from '../submit/translation.ts';
 
 /** Each costs a look at all agents. */
 const KINDS_EXPLAINED_MAX = 32;

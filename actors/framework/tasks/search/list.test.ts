@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import type { Steps } from '../../../../protocol/mesos/long-messages.ts';
-import { searchRequest } from '../../../../protocol/task-search.ts';
-import type { Columns } from '../../../history-store.ts';
+import type { Steps } from '../../../../protocol/mesos/codec/long-messages.ts';
+import { searchRequest } from '../../../../protocol/tasks/task-search.ts';
+import type { Columns } from '../../../ports/history-store.ts';
 import { Blocks } from './block.ts';
 import { SearchList } from './list.ts';
 import { Found } from './scan.ts';

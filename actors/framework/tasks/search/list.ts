@@ -1,8 +1,12 @@
 /** What a search has found, in an order that stays: who scrolls through it meets each line once, and costs no search. */
-import type { Steps } from '../../../../protocol/mesos/long-messages.ts';
-import type { SearchReply, SearchRequest, SearchSort } from '../../../../protocol/task-search.ts';
-import type { Columns } from '../../../history-store.ts';
-import { inSteps } from '../../../sliced-work.ts';
+import type { Steps } from '../../../../protocol/mesos/codec/long-messages.ts';
+import type {
+  SearchReply,
+  SearchRequest,
+  SearchSort,
+} from '../../../../protocol/tasks/task-search.ts';
+import { inSteps } from '../../../core/sliced-work.ts';
+import type { Columns } from '../../../ports/history-store.ts';
 import { type Fingerprint, rankOf } from './fingerprint.ts';
 import type { FoundLines, Place } from './found-lines.ts';
 import type { Found } from './scan.ts';

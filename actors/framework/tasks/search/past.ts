@@ -2,13 +2,13 @@
  * What searches filter the history by, in memory while somebody searches: to count and sort a hundred thousand on disk
  * would hold the master for longer than a key takes to be typed.
  */
-import type { TaskId } from '../../../../protocol/ids.ts';
-import type { Steps } from '../../../../protocol/mesos/long-messages.ts';
-import type { Clock } from '../../../actor.ts';
-import type { Columns } from '../../../history-store.ts';
-import type { TaskBook } from '../book.ts';
-import { columnsOf } from '../filter.ts';
-import type { Task } from '../task.ts';
+import type { TaskId } from '../../../../protocol/core/ids.ts';
+import type { Steps } from '../../../../protocol/mesos/codec/long-messages.ts';
+import type { Clock } from '../../../ports/actor.ts';
+import type { Columns } from '../../../ports/history-store.ts';
+import { columnsOf } from '../api/filter.ts';
+import type { TaskBook } from '../model/book.ts';
+import type { Task } from '../model/task.ts';
 import { Blocks } from './block.ts';
 
 const READ_AT_ONCE = 500;

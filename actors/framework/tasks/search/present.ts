@@ -2,10 +2,10 @@
  * What searches filter the book by, kept up while somebody searches: to take it from the tasks each time would cost more
  * than all the rest of a search.
  */
-import type { Steps } from '../../../../protocol/mesos/long-messages.ts';
-import type { TaskBook } from '../book.ts';
-import { columnsOf } from '../filter.ts';
-import type { Task } from '../task.ts';
+import type { Steps } from '../../../../protocol/mesos/codec/long-messages.ts';
+import { columnsOf } from '../api/filter.ts';
+import type { TaskBook } from '../model/book.ts';
+import type { Task } from '../model/task.ts';
 import { type Block, Blocks } from './block.ts';
 
 const TASKS_A_STEP = 2000;

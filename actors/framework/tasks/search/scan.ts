@@ -1,12 +1,12 @@
 /** Goes through book and history once, in steps: the one place that says which tasks a search means. */
-import type { Steps } from '../../../../protocol/mesos/long-messages.ts';
-import { groupOfState, type StateGroup } from '../../../../protocol/task-groups.ts';
-import { isFinal, type TaskState } from '../../../../protocol/task-states.ts';
-import type { Columns } from '../../../history-store.ts';
-import { inSteps } from '../../../sliced-work.ts';
-import { toBeMade } from '../arrays.ts';
-import { columnsOf } from '../filter.ts';
-import type { Task } from '../task.ts';
+import type { Steps } from '../../../../protocol/mesos/codec/long-messages.ts';
+import { groupOfState, type StateGroup } from '../../../../protocol/tasks/task-groups.ts';
+import { isFinal, type TaskState } from '../../../../protocol/tasks/task-states.ts';
+import { inSteps } from '../../../core/sliced-work.ts';
+import type { Columns } from '../../../ports/history-store.ts';
+import { columnsOf } from '../api/filter.ts';
+import { toBeMade } from '../model/arrays.ts';
+import type { Task } from '../model/task.ts';
 import { type Block, Blocks, type Kind } from './block.ts';
 import { Fingerprint, rankOf } from './fingerprint.ts';
 import { FoundLines, type Place } from './found-lines.ts';

@@ -1,15 +1,16 @@
 /** Answers `mz.task.search` in slices, and keeps the lists that people are looking at (docs/decisions/0052). */
-import { MesozooError } from '../../../../protocol/errors.ts';
-import type { TaskId } from '../../../../protocol/ids.ts';
-import { limits } from '../../../../protocol/limits.ts';
-import type { Steps } from '../../../../protocol/mesos/long-messages.ts';
-import { rolesDownTo } from '../../../../protocol/role-names.ts';
-import type { SearchReply, SearchRequest } from '../../../../protocol/task-search.ts';
-import type { Random, Timer } from '../../../actor.ts';
-import type { Asker } from '../../../asker.ts';
-import { SlicedWork } from '../../../sliced-work.ts';
-import type { ExplainParts } from '../explain.ts';
-import { freshId } from '../identity.ts';
+
+import { rolesDownTo } from '../../../../protocol/cluster/role-names.ts';
+import { MesozooError } from '../../../../protocol/core/errors.ts';
+import type { TaskId } from '../../../../protocol/core/ids.ts';
+import { limits } from '../../../../protocol/core/limits.ts';
+import type { Steps } from '../../../../protocol/mesos/codec/long-messages.ts';
+import type { SearchReply, SearchRequest } from '../../../../protocol/tasks/task-search.ts';
+import { SlicedWork } from '../../../core/sliced-work.ts';
+import type { Random, Timer } from '../../../ports/actor.ts';
+import type { Asker } from '../../../shared/auth/asker.ts';
+import type { ExplainParts } from '../api/explain.ts';
+import { freshId } from '../submit/identity.ts';
 import { Lines } from './lines.ts';
 import { SearchList } from './list.ts';
 import { PastColumns } from './past.ts';

@@ -1,11 +1,11 @@
 /** What the words of a search mean. */
-import { agentNameOf } from '../../../../protocol/agent-ids.ts';
-import { MesozooError } from '../../../../protocol/errors.ts';
-import { limits } from '../../../../protocol/limits.ts';
-import { roleNamed } from '../../../../protocol/role-names.ts';
-import { stateGroups, statesCalled } from '../../../../protocol/task-groups.ts';
-import { type TaskState, taskStates } from '../../../../protocol/task-states.ts';
-import { mayBeId } from '../identity.ts';
+import { agentNameOf } from '../../../../protocol/agents/agent-ids.ts';
+import { roleNamed } from '../../../../protocol/cluster/role-names.ts';
+import { MesozooError } from '../../../../protocol/core/errors.ts';
+import { limits } from '../../../../protocol/core/limits.ts';
+import { stateGroups, statesCalled } from '../../../../protocol/tasks/task-groups.ts';
+import { type TaskState, taskStates } from '../../../../protocol/tasks/task-states.ts';
+import { mayBeId } from '../submit/identity.ts';
 import type { Block, Kind } from './block.ts';
 
 /** For each row: 1 where it holds. */

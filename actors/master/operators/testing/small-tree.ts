@@ -1,8 +1,8 @@
 /** A tree of znodes in memory that takes writes as the quorum does, and is read by new leaders. */
 
-import { parentOf } from '../../../../protocol/paths.ts';
-import type { WriteGroup } from '../../../bundled.ts';
+import { parentOf } from '../../../../protocol/znodes/paths.ts';
 import type { TreeReader } from '../../../client/tree-reader.ts';
+import type { WriteGroup } from '../../../shared/scheduler/bundled.ts';
 
 export class SmallTree {
   readonly nodes = new Map<string, string>([['/mesozoo', '']]);

@@ -1,8 +1,8 @@
 /** What can be done with the chosen tasks: counted by the master, from the very words that the deed is then sent with. */
 import type { VNode } from 'preact';
 import { useRef, useState } from 'preact/hooks';
-import type { TaskReplies } from '../../../../protocol/task-api.ts';
-import type { SearchReply } from '../../../../protocol/task-search.ts';
+import type { TaskReplies } from '../../../../protocol/tasks/task-api.ts';
+import type { SearchReply } from '../../../../protocol/tasks/task-search.ts';
 import { html } from '../../../view/html.ts';
 import { ask } from '../../link/link.ts';
 import { asRefusal } from '../../link/refusal.ts';

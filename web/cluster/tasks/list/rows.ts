@@ -1,6 +1,6 @@
 /** The head and the lines of the list of tasks. */
 import type { VNode } from 'preact';
-import type { SearchSort } from '../../../../protocol/task-search.ts';
+import type { SearchSort } from '../../../../protocol/tasks/task-search.ts';
 import { classes, html } from '../../../view/html.ts';
 import { memo } from '../../../view/memo.ts';
 import { hrefOf, setQuery } from '../../frame/address.ts';

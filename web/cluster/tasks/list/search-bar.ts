@@ -1,6 +1,6 @@
 /** Above the list: its words, the states as switches, and how much was found. */
 import type { VNode } from 'preact';
-import { type StateGroup, stateGroups } from '../../../../protocol/task-groups.ts';
+import { type StateGroup, stateGroups } from '../../../../protocol/tasks/task-groups.ts';
 import { type Content, html } from '../../../view/html.ts';
 import { hrefOf, setQuery } from '../../frame/address.ts';
 import type { Refusal } from '../../link/refusal.ts';

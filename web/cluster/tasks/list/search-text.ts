@@ -4,7 +4,7 @@ import {
   type StateGroup,
   stateGroups,
   statesCalled,
-} from '../../../../protocol/task-groups.ts';
+} from '../../../../protocol/tasks/task-groups.ts';
 
 const STATE_WORD = /^state:/i;
 

@@ -1,7 +1,7 @@
 /** The view Tasks: the master filters, sorts and counts, and only the lines in sight are fetched and drawn. */
 import type { VNode } from 'preact';
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import type { TaskLine } from '../../../../protocol/task-search.ts';
+import type { TaskLine } from '../../../../protocol/tasks/task-search.ts';
 import { html } from '../../../view/html.ts';
 import { useSight } from '../../../view/virtual-list.ts';
 import { address, go, hrefOf, setQuery } from '../../frame/address.ts';

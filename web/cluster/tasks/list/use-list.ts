@@ -1,6 +1,6 @@
 /** The part of a list that is in sight, from the master, which keeps the list's order until a new one is asked for. */
 import { useRef } from 'preact/hooks';
-import type { SearchReply, SearchRequest } from '../../../../protocol/task-search.ts';
+import type { SearchReply, SearchRequest } from '../../../../protocol/tasks/task-search.ts';
 import type { Sight } from '../../../view/virtual-list.ts';
 import { ask } from '../../link/link.ts';
 import { type Asked, useLoaded } from '../../link/use-asked.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { problemOf } from '../../../../protocol/problem.ts';
-import { submitRequest } from '../../../../protocol/task-request.ts';
+import { problemOf } from '../../../../protocol/core/problem.ts';
+import { submitRequest } from '../../../../protocol/tasks/task-request.ts';
 import { commandOf, natsRequestOf, shortened } from '../same-as.ts';
 import { furtherFields, mainFields, placeOf, requestOf, textsOf } from './form.ts';
 

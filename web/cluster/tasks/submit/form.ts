@@ -1,5 +1,5 @@
 /** The fields of the form for a task: what their texts come to as a request, and which of them a refusal is about. */
-import type { SubmitInput } from '../../../../protocol/task-request.ts';
+
 import {
   constraintIn,
   mebibytesIn,
@@ -8,7 +8,8 @@ import {
   SIZE_EXPECTED,
   secondsIn,
   TIME_EXPECTED,
-} from '../../../../protocol/typed-values.ts';
+} from '../../../../protocol/core/typed-values.ts';
+import type { SubmitInput } from '../../../../protocol/tasks/task-request.ts';
 import { arrayText, quoted, rulesOf, sizeText, timeText } from '../same-as.ts';
 
 export interface Field {

@@ -2,7 +2,7 @@
 import { signal } from '@preact/signals';
 import type { VNode } from 'preact';
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
-import type { PlanReply, TaskReplies, TaskView } from '../../../../protocol/task-api.ts';
+import type { PlanReply, TaskReplies, TaskView } from '../../../../protocol/tasks/task-api.ts';
 import { type Content, html } from '../../../view/html.ts';
 import { address, go, hrefOf, setQuery } from '../../frame/address.ts';
 import { ask, session } from '../../link/link.ts';

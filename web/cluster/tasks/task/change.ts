@@ -1,7 +1,7 @@
 /** What most often lets a waiting task start sooner: asking for less, or another role or priority. */
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type { TaskView } from '../../../../protocol/task-api.ts';
+import type { TaskView } from '../../../../protocol/tasks/task-api.ts';
 import { html } from '../../../view/html.ts';
 import { ask } from '../../link/link.ts';
 import { Action } from '../../parts/action.ts';

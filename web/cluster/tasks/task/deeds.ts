@@ -1,9 +1,9 @@
 /** What can be done with one task in its state, each with the same as a command. */
 import type { VNode } from 'preact';
 import { useRef, useState } from 'preact/hooks';
-import type { TaskReplies, TaskView } from '../../../../protocol/task-api.ts';
-import { groupOfState } from '../../../../protocol/task-groups.ts';
-import { isFinal } from '../../../../protocol/task-states.ts';
+import type { TaskReplies, TaskView } from '../../../../protocol/tasks/task-api.ts';
+import { groupOfState } from '../../../../protocol/tasks/task-groups.ts';
+import { isFinal } from '../../../../protocol/tasks/task-states.ts';
 import { html } from '../../../view/html.ts';
 import { chartsHref, go, hrefOf } from '../../frame/address.ts';
 import { ask } from '../../link/link.ts';

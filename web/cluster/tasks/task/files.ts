@@ -1,14 +1,14 @@
 /** The folder of a task's last try, from its agent: listed, shown and saved. */
 import type { VNode } from 'preact';
 import { useMemo, useRef, useState } from 'preact/hooks';
-import type { TaskView } from '../../../../protocol/task-api.ts';
 import type {
   FileAccess,
   FileEntry,
   FileQuestion,
   FileReplies,
-} from '../../../../protocol/task-files.ts';
-import { isFinal } from '../../../../protocol/task-states.ts';
+} from '../../../../protocol/tasks/spec/task-files.ts';
+import type { TaskView } from '../../../../protocol/tasks/task-api.ts';
+import { isFinal } from '../../../../protocol/tasks/task-states.ts';
 import { sandboxPath } from '../../../model/link-wire.ts';
 import { type Content, html } from '../../../view/html.ts';
 import { address, hrefOf } from '../../frame/address.ts';

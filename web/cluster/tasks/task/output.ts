@@ -1,8 +1,8 @@
 /** What a task writes: of each try and stream, followed while it runs. */
 import type { VNode } from 'preact';
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
-import type { TaskReplies, TaskView } from '../../../../protocol/task-api.ts';
-import { isFinal } from '../../../../protocol/task-states.ts';
+import type { TaskReplies, TaskView } from '../../../../protocol/tasks/task-api.ts';
+import { isFinal } from '../../../../protocol/tasks/task-states.ts';
 import { type Content, html } from '../../../view/html.ts';
 import { address, setQuery } from '../../frame/address.ts';
 import { ask } from '../../link/link.ts';

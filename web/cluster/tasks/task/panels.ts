@@ -1,12 +1,12 @@
 /** The smaller panels of a task: its tries, what it asked for and used, what it depends on, its elements, its request. */
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { agentNameOf } from '../../../../protocol/agent-ids.ts';
-import { endInWords } from '../../../../protocol/end-words.ts';
-import type { AttemptView, TaskReplies, TaskView } from '../../../../protocol/task-api.ts';
-import { groupOfState, stateGroups } from '../../../../protocol/task-groups.ts';
-import type { SearchReply, TaskLine } from '../../../../protocol/task-search.ts';
-import { isFinal, type TaskState } from '../../../../protocol/task-states.ts';
+import { agentNameOf } from '../../../../protocol/agents/agent-ids.ts';
+import type { AttemptView, TaskReplies, TaskView } from '../../../../protocol/tasks/task-api.ts';
+import { groupOfState, stateGroups } from '../../../../protocol/tasks/task-groups.ts';
+import type { SearchReply, TaskLine } from '../../../../protocol/tasks/task-search.ts';
+import { isFinal, type TaskState } from '../../../../protocol/tasks/task-states.ts';
+import { endInWords } from '../../../../protocol/tasks/text/end-words.ts';
 import { type Content, html } from '../../../view/html.ts';
 import { hrefOf } from '../../frame/address.ts';
 import { session } from '../../link/link.ts';

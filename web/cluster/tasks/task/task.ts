@@ -1,11 +1,11 @@
 /** The view of one task: why it is where it is, what it writes, and what can be done with it. */
 import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { agentNameOf } from '../../../../protocol/agent-ids.ts';
-import { howItEnded } from '../../../../protocol/end-words.ts';
-import type { ExplainReply, TaskView } from '../../../../protocol/task-api.ts';
-import { groupOfState } from '../../../../protocol/task-groups.ts';
-import { isFinal } from '../../../../protocol/task-states.ts';
+import { agentNameOf } from '../../../../protocol/agents/agent-ids.ts';
+import type { ExplainReply, TaskView } from '../../../../protocol/tasks/task-api.ts';
+import { groupOfState } from '../../../../protocol/tasks/task-groups.ts';
+import { isFinal } from '../../../../protocol/tasks/task-states.ts';
+import { howItEnded } from '../../../../protocol/tasks/text/end-words.ts';
 import { type Content, html } from '../../../view/html.ts';
 import { address, hrefOf } from '../../frame/address.ts';
 import { ask } from '../../link/link.ts';

@@ -1,0 +1,146 @@
+/** The calls that launch, await, signal and remove containers; each has an older name with NESTED in it. */
+import { MesozooError } from '../../../../protocol/core/errors.ts';
+import type { Mesos } from '../../../../protocol/mesos/messages.ts';
+import { signalOfNumber, waitStatusOf } from '../../../../protocol/mesos/wait-status.ts';
+import { taskSignals } from '../../../../protocol/tasks/spec/signals.ts';
+import { emptyAnswer, textAnswer } from '../../../shared/http/answers.ts';
+import type { Console } from '../../exec/consoles/console.ts';
+import { type NestedCommand, nameOf } from '../../exec/consoles/consoles.ts';
+import { attachable, notFound, sizeOf } from './attaching.ts';
+import { type CallHandlers, type Exchange, respond } from './exchange.ts';
+import { streamOutput } from './output.ts';
+
+const SIGKILL = 9;
+const USUAL_TERMINAL = { columns: 80, rows: 24 };
+
+type Launch = Mesos<'agent.Call.LaunchContainer'>;
+type Named = Mesos<'agent.Call.WaitContainer'>;
+
+export const containerCalls: CallHandlers = {
+  LAUNCH_CONTAINER: (exchange, call) => launch(exchange, call.launch_container!),
+  LAUNCH_NESTED_CONTAINER: (exchange, call) => launch(exchange, call.launch_nested_container!),
+  LAUNCH_NESTED_CONTAINER_SESSION: (exchange, call) => {
+    if (exchange.context.slots.isFull(exchange.reply)) return;
+    const asked = call.launch_nested_container_session!;
+    const console = start(exchange, asked, true);
+    if (console)
+      streamOutput(exchange, asked.container_id, console, () => console.signal('SIGKILL'));
+  },
+  ATTACH_CONTAINER_OUTPUT: (exchange, call) => {
+    const { context, reply } = exchange;
+    const { container_id } = call.attach_container_output!;
+    const found = attachable(context, container_id);
+    if ('status' in found) reply(found);
+    else if (!context.slots.isFull(reply)) streamOutput(exchange, container_id, found);
+  },
+  WAIT_CONTAINER: (exchange, call) => wait(exchange, call.wait_container!, 'WAIT_CONTAINER'),
+  WAIT_NESTED_CONTAINER: (exchange, call) =>
+    wait(exchange, call.wait_nested_container!, 'WAIT_NESTED_CONTAINER'),
+  KILL_CONTAINER: (exchange, call) => kill(exchange, call.kill_container!),
+  KILL_NESTED_CONTAINER: (exchange, call) => kill(exchange, call.kill_nested_container!),
+  REMOVE_CONTAINER: (exchange, call) => remove(exchange, call.remove_container!),
+  REMOVE_NESTED_CONTAINER: (exchange, call) => remove(exchange, call.remove_nested_container!),
+};
+
+function launch(exchange: Exchange, asked: Launch): void {
+  if (start(exchange, asked, false)) exchange.reply(emptyAnswer(200));
+}
+
+/** Undefined where it has answered that this one runs already. */
+function start(
+  { context: { consoles, audit }, reply }: Exchange,
+  asked: Launch,
+  isSession: boolean,
+): Console | undefined {
+  const { parent, value } = asked.container_id;
+  if (parent === undefined)
+    throw new MesozooError(
+      'UNIMPLEMENTED',
+      "Standalone containers are not supported: launch a task, or name one's container as 'parent'",
+    );
+  const command = commandOf(asked, isSession);
+  if (isRunning(consoles.find(asked.container_id))) {
+    reply(emptyAnswer(202));
+    return undefined;
+  }
+  const console = consoles.launch({ parent, value }, command);
+  if (console === undefined)
+    throw new MesozooError('BAD_REQUEST', `Parent container ${nameOf(parent)} does not exist`);
+  audit('LAUNCH_CONTAINER', parent);
+  return console;
+}
+
+/** What would not be honoured is refused: nobody is to believe in an image or a limit that is not there. */
+function commandOf(
+  { command, container = { type: 'MESOS' }, resources, limits }: Launch,
+  isSession: boolean,
+): NestedCommand {
+  if (!command?.value)
+    throw new MesozooError('BAD_REQUEST', "Expecting 'command.value' to be present");
+  const { value, shell = true, arguments: argv = [], environment, user, uris } = command;
+  const { type, tty_info, mesos, ...rest } = container;
+  const unsupported = Object.entries({ ...rest, ...mesos, resources, limits, uris }).find(
+    ([, given]) => given !== undefined,
+  );
+  if (unsupported !== undefined)
+    throw new MesozooError(
+      'BAD_REQUEST',
+      `A nested container has the files, network and limits of its task: leave '${unsupported[0]}' out`,
+    );
+  return {
+    argv: shell ? ['/bin/sh', '-c', value] : [value, ...argv.slice(1)],
+    env: Object.fromEntries(environment?.variables?.map((each) => [each.name, each.value!]) ?? []),
+    terminal: tty_info && (sizeOf(tty_info) ?? USUAL_TERMINAL),
+    user: user || undefined,
+    isSession,
+  };
+}
+
+function wait(
+  exchange: Exchange,
+  { container_id }: Named,
+  type: 'WAIT_CONTAINER' | 'WAIT_NESTED_CONTAINER',
+): void {
+  const { context, request, reply } = exchange;
+  const waiting = context.consoles.find(container_id)?.whenEnded((end) => {
+    const { state, reason, message } = end;
+    // An ordinary end has its status alone.
+    const cause =
+      reason?.startsWith('REASON_CONTAINER_') || state === undefined
+        ? { state, reason, message }
+        : {};
+    respond(exchange, { type, [type.toLowerCase()]: { exit_status: waitStatusOf(end), ...cause } });
+  });
+  if (waiting === undefined) reply(notFound(container_id));
+  else request.whenGone?.(waiting.cancel);
+}
+
+function kill(
+  { context, reply }: Exchange,
+  { container_id, signal: number = SIGKILL }: Mesos<'agent.Call.KillContainer'>,
+): void {
+  const console = context.consoles.find(container_id);
+  const signal = taskSignals.find((name) => name === signalOfNumber(number));
+  if (!isRunning(console))
+    reply(
+      textAnswer(404, `Container '${nameOf(container_id)}' cannot be found (or is already killed)`),
+    );
+  else if (signal === undefined)
+    reply(textAnswer(400, `Signal ${number} is none of ${taskSignals.join(', ')}`));
+  else {
+    context.ports.log.info('signal for a container', { container: nameOf(container_id), signal });
+    console.signal(signal);
+    context.audit('KILL_CONTAINER', container_id);
+    reply(emptyAnswer(200));
+  }
+}
+
+function remove({ context: { consoles }, reply }: Exchange, { container_id }: Named): void {
+  if (isRunning(consoles.find(container_id)))
+    reply(textAnswer(500, 'Nested container has not terminated yet'));
+  else consoles.remove(container_id, () => reply(emptyAnswer(200)));
+}
+
+function isRunning(console: Console | undefined): console is Console {
+  return console !== undefined && console.end === undefined;
+}

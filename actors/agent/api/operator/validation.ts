@@ -1,0 +1,87 @@
+/** What is wrong with a call whatever the agent runs. */
+
+import { MesozooError } from '../../../../protocol/core/errors.ts';
+import { limits } from '../../../../protocol/core/limits.ts';
+import { decodeMessage, type MediaType } from '../../../../protocol/mesos/codec/codec.ts';
+import type { Mesos } from '../../../../protocol/mesos/messages.ts';
+import { idProblem } from '../../../../protocol/mesos/name-problems.ts';
+import { messages } from '../../../../protocol/mesos/schema/agent.ts';
+import { expecting } from '../../../shared/http/calls.ts';
+import type { Call } from './exchange.ts';
+
+/** Both as in Mesos. */
+const ID_BYTES_MAX = 242;
+const DEPTH_MAX = 32;
+
+/** It has a type, and the payload of that type. Throws BAD_REQUEST. */
+export function validCall(bytes: Uint8Array, mediaType: MediaType) {
+  const call = decodeMessage('agent.Call', bytes, mediaType);
+  const problem = callProblem(call);
+  if (problem !== undefined)
+    throw new MesozooError('BAD_REQUEST', `Failed to validate agent::Call: ${problem}`);
+  return { ...call, type: call.type! };
+}
+
+function callProblem(call: Call): string | undefined {
+  if (call.type === undefined) return expecting('type');
+  const field = call.type.toLowerCase() as Exclude<keyof Call, 'type'>;
+  if (!(field in messages['agent.Call']) || field === 'get_containers' || field === 'prune_images')
+    return undefined;
+  if (call[field] === undefined) return expecting(field);
+  const { container_id: id, command } = call[field] as Partial<Mesos<'agent.Call.LaunchContainer'>>;
+  const ofId = id && containerIdProblem(id);
+  if (ofId) return `'${field}.container_id' is invalid: ${ofId}`;
+  if (field.includes('_nested_') && id!.parent === undefined)
+    return expecting(`${field}.container_id.parent`);
+  if (field === 'attach_container_input') return inputProblem(call[field]!);
+  const ofCommand = command && commandProblem(command);
+  return ofCommand && `'${field}.command' is invalid: ${ofCommand}`;
+}
+
+function containerIdProblem(
+  { value, parent }: Mesos<'ContainerID'>,
+  depth = 1,
+): string | undefined {
+  if (Buffer.byteLength(value) > ID_BYTES_MAX)
+    return `ID must not be greater than ${ID_BYTES_MAX} characters`;
+  const ofAnyId = idProblem(value);
+  if (ofAnyId !== undefined) return ofAnyId;
+  if (/[. ]/.test(value)) return `'ContainerID.value' '${value}' contains invalid characters`;
+  if (depth > DEPTH_MAX) return `Containers are nested ${DEPTH_MAX} deep at most`;
+  const ofParent = parent && containerIdProblem(parent, depth + 1);
+  return ofParent && `'ContainerID.parent' is invalid: ${ofParent}`;
+}
+
+function commandProblem(command: Mesos<'CommandInfo'>): string | undefined {
+  const words = [command.value ?? '', ...(command.arguments ?? [])];
+  for (const { name, value } of command.environment?.variables ?? []) {
+    if (value === undefined)
+      return `Environment variable '${name}' of type 'VALUE' must have a value set`;
+    if (!/^[^=]+$/.test(name)) return `'${name}' is no name of an environment variable`;
+    words.push(name, value);
+  }
+  const all = words.join(' ');
+  if (all.length > limits.taskRequestBytes)
+    return `It may have ${limits.taskRequestBytes} characters`;
+  return all.includes('\0') ? 'It must not contain null bytes' : undefined;
+}
+
+function inputProblem({
+  type,
+  container_id,
+  process_io: io,
+}: Mesos<'agent.Call.AttachContainerInput'>): string | undefined {
+  if (type === undefined) return expecting('attach_container_input.type');
+  if (type === 'UNKNOWN') return "'attach_container_input.type' is unknown";
+  if (type === 'CONTAINER_ID')
+    return container_id ? undefined : expecting('attach_container_input.container_id');
+  if (io === undefined) return expecting('attach_container_input.process_io');
+  if (io.type === 'DATA') {
+    if (io.data?.type !== 'STDIN') return "Expecting 'process_io.data.type' to be 'STDIN'";
+    return io.data.data === undefined ? expecting('process_io.data.data') : undefined;
+  }
+  if (io.type !== 'CONTROL') return expecting('process_io.type');
+  if (io.control?.type === 'HEARTBEAT') return undefined;
+  if (io.control?.type !== 'TTY_INFO') return expecting('process_io.control.type');
+  return io.control.tty_info?.window_size ? undefined : expecting('tty_info.window_size');
+}

@@ -1,0 +1,95 @@
+/** The agent itself in Mesos' words: what it has, its settings and its figures. */
+
+import { formatDuration } from '../../../../protocol/mesos/durations.ts';
+import type { Mesos } from '../../../../protocol/mesos/messages.ts';
+import { resourcesText } from '../../../../protocol/mesos/resource-forms.ts';
+import { toMesos, toMesosAttributes } from '../../../../protocol/resources/entries.ts';
+import { RECOVERY_TIMEOUT } from '../../executors/custom/translation.ts';
+import { defaultAgentTiming } from '../../options.ts';
+import type { AgentContext, WholeAgent } from '../contract.ts';
+import { executorsOf, frameworksOf } from './executors.ts';
+import { stateOf } from './tasks.ts';
+
+export function agentInfoView({ options, registration }: AgentContext): Mesos<'AgentInfo'> {
+  return {
+    hostname: options.hostname,
+    port: options.http?.port,
+    resources: toMesos(options.total) as readonly Mesos<'Resource'>[],
+    attributes: toMesosAttributes(options.attributes),
+    id: { value: registration.agentId },
+  };
+}
+
+/** Those of Mesos' flags that say something true of this agent. */
+export function flagsView({ options }: AgentContext): Record<string, string> {
+  const timing = { ...defaultAgentTiming, ...options.timing };
+  const hasPasswords = String(options.http?.credentials !== undefined);
+  return {
+    authenticate_http_readonly: hasPasswords,
+    authenticate_http_readwrite: hasPasswords,
+    default_role: '*',
+    executor_registration_timeout: formatDuration(timing.executorRegistrationTimeoutMs),
+    executor_shutdown_grace_period: '5secs',
+    gc_delay: formatDuration(timing.sandboxRetentionMs),
+    hostname: options.hostname,
+    port: String(options.http?.port),
+    recover: 'reconnect',
+    recovery_timeout: RECOVERY_TIMEOUT,
+    resources: resourcesText(toMesos(options.total)).replaceAll(' ', ''),
+    sandbox_directory: '/mnt/mesos/sandbox',
+    switch_user: String(options.account?.uid === 0),
+    work_dir: options.dataDirectory ?? '',
+    zk_session_timeout: formatDuration(timing.sessionTimeoutMs),
+  };
+}
+
+export function metricsView(context: WholeAgent): Record<string, number> {
+  const { options, chronicle, attempts, registration, ports, started } = context;
+  const executors = executorsOf(chronicle.live());
+  const states = executors.flatMap(({ tasks }) => tasks.map(stateOf));
+  const ownStates = executors.map(({ own }) => own && stateOf(own));
+  const registering = ownStates.filter(
+    (state) => state === 'TASK_STAGING' || state === 'TASK_STARTING',
+  ).length;
+  const terminating = ownStates.filter((state) => state === 'TASK_KILLING').length;
+  const { sandboxRetentionMs } = { ...defaultAgentTiming, ...options.timing };
+  const figures: Record<string, number> = {
+    registered: Number(registration.isAdmitted),
+    uptime_secs: (ports.clock.monotonicMs() - started.monotonicMs) / 1000,
+    frameworks_active: frameworksOf(executors).length,
+    executors_registering: registering,
+    executors_running: executors.length - registering - terminating,
+    executors_terminating: terminating,
+    executors_terminated: chronicle.ends.executors,
+    // That is for revocable resources, of which there are none.
+    executors_preempted: 0,
+    executor_directory_max_allowed_age_secs: sandboxRetentionMs / 1000,
+    container_launch_errors: chronicle.ends.failedLaunches,
+    valid_status_updates: context.updates.made,
+  };
+  for (const name of [
+    'staging',
+    'starting',
+    'running',
+    'killing',
+    'finished',
+    'failed',
+    'killed',
+    'lost',
+    'gone',
+  ]) {
+    const state = `TASK_${name.toUpperCase()}`;
+    figures[`tasks_${name}`] =
+      chronicle.ends.tasks.get(state) ?? states.filter((each) => each === state).length;
+  }
+  for (const name of ['cpus', 'mem', 'disk', 'gpus'] as const) {
+    const [total, used] = [options.total[name], attempts.heldNow[name]];
+    for (const [kind, value] of Object.entries({ total, used, percent: total && used / total })) {
+      figures[`${name}_${kind}`] = value;
+      figures[`${name}_revocable_${kind}`] = 0;
+    }
+  }
+  return Object.fromEntries(
+    Object.entries(figures).map(([name, value]) => [`slave/${name}`, value]),
+  );
+}

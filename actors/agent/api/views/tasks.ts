@@ -1,0 +1,60 @@
+/** An attempt as Mesos' Task, with the statuses that its agent has made. */
+import type { Mesos } from '../../../../protocol/mesos/messages.ts';
+import { resourcesInForm } from '../../../../protocol/mesos/resource-forms.ts';
+import { taskSettings } from '../../../../protocol/mesos/shown-settings.ts';
+import { statusInForm } from '../../../../protocol/mesos/status-form.ts';
+import { containerStatusOf } from '../../../shared/scheduler/container-status.ts';
+import { uuidOf } from '../../../shared/scheduler/status-uuid.ts';
+import type { AttemptRecord } from '../../attempts/chronicle.ts';
+import type { ShownExecutor } from './executors.ts';
+
+export function stateOf({ end, updates }: AttemptRecord): Mesos<'TaskState'> {
+  return (end ?? updates.at(-1))?.state ?? 'TASK_STAGING';
+}
+
+export function taskView(
+  record: AttemptRecord,
+  executor: ShownExecutor,
+  agentIp: string | undefined,
+): Mesos<'Task'> {
+  const { info, membership } = record;
+  const statuses = statusesOf(record, executor.info.executor_id, agentIp);
+  return {
+    ...taskSettings(info, record.origin?.framework === undefined),
+    agent_id: info.agent_id,
+    framework_id: executor.framework.id,
+    executor_id: membership && executor.info.executor_id,
+    state: stateOf(record),
+    resources: resourcesInForm(info.resources, { allocatedTo: executor.role }),
+    statuses,
+    status_update_state: statuses.at(-1)?.state,
+    status_update_uuid: statuses.at(-1)?.uuid,
+  } as Mesos<'Task'>;
+}
+
+function statusesOf(
+  record: AttemptRecord,
+  executor_id: Mesos<'ExecutorID'>,
+  agentIp: string | undefined,
+) {
+  const { attemptId, membership, info, updates } = record;
+  const { pid, container } = updates.findLast((update) => update.pid ?? update.container) ?? {};
+  const container_status = containerStatusOf({ attemptId, membership, agentIp, pid, container });
+  const [first] = updates;
+  // A quick start is one update here, and two statuses for its framework.
+  const isQuick = first?.state === 'TASK_RUNNING' && !membership?.isCustom;
+  const all: typeof updates = isQuick
+    ? [{ attemptId, number: 0, state: 'TASK_STARTING', atMs: first.atMs }, ...updates]
+    : updates;
+  return all.map(({ state, reason, message, signal, details, checks, ...update }, index) =>
+    statusInForm({
+      ...{ task_id: info.task_id, agent_id: info.agent_id, executor_id, container_status },
+      ...{ state, reason, message, signal, exit_code: update.exitCode, labels: details?.labels },
+      ...(update.notExecuted && { not_executed: true }),
+      source: 'SOURCE_EXECUTOR',
+      timestamp: update.atMs / 1000,
+      uuid: uuidOf(attemptId, index + 1),
+      healthy: checks?.failures === undefined ? details?.healthy : checks.failures === 0,
+    }),
+  );
+}

@@ -1,0 +1,114 @@
+/** An attempt's own command. What its terminal shows lies in a file, so each reader has a pace of its own and holds nobody up. */
+import type { TerminalSize } from '../../../../protocol/agents/attachment.ts';
+import type { AttemptId } from '../../../../protocol/core/ids.ts';
+import { limits } from '../../../../protocol/core/limits.ts';
+import type { TaskSignal } from '../../../../protocol/tasks/spec/signals.ts';
+import type { Clock, Timer } from '../../../ports/actor.ts';
+import { IDLE_PIPE } from '../../../ports/inside.ts';
+import type { Pipe, Processes } from '../../../ports/processes.ts';
+import type { Attempts } from '../../attempts/attempts.ts';
+import type { Output } from '../output.ts';
+import { Console, type ConsoleEnd, type Reader } from './console.ts';
+
+/** Somebody types, and waits for what comes back. */
+const LOOK_MS = 15;
+const PIECES_PER_LOOK = 4;
+/** The first reader gets so much of what was shown before he came: the prompt, or all that a quick command has said. */
+const BACKLOG_BYTES = 4096;
+
+export interface AttemptConsoleParts {
+  readonly clock: Clock;
+  readonly processes: Pick<Processes, 'openInput'>;
+  readonly attempts: Attempts;
+  readonly output: Pick<Output, 'read' | 'sizeOf'>;
+}
+
+export class AttemptConsole extends Console {
+  readonly streams: Console['streams'];
+  private readonly parts: AttemptConsoleParts;
+  private readonly attemptId: AttemptId;
+  private readonly offsets = new Map<Reader, number>();
+  private backlogBytes = BACKLOG_BYTES;
+  private keyboard: Pipe | undefined;
+  private timer: Timer | undefined;
+
+  constructor(parts: AttemptConsoleParts, attemptId: AttemptId, hasTerminal: boolean) {
+    super();
+    this.parts = parts;
+    this.attemptId = attemptId;
+    this.streams = hasTerminal ? 'terminal' : 'none';
+  }
+
+  get input(): Console['input'] {
+    if (this.parts.attempts.running(this.attemptId) === undefined) return IDLE_PIPE;
+    const drained = () => this.writer?.drained();
+    const nothing = () => undefined;
+    const handlers = { data: nothing, ended: nothing, drained, closed: drained };
+    this.keyboard ??= this.parts.processes.openInput(this.attemptId, handlers);
+    return this.keyboard ?? IDLE_PIPE;
+  }
+
+  addReader(reader: Reader): void {
+    this.offsets.set(reader, Math.max(0, this.size() - this.backlogBytes));
+    this.backlogBytes = 0;
+    this.flow();
+  }
+
+  removeReader(reader: Reader): void {
+    this.offsets.delete(reader);
+  }
+
+  flow(): void {
+    this.timer?.cancel();
+    if (this.offsets.size === 0) return;
+    const size = this.size();
+    for (const reader of this.offsets.keys())
+      if (this.catchUp(reader, size) && this.end !== undefined) {
+        this.offsets.delete(reader);
+        reader.ended();
+      }
+    if ([...this.offsets.keys()].some((reader) => !reader.isFull()))
+      this.timer = this.parts.clock.after(LOOK_MS, () => this.flow());
+  }
+
+  resize(size: TerminalSize): void {
+    const { attempts } = this.parts;
+    const attempt = attempts.running(this.attemptId);
+    if (attempt !== undefined) attempts.execution.resize(attempt, size);
+  }
+
+  /** One that has not started cannot handle a signal, and is killed by any. */
+  signal(signal: TaskSignal): void {
+    const { attempts } = this.parts;
+    const attempt = attempts.running(this.attemptId);
+    if (attempt !== undefined) attempts.execution.passOn(attempt, signal);
+    else if (attempts.isLive(this.attemptId)) attempts.kill(this.attemptId, 0);
+  }
+
+  override finish(end: ConsoleEnd): void {
+    this.keyboard?.destroy();
+    super.finish(end);
+  }
+
+  private size(): number {
+    return this.parts.output.sizeOf(this.attemptId, 'stdout') ?? 0;
+  }
+
+  /** Says whether the reader has all that there is. */
+  private catchUp(reader: Reader, size: number): boolean {
+    for (let count = 0; count < PIECES_PER_LOOK && !reader.isFull(); count++) {
+      const from = this.offsets.get(reader)!;
+      if (from >= size) return true;
+      const { data, offset } = this.parts.output.read(
+        this.attemptId,
+        'stdout',
+        from,
+        limits.outputChunkBytes,
+      );
+      if (data.length === 0) return true;
+      this.offsets.set(reader, offset + data.length);
+      reader.output('stdout', data);
+    }
+    return false;
+  }
+}

@@ -1,0 +1,26 @@
+import { expect, it } from 'vitest';
+import { AgentWorld, launchOf } from '../testing/world.ts';
+
+const root = { name: 'root', uid: 0 };
+const anna = { name: 'anna', uid: 1000 };
+
+it.each([
+  [root, undefined, { ownerAccount: 'anna' }, 'anna'],
+  [root, undefined, { ownerAccount: 'anna', frameworkAccount: 'web' }, /only tasks of root/],
+  [root, undefined, { frameworkAccount: 'web' }, 'web'],
+  [root, 'bob', { ownerAccount: 'anna' }, /only tasks of root/],
+  [root, 'bob', { frameworkAccount: 'web' }, 'bob'],
+  [root, 'root', {}, 'root'],
+  [root, '0', { ownerAccount: 'anna' }, /only tasks of root/],
+  [anna, undefined, { ownerAccount: 'anna' }, 'its own'],
+  [anna, '1000', {}, '1000'],
+  [anna, undefined, { ownerAccount: 'bob' }, /the agent runs as "anna".* as "bob"/],
+])('an agent of %j, a task that names %s, of %j: %s', (account, user, accounts, expected) => {
+  const world = AgentWorld.registered({ account });
+  const command = { value: 'id', ...(user && { user }) };
+  world.order({ ...launchOf('a.1', { info: { command } }), ...accounts });
+  world.run(10);
+  const ran = world.processes.launches.map((spec) => spec.user ?? 'its own');
+  expect(ran).toEqual(typeof expected === 'string' ? [expected] : []);
+  if (typeof expected !== 'string') expect(world.updates('a.1')[0]?.message).toMatch(expected);
+});

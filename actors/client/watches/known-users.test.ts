@@ -1,0 +1,65 @@
+/** Over three real members of the quorum, in virtual time. */
+import { expect, test } from 'vitest';
+import { limits } from '../../../protocol/core/limits.ts';
+import { treePaths } from '../../../protocol/znodes/paths.ts';
+import { SimulatedProcess } from '../../../simulation/process.ts';
+import { CLUSTER, Cluster, SYSTEM_DIGEST } from '../../coord/testing/cluster.ts';
+import type { Actor } from '../../ports/actor.ts';
+import { SessionClient } from '../session/session-client.ts';
+import { followUsers, type Users } from './known-users.ts';
+
+const record = { account: 'a', groups: [], nonce: '', passwordSha256: '', addedAtMs: 0 };
+const dataOf = (isOperator: boolean) => JSON.stringify({ ...record, isOperator });
+
+function setUp() {
+  const cluster = new Cluster().ready();
+  const process = new SimulatedProcess<Actor & { client: SessionClient }>({
+    ...{ world: cluster.world, name: 'follower', inboxPrefix: '_INBOX' },
+    create(ports) {
+      const options = { cluster: CLUSTER, timeoutMs: 4_000, reopen: true, digest: SYSTEM_DIGEST };
+      const client = new SessionClient(ports, options);
+      const nothing = () => undefined;
+      return { client, start: () => client.open(), endTurn: nothing, stop: (done) => done() };
+    },
+  });
+  process.start();
+  cluster.until('it is connected', () => process.actor?.client.state === 'connected');
+  const { client } = process.actor!;
+  const write = (name: 'create' | 'set', paths: readonly string[], data = '') => {
+    let answered = 0;
+    for (const path of paths)
+      client.request(name, { path, data }, (answer) => {
+        if (!answer.ok) throw answer.error;
+        answered += 1;
+      });
+    cluster.until('they are written', () => answered === paths.length);
+  };
+  const told: Users[] = [];
+  const follow = () => followUsers(client, (users) => told.push(users));
+  return { cluster, write, told, follow };
+}
+
+test('users are told as they come and change; one that cannot be read is left out', () => {
+  const { cluster, write, told, follow } = setUp();
+  follow();
+  cluster.until('it knows that there is none', () => told.at(-1)?.size === 0);
+  write('create', [treePaths.users]);
+  write('create', [`${treePaths.users}/odd`], '{');
+  write('create', [`${treePaths.users}/ada`], dataOf(false));
+  cluster.until('it knows her', () => told.at(-1)!.has('ada'));
+  write('set', [`${treePaths.users}/ada`], dataOf(true));
+  cluster.until('it knows of the change', () => told.at(-1)!.get('ada')!.isOperator);
+  expect([...told.at(-1)!.keys()]).toEqual(['ada']);
+});
+
+test('as many as there can be are told as a whole, never a part', () => {
+  const { cluster, write, told, follow } = setUp();
+  write('create', [treePaths.users]);
+  for (let first = 0; first < limits.users; first += 100) {
+    const paths = Array.from({ length: 100 }, (_, index) => `${treePaths.users}/${first + index}`);
+    write('create', paths, dataOf(false));
+  }
+  follow();
+  cluster.until('it has read them', () => told.length > 0);
+  expect(told.map(({ size }) => size)).toEqual([limits.users]);
+});

@@ -1,0 +1,168 @@
+/**
+ * What a member does now and then: deadlines, what was sent and not answered, sessions that were heard of or not, and
+ * whether it takes a share of the requests.
+ */
+import type { MemberId } from '../../../protocol/core/ids.ts';
+import { treePaths } from '../../../protocol/znodes/paths.ts';
+import type { Ports } from '../../ports/actor.ts';
+import type { Standing } from '../api/doors.ts';
+import { digestIdentity, NOBODY } from '../api/nats/credentials.ts';
+import type { CoordTiming } from '../options.ts';
+import type { PaxosStatus } from '../paxos/contract.ts';
+import type { MemberMessage } from '../peers/member-messages.ts';
+import { encodeOperation } from '../znodes/codec/operation-codec.ts';
+import type { ZnodeState } from '../znodes/contract.ts';
+import type { Parts } from './parts.ts';
+import { missingSystemNodes } from './system-tree.ts';
+
+export interface HousekeepingOptions {
+  readonly ports: Ports;
+  readonly member: MemberId;
+  readonly systemDigest: string;
+  readonly timing: CoordTiming;
+  readonly parts: Parts;
+  readonly tree: () => ZnodeState;
+  /** To this member itself as well. */
+  readonly send: (to: MemberId, message: MemberMessage) => void;
+  /** The member does not know which cluster it has joined. */
+  readonly askCluster: () => void;
+}
+
+/** Removed in one check: the next one goes on. */
+const STALE_PER_CHECK = 2000;
+/** However long their paths are, one write can hold so many. */
+const STALE_PER_WRITE = 100;
+
+export class Housekeeping {
+  private readonly options: HousekeepingOptions;
+  private makingSystemTree = false;
+  /** The last state that was found to have all of it. */
+  private wholeAtZxid: number | undefined;
+  private staleCheckedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(options: HousekeepingOptions) {
+    this.options = options;
+  }
+
+  /** `isCurrent`: everything decided is applied, and no snapshot is needed. */
+  run(nowMs: number, isCurrent: boolean): void {
+    const { parts, send, askCluster } = this.options;
+    const status = parts.paxos.status();
+    const { leader, role } = status;
+    parts.log.flushLazily();
+    parts.confirmations.resend(nowMs);
+    parts.membership.housekeep(nowMs, parts.tempo.isLull);
+    const mayWrite = leader !== undefined && role !== 'catchingUp' && !parts.outbox.isFull();
+    if (mayWrite) parts.memberSession.ensure();
+    if (leader !== undefined) {
+      const probe = parts.outbox.probe();
+      if (probe !== undefined) send(leader, probe);
+    }
+    this.reportSessions();
+    if (role === 'leading') {
+      this.expireSessions(nowMs);
+      if (mayWrite) {
+        this.makeSystemTree();
+        this.removeStale(nowMs);
+      }
+    }
+    if (parts.log.identity.clusterId === '') askCluster();
+    const standing = this.standing(status, isCurrent);
+    for (const door of parts.doors) door.sweep(standing);
+    parts.snapshots.consider(this.options.tree());
+  }
+
+  reportSessions(): void {
+    const { member, parts, send } = this.options;
+    const { leader, leaderBallot } = parts.paxos.status();
+    if (leader === undefined) return;
+    for (const report of parts.reports.take(leaderBallot))
+      send(leader, { type: 'touched', from: member, ...report });
+  }
+
+  /** Whether nothing is left to do here before the next round of a lull. */
+  isSettled(nowMs: number, isCurrent: boolean): boolean {
+    const { parts, timing } = this.options;
+    const status = parts.paxos.status();
+    return (
+      this.standing(status, isCurrent) === 'ready' &&
+      status.storedUpTo >= status.acceptedUpTo &&
+      parts.outbox.size + parts.inbox.size === 0 &&
+      nowMs - parts.reports.unansweredSinceMs < timing.resendMs &&
+      !(status.role === 'leading' && this.isAnyOverdueSoon(nowMs))
+    );
+  }
+
+  /** At the leader: a session, or a member that has missed a round. */
+  private isAnyOverdueSoon(nowMs: number): boolean {
+    const { parts, tree, timing } = this.options;
+    return (
+      parts.expiry.isAnyDueBy(tree(), nowMs + timing.lullMs) ||
+      parts.membership.isAnyQuietSince(nowMs - timing.lullMs - timing.resendMs)
+    );
+  }
+
+  /** At the leader. */
+  expireSessions(nowMs: number): void {
+    const { parts, ports, tree } = this.options;
+    for (const { id, incarnation } of parts.expiry.due(tree(), nowMs)) {
+      ports.log.info('session expired', { session: id });
+      parts.inbox.push(
+        encodeOperation({
+          session: id,
+          incarnation,
+          number: 0,
+          tag: parts.outbox.takeTag(),
+          identities: [],
+          body: { kind: 'closeSession', expired: true },
+        }),
+      );
+    }
+  }
+
+  private makeSystemTree(): void {
+    const { parts, ports, tree, systemDigest } = this.options;
+    if (this.makingSystemTree || !parts.memberSession.isOpen) return;
+    // Hundreds of paths: more than all else that an idle leader does.
+    if (tree().zxid === this.wholeAtZxid) return;
+    const operations = missingSystemNodes(tree(), systemDigest);
+    if (operations.length === 0) {
+      this.wholeAtZxid = tree().zxid;
+      return;
+    }
+    this.makingSystemTree = true;
+    const identities = [digestIdentity(systemDigest)];
+    parts.memberSession.write({ kind: 'multi', operations }, identities, (result) => {
+      this.makingSystemTree = false;
+      if (result.kind === 'error') ports.log.warn('system tree not made', { error: result.error });
+      else ports.log.info('system tree made', { nodes: operations.length });
+    });
+  }
+
+  /** Whether a node still is not needed is found anew when the write is applied. */
+  private removeStale(nowMs: number): void {
+    const { parts, ports, tree, timing } = this.options;
+    if (nowMs - this.staleCheckedMs < timing.containerCheckIntervalMs) return;
+    if (!parts.memberSession.isOpen) return;
+    this.staleCheckedMs = nowMs;
+    const { containerUnusedMs: unusedMs } = timing;
+    const paths = tree().stale(ports.clock.wallMs(), STALE_PER_CHECK, unusedMs);
+    for (let start = 0; start < paths.length; start += STALE_PER_WRITE) {
+      const some = paths.slice(start, start + STALE_PER_WRITE);
+      const operations = some.map((path) => ({ kind: 'removeStale', path, unusedMs }) as const);
+      parts.memberSession.write({ kind: 'multi', operations }, NOBODY, (result) => {
+        if (result.kind === 'error')
+          ports.log.warn('unneeded nodes not removed', { error: result.error });
+      });
+    }
+  }
+
+  private standing({ role, leader, isFetching }: PaxosStatus, isCurrent: boolean): Standing {
+    const { parts, tree } = this.options;
+    const isLed =
+      leader !== undefined && (role === 'leading' || role === 'following' || role === 'observing');
+    if (!isLed || !isCurrent || !parts.memberSession.isOpen) return 'useless';
+    const isWhole = !isFetching && tree().exists(treePaths.root) !== undefined;
+    return isWhole ? 'ready' : 'lagging';
+  }
+}

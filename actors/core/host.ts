@@ -1,0 +1,350 @@
+/**
+ * Runs one actor: a mailbox through which every input passes, and one `endTurn` after each batch.
+ *
+ * `hosted` wraps the ports so that whatever reaches the actor does so through the mailbox: never inside another
+ * handler, never after a stop, and with every exception turned into a crash that names the actor. What the ports
+ * are made of is not its business; `defer` runs a function soon, after the inputs that are already there
+ * (`setImmediate` in the real world, an event of the virtual clock in simulation).
+ */
+import type {
+  Actor,
+  Clock,
+  Delivery,
+  Http,
+  HttpAnswer,
+  HttpReply,
+  HttpRequest,
+  Ports,
+  Random,
+  Saved,
+  Storage,
+  Subscription,
+  Tcp,
+  TcpHandlers,
+  Timer,
+  Transport,
+} from '../ports/actor.ts';
+import type { HistoryStore } from '../ports/history-store.ts';
+import { hostedInside } from '../ports/inside.ts';
+import { hostedMachineUse, type MachineUse } from '../ports/machine-use.ts';
+import type { PipeHandlers, Processes } from '../ports/processes.ts';
+import { hostedTaskFiles, type TaskFiles } from '../ports/task-files.ts';
+import { hostedVolumeFolders, type VolumeFolders } from '../ports/volume-folders.ts';
+
+export interface HostOptions {
+  readonly name: string;
+  readonly defer: (run: () => void) => void;
+  /** Called once with the exception that stopped the actor; nothing reaches it afterwards. */
+  readonly crash: (error: unknown) => void;
+}
+
+export interface HostedPorts extends Ports {
+  readonly storage?: Storage;
+  readonly history?: HistoryStore;
+  readonly processes?: Processes;
+  readonly files?: TaskFiles;
+  readonly volumes?: VolumeFolders;
+  readonly machineUse?: MachineUse;
+  readonly tcp?: Tcp;
+  readonly http?: Http;
+  /** A second connection, for bulk, so that heartbeats never queue behind it. */
+  readonly bulk?: Transport;
+}
+
+export class Host<P extends HostedPorts> {
+  readonly ports: P;
+  private readonly options: HostOptions;
+  private actor: Actor | undefined;
+  private readonly mailbox: (() => void)[] = [];
+  private running = false;
+  private turnWaits = false;
+  private ended = false;
+
+  constructor(ports: P, options: HostOptions) {
+    this.options = options;
+    this.ports = this.wrap(ports);
+  }
+
+  start(create: (ports: P) => Actor): void {
+    this.input(() => {
+      this.actor = create(this.ports);
+      this.actor.start();
+    });
+  }
+
+  /** Ends in good order; `done` is called once. */
+  stop(done: () => void): void {
+    this.input(() => {
+      if (this.actor === undefined) {
+        this.ended = true;
+        done();
+        return;
+      }
+      this.actor.stop(() => {
+        this.ended = true;
+        done();
+      });
+    });
+  }
+
+  /** Ends at once, as a crash would: no input reaches the actor any more. */
+  abandon(): void {
+    this.ended = true;
+    this.mailbox.length = 0;
+  }
+
+  private input(handler: () => void): void {
+    if (this.ended) return;
+    this.mailbox.push(handler);
+    if (!this.running) this.drain();
+  }
+
+  private drain(): void {
+    this.running = true;
+    try {
+      for (
+        let next = this.mailbox.shift();
+        next !== undefined && !this.ended;
+        next = this.mailbox.shift()
+      )
+        next();
+    } catch (error) {
+      this.fail(error);
+    } finally {
+      this.running = false;
+    }
+    if (!this.turnWaits && !this.ended) {
+      this.turnWaits = true;
+      this.options.defer(() => this.turn());
+    }
+  }
+
+  private turn(): void {
+    this.turnWaits = false;
+    if (this.ended || this.actor === undefined) return;
+    this.running = true;
+    try {
+      this.actor.endTurn();
+    } catch (error) {
+      this.fail(error);
+    } finally {
+      this.running = false;
+    }
+    if (this.mailbox.length > 0) this.drain();
+  }
+
+  private fail(error: unknown): void {
+    this.abandon();
+    this.options.crash(error);
+  }
+
+  private wrap(ports: P): P {
+    return {
+      ...ports,
+      clock: this.wrapClock(ports.clock),
+      random: ports.random satisfies Random,
+      transport: this.wrapTransport(ports.transport),
+      ...(ports.bulk && { bulk: this.wrapTransport(ports.bulk) }),
+      ...(ports.storage && { storage: this.wrapStorage(ports.storage) }),
+      ...(ports.files && { files: hostedTaskFiles(ports.files, (call) => this.input(call)) }),
+      ...(ports.machineUse && {
+        machineUse: hostedMachineUse(ports.machineUse, (call) => this.input(call)),
+      }),
+      ...(ports.history && { history: this.wrapHistory(ports.history) }),
+      ...(ports.volumes && {
+        volumes: hostedVolumeFolders(ports.volumes, (call) => this.input(call)),
+      }),
+      ...(ports.tcp && { tcp: this.wrapTcp(ports.tcp) }),
+      ...(ports.http && { http: this.wrapHttp(ports.http) }),
+      ...(ports.processes && { processes: this.wrapProcesses(ports.processes) }),
+    };
+  }
+
+  private wrapClock(clock: Clock): Clock {
+    return {
+      monotonicMs: () => clock.monotonicMs(),
+      wallMs: () => clock.wallMs(),
+      after: (delayMs, handler): Timer => {
+        let cancelled = false;
+        const timer = clock.after(delayMs, () => this.input(() => cancelled || handler()));
+        return {
+          cancel: () => {
+            cancelled = true;
+            timer.cancel();
+          },
+        };
+      },
+    };
+  }
+
+  private wrapTransport(transport: Transport): Transport {
+    const deliver = (handler: (delivery: Delivery) => void) => {
+      const state = { open: true };
+      const through = (delivery: Delivery) => this.input(() => state.open && handler(delivery));
+      return { state, through };
+    };
+    const end = (state: { open: boolean }, subscription: Subscription): Subscription => ({
+      unsubscribe: () => {
+        state.open = false;
+        subscription.unsubscribe();
+      },
+      // What is in the mailbox by then stands before it.
+      drain: (drained) => subscription.drain(() => this.input(() => state.open && drained())),
+    });
+    return {
+      inbox: transport.inbox,
+      owner: transport.owner,
+      maxPayloadBytes: transport.maxPayloadBytes,
+      publish: (subject, payload, options) => transport.publish(subject, payload, options),
+      isConnected: () => transport.isConnected(),
+      onConnection: (handler) =>
+        transport.onConnection((connected) => this.input(() => handler(connected))),
+      subscribe: (subject, handler, options) => {
+        const { state, through } = deliver(handler);
+        const subscription = transport.subscribe(subject, through, options);
+        return end(state, subscription);
+      },
+      serve: (endpoint, handler) => {
+        const { state, through } = deliver(handler);
+        const subscription = transport.serve(endpoint, through);
+        return end(state, subscription);
+      },
+    };
+  }
+
+  private wrapStorage(storage: Storage): Storage {
+    const saved =
+      (handler: Saved): Saved =>
+      (failure) =>
+        this.input(() => handler(failure));
+    return {
+      list: () => storage.list(),
+      read: (name, offset, length) => storage.read(name, offset, length),
+      append: (name, pieces, done) => storage.append(name, pieces, saved(done)),
+      write: (name, at, pieces, done) => storage.write(name, at, pieces, saved(done)),
+      replace: (name, content, done) => storage.replace(name, content, saved(done)),
+      draft: (name) => {
+        const draft = storage.draft(name);
+        return {
+          append: (pieces, taken) => draft.append(pieces, saved(taken)),
+          finish: (done) => draft.finish(saved(done)),
+          abandon: () => draft.abandon(),
+        };
+      },
+      truncate: (name, bytes, doubtfulFrom) => storage.truncate(name, bytes, doubtfulFrom),
+      remove: (name, done) => storage.remove(name, saved(done)),
+      rename: (from, to, done) => storage.rename(from, to, saved(done)),
+    };
+  }
+
+  private wrapHistory(history: HistoryStore): HistoryStore {
+    return {
+      summary: () => history.summary(),
+      get: (id) => history.get(id),
+      list: (query) => history.list(query),
+      columns: (after, limit) => history.columns(after, limit),
+      after: (epoch, serial, limit) => history.after(epoch, serial, limit),
+      write: (change, saved) =>
+        history.write(change, (failure) => this.input(() => saved(failure))),
+    };
+  }
+
+  private wrapTcp(tcp: Tcp): Tcp {
+    return {
+      listen: (address, accept, failed) =>
+        tcp.listen(
+          address,
+          (connection) => {
+            let handlers: TcpHandlers | undefined;
+            this.input(() => {
+              handlers = accept(connection);
+            });
+            return {
+              data: (bytes) => this.input(() => handlers?.data(bytes)),
+              closed: () => this.input(() => handlers?.closed()),
+              drained: () => this.input(() => handlers?.drained()),
+            };
+          },
+          (reason) => this.input(() => failed(reason)),
+        ),
+    };
+  }
+
+  private wrapHttp(http: Http): Http {
+    return {
+      listen: (address, handler, failed) =>
+        http.listen(
+          address,
+          (request, reply) =>
+            this.input(() => handler(this.wrapRequest(request), this.wrapReply(reply))),
+          (reason) => this.input(() => failed(reason)),
+        ),
+    };
+  }
+
+  private wrapRequest(request: HttpRequest): HttpRequest {
+    const { upload, whenGone } = request;
+    return {
+      ...request,
+      whenGone: (gone) => whenGone?.(() => this.input(gone)),
+      upload: upload && {
+        ...upload,
+        read: (handlers) =>
+          upload.read({
+            data: (bytes) => this.input(() => handlers.data(bytes)),
+            end: (isWhole) => this.input(() => handlers.end(isWhole)),
+          }),
+      },
+    };
+  }
+
+  private wrapReply(reply: HttpReply): HttpReply {
+    const stream: HttpReply['stream'] = (head, { gone, drained }) =>
+      reply.stream(head, {
+        gone: () => this.input(gone),
+        ...(drained !== undefined && { drained: () => this.input(drained) }),
+      });
+    return Object.assign((answer: HttpAnswer) => reply(answer), { stream });
+  }
+
+  private wrapProcesses(processes: Processes): Processes {
+    return {
+      launch: (spec, started) =>
+        processes.launch(spec, (result) => this.input(() => started(result))),
+      watch: (sandbox, identity, ended) =>
+        processes.watch(sandbox, identity, (end) => this.input(() => ended(end))),
+      abandon: (sandbox) => processes.abandon?.(sandbox),
+      find: (sandbox) => processes.find(sandbox),
+      signal: (identity, signal, to) => processes.signal(identity, signal, to),
+      usage: (identity) => processes.usage(identity),
+      readOutput: (sandbox, stream, offset, length) =>
+        processes.readOutput(sandbox, stream, offset, length),
+      openInput: (sandbox, handlers) => processes.openInput(sandbox, this.wrapPipe(handlers)),
+      isPeerOf: (identity, connection) => processes.isPeerOf?.(identity, connection) === true,
+      weigh: (identity, cpus) => processes.weigh?.(identity, cpus),
+      resize: (identity, size) => processes.resize(identity, size),
+      runInside: (spec, handlers) =>
+        processes.runInside(
+          spec,
+          hostedInside(handlers, (call) => this.input(call)),
+        ),
+      probe: (target, done) => processes.probe(target, (result) => this.input(() => done(result))),
+      connect: (port, handlers) => processes.connect(port, this.wrapPipe(handlers)),
+      lookAtFolder: (look, seen) =>
+        processes.lookAtFolder(look, (found) => this.input(() => seen(found))),
+      listSandboxes: () => processes.listSandboxes(),
+      measureSandboxes: (sandboxes, measured) =>
+        processes.measureSandboxes(sandboxes, (bytes) => this.input(() => measured(bytes))),
+      removeSandbox: (sandbox) => processes.removeSandbox(sandbox),
+    };
+  }
+
+  private wrapPipe(handlers: PipeHandlers): PipeHandlers {
+    return {
+      data: (bytes) => this.input(() => handlers.data(bytes)),
+      ended: () => this.input(() => handlers.ended()),
+      drained: () => this.input(() => handlers.drained()),
+      closed: () => this.input(() => handlers.closed()),
+    };
+  }
+}

@@ -1,0 +1,193 @@
+/** Says why a task is where it is, and what it waits for; the master adds what the framework cannot know. */
+
+import { MesozooError } from '../../../../protocol/core/errors.ts';
+import type { TaskId } from '../../../../protocol/core/ids.ts';
+import { containerConstraints } from '../../../../protocol/tasks/spec/container-request.ts';
+import type { ExplainReply } from '../../../../protocol/tasks/task-api.ts';
+import type { Clock } from '../../../ports/actor.ts';
+import type { Asker } from '../../../shared/auth/asker.ts';
+import type { Scheduler } from '../../sdk/scheduler.ts';
+import { arrayViewOf } from '../model/arrays.ts';
+import type { TaskBook } from '../model/book.ts';
+import { checksInWords } from '../model/checks.ts';
+import { tellDependencies } from '../model/dependencies.ts';
+import { submittedAs, type Task } from '../model/task.ts';
+import { missingFolder } from '../submit/translation.ts';
+import { mayLookInto } from './rights.ts';
+
+export interface ExplainParts {
+  readonly book: TaskBook;
+  readonly scheduler: Scheduler;
+  readonly clock: Clock;
+  readonly asker: Asker;
+  /** Those ahead of it are not counted. */
+  readonly withoutPlace?: boolean;
+}
+type Explanation = Omit<ExplainReply, 'taskId' | 'state'>;
+
+export function explainTask(
+  parts: ExplainParts,
+  task: Task,
+  respond: (reply: ExplainReply) => void,
+): void {
+  if (task.array !== undefined && !task.chart.isFinal && task.chart.state !== 'TASK_BLOCKED') {
+    explainArray(parts, task, respond);
+    return;
+  }
+  const known = explanationOf(parts, task);
+  const { chart } = task;
+  const { folderAgents } = submittedAs(task);
+  const path = task.request.cwd ?? '';
+  const isToStart = folderAgents !== undefined && !chart.isFinal && !chart.isActive;
+  const folder = isToStart ? { path, agents: folderAgents } : undefined;
+  const isOpen = mayLookInto(parts.asker, task);
+  const common = { taskId: task.id, state: chart.state, ...(isOpen && folder && { folder }) };
+  const of =
+    task.chart.value === 'queued'
+      ? { requestId: task.id, withoutPlace: parts.withoutPlace }
+      : task.chart.isActive
+        ? { taskId: { value: task.attempt!.attemptId } }
+        : undefined;
+  if (of === undefined) respond({ ...common, ...known });
+  else
+    parts.scheduler.explain(of, (result) =>
+      respond({
+        ...common,
+        ...known,
+        ...(result.ok && (isOpen ? result.reply : withoutPath(result.reply, path))),
+        ...(folder &&
+          result.ok &&
+          isNowhere(missingFolder(path), result.reply) && {
+            why: `no agent that is there has the folder ${isOpen ? `${path}, ` : ''}in which it was submitted`,
+          }),
+        ...(result.ok && withoutExecutor(task, result.reply)),
+      }),
+    );
+}
+
+/** Where its elements stand, and why the next one waits. */
+function explainArray(
+  parts: ExplainParts,
+  array: Task,
+  respond: (reply: ExplainReply) => void,
+): void {
+  const { elements, running, finished, unfinished, waiting } = arrayViewOf(array.array!);
+  const numbers = `${elements} elements: ${finished} finished, ${unfinished} ended otherwise, ${running} run, ${waiting} wait`;
+  const common = { taskId: array.id, state: array.chart.state };
+  const next = [...array.array!.live.values()].find(({ attempts }) => attempts === 0);
+  if (array.array!.held)
+    respond({
+      ...common,
+      why: `${numbers}; it is held until somebody releases it`,
+      waitingFor: 'release',
+    });
+  else if (next === undefined) respond({ ...common, why: numbers, waitingFor: 'end' });
+  else
+    explainTask(parts, next, ({ taskId, state, why, ...reply }) =>
+      respond({ ...reply, ...common, why: `${numbers}; of the next one: ${why}` }),
+    );
+}
+
+/** The master quotes the reason that it was given for the constraint of the folder. */
+function withoutPath(reply: Partial<ExplainReply>, path: string): Partial<ExplainReply> {
+  const plain = (words: string) =>
+    words.replaceAll(missingFolder(path), 'it does not have its folder');
+  const { why, ruledOut, agents } = reply;
+  return {
+    ...reply,
+    ...(why !== undefined && { why: plain(why) }),
+    ...(ruledOut && { ruledOut: ruledOut.map((one) => ({ ...one, reason: plain(one.reason) })) }),
+    ...(agents && { agents: agents.map((one) => ({ ...one, lacks: one.lacks.map(plain) })) }),
+  };
+}
+
+function withoutExecutor({ request }: Task, reply: Partial<ExplainReply>) {
+  const [needed] = containerConstraints(request);
+  if (needed === undefined || !isNowhere(needed.because!, reply)) return undefined;
+  const what = request.image === undefined ? 'bubblewrap' : 'Docker engine';
+  return {
+    why: `there is no ${what} on any agent`,
+    remedy: `an agent that finds it when it starts; each says in its log why it lacks ${needed.attribute}`,
+  };
+}
+
+function isNowhere(because: string, { ruledOut = [], agentsSeen }: Partial<ExplainReply>): boolean {
+  const lacking = ruledOut.find(({ reason }) => reason.endsWith(because));
+  return lacking !== undefined && lacking.agents === agentsSeen;
+}
+
+function explanationOf(parts: ExplainParts, task: Task): Explanation {
+  const { attempt } = task;
+  const isOpen = mayLookInto(parts.asker, task);
+  const where =
+    attempt && `attempt ${task.attempts} on agent ${attempt.agentId} (${attempt.hostname})`;
+  switch (task.chart.value) {
+    case 'blocked':
+      return explainBlocked(parts, task);
+    case 'scheduled': {
+      const seconds = Math.max(
+        0,
+        Math.ceil((task.request.beginAtMs! - parts.clock.wallMs()) / 1000),
+      );
+      const left =
+        seconds < 120
+          ? `${seconds} s`
+          : seconds < 7200
+            ? `${Math.round(seconds / 60)} minutes`
+            : `${Math.round(seconds / 3600)} hours`;
+      return { why: `it is to begin in ${left}`, waitingFor: 'begin' };
+    }
+    case 'requeueing':
+      return { why: `${where} is being ended, and the task will start again`, waitingFor: 'end' };
+    case 'held':
+      return { why: 'it is held until somebody releases it', waitingFor: 'release' };
+    case 'queued':
+      return { why: 'it waits for its turn', waitingFor: 'turn' };
+    case 'retrying': {
+      const seconds = Math.max(0, Math.ceil(((task.retryAtMs ?? 0) - parts.clock.wallMs()) / 1000));
+      const why = `attempt ${task.attempts} of ${task.request.retry.attempts} did not finish; the next is due in ${seconds} s`;
+      return { why, waitingFor: 'retry' };
+    }
+    case 'staging':
+      return {
+        why: `${where} was launched; the agent has not said that it has started`,
+        waitingFor: 'agent',
+      };
+    case 'starting':
+      return {
+        why: `${where} is starting; files that its dependencies have made are fetched first`,
+        waitingFor: 'agent',
+      };
+    case 'running':
+      return { why: `${where} is running${isOpen ? checksInWords(task) : ''}`, waitingFor: 'end' };
+    case 'killing':
+      return { why: `${where} is being killed`, waitingFor: 'end' };
+    case 'unreachable':
+      return {
+        why: `nothing is heard of agent ${attempt?.agentId}; when it does not come back, the attempt is lost`,
+        waitingFor: 'agent',
+      };
+    default: {
+      const reason = (isOpen ? task.message : undefined) ?? task.reason;
+      return { why: `it has ended${reason === undefined ? '' : `: ${reason}`}` };
+    }
+  }
+}
+
+function explainBlocked({ book }: ExplainParts, { request }: Task): Explanation {
+  const { why, dependencies } = tellDependencies(book, request);
+  return { why, waitingFor: 'dependencies', dependencies };
+}
+
+/** In the book or in the history. Throws NO_TASK, NO_HISTORY. */
+export function findTask(book: TaskBook, id: string): Task {
+  const task = book.find(id as TaskId);
+  if (task !== undefined) return task;
+  const state = book.past?.store.get(id)?.state;
+  throw new MesozooError(
+    'NO_TASK',
+    state === undefined
+      ? `there is no task ${id}`
+      : `task ${id} has ended as ${state}; nothing but its key is kept any more`,
+  );
+}

@@ -1,0 +1,53 @@
+/** Which finished tasks leave the tree, and when. */
+import { expect, test } from 'vitest';
+import type { TaskId } from '../../../../protocol/core/ids.ts';
+import { submitRequest } from '../../../../protocol/tasks/task-request.ts';
+import { TaskBook } from '../model/book.ts';
+import { taskChart } from '../model/chart.ts';
+import type { Task } from '../model/task.ts';
+import { dueTasks } from './retention.ts';
+
+const NOW = 1_000_000;
+
+/** Ended 1, 2, 3, … seconds ago, the oldest first; `-` runs, `+` is one that a blocked task depends on. */
+function bookOf(tasks: string): TaskBook {
+  const book = new TaskBook();
+  [...tasks].forEach((kind, index) => {
+    const value = kind === '-' ? 'running' : 'finished';
+    const task: Task = {
+      id: `t${index}` as TaskId,
+      owner: 'local',
+      order: index,
+      submittedAtMs: 0,
+      request: submitRequest.parse({ name: 't', command: 'true' }),
+      chart: taskChart.restore({
+        value,
+        context: { attemptsLeft: 0, killRequested: false, held: false },
+      }),
+      attempts: 1,
+      history: [],
+      endedAtMs: kind === '-' ? undefined : NOW - (tasks.length - index) * 1000,
+      openDependencies: 0,
+      pins: kind === '+' ? 1 : 0,
+    };
+    book.addRecovered(task);
+  });
+  return book;
+}
+
+test.each([
+  ['none is old, none too many', 'ffff', { timeMs: 10_000, count: 4 }, 't0 t1 t2 t3'],
+  ['the oldest of too many', 'ffff', { timeMs: 10_000, count: 3 }, 't1 t2 t3'],
+  ['those that are too old', 'ffff', { timeMs: 2_500, count: 10 }, 't2 t3'],
+  ['never one that is waited for', '+fff', { timeMs: 500, count: 0 }, 't0'],
+  ['never one that has not ended', '-f-f', { timeMs: 500, count: 0 }, 't0 t2'],
+])('%s', (_, tasks, retention, left) => {
+  const book = bookOf(tasks);
+  for (const task of dueTasks(book, retention, NOW).tasks) book.remove(task);
+  expect([...book.all()].map(({ id }) => id).join(' ')).toBe(left);
+});
+
+test('a great many leave a batch at a time', () => {
+  const { tasks, more } = dueTasks(bookOf('f'.repeat(500)), { timeMs: 0, count: 0 }, NOW);
+  expect([tasks.length, more]).toEqual([300, true]);
+});

@@ -1,0 +1,124 @@
+/** Agents and frameworks as the endpoints of before v1 show them. */
+import { withDefaults } from '../../../../../protocol/mesos/codec/json-writer.ts';
+import { Long } from '../../../../../protocol/mesos/codec/long-messages.ts';
+import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
+import { oldAttributes, oldResources, oldTask } from '../../../../../protocol/mesos/old-forms.ts';
+import { mesosRole } from '../../../../../protocol/mesos/resource-forms.ts';
+import type { Launch } from '../../../launches/launch.ts';
+import { frameworkView } from '../views/frameworks.ts';
+import type { ShownFramework } from '../views/snapshot.ts';
+import { executorView, taskView } from '../views/tasks.ts';
+
+type AgentView = Mesos<'master.Response.GetAgents.Agent'>;
+type Entries = readonly Mesos<'Resource'>[];
+
+export function oldAgentInfo({ id, hostname, port, attributes }: Mesos<'AgentInfo'>) {
+  return { id: id?.value, hostname, port, attributes: oldAttributes(attributes) };
+}
+
+export function oldAgent(agent: AgentView) {
+  const { reserved, unreserved } = byReservation(agent, oldResources);
+  return {
+    ...oldAgentInfo(agent.agent_info),
+    pid: agent.pid,
+    registered_time: secondsOf(agent.registered_time),
+    reregistered_time: secondsOf(agent.reregistered_time),
+    resources: oldResources(agent.total_resources),
+    used_resources: oldResources(agent.allocated_resources),
+    offered_resources: oldResources(agent.offered_resources),
+    reserved_resources: reserved,
+    unreserved_resources: unreserved,
+    active: agent.active,
+    deactivated: agent.deactivated,
+    version: agent.version,
+    capabilities: agent.capabilities?.map(({ type }) => type),
+    drain_info: agent.drain_info,
+    estimated_drain_start_time_seconds: secondsOf(agent.estimated_drain_start_time),
+  };
+}
+
+export function oldFullAgent(agent: AgentView) {
+  const { reserved, unreserved } = byReservation(agent, (entries) => entries);
+  return {
+    ...oldAgent(agent),
+    reserved_resources_full: reserved,
+    unreserved_resources_full: unreserved,
+    used_resources_full: agent.allocated_resources,
+    offered_resources_full: agent.offered_resources,
+  };
+}
+
+export function oldFrameworkSummary({ framework, usage }: ShownFramework) {
+  const { framework_info, active, connected, recovered } = frameworkView(framework);
+  const info = withDefaults('FrameworkInfo', framework_info);
+  return {
+    id: framework.id,
+    name: info.name,
+    used_resources: oldResources(usage.used.entries()),
+    offered_resources: oldResources(usage.offered.entries()),
+    capabilities: info.capabilities?.map(({ type = 'UNKNOWN' }) => type) ?? [],
+    hostname: info.hostname ?? '',
+    webui_url: info.webui_url ?? '',
+    ...{ active, connected, recovered },
+  };
+}
+
+export function oldFramework(shown: ShownFramework): Long {
+  const { framework, usage } = shown;
+  const { info, subscribedAtMs, registeredAtMs = subscribedAtMs, tornDownAtMs = 0 } = framework;
+  const { role = '*', roles = [] } = info;
+  return new Long({
+    ...oldFrameworkSummary(shown),
+    user: info.user,
+    failover_timeout: info.failover_timeout,
+    checkpoint: info.checkpoint ?? false,
+    registered_time: registeredAtMs / 1000,
+    unregistered_time: tornDownAtMs / 1000,
+    principal: info.principal,
+    resources: oldResources([...usage.used.entries(), ...usage.offered.entries()]),
+    reregistered_time: subscribedAtMs === registeredAtMs ? undefined : subscribedAtMs / 1000,
+    ...(roles.length > 0 || framework.hasCapability('MULTI_ROLE') ? { roles } : { role }),
+    tasks: shown.tasks.values().map(taskView).map(oldTask),
+    unreachable_tasks: shown.unreachable.values().map(taskView).map(oldTask),
+    completed_tasks: shown.completed.values().map(taskView).map(oldTask),
+    offers: shown.offers.values().map((offer) => ({
+      id: offer.id.value,
+      framework_id: framework.id,
+      allocation_info: { role: mesosRole(offer.allocation_info.role) },
+      slave_id: offer.agent_id.value,
+      resources: oldResources(offer.resources),
+    })),
+    executors: shown.executors.values().map(oldExecutor),
+    labels: info.labels?.labels,
+    offer_constraints: framework.wishes?.constraints ?? {},
+  });
+}
+
+function oldExecutor(launch: Launch) {
+  const { executor_id, name = '', command = {}, resources, labels, type } = executorView(launch);
+  const { shell, value, arguments: argv = [] } = command;
+  const uris = command.uris?.map(({ value, executable = false }) => ({ value, executable })) ?? [];
+  return {
+    executor_id: executor_id.value,
+    name,
+    framework_id: launch.framework.id,
+    command: { shell, value, argv, uris },
+    resources: oldResources(resources),
+    role: resources?.[0]?.allocation_info?.role,
+    labels: labels?.labels,
+    type,
+    slave_id: launch.agentId,
+  };
+}
+
+function byReservation({ total_resources = [] }: AgentView, form: (entries: Entries) => object) {
+  const byRole = Map.groupBy(total_resources, ({ role }) => role);
+  const unreserved = form(byRole.get('*') ?? []);
+  byRole.delete('*');
+  const reserved = Array.from(byRole, ([role, entries]) => [role, form(entries)]);
+  return { unreserved, reserved: Object.fromEntries(reserved) };
+}
+
+function secondsOf(time: Mesos<'TimeInfo'> | undefined): number | undefined {
+  return time && time.nanoseconds / 1e9;
+}

@@ -1,0 +1,58 @@
+import { expect, test } from 'vitest';
+import { followedUsers } from '../../../client/testing/followed-users.ts';
+import type { Clock } from '../../../ports/actor.ts';
+import { passwordOf } from '../../../shared/auth/user-password.ts';
+import { MasterLogins } from './logins.ts';
+
+const DIGEST = 'system:secret';
+const users = { ada: { nonce: 'new' }, gone: { nonce: '', isRemoved: true } };
+
+function setUp() {
+  const timers = new Set<() => void>();
+  const clock: Clock = {
+    ...{ monotonicMs: () => 0, wallMs: () => 0 },
+    after(_, run) {
+      timers.add(run);
+      return { cancel: () => void timers.delete(run) };
+    },
+  };
+  const tree = followedUsers();
+  const logins = new MasterLogins(clock, DIGEST);
+  logins.follow(tree.client);
+  const told: (string | undefined)[] = [];
+  const ask = (name: string, nonce: string | undefined) =>
+    logins.ownerOf(name, nonce === undefined ? nonce : passwordOf(DIGEST, name, nonce), (owner) =>
+      told.push(owner),
+    );
+  return { timers, tree, told, ask };
+}
+
+test.each([
+  ['ada', 'new', 'ada'],
+  ['ada', 'former', undefined],
+  ['gone', '', undefined],
+  ['stranger', '', undefined],
+  ['local', '', 'local'],
+  ['local', 'guessed', undefined],
+  // Of the credentials file.
+  ['ada', undefined, 'ada'],
+  ['gone', undefined, undefined],
+  ['marathon', undefined, 'local'],
+])('%s with the password of the nonce %j is %s', (name, nonce, owner) => {
+  const { tree, told, ask } = setUp();
+  tree.set(users);
+  ask(name, nonce);
+  expect(told).toEqual([owner]);
+});
+
+test('before the users are read all but local wait, and nobody becomes local by waiting', () => {
+  const { timers, tree, told, ask } = setUp();
+  ask('ada', undefined);
+  ask('local', '');
+  for (const run of [...timers]) run();
+  ask('ada', 'new');
+  expect(told).toEqual(['local', 'ada']);
+  tree.set(users);
+  expect(told).toEqual(['local', 'ada', 'ada']);
+  expect(timers.size).toBe(0);
+});

@@ -1,0 +1,59 @@
+import { expect, test, vi } from 'vitest';
+import type { Steps } from '../../../../protocol/mesos/codec/long-messages.ts';
+import { WAITING_MAX } from '../../../core/sliced-work.ts';
+import { Slices } from './slices.ts';
+
+/** Each step takes a millisecond; a result is the time at which it was begun. */
+function sliced() {
+  let nowMs = 0;
+  const due: (() => void)[] = [];
+  const slices = new Slices({
+    monotonicMs: () => nowMs,
+    wallMs: () => nowMs,
+    after: (_, handler) => {
+      due.push(handler);
+      return { cancel: () => due.pop() };
+    },
+  });
+  function* work(steps: number): Steps<number> {
+    const beganMs = nowMs;
+    for (let step = 0; step < steps; step++) yield void nowMs++;
+    return beganMs;
+  }
+  const answered = vi.fn();
+  return {
+    ...{ due, results: () => answered.mock.calls.flat() },
+    ask: (key: string, steps = 100) => slices.make(key, work(steps), answered, answered),
+    turn() {
+      const beganMs = nowMs;
+      due.shift()!();
+      expect(nowMs - beganMs).toBeLessThan(10);
+    },
+  };
+}
+
+test('who wait together share an answer, and nobody gets one that was begun before he asked', () => {
+  const { ask, turn, due, results } = sliced();
+  for (let round = 0; round < 3; round++) {
+    ask('state');
+    ask('state');
+    turn();
+  }
+  while (due.length > 0) turn();
+  expect(results()).toEqual([0, 0, 100, 100, 100, 100]);
+});
+
+test('a short answer does not wait for a long one', () => {
+  const { ask, turn, results } = sliced();
+  ask('state');
+  ask('roles', 1);
+  turn();
+  turn();
+  expect(results()).toHaveLength(1);
+});
+
+test('too many different ones are refused', () => {
+  const { ask, results } = sliced();
+  for (let count = 0; count <= WAITING_MAX; count++) ask(`${count}`);
+  expect(results()).toMatchObject([{ status: 503 }]);
+});

@@ -1,0 +1,39 @@
+/** A master's settings by the names of Mesos' flags. What has no counterpart here is left out. */
+import { limits } from '../../../../../protocol/core/limits.ts';
+import { formatDuration } from '../../../../../protocol/mesos/durations.ts';
+import { TORN_DOWN_MAX } from '../../../frameworks/frameworks.ts';
+import { defaultOffers, defaultTiming } from '../../../options.ts';
+import type { MasterContext } from '../contract.ts';
+
+export function flagsView({ options, servingTerm }: MasterContext): Record<string, string> {
+  const timing = { ...defaultTiming, ...options.timing };
+  const { least } = { ...defaultOffers, ...options.offers };
+  const policy = servingTerm()?.kernel.operators.policy.present.policy ?? options.policy ?? 'fcfs';
+  const hasPasswords = options.http?.credentials !== undefined;
+  const pairs = least.map((amounts) => Object.entries(amounts).map((pair) => pair.join(':')));
+  const flags = {
+    agent_ping_timeout: formatDuration(timing.pingIntervalMs),
+    agent_reregister_timeout: formatDuration(timing.agentReregisterTimeoutMs),
+    allocation_interval: formatDuration(timing.tickMs),
+    allocator: 'hierarchical',
+    authenticate_http_frameworks: hasPasswords,
+    authenticate_http_readonly: hasPasswords,
+    authenticate_http_readwrite: hasPasswords,
+    framework_sorter: policy,
+    hostname: options.hostname,
+    http_authenticators: 'basic',
+    max_agent_ping_timeouts: Math.ceil(timing.pingTimeoutMs / timing.pingIntervalMs),
+    max_completed_frameworks: TORN_DOWN_MAX,
+    max_completed_tasks_per_framework: limits.completedTasks,
+    max_operator_event_stream_subscribers: limits.operatorStreams,
+    min_allocatable_resources: pairs.map((some) => some.join(';')).join('|'),
+    port: options.port,
+    publish_per_framework_metrics: true,
+    recovery_agent_removal_limit: '100%',
+    registry: 'replicated_log',
+    require_agent_domain: false,
+    role_sorter: policy,
+    zk_session_timeout: formatDuration(timing.sessionTimeoutMs),
+  };
+  return Object.fromEntries(Object.entries(flags).map(([name, value]) => [name, String(value)]));
+}

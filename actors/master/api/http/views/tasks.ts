@@ -1,0 +1,67 @@
+/** Tasks and executors as operators see them. */
+
+import { LOCAL_USER } from '../../../../../protocol/auth/owners.ts';
+import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
+import { resourcesInForm } from '../../../../../protocol/mesos/resource-forms.ts';
+import { executorSettings, taskSettings } from '../../../../../protocol/mesos/shown-settings.ts';
+import { statusInForm } from '../../../../../protocol/mesos/status-form.ts';
+import { containerStatusOf } from '../../../../shared/scheduler/container-status.ts';
+import { type Launch, ownerOf } from '../../../launches/launch.ts';
+import type { ShownTask } from '../../../metrics/recent/shown-task.ts';
+
+export function taskView(task: ShownTask): Mesos<'Task'> {
+  const { info, framework, membership, agentId, role } = task.launch;
+  const statuses = statusViews(task);
+  const told = statuses.findLast(({ uuid }) => uuid !== undefined);
+  const owner = ownerOf(task.launch);
+  return {
+    ...taskSettings(info, framework.isBundled),
+    // Mesos has no other field that could say whose it is.
+    ...(owner !== LOCAL_USER && { user: info.command?.user ?? owner }),
+    framework_id: { value: framework.id },
+    executor_id: membership && { value: membership.executorId },
+    agent_id: { value: agentId },
+    state: statuses.at(-1)?.state ?? task.state,
+    resources: resourcesInForm(info.resources, { allocatedTo: role }),
+    statuses,
+    status_update_state: told?.state,
+    status_update_uuid: told?.uuid,
+  } as Mesos<'Task'>;
+}
+
+/** What neither the tree keeps nor the bundled framework is told follows from the launch. */
+export function statusViews({ launch, history }: ShownTask): Mesos<'TaskStatus'>[] {
+  const { info, framework, membership, checks } = launch;
+  const isAware = framework.hasCapability('PARTITION_AWARE');
+  let container: ReturnType<typeof containerStatusOf> | undefined;
+  return history.map((past) => {
+    const { state, reason } = past;
+    const isOfMaster = state === 'TASK_UNREACHABLE' || state === 'TASK_LOST';
+    const status = {
+      task_id: info.task_id,
+      agent_id: { value: launch.agentId as string },
+      source: isOfMaster ? ('SOURCE_MASTER' as const) : ('SOURCE_EXECUTOR' as const),
+      ...past,
+    };
+    const hasContainer = status.source === 'SOURCE_EXECUTOR' || state === 'TASK_RUNNING';
+    if (hasContainer && status.container_status === undefined) {
+      container ??= containerStatusOf(launch);
+      status.container_status = container;
+      status.executor_id = membership ? { value: membership.executorId } : info.task_id;
+    }
+    if (state === 'TASK_RUNNING' && checks?.failures !== undefined)
+      status.healthy ??= checks.failures === 0;
+    if (reason === 'REASON_FRAMEWORK_REMOVED') status.message = `Framework ${framework.id} removed`;
+    if (state === 'TASK_UNREACHABLE' && !isAware) status.state = 'TASK_LOST';
+    return statusInForm(status, isAware) as Mesos<'TaskStatus'>;
+  });
+}
+
+export function executorView({ executor, framework, role }: Launch): Mesos<'ExecutorInfo'> {
+  const { resources } = executor!;
+  return {
+    ...executorSettings(executor!),
+    framework_id: { value: framework.id },
+    resources: resourcesInForm(resources, { allocatedTo: role }),
+  } as Mesos<'ExecutorInfo'>;
+}

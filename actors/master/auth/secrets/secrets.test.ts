@@ -1,0 +1,196 @@
+/** The secrets of tasks, over masters that come and go. Where their values must not be: tests/cluster/secrets.test.ts. */
+import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
+import { encode } from '../../../../protocol/core/codec.ts';
+import { limits } from '../../../../protocol/core/limits.ts';
+import type { TaskInfo } from '../../../../protocol/tasks/spec/task-info.ts';
+import { type FakeClock, FakeStorage } from '../../../agent/testing/fakes.ts';
+import type { Operation } from '../../../framework/sdk/scheduler.ts';
+import { machineSecretOf, Seal } from '../../../shared/auth/seal.ts';
+import { WholeWay } from '../../../testing/whole-way.ts';
+import type { FakeAgent } from '../../testing/fake-agent.ts';
+import { type RunningMaster, SmallCluster } from '../../testing/small-cluster.ts';
+
+const HOUR_MS = 3_600_000;
+const { secretSets } = limits;
+const secrets = { TOKEN: 'correct horse' };
+const agentsSeal = new Seal(machineSecretOf('secret', 'far'));
+
+let cluster: SmallCluster;
+let leader: RunningMaster;
+let agent: FakeAgent;
+let disks: Record<string, FakeStorage>;
+/** Of each launch, in order. */
+let ordered: NonNullable<TaskInfo['command']>[];
+
+/** The letter of its name says which disk it has. */
+function master(name: string, options: Parameters<SmallCluster['master']>[1] = {}): RunningMaster {
+  disks[name[0]!] ??= new FakeStorage(cluster.world.clock as unknown as FakeClock);
+  const started = cluster.master(name, { storage: disks[name[0]!]!, ...options });
+  cluster.run(500);
+  return started;
+}
+
+function replaceLeader(next: () => RunningMaster): void {
+  leader.kill();
+  cluster.expireSessions(leader);
+  leader = next();
+  cluster.lead(leader);
+  cluster.follow(leader);
+  cluster.run(1_000);
+}
+
+const given = () => ordered.map(({ secrets }) => secrets && agentsSeal.open(secrets)?.variables);
+const files = (disk: string) => disks[disk]!.files.size;
+
+beforeEach(() => {
+  [cluster, disks, ordered] = [new SmallCluster(), {}, []];
+  leader = master('a');
+  cluster.lead(leader);
+  agent = cluster.agent('far-M00000001-S0', leader);
+  agent.onLaunch = ({ attemptId, info }) => {
+    ordered.push(info.command!);
+    agent.run(attemptId);
+    agent.status(attemptId, 'TASK_FAILED', { exitCode: 1, reason: 'REASON_COMMAND_EXITED' });
+  };
+  cluster.run(100);
+});
+afterEach(() => expect(cluster.crashes).toEqual([]));
+
+test('a leader that dies right after its answer has left them to the next: for tries, elements and retries', () => {
+  const next = master('b');
+  const wish = { secrets, held: true, array: { indices: '1-2' }, retry: { attempts: 2 } };
+  const taskId = cluster.submit({ name: 'n', ...wish });
+  replaceLeader(() => next);
+  cluster.ask('task.release', { taskId });
+  cluster.run(5_000);
+  cluster.ask('task.retry', { taskId, elements: '2' });
+  cluster.run(5_000);
+  expect(given()).toEqual(Array(6).fill(secrets));
+  expect(cluster.get(taskId).brought).toEqual({ variables: [], files: [], secrets: ['TOKEN'] });
+});
+
+test('a schedule has them after all masters were down, and at one that came later', () => {
+  const add = (more: object) =>
+    cluster.ask('cron.add', { schedule: '* * * * *', task: { name: 'n', command: 'x', ...more } });
+  add({ secrets });
+  expect(add({ secrets }).error).toBeUndefined();
+  expect(add({ secrets: { TOKEN: 'new' } }).error).toMatchObject({ code: 'SCHEDULE_EXISTS' });
+  replaceLeader(() => master('a2'));
+  cluster.run(60_000);
+  const later = master('b');
+  replaceLeader(() => later);
+  cluster.run(60_000);
+  expect(given()).toEqual([secrets, secrets]);
+});
+
+test('a task waits a while for the only master that has them, and then goes without', () => {
+  const [first, second] = ['1', '2'].map((TOKEN) =>
+    cluster.submit({ name: 'n', secrets: { TOKEN }, held: true }),
+  );
+  replaceLeader(() => master('b'));
+  cluster.ask('task.release', { taskId: first });
+  cluster.run(50_000);
+  expect(given()).toEqual([]);
+  cluster.run(15_000);
+  cluster.ask('task.release', { taskId: second });
+  master('a2');
+  cluster.run(5_000);
+  expect(given()).toEqual([undefined, { TOKEN: '2' }]);
+});
+
+test('a master that does not answer is not waited for long, and gets them later', () => {
+  const cutOff = master('b');
+  cutOff.transport.setConnected(false);
+  const pending = cluster.send('task.submit', encode({ name: 'n', command: 'x', secrets }, 'json'));
+  cluster.run(1_000);
+  expect(pending.answer).toBeUndefined();
+  cluster.run(1_500);
+  expect([pending.answer?.state, files('b')]).toEqual(['TASK_QUEUED', 0]);
+  cutOff.transport.setConnected(true);
+  cluster.run(100);
+  expect(files('b')).toBe(1);
+});
+
+test('a disk that is full refuses the task', () => {
+  disks.a!.replace = (_name, _content, saved: (failure: object) => void) =>
+    void cluster.world.clock.after(1, () => saved({ code: 'DISK_FULL', message: 'no space' }));
+  for (const _ of [1, 2])
+    expect(cluster.refusal('task.submit', { name: 'n', command: 'x', secrets }).code).toBe(
+      'DISK_FULL',
+    );
+  expect(cluster.ask('task.list', {}).tasks).toEqual([]);
+});
+
+test('the same values are kept once for each owner, while a task or a schedule names them', () => {
+  replaceLeader(() => master('a2', { bounds: { timeMs: HOUR_MS }, retention: { timeMs: 1 } }));
+  cluster.ask('user.add', { name: 'ada' });
+  const task = { name: 'n', command: 'x', secrets };
+  for (const _ of [1, 2]) cluster.submit(task);
+  cluster.ask('as.ada.task.submit', { ...task, held: true });
+  cluster.ask('cron.add', { schedule: '@yearly', task: { ...task, secrets: { A: 'a' } } });
+  expect(files('a')).toBe(3);
+  const wallMs = cluster.world.clock.wallMs;
+  cluster.run(10_000);
+  replaceLeader(() => {
+    cluster.world.clock.wallMs = () => wallMs() + 4 * HOUR_MS;
+    return master('a3', { bounds: { timeMs: HOUR_MS } });
+  });
+  cluster.run(60_000);
+  expect(files('a')).toBe(2);
+});
+
+test('what is full is emptied of those that no task waits for', () => {
+  Object.assign(limits, { secretSets: 2 });
+  onTestFinished(() => void Object.assign(limits, { secretSets }));
+  const submit = (TOKEN: string) =>
+    cluster.ask('task.submit', { name: 'n', command: 'x', held: true, secrets: { TOKEN } });
+  const [first] = [submit('1'), submit('2')];
+  expect(submit('3').error).toMatchObject({ code: 'TOO_MANY_REQUESTS' });
+  cluster.ask('task.kill', { taskId: first!.taskId });
+  expect([submit('3').error, files('a')]).toEqual([undefined, 2]);
+});
+
+test('variables that come along and have the value are secrets too, as are those that a task has as such', () => {
+  const sealedEnv = { TOKEN: 'old', HEADER: `Bearer ${secrets.TOKEN}`, KEY: 'k', LANG: 'C' };
+  cluster.submit({ name: 'n', secrets, sealedEnv: { ...sealedEnv, MESOZOO_SECRETS: 'KEY,GONE' } });
+  cluster.run(100);
+  expect(given()).toEqual([{ ...secrets, HEADER: sealedEnv.HEADER, KEY: 'k' }]);
+  const { variables } = agentsSeal.open(ordered[0]!.sealed!)!;
+  expect(Object.keys(variables)).toEqual(['LANG', 'MESOZOO_SECRETS']);
+});
+
+test.each([
+  [{ secrets: { TOKEN: 'hunter2\0' } }, 'BAD_REQUEST'],
+  [{ secrets: 'hunter2' }, 'BAD_REQUEST'],
+  [{ secrets: { TOKEN: 'hunter2' }, env: { TOKEN: 'x' } }, 'BAD_REQUEST'],
+  [{ secrets: { TOKEN: 'hunter2'.padEnd(limits.secretsBytes) } }, 'PAYLOAD_TOO_LARGE'],
+])('a refusal repeats no value (%#)', (wish, code) => {
+  const error = cluster.refusal('task.submit', { name: 'n', command: 'x', ...wish });
+  expect([error.code, error.message.includes('hunter2'), files('a')]).toEqual([code, false, 0]);
+});
+
+test.each(['secrets_id', 'secrets', 'sealed'])('a framework may not name %s', (field) => {
+  const way = new WholeWay();
+  const { agent_id, resources } = way.framework.offers[0]!;
+  const command = { value: 'env', [field]: '0'.repeat(32) };
+  const task = { name: 'n', task_id: { value: 'n' }, agent_id, resources, command };
+  way.accept([{ type: 'LAUNCH', launch: { task_infos: [task] } } as Operation]);
+  way.run(500);
+  expect(way.framework.updates).toMatchObject([
+    { state: 'TASK_ERROR', message: expect.stringContaining('only submitted tasks') },
+  ]);
+});
+
+test('an agent does not start a task whose secrets are lost', () => {
+  const way = new WholeWay();
+  way.cluster.world.meddle = ({ subject }) => (subject === 'mz.secrets.all' ? 'lose' : 'deliver');
+  const taskId = way.cluster.submit({ name: 'n', secrets, held: true });
+  way.failOver();
+  way.cluster.ask('task.release', { taskId });
+  way.run(70_000);
+  expect(way.processes.launches).toEqual([]);
+  expect(way.cluster.get(taskId)).toMatchObject({
+    state: 'TASK_FAILED',
+    message: expect.stringContaining('no master that runs has its secrets'),
+  });
+});

@@ -1,0 +1,256 @@
+/**
+ * Random histories with everything that operators and agents can do, under changing policies, against a slow and obvious
+ * account: nothing is placed beyond a bound or too near to others of its kind, and nobody waits for what he could have.
+ */
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import type { AgentId, FrameworkId, RequestId } from '../../../../protocol/core/ids.ts';
+import type { Constraint } from '../../../../protocol/frameworks/constraints.ts';
+import { fits, type Resources } from '../../../../protocol/resources/resources.ts';
+import type { Holding, OpenAgent } from '../ledger/ledger.ts';
+import { attributeOf, Constraints } from '../placement/constraints.ts';
+import { ALONE } from '../placement/gang.ts';
+import { policyNames } from '../policies/contract.ts';
+import { type Bound, DEFAULT_SETTINGS, type RoleSettings } from '../roles/role.ts';
+import type { WaitingRequest } from './contract.ts';
+import { agentOf, requestOf, SmallMaster } from './testing/small-master.ts';
+
+const roleNames = ['x', 'x/y', 'x/z', 'w'] as const;
+const kinds: readonly (readonly Constraint[])[] = [
+  [],
+  [],
+  [{ attribute: 'hostname', unique: true }],
+  [{ attribute: 'rack', unique: true }],
+  [{ attribute: 'rack', atMost: 2 }],
+  [{ attribute: 'rack', equals: 'r1' }],
+];
+const settings: readonly Partial<RoleSettings>[] = [
+  {},
+  { tasksMax: 2 },
+  { tasksPerUserMax: 1 },
+  { maximum: { amounts: { cpus: 3000 } } },
+  { maximum: { part: 0.5 } },
+  { guarantee: { part: 0.3 }, weight: 3, priority: 2 },
+];
+
+const step = fc.record({
+  kind: fc.constantFrom(
+    ...(['open', 'open', 'close', 'ask', 'ask', 'ask', 'ask', 'end', 'end', 'withdraw'] as const),
+    ...(['role', 'policy', 'take', 'leave', 'return'] as const),
+  ),
+  a: fc.nat(5),
+  b: fc.nat(5),
+});
+
+interface Held {
+  readonly request: WaitingRequest | undefined;
+  readonly holding: Holding;
+}
+
+class World {
+  private readonly master = new SmallMaster('fcfs');
+  private isStrict = false;
+  private readonly agents = new Map<string, OpenAgent>();
+  /** Where closed ones are, too. */
+  private readonly known = new Map<string, OpenAgent>();
+  private readonly waiting = new Map<string, WaitingRequest>();
+  private readonly settings = new Map<string, Partial<RoleSettings>>();
+  private held: Held[] = [];
+  private count = 0;
+
+  step(kind: string, a: number, b: number): void {
+    const { master } = this;
+    const name = roleNames[a % roleNames.length]!;
+    if (kind === 'open') this.open(a, b);
+    else if (kind === 'close') {
+      this.agents.delete(`a${a}`);
+      master.ledger.close(`a${a}` as AgentId);
+    } else if (kind === 'ask') this.ask(name, a, b);
+    else if (kind === 'end') this.end(a);
+    else if (kind === 'withdraw') {
+      const id = [...this.waiting.keys()][a];
+      if (id !== undefined && this.waiting.delete(id))
+        master.allocator.requestLeaves(id as RequestId);
+    } else if (kind === 'role') {
+      this.settings.set(name, settings[b]!);
+      master.roles.set(name, { ...DEFAULT_SETTINGS, ...settings[b] });
+      master.allocator.settingsChanged();
+    } else if (kind === 'policy') {
+      const policy = policyNames[a % policyNames.length]!;
+      this.isStrict = policy === 'fcfs' && b === 0;
+      master.allocator.usePolicy(master.policy(policy, this.isStrict));
+    } else if (kind === 'take') {
+      master.allocator.removeTaker('taker' as FrameworkId, name);
+      master.take('taker', name);
+    } else if (kind === 'leave') master.allocator.removeTaker('taker' as FrameworkId, name);
+    else this.returnOffers();
+    this.allocate();
+  }
+
+  /** Everything ends, one after the other: whoever can run at all gets his turn. */
+  end(which: number): void {
+    const [ended] = this.held.splice(which, 1);
+    if (ended !== undefined) this.master.ledger.give(ended.holding);
+  }
+
+  finish(): void {
+    for (const name of roleNames) this.step('leave', roleNames.indexOf(name), 0);
+    for (let round = 0; round < 300 && this.held.length > 0; round++) {
+      this.end(0);
+      this.allocate();
+    }
+    for (const request of this.waiting.values())
+      expect(this.couldRun(request, [...this.agents.values()], ({ total }) => total)).toBe(false);
+  }
+
+  private open(a: number, b: number): void {
+    const agent = agentOf(`a${a}`, { cpus: 1 + b }, { rack: `r${a % 2}` });
+    this.agents.set(agent.agentId, agent);
+    this.known.set(agent.agentId, agent);
+    this.master.ledger.open(agent);
+  }
+
+  private ask(role: string, a: number, b: number): void {
+    const constraints = kinds[(a + b) % kinds.length]!;
+    const request = requestOf(
+      `t${this.count++}`,
+      { cpus: 1 + (b % 3) },
+      {
+        ...{ role, constraints, kind: `kind${(a + b) % kinds.length}` },
+        ...{ user: b % 2 === 0 ? 'u' : 'v', priority: a % 2 },
+        ...(constraints.length === 0 && a > 3 && { gang: { parts: a - 2, perAgent: 1 + (b % 2) } }),
+      },
+    );
+    this.waiting.set(request.requestId, request);
+    this.master.wait(request);
+  }
+
+  private returnOffers(): void {
+    for (const { request, holding } of this.held)
+      if (request === undefined) this.master.ledger.give(holding);
+    this.held = this.held.filter(({ request }) => request !== undefined);
+  }
+
+  private allocate(): void {
+    const { master } = this;
+    // Once more: whoever was to get an agent may have lost it to others of his kind elsewhere.
+    const placements = [...master.allocate(true), ...master.allocate(true)];
+    for (const { request, holding, rank } of placements) {
+      this.held.push({ request, holding });
+      if (request === undefined || rank > 0) continue;
+      expect(this.waiting.delete(request.requestId)).toBe(true);
+      const ofIt = placements.filter((other) => other.request === request);
+      expect(ofIt).toHaveLength(request.gang?.parts ?? 1);
+    }
+    master.allocator.invariants();
+    expect(master.ledger.takeUnbalanced()).toEqual([]);
+    if (!this.isStrict) this.checkNothingIdle();
+  }
+
+  private checkNothingIdle(): void {
+    const kept = [...this.master.allocator.keptAgents].map(({ agentId }) => agentId);
+    const wants = (request: WaitingRequest, agent: OpenAgent) =>
+      fits(agent.total, request.resources) && this.allows(request, agent);
+    for (const agentId of kept)
+      expect([...this.waiting.values()].some((one) => wants(one, this.agents.get(agentId)!))).toBe(
+        true,
+      );
+    const others = [...this.agents.values()].filter(({ agentId }) => !kept.includes(agentId));
+    for (const request of this.waiting.values())
+      if (this.couldRun(request, others, (agent) => this.freeOn(agent)))
+        throw new Error(`${request.requestId} waits, and there is room for it`);
+  }
+
+  private couldRun(
+    request: WaitingRequest,
+    agents: readonly OpenAgent[],
+    roomOn: (agent: OpenAgent) => Resources,
+  ): boolean {
+    const { parts, perAgent } = request.gang ?? ALONE;
+    const { cpus, mem } = request.resources;
+    let seats = 0;
+    for (const agent of agents) {
+      const room = roomOn(agent);
+      if (!fits(room, request.resources) || !this.allows(request, agent)) continue;
+      seats += Math.min(perAgent, Math.floor(room.cpus / cpus), Math.floor(room.mem / mem));
+    }
+    return (
+      seats >= parts &&
+      this.boundOf(request, parts) === undefined &&
+      !this.needsHeadroom(request, parts)
+    );
+  }
+
+  /** Under `drf`, so much stays free as the other role at the top lacks of its guarantee. */
+  private needsHeadroom({ role, resources }: WaitingRequest, parts: number): boolean {
+    const other = role === 'w' ? 'x' : 'w';
+    const guarantee = this.settings.get(other)?.guarantee;
+    if (this.master.allocator.policyName !== 'drf' || guarantee === undefined) return false;
+    return (['cpus', 'mem'] as const).some((name) => {
+      let lack = this.mostOf(guarantee, name);
+      let free = this.mostOf({ part: 1 }, name);
+      for (const { holding } of this.held) {
+        if (holding.account.role.name.startsWith(other)) lack -= holding.resources[name];
+        if (this.agents.has(holding.books.agentId)) free -= holding.resources[name];
+      }
+      return lack > 0 && parts * resources[name] > free - lack;
+    });
+  }
+
+  private freeOn({ agentId }: OpenAgent): Resources {
+    return this.master.free(agentId)!;
+  }
+
+  private allows({ constraints, kind }: WaitingRequest, agent: OpenAgent): boolean {
+    return (
+      new Constraints(constraints).allow(agent) &&
+      constraints.every(({ attribute, unique, atMost = 1000 }) => {
+        const value = attributeOf(agent, attribute);
+        const near = this.held.filter(
+          ({ request, holding }) =>
+            request?.kind === kind &&
+            attributeOf(this.known.get(holding.books.agentId)!, attribute) === value,
+        );
+        return near.length < (unique === true ? 1 : atMost);
+      })
+    );
+  }
+
+  private boundOf({ role, user, resources }: WaitingRequest, more: number): string | undefined {
+    return roleNames.find((name) => {
+      const own = this.settings.get(name);
+      if (own === undefined || !`${role}/`.startsWith(`${name}/`)) return false;
+      const held = this.held.filter(({ holding }) =>
+        `${holding.account.role.name}/`.startsWith(`${name}/`),
+      );
+      const tasks = held.filter(({ request }) => request !== undefined);
+      const ofUser = tasks.filter(({ request }) => request?.user === user);
+      const { tasksMax = 1000, tasksPerUserMax = 1000, maximum } = own;
+      // Of x and its children a part is one of the nearest maximum above, which the account does not follow.
+      if (maximum !== undefined && 'part' in maximum && name.includes('/')) return true;
+      const isPassed = (['cpus', 'mem'] as const).some((resource) => {
+        const sum = held.reduce((all, { holding }) => all + holding.resources[resource], 0);
+        return sum + more * resources[resource] > this.mostOf(maximum, resource);
+      });
+      return tasks.length + more > tasksMax || ofUser.length + more > tasksPerUserMax || isPassed;
+    });
+  }
+
+  private mostOf(maximum: Bound | undefined, resource: 'cpus' | 'mem'): number {
+    if (maximum === undefined) return Number.POSITIVE_INFINITY;
+    if ('amounts' in maximum) return (maximum.amounts[resource] ?? Number.POSITIVE_INFINITY) / 1000;
+    const whole = [...this.agents.values()].reduce((sum, { total }) => sum + total[resource], 0);
+    return maximum.part * whole;
+  }
+}
+
+test('whatever happens, nobody waits for what he could have', () => {
+  fc.assert(
+    fc.property(fc.boolean(), fc.array(step, { maxLength: 70, size: 'max' }), (takes, steps) => {
+      const world = new World();
+      for (const { kind, a, b } of steps) if (takes || kind !== 'take') world.step(kind, a, b);
+      world.finish();
+    }),
+    { numRuns: 100 },
+  );
+});

@@ -1,0 +1,230 @@
+/** Who has to give back, and that what waits then really runs. */
+import { describe, expect, test } from 'vitest';
+import type { AgentId, FrameworkId } from '../../../../protocol/core/ids.ts';
+import { ofAmounts } from '../../../../protocol/resources/quantities.ts';
+import { NOTHING } from '../../../../protocol/resources/resources.ts';
+import type { Holding } from '../ledger/ledger.ts';
+import type { PolicyName } from '../policies/contract.ts';
+import { DEFAULT_SETTINGS, type RoleSettings } from '../roles/role.ts';
+import type { WaitingRequest } from './contract.ts';
+import { whoGivesBack } from './preemption.ts';
+import { agentOf, requestOf, SmallMaster } from './testing/small-master.ts';
+
+const part = (share: number, more: Partial<RoleSettings> = {}) => ({
+  ...DEFAULT_SETTINGS,
+  guarantee: { part: share },
+  ...more,
+});
+
+class World extends SmallMaster {
+  private readonly policyName: PolicyName;
+
+  constructor(policy: PolicyName, roles: Readonly<Record<string, RoleSettings>>, agents: number) {
+    super(policy);
+    this.policyName = policy;
+    for (const [name, settings] of Object.entries(roles)) this.roles.set(name, settings);
+    for (let number = 1; number <= agents; number++)
+      this.ledger.open(agentOf(`n${number}`, { cpus: 4, mem: 4096 }));
+  }
+
+  /** So many tasks of 1 cpu and 1 GB run in the role, as `prefix1` and on. */
+  runs(role: string, prefix: string, count: number, more: Partial<WaitingRequest> = {}): void {
+    for (let index = 1; index <= count; index++)
+      this.wait(requestOf(`${prefix}${index}`, { mem: 1024 }, { role, ...more }));
+    expect(this.placed()).toHaveLength(count);
+  }
+
+  waits(role: string, prefix: string, count: number, resources = {}): void {
+    for (let index = 1; index <= count; index++)
+      this.wait(requestOf(`${prefix}${index}`, { mem: 1024, ...resources }, { role }));
+    expect(this.placed()).toEqual([]);
+  }
+
+  offer(role: string, agent: string, cpus: number): Holding {
+    const holder = { frameworkId: 'taker' as FrameworkId, role, user: '' };
+    return this.ledger.take(agent as AgentId, holder, { ...NOTHING, cpus, mem: cpus * 1024 }, 0);
+  }
+
+  chosen(ending: readonly Holding[] = []): readonly Holding[] {
+    const { ledger, policyName: policy } = this;
+    return whoGivesBack({ ledger, policy, claims: this.allocator.withoutRoom(), ending });
+  }
+
+  /** Ids of the tasks that have to go, which then are gone. */
+  preempts(): readonly string[] {
+    const ids = this.chosen().map(
+      (holding) => [...this.held].find(([, other]) => other === holding)![0],
+    );
+    this.end(...ids);
+    return ids;
+  }
+}
+
+const halves = { a: part(0.5), b: part(0.5) };
+
+describe('capacity', () => {
+  test('a role that has less than its guarantee gets it back, the newest tasks first', () => {
+    const world = new World('capacity', halves, 2);
+    world.runs('a', 'a', 8);
+    world.waits('b', 'b', 6);
+    // Four of the eight are the guarantee of a.
+    expect(world.preempts()).toEqual(['a8', 'a7', 'a6', 'a5']);
+    expect(world.placed()).toEqual(['b1', 'b2', 'b3', 'b4']);
+    expect(world.preempts()).toEqual([]);
+  });
+
+  test('nobody goes while all that ends already is enough', () => {
+    const world = new World('capacity', halves, 1);
+    world.runs('a', 'a', 4);
+    world.waits('b', 'b', 1);
+    const ending = world.chosen();
+    expect(ending).toHaveLength(1);
+    expect(world.chosen(ending)).toEqual([]);
+  });
+
+  test('what makes room goes from one agent, where the request can then run', () => {
+    const world = new World('capacity', halves, 3);
+    world.runs('a', 'a', 12);
+    world.waits('b', 'big', 1, { cpus: 4, mem: 4096 });
+    const gone = world.chosen();
+    expect(new Set(gone.map(({ books }) => books.agentId)).size).toBe(1);
+    expect(world.preempts()).toHaveLength(4);
+    expect(world.placed()).toEqual(['big1']);
+  });
+
+  test('nothing goes in vain', () => {
+    const world = new World('capacity', halves, 1);
+    world.runs('a', 'a', 4);
+    // Only two may go, and that is not enough.
+    world.waits('b', 'b', 1, { cpus: 3 });
+    expect(world.preempts()).toEqual([]);
+    // Nor for what could run nowhere else either.
+    world.wait(
+      requestOf('far', {}, { role: 'b', constraints: [{ attribute: 'rack', equals: 'r1' }] }),
+    );
+    expect(world.placed()).toEqual([]);
+    expect(world.preempts()).toEqual([]);
+  });
+
+  test('no more goes than is needed, also where tasks are of several sizes', () => {
+    const world = new World('capacity', { a: part(0.25), b: part(0.75) }, 1);
+    world.runs('a', 'old', 1);
+    world.wait(requestOf('large', { cpus: 2, mem: 2048 }, { role: 'a' }));
+    expect(world.placed()).toEqual(['large']);
+    world.runs('a', 'small', 1);
+    world.waits('b', 'b', 1, { cpus: 2, mem: 2048 });
+    // The small one would go first, but is not enough, and the large one is.
+    expect(world.preempts()).toEqual(['large']);
+    expect(world.placed()).toEqual(['b1']);
+  });
+
+  test('the role of the lowest priority loses first, and none what it was promised', () => {
+    const roles = { low: part(0.25), high: part(0.25, { priority: 5 }), b: part(0.5) };
+    const world = new World('capacity', roles, 2);
+    world.runs('low', 'l', 4);
+    world.runs('high', 'h', 4);
+    world.waits('b', 'b', 8);
+    expect(world.preempts()).toEqual(['l4', 'l3', 'h4', 'h3']);
+  });
+
+  test('of equal roles the one that is most over its guarantee, and there the lowest priority', () => {
+    const world = new World('capacity', { a: part(0.25), b: part(0.25), c: part(0.5) }, 4);
+    world.runs('a', 'keen', 5, { priority: 1 });
+    world.runs('a', 'old', 5);
+    world.runs('b', 'b', 6);
+    world.waits('c', 'c', 6);
+    const gone = world.preempts();
+    expect(gone.filter((id) => id.startsWith('old'))).toHaveLength(5);
+    expect(gone.filter((id) => id.startsWith('b'))).toEqual(['b6']);
+  });
+
+  test('siblings settle it among themselves where the role above has enough', () => {
+    const roles = { x: part(0.5), 'x/one': part(0.5), 'x/two': part(0.5), y: part(0.5) };
+    const world = new World('capacity', roles, 2);
+    world.runs('x/one', 'one', 4);
+    world.runs('y', 'y', 4);
+    world.waits('x/two', 'two', 4);
+    expect(world.preempts()).toEqual(['one4', 'one3']);
+  });
+
+  test('open offers go before tasks', () => {
+    const world = new World('capacity', halves, 2);
+    world.runs('a', 'a', 6);
+    const offer = world.offer('a', 'n1', 1);
+    world.offer('a', 'n2', 1);
+    world.waits('b', 'b', 1);
+    expect(world.chosen()).toHaveLength(1);
+    expect(world.chosen()[0]!.attempts).toBe(0);
+    world.ledger.give(offer);
+    expect(world.placed()).toEqual(['b1']);
+  });
+
+  test('a maximum is kept', () => {
+    const roles = { a: part(0.5), b: part(0.5, { maximum: { amounts: ofAmounts({ cpus: 1 }) } }) };
+    const world = new World('capacity', roles, 1);
+    world.runs('a', 'a', 4);
+    world.waits('b', 'b', 2);
+    expect(world.preempts()).toHaveLength(1);
+    expect(world.placed()).toEqual(['b1']);
+    expect(world.preempts()).toEqual([]);
+  });
+
+  test('a framework that takes anything gets offers back, but no task ends for it', () => {
+    const world = new World('capacity', halves, 1);
+    world.runs('a', 'a', 3);
+    world.take('f', 'b');
+    world.offer('a', 'n1', 1);
+    expect(world.allocate(true)).toEqual([]);
+    const gone = world.chosen();
+    expect(gone.map(({ attempts }) => attempts)).toEqual([0]);
+    world.ledger.give(gone[0]!);
+    expect(world.allocate(true)).toHaveLength(1);
+    expect(world.chosen()).toEqual([]);
+  });
+
+  test('many agents and requests: a call ends soon, and goes on with the next one', () => {
+    const world = new World('capacity', halves, 500);
+    world.runs('a', 'a', 2000);
+    world.waits('b', 'b', 1000);
+    let calls = 0;
+    for (let ended = world.preempts(); ended.length > 0; ended = world.preempts()) {
+      expect(world.placed()).toHaveLength(ended.length);
+      calls += 1;
+    }
+    expect(calls).toBeGreaterThan(1);
+    expect(world.roles.find('b')?.tasks).toBe(1000);
+  });
+});
+
+describe('drf', () => {
+  const guaranteed = { a: { ...DEFAULT_SETTINGS, guarantee: { amounts: ofAmounts({ cpus: 4 }) } } };
+
+  test('takes back offers for a guarantee that was set, and no tasks', () => {
+    const world = new World('drf', {}, 3);
+    world.offer('b', 'n1', 4);
+    world.offer('b', 'n2', 4);
+    world.runs('b', 'b', 4);
+    world.roles.set('a', guaranteed.a);
+    world.take('f', 'a');
+    expect(world.allocate(true)).toEqual([]);
+    const gone = world.chosen();
+    expect(gone).toHaveLength(1);
+    world.ledger.give(gone[0]!);
+    expect(world.allocate(true)).toHaveLength(1);
+    expect(world.chosen()).toEqual([]);
+  });
+
+  test('a role without a guarantee waits', () => {
+    const world = new World('drf', {}, 1);
+    world.offer('b', 'n1', 4);
+    world.waits('a', 'a', 1);
+    expect(world.chosen()).toEqual([]);
+  });
+});
+
+test.each(['fcfs', 'lrf'] as const)('%s takes nothing back', (policy) => {
+  const world = new World(policy, halves, 1);
+  world.runs('a', 'a', 4);
+  world.waits('b', 'b', 1);
+  expect(world.chosen()).toEqual([]);
+});

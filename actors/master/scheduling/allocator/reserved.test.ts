@@ -1,0 +1,74 @@
+/** What is reserved on an agent: who gets it, and who does not. */
+import { expect, it } from 'vitest';
+import type { AgentId } from '../../../../protocol/core/ids.ts';
+import { NOTHING } from '../../../../protocol/resources/resources.ts';
+import { agentOf, requestOf, SmallMaster } from './testing/small-master.ts';
+
+const a1 = 'a1' as AgentId;
+const two = { ...NOTHING, cpus: 2, mem: 1024 };
+
+function masterWithReserved(role: string): SmallMaster {
+  const master = new SmallMaster('fcfs');
+  master.addAgent(agentOf('a1'));
+  master.ledger.reserve(a1, { role }, two);
+  return master;
+}
+const placedOn = (master: SmallMaster) =>
+  master
+    .allocate(true)
+    .map(({ frameworkId, request, holding }) => [
+      request?.requestId ?? frameworkId,
+      holding.books.reservation?.role,
+      holding.resources.cpus,
+    ]);
+
+it('is offered to its role and to those below it, apart from what all may have', () => {
+  const master = masterWithReserved('db');
+  master.take('other', 'web');
+  master.take('below', 'db/test');
+  expect(placedOn(master)).toEqual([
+    ['other', undefined, 2],
+    ['below', 'db', 2],
+  ]);
+});
+
+it('runs requests of its role first, and no others', () => {
+  const master = masterWithReserved('db');
+  const ofRole = (id: string, role: string) => requestOf(id, { cpus: 2 }, { role });
+  master.wait(
+    ofRole('web1', 'web'),
+    ofRole('web2', 'web'),
+    ofRole('db1', 'db'),
+    ofRole('db2', 'db'),
+  );
+  expect(placedOn(master)).toEqual([
+    ['web1', undefined, 2],
+    ['db1', 'db', 2],
+  ]);
+  master.end('db1');
+  expect(placedOn(master)).toEqual([['db2', 'db', 2]]);
+  master.end('db2');
+  expect(placedOn(master)).toEqual([]);
+  master.ledger.unreserve(a1, { role: 'db' }, two);
+  expect(placedOn(master)).toEqual([['web2', undefined, 2]]);
+  expect(master.ledger.takeUnbalanced()).toEqual([]);
+  expect(master.roles.whole.cpus).toBe(4000);
+  master.allocator.invariants();
+});
+
+it('stays reserved while the agent is away, or too small for it', () => {
+  const master = masterWithReserved('db');
+  master.ledger.close(a1);
+  master.ledger.open(agentOf('a1', { cpus: 1 }));
+  master.take('db', 'db');
+  expect(placedOn(master)).toEqual([['db', undefined, 1]]);
+  master.ledger.close(a1);
+  master.ledger.open(agentOf('a1'));
+  // What it took before is more than the rest has now, and some of what is reserved.
+  expect(placedOn(master)).toEqual([]);
+  for (const holding of master.ledger.get(a1)!.holdings) master.ledger.give(holding);
+  expect(placedOn(master)).toEqual([
+    ['db', 'db', 2],
+    ['db', undefined, 2],
+  ]);
+});

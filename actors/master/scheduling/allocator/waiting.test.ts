@@ -1,0 +1,115 @@
+/** Nobody waits for ever for what the cluster has, and nothing is kept idle for who could not use it. */
+import { describe, expect, test } from 'vitest';
+import type { AgentId } from '../../../../protocol/core/ids.ts';
+import { ofAmounts } from '../../../../protocol/resources/quantities.ts';
+import { policyNames } from '../policies/contract.ts';
+import { DEFAULT_SETTINGS } from '../roles/role.ts';
+import { agentOf, agentOfPlacement, requestOf, SmallMaster } from './testing/small-master.ts';
+
+const unique = (attribute: string) => ({
+  kind: 'web',
+  constraints: [{ attribute, unique: true as const }],
+});
+
+describe.each(policyNames)('%s', (policy) => {
+  test('no agent is kept for who lacks more than room: another of his kind runs near', () => {
+    const master = new SmallMaster(policy);
+    for (const id of ['a', 'b']) master.addAgent(agentOf(id));
+    for (const id of ['w1', 'w2', 'w3']) master.wait(requestOf(id, {}, unique('hostname')));
+    expect(master.placed()).toEqual(['w1', 'w2']);
+    for (let index = 0; index < 6; index++) master.wait(requestOf(`t${index}`));
+    expect(master.placed()).toHaveLength(6);
+    master.end('w1');
+    expect(master.placed()).toEqual(['w3']);
+  });
+
+  test('who meets a bound of his role makes nobody hurry to answer offers', () => {
+    const master = new SmallMaster(policy);
+    master.roles.set('r', { ...DEFAULT_SETTINGS, tasksMax: 1 });
+    master.addAgent(agentOf('a'));
+    master.wait(requestOf('t1', {}, { role: 'r' }), requestOf('t2', {}, { role: 'r' }));
+    expect(master.placed()).toEqual(['t1']);
+    expect(master.allocator.isContended()).toBe(false);
+    master.wait(requestOf('t3', { cpus: 4 }));
+    expect(master.placed()).toEqual([]);
+    expect(master.allocator.isContended()).toBe(true);
+  });
+
+  test('a part of the whole grows with it', () => {
+    const master = new SmallMaster(policy);
+    master.roles.set('r', { ...DEFAULT_SETTINGS, maximum: { part: 0.5 } });
+    master.addAgent(agentOf('a'));
+    for (let index = 0; index < 4; index++) master.wait(requestOf(`t${index}`, {}, { role: 'r' }));
+    expect(master.placed()).toHaveLength(2);
+    master.addAgent(agentOf('b'));
+    expect(master.placed()).toHaveLength(2);
+  });
+
+  test('who takes anything gets more when his role holds less, wherever that was', () => {
+    const master = new SmallMaster(policy);
+    master.roles.set('r', {
+      ...DEFAULT_SETTINGS,
+      maximum: { amounts: ofAmounts({ cpus: 2, mem: 64 }) },
+    });
+    master.addAgent(agentOf('a'));
+    master.wait(requestOf('t', { cpus: 2, mem: 64 }, { role: 'r' }));
+    expect(master.placed()).toEqual(['t']);
+    master.addAgent(agentOf('b'));
+    master.take('f', 'r');
+    expect(master.allocate(true)).toEqual([]);
+    master.ledger.close('a' as AgentId);
+    master.end('t');
+    expect(master.allocate(true).map(agentOfPlacement)).toEqual(['b']);
+  });
+
+  test('a large task does not wait for an agent that never gets free', () => {
+    const master = new SmallMaster(policy);
+    // The one has more room now, but what it runs stays for ever.
+    master.addAgent(agentOf('a'), { cpus: 2 });
+    master.addAgent(agentOf('b'));
+    for (let index = 0; index < 6; index++) master.wait(requestOf(`s${index}`));
+    expect(master.placed()).toHaveLength(6);
+    master.end('s0');
+    master.wait(requestOf('big', { cpus: 4 }));
+    for (let index = 6; index < 2000; index++) {
+      master.wait(requestOf(`s${index}`));
+      const oldest = [...master.held.keys()][0];
+      if (oldest !== undefined) master.end(oldest);
+      if (master.placed().includes('big')) return;
+    }
+    throw new Error('it has not run');
+  });
+});
+
+test('strict: the first does not wait for an agent that never gets free either', () => {
+  const master = new SmallMaster('fcfs', true);
+  master.addAgent(agentOf('a'), { cpus: 2 });
+  const used = master.addAgent(agentOf('b'), { cpus: 3 });
+  master.wait(requestOf('big', { cpus: 4 }), requestOf('small'));
+  expect(master.placed()).toEqual([]);
+  master.ledger.give(used);
+  expect(master.placed()).toEqual(['big', 'small']);
+});
+
+test('strict: who lacks more than room holds up nobody', () => {
+  const master = new SmallMaster('fcfs', true);
+  master.addAgent(agentOf('a'));
+  for (const id of ['w1', 'w2']) master.wait(requestOf(id, {}, unique('hostname')));
+  master.wait(requestOf('t'));
+  expect(master.placed()).toEqual(['w1', 't']);
+});
+
+describe('no two of a kind run near to each other', () => {
+  test('also where the agent of the first gets nothing new at the moment', () => {
+    const master = new SmallMaster('fcfs');
+    master.addAgent(agentOf('a', {}, { rack: 'r1' }));
+    master.wait(requestOf('w1', {}, unique('rack')));
+    expect(master.placed()).toEqual(['w1']);
+    master.ledger.close('a' as AgentId);
+    master.addAgent(agentOf('b', {}, { rack: 'r1' }));
+    master.wait(requestOf('w2', {}, unique('rack')));
+    expect(master.placed()).toEqual([]);
+    master.addAgent(agentOf('c', {}, { rack: 'r2' }));
+    expect(master.placed()).toEqual(['w2']);
+  });
+});

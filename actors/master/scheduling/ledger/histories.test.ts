@@ -1,0 +1,289 @@
+/**
+ * The ledger against a slow and obvious account: a list of who holds what, added up anew after every step of a random
+ * history in which agents come, go and come back smaller, holdings are taken, cut, joined and given back, and some of it is
+ * reserved.
+ */
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import type { AgentId, FrameworkId } from '../../../../protocol/core/ids.ts';
+import { amountsOf, ofAmounts } from '../../../../protocol/resources/quantities.ts';
+import { countPorts, NOTHING, type Resources } from '../../../../protocol/resources/resources.ts';
+import { DEFAULT_SETTINGS } from '../roles/role.ts';
+import { Roles } from '../roles/roles.ts';
+import { type AgentBooks, type Holding, Ledger } from './ledger.ts';
+
+const agentIds = ['a', 'b'] as const;
+const frameworks = ['f', 'g'] as const;
+const roleNames = ['x', 'x/y', 'x/z', 'default'] as const;
+const users = ['', 'u', 'v'] as const;
+const kinds = [undefined, 'web'] as const;
+
+interface Entry {
+  readonly holding: Holding;
+  readonly agent: string;
+  readonly framework: string;
+  readonly role: string;
+  user: string;
+  kind: string | undefined;
+  /** In tenths, so that sums are exact. */
+  cpus: number;
+  ports: number[];
+  attempts: number;
+}
+
+const step = fc.record({
+  kind: fc.constantFrom(
+    ...(['take', 'take', 'take', 'give', 'give', 'part', 'part', 'join', 'join'] as const),
+    ...(['open', 'close', 'reserve', 'unreserve', 'reserved'] as const),
+  ),
+  which: fc.nat(11),
+  other: fc.nat(11),
+  tenths: fc.nat(30),
+  agent: fc.constantFrom(...agentIds),
+  framework: fc.constantFrom(...frameworks),
+  role: fc.constantFrom(...roleNames),
+  user: fc.constantFrom(...users),
+  taskKind: fc.constantFrom(...kinds),
+});
+type Step = typeof step extends fc.Arbitrary<infer Of> ? Of : never;
+
+class Histories {
+  readonly roles = new Roles();
+  readonly ledger = new Ledger(this.roles);
+  private entries: Entry[] = [];
+  private readonly totals = new Map<string, number>();
+  private lastPort = 0;
+  /** Books of which something is handed out, those of reservations too. */
+  private readonly opened = new Set<AgentBooks>();
+
+  constructor() {
+    // What its users hold is kept up from now on, and of other roles added up when somebody asks.
+    const userLimit = { factor: 1, partMin: 1, step: ofAmounts({ cpus: 1 }) };
+    this.roles.set('x', { ...DEFAULT_SETTINGS, userLimit });
+    const nothing = () => undefined;
+    this.ledger.listener = {
+      opened: (books) => this.opened.add(books),
+      closed: (books) => this.opened.delete(books),
+      ...{ located: nothing, grew: nothing, gave: nothing },
+    };
+  }
+
+  step({ kind, ...given }: Step): void {
+    if (kind === 'open') this.open(given.agent, given.tenths);
+    else if (kind === 'close') this.close(given.agent);
+    else if (kind === 'take') this.take(given);
+    else if (kind === 'give') this.give(given.which);
+    else if (kind === 'reserve') this.reserve(given);
+    else if (kind === 'unreserve') this.unreserve(given);
+    else if (kind === 'reserved') this.takeReserved(given);
+    else if (kind === 'part') this.part(given.which, given.tenths);
+    else this.join(given.which, given.other);
+  }
+
+  end(): void {
+    while (this.entries.length > 0) this.give(0);
+    this.check();
+    this.roles.unset('x');
+    expect([...this.roles.all()]).toEqual([]);
+  }
+
+  check(): void {
+    const { ledger, roles, entries } = this;
+    expect(ledger.takeUnbalanced()).toEqual([]);
+    for (const agent of agentIds) this.checkAgent(agent);
+    for (const framework of frameworks)
+      expect(ledger.heldBy(framework as FrameworkId).cpus * 10).toBeCloseTo(
+        cpusOf(entries.filter((entry) => entry.framework === framework)),
+      );
+    for (const name of roleNames) this.checkRole(name);
+    const whole = [...this.opened].reduce((sum, { agent }) => sum + agent!.total.cpus, 0);
+    expect(roles.whole.cpus).toBeCloseTo(whole * 1000);
+  }
+
+  // ── What happens ────────────────────────────────────────────────────────────────────────────────────────────
+
+  private open(agent: string, tenths: number): void {
+    this.totals.set(agent, tenths);
+    this.ledger.open({
+      agentId: agent as AgentId,
+      hostname: agent,
+      attributes: {},
+      total: { ...resourcesOf(tenths, []), ports: [[1, 1000]] },
+    });
+  }
+
+  private close(agent: string): void {
+    this.totals.delete(agent);
+    this.ledger.close(agent as AgentId);
+  }
+
+  private take({ agent, framework, role, user, taskKind, ...step }: Omit<Step, 'kind'>): void {
+    const ports = Array.from({ length: step.which % 3 }, () => ++this.lastPort);
+    const attempts = user === '' ? 0 : 1 + (step.which % 2);
+    const holder = { frameworkId: framework as FrameworkId, role, user, kind: taskKind };
+    // More than there is only while it is closed: what an agent or the tree reports is so.
+    const free = this.totals.has(agent) ? this.ledger.get(agent as AgentId)!.free.cpus * 10 : 1000;
+    const cpus = Math.min(step.tenths, Math.round(free));
+    const resources = resourcesOf(cpus, ports);
+    const holding = this.ledger.take(agent as AgentId, holder, resources, attempts);
+    const entry = { holding, agent, framework, role, user, kind: taskKind };
+    this.entries.push({ ...entry, cpus, ports, attempts });
+  }
+
+  /** What nobody holds there, or half of it. */
+  private reserve({ agent, role, which }: Omit<Step, 'kind'>): void {
+    const free = this.ledger.get(agent as AgentId)?.free;
+    if (free === undefined || free.cpus === 0) return;
+    const tenths = Math.ceil((free.cpus * 10) / (1 + (which % 2)));
+    this.ledger.reserve(agent as AgentId, { role }, resourcesOf(tenths, []));
+  }
+
+  private unreserve({ agent, role }: Omit<Step, 'kind'>): void {
+    const books = this.reservedFor(agent, role);
+    if (books !== undefined && books.free.cpus > 0)
+      this.ledger.unreserve(agent as AgentId, { role }, { ...books.free, ports: [] });
+  }
+
+  private takeReserved({ agent, framework, role, tenths }: Omit<Step, 'kind'>): void {
+    const books = this.reservedFor(agent, role);
+    const cpus = Math.min(tenths, Math.round((books?.free.cpus ?? 0) * 10));
+    if (cpus === 0) return;
+    const holder = { frameworkId: framework as FrameworkId, role, user: 'u' };
+    const resources = resourcesOf(cpus, []);
+    const holding = this.ledger.take(agent as AgentId, holder, resources, 1, { role });
+    const entry = { holding, agent, framework, role, user: 'u', kind: undefined };
+    this.entries.push({ ...entry, cpus, ports: [], attempts: 1 });
+  }
+
+  private reservedFor(agent: string, role: string): AgentBooks | undefined {
+    return [...this.opened].find(
+      ({ agentId, reservation }) => agentId === agent && reservation?.role === role,
+    );
+  }
+
+  private give(which: number): void {
+    const [entry] = this.entries.splice(which, 1);
+    if (entry !== undefined) this.ledger.give(entry.holding);
+  }
+
+  private part(which: number, tenths: number): void {
+    const whole = this.entries[which];
+    if (whole === undefined) return;
+    const cpus = Math.min(tenths, whole.cpus);
+    const ports = whole.ports.slice(0, 1);
+    const holding = this.ledger.part(whole.holding, resourcesOf(cpus, ports))!;
+    whole.cpus -= cpus;
+    whole.ports = whole.ports.slice(1);
+    // One more where there was none to be had.
+    whole.attempts = Math.max(0, whole.attempts - 1);
+    this.entries.push({ ...whole, holding, cpus, ports, attempts: 1 });
+  }
+
+  private join(which: number, second: number): void {
+    const [into, other] = [this.entries[which], this.entries[second]];
+    if (into === undefined || other === undefined || into === other) return;
+    if (into.agent !== other.agent || into.framework !== other.framework) return;
+    if (into.role !== other.role || into.holding.books !== other.holding.books) return;
+    this.ledger.join(into.holding, other.holding);
+    into.cpus += other.cpus;
+    into.ports = [...into.ports, ...other.ports];
+    into.attempts += other.attempts;
+    this.entries = this.entries.filter((entry) => entry !== other);
+  }
+
+  // ── What has to be true ─────────────────────────────────────────────────────────────────────────────────────
+
+  private checkAgent(agent: string): void {
+    const own = this.entries.filter((entry) => entry.agent === agent);
+    const total = this.totals.get(agent);
+    const parts = new Set(own.map(({ holding }) => holding.books));
+    for (const books of this.opened) if (books.agentId === agent) parts.add(books);
+    for (const books of parts) this.checkBooks(books);
+    // Whatever is reserved: all that is free, and what is held, are no more than there is.
+    const free = [...parts].reduce((sum, books) => sum + books.free.cpus * 10, 0);
+    const held = cpusOf(own);
+    expect(free).toBeCloseTo(total === undefined || total < held ? 0 : free);
+    if (total !== undefined && total >= held) expect(free + held).toBeLessThan(total + 0.001);
+    if (total !== undefined && this.ledger.reservations.on(agent as AgentId).size === 0)
+      expect(free).toBeCloseTo(Math.max(0, total - held));
+  }
+
+  private checkBooks(books: AgentBooks): void {
+    const own = this.entries.filter(({ holding }) => holding.books === books);
+    expect(books.held.cpus * 10).toBeCloseTo(cpusOf(own));
+    expect(countPorts(books.held.ports)).toBe(own.flatMap(({ ports }) => ports).length);
+    expect(books.attempts).toBe(attemptsOf(own));
+    expect(books.holdings.size).toBe(own.length);
+    const ofKind = own.filter((entry) => entry.kind === 'web' && entry.user !== '');
+    expect(this.ledger.ofKind('web')?.get(books) ?? 0).toBe(attemptsOf(ofKind));
+  }
+
+  private checkRole(name: string): void {
+    const role = this.roles.find(name);
+    const own = this.entries.filter((entry) => entry.role === name);
+    const all = this.entries.filter((entry) => `${entry.role}/`.startsWith(`${name}/`));
+    if (role === undefined) {
+      expect(all).toEqual([]);
+      return;
+    }
+    expect(role.held.quantities.cpus).toBe(cpusOf(all) * 100);
+    expect(role.own.quantities.cpus).toBe(cpusOf(own) * 100);
+    expect(role.held.quantities.ports).toBe(all.flatMap(({ ports }) => ports).length * 1000);
+    expect(role.tasks).toBe(attemptsOf(all.filter(({ user }) => user !== '')));
+    const byUser = this.ledger.heldByUser(role);
+    for (const user of users) {
+      const ofUser = all.filter((entry) => entry.user === user);
+      expect(amountsOf(byUser.get(user) ?? {}).cpus ?? 0).toBe(cpusOf(ofUser) / 10);
+      if (user !== '') expect(role.tasksOf.get(user) ?? 0).toBe(attemptsOf(ofUser));
+    }
+    for (const framework of frameworks) {
+      const ofFramework = own.filter((entry) => entry.framework === framework);
+      const account = role.accounts.get(framework as FrameworkId);
+      expect(account?.held.quantities.cpus ?? 0).toBe(cpusOf(ofFramework) * 100);
+      expect(account?.uses ?? 0).toBe(ofFramework.length);
+    }
+  }
+}
+
+function resourcesOf(tenths: number, ports: readonly number[]): Resources {
+  return { ...NOTHING, cpus: tenths / 10, mem: tenths, ports: ports.map((port) => [port, port]) };
+}
+
+function cpusOf(entries: readonly Entry[]): number {
+  return entries.reduce((sum, { cpus }) => sum + cpus, 0);
+}
+
+function attemptsOf(entries: readonly Entry[]): number {
+  return entries.reduce((sum, { attempts }) => sum + attempts, 0);
+}
+
+test('whatever happens, the books say what a list of all holdings says', () => {
+  fc.assert(
+    fc.property(fc.array(step, { maxLength: 60, size: 'max' }), (steps) => {
+      const histories = new Histories();
+      for (const each of steps) {
+        histories.step(each);
+        histories.check();
+      }
+      histories.end();
+    }),
+    { numRuns: 60 },
+  );
+});
+
+test('a reservation that was all in use is not free afterwards on an agent that has become too small', () => {
+  const histories = new Histories();
+  const same = {
+    which: 0,
+    other: 0,
+    agent: 'a',
+    framework: 'f',
+    role: 'x',
+    user: '',
+    taskKind: undefined,
+  } as const;
+  for (const kind of ['open', 'reserve', 'reserved'] as const)
+    histories.step({ ...same, kind, tenths: 20 });
+  histories.step({ ...same, kind: 'open', tenths: 10 });
+  histories.end();
+});

@@ -1,0 +1,191 @@
+/**
+ * What is reserved on agents: for roles, and as volumes. It stays when the agent is away, and under the next leader. All of
+ * one agent is one record, so disk becomes a volume, or ceases to be one, in one write.
+ */
+import { z } from 'zod';
+import { LOCAL_USER } from '../../../../protocol/auth/owners.ts';
+import { DEFAULT_ROLE } from '../../../../protocol/cluster/role-names.ts';
+import type { AgentId } from '../../../../protocol/core/ids.ts';
+import {
+  mesosResources,
+  partsOf,
+  type Reservation,
+  type Reserved,
+  reservationKey,
+  toMesos,
+} from '../../../../protocol/resources/entries.ts';
+import {
+  addResources,
+  isNothing,
+  NOTHING,
+  type Resources,
+  subtractResources,
+} from '../../../../protocol/resources/resources.ts';
+import type { AclEntry } from '../../../../protocol/znodes/operations.ts';
+import { treePaths } from '../../../../protocol/znodes/paths.ts';
+import type { TreeReader } from '../../../client/tree-reader.ts';
+import type { Logger } from '../../../ports/actor.ts';
+import type { WriteGroup } from '../../../shared/scheduler/bundled.ts';
+import { TreeRecords } from '../../leadership/tree-records.ts';
+
+const volume = z.object({
+  /** Of its folder. One that is made again under the same name has another, and so is empty. */
+  id: z.string(),
+  /** Of those that people have made with its owner: protocol/auth/owned-names.ts. */
+  name: z.string(),
+  owner: z.string().default(LOCAL_USER),
+  /** The default one for those that people have made: no framework can reserve for it. */
+  role: z.string(),
+  sizeMiB: z.number(),
+  agentId: z.custom<AgentId>(),
+  hostname: z.string(),
+  createdAtMs: z.number(),
+});
+export type Volume = z.output<typeof volume>;
+
+/** Data of `/mesozoo/reservations/<agent>`. */
+const record = z.object({
+  resources: z.array(mesosResources.element),
+  volumes: z.array(volume).default([]),
+  destroyed: z.array(z.string()).default([]),
+});
+
+export class Reservations {
+  private readonly byAgent = new Map<AgentId, Map<string, Reserved>>();
+  private readonly volumes = new Map<AgentId, readonly Volume[]>();
+  /** Those that people have made. */
+  private readonly byName = new Map<string, Volume>();
+  /** Ids of destroyed volumes, until their agent says that the folder is gone. */
+  readonly destroyed = new Map<AgentId, readonly string[]>();
+  private readonly records = new TreeRecords<AgentId>(treePaths.reservations);
+
+  /** By key. */
+  on(agentId: AgentId): ReadonlyMap<string, Reserved> {
+    return this.byAgent.get(agentId) ?? NONE;
+  }
+
+  all(): Iterable<Reserved> {
+    return this.byAgent.values().flatMap((ofAgent) => ofAgent.values());
+  }
+
+  volumesOn(agentId: AgentId): readonly Volume[] {
+    return this.volumes.get(agentId) ?? [];
+  }
+
+  /** An agent offers the disk that is free at its start: a volume must not go missing because it was filled. */
+  withVolumes(agentId: AgentId, total: Resources): Resources {
+    if (!this.volumes.has(agentId)) return total;
+    const all = [...this.on(agentId).values()].map(({ resources }) => resources);
+    return { ...total, disk: Math.max(total.disk, all.reduce(addResources, NOTHING).disk) };
+  }
+
+  allVolumes(): readonly Volume[] {
+    return [...this.volumes.values()].flat();
+  }
+
+  namedVolume(name: string): Volume | undefined {
+    return this.byName.get(name);
+  }
+
+  /** This, `addVolume` and `destroyVolume` only inside `Ledger.rearrange`, which moves the resources too. */
+  change(agentId: AgentId, reservation: Reservation, resources: Resources, sign: 1 | -1): void {
+    const key = reservationKey(reservation);
+    const ofAgent = this.byAgent.get(agentId) ?? new Map<string, Reserved>();
+    const before = ofAgent.get(key)?.resources ?? NOTHING;
+    const after = (sign === 1 ? addResources : subtractResources)(before, resources);
+    if (isNothing(after)) ofAgent.delete(key);
+    else ofAgent.set(key, { reservation, resources: after });
+    this.byAgent.set(agentId, ofAgent);
+    this.keep(agentId);
+  }
+
+  /** A framework's is made of what is reserved for its role. */
+  addVolume(added: Volume, reservation: Reservation): void {
+    this.setVolumes(added.agentId, [...this.volumesOn(added.agentId), added]);
+    this.moveDisk(added, reservation, 1);
+  }
+
+  destroyVolume(gone: Volume): void {
+    const { agentId, id, role, name } = gone;
+    const { reservation } = [...this.on(agentId).values()].find(
+      (one) => one.reservation.role === role && one.reservation.volume?.persistence.id === name,
+    )!;
+    const left = this.volumesOn(agentId).filter((one) => one !== gone);
+    this.setVolumes(agentId, left);
+    this.setDestroyed(agentId, [...(this.destroyed.get(agentId) ?? []), id]);
+    this.moveDisk(gone, reservation, -1);
+  }
+
+  /** Its reservation is changed beside this. */
+  resizeVolume(resized: Volume, sizeMiB: number): void {
+    const { agentId } = resized;
+    const all = this.volumesOn(agentId).map((one) => (one === resized ? { ...one, sizeMiB } : one));
+    this.setVolumes(agentId, all);
+    this.keep(agentId);
+  }
+
+  folderRemoved(agentId: AgentId, id: string): void {
+    const left = this.destroyed.get(agentId)?.filter((one) => one !== id);
+    if (left === undefined) return;
+    this.setDestroyed(agentId, left);
+    this.keep(agentId);
+  }
+
+  /** The agent never comes back. */
+  forget(agentId: AgentId): void {
+    this.setVolumes(agentId, []);
+    this.byAgent.delete(agentId);
+    this.destroyed.delete(agentId);
+    this.keep(agentId);
+  }
+
+  recover(reader: Pick<TreeReader, 'get' | 'children'>, log: Logger): void {
+    this.records.recover(
+      reader,
+      (agentId, data) => {
+        const { resources, volumes, destroyed } = record.parse(data);
+        this.byAgent.set(agentId, new Map(partsOf(resources).reserved));
+        this.setVolumes(agentId, volumes);
+        this.setDestroyed(agentId, destroyed);
+      },
+      (agentId, error) =>
+        log.error('reservations on an agent are not readable', { agentId, error: String(error) }),
+    );
+  }
+
+  takeChanges(acl: AclEntry[]): readonly WriteGroup[] {
+    return this.records.takeChanges(acl);
+  }
+
+  private moveDisk({ agentId, role, sizeMiB }: Volume, into: Reservation, sign: 1 | -1): void {
+    const disk = { ...NOTHING, disk: sizeMiB };
+    this.change(agentId, into, disk, sign);
+    if (role !== DEFAULT_ROLE)
+      this.change(agentId, { ...into, volume: undefined }, disk, sign === 1 ? -1 : 1);
+  }
+
+  private setVolumes(agentId: AgentId, volumes: readonly Volume[]): void {
+    const isNamed = ({ role }: Volume) => role === DEFAULT_ROLE;
+    for (const { name } of this.volumesOn(agentId).filter(isNamed)) this.byName.delete(name);
+    for (const one of volumes.filter(isNamed)) this.byName.set(one.name, one);
+    if (volumes.length > 0) this.volumes.set(agentId, volumes);
+    else this.volumes.delete(agentId);
+  }
+
+  private setDestroyed(agentId: AgentId, ids: readonly string[]): void {
+    if (ids.length > 0) this.destroyed.set(agentId, ids);
+    else this.destroyed.delete(agentId);
+  }
+
+  private keep(agentId: AgentId): void {
+    const resources = [...this.on(agentId).values()].flatMap((one) =>
+      toMesos(one.resources, one.reservation),
+    );
+    if (resources.length === 0) this.byAgent.delete(agentId);
+    const [volumes, destroyed] = [this.volumes.get(agentId), this.destroyed.get(agentId)];
+    const isEmpty = resources.length === 0 && destroyed === undefined;
+    this.records.set(agentId, isEmpty ? undefined : { resources, volumes, destroyed });
+  }
+}
+
+const NONE: ReadonlyMap<string, Reserved> = new Map();

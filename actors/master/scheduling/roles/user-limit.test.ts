@@ -1,0 +1,48 @@
+/** How a role is divided among its users. What YARN does in such cases is played in simulation/play/. */
+import { expect, test } from 'vitest';
+import { ofAmounts } from '../../../../protocol/resources/quantities.ts';
+import { agentOf, requestOf, SmallMaster } from '../allocator/testing/small-master.ts';
+import { DEFAULT_SETTINGS } from './role.ts';
+
+const limitOf = (factor: number, partMin: number) => ({
+  ...DEFAULT_SETTINGS,
+  guarantee: { part: 0.5 },
+  userLimit: { factor, partMin, step: ofAmounts({ cpus: 1, mem: 1024 }) },
+});
+
+/** Tasks of one cpu, each user's all at once, in a role that has half of 16 cpus. */
+function placed(factor: number, partMin: number, wanted: object) {
+  const master = new SmallMaster('capacity');
+  master.roles.set('r', limitOf(factor, partMin));
+  for (const [user, count] of Object.entries(wanted))
+    for (let index = 0; index < count; index++)
+      master.wait(requestOf(`${user}${index}`, { mem: 1024 }, { role: 'r', user }));
+  master.addAgent(agentOf('n', { cpus: 16, mem: 16 * 1024 }));
+  master.placed();
+  return { master, held: Object.fromEntries(master.roles.find('r')!.tasksOf) };
+}
+
+test.each([
+  // At the limit there is one more.
+  { factor: 1, partMin: 1, wanted: { u: 16 }, held: { u: 9 } },
+  { factor: 0.5, partMin: 1, wanted: { u: 16 }, held: { u: 5 } },
+  { factor: 0.5, partMin: 1, wanted: { u: 16, v: 16 }, held: { u: 5, v: 5 } },
+  { factor: 100, partMin: 1, wanted: { u: 16 }, held: { u: 16 } },
+  { factor: 100, partMin: 0.5, wanted: { u: 16, v: 16 }, held: { u: 9, v: 7 } },
+  { factor: 100, partMin: 0.5, wanted: { u: 16, v: 2 }, held: { u: 14, v: 2 } },
+])('factor $factor, at least $partMin: of $wanted run $held', ({ held, ...given }) => {
+  expect(placed(given.factor, given.partMin, given.wanted).held).toEqual(held);
+});
+
+test('whoever is over his limit goes on when his own tasks end', () => {
+  const { master } = placed(0.5, 1, { u: 16 });
+  master.end('u0');
+  expect(master.placed()).toHaveLength(1);
+});
+
+test('and when the limit is taken away', () => {
+  const { master } = placed(0.5, 1, { u: 16 });
+  master.roles.set('r', DEFAULT_SETTINGS);
+  master.allocator.settingsChanged();
+  expect(master.placed()).toHaveLength(11);
+});

@@ -1,0 +1,41 @@
+/** Bytes that wait, found by their offset in the whole. However small the pieces come, they lie in blocks of one size. */
+import { limits } from '../../protocol/core/limits.ts';
+
+const BLOCK_BYTES = limits.outputChunkBytes;
+
+export class ByteBlocks {
+  private readonly blocks: Uint8Array[] = [];
+  /** Offset of the first block. */
+  private first = 0;
+  /** Offset behind the last byte. */
+  end = 0;
+
+  push(bytes: Uint8Array): void {
+    for (let from = 0; from < bytes.length; ) {
+      const used = (this.end - this.first) % BLOCK_BYTES;
+      if (this.end - this.first === this.blocks.length * BLOCK_BYTES)
+        this.blocks.push(new Uint8Array(BLOCK_BYTES));
+      const piece = bytes.subarray(from, from + BLOCK_BYTES - used);
+      this.blocks.at(-1)!.set(piece, used);
+      from += piece.length;
+      this.end += piece.length;
+    }
+  }
+
+  /** From `offset` to the end of its block; empty where nothing is there yet. */
+  read(offset: number): Uint8Array {
+    const index = Math.floor((offset - this.first) / BLOCK_BYTES);
+    const begin = this.first + index * BLOCK_BYTES;
+    return (this.blocks[index] ?? NONE).subarray(offset - begin, Math.max(0, this.end - begin));
+  }
+
+  /** What lies before `offset` is not needed any more. */
+  drop(offset: number): void {
+    while (this.blocks.length > 0 && this.first + BLOCK_BYTES <= offset) {
+      this.blocks.shift();
+      this.first += BLOCK_BYTES;
+    }
+  }
+}
+
+const NONE = new Uint8Array(0);

@@ -1,0 +1,171 @@
+import { describe, expect, it } from 'vitest';
+import { CHANNEL_WINDOW_BYTES, type ChannelMessage } from '../../protocol/agents/attachment.ts';
+import type { Pipe } from '../ports/processes.ts';
+import { ByteChannel, type ByteChannelOptions } from './byte-channel.ts';
+
+/** A pipe of which a test says when it takes what was written. */
+class SlowPipe implements Pipe {
+  taken: Uint8Array[] = [];
+  private waiting: Uint8Array[] = [];
+  isPaused = false;
+  hasEnded = false;
+  isDestroyed = false;
+
+  get waitingBytes(): number {
+    return this.waiting.reduce((sum, { length }) => sum + length, 0);
+  }
+  write(bytes: Uint8Array): void {
+    this.waiting.push(bytes);
+  }
+  end(): void {
+    this.hasEnded = true;
+  }
+  destroy(): void {
+    this.isDestroyed = true;
+  }
+  pause(): void {
+    this.isPaused = true;
+  }
+  resume(): void {
+    this.isPaused = false;
+  }
+  take(): void {
+    this.taken.push(...this.waiting);
+    this.waiting = [];
+  }
+}
+
+/** Two ends, with a link between them that a test moves by hand. */
+function pair(options: Partial<ByteChannelOptions> = {}) {
+  const make = (direction: ByteChannelOptions['direction']) => {
+    const said: ChannelMessage[] = [];
+    const pipe = new SlowPipe();
+    const state = { isOver: false };
+    const channel = new ByteChannel({
+      channel: 1,
+      direction,
+      say: (message) => said.push(message),
+      over: () => {
+        state.isOver = true;
+      },
+      ...options,
+    });
+    channel.pipe = pipe;
+    return { said, pipe, channel, state };
+  };
+  return { make };
+}
+
+/** Of a length that no block has. */
+const pattern = Buffer.alloc(
+  3 * CHANNEL_WINDOW_BYTES,
+  Uint8Array.from({ length: 251 }, (_, at) => at),
+);
+
+function randomOf(seed: number): () => number {
+  let state = seed;
+  return () => {
+    state = (state * 48_271) % 2_147_483_647;
+    return state / 2_147_483_647;
+  };
+}
+
+describe('a channel', () => {
+  it.each(Array.from({ length: 30 }, (_, at) => at + 1))(
+    'brings all bytes once and in order, both ways, over a link that loses and repeats: seed %i',
+    (seed) => {
+      const random = randomOf(seed);
+      const { make } = pair();
+      const [a, b] = [make('both'), make('both')];
+      const ends = [a, b] as const;
+      const totals = ends.map(() => Math.floor(random() * 3 * CHANNEL_WINDOW_BYTES));
+      const given = [0, 0];
+      const pieceMax = [100_000, 2_000_000][seed % 2]!;
+      for (let turn = 0; turn < 4000 && !(a.state.isOver && b.state.isOver); turn++) {
+        // In the end nothing is lost any more.
+        const loses = turn < 300 && random() < 0.2;
+        for (const [at, { pipe, channel, said }] of ends.entries()) {
+          const other = ends[1 - at]!;
+          if (given[at]! < totals[at]! && !pipe.isPaused) {
+            const length = Math.min(totals[at]! - given[at]!, Math.ceil(random() * pieceMax));
+            const first = given[at]!;
+            channel.handlers.data(pattern.subarray(first, first + length));
+            given[at] = first + length;
+            if (given[at] === totals[at]) channel.handlers.ended();
+          }
+          for (const message of said.splice(0)) {
+            if (loses && random() < 0.5) continue;
+            for (let times = random() < 0.05 ? 2 : 1; times > 0; times--)
+              if (!other.state.isOver) other.channel.receive(message);
+              // As both who hold channels answer for one that is over.
+              else if (message.type === 'data') channel.receive({ type: 'gone', channel: 1 });
+          }
+          if (random() < 0.5) {
+            pipe.take();
+            channel.handlers.drained();
+          }
+          expect(pipe.waitingBytes).toBeLessThanOrEqual(CHANNEL_WINDOW_BYTES);
+          if (turn % 5 === 0) channel.look();
+        }
+        if (totals[0] === 0 && turn === 0) a.channel.handlers.ended();
+        if (totals[1] === 0 && turn === 0) b.channel.handlers.ended();
+      }
+      for (const [at, { pipe, state }] of ends.entries()) {
+        pipe.take();
+        const all = Buffer.concat(pipe.taken);
+        expect([state.isOver, pipe.hasEnded, all.length]).toEqual([true, true, totals[1 - at]]);
+        expect(all.equals(pattern.subarray(0, all.length))).toBe(true);
+      }
+    },
+  );
+
+  it('pauses what gives faster than the other end takes', () => {
+    const { make } = pair();
+    const [a, b] = [make('out'), make('in')];
+    b.channel.tell();
+    a.channel.receive(b.said.pop()!);
+    a.channel.handlers.data(new Uint8Array(CHANNEL_WINDOW_BYTES));
+    expect(a.pipe.isPaused).toBe(true);
+    for (const message of a.said.splice(0)) b.channel.receive(message);
+    for (const message of b.said.splice(0)) a.channel.receive(message);
+    a.channel.handlers.data(new Uint8Array(10));
+    expect(a.said).toEqual([]);
+    b.pipe.take();
+    b.channel.handlers.drained();
+    a.channel.receive(b.said.pop()!);
+    expect([a.pipe.isPaused, a.said.length]).toEqual([false, 1]);
+  });
+
+  it('that begins again leaves out what has arrived, and one that joins comes behind it', () => {
+    for (const [joins, expected] of [
+      [false, 'abcdef'],
+      [true, 'abcabcdef'],
+    ] as const) {
+      const { make } = pair({ joins });
+      const [first, b, second] = [make('out'), make('in'), make('out')];
+      const exchange = (a: typeof first) => {
+        for (let turn = 0; turn < 5; turn++) {
+          for (const message of b.said.splice(0)) a.channel.receive(message);
+          for (const message of a.said.splice(0)) b.channel.receive(message);
+        }
+      };
+      b.channel.tell();
+      first.channel.handlers.data(Buffer.from('abc'));
+      exchange(first);
+      b.channel.tell();
+      second.channel.handlers.data(Buffer.from('abcdef'));
+      exchange(second);
+      b.pipe.take();
+      expect(Buffer.concat(b.pipe.taken).toString()).toBe(expected);
+    }
+  });
+
+  it('whose pipe closes before its end tells the other end', () => {
+    const { make } = pair();
+    const [a, b] = [make('out'), make('in')];
+    b.channel.handlers.closed();
+    expect(b.said).toEqual([{ type: 'gone', channel: 1 }]);
+    a.channel.receive(b.said[0]!);
+    expect([a.state.isOver, a.said]).toEqual([true, []]);
+  });
+});

@@ -1,0 +1,121 @@
+/** `mesozoo role` and `mesozoo policy`: what they ask, print and refuse. */
+import { describe, expect, test } from 'vitest';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import { FakeCluster } from '../../testing/fake-cluster.ts';
+
+const view = (role: string, settings: object = {}, more: object = {}) => ({
+  role,
+  isSet: true,
+  settings: { weight: 1, priority: 0, ...settings },
+  guaranteed: { cpus: 2.6666, mem: 2730.5 },
+  held: { cpus: 1, mem: 512 },
+  tasks: 2,
+  waiting: 0,
+  ...more,
+});
+
+test('role ls shows all pages as one table', async () => {
+  const cluster = new FakeCluster();
+  const bounds = { guarantee: '25%', maximum: 'cpus=4,mem=8G', tasksMax: 10, tasksPerUserMax: 3 };
+  cluster.answers['role.list'] = ({ after }) =>
+    after === undefined
+      ? { roles: [view('default', {}, { held: {}, tasks: 0, waiting: 7 })], more: true }
+      : { roles: [view('team/a', { weight: 2, ...bounds })], more: false };
+  const ran = await cluster.run('role', 'ls');
+  expect(ran.stdout.split('\n').map((line) => line.split(/ {2,}/))).toEqual([
+    'ROLE|WEIGHT|PRIORITY|GUARANTEE|NOW|MAXIMUM|HOLDS|RUNS|PER USER|WAIT'.split('|'),
+    'default|1|0|-|2.67 cpus, 2.7 GiB|-|0 cpus, 0 MiB|0|-|7'.split('|'),
+    'team/a|2|0|25%|2.67 cpus, 2.7 GiB|cpus=4,mem=8G|1 cpus, 512 MiB|2 of 10|3|0'.split('|'),
+    [''],
+  ]);
+  expect(ran.exitCode).toBe(0);
+  expect(cluster.asked.map(({ request }) => request)).toEqual([
+    { limit: 500 },
+    { limit: 500, after: 'default' },
+  ]);
+  expect(JSON.parse((await cluster.run('role', 'ls', '--json')).stdout)).toHaveLength(2);
+});
+
+describe('role set', () => {
+  test('asks for what was given, prints what holds now, and tells the notes aside', async () => {
+    const cluster = new FakeCluster();
+    cluster.answers['role.set'] = ({ role }) => ({
+      role,
+      settings: { weight: 2, priority: 0, guarantee: 'cpus=4,mem=8G', tasksMax: 5 },
+      notes: ['the present policy, fcfs, does not look at "weight"'],
+    });
+    const options =
+      '--weight 2 --guarantee cpus=4,mem=8G --maximum none --priority -3 --tasks-max 5 --force';
+    const ran = await cluster.run('role', 'set', 'team/a', ...options.split(' '));
+    expect(ran).toEqual({
+      exitCode: 0,
+      stdout: 'team/a: weight 2, priority 0, guarantee cpus=4,mem=8G, tasks at most 5\n',
+      stderr: 'mesozoo: the present policy, fcfs, does not look at "weight"\n',
+    });
+    expect(cluster.asked[0]?.request).toEqual({
+      role: 'team/a',
+      weight: 2,
+      guarantee: 'cpus=4,mem=8G',
+      maximum: null,
+      priority: -3,
+      tasksMax: 5,
+      force: true,
+    });
+  });
+
+  test('ends with 1 and the reason when the master refuses', async () => {
+    const cluster = new FakeCluster();
+    cluster.answers['role.set'] = () => {
+      throw new MesozooError('BAD_REQUEST', 'the field "guarantee" is not valid: too much');
+    };
+    expect(await cluster.run('role', 'set', 'a', '--guarantee', '90%')).toEqual({
+      exitCode: 1,
+      stdout: '',
+      stderr: 'mesozoo: the field "guarantee" is not valid: too much\n',
+    });
+  });
+});
+
+test('role rm', async () => {
+  const cluster = new FakeCluster();
+  cluster.answers['role.remove'] = ({ role }) => ({ role });
+  const ran = await cluster.run('role', 'rm', 'batch');
+  expect(ran).toEqual({ exitCode: 0, stdout: 'batch has no settings any more\n', stderr: '' });
+});
+
+test.each([
+  [['policy'], 'policy.get', {}, 'fcfs, strict\n'],
+  [['policy', 'drf'], 'policy.set', { policy: 'drf', strict: false }, 'drf\n'],
+  [
+    ['policy', 'fcfs', '--strict'],
+    'policy.set',
+    { policy: 'fcfs', strict: true },
+    'fcfs, strict\n',
+  ],
+])('%j asks %s', async (args, subject, request, stdout) => {
+  const cluster = new FakeCluster();
+  cluster.answers['policy.get'] = () => ({ policy: 'fcfs', strict: true });
+  cluster.answers['policy.set'] = (given) => given;
+  expect(await cluster.run(...args)).toEqual({ exitCode: 0, stdout, stderr: '' });
+  expect(cluster.asked).toEqual([{ subject, request }]);
+});
+
+test.each([
+  [['role', 'set'], /missing required argument 'role'/],
+  [['role', 'set', 'a', '--weight', '0'], /Expected a number from 0.001 to 1000000\./],
+  [['role', 'set', 'a', '--weight', 'heavy'], /Expected a number from 0.001/],
+  [['role', 'set', 'a', '--weight', ''], /Expected a number from 0.001/],
+  [['role', 'set', 'a', '--maximum', 'cpu=4'], /There is no resource "cpu": write "cpus"\./],
+  [['role', 'set', 'a', '--guarantee', 'much'], /Expected an amount such as "cpus=4,mem=8G"/],
+  [['role', 'set', 'a', '--tasks-max', '1.5'], /Expected how many tasks/],
+  [['role', 'sett', 'a'], /unknown command 'sett'\n\(Did you mean set\?\)/],
+  [['policy', 'fair'], /Allowed choices are fcfs, lrf, capacity, drf\./],
+  [['policy', 'drf', '--strict'], /only fcfs can be strict/],
+  [['policy', '--strict'], /--strict needs a policy/],
+])('%j is wrong usage, and nobody is asked', async (args, message) => {
+  const cluster = new FakeCluster();
+  const ran = await cluster.run(...args);
+  expect(ran.stderr).toMatch(message);
+  expect(ran.exitCode).toBe(2);
+  expect(cluster.asked).toEqual([]);
+});

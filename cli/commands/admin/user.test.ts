@@ -1,0 +1,77 @@
+/** `mesozoo user`, `grant`, `revoke` and `audit`: what they ask and print. */
+import { expect, test } from 'vitest';
+import { FakeCluster } from '../../testing/fake-cluster.ts';
+
+const cells = (stdout: string) => stdout.split('\n').map((line) => line.split(/ {2,}/).join('|'));
+const ada = {
+  ...{ name: 'ada', account: 'ada', groups: ['lab'], isOperator: false },
+  grants: [
+    { to: '@everybody', right: 'submit' },
+    { to: '@lab', right: 'manage', role: 'lab' },
+  ],
+};
+
+test('user add tells the password of a new one, and asks only for what was given', async () => {
+  const cluster = new FakeCluster();
+  cluster.answers['user.add'] = () => ({ ...ada, password: 'u_1' });
+  expect(cells((await cluster.run('user', 'add', 'ada', '--group', 'lab')).stdout)).toEqual([
+    'USER|RUNS AS|GROUPS|MAY',
+    'ada|ada|lab|submit, manage in lab',
+    '',
+    'Password, for NATS and HTTP: u_1',
+    '',
+  ]);
+  expect((await cluster.run('user', 'add', 'ada')).stderr).toMatch(/account "ada".* need a login/);
+  await cluster.run('user', 'add', 'ada', '--no-group');
+  expect(cluster.asked.map(({ request }) => request)).toEqual([
+    { name: 'ada', groups: ['lab'] },
+    { name: 'ada' },
+    { name: 'ada', groups: [] },
+  ]);
+});
+
+test('user ls goes through all pages', async () => {
+  const cluster = new FakeCluster();
+  cluster.answers['user.list'] = ({ after }) =>
+    after === undefined
+      ? { users: [ada], more: true }
+      : { users: [{ name: 'local', groups: [], grants: [{ right: 'operate' }] }], more: false };
+  expect(cells((await cluster.run('user', 'ls')).stdout)[2]).toBe('local|root|-|operate');
+});
+
+test('revoke says what still holds; grant with half of its words asks nothing', async () => {
+  const cluster = new FakeCluster();
+  cluster.answers['user.revoke'] = (grant) => ({ ...grant, notes: ['ada may still submit'] });
+  expect(await cluster.run('revoke', 'ada', 'submit', '--role', 'lab')).toMatchObject({
+    stdout: 'Revoked from ada: submit in lab\n',
+    stderr: expect.stringContaining('ada may still submit'),
+  });
+  expect((await cluster.run('grant', 'ada')).exitCode).toBe(2);
+  expect(cluster.asked).toHaveLength(1);
+});
+
+test('audit shows the newest last, over several pages', async () => {
+  const cluster = new FakeCluster();
+  const entry = { atMs: 0, who: 'ada', from: 'NATS pc', what: 'task.kill', targets: ['a', 'b'] };
+  cluster.answers['user.audit'] = ({ before }) =>
+    before === undefined
+      ? { entries: [{ ...entry, id: 9, count: 1, refused: 'no' }], more: true }
+      : { entries: [{ ...entry, id: 4, count: 7 }], more: true };
+  expect(cells((await cluster.run('audit', '--last', '2')).stdout)).toEqual([
+    'WHEN|WHO|FROM|WHAT|OF',
+    '1970-01-01 00:00:00|ada|NATS pc|task.kill ×7|a, b',
+    '1970-01-01 00:00:00|ada|NATS pc|task.kill|a, b (not allowed)',
+    '',
+  ]);
+});
+
+test('user nats-config has every user beside the roles, each with his own subjects', async () => {
+  const cluster = new FakeCluster();
+  cluster.answers['user.list'] = () => ({ users: [ada, { name: 'local' }], more: false });
+  cluster.answers['user.password'] = ({ name }) => ({ name, password: `u_${name}` });
+  const { stdout } = await cluster.run('user', 'nats-config');
+  const logins = [...stdout.matchAll(/user: "(.*)"\s+password: (.*)/g)];
+  expect(logins.map(([, user]) => user)).toEqual(['coord', 'master', 'agent', 'client', 'ada']);
+  expect(logins[4]![2]).toBe('"u_ada"');
+  expect(stdout).toContain('"mz.as.ada.task.*"');
+});

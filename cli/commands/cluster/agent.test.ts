@@ -1,0 +1,140 @@
+/** `mesozoo agent`: what it asks, prints and refuses. */
+import { beforeEach, describe, expect, test } from 'vitest';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import { FakeCluster } from '../../testing/fake-cluster.ts';
+
+const resources = { cpus: 4, mem: 8192, disk: 0, gpus: 0, ports: [] };
+const agent = (agentId: string, more: object = {}) => ({
+  agentId,
+  hostname: `${agentId}.host`,
+  state: 'active',
+  total: resources,
+  available: { ...resources, cpus: 2.5 },
+  attributes: {},
+  attempts: 2,
+  ...more,
+});
+const all = [
+  agent('blue-1', { attributes: { zone: 'a', disk: 'ssd' } }),
+  agent('blue-2', { hostname: 'same', state: 'draining', drain: { sinceMs: 0, untilMs: 600_000 } }),
+  agent('red-1', { hostname: 'same' }),
+  { agentId: 'red-2', hostname: 'red', state: 'gone', attributes: {}, attempts: 0, goneSinceMs: 0 },
+];
+
+let cluster: FakeCluster;
+beforeEach(() => {
+  cluster = new FakeCluster();
+  cluster.answers['cluster.agents'] = ({ after }) =>
+    after === undefined
+      ? { agents: all.slice(0, 2), more: true }
+      : { agents: all.slice(2), more: false };
+  for (const name of ['drain', 'undrain', 'gone'])
+    cluster.answers[`cluster.${name}`] = ({ agentId }) => agent(String(agentId));
+});
+const changes = () => cluster.asked.filter(({ subject }) => subject !== 'cluster.agents');
+
+test('an agent that has yet to find a new leader is waited for', async () => {
+  const lists = [[], [], all];
+  cluster.answers['cluster.agents'] = () => ({
+    agents: lists.shift(),
+    more: false,
+    mayLackSome: true,
+  });
+  await cluster.run('agent', 'undrain', 'blue-2');
+  expect(changes().map(({ request }) => request)).toEqual([{ agentId: 'blue-2' }]);
+});
+
+test('agent ls shows all pages as one table', async () => {
+  const ran = await cluster.run('agent', 'ls');
+  expect(ran.stdout.split('\n').map((line) => line.split(/ {2,}/))).toEqual([
+    'AGENT|HOST|STATE|SINCE|UNTIL|CPUS FREE|MEM FREE|RUNS|ATTRIBUTES'.split('|'),
+    'blue-1|blue-1.host|active|-|-|2.5 of 4|8 GiB of 8 GiB|2|zone=a,disk=ssd'.split('|'),
+    'blue-2|same|draining|1970-01-01 00:00:00|1970-01-01 00:10:00|2.5 of 4|8 GiB of 8 GiB|2|-'.split(
+      '|',
+    ),
+    'red-1|same|active|-|-|2.5 of 4|8 GiB of 8 GiB|2|-'.split('|'),
+    'red-2|red|gone|1970-01-01 00:00:00|-|-|-|0|-'.split('|'),
+    [''],
+  ]);
+  expect(JSON.parse((await cluster.run('agent', 'ls', '--json')).stdout)).toEqual(all);
+});
+
+describe('agent drain', () => {
+  test.each([
+    [['--within', '10m'], { withinSeconds: 600 }],
+    [['--within', '0'], { withinSeconds: 0 }],
+    [[], {}],
+  ])('%j asks for it', async (options, more) => {
+    await cluster.run('agent', 'drain', 'blue-1', ...options);
+    expect(changes()).toEqual([
+      { subject: 'cluster.drain', request: { agentId: 'blue-1', ...more } },
+    ]);
+  });
+
+  test.each([
+    [{ attempts: 0 }, 'is drained: nothing runs there'],
+    [{ attempts: 1 }, 'gets nothing new; 1 task runs there until the end'],
+    [
+      { drain: { sinceMs: 0, untilMs: Date.now() + 3_630_000 } },
+      'gets nothing new; 2 tasks run there for 1h 0m at most',
+    ],
+    [
+      { drain: { sinceMs: 0, untilMs: 0 } },
+      'gets nothing new; 2 tasks run there, and will be killed now',
+    ],
+  ])('%j is told as what it means', async (more, text) => {
+    cluster.answers['cluster.drain'] = () => agent('blue-1', more);
+    const ran = await cluster.run('agent', 'drain', 'blue-1');
+    expect(ran).toEqual({ exitCode: 0, stdout: `blue-1 ${text}\n`, stderr: '' });
+  });
+});
+
+test.each([
+  ['undrain', 'blue-2 is no longer drained: active\n'],
+  ['gone', 'blue-2 is gone for good\n'],
+])('agent %s', async (name, stdout) => {
+  expect(await cluster.run('agent', name, 'blue-2')).toEqual({ exitCode: 0, stdout, stderr: '' });
+  expect(changes()).toEqual([{ subject: `cluster.${name}`, request: { agentId: 'blue-2' } }]);
+});
+
+test.each([
+  ['blue-1.host', 'blue-1'],
+  ['red-1', 'red-1'],
+  ['red', 'red-2'],
+])('"%s" means %s', async (word, agentId) => {
+  await cluster.run('agent', 'gone', word);
+  expect(changes()).toMatchObject([{ request: { agentId } }]);
+});
+
+test.each([
+  ['same', '"same" may mean 2 agents: blue-2, red-1'],
+  ['blue', '"blue" may mean 2 agents: blue-1, blue-2'],
+  ['bleu-1', 'There is no agent "bleu-1". Did you mean "blue-1"?'],
+  ['', 'There is no agent "".'],
+])('"%s" means none or several, and nothing is changed', async (word, message) => {
+  const ran = await cluster.run('agent', 'gone', word);
+  expect(ran).toEqual({ exitCode: 1, stdout: '', stderr: `mesozoo: ${message}\n` });
+  expect(changes()).toEqual([]);
+});
+
+test('what the master refuses ends with 1 and the reason', async () => {
+  cluster.answers['cluster.undrain'] = () => {
+    throw new MesozooError('AGENT_GONE', 'the agent "red-2" is gone for good');
+  };
+  const ran = await cluster.run('agent', 'undrain', 'red-2');
+  expect(ran).toMatchObject({
+    exitCode: 1,
+    stderr: 'mesozoo: the agent "red-2" is gone for good\n',
+  });
+});
+
+test.each([
+  [['agent', 'drain'], /missing required argument 'agent'/],
+  [['agent', 'drain', 'blue-1', '--within', 'soon'], /Expected a time such as 30, 90s, 5m or 1h\./],
+  [['agent', 'drian', 'blue-1'], /unknown command 'drian'/],
+])('%j is wrong usage, and nobody is asked', async (args, message) => {
+  const ran = await cluster.run(...args);
+  expect(ran.stderr).toMatch(message);
+  expect(ran.exitCode).toBe(2);
+  expect(cluster.asked).toEqual([]);
+});

@@ -1,0 +1,49 @@
+import { expect, test } from 'vitest';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { TaskView } from '../../../protocol/tasks/task-api.ts';
+import { FakeCluster, taskView } from '../../testing/fake-cluster.ts';
+
+async function awaited(word: string, listed: TaskView[], others: TaskView[] = []) {
+  const cluster = new FakeCluster();
+  cluster.answers['task.get'] = ({ taskId }) => {
+    const found = others.find((task) => task.taskId === taskId);
+    if (found === undefined) throw new MesozooError('NO_TASK');
+    return found;
+  };
+  cluster.answers['task.list'] = ({ name }) => ({
+    tasks: listed.filter((task) => name === '*' || name === task.name),
+  });
+  cluster.answers['task.wait'] = () => ({ ended: true, tasks: [] });
+  await cluster.run('wait', word);
+  return cluster.asked.at(-1)!.request.taskIds;
+}
+
+const task = (taskId: string, name: string, minute: number, endMinute?: number) =>
+  taskView({
+    ...{ taskId, name, number: minute, submittedAtMs: minute * 60_000 },
+    state: endMinute === undefined ? 'TASK_RUNNING' : 'TASK_FAILED',
+    endedAtMs: endMinute && endMinute * 60_000,
+  });
+
+test('a pattern means the latest batch, with what has failed early', async () => {
+  const tasks = [
+    task('last-week', 'a', 1, 2),
+    task('early', 'b', 9000, 9001),
+    task('run-again', 'c', 9002, 9003),
+    task('long', 'd', 9004),
+    task('again', 'c', 9900),
+  ];
+  expect(await awaited('*', tasks)).toEqual(['early', 'long', 'again']);
+});
+
+test('an element that was not run again is still found by the name of its array', async () => {
+  const retry = task('second', 'sweep', 5);
+  const request = { ...retry.request, array: { indices: '3' }, labels: { retryOf: 'first' } };
+  const others = ['first_1', 'first_3', 'second_3'].map((id) => task(id, 'sweep', 1, 2));
+  others.push({
+    ...task('first', 'sweep', 1, 2),
+    request: { ...retry.request, array: { indices: '1-3' } },
+  });
+  expect(await awaited('sweep_1', [{ ...retry, request }], others)).toEqual(['first_1']);
+  expect(await awaited('sweep_3', [{ ...retry, request }], others)).toEqual(['second_3']);
+});

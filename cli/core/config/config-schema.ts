@@ -1,0 +1,76 @@
+/** What may stand in the configuration file, and what is said of the rest. */
+import { z } from 'zod';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import { CLUSTER_NAME, CLUSTER_NAME_EXPECTED } from '../../../runtime/nats/cluster-name.ts';
+import { didYouMean } from '../../format/nearest.ts';
+
+const text = z.string().min(1).max(4096);
+/** Seen from the file's directory; `~/` is the home directory. */
+const file = text;
+const clusterName = z.string().regex(CLUSTER_NAME, CLUSTER_NAME_EXPECTED);
+export const contextName = z
+  .string()
+  .regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/, 'letters, digits, ".", "_" and "-", at most 63');
+
+const contextSchema = z
+  .strictObject({
+    nats: z.union([text, z.array(text).min(1)], 'expected an address, or a list of addresses'),
+    cluster: clusterName.optional(),
+    user: text.optional(),
+    password: text.optional(),
+    token: text.optional(),
+    creds: file.optional(),
+    tls: z
+      .strictObject({ ca: file.optional(), cert: file.optional(), key: file.optional() })
+      .optional(),
+  })
+  .refine((context) => (context.user === undefined) === (context.password === undefined), {
+    message: 'user and password belong together',
+  })
+  .refine(({ user, token, creds }) => [user, token, creds].filter(isThere).length <= 1, {
+    message: 'give one of user and password, token, and creds',
+  })
+  .refine(({ tls }) => (tls?.cert === undefined) === (tls?.key === undefined), {
+    message: 'tls: cert and key belong together',
+  });
+
+const configSchema = z.strictObject({
+  current: contextName.optional(),
+  contexts: z.record(contextName, contextSchema).default({}),
+});
+export type Config = z.output<typeof configSchema>;
+export type ContextEntry = z.output<typeof contextSchema>;
+
+function isThere(value: unknown): boolean {
+  return value !== undefined;
+}
+
+/** Throws BAD_ARGUMENT that names what is wrong. */
+export function parseConfig(content: string, path: string): Config {
+  let value: unknown;
+  try {
+    value = JSON.parse(content);
+  } catch (cause) {
+    // V8 quotes the text around the fault, which may be a password: its place is enough.
+    const place = /\(line (\d+) column (\d+)\)/.exec((cause as Error).message);
+    const where = place === null ? '' : ` (line ${place[1]}, column ${place[2]})`;
+    throw new MesozooError('BAD_ARGUMENT', `${path} is no JSON${where}`);
+  }
+  const result = configSchema.safeParse(value);
+  if (result.success) return result.data;
+  const problems = result.error.issues.flatMap(problemsOf);
+  throw new MesozooError('BAD_ARGUMENT', `${path}: ${problems.join('; ')}`);
+}
+
+function problemsOf(issue: z.core.$ZodIssue): string[] {
+  const name = (...more: string[]) => [...issue.path.map(String), ...more].join('.');
+  if (issue.code === 'unrecognized_keys') {
+    const known = issue.path.length === 0 ? configSchema : contextSchema;
+    return issue.keys.map(
+      (key) => `unknown key "${name(key)}".${didYouMean(key, Object.keys(known.shape))}`,
+    );
+  }
+  if (issue.code === 'invalid_key')
+    return [`"${name()}": ${issue.issues[0]?.message ?? issue.message}`];
+  return [`${issue.path.length === 0 ? '' : `"${name()}": `}${issue.message}`];
+}

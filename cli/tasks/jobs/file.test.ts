@@ -1,0 +1,78 @@
+/** `mesozoo submit -f`, from the bytes of a file to the requests. */
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, test } from 'vitest';
+import { idOfKey } from '../../../actors/framework/tasks/submit/identity.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import { FakeCluster } from '../../testing/fake-cluster.ts';
+
+const folder = mkdtempSync(join(tmpdir(), 'mesozoo-job-file-'));
+afterAll(() => rmSync(folder, { recursive: true }));
+const example = readFileSync(new URL('../../../examples/pipeline.yaml', import.meta.url), 'utf8');
+
+async function submit(content: string | Buffer, ...options: string[]) {
+  const path = join(folder, 'job.yaml');
+  writeFileSync(path, content);
+  const cluster = new FakeCluster();
+  cluster.answers['task.plan'] = () => ({ never: true, why: 'too few agents' });
+  cluster.answers['task.kill'] = () => ({});
+  cluster.answers['task.submit'] = ({ name }) => {
+    if (name === 'refused') throw new MesozooError('IDEMPOTENCY_CONFLICT');
+    return { taskId: `id-${name}`, state: 'TASK_QUEUED' };
+  };
+  const ran = await cluster.run('submit', '--detach', '-f', path, ...options);
+  const sent = (name: string) =>
+    cluster.asked.filter(({ subject }) => subject === name).map(({ request }) => request);
+  return { ...ran, submitted: sent('task.submit'), killed: sent('task.kill') };
+}
+
+test.each(['utf8', 'utf16le'] as const)(
+  'the example, as Windows writes it in %s',
+  async (encoding) => {
+    const bytes = Buffer.from(`\ufeff${example.replaceAll('\n', '\r\n')}`, encoding);
+    const { submitted } = await submit(bytes, '--notify', 'http://hook');
+    const [fetch, check, report] = submitted.map((one) =>
+      idOfKey(String(one.idempotencyKey), 'local'),
+    );
+    expect(submitted).toMatchObject([
+      { name: 'fetch', resources: { mem: 64 }, notify: 'http://hook' },
+      { dependsOn: [{ taskId: fetch, elements: 'same' }] },
+      { dependsOn: [check] },
+      { dependsOn: [{ taskId: report, when: 'ended' }] },
+    ]);
+  },
+);
+
+test.each([
+  ['{name: b, command: true}', /command: .*put it in quotes/],
+  ['{name: b, command: x, command: y}', /unique at line 3/],
+  ['{name: b, command: !not x}', /tag/],
+  ['{name: b, command: x}\n---\ntasks: []', /several documents/],
+  ['{name: b, command: x, dependsOn: [{task: b, when: failed}]}', /circle: b → b/],
+  ['{name: b, command: x, dependsOn: [{task: a, when: later}]}', /finished/],
+  ['{name: b, command: x, dependsOn: [{task: a, elements: same}]}', /"b" is no array/],
+  ['{name: b, command: x, dependsOn: [{task: a, elements: 2-3}]}', /"a" has no element 3/],
+  ['{name: b, command: x, deadlineAtMs: 1}', /later time/],
+  ['{name: b, command: x, gang: {parts: 9}}', /"b": gang: too few agents; no task was submitted/],
+])('with %j nothing is sent', async (task, message) => {
+  const ran = await submit(`tasks:\n- {name: a, command: x, array: {indices: 1-2}}\n- ${task}`);
+  expect(ran).toMatchObject({ stderr: expect.stringMatching(message), submitted: [] });
+  expect(ran.exitCode).not.toBe(0);
+});
+
+test('nor with --dry-run, or an option that would be ignored', async () => {
+  expect(await submit(example, '--dry-run')).toMatchObject({ exitCode: 0, submitted: [] });
+  expect(await submit(example, '--cpus', '2')).toMatchObject({ exitCode: 2, submitted: [] });
+});
+
+test('what was sent before a refusal is killed, dependents first', async () => {
+  const ran = await submit(`${example}  - {name: refused, command: x, dependsOn: [tidy]}`);
+  expect(ran.killed.map(({ taskId }) => taskId)).toEqual([
+    'id-tidy',
+    'id-report',
+    'id-check',
+    'id-fetch',
+  ]);
+  expect(ran.stderr).toContain('none of them goes on');
+});

@@ -1,0 +1,83 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, expect, test } from 'vitest';
+import { parseJob, readJob } from './job.ts';
+
+const file = (tasks: object[]) => JSON.stringify({ tasks });
+const task = (name: string, ...dependsOn: string[]) => ({ name, command: 'true', dependsOn });
+
+describe('a job file', () => {
+  test.each([
+    ['is put in order', [task('c', 'b'), task('b', 'a'), task('a')], 'a b c'],
+    ['keeps its order where it may', [task('x'), task('y'), task('z', 'x')], 'x y z'],
+    [
+      'takes a diamond',
+      [task('d', 'b', 'c'), task('b', 'a'), task('c', 'a'), task('a')],
+      'a b c d',
+    ],
+  ])('%s', (_name, tasks, order) => {
+    expect(
+      parseJob(file(tasks), 'job.json')
+        .tasks.map(({ name }) => name)
+        .join(' '),
+    ).toBe(order);
+  });
+
+  test.each([
+    ['{', /^job\.json is not JSON: /],
+    ['[]', /^job\.json: .*expected object/],
+    ['{"tasks":[]}', /^job\.json: tasks: /],
+    ['{"task":[]}', /Unrecognized key: "task"/],
+    [file([{ command: 'true' }]), /tasks\.0\.name/],
+    [file([{ name: 'a' }]), /tasks\[0\] \("a"\): give either command or argv/],
+    [file([{ name: 'a', command: 'x', colour: 1 }]), /\("a"\): Unrecognized key: "colour"/],
+    [file([{ ...task('a'), resources: { cpus: -1 } }]), /\("a"\): resources\.cpus: /],
+    [file([{ ...task('a'), dependsOn: 'b' }]), /\("a"\): dependsOn: /],
+    [file([task('a'), task('a')]), /two tasks have the name "a"/],
+    [
+      file([task('fetch'), task('b', 'fecth')]),
+      /"b" depends on "fecth", which is not in the file\. Did you mean "fetch"\?/,
+    ],
+    [file([task('a', 'b'), task('b', 'c'), task('c', 'a')]), /a circle: a → b → c → a/],
+    [file([task('a', 'a')]), /a circle: a → a/],
+  ])('%s is refused with the place', (text, message) => {
+    expect(() => parseJob(text, 'job.json')).toThrowError(message);
+  });
+
+  test('that is not there is named', () => {
+    expect(() => readJob('/none/job.json')).toThrowError(/^\/none\/job\.json cannot be read: /);
+  });
+});
+
+test('ten thousand tasks, each before the one that it depends on, are put in order', () => {
+  const chain = Array.from({ length: 10_000 }, (_, index) =>
+    task(`t${index}`, ...(index < 9_999 ? [`t${index + 1}`] : [])),
+  );
+  const { tasks } = parseJob(file(chain), 'job.json');
+  expect(tasks).toHaveLength(10_000);
+  expect(tasks[0]?.name).toBe('t9999');
+  const circle = [...chain.slice(0, -1), task('t9999', 't0')];
+  expect(() => parseJob(file(circle), 'job.json')).toThrowError(
+    /circle: t0 → t1 → .* … 99\d+ more … .*→ t0$/,
+  );
+});
+
+test('a byte order mark is no part of the file', () => {
+  const folder = mkdtempSync(join(tmpdir(), 'mesozoo-job-'));
+  const path = join(folder, 'job.json');
+  writeFileSync(path, `\ufeff${file([task('a')])}`);
+  expect(readJob(path).tasks).toHaveLength(1);
+  rmSync(folder, { recursive: true });
+});
+
+test('the example is a job', () => {
+  const path = new URL('../../../examples/hello.json', import.meta.url).pathname;
+  expect(readJob(path).tasks.map(({ name }) => name)).toEqual([
+    'fetch-north',
+    'fetch-east',
+    'fetch-south',
+    'combine',
+    'report',
+  ]);
+});

@@ -1,0 +1,71 @@
+/**
+ * Which agents a framework wants to be offered, role by role, in Mesos' fields: those for which all constraints of one of
+ * the groups hold. A role that is not named takes all.
+ */
+import { RE2JS } from 're2js';
+import { z } from 'zod';
+import { roleName } from '../resources/entries.ts';
+
+/** Of one framework: each is tried on every agent, and each pattern is compiled. */
+const CONSTRAINTS_MAX = 2000;
+const PATTERNS_MAX = 32;
+const PATTERN_PROGRAM_MAX = 1000;
+
+const hasOneField = (fields: object) =>
+  Object.values(fields).filter((value) => value !== undefined).length === 1;
+const present = z.object({}).optional();
+const text = z.object({ value: z.string().max(1024) }).optional();
+/** For the whole value, as RE2 has them. */
+const pattern = z.object({ regex: z.string().max(256) }).optional();
+
+const attributeConstraint = z.object({
+  selector: z
+    .object({
+      /** `REGION` and `ZONE` are the attributes `region` and `zone`. */
+      pseudoattribute_type: z.enum(['HOSTNAME', 'REGION', 'ZONE']).optional(),
+      attribute_name: z.string().max(128).optional(),
+    })
+    .refine(hasOneField, 'give either "attribute_name" or "pseudoattribute_type"'),
+  predicate: z
+    .object({
+      exists: present,
+      not_exists: present,
+      text_equals: text,
+      text_not_equals: text,
+      text_matches: pattern,
+      text_not_matches: pattern,
+    })
+    .refine(hasOneField, 'give exactly one predicate'),
+});
+export type AttributeConstraint = z.output<typeof attributeConstraint>;
+
+const group = z.object({ attribute_constraints: z.array(attributeConstraint).min(1) });
+
+export const offerConstraints = z
+  .object({
+    role_constraints: z.record(roleName, z.object({ groups: z.array(group).min(1) })).default({}),
+  })
+  .superRefine(({ role_constraints }, context) => {
+    // A pattern that is too long is not compiled.
+    if (context.issues.length > 0) return;
+    const groups = Object.values(role_constraints).flatMap((one) => one.groups);
+    const problem = problemOf(groups.flatMap((one) => one.attribute_constraints));
+    if (problem !== undefined) context.addIssue(problem);
+  });
+export type OfferConstraints = z.output<typeof offerConstraints>;
+
+function problemOf(all: readonly AttributeConstraint[]): string | undefined {
+  const patterns = all.flatMap(
+    ({ predicate }) => predicate.text_matches ?? predicate.text_not_matches ?? [],
+  );
+  if (all.length > CONSTRAINTS_MAX || patterns.length > PATTERNS_MAX)
+    return `at most ${CONSTRAINTS_MAX} constraints, ${PATTERNS_MAX} of them with a pattern`;
+  for (const { regex } of patterns)
+    try {
+      if (RE2JS.compile(regex).programSize() > PATTERN_PROGRAM_MAX)
+        return `the pattern '${regex}' is too complex`;
+    } catch {
+      return `'${regex}' is no regular expression as RE2 has them`;
+    }
+  return undefined;
+}

@@ -1,0 +1,52 @@
+/** Job files (public): task requests that depend on each other by name. `docs/reference/job.schema.json` is made of this. */
+import { z } from 'zod';
+import { limits } from '../core/limits.ts';
+import { dependency, submitRequest } from './task-request.ts';
+
+const { name } = submitRequest.shape;
+
+export const jobDependencies = z
+  .array(
+    z.union([name, dependency.omit({ taskId: true }).extend({ task: name })], {
+      error:
+        'expected a name, or {task: NAME, when: finished | failed | ended, elements: same | "1-5"}',
+    }),
+  )
+  .max(limits.dependenciesPerTask)
+  .default([])
+  .describe(
+    'Names of tasks of this file that must have finished first; `{task, when, elements}` for another end, or elements of an array',
+  );
+
+/** No values: files are shared. */
+export const jobSecrets = z
+  .array(z.string(), { error: 'expected a list of names, as for --secret: [TOKEN, KEY=@key.pem]' })
+  .default([])
+  .describe("As for --secret: `NAME` takes the submitter's variable, `NAME=@FILE` a file");
+
+/** Keys at the top that mean nothing: a place for the anchors of YAML, as in Docker Compose. */
+export const extensionKey = /^x-/;
+
+export function jobFileOf<Task extends z.ZodType>(task: Task) {
+  return z.strictObject({
+    $schema: z.string().optional().describe('For editors: where this schema is'),
+    tasks: z.array(task).min(1).max(limits.tasksPerJob),
+  });
+}
+
+/** In draft 7, which all editors read. */
+export function jobJsonSchema(): object {
+  const task = z
+    .strictObject({
+      ...submitRequest.shape,
+      name: name.describe('Unique in this file'),
+      dependsOn: jobDependencies,
+      secrets: jobSecrets,
+    })
+    .meta(submitRequest.meta()!);
+  return {
+    title: 'A job for mesozoo submit -f',
+    ...z.toJSONSchema(jobFileOf(task), { io: 'input', target: 'draft-7', unrepresentable: 'any' }),
+    patternProperties: { [extensionKey.source]: {} },
+  };
+}

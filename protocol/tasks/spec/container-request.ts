@@ -1,0 +1,134 @@
+/** The fields of a task request that say in what it runs, and the same in the words of container-info.ts. */
+import { z } from 'zod';
+import type { Constraint } from '../../frameworks/constraints.ts';
+import type { Resources } from '../../resources/resources.ts';
+import {
+  CONTAINER_ITEMS_MAX,
+  type ContainerInfo,
+  type ContainerVolume,
+  imageName,
+  mountPath,
+  mountTarget,
+  networkName,
+  portNumber,
+  portProtocol,
+} from './container-info.ts';
+import { dockerParameters } from './docker-parameters.ts';
+
+const mount = z.strictObject({
+  source: mountPath.describe('On the machine; without "/" at its beginning in the sandbox'),
+  target: mountTarget.describe('Where the task sees it'),
+  readOnly: z.boolean().optional(),
+});
+
+export const containerRequestFields = {
+  image: imageName
+    .optional()
+    .describe(
+      "It runs in a container of this image, which is pulled where it is missing; without command and argv the image's own command runs",
+    ),
+  sandbox: z
+    .boolean()
+    .optional()
+    .describe(
+      "It sees the machine's programs, its folder and its mounts, and no other files or processes (bubblewrap)",
+    ),
+  container: z
+    .strictObject({
+      network: networkName.optional(),
+      mounts: z.array(mount).max(CONTAINER_ITEMS_MAX).optional(),
+      publish: z
+        .array(z.strictObject({ port: portNumber, protocol: portProtocol.optional() }))
+        .max(CONTAINER_ITEMS_MAX)
+        .optional(),
+      entrypoint: mountPath.or(z.literal('')).optional(),
+      pull: z.enum(['missing', 'always']).optional(),
+      privileged: z.boolean().optional(),
+      parameters: dockerParameters.optional(),
+    })
+    .optional()
+    .describe(
+      'With image or sandbox: `network` (host, none) and `mounts`. With image also the network bridge, ports to `publish` on $PORT0, $PORT1, …, `entrypoint`, `pull`, `privileged`, and `parameters` of `docker run`',
+    ),
+};
+export type ContainerRequest = z.output<z.ZodObject<typeof containerRequestFields>>;
+
+/** What does not go together, in words; undefined where all is well. */
+export function containerProblem(request: ContainerRequest): string | undefined {
+  const { image, sandbox, container } = request;
+  if (image !== undefined && sandbox) return 'give image or sandbox, not both';
+  if (container === undefined) return undefined;
+  const { network, mounts: _, ...ofImages } = container;
+  const hasOwnPorts = network !== 'host' && network !== 'none';
+  if (image !== undefined)
+    return container.publish?.length && !hasOwnPorts
+      ? `container.publish: the network ${network} has no ports to publish: take bridge`
+      : undefined;
+  if (!sandbox) return 'container: give an image, or sandbox, with it';
+  const stray = Object.entries(ofImages).find(([, value]) => value !== undefined);
+  if (stray !== undefined) return `container.${stray[0]}: only with an image`;
+  return network !== undefined && hasOwnPorts
+    ? 'container.network: a sandbox has host or none'
+    : undefined;
+}
+
+/** One for each that is published, at the least. */
+export function portCountOf(
+  request: ContainerRequest & { resources?: { ports?: number } },
+): number {
+  return Math.max(request.resources?.ports ?? 0, request.container?.publish?.length ?? 0);
+}
+
+/** The first of `ports` are the published ones. Undefined for a plain process. */
+export function containerInfoOf(
+  { image, sandbox, container = {} }: ContainerRequest,
+  ports: Resources['ports'],
+): ContainerInfo | undefined {
+  if (image === undefined && !sandbox) return undefined;
+  const { publish = [], mounts = [], parameters = [], entrypoint } = container;
+  const { network = publish.length > 0 ? 'bridge' : 'host' } = container;
+  const volumes = mounts.map(volumeOf);
+  if (image === undefined)
+    return { type: 'MESOS', sandbox: { network: network === 'none' ? 'NONE' : 'HOST' }, volumes };
+  const builtIn = (['HOST', 'BRIDGE', 'NONE'] as const).find(
+    (one) => one.toLowerCase() === network,
+  );
+  const given = ports.flatMap(([first, last]) =>
+    Array.from({ length: last - first + 1 }, (_, index) => first + index),
+  );
+  return {
+    type: 'DOCKER',
+    volumes,
+    ...(builtIn === undefined && { network_infos: [{ name: network }] }),
+    docker: {
+      image,
+      network: builtIn ?? 'USER',
+      port_mappings: publish.map(({ port, protocol = 'tcp' }, at) => ({
+        host_port: given[at]!,
+        container_port: port,
+        protocol,
+      })),
+      privileged: container.privileged === true,
+      force_pull_image: container.pull === 'always',
+      parameters:
+        entrypoint === undefined
+          ? parameters
+          : [...parameters, { key: 'entrypoint', value: entrypoint }],
+    },
+  };
+}
+
+function volumeOf({ source, target, readOnly }: z.output<typeof mount>): ContainerVolume {
+  return { host_path: source, container_path: target, mode: readOnly ? 'RO' : 'RW' };
+}
+
+/** Keep it from agents that could not run it. */
+export function containerConstraints({ image, sandbox }: ContainerRequest): Constraint[] {
+  if (image !== undefined)
+    return [
+      { attribute: 'docker', equals: 'yes', because: 'it has no Docker engine to run an image' },
+    ];
+  return sandbox
+    ? [{ attribute: 'sandbox', equals: 'yes', because: 'it has no bubblewrap to make a sandbox' }]
+    : [];
+}

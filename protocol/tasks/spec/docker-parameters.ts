@@ -1,0 +1,81 @@
+/** The options of `docker run` that a task may name. Who may: runtime/agent/containers/docker/rights.ts; what they do: parameters.ts there. */
+import { z } from 'zod';
+import { limits } from '../../core/limits.ts';
+
+const PARAMETERS_MAX = 128;
+
+const flag = [/^(true|false)$/, 'true or false'] as const;
+const name = [/^[\w.:/-]{1,253}$/, 'a name'] as const;
+const pair = [/^[^=\0]+=[^\0]*$/, 'NAME=VALUE'] as const;
+const capability = [/^\w+$/, 'a capability such as NET_ADMIN'] as const;
+const namespace = [/^(host|private)$/, 'host or private'] as const;
+export const hostnameForm = /^[\w.-]{1,64}$/;
+
+/** Each with the form of its value. */
+const forms = {
+  entrypoint: [/^[^\0]*$/, 'a program'],
+  workdir: [/^\/[^\0]*$/, 'a path from "/" on'],
+  env: pair,
+  label: [/^(?!mesozoo\.)[^=]+(=.*)?$/, 'NAME=VALUE, with a name that does not begin "mesozoo."'],
+  init: flag,
+
+  hostname: [hostnameForm, 'a host name'],
+  'add-host': [/^[\w.-]+:\S+$/, 'NAME:ADDRESS'],
+  dns: [/^[\da-f.:]+$/i, 'an address'],
+  'dns-search': name,
+  'dns-option': name,
+  'net-alias': name,
+  'network-alias': name,
+  ip: [/^[\d.]{7,15}$/, 'an IPv4 address'],
+
+  volume: [
+    /^(?!(.*\/)?\.\.([/:]|$))[^:\p{Cc}\p{Zl}\p{Zp}]+:\/[^:\p{Cc}\p{Zl}\p{Zp}]+(:r[ow])?$/u,
+    'SOURCE:/TARGET or SOURCE:/TARGET:ro, without ".."',
+  ],
+  'volume-driver': [/^[\w.:/-]*$/, 'the name of a driver'],
+  tmpfs: [/^\/[^:\0]+(:[\w,=%]+)?$/, 'PATH or PATH:OPTIONS'],
+  'read-only': flag,
+  'storage-opt': pair,
+
+  'shm-size': [/^\d{1,12}(\.\d+)?([kmgt]i?)?b?$/i, 'a size such as 512m'],
+  'memory-swap': [/^(-1|\d{1,12}(\.\d+)?([kmgt]i?)?b?)$/i, 'a size such as 2g, or -1'],
+  cpus: [/^\d{1,6}(\.\d+)?$/, 'a number'],
+  'cpuset-cpus': [/^[\d,-]+$/, 'cpus such as 0-3,6'],
+  ulimit: [/^[a-z]+=(-1|\d{1,15})(:(-1|\d{1,15}))?$/, 'NAME=SOFT or NAME=SOFT:HARD'],
+  gpus: [/^"?(all|\d{1,4}|device=[\w,-]+)"?$/, 'all, a number, or device=0,1'],
+  device: [/^\/[^:\0]+(:\/[^:\0]+)?(:[rwm]{1,3})?$/, 'the path of a device, or PATH:TARGET:rwm'],
+
+  user: [/^[\w.-]+(:[\w.-]+)?$/, 'USER or USER:GROUP'],
+  'group-add': name,
+  'cap-add': capability,
+  'cap-drop': capability,
+  'security-opt': [/^[^\0]+$/, 'an option such as seccomp=unconfined'],
+  sysctl: pair,
+  runtime: name,
+  ipc: namespace,
+  cgroupns: namespace,
+  pid: [/^host$/, 'host'],
+  'log-driver': name,
+  'log-opt': pair,
+} as const;
+export type ParameterKey = keyof typeof forms;
+
+export const dockerParameters = z
+  .array(
+    z
+      .object({
+        key: z.enum(Object.keys(forms) as ParameterKey[]),
+        value: z.string().max(limits.pathBytes),
+      })
+      .superRefine(({ key, value }, context) => {
+        const [form, message] = forms[key];
+        if (!form.test(value)) context.addIssue({ code: 'custom', path: ['value'], message });
+      }),
+  )
+  .max(PARAMETERS_MAX);
+export type DockerParameters = z.output<typeof dockerParameters>;
+
+/** In their order; where only one counts it is the last. */
+export function valuesOf(parameters: DockerParameters | undefined, wanted: ParameterKey): string[] {
+  return parameters?.filter(({ key }) => key === wanted).map(({ value }) => value) ?? [];
+}

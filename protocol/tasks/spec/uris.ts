@@ -1,0 +1,105 @@
+/** Files that are fetched into a sandbox before its task starts (public): Mesos' `CommandInfo.URI`, and a request's `uris`. */
+import { z } from 'zod';
+import { limits } from '../../core/limits.ts';
+import { isBelow } from './task-files.ts';
+
+export interface UriSource {
+  readonly kind: 'http' | 'file' | 'znode';
+  /** The URL, or the path of the file or znode. */
+  readonly location: string;
+  /** The last part of its path; may be empty. */
+  readonly name: string;
+}
+
+/** Undefined for what cannot be fetched. */
+export function sourceOf(uri: string): UriSource | undefined {
+  const lastOf = (path: string) => path.slice(path.lastIndexOf('/') + 1);
+  const at = (kind: UriSource['kind'], path: string) => ({
+    kind,
+    location: path,
+    name: lastOf(path),
+  });
+  if (/\p{Cc}/u.test(uri)) return undefined;
+  if (uri.startsWith('/')) return at('file', uri);
+  if (uri.startsWith('znode:/')) return at('znode', uri.replace(/^znode:\/+/, '/'));
+  const file = /^file:(?:\/\/(?:localhost)?)?(\/[^/].*)/i.exec(uri)?.[1];
+  if (file !== undefined) return at('file', decoded(file));
+  if (!/^https?:\/\//i.test(uri) || !URL.canParse(uri)) return undefined;
+  return { kind: 'http', location: uri, name: lastOf(decoded(new URL(uri).pathname)) };
+}
+
+/** Where it lies in the sandbox. */
+export function fileNameOf({ value, output_file }: Pick<Uri, 'value' | 'output_file'>): string {
+  return output_file?.replace(/^\.\//, '') ?? sourceOf(value)?.name ?? '';
+}
+
+function decoded(path: string): string {
+  try {
+    return decodeURIComponent(path);
+  } catch {
+    // A "%" that stands for itself.
+    return path;
+  }
+}
+
+function hasPlace(value: string, output_file?: string): boolean {
+  const name = fileNameOf({ value, output_file });
+  return isBelow(name) && !/^std(out|err)(\/|$)/.test(name);
+}
+
+const placeExpected = (field: string) =>
+  `give it a name (${field}) below the sandbox, other than stdout and stderr`;
+const path = z.string().max(limits.pathBytes);
+const value = path.refine(
+  (uri) => sourceOf(uri) !== undefined,
+  'a URI that begins with http://, https://, file:/// or znode:/, or a path from "/" on',
+);
+const fields = {
+  value,
+  executable: z.boolean().optional().describe('It may be run, and is never extracted'),
+  extract: z.boolean().optional().describe('False: an archive stays as it is'),
+  cache: z.boolean().optional().describe('An agent downloads it once for all tasks of an account'),
+  /** Ours. */
+  checksum: z
+    .string()
+    .regex(
+      /^((sha256:)?[0-9a-fA-F]{64}|sha512:[0-9a-fA-F]{128})$/,
+      '"sha256:" and 64 hexadecimal digits, or "sha512:" and 128',
+    )
+    .optional(),
+};
+
+export const commandUris = z
+  .array(
+    z
+      .object({ ...fields, output_file: path.optional() })
+      .refine((uri): boolean => hasPlace(uri.value, uri.output_file), placeExpected('output_file')),
+  )
+  .max(limits.urisPerTask);
+export type Uri = z.output<typeof commandUris>[number];
+
+export const urisRequest = z
+  .array(
+    z
+      .union([value, z.strictObject({ ...fields, outputFile: path.optional() })], {
+        error: 'expected a URI, or {value, outputFile, checksum, executable, extract, cache}',
+      })
+      .refine(
+        (uri) => (typeof uri === 'string' ? hasPlace(uri) : hasPlace(uri.value, uri.outputFile)),
+        placeExpected('outputFile'),
+      ),
+  )
+  .max(limits.urisPerTask)
+  .describe(
+    'Fetched into its sandbox before it starts, over http(s), from a file or a znode; archives are extracted. A URI, or `{value, outputFile, checksum, executable, extract, cache}`',
+  );
+export type RequestedUri = z.output<typeof urisRequest>[number];
+
+export function longForm(uri: RequestedUri): Exclude<RequestedUri, string> {
+  return typeof uri === 'string' ? { value: uri } : uri;
+}
+
+export function commandUriOf(uri: RequestedUri): Uri {
+  const { outputFile, ...same } = longForm(uri);
+  return { ...same, ...(outputFile !== undefined && { output_file: outputFile }) };
+}

@@ -1,0 +1,34 @@
+/** Programs of the machine that a launch needs. */
+import { existsSync } from 'node:fs';
+import { isAbsolute, join } from 'node:path';
+import { MesozooError } from '../../../../protocol/core/errors.ts';
+
+const DIRECTORIES = ['/usr/bin', '/bin', '/usr/sbin', '/sbin', '/usr/local/bin'];
+const packages = {
+  bzip2: 'bzip2',
+  xz: 'xz-utils',
+  perl: 'perl',
+  setpriv: 'util-linux',
+  bwrap: 'bubblewrap',
+  setsid: 'util-linux',
+  nsenter: 'util-linux',
+  env: 'coreutils',
+  rm: 'coreutils',
+} as const;
+const found = new Map<string, string>();
+
+/** Absolute, since PATH is the task's own. Throws MISSING_PROGRAM. */
+export function programPath(name: keyof typeof packages): string {
+  const path =
+    found.get(name) ??
+    [...DIRECTORIES, ...(process.env.PATH ?? '').split(':').filter(isAbsolute)]
+      .map((directory) => join(directory, name))
+      .find(existsSync);
+  if (path === undefined)
+    throw new MesozooError(
+      'MISSING_PROGRAM',
+      `the agent's machine has no ${name}: install the package ${packages[name]}`,
+    );
+  found.set(name, path);
+  return path;
+}

@@ -1,0 +1,35 @@
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { FakeClock, FakeTransport } from '../../actors/agent/testing/fakes.ts';
+import { encode } from '../../protocol/core/codec.ts';
+import { createLogger } from './log.ts';
+import { serveLogLevel } from './log-level.ts';
+
+it('a process that is meant logs more for a time, in the children of its logger too', () => {
+  const folder = mkdtempSync(join(tmpdir(), 'mesozoo-log-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const file = join(folder, 'log');
+  const log = createLogger({ level: 'warn', file, fields: {} });
+  const child = log.child({ part: 'one' }).child({ more: 1 });
+  const clock = new FakeClock();
+  const transport = new FakeTransport(clock);
+  serveLogLevel({ transport, clock, log, cluster: 'mz', kind: 'agent', process: 'agent-1' });
+  const requests = [
+    { level: 'debug', process: 'agent-2' },
+    { level: 'loud' },
+    { level: 'debug', process: 'agent', durationSeconds: 1.5 },
+    { level: 'debug', process: 'agent-1', durationSeconds: 2.5 },
+    {},
+    {},
+    { level: 'debug' },
+    { level: 'reset' },
+  ];
+  for (const [second, request] of requests.entries()) {
+    transport.deliver('mz.log.level', encode(request, 'json'));
+    clock.advance(1000);
+    child.debug(`second ${second}`);
+  }
+  expect(readFileSync(file, 'utf8').match(/(?<=second )\d/g)).toEqual(['2', '3', '4', '6']);
+});

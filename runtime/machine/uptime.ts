@@ -1,9 +1,0 @@
-import type { Uptime } from '../../actors/agent/run-time.ts';
-import { bootId } from '../processes/proc.ts';
-
-const thisBoot = bootId();
-
-/** `hrtime` is CLOCK_MONOTONIC, which all processes of a machine share. */
-export function uptime(): Uptime {
-  return { bootId: thisBoot, ms: Number(process.hrtime.bigint() / 1_000_000n) };
-}

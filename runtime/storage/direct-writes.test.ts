@@ -1,0 +1,264 @@
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import type { Saved } from '../../actors/ports/actor.ts';
+import { silentLog } from '../../actors/testing/silent-log.ts';
+import { SeededRandom } from '../../simulation/random.ts';
+import { openFiles } from './files.ts';
+
+const disk = vi.hoisted(() => ({
+  /** Descriptors that were opened for direct writes. */
+  direct: new Set<number>(),
+  calls: [] as string[],
+  openError: undefined as string | undefined,
+  writeError: undefined as string | undefined,
+  takenBytesMax: undefined as number | undefined,
+}));
+vi.mock('node:fs', async (original) => {
+  const actual = await original<typeof import('node:fs')>();
+  const { promisify } = await import('node:util');
+  const failure = (code: string) => Object.assign(new Error(code), { code });
+  const write = (where: string, descriptor: number, pieces: Uint8Array[], at: number) => {
+    const isDirect = disk.direct.has(descriptor);
+    if (isDirect && disk.writeError !== undefined) throw failure(disk.writeError);
+    disk.calls.push(`${isDirect ? 'direct' : 'cached'}${where}`);
+    const taken = isDirect ? [pieces[0]!.subarray(0, disk.takenBytesMax)] : pieces;
+    return actual.writevSync(descriptor, taken, at);
+  };
+  type Write = [number, Uint8Array[], number];
+  const writeLater = async (...args: Write) => ({ bytesWritten: write('-elsewhere', ...args) });
+  return {
+    ...actual,
+    openSync: (path: string, flags: string | number) => {
+      const isDirect = typeof flags === 'number' && (flags & actual.constants.O_DIRECT) !== 0;
+      if (isDirect && disk.openError !== undefined) throw failure(disk.openError);
+      const descriptor = actual.openSync(path, flags);
+      if (isDirect) disk.direct.add(descriptor);
+      return descriptor;
+    },
+    closeSync: (descriptor: number) => {
+      disk.direct.delete(descriptor);
+      actual.closeSync(descriptor);
+    },
+    readSync: (...args: [number, Uint8Array, number, number, number]) => {
+      disk.calls.push('read');
+      return actual.readSync(...args);
+    },
+    writevSync: (...args: Write) => write('', ...args),
+    writev: Object.assign(() => undefined, { [promisify.custom]: writeLater }),
+    fdatasync: (_: number, done: () => void) => {
+      disk.calls.push('sync');
+      done();
+    },
+    fdatasyncSync: () => void disk.calls.push('sync'),
+  };
+});
+
+const BLOCK = 4096;
+/** More than is written on the loop. */
+const LARGE = 256 * BLOCK;
+
+beforeEach(() => {
+  Object.assign(disk, {
+    calls: [],
+    openError: undefined,
+    writeError: undefined,
+    takenBytesMax: undefined,
+  });
+});
+
+describe.each([
+  ['quick', 0, 'direct'],
+  ['slow', 10, 'cached'],
+])('writes to a %s disk', (_, syncMs, smallWrite) => {
+  /** Of one that is direct. */
+  const directBytes = smallWrite === 'direct' ? BLOCK : LARGE;
+
+  function directory() {
+    let nowMs = 0;
+    const clock = vi.spyOn(performance, 'now').mockImplementation(() => {
+      nowMs += syncMs;
+      return nowMs;
+    });
+    // Some temporary folders lie in memory, where no write is direct.
+    const path = mkdtempSync(join('/var/tmp', 'mesozoo-'));
+    const logged: string[] = [];
+    const storage = openFiles(path, { ...silentLog, info: (message) => logged.push(message) });
+    onTestFinished(async () => {
+      clock.mockRestore();
+      await storage.close();
+      rmSync(path, { recursive: true });
+      expect(disk.direct.size).toBe(0);
+    });
+    const done = (ask: (saved: Saved) => void) =>
+      new Promise<string | undefined>((resolve) => ask((failure) => resolve(failure?.code)));
+    return {
+      storage,
+      logged,
+      done,
+      write: (at: number, ...pieces: Uint8Array[]) =>
+        done((saved) => storage.write('log', at, pieces, saved)),
+      content: (name = 'log') => readFileSync(join(path, name)),
+    };
+  }
+
+  it('are synced each, wait on the loop for a quick disk only, and read the first block of a log only', async () => {
+    const { write, content } = directory();
+    await write(0, Buffer.from('head'));
+    await write(4, Buffer.alloc(5000, 1), Buffer.alloc(LARGE - 5004));
+    await write(5004, Buffer.alloc(100, 2));
+    await write(5104, Buffer.alloc(LARGE, 3), Buffer.alloc(LARGE - 5104));
+    expect(disk.calls.join(' ')).toBe(
+      `cached sync read direct-elsewhere sync ${smallWrite} sync direct-elsewhere sync`,
+    );
+    const parts = [
+      Buffer.from('head'),
+      Buffer.alloc(5000, 1),
+      Buffer.alloc(100, 2),
+      Buffer.alloc(LARGE, 3),
+    ];
+    expect(content().equals(Buffer.concat(parts, 2 * LARGE))).toBe(true);
+  });
+
+  it('go on where the system has taken only some blocks', async () => {
+    const { write, content } = directory();
+    await write(0, Buffer.from('head'));
+    disk.takenBytesMax = BLOCK;
+    const bytes = Buffer.alloc(3 * directBytes - 4, 'five.');
+    await write(4, bytes);
+    expect(content().equals(Buffer.concat([Buffer.from('head'), bytes]))).toBe(true);
+  });
+
+  it('are direct again after a file could not be opened for another reason', async () => {
+    const { write } = directory();
+    await write(0, Buffer.from('head'));
+    disk.openError = 'EMFILE';
+    expect(await write(0, Buffer.alloc(LARGE))).toBeUndefined();
+    disk.openError = undefined;
+    await write(0, Buffer.alloc(LARGE));
+    expect(disk.calls.join(' ')).toBe('cached sync cached-elsewhere sync direct-elsewhere sync');
+  });
+
+  it('leave what plain ones would, among appends, cuts, renamings and another file', async () => {
+    const { storage, done, content } = directory();
+    const random = new SeededRandom(`direct/${syncMs}`);
+    const upTo = (most: number) => Math.floor(random.next() * (most + 1));
+    const models = new Map([
+      ['a', Buffer.alloc(0)],
+      ['b', Buffer.alloc(0)],
+    ]);
+    for (const name of models.keys()) await done((saved) => storage.append(name, [], saved));
+    for (let step = 0; step < 600; step++) {
+      const name = random.pick(['a', 'a', 'a', 'a', 'b']);
+      const before = models.get(name)!;
+      const kind = random.pick([...Array(12).fill('write'), 'append', 'cut', 'rename']);
+      const at = kind === 'append' ? before.length : before.length - upTo(before.length / 2);
+      const toBorder = BLOCK - (at % BLOCK) + BLOCK * upTo(3);
+      const bytes = Buffer.alloc(random.pick([upTo(200), upTo(9000), toBorder]), 1 + (step % 255));
+      const pieces = [bytes.subarray(0, 7), bytes.subarray(7)];
+      let after = Buffer.concat([
+        before.subarray(0, at),
+        bytes,
+        before.subarray(at + bytes.length),
+      ]);
+      if (kind === 'write') await done((saved) => storage.write(name, at, pieces, saved));
+      else if (kind === 'append') await done((saved) => storage.append(name, pieces, saved));
+      else if (kind === 'cut') {
+        storage.truncate(name, at);
+        after = before.subarray(0, at);
+      } else {
+        after = Buffer.alloc(3 * BLOCK, 1 + (step % 255));
+        storage.append('new', [after], () => undefined);
+        await done((saved) => storage.rename('new', name, saved));
+      }
+      models.set(name, after);
+      expect(content(name).equals(after), `${kind} of step ${step}`).toBe(true);
+    }
+    expect(disk.calls.filter((call) => call === smallWrite).length).toBeGreaterThan(200);
+  });
+
+  it.each(['openError', 'writeError'] as const)(
+    'go through the cache where direct ones are refused: %s',
+    async (error) => {
+      const { write, content, logged } = directory();
+      await write(0, Buffer.from('head'));
+      disk[error] = 'EINVAL';
+      expect(await write(4, Buffer.alloc(directBytes - 4, 1))).toBeUndefined();
+      disk[error] = undefined;
+      expect(await write(directBytes, Buffer.alloc(directBytes, 1))).toBeUndefined();
+      expect(disk.calls.join()).not.toContain('direct');
+      expect(logged).toEqual([expect.stringContaining('direct writes are refused')]);
+      expect(content().toString('latin1')).toBe('head'.padEnd(2 * directBytes, '\u0001'));
+    },
+  );
+
+  it.each([
+    ['ENOSPC', 'DISK_FULL'],
+    ['EIO', 'DISK_FAILED'],
+  ])('are not made again when they fail with %s', async (error, code) => {
+    const { write, content } = directory();
+    await write(0, Buffer.from('head'));
+    disk.writeError = error;
+    expect(await write(4, Buffer.alloc(directBytes - 4, 1))).toBe(code);
+    expect(content().toString()).toBe('head');
+  });
+
+  it('of a draft are made on another thread, in whole blocks but for the last, and synced at the end', async () => {
+    const { storage, done, content } = directory();
+    const draft = storage.draft('snapshot');
+    const pieces = [10, BLOCK, BLOCK - 20, 3 * BLOCK].map((size, at) => Buffer.alloc(size, at + 1));
+    for (const piece of pieces) await done((taken) => draft.append([piece], taken));
+    await done((saved) => draft.finish(saved));
+    expect(disk.calls.join(' ')).toBe('direct-elsewhere direct-elsewhere cached-elsewhere sync');
+    expect(content('snapshot').equals(Buffer.concat(pieces))).toBe(true);
+  });
+
+  it('of a draft are synced every 8 MiB', async () => {
+    const { storage, done } = directory();
+    const draft = storage.draft('snapshot');
+    for (let count = 0; count < 4; count++)
+      await done((taken) => draft.append([Buffer.alloc(4 * LARGE)], taken));
+    expect(disk.calls.join(' ')).toMatch(/^(direct-elsewhere direct-elsewhere sync ?){2}$/);
+  });
+
+  it.each([
+    ['EINVAL', undefined, ['snapshot']],
+    ['ENOSPC', 'DISK_FULL', []],
+  ])('of a draft that fail with %s end with %s', async (error, code, names) => {
+    const { storage, done } = directory();
+    const draft = storage.draft('snapshot');
+    disk.writeError = error;
+    expect(await done((taken) => draft.append([Buffer.alloc(BLOCK)], taken))).toBe(code);
+    expect(await done((saved) => draft.finish(saved))).toBe(code);
+    expect(storage.list().map(({ name }) => name)).toEqual(names);
+  });
+
+  it('are read as they stand, also from a block that was read before and while the next are under way', async () => {
+    const { storage, write } = directory();
+    await write(0, Buffer.alloc(LARGE));
+    const record = (number: number) => Buffer.alloc(directBytes + 100, number);
+    const { length } = record(0);
+    await write(0, record(1));
+    for (let number = 1; number < 20; number++) {
+      const zeros = Buffer.alloc(BLOCK - (((number + 1) * length) % BLOCK));
+      let isSaved = false;
+      void write(number * length, record(number + 1), zeros).then(() => {
+        isSaved = true;
+      });
+      while (!isSaved) {
+        expect(record(number).equals(storage.read('log', (number - 1) * length, length))).toBe(
+          true,
+        );
+        await new Promise(setImmediate);
+      }
+    }
+  });
+
+  it('go through the cache when they are larger than the window', async () => {
+    const { write, content } = directory();
+    await write(0, Buffer.alloc(BLOCK, 1));
+    await write(1, Buffer.alloc(9 * 1024 * 1024 - 1, 2));
+    await write(2, Buffer.from([3]));
+    expect([...content().subarray(0, 4)]).toEqual([1, 2, 3, 2]);
+  });
+});

@@ -1,0 +1,244 @@
+/** The history as tables of SQLite: one connection, all of it synchronous. */
+import { DatabaseSync, type SQLInputValue, type StatementSync } from 'node:sqlite';
+import {
+  type Columns,
+  type HistoryChange,
+  type HistoryQuery,
+  type HistoryRecord,
+  type HistorySummary,
+  isLater,
+  type KeyRecord,
+  type Mark,
+  type Place,
+  RECORD_OVERHEAD_BYTES,
+} from '../../../actors/ports/history-store.ts';
+
+const KEY = ['id', 'epoch', 'serial', 'state', 'digest', 'keyUntilMs'] as const;
+const TASK = [
+  ...KEY,
+  ...([
+    'number',
+    'position',
+    'array',
+    'name',
+    'queue',
+    'owner',
+    'agentId',
+    'endedAtMs',
+    'body',
+  ] as const),
+];
+const ADD_KEY = `INSERT INTO keys VALUES (${KEY.map(() => '?')})`;
+const ADD_TASK = `INSERT INTO tasks VALUES (${TASK.map(() => '?')})`;
+const bytesOf = (row: string) => `(octet_length(${row}.body) + ${RECORD_OVERHEAD_BYTES})`;
+
+/** A list reads one index from front to back at worst, and no task: both have all that it filters by. */
+const FILTERED = 'state, endedAtMs, name, queue, owner, agentId';
+const SCHEMA = `
+  BEGIN;
+  CREATE TABLE tasks (${TASK}, UNIQUE (id));
+  CREATE INDEX tasks_by_id ON tasks (array, id, number, position, ${FILTERED});
+  CREATE INDEX tasks_by_number ON tasks (array, number, position, id, ${FILTERED});
+  CREATE INDEX tasks_by_serial ON tasks (epoch, serial);
+  CREATE INDEX tasks_by_end ON tasks (endedAtMs);
+  CREATE TABLE keys (${KEY}, PRIMARY KEY (id)) WITHOUT ROWID;
+  CREATE INDEX keys_by_serial ON keys (epoch, serial);
+  CREATE INDEX keys_by_time ON keys (keyUntilMs);
+  CREATE TABLE marks (epoch PRIMARY KEY, upTo, untilMs);
+  CREATE TABLE totals AS SELECT 0 AS tasks, 0 AS bytes;
+  CREATE TRIGGER added AFTER INSERT ON tasks
+    BEGIN UPDATE totals SET tasks = tasks + 1, bytes = bytes + ${bytesOf('new')}; END;
+  CREATE TRIGGER removed AFTER DELETE ON tasks
+    BEGIN UPDATE totals SET tasks = tasks - 1, bytes = bytes - ${bytesOf('old')}; END;
+  PRAGMA user_version = 1;
+  COMMIT;`;
+
+const ORDERS = { id: 'id', oldest: 'number, position', newest: 'number DESC, position DESC' };
+
+/** Everything throws the errors of node:sqlite. */
+export class HistoryDatabase {
+  private readonly database: DatabaseSync;
+  private readonly statements = new Map<string, StatementSync>();
+
+  /** Makes the file where it is not there. */
+  constructor(file: string) {
+    this.database = new DatabaseSync(file, { timeout: 200 });
+    try {
+      this.database.exec(`
+        PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA temp_store = MEMORY;
+        PRAGMA journal_size_limit = ${16 * 1024 * 1024};`);
+      if (this.sql('PRAGMA user_version').get()!.user_version === 0) this.database.exec(SCHEMA);
+    } catch (error) {
+      this.close();
+      throw error;
+    }
+  }
+
+  summary(): HistorySummary {
+    const [totals] = this.rows<HistorySummary>('SELECT * FROM totals');
+    return { ...totals!, marks: this.rows<Mark>('SELECT * FROM marks') };
+  }
+
+  /** In this order: another connection may turn a task into a key between the two. */
+  get(id: string): HistoryRecord | undefined {
+    return (
+      this.rows<HistoryRecord>('SELECT * FROM tasks WHERE id = ?', id)[0] ??
+      this.rows<KeyRecord>('SELECT * FROM keys WHERE id = ?', id)[0]
+    );
+  }
+
+  list(query: HistoryQuery): readonly Place[] {
+    const { order, after, numbers, idPrefix, states } = query;
+    const among = 'IN (SELECT value FROM json_each(?))';
+    const all: [condition: string, ...values: (SQLInputValue | undefined)[]][] = [
+      ['array = ?', query.array ?? ''],
+      [`state ${among}`, states && JSON.stringify(states)],
+      [`number ${among}`, numbers && JSON.stringify(numbers)],
+      ['name GLOB ?', query.name?.replaceAll('[', '[[]')],
+      ['queue = ?', query.queue],
+      ['owner = ?', query.owner],
+      ['agentId = ?', query.agentId],
+      ['endedAtMs >= ?', query.sinceMs],
+      // No character of an id comes behind "~".
+      ['id BETWEEN ? AND ?', idPrefix, `${idPrefix}~`],
+      order === 'id'
+        ? ['id > ?', after?.id]
+        : [
+            `(number, position) ${order === 'oldest' ? '>' : '<'} (?, ?)`,
+            after?.number,
+            after?.position,
+          ],
+    ];
+    const given = all.filter(([, value]) => value !== undefined);
+    const index = order === 'id' && numbers === undefined ? 'tasks_by_id' : 'tasks_by_number';
+    return this.rows<Place>(
+      `SELECT id, number, position FROM tasks INDEXED BY ${index}
+       WHERE ${given.map(([condition]) => condition).join(' AND ')} ORDER BY ${ORDERS[order]} LIMIT ?`,
+      ...given.flatMap(([, ...values]) => values as SQLInputValue[]),
+      query.limit,
+    );
+  }
+
+  columns(after: Columns | undefined, limit: number): readonly Columns[] {
+    const page = this.sql(
+      `SELECT id, number, position, name, endedAtMs, json_array(array, queue, owner, state, agentId)
+       FROM tasks INDEXED BY tasks_by_number WHERE (array, number, position) < (?, ?, ?)
+       ORDER BY array DESC, number DESC, position DESC LIMIT ?`,
+    );
+    // The objects that node:sqlite makes take longer to make and to search.
+    page.setReturnArrays(true);
+    // No character of an id comes behind "~".
+    const rows = page.all(after?.array ?? '~', after?.number ?? 0, after?.position ?? 0, limit);
+    // What many tasks have in common comes as one text, and its strings are made once.
+    const common = new Map<unknown, string[]>();
+    return (rows as unknown as unknown[][]).map(([id, number, position, name, endedAtMs, text]) => {
+      if (!common.has(text)) common.set(text, JSON.parse(text as string));
+      const [array, queue, owner, state, agentId] = common.get(text)!;
+      return {
+        id,
+        number,
+        position,
+        array,
+        name,
+        queue,
+        owner,
+        state,
+        agentId,
+        endedAtMs,
+      } as Columns;
+    });
+  }
+
+  after(epoch: number, serial: number, limit: number): readonly string[] {
+    const of = (table: string) => `SELECT id, serial FROM ${table} WHERE epoch = ? AND serial > ?`;
+    const both = `${of('tasks')} UNION ALL ${of('keys')} ORDER BY serial LIMIT ?`;
+    return this.rows<KeyRecord>(both, epoch, serial, epoch, serial, limit).map(({ id }) => id);
+  }
+
+  write(change: HistoryChange): void {
+    const { records, mark } = change;
+    this.database.exec('BEGIN IMMEDIATE');
+    try {
+      for (const record of records) this.add(record);
+      if (mark !== undefined)
+        this.sql(
+          `INSERT INTO marks VALUES (?, ?, ?) ON CONFLICT DO UPDATE
+           SET upTo = excluded.upTo, untilMs = excluded.untilMs WHERE excluded.upTo > upTo`,
+        ).run(mark.epoch, mark.upTo, mark.untilMs);
+      this.prune(change);
+      this.database.exec('COMMIT');
+    } catch (error) {
+      if (this.database.isTransaction) this.database.exec('ROLLBACK');
+      throw error;
+    }
+  }
+
+  /** Whether `write` would remove anything. */
+  hasOld({ nowMs, oldestMs, bytesMax }: HistoryChange): boolean {
+    const { isAny } = this.sql(
+      `SELECT EXISTS (SELECT 1 FROM tasks WHERE endedAtMs < ?) OR (SELECT bytes FROM totals) > ?
+         OR EXISTS (SELECT 1 FROM keys WHERE keyUntilMs < ?)
+         OR EXISTS (SELECT 1 FROM marks WHERE untilMs < ?) AS isAny`,
+    ).get(oldestMs, bytesMax, nowMs, nowMs)!;
+    return isAny === 1;
+  }
+
+  close(): void {
+    this.database.close();
+  }
+
+  private add(record: HistoryRecord): void {
+    const before = this.get(record.id);
+    if (before !== undefined) {
+      if (!isLater(record, before)) return;
+      this.sql(`DELETE FROM ${'body' in before ? 'tasks' : 'keys'} WHERE id = ?`).run(record.id);
+    }
+    if ('body' in record) this.sql(ADD_TASK).run(...TASK.map((column) => record[column]));
+    else this.sql(ADD_KEY).run(...KEY.map((column) => record[column]));
+  }
+
+  private prune({ nowMs, oldestMs, bytesMax }: HistoryChange): void {
+    const oldest = this.sql(
+      'SELECT rowid, endedAtMs, (SELECT bytes FROM totals) AS bytes FROM tasks ORDER BY endedAtMs LIMIT 1',
+    );
+    const keepKey = this.sql(
+      `INSERT INTO keys SELECT ${KEY} FROM tasks WHERE rowid = ? AND keyUntilMs >= ?`,
+    );
+    for (let row = oldest.get(); row !== undefined; row = oldest.get()) {
+      const { rowid, endedAtMs, bytes } = row as Record<'rowid' | 'endedAtMs' | 'bytes', number>;
+      if (endedAtMs >= oldestMs && bytes <= bytesMax) break;
+      keepKey.run(rowid, nowMs);
+      this.sql('DELETE FROM tasks WHERE rowid = ?').run(rowid);
+    }
+    this.sql('DELETE FROM keys WHERE keyUntilMs < ?').run(nowMs);
+    this.sql('DELETE FROM marks WHERE untilMs < ?').run(nowMs);
+  }
+
+  private rows<Row>(text: string, ...values: SQLInputValue[]): Row[] {
+    return this.sql(text)
+      .all(...values)
+      .map((row) => ({ ...row }) as Row);
+  }
+
+  private sql(text: string): StatementSync {
+    if (!this.statements.has(text)) this.statements.set(text, this.database.prepare(text));
+    return this.statements.get(text)!;
+  }
+}
+
+export interface DatabaseFailure {
+  readonly kind: 'full' | 'damaged' | 'failed';
+  readonly message: string;
+}
+
+/** SQLITE_CORRUPT, SQLITE_FULL, SQLITE_NOTADB. */
+const KINDS: Readonly<Record<number, DatabaseFailure['kind']>> = {
+  11: 'damaged',
+  13: 'full',
+  26: 'damaged',
+};
+
+export function failureOf(error: unknown): DatabaseFailure {
+  const { errcode = 0, message } = error as Error & { errcode?: number };
+  return { kind: KINDS[errcode & 0xff] ?? 'failed', message };
+}

@@ -1,0 +1,147 @@
+/** One contract for the history in memory and on disk, and what only a file can suffer. */
+import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { MemoryHistory } from '../../../actors/framework/tasks/history/memory-store.ts';
+import {
+  bytesOf,
+  type HistoryChange,
+  type HistoryQuery,
+  type HistoryStore,
+  type TaskRecord,
+} from '../../../actors/ports/history-store.ts';
+import { SqliteHistory } from './store.ts';
+
+let directory: string;
+const opened: SqliteHistory[] = [];
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), 'mesozoo-history-'));
+});
+afterEach(async () => {
+  for (const store of opened.splice(0)) await store.close();
+  rmSync(directory, { recursive: true });
+});
+
+function onDisk(): HistoryStore {
+  opened.push(new SqliteHistory(directory, { error: () => undefined }));
+  return opened.at(-1)!;
+}
+
+function task(id: string, number: number, more: Partial<TaskRecord> = {}): TaskRecord {
+  return {
+    ...{ id, number, epoch: 1, serial: number, endedAtMs: 10 * number, position: 0, array: '' },
+    ...{ name: `job-${id}`, queue: 'q', owner: 'ann', agentId: 'a1', body: '"ä"' },
+    ...{ state: 'TASK_FINISHED' as const, digest: '', keyUntilMs: 0 },
+    ...more,
+  };
+}
+
+function write(store: HistoryStore, change: Partial<HistoryChange>) {
+  const whole = { records: [], nowMs: 100, oldestMs: 0, bytesMax: 1e9, ...change };
+  return new Promise((resolve) => store.write(whole, resolve));
+}
+
+const mark = { epoch: 1, upTo: 3, untilMs: 500 };
+
+describe.each([
+  ['in memory', () => new MemoryHistory(setImmediate)],
+  ['on disk', onDisk],
+])('the history %s', (_, open) => {
+  test('lists by each filter and in each order', async () => {
+    const store = open();
+    const odd = task('a', 2, { state: 'TASK_FAILED', queue: '7', owner: 'bo', agentId: 'a2' });
+    const elements = [10, 9].map((position) => task(`c_${position}`, 1, { array: 'c', position }));
+    await write(store, { records: [task('c', 1), odd, task('bz', 3), ...elements] });
+    const rows: [Partial<HistoryQuery>, string][] = [
+      [{}, 'a bz c'],
+      [{ order: 'oldest', limit: 2 }, 'c a'],
+      [{ order: 'newest' }, 'bz a c'],
+      [{ after: odd }, 'bz c'],
+      [{ after: odd, order: 'oldest' }, 'bz'],
+      [{ after: odd, order: 'newest' }, 'c'],
+      [{ array: 'c', order: 'oldest' }, 'c_9 c_10'],
+      [{ array: 'c', order: 'oldest', after: elements[1] }, 'c_10'],
+      [{ states: ['TASK_FAILED', 'TASK_LOST'] }, 'a'],
+      [{ states: [] }, ''],
+      [{ name: 'j*-?' }, 'a c'],
+      [{ name: 'job-[ac]' }, ''],
+      [{ queue: '7' }, 'a'],
+      [{ owner: 'bo' }, 'a'],
+      [{ agentId: 'a2' }, 'a'],
+      [{ numbers: [1, 3, 4] }, 'bz c'],
+      [{ idPrefix: 'b' }, 'bz'],
+      [{ sinceMs: 20 }, 'a bz'],
+    ];
+    for (const [query, ids] of rows) {
+      const found = store.list({ order: 'id', limit: 9, ...query });
+      expect(found.map(({ id }) => id).join(' '), JSON.stringify(query)).toBe(ids);
+    }
+  });
+
+  test('tells the columns of all tasks in pages, elements before arrays', async () => {
+    const store = open();
+    const elements = [9, 10].map((position) => task(`c_${position}`, 1, { array: 'c', position }));
+    await write(store, { records: [task('c', 1), task('a', 2, { queue: '7' }), ...elements] });
+    const first = store.columns(undefined, 3);
+    expect(first.map(({ id }) => id)).toEqual(['c_10', 'c_9', 'a']);
+    expect(first[2]).toEqual({
+      ...{ id: 'a', number: 2, position: 0, array: '', name: 'job-a', queue: '7', owner: 'ann' },
+      ...{ state: 'TASK_FINISHED', agentId: 'a1', endedAtMs: 20 },
+    });
+    expect(store.columns(first[2], 3).map(({ id }) => id)).toEqual(['c']);
+  });
+
+  test('keeps the later of two records, and the further of two marks', async () => {
+    const store = open();
+    const later = task('a', 1, { epoch: 2 });
+    await write(store, { records: [task('a', 1), later], mark });
+    await write(store, { records: [task('a', 1), later], mark: { ...mark, upTo: 1 } });
+    expect(store.get('a')).toEqual(later);
+    expect(store.summary()).toEqual({ marks: [mark], tasks: 1, bytes: bytesOf(later) });
+  });
+
+  test('forgets tasks by size and age, and keys by their time alone', async () => {
+    const store = open();
+    const records = [task('a', 1, { keyUntilMs: 500, digest: 'd' }), task('b', 2), task('c', 3)];
+    await write(store, { records, mark, bytesMax: bytesOf(records[2]!) });
+    expect(store.after(1, 0, 9)).toEqual(['a', 'c']);
+    expect(store.after(1, 1, 9)).toEqual(['c']);
+    expect(store.get('a')).not.toHaveProperty('body');
+    await write(store, { nowMs: 500, oldestMs: 31 });
+    expect([store.get('a')?.digest, store.get('c')]).toEqual(['d', undefined]);
+    await write(store, { nowMs: 501 });
+    expect(store.get('a')).toBeUndefined();
+    expect(store.summary()).toEqual({ marks: [], tasks: 0, bytes: 0 });
+  });
+});
+
+test('what is saved is found without the file having been closed', async () => {
+  await write(onDisk(), { records: [task('a', 1)], mark });
+  expect(onDisk().get('a')).toEqual(task('a', 1));
+});
+
+test('a damaged file is set aside', async () => {
+  writeFileSync(join(directory, 'history.sqlite'), 'rubbish'.repeat(1000));
+  expect(await write(onDisk(), { records: [task('a', 1)] })).toBeUndefined();
+  expect(existsSync(join(directory, 'history.sqlite.damaged'))).toBe(true);
+});
+
+test('a write that fails says so, and a later one may succeed', async () => {
+  const store = onDisk();
+  rmSync(directory, { recursive: true });
+  expect(await write(store, { mark })).toMatchObject({ code: 'DISK_FAILED' });
+  expect(store.summary().marks).toEqual([]);
+  mkdirSync(directory);
+  expect(await write(store, { mark })).toBeUndefined();
+});
+
+test('a store without its writing thread still removes what has become old', async () => {
+  await write(onDisk(), { records: [task('a', 1), task('b', 2)], mark });
+  await opened.pop()!.close();
+  const store = onDisk();
+  expect(await write(store, {})).toBeUndefined();
+  expect(store.summary().tasks).toBe(2);
+  await write(store, { oldestMs: 15 });
+  expect(store.summary().tasks).toBe(1);
+});

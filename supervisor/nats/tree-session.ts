@@ -1,0 +1,30 @@
+/** The supervisor's session with the tree, in which it watches what its nats-server must know. */
+
+import type { CoordClient } from '../../actors/client/contract.ts';
+import { SessionClient } from '../../actors/client/session/session-client.ts';
+import type { Ports, Transport } from '../../actors/ports/actor.ts';
+import { systemClock } from '../../runtime/basics/clock.ts';
+import { createLogger } from '../../runtime/basics/log.ts';
+import { systemRandom } from '../../runtime/basics/random.ts';
+import { DEFAULT_CLUSTER } from '../../runtime/nats/cluster-name.ts';
+
+export interface TreeSession {
+  readonly ports: Ports;
+  /** Opens a new session by itself after an expiry; what it follows goes on. */
+  readonly client: CoordClient;
+}
+
+/** It holds nothing that others wait for, and may be slow to notice that its coord is gone. */
+const TIMEOUT_MS = 30_000;
+const TIMING = { tickMs: 500, pingIntervalMs: 3_000 };
+
+export function openTreeSession(transport: Transport, systemSecret: string): TreeSession {
+  const log = createLogger({ level: 'silent', fields: {} });
+  const ports = { clock: systemClock, random: systemRandom, transport, log };
+  const client = new SessionClient(ports, {
+    ...{ cluster: DEFAULT_CLUSTER, digest: `system:${systemSecret}` },
+    ...{ timeoutMs: TIMEOUT_MS, timing: TIMING, reopen: true },
+  });
+  client.open();
+  return { ports, client };
+}
