@@ -108,7 +108,7 @@ services:
     ports: ["127.0.0.1:${MESOZOO_NATS_PORT_3:-4224}:4222"]
 
   # Before the coords, each time: creates the cluster where all three disks are empty, and else does nothing. A coord
-  # whose volume was lost finds no order to create anything: it is admitted anew by the others.
+  # whose volume was lost finds no order to create anything: it is admitted again by the others.
   founder:
     <<: *mesozoo
     build: { context: ., dockerfile: infra/Dockerfile }

@@ -16,8 +16,12 @@ const ports = { name: 'ports', type: 'RANGES', ranges: { range: [{ begin: 31000,
 const times = { delay_seconds: 0, interval_seconds: 1, timeout_seconds: 1 };
 const caller = { framework_id: { value: 'fw' }, executor_id: { value: 'e' } };
 const task = (value: string, more: object = {}) => ({
-  ...{ name: value, task_id: { value }, agent_id: { value: 'AGENT' } },
-  ...{ resources: [scalar('cpus', 1), scalar('mem', 32)], command: { value: 'true' }, ...more },
+  name: value,
+  task_id: { value },
+  agent_id: { value: 'AGENT' },
+  resources: [scalar('cpus', 1), scalar('mem', 32)],
+  command: { value: 'true' },
+  ...more,
 });
 const withVolume = (executor: object, tasks: readonly object[]) => [
   { type: 'RESERVE', reserve: { resources: [reserved] } },
@@ -31,9 +35,14 @@ const withVolume = (executor: object, tasks: readonly object[]) => [
   },
 ];
 const status = {
-  ...{ task_id: { value: 'a' }, state: 'TASK_RUNNING', healthy: true },
-  ...{ source: 'SOURCE_EXECUTOR', uuid: btoa('x'.repeat(16)) },
-  ...{ message: 'm', data: 'eA==', reason: 'REASON_TASK_INVALID' },
+  task_id: { value: 'a' },
+  state: 'TASK_RUNNING',
+  healthy: true,
+  source: 'SOURCE_EXECUTOR',
+  uuid: btoa('x'.repeat(16)),
+  message: 'm',
+  data: 'eA==',
+  reason: 'REASON_TASK_INVALID',
   labels: { labels: [{ key: 'k', value: 'v' }] },
 };
 const shared = { type: 'SANDBOX_PATH', sandbox_path: { type: 'PARENT', path: 'data' } };
@@ -44,16 +53,19 @@ const stories: Record<string, readonly Step[]> = {
     [
       'task.submit',
       {
-        ...{ name: 't', command: 'true', image: 'debian', volumes: [{ name: 'v', path: 'data' }] },
+        name: 't',
+        command: 'true',
+        image: 'debian',
+        volumes: [{ name: 'v', path: 'data' }],
         resources: { cpus: 1, mem: 32, disk: 10, ports: 1 },
         limits: { cpus: 2, mem: 64, processes: 10 },
         uris: [{ value: 'http://host/a.tgz', outputFile: 'b.tgz', cache: true }, '/file'],
         container: {
-          ...{ network: 'bridge', entrypoint: 'sh', publish: [{ port: 80 }] },
-          ...{
-            mounts: [{ source: '/a', target: '/b' }],
-            parameters: [{ key: 'env', value: 'A=b' }],
-          },
+          network: 'bridge',
+          entrypoint: 'sh',
+          publish: [{ port: 80 }],
+          mounts: [{ source: '/a', target: '/b' }],
+          parameters: [{ key: 'env', value: 'A=b' }],
         },
         healthCheck: { http: { port: 'PORT0', path: '/' }, delaySeconds: 0, timeoutSeconds: 1 },
         readinessCheck: { argv: ['true'], delaySeconds: 0, intervalSeconds: 1 },

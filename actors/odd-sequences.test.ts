@@ -18,8 +18,12 @@ let updates = 0;
 
 function launch(way: WholeWay, executor: object, ...names: string[]): void {
   const tasks = names.map((value) => ({
-    ...{ name: value, task_id: { value }, agent_id: { value: way.agent.agentId } },
-    ...{ resources, command: { value: 'true' }, health_check },
+    name: value,
+    task_id: { value },
+    agent_id: { value: way.agent.agentId },
+    resources,
+    command: { value: 'true' },
+    health_check,
   }));
   way.accept([{ type: 'LAUNCH_GROUP', launch_group: { executor, task_group: { tasks } } }]);
 }

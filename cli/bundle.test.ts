@@ -18,21 +18,21 @@ import { bundleProgram, requiredWhenUsed } from './bundle.ts';
 const root = fileURLToPath(new URL('../', import.meta.url));
 /** Below node_modules: what is not in the bundle is found from there. */
 const cache = fileURLToPath(new URL('../node_modules/.cache/', import.meta.url));
-let folder: string;
+let directory: string;
 beforeAll(async () => {
   mkdirSync(cache, { recursive: true });
-  folder = mkdtempSync(join(cache, 'mesozoo-test-'));
-  await bundleProgram(folder, 'commands');
+  directory = mkdtempSync(join(cache, 'mesozoo-test-'));
+  await bundleProgram(directory, 'commands');
 });
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 function made(): { entry: string; inputs: [string, number][] } {
-  return JSON.parse(readFileSync(join(folder, 'commands', 'made.json'), 'utf8'));
+  return JSON.parse(readFileSync(join(directory, 'commands', 'made.json'), 'utf8'));
 }
 
 /** Ends with the files that it has loaded on standard error. */
 function run(...args: string[]): Promise<{ code: number | null; stdout: string; stderr: string }> {
-  const start = join(folder, 'start.cjs');
+  const start = join(directory, 'start.cjs');
   writeFileSync(
     start,
     `process.on('exit', () => console.error('loaded', Object.keys(require.cache).join()));\nrequire('./commands/${made().entry}');`,
@@ -75,21 +75,21 @@ describe('the bundle', () => {
   });
 
   test('holds no path of this machine', () => {
-    for (const name of readdirSync(join(folder, 'commands')))
-      expect(readFileSync(join(folder, 'commands', name), 'utf8'), name).not.toContain(root);
+    for (const name of readdirSync(join(directory, 'commands')))
+      expect(readFileSync(join(directory, 'commands', name), 'utf8'), name).not.toContain(root);
   });
 });
 
 describe('compiled code', () => {
   /** A bundle of two files that require each other; says what it has printed. */
   function runKeeping(place: string, exitCode = 0): string {
-    const entry = join(folder, 'one.cjs');
+    const entry = join(directory, 'one.cjs');
     writeFileSync(
       entry,
       `exports.word = 'hi'; console.log(require('./two.cjs').say()); process.exitCode = +process.argv[1];`,
     );
-    writeFileSync(join(folder, 'two.cjs'), `exports.say = () => require('./one.cjs').word;`);
-    const program = `require('${root}cli/compiled.cjs').runCompiled('${entry}', (name) => '${folder}/${place}/' + name)`;
+    writeFileSync(join(directory, 'two.cjs'), `exports.say = () => require('./one.cjs').word;`);
+    const program = `require('${root}cli/compiled.cjs').runCompiled('${entry}', (name) => '${directory}/${place}/' + name)`;
     const ran = spawnSync(process.execPath, ['-e', program, `${exitCode}`], { encoding: 'utf8' });
     expect(ran.status).toBe(exitCode);
     return ran.stdout + ran.stderr;
@@ -97,21 +97,21 @@ describe('compiled code', () => {
 
   test('is kept after the first run that succeeds, and used from then on', () => {
     runKeeping('kept', 1);
-    expect(existsSync(join(folder, 'kept'))).toBe(false);
+    expect(existsSync(join(directory, 'kept'))).toBe(false);
     runKeeping('kept');
-    const { ino } = statSync(join(folder, 'kept', 'two.cjs'));
+    const { ino } = statSync(join(directory, 'kept', 'two.cjs'));
     expect(runKeeping('kept')).toBe('hi\n');
-    expect(statSync(join(folder, 'kept', 'two.cjs')).ino).toBe(ino);
+    expect(statSync(join(directory, 'kept', 'two.cjs')).ino).toBe(ino);
   });
 
   test('that V8 refuses is replaced', () => {
-    mkdirSync(join(folder, 'foreign'));
-    writeFileSync(join(folder, 'foreign', 'one.cjs'), '');
+    mkdirSync(join(directory, 'foreign'));
+    writeFileSync(join(directory, 'foreign', 'one.cjs'), '');
     expect(runKeeping('foreign')).toBe('hi\n');
-    expect(statSync(join(folder, 'foreign', 'one.cjs')).size).toBeGreaterThan(0);
+    expect(statSync(join(directory, 'foreign', 'one.cjs')).size).toBeGreaterThan(0);
   });
 
-  test('need not be kept', () => expect(runKeeping('one.cjs/no-folder')).toBe('hi\n'));
+  test('need not be kept', () => expect(runKeeping('one.cjs/no-directory')).toBe('hi\n'));
 });
 
 describe('a server', () => {

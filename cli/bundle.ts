@@ -18,9 +18,9 @@ import { programSources } from '../runtime/process/programs.ts';
 import { inAscii, placesOf } from './bundle-places.ts';
 
 const require = createRequire(import.meta.url);
-const { COMMANDS, folderNameOf } = require('./bundled.cjs') as {
+const { COMMANDS, directoryNameOf } = require('./bundled.cjs') as {
   COMMANDS: string;
-  folderNameOf(program: string): string;
+  directoryNameOf(program: string): string;
 };
 
 const root = fileURLToPath(new URL('../', import.meta.url));
@@ -33,10 +33,10 @@ const KEPT_MS = 24 * 60 * 60 * 1000;
 
 const isOurs = (id: string) => id.startsWith(root) && !id.startsWith(`${root}node_modules/`);
 
-/** Every program, each in a folder below this one, which lies somewhere below the root: what a package has in dist/. */
-export async function bundle(folder: string): Promise<void> {
+/** Every program, each in a directory below this one, which lies somewhere below the root: what a package has in dist/. */
+export async function bundle(directory: string): Promise<void> {
   for (const program of [COMMANDS, COMMAND_LINE, ...Object.values(programSources)])
-    await bundleProgram(folder, program);
+    await bundleProgram(directory, program);
 }
 
 /**
@@ -44,30 +44,30 @@ export async function bundle(folder: string): Promise<void> {
  * from, and when each of these was changed. Others may do the same at the same time, or read.
  */
 export async function bundleProgram(parent: string, program: string): Promise<void> {
-  const folder = resolve(parent, folderNameOf(program));
-  const files = await (program === COMMANDS ? inParts(folder) : whole(program, folder));
+  const directory = resolve(parent, directoryNameOf(program));
+  const files = await (program === COMMANDS ? inParts(directory) : whole(program, directory));
   const pages = program === programSources.master ? await Promise.all(PAGES.map(forBrowser)) : [];
   const sources = [...files, ...pages].flatMap(({ moduleIds }) => moduleIds).filter(isOurs);
   const inputs = [...sources, ...MADE_WITH.map((file) => join(root, file))].map((path) => [
     relative(root, path),
     statSync(path).mtimeMs,
   ]);
-  mkdirSync(folder, { recursive: true });
+  mkdirSync(directory, { recursive: true });
   for (const file of files) {
-    writeWhole(join(folder, file.fileName), inAscii(file.code));
+    writeWhole(join(directory, file.fileName), inAscii(file.code));
     if (file.map !== null)
       writeWhole(
-        join(folder, `${file.fileName}.places`),
+        join(directory, `${file.fileName}.places`),
         JSON.stringify(placesOf(file.code, file.map)),
       );
   }
-  for (const { fileName, code } of pages) writeWhole(join(folder, fileName), code);
+  for (const { fileName, code } of pages) writeWhole(join(directory, fileName), code);
   const entry = files.find(({ isEntry }) => isEntry)!.fileName;
-  writeWhole(join(folder, 'made.json'), JSON.stringify({ entry, inputs }));
-  forgetOld(folder);
+  writeWhole(join(directory, 'made.json'), JSON.stringify({ entry, inputs }));
+  forgetOld(directory);
 }
 
-function inParts(folder: string): Promise<OutputChunk[]> {
+function inParts(directory: string): Promise<OutputChunk[]> {
   return generate(
     COMMAND_LINE,
     {
@@ -75,7 +75,12 @@ function inParts(folder: string): Promise<OutputChunk[]> {
       external: ['koffi', 'pino', 'ws'],
       // The `nats` package names an inbox that we never use: not worth loading Node's cryptography.
       transform: { define: { 'globalThis.crypto': 'undefined' } },
-      plugins: [filesWhereTheyAre(folder), withoutJetStream, evaluatedWhenUsed, plainMessagePack],
+      plugins: [
+        filesWhereTheyAre(directory),
+        withoutJetStream,
+        evaluatedWhenUsed,
+        plainMessagePack,
+      ],
     },
     {
       // compiled.cjs gives them `require` alone.
@@ -97,13 +102,13 @@ function inParts(folder: string): Promise<OutputChunk[]> {
   );
 }
 
-function whole(source: string, folder: string): Promise<OutputChunk[]> {
+function whole(source: string, directory: string): Promise<OutputChunk[]> {
   return generate(
     source,
     {
       external: ['koffi', 'msgpackr-extract', 'bufferutil', 'utf-8-validate'],
       plugins: [
-        filesWhereTheyAre(folder),
+        filesWhereTheyAre(directory),
         withoutJetStream,
         evaluatedWhenUsed,
         seldomUsedPackages,
@@ -169,7 +174,10 @@ async function generate(
   });
   const names = '[name]-[hash].cjs';
   const generated = await made.generate({
-    ...{ format: 'cjs', strict: true, entryFileNames: names, chunkFileNames: names },
+    format: 'cjs',
+    strict: true,
+    entryFileNames: names,
+    chunkFileNames: names,
     ...output,
   });
   await made.close();
@@ -182,23 +190,23 @@ function writeWhole(path: string, content: string): void {
   renameSync(begun, path);
 }
 
-function forgetOld(folder: string): void {
-  for (const name of readdirSync(folder)) {
-    const path = join(folder, name);
+function forgetOld(directory: string): void {
+  for (const name of readdirSync(directory)) {
+    const path = join(directory, name);
     const changedMs = statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? Date.now();
     if (Date.now() - changedMs > KEPT_MS) rmSync(path, { force: true });
   }
 }
 
 /** Sources of ours look for files beside themselves. Like every change of a text here, it leaves each line where it is. */
-const filesWhereTheyAre = (folder: string): Plugin => ({
+const filesWhereTheyAre = (directory: string): Plugin => ({
   name: 'files where they are',
   transform: {
     filter: { code: 'import.meta' },
     handler(code, id) {
       if (!isOurs(id)) return null;
       const at = (path: string) =>
-        `require("node:path").join(__dirname, ${JSON.stringify(relative(folder, path))})`;
+        `require("node:path").join(__dirname, ${JSON.stringify(relative(directory, path))})`;
       const placed = code
         .replaceAll('import.meta.url', `require("node:url").pathToFileURL(${at(id)}).href`)
         .replaceAll('import.meta.dirname', at(dirname(id)));

@@ -1,7 +1,7 @@
 /**
  * Runs a program from its bundle (bundle.ts). A package brings its bundles, in dist/. In a clone they lie below
- * node_modules/.cache, and one is made anew where a source is newer. Where it cannot be made, in an image without the
- * bundler or a folder that nobody may write, the sources run as they are; so they do with MESOZOO_FROM_SOURCES=1.
+ * node_modules/.cache, and one is made again where a source is newer. Where it cannot be made, in an image without the
+ * bundler or a directory that nobody may write, the sources run as they are; so they do with MESOZOO_FROM_SOURCES=1.
  */
 const { accessSync, constants, existsSync, mkdirSync, readFileSync, statSync } = require('node:fs');
 const { join, relative } = require('node:path');
@@ -22,7 +22,7 @@ function runCommand(source, args) {
   else runCompiled(file, (name) => join(cache, COMMANDS, `${name}.${command}.compiled`));
 }
 
-/** A program that stays: one file, read once, so that it does not matter what becomes of the folder. */
+/** A program that stays: one file, read once, so that it does not matter what becomes of the directory. */
 function runWhole(source) {
   const file = bundleOf(relative(root, source));
   if (file === undefined) {
@@ -38,25 +38,25 @@ function runSources(source) {
   void import(source);
 }
 
-/** The folder of a bundle, below that of all: `actors/coord/main.ts` has `actors-coord-main`. */
-function folderNameOf(program) {
+/** The directory of a bundle, below that of all: `actors/coord/main.ts` has `actors-coord-main`. */
+function directoryNameOf(program) {
   return program.replace(/\.ts$/, '').replaceAll('/', '-');
 }
 
 /** The file to begin with; undefined where there is no bundle to be had. */
 function bundleOf(program) {
   if (process.env.MESOZOO_FROM_SOURCES === '1') return undefined;
-  const name = folderNameOf(program);
+  const name = directoryNameOf(program);
   // npm packs no lock file. A clone has dist/ only while it is packed.
   if (!existsSync(join(root, 'package-lock.json'))) return entryOf(join(shipped, name), () => true);
   const fresh = () => entryOf(join(cache, name), isUnchanged);
   return fresh() ?? (bundleAnew(program) ? fresh() : undefined);
 }
 
-function entryOf(folder, isGood) {
+function entryOf(directory, isGood) {
   try {
-    const { entry, inputs } = JSON.parse(readFileSync(join(folder, 'made.json'), 'utf8'));
-    return inputs.every(isGood) ? join(folder, entry) : undefined;
+    const { entry, inputs } = JSON.parse(readFileSync(join(directory, 'made.json'), 'utf8'));
+    return inputs.every(isGood) ? join(directory, entry) : undefined;
   } catch {
     // It was never made, or one of its sources is gone.
     return undefined;
@@ -120,4 +120,4 @@ function lastPlaceUpTo(places, line, column) {
   return low - 1;
 }
 
-module.exports = { COMMANDS, folderNameOf, runCommand, runWhole };
+module.exports = { COMMANDS, directoryNameOf, runCommand, runWhole };

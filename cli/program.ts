@@ -7,9 +7,9 @@ import { version } from '../runtime/process/version.ts';
 import type { Surroundings } from './core/context.ts';
 import { exitCodeOfError, exitCodes, exitCodesHelp, messageOf } from './core/exit-codes.ts';
 import { addClusterOptions } from './core/options.ts';
-import type { CommandParts } from './core/run-command.ts';
+import type { CommandDeps } from './core/run-command.ts';
 
-type AddCommand = (program: Command, parts: CommandParts) => void;
+type AddCommand = (program: Command, deps: CommandDeps) => void;
 /** By the command's name, in the order of the help. */
 export type CommandTable = Readonly<Record<string, () => Promise<AddCommand>>>;
 
@@ -65,14 +65,14 @@ export async function runCommandLine(
   more: CommandTable = {},
 ): Promise<number> {
   let exitCode: number = exitCodes.ok;
-  const parts: CommandParts = {
+  const deps: CommandDeps = {
     surroundings,
     ended: (code) => {
       exitCode = code;
     },
   };
   try {
-    const program = await createProgram(parts, more, args);
+    const program = await createProgram(deps, more, args);
     await program.parseAsync([...args], { from: 'user' });
     return exitCode;
   } catch (error) {
@@ -84,11 +84,11 @@ export async function runCommandLine(
 
 /** With the one command that `args` ask for; with all where that is not clear, or where names are to be told. */
 export async function createProgram(
-  parts: CommandParts,
+  deps: CommandDeps,
   more: CommandTable,
   args: readonly string[] = [],
 ): Promise<Command> {
-  const { stdout, stderr } = parts.surroundings;
+  const { stdout, stderr } = deps.surroundings;
   const program = new Command('mesozoo')
     .description('One cluster kernel: a coordination service and a scheduler over NATS.')
     .version(version, '-V, --version')
@@ -121,7 +121,7 @@ ${exitCodesHelp}`,
   const table: CommandTable = { ...more, ...ownCommands };
   const asked = commandIn(args, program);
   const names = asked !== undefined && Object.hasOwn(table, asked) ? [asked] : Object.keys(table);
-  for (const add of await Promise.all(names.map((name) => table[name]!()))) add(program, parts);
+  for (const add of await Promise.all(names.map((name) => table[name]!()))) add(program, deps);
   return program;
 }
 

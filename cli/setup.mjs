@@ -72,9 +72,9 @@ async function nodeOfPackage() {
   return node;
 }
 
-function isWritable(folder) {
+function isWritable(directory) {
   try {
-    accessSync(folder, constants.W_OK);
+    accessSync(directory, constants.W_OK);
     return true;
   } catch {
     return false;

@@ -74,7 +74,12 @@ async function keep(frameworkId: string): Promise<End> {
   const present = records.keys();
   const registry = new ServiceRegistry(session.client, { clock, log, name: spec.name, present });
   const keeper = new ServiceKeeper(link, {
-    ...{ clock, random, log, spec, registry, records },
+    clock,
+    random,
+    log,
+    spec,
+    registry,
+    records,
     over: (message) => ends(link.state() === 'tornDown' ? 'forgotten' : { failure: message }),
   });
   const drain = () => keeper.drain(() => keeper.teardown(() => ends('drained')));

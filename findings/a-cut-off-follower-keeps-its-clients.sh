@@ -25,11 +25,11 @@
 # Needs Linux, where all of 127.0.0.0/8 is loopback, Java 11, Maven, and Python 3.9 with pip. Takes about a minute.
 set -euo pipefail
 
-folder=$(mktemp -d)
-trap 'kill $(jobs -p) 2>/dev/null || true; wait; rm -rf "$folder"' EXIT
+directory=$(mktemp -d)
+trap 'kill $(jobs -p) 2>/dev/null || true; wait; rm -rf "$directory"' EXIT
 
 # ZooKeeper expects the last three from whoever starts it.
-cat >"$folder/pom.xml" <<'XML'
+cat >"$directory/pom.xml" <<'XML'
 <project>
   <modelVersion>4.0.0</modelVersion>
   <groupId>finding</groupId>
@@ -43,10 +43,10 @@ cat >"$folder/pom.xml" <<'XML'
   </dependencies>
 </project>
 XML
-mvn -q -B -f "$folder/pom.xml" dependency:copy-dependencies -DoutputDirectory="$folder/jars"
-pip install -qq --target "$folder/python" kazoo==2.11.0
+mvn -q -B -f "$directory/pom.xml" dependency:copy-dependencies -DoutputDirectory="$directory/jars"
+pip install -qq --target "$directory/python" kazoo==2.11.0
 
-cat >"$folder/measure.py" <<'PYTHON'
+cat >"$directory/measure.py" <<'PYTHON'
 import asyncio
 import logging
 import pathlib
@@ -60,7 +60,7 @@ import time
 
 from kazoo.client import KazooClient
 
-FOLDER = pathlib.Path(__file__).parent
+DIRECTORY = pathlib.Path(__file__).parent
 SERVERS = (1, 2, 3)
 CLIENT_PORT, QUORUM_PORT, ELECTION_PORT = 12181, 12888, 13888
 SESSION_S = 4
@@ -100,7 +100,7 @@ async def relay_all():
 
 
 def start(server, settings):
-    data = pathlib.Path(tempfile.mkdtemp(dir=FOLDER))
+    data = pathlib.Path(tempfile.mkdtemp(dir=DIRECTORY))
     (data / "myid").write_text(str(server))
     (data / "hosts").write_text("".join(f"{address(other, server)} server-{other}\n" for other in SERVERS))
     lines = [
@@ -120,7 +120,7 @@ def start(server, settings):
         "-Dorg.slf4j.simpleLogger.log.org.apache.zookeeper.server.quorum.LearnerHandler=off",  # It reports the cut.
     ]
     main = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
-    return subprocess.Popen(["java", *options, "-cp", f"{FOLDER}/jars/*", main, f"{data}/zoo.cfg"])
+    return subprocess.Popen(["java", *options, "-cp", f"{DIRECTORY}/jars/*", main, f"{data}/zoo.cfg"])
 
 
 def mode(server):
@@ -188,5 +188,5 @@ print(f"{'':52}{'B holds it':>12}{'A is warned':>14}{'both hold':>12}", flush=Tr
 assert row("tickTime=2000 syncLimit=5") > 2, "no longer so: A is warned in time"
 assert row("tickTime=1000 syncLimit=2 minSessionTimeout=4000") == 0, "this does not help any more"
 PYTHON
-PYTHONPATH="$folder/python" python3 "$folder/measure.py" &
+PYTHONPATH="$directory/python" python3 "$directory/measure.py" &
 wait $!

@@ -7,9 +7,9 @@
 #   ring: 0.1
 #   map: 47.1
 set -euo pipefail
-folder=$(mktemp -d)
-trap 'rm -rf "$folder"' EXIT
-cd "$folder"
+directory=$(mktemp -d)
+trap 'rm -rf "$directory"' EXIT
+cd "$directory"
 npm install --silent --no-audit --no-fund --prefix . node@24.21.0
 
 node_modules/.bin/node --expose-gc --initial-old-space-size=1024 - <<'END'

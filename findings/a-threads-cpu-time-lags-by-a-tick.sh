@@ -8,9 +8,9 @@
 #   process: 0 cost nothing
 #   thread after process: 0 cost nothing
 set -euo pipefail
-folder=$(mktemp -d)
-trap 'rm -rf "$folder"' EXIT
-cd "$folder"
+directory=$(mktemp -d)
+trap 'rm -rf "$directory"' EXIT
+cd "$directory"
 npm install --silent --no-audit --no-fund --prefix . node@24.21.0
 
 node_modules/.bin/node - <<'END'

@@ -6,9 +6,9 @@
 #   SUBSCRIBE asked [standby leader], failed: false
 #   REVIVE asked [standby], failed: true
 set -euo pipefail
-folder=$(mktemp -d)
-trap 'rm -rf "$folder"' EXIT
-cd "$folder"
+directory=$(mktemp -d)
+trap 'rm -rf "$directory"' EXIT
+cd "$directory"
 cat > main.go <<'END'
 package main
 

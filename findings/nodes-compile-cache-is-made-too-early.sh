@@ -7,9 +7,9 @@
 #   enableCompileCache: 203756 where none is called, 203756 where all are
 #   createCachedData: 203400 where none is called, 780112 where all are
 set -euo pipefail
-folder=$(mktemp -d)
-trap 'rm -rf "$folder"' EXIT
-cd "$folder"
+directory=$(mktemp -d)
+trap 'rm -rf "$directory"' EXIT
+cd "$directory"
 npm install --silent --no-audit --no-fund --prefix . node@24.21.0
 
 node_modules/.bin/node - <<'END'

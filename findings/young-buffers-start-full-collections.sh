@@ -7,9 +7,9 @@
 #   --max-semi-space-size=4: 13
 #   and --scavenger-max-new-space-capacity-mb=4: 0
 set -euo pipefail
-folder=$(mktemp -d)
-trap 'rm -rf "$folder"' EXIT
-cd "$folder"
+directory=$(mktemp -d)
+trap 'rm -rf "$directory"' EXIT
+cd "$directory"
 npm install --silent --no-audit --no-fund --prefix . node@24.21.0
 
 cat > buffers.js <<'END'

@@ -41,10 +41,10 @@ function namesOf({ machine }: Chart) {
   };
 }
 
-test('every chart of this folder is in the catalogue', () => {
-  const files = readdirSync(new URL('.', import.meta.url))
-    .filter((name) => name.endsWith('.ts') && !name.endsWith('.test.ts'))
-    .map((name) => name.slice(0, -'.ts'.length));
+test('every chart of this directory is in the catalogue', () => {
+  const files = readdirSync(new URL('.', import.meta.url), { recursive: true, encoding: 'utf8' })
+    .filter((path) => /^(?!tools\/).+\/[\w-]+\.ts$/.test(path))
+    .map((path) => path.replace(/^.*\/|\.ts$/g, ''));
   expect(sorted(charts.map(({ name }) => name))).toEqual(files.sort());
 });
 

@@ -3,7 +3,7 @@
  * and all that a framework needs on it.
  */
 
-import { Framework, type SubscribeOptions } from '../actors/framework/sdk/promises.ts';
+import { Framework, type SubscribeOptions } from '../actors/framework/sdk/async.ts';
 import type { Logger, Ports } from '../actors/ports/actor.ts';
 import { systemClock } from './basics/clock.ts';
 import { createLogger } from './basics/log.ts';
@@ -13,15 +13,15 @@ import { connectUser, wantedOwnerOf } from './nats/user-connection.ts';
 import { authorityIn } from './net/tls/authority-word.ts';
 import { version } from './process/version.ts';
 
-export { type CoordSession, connect as openSession } from '../actors/client/promises.ts';
-export { recipesOf } from '../actors/client/recipes/promises.ts';
+export { type CoordSession, connect as openSession } from '../actors/client/async.ts';
+export { recipesOf } from '../actors/client/recipes/async.ts';
 export { AgentOffers, byAgent } from '../actors/framework/sdk/agent-offers.ts';
-export { NatsLink } from '../actors/framework/sdk/nats-link.ts';
 export {
   Framework,
   type Handlers,
   type SubscribeOptions,
-} from '../actors/framework/sdk/promises.ts';
+} from '../actors/framework/sdk/async.ts';
+export { NatsLink } from '../actors/framework/sdk/nats-link.ts';
 export { Scheduler, type SchedulerHandlers } from '../actors/framework/sdk/scheduler.ts';
 export { type TaskDescription, taskInfo } from '../actors/framework/sdk/task-info.ts';
 export { MesozooError } from '../protocol/core/errors.ts';
@@ -64,7 +64,11 @@ export async function connectNats(options: NatsOptions): Promise<UserConnection>
       ? readServers(process.env.MESOZOO_NATS || DEFAULT_URL, 'MESOZOO_NATS')
       : readServers(options.nats, 'nats');
   const connected = await connectUser({
-    ...{ url, credentials, name: options.name, log, version },
+    url,
+    credentials,
+    name: options.name,
+    log,
+    version,
     wantedOwner: wantedOwnerOf(process.env),
     ...(secure && { tls: authorityIn(process.env) }),
     firstConnectTimeoutMs: FIRST_CONNECT_MS,

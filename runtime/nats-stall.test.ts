@@ -7,7 +7,10 @@ it('a process that stands still while it dials does not blame the server', async
   const server = await startNatsServer();
   onTestFinished(() => server.stop());
   const connecting = connectTransport({
-    ...{ url: server.url, role: 'client', name: 'stalled', log: silentLog },
+    url: server.url,
+    role: 'client',
+    name: 'stalled',
+    log: silentLog,
     firstConnectTimeoutMs: 3500,
   });
   setImmediate(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3600));

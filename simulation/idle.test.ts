@@ -27,9 +27,12 @@ function startAll(seed: number) {
   const cluster = new Cluster({ seed, systemDigest: nodes.SYSTEM_DIGEST }).ready();
   const masters = [1, 2].map((number) => makeMasterNode(cluster.world, number, new Set()).process);
   const agent = makeAgentNode({
-    ...{ world: cluster.world, number: 1, planted: new Set() },
+    world: cluster.world,
+    number: 1,
+    planted: new Set(),
     total: { cpus: 2, mem: 4096, disk: 4096, gpus: 0, ports: [[31000, 31009]] },
-    ...{ onStart: () => undefined, onEnd: () => undefined },
+    onStart: () => undefined,
+    onEnd: () => undefined,
   });
   for (const process of [...masters, agent.process]) process.start();
   const client = cluster.client();
@@ -82,7 +85,9 @@ function startSleeper(seed: number, timeoutMs = seed % 2 === 0 ? 2000 : 2400) {
   const cluster = new Cluster({ seed }).ready();
   const { world } = cluster;
   const process = new SimulatedProcess<Sleeper>({
-    ...{ world, name: 'sleeper', inboxPrefix: '_INBOX' },
+    world,
+    name: 'sleeper',
+    inboxPrefix: '_INBOX',
     clockError: nodes.clockErrorOf(world, 'sleeper'),
     create: (ports) => new Sleeper(ports, timeoutMs),
   });

@@ -98,8 +98,14 @@ class Simulation {
     const bounds = profile.day === undefined ? chosen : { snapshotSlots: 50, keptSlots: 10 };
     this.coords = Array.from({ length: members + (profile.observers ?? 0) }, (_, index) =>
       makeCoordNode({
-        ...{ world, truth: this.truth, bounds, member: index + 1, members, planted },
-        ...{ isObserver: index >= members, hasGateway: zookeeperClients > 0 },
+        world,
+        truth: this.truth,
+        bounds,
+        member: index + 1,
+        members,
+        planted,
+        isObserver: index >= members,
+        hasGateway: zookeeperClients > 0,
       }),
     );
     const voters = this.coords.slice(0, members);
@@ -107,7 +113,8 @@ class Simulation {
     if (observers.length > 0)
       this.workloads.push(new ObserversWorkload({ world, members: voters, observers }));
     this.znodes = new ZnodeWorkload(world, this.truth, {
-      ...{ znodeClients, zookeeperClients },
+      znodeClients,
+      zookeeperClients,
       servers: this.coords.map(({ name }) => name),
     });
     this.workloads.push(this.znodes);
@@ -140,8 +147,11 @@ class Simulation {
       scheduling === undefined || profile.day === undefined
         ? undefined
         : new OperatorsWorkload({
-            ...{ world, truth: this.truth, hours },
-            ...{ agents: scheduling.agents, agentTotal: AGENT },
+            world,
+            truth: this.truth,
+            hours,
+            agents: scheduling.agents,
+            agentTotal: AGENT,
           });
     if (operators !== undefined) this.workloads.push(operators);
     this.nodes = [
@@ -158,7 +168,8 @@ class Simulation {
     this.injector = new FaultInjector({
       world,
       truth: this.truth,
-      ...{ profile, hours },
+      profile,
+      hours,
       coords: voters,
       observers,
       nodes: this.nodes,

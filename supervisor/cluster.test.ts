@@ -16,8 +16,13 @@ function clusterHere(): Cluster {
   const data = new DataDirectory(path);
   return new Cluster(
     {
-      ...{ data, record: data.openCluster(3), secrets: data.secrets() },
-      ...{ masters: 1, agents: 1, portOffset: 0, nats: { url: 'nats://127.0.0.1:1' } },
+      data,
+      record: data.openCluster(3),
+      secrets: data.secrets(),
+      masters: 1,
+      agents: 1,
+      portOffset: 0,
+      nats: { url: 'nats://127.0.0.1:1' },
     },
     { died: () => undefined, changed: () => undefined },
   );

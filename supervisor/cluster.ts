@@ -115,8 +115,11 @@ export class Cluster {
       const { server } = options.nats;
       this.natsConfiguration = new NatsConfiguration(options.data, options.secrets);
       this.natsServers = new NatsServers({
-        ...{ server, configuration: this.natsConfiguration, port: this.natsPort },
-        ...{ name: `nats-${options.record.clusterId}`, stopGraceMs: stopGraceMs.nats },
+        server,
+        configuration: this.natsConfiguration,
+        port: this.natsPort,
+        name: `nats-${options.record.clusterId}`,
+        stopGraceMs: stopGraceMs.nats,
         addPart: (name, command) => this.add('nats', name, command, NATS_ENV),
         isOn: () => this.hasStarted && !this.isStopping,
       });

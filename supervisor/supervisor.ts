@@ -153,8 +153,16 @@ export class Supervisor {
     const { masters, agents, portOffset, logLevel } = options;
     const cluster = new Cluster(
       {
-        ...{ data, record, secrets, nats, masters, agents, portOffset, logLevel },
-        ...{ coords: data.coords().present, prefersFirstMaster: true },
+        data,
+        record,
+        secrets,
+        nats,
+        masters,
+        agents,
+        portOffset,
+        logLevel,
+        coords: data.coords().present,
+        prefersFirstMaster: true,
         ...(zooCfg !== undefined && { zooCfg }),
         argumentsOf: (kind, port) => machine.argumentsOf(kind, port),
         env: {

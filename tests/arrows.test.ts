@@ -7,7 +7,7 @@ import { allRules, cyclesOf, type SourceFile } from './arrows.ts';
 import { plantedBugNames } from './planted-names.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
-const folders = [
+const directories = [
   'actors',
   'machines',
   'protocol',
@@ -20,11 +20,11 @@ const folders = [
 ];
 
 function sources(): SourceFile[] {
-  return folders.flatMap((folder) =>
-    readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' })
+  return directories.flatMap((directory) =>
+    readdirSync(join(root, directory), { recursive: true, encoding: 'utf8' })
       .filter((name) => /\.(ts|mjs)$/.test(name))
       .map((name) => {
-        const path = `${folder}/${name.split(sep).join('/')}`;
+        const path = `${directory}/${name.split(sep).join('/')}`;
         return { path, text: readFileSync(join(root, path), 'utf8') };
       }),
   );
@@ -60,13 +60,13 @@ describe('the rules see', () => {
     [
       'actors/master/x.ts',
       "import { a } from '../coord/paxos/core.ts';",
-      'actor folders meet only',
+      'actor directories meet only',
     ],
-    ['actors/agent/x.ts', "export * from '../master/master.ts';", 'actor folders meet only'],
+    ['actors/agent/x.ts', "export * from '../master/master.ts';", 'actor directories meet only'],
     [
       'actors/client/x.ts',
       "import { a } from '../coord/znodes/acl.ts';",
-      'actor folders meet only',
+      'actor directories meet only',
     ],
     [
       'simulation/x.ts',
@@ -119,7 +119,7 @@ describe('the rules allow', () => {
     ['actors/master/x.ts', "import { a } from '../client/session-client.ts';"],
     ['actors/master/x.ts', "import { createHash } from 'node:crypto';"],
     ['actors/master/x.ts', "// the Date of it: Date.now()\nconst text = 'await Promise.all(';"],
-    ['actors/client/promises.ts', 'export async function f() { await g(); }'],
+    ['actors/client/async.ts', 'export async function f() { await g(); }'],
     ['actors/master/x.ts', 'clock.setTimeout(1); const attached = { async: true };'],
     ['actors/coord/x.test.ts', "import { World } from '../../simulation/world.ts';"],
     ['simulation/x.ts', `const bug = '${plantedBugNames()[0]}';`],

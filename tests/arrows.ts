@@ -35,14 +35,14 @@ export function isTestOrTool(path: string): boolean {
 const isMain = (path: string) => /^actors\/[a-z]+\/main\.ts$/.test(path);
 const isPromises = (path: string) =>
   [
-    'actors/client/asker.ts',
-    'actors/client/promises.ts',
-    'actors/client/recipes/promises.ts',
-    'actors/framework/sdk/promises.ts',
+    'actors/client/request-client.ts',
+    'actors/client/async.ts',
+    'actors/client/recipes/async.ts',
+    'actors/framework/sdk/async.ts',
   ].includes(path);
 const isServerOfWeb = (path: string) => path.startsWith('web/server/');
 const isPureOfWeb = (path: string) => /^web\/(model|chart)\//.test(path);
-const folderOf = (path: string) => path.split('/')[0];
+const directoryOf = (path: string) => path.split('/')[0];
 
 // ── Imports ─────────────────────────────────────────────────────────────────────────────────────────────────
 
@@ -52,25 +52,25 @@ const importRules: readonly {
 }[] = [
   {
     says: 'machines import only xstate',
-    allows: (from, to) => folderOf(from) !== 'machines' || to === 'xstate',
+    allows: (from, to) => directoryOf(from) !== 'machines' || to === 'xstate',
   },
   {
     says: 'protocol imports only protocol, zod, msgpackr, protobufjs and re2js',
     allows: (from, to) =>
-      folderOf(from) !== 'protocol' ||
+      directoryOf(from) !== 'protocol' ||
       to.startsWith('protocol/') ||
       ['zod', 'msgpackr', 'protobufjs/light.js', 're2js'].includes(to),
   },
   {
     says: 'actors import only actors, machines, protocol, xstate, zod, croner, node:crypto and node:zlib',
     allows: (from, to) =>
-      folderOf(from) !== 'actors' ||
+      directoryOf(from) !== 'actors' ||
       isMain(from) ||
-      ['actors/', 'machines/', 'protocol/'].some((folder) => to.startsWith(folder)) ||
+      ['actors/', 'machines/', 'protocol/'].some((directory) => to.startsWith(directory)) ||
       ['xstate', 'zod', 'croner', 'node:crypto', 'node:zlib'].includes(to),
   },
   {
-    says: 'actor folders meet only in protocol/, actors/client and actors/shared/http',
+    says: 'actor directories meet only in protocol/, actors/client and actors/shared/http',
     allows: (from, to) => {
       const source = /^actors\/([a-z]+)\//.exec(from)?.[1];
       const target = /^actors\/([a-z]+)\//.exec(to)?.[1];
@@ -87,24 +87,24 @@ const importRules: readonly {
   },
   {
     says: 'runtime imports nothing of simulation, cli and tests',
-    allows: (from, to) => folderOf(from) !== 'runtime' || !/^(simulation|cli|tests)\//.test(to),
+    allows: (from, to) => directoryOf(from) !== 'runtime' || !/^(simulation|cli|tests)\//.test(to),
   },
   {
     says: 'simulation never imports runtime, nor does it talk to a real NATS',
     allows: (from, to) =>
-      folderOf(from) !== 'simulation' || (!to.startsWith('runtime/') && to !== 'nats'),
+      directoryOf(from) !== 'simulation' || (!to.startsWith('runtime/') && to !== 'nats'),
   },
   {
     says: 'nobody but simulation and tests imports simulation',
     allows: (from, to) =>
-      !to.startsWith('simulation/') || ['simulation', 'tests', 'bench'].includes(folderOf(from)!),
+      !to.startsWith('simulation/') || ['simulation', 'tests', 'bench'].includes(directoryOf(from)!),
   },
   {
     says: 'web runs in a browser and imports only web, protocol, preact, htm, elkjs and @preact/signals',
     allows: (from, to) =>
-      folderOf(from) !== 'web' ||
+      directoryOf(from) !== 'web' ||
       isServerOfWeb(from) ||
-      ['web/', 'protocol/', 'elkjs/'].some((folder) => to.startsWith(folder)) ||
+      ['web/', 'protocol/', 'elkjs/'].some((directory) => to.startsWith(directory)) ||
       ['preact', 'preact/hooks', 'htm', '@preact/signals'].includes(to),
   },
   {
@@ -119,10 +119,10 @@ const importRules: readonly {
     says: 'nobody imports web but its server: it is served',
     allows: (from, to) =>
       !to.startsWith('web/') ||
-      (folderOf(from) === 'web' && (!isServerOfWeb(to) || isServerOfWeb(from))) ||
-      ((['cli', 'supervisor'].includes(folderOf(from)!) || from === 'actors/master/main.ts') &&
+      (directoryOf(from) === 'web' && (!isServerOfWeb(to) || isServerOfWeb(from))) ||
+      ((['cli', 'supervisor'].includes(directoryOf(from)!) || from === 'actors/master/main.ts') &&
         isServerOfWeb(to)) ||
-      ['tests', 'bench'].includes(folderOf(from)!),
+      ['tests', 'bench'].includes(directoryOf(from)!),
   },
 ];
 
@@ -198,7 +198,7 @@ const bannedGlobals: readonly (readonly [name: string, pattern: RegExp])[] = [
 
 export const checkGlobals: Rule = (file) => {
   if (
-    !['machines', 'protocol', 'actors'].includes(folderOf(file.path)!) ||
+    !['machines', 'protocol', 'actors'].includes(directoryOf(file.path)!) ||
     isTestOrTool(file.path) ||
     isMain(file.path) ||
     isPromises(file.path)
@@ -213,7 +213,7 @@ export const checkGlobals: Rule = (file) => {
 
 /** In a simulated world only the command line itself may look at the real clock. */
 export const checkSimulationGlobals: Rule = (file) => {
-  if (folderOf(file.path) !== 'simulation' || isTestOrTool(file.path)) return [];
+  if (directoryOf(file.path) !== 'simulation' || isTestOrTool(file.path)) return [];
   if (/^simulation\/(main|campaign|worker|play\/main)\.ts$/.test(file.path)) return [];
   return search(
     file,
@@ -236,15 +236,15 @@ export const checkBrowserGlobals: Rule = (file) => {
 // ── Planted bugs and subjects ───────────────────────────────────────────────────────────────────────────────
 
 export const checkPlanted: Rule = (file) => {
-  const folder = folderOf(file.path)!;
-  if (folder === 'simulation' || isTestOrTool(file.path)) return [];
+  const directory = directoryOf(file.path)!;
+  if (directory === 'simulation' || isTestOrTool(file.path)) return [];
   const code = withoutComments(file.text);
-  if (folder === 'actors')
+  if (directory === 'actors')
     return isMain(file.path) ? search(file, code, [['passes planted bugs', /\bplanted\b/gi]]) : [];
   const names = plantedBugNames().map(
     (name) => [`names the planted bug ${name}`, new RegExp(`['"\`]${name}['"\`]`, 'g')] as const,
   );
-  const passes = ['runtime', 'cli', 'machines', 'protocol'].includes(folder)
+  const passes = ['runtime', 'cli', 'machines', 'protocol'].includes(directory)
     ? ([['passes planted bugs', /\bplanted\b/gi]] as const)
     : [];
   return search(file, code, [...names, ...passes]);
@@ -253,8 +253,8 @@ export const checkPlanted: Rule = (file) => {
 const subjectWords = 'task|znode|session|cluster|metrics|quorum|master|agent|framework|inspect';
 
 export const checkSubjects: Rule = (file) => {
-  const folder = folderOf(file.path)!;
-  if (!['machines', 'protocol', 'actors', 'runtime', 'simulation'].includes(folder)) return [];
+  const directory = directoryOf(file.path)!;
+  if (!['machines', 'protocol', 'actors', 'runtime', 'simulation'].includes(directory)) return [];
   if (file.path === 'protocol/nats/subjects.ts' || isTestOrTool(file.path)) return [];
   return search(file, withoutComments(file.text), [
     [

@@ -18,7 +18,11 @@ let coord: ConnectedTransport;
 beforeAll(async () => {
   server = await startNatsServer();
   coord = await connectTransport({
-    ...{ url: server.url, role: 'coord', name: 'coord-1', user: 'coord', pass: testSecrets.coord },
+    url: server.url,
+    role: 'coord',
+    name: 'coord-1',
+    user: 'coord',
+    pass: testSecrets.coord,
     log: silentLog,
   });
 });

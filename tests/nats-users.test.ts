@@ -32,8 +32,14 @@ async function start(natsPort: number): Promise<void> {
   const secrets = data.secrets();
   cluster = new Cluster(
     {
-      ...{ data, secrets, natsPort, record: data.openCluster(1), portOffset: 0 },
-      ...{ coords: [], masters: 0, agents: 0 },
+      data,
+      secrets,
+      natsPort,
+      record: data.openCluster(1),
+      portOffset: 0,
+      coords: [],
+      masters: 0,
+      agents: 0,
       nats: { server: await ensureNatsServer(() => undefined) },
     },
     { died: ({ how }) => said.push(how), changed: () => undefined },

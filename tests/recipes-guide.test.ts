@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { setImmediate } from 'node:timers/promises';
 import { afterAll, describe, expect, test } from 'vitest';
 import { z } from 'zod';
-import { type Recipes, recipesOf } from '../actors/client/recipes/promises.ts';
+import { type Recipes, recipesOf } from '../actors/client/recipes/async.ts';
 import { recipeWorld } from '../actors/client/recipes/testing/recipe-world.ts';
 import * as door from '../runtime/framework.ts';
 

@@ -251,7 +251,7 @@ describe('a thousand attempts', () => {
       .filter(({ update }) => update.state === 'TASK_FINISHED');
     expect(finished).toHaveLength(1000);
     expect(world.storage.done - before).toBeLessThan(100);
-    // Written anew meanwhile: what has been acknowledged is gone from it.
+    // Written again meanwhile: what has been acknowledged is gone from it.
     expect(world.storage.files.get('attempts.journal')!.length).toBeLessThan(100_000);
   });
 });

@@ -16,7 +16,7 @@ import type { Actor, Http, Logger, Ports, Storage } from '../ports/actor.ts';
 import type { MachineUse } from '../ports/machine-use.ts';
 import type { Processes } from '../ports/processes.ts';
 import type { TaskFiles } from '../ports/task-files.ts';
-import type { VolumeFolders } from '../ports/volume-folders.ts';
+import type { VolumeDirectories } from '../ports/volume-directories.ts';
 import { Seal } from '../shared/auth/seal.ts';
 import type { MetricFamily } from '../shared/prometheus.ts';
 import { openHttpDoor } from './api/door.ts';
@@ -31,7 +31,7 @@ import {
 import { Journal } from './attempts/checkpoint/journal.ts';
 import type { Replayed } from './attempts/checkpoint/records.ts';
 import { StatusUpdates } from './attempts/status-updates.ts';
-import { Ties, type TiesParts } from './attempts/ties.ts';
+import { Ties, type TiesDeps } from './attempts/ties.ts';
 import { type Access, openAccess } from './exec/access.ts';
 import type { Executors } from './executors/contract.ts';
 import { noopExecutor } from './executors/noop.ts';
@@ -55,7 +55,7 @@ export type AgentPorts = Ports & {
   readonly http?: Http;
   readonly machineUse?: MachineUse;
   readonly files?: TaskFiles;
-  readonly volumes?: VolumeFolders;
+  readonly volumes?: VolumeDirectories;
 };
 
 export class AgentActor implements Actor {
@@ -149,8 +149,13 @@ export class AgentActor implements Actor {
       },
     });
     this.access = openAccess({
-      ...{ ...ports, log: this.log, subjects: this.subjects, ownAccount: options.account?.name },
-      ...{ attempts: this.attempts, updates: this.updates, sandboxes: this.sandboxes },
+      ...ports,
+      log: this.log,
+      subjects: this.subjects,
+      ownAccount: options.account?.name,
+      attempts: this.attempts,
+      updates: this.updates,
+      sandboxes: this.sandboxes,
       agentId,
       cluster: options.cluster,
       followIntervalMs: this.timing.followIntervalMs,
@@ -278,13 +283,18 @@ export class AgentActor implements Actor {
   metricFamilies(): readonly MetricFamily[] {
     const { options, attempts } = this;
     return agentFamilies({
-      ...{ agentId: this.agentId, hostname: options.hostname, version: options.version },
+      agentId: this.agentId,
+      hostname: options.hostname,
+      version: options.version,
       series: options.series?.() ?? [],
       isRegistered: this.registration.isAdmitted,
-      ...{ total: options.total, held: attempts.heldNow, used: this.housekeeping.used },
+      total: options.total,
+      held: attempts.heldNow,
+      used: this.housekeeping.used,
       attempts: attempts.countByState(),
       unacknowledged: this.updates.openCount,
-      ...{ ordersRefused: this.orders.refused, launchesRefused: attempts.launchesRefused },
+      ordersRefused: this.orders.refused,
+      launchesRefused: attempts.launchesRefused,
     });
   }
 
@@ -294,10 +304,14 @@ export class AgentActor implements Actor {
 
   // ── Inside ────────────────────────────────────────────────────────────────────────────────────────────────
 
-  private tiesParts(): TiesParts {
+  private tiesParts(): TiesDeps {
     const { ports, options, journal, updates } = this;
     return {
-      ...{ ports, options, journal, updates, agentId: this.identity.agentId },
+      ports,
+      options,
+      journal,
+      updates,
+      agentId: this.identity.agentId,
       message: (attemptId, data) =>
         this.registration.sayToPartner(() => ({ type: 'message', attemptId, data })),
     };
@@ -306,7 +320,13 @@ export class AgentActor implements Actor {
   private openHttpDoor(): void {
     const { ports, options, registration, attempts, updates, sandboxes, access } = this;
     const context = {
-      ...{ ports, options, registration, attempts, updates, sandboxes, ...access },
+      ports,
+      options,
+      registration,
+      attempts,
+      updates,
+      sandboxes,
+      ...access,
       masterHostname: () => this.masterHostname,
     };
     this.httpDoor = openHttpDoor(context, () => this.metricFamilies());

@@ -11,7 +11,7 @@ import { DiskLimits } from './resources/disk-limits.ts';
 import { Monitor } from './resources/monitor.ts';
 import type { Sandboxes } from './resources/sandboxes.ts';
 
-export interface HousekeepingParts {
+export interface HousekeepingDeps {
   readonly clock: Clock;
   readonly log: Logger;
   readonly processes: Processes;
@@ -29,25 +29,25 @@ const IDLE_EVERY = 5;
 export class Housekeeping {
   /** By all attempts, at the last look. */
   used = { cpus: 0, memMiB: 0 };
-  private readonly parts: HousekeepingParts;
+  private readonly deps: HousekeepingDeps;
   private readonly monitor: Monitor;
   private readonly diskLimits: DiskLimits;
   private timer: Timer | undefined;
   private usedLately = false;
   private idleLooks = 0;
 
-  constructor(parts: HousekeepingParts) {
-    const { clock, processes, attempts } = parts;
-    this.parts = parts;
+  constructor(deps: HousekeepingDeps) {
+    const { clock, processes, attempts } = deps;
+    this.deps = deps;
     this.monitor = new Monitor(clock, (attempt) => attempts.execution.usageOf(attempt));
     this.diskLimits = new DiskLimits(processes, clock, attempts);
   }
 
   start(): void {
-    const { clock, intervalMs } = this.parts;
+    const { clock, intervalMs } = this.deps;
     this.timer = clock.after(untilBeatMs(clock, intervalMs), () => {
       this.start();
-      this.idleLooks = this.parts.attempts.size > 0 || this.usedLately ? 0 : this.idleLooks + 1;
+      this.idleLooks = this.deps.attempts.size > 0 || this.usedLately ? 0 : this.idleLooks + 1;
       if (this.idleLooks > IDLE_EVERY && this.idleLooks % IDLE_EVERY > 0) return;
       this.clearUp();
       this.lookAtUse();
@@ -59,7 +59,7 @@ export class Housekeeping {
   }
 
   private clearUp(): void {
-    const { journal, sandboxes, files, log } = this.parts;
+    const { journal, sandboxes, files, log } = this.deps;
     journal.commit(true);
     sandboxes.endStrays(log);
     sandboxes.tidy();
@@ -67,7 +67,7 @@ export class Housekeeping {
   }
 
   private lookAtUse(): void {
-    const { attempts, registration } = this.parts;
+    const { attempts, registration } = this.deps;
     this.diskLimits.look();
     const usage = this.monitor.look(attempts.live());
     this.used = usage;

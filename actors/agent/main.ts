@@ -14,7 +14,7 @@ import { ownIp } from '../../runtime/agent/host/own-ip.ts';
 import { makePassable } from '../../runtime/agent/host/passable.ts';
 import { removeStopNote, writeStopNote } from '../../runtime/agent/host/stop-note.ts';
 import { uptime } from '../../runtime/agent/host/uptime.ts';
-import { openVolumeFolders } from '../../runtime/agent/host/volume-folders.ts';
+import { openVolumeDirectories } from '../../runtime/agent/host/volume-directories.ts';
 import { LocalTaskFiles, urlOf } from '../../runtime/agent/task-files/task-files.ts';
 import { ownAccount } from '../../runtime/auth/own-account.ts';
 import { systemClock } from '../../runtime/basics/clock.ts';
@@ -87,7 +87,7 @@ void runProcess({
         files,
         storage,
         machineUse: machineUse(config.busyGpus === 'skip' ? nvidia : undefined),
-        volumes: openVolumeFolders(join(config.data, 'volumes')),
+        volumes: openVolumeDirectories(join(config.data, 'volumes')),
         processes,
         http,
       },

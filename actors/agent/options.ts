@@ -70,7 +70,7 @@ export interface AgentTiming {
   readonly stopGraceMaxMs: number;
   /** At a stop: how long the last updates wait to be acknowledged. */
   readonly stopAcknowledgeMs: number;
-  /** The journal is written anew when it is larger. */
+  /** The journal is written again when it is larger. */
   readonly journalCompactBytes: number;
 }
 

@@ -2,8 +2,8 @@ import { describe, expect, test } from 'vitest';
 import { encode, pack } from '../../protocol/core/codec.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import type { Delivery } from '../ports/actor.ts';
-import { asker } from './asker.ts';
-import { connect } from './promises.ts';
+import { connect } from './async.ts';
+import { createRequestClient } from './request-client.ts';
 import { type Outcome, Requests } from './requests.ts';
 import { FakeCoord } from './testing/fake-coord.ts';
 import { VirtualWorld } from './testing/virtual-world.ts';
@@ -125,7 +125,7 @@ describe('the façade of promises', () => {
 
   test('asks without a session, and rejects with what came back', async () => {
     const world = new VirtualWorld();
-    const ask = asker(world.ports('client'));
+    const ask = createRequestClient(world.ports('client'));
     const nobody = expect(ask.ask('mz.task.list', {})).rejects.toMatchObject({
       code: 'UNAVAILABLE',
       message: 'nobody listens on mz.task.list',

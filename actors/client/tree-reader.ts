@@ -20,7 +20,7 @@ const READS_AT_ONCE = 16;
 const DATA_PER_READ = 500;
 const RETRY_MS = 200;
 
-export interface TreeReaderParts {
+export interface TreeReaderDeps {
   readonly client: CoordClient;
   readonly clock: Clock;
   readonly log: Logger;
@@ -55,7 +55,7 @@ interface Wanted {
 }
 
 export class TreeReader {
-  private readonly parts: TreeReaderParts;
+  private readonly deps: TreeReaderDeps;
   private readonly lists: ((finished: () => void) => void)[] = [];
   private readonly data: Wanted[] = [];
   /** Parents of records. */
@@ -64,8 +64,8 @@ export class TreeReader {
   private cancelled = false;
   private done: () => void = () => undefined;
 
-  constructor(parts: TreeReaderParts) {
-    this.parts = parts;
+  constructor(deps: TreeReaderDeps) {
+    this.deps = deps;
   }
 
   /** `begin` asks for the first reads; `done` is called once, when all of them and what they asked for are answered. */
@@ -93,7 +93,7 @@ export class TreeReader {
 
   /** `found` gets what `read` makes of each child, or has made of it before where nothing in it has changed. */
   records<Value>(path: string, read: ReadRecord<Value>, found: (value: Value) => void): void {
-    const { memory } = this.parts;
+    const { memory } = this.deps;
     const before = memory?.get(path) as Remembered<Value> | undefined;
     const earlier = inOrder(before?.entries ?? []);
     const entries: Entry<Value>[] = [];
@@ -121,7 +121,7 @@ export class TreeReader {
 
   /** When it is done: the memory keeps only the records that this reader has found. */
   forgetOthers(): void {
-    const { memory } = this.parts;
+    const { memory } = this.deps;
     for (const path of memory?.keys() ?? []) if (!this.listed.has(path)) memory?.delete(path);
   }
 
@@ -179,7 +179,7 @@ export class TreeReader {
     request: ZnodeRequest<Name>,
     handler: (value: ZnodeReplies[Name] | undefined) => void,
   ): void {
-    this.parts.client.request(name, request, (answer) => {
+    this.deps.client.request(name, request, (answer) => {
       if (this.cancelled) return;
       if (answer.ok) handler(answer.value);
       else if (answer.error.code === 'NO_NODE') handler(undefined);
@@ -188,10 +188,10 @@ export class TreeReader {
         const { changedSince: _, ...plain } = request;
         this.read(name, plain as ZnodeRequest<Name>, handler);
       } else {
-        this.parts.log.warn('read of the tree failed, and is tried again', {
+        this.deps.log.warn('read of the tree failed, and is tried again', {
           error: answer.error.message,
         });
-        this.parts.clock.after(RETRY_MS, () => this.cancelled || this.read(name, request, handler));
+        this.deps.clock.after(RETRY_MS, () => this.cancelled || this.read(name, request, handler));
       }
     });
   }

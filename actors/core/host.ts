@@ -29,7 +29,7 @@ import { hostedInside } from '../ports/inside.ts';
 import { hostedMachineUse, type MachineUse } from '../ports/machine-use.ts';
 import type { PipeHandlers, Processes } from '../ports/processes.ts';
 import { hostedTaskFiles, type TaskFiles } from '../ports/task-files.ts';
-import { hostedVolumeFolders, type VolumeFolders } from '../ports/volume-folders.ts';
+import { hostedVolumeDirectories, type VolumeDirectories } from '../ports/volume-directories.ts';
 
 export interface HostOptions {
   readonly name: string;
@@ -43,7 +43,7 @@ export interface HostedPorts extends Ports {
   readonly history?: HistoryStore;
   readonly processes?: Processes;
   readonly files?: TaskFiles;
-  readonly volumes?: VolumeFolders;
+  readonly volumes?: VolumeDirectories;
   readonly machineUse?: MachineUse;
   readonly tcp?: Tcp;
   readonly http?: Http;
@@ -152,7 +152,7 @@ export class Host<P extends HostedPorts> {
       }),
       ...(ports.history && { history: this.wrapHistory(ports.history) }),
       ...(ports.volumes && {
-        volumes: hostedVolumeFolders(ports.volumes, (call) => this.input(call)),
+        volumes: hostedVolumeDirectories(ports.volumes, (call) => this.input(call)),
       }),
       ...(ports.tcp && { tcp: this.wrapTcp(ports.tcp) }),
       ...(ports.http && { http: this.wrapHttp(ports.http) }),
@@ -330,8 +330,8 @@ export class Host<P extends HostedPorts> {
         ),
       probe: (target, done) => processes.probe(target, (result) => this.input(() => done(result))),
       connect: (port, handlers) => processes.connect(port, this.wrapPipe(handlers)),
-      lookAtFolder: (look, seen) =>
-        processes.lookAtFolder(look, (found) => this.input(() => seen(found))),
+      lookAtDirectory: (look, seen) =>
+        processes.lookAtDirectory(look, (found) => this.input(() => seen(found))),
       listSandboxes: () => processes.listSandboxes(),
       measureSandboxes: (sandboxes, measured) =>
         processes.measureSandboxes(sandboxes, (bytes) => this.input(() => measured(bytes))),

@@ -17,7 +17,7 @@ export const WAITING_MAX = 10_000;
 
 interface Job {
   readonly steps: Steps<unknown>;
-  readonly askers: ((result: never) => void)[];
+  readonly callers: ((result: never) => void)[];
 }
 
 export class SlicedWork {
@@ -36,9 +36,9 @@ export class SlicedWork {
   add<Result>(key: string, steps: Steps<Result>, done: (result: Result) => void): boolean {
     const same = this.waiting.get(key);
     if (same !== undefined) {
-      same.askers.push(done);
+      same.callers.push(done);
       this.shared();
-    } else if (this.waiting.size < WAITING_MAX) this.waiting.set(key, { steps, askers: [done] });
+    } else if (this.waiting.size < WAITING_MAX) this.waiting.set(key, { steps, callers: [done] });
     else return false;
     this.goOn();
     return true;
@@ -46,7 +46,7 @@ export class SlicedWork {
 
   /** For work that nobody shares: it begins at once, and where it is little it is done when this returns. */
   begin(key: string, steps: Steps<void>, done: () => void = () => undefined): void {
-    this.underWay.set(key, { steps, askers: [done] });
+    this.underWay.set(key, { steps, callers: [done] });
     this.timer?.cancel();
     this.slice();
   }
@@ -73,7 +73,7 @@ export class SlicedWork {
     for (let count = 1; !step.done && count < SLICE_STEPS && clock.monotonicMs() < untilMs; count++)
       step = job.steps.next();
     underWay.delete(key);
-    if (step.done) for (const done of job.askers) done(step.value as never);
+    if (step.done) for (const done of job.callers) done(step.value as never);
     else underWay.set(key, job);
     this.goOn();
   }

@@ -37,7 +37,12 @@ describe('an array', () => {
     cluster.world.runUntil(() => cluster.get(id).state === 'TASK_FINISHED');
     expect(agent.began).toHaveLength(10);
     expect(cluster.get(id).array).toEqual({
-      ...{ elements: 10, passed: 10, waiting: 0, running: 0, finished: 10, unfinished: 0 },
+      elements: 10,
+      passed: 10,
+      waiting: 0,
+      running: 0,
+      finished: 10,
+      unfinished: 0,
     });
     expect(cluster.statesOf(id).at(0)).toBe('TASK_QUEUED');
     expect(cluster.get(`${id}_7`)).toMatchObject({

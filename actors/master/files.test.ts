@@ -88,7 +88,7 @@ test('tasks that have left the tree still hand their files on', () => {
   expect(cluster.ask('task.files', { taskId: `${map}_2` })).toMatchObject(agents[0]!);
 });
 
-test('dependencies of one name get folders by their ids', () => {
+test('dependencies of one name get directories by their ids', () => {
   const { cluster, finish, inputs } = started();
   const twins = [1, 2].map(() => cluster.submit({ name: 'twin', makes: ['out'] }));
   finish(...twins);

@@ -50,8 +50,14 @@ void runProcess({
     const isOfOnePerson = config.httpSecret !== undefined;
     if (!isOfOnePerson) await stranger.begin();
     const http = withPage(openHttp(), {
-      ...{ transport: connected.transport, clock: systemClock, random: systemRandom, log },
-      ...{ cluster: config.cluster, version, masterId: config.id, secret: config.systemSecret },
+      transport: connected.transport,
+      clock: systemClock,
+      random: systemRandom,
+      log,
+      cluster: config.cluster,
+      version,
+      masterId: config.id,
+      secret: config.systemSecret,
     });
     let actor: MasterActor | undefined;
     return {

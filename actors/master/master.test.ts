@@ -45,8 +45,14 @@ describe('a task', () => {
   test('reaches its agent in the words of Mesos, with the ports that it got', () => {
     const { cluster, agent } = withAgent();
     const id = cluster.submit({
-      ...{ name: 'web', command: 'run $PORT0', env: { A: 'b' }, resources: { ports: 2 } },
-      ...{ user: 'nobody', limits: { openFiles: 64 }, killGraceSeconds: 2, timeoutSeconds: 5 },
+      name: 'web',
+      command: 'run $PORT0',
+      env: { A: 'b' },
+      resources: { ports: 2 },
+      user: 'nobody',
+      limits: { openFiles: 64 },
+      killGraceSeconds: 2,
+      timeoutSeconds: 5,
     });
     cluster.run(50);
     const attemptId = cluster.attempt(id);
@@ -55,7 +61,9 @@ describe('a task', () => {
       name: 'web',
       task_id: { value: attemptId },
       command: {
-        ...{ shell: true, value: 'run $PORT0', user: 'nobody' },
+        shell: true,
+        value: 'run $PORT0',
+        user: 'nobody',
         environment: {
           variables: [
             { name: 'A', value: 'b' },

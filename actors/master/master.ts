@@ -1,8 +1,8 @@
 /**
- * The master: one of several, of which one leads. Its chart (machines/master.ts) owns where it stands; a leadership
+ * The master: one of several, of which one leads. Its chart (machines/scheduling/master.ts) owns where it stands; a leadership
  * is a Term (term.ts). This file joins the session with the quorum, the election and the chart.
  */
-import { masterMachine } from '../../machines/master.ts';
+import { masterMachine } from '../../machines/scheduling/master.ts';
 import type { Epoch } from '../../protocol/core/ids.ts';
 import { treePaths } from '../../protocol/znodes/paths.ts';
 import { candidateAt } from '../client/recipes/candidacy.ts';
@@ -132,7 +132,9 @@ export class MasterActor implements Actor {
   metricFamilies(): readonly MetricFamily[] {
     const { masterId, version, series } = this.options;
     return masterFamilies({
-      ...{ masterId, version, series: series?.() ?? [] },
+      masterId,
+      version,
+      series: series?.() ?? [],
       recordsReadAhead: this.readAhead?.records ?? 0,
       leading: this.servingTerm()?.facts(),
     });
@@ -156,7 +158,10 @@ export class MasterActor implements Actor {
     const { ports, options } = this;
     if (ports.http === undefined || options.http === undefined) return;
     this.httpDoor = new HttpDoor({
-      ...{ ports, options, http: ports.http, settings: { ...options.http, port: options.port } },
+      ports,
+      options,
+      http: ports.http,
+      settings: { ...options.http, port: options.port },
       startedAtMs: ports.clock.wallMs(),
       servingTerm: () => this.servingTerm(),
       metrics: () => this.metricFamilies(),

@@ -20,7 +20,10 @@ function started() {
     return cluster.get(taskId);
   };
   return {
-    ...{ cluster, master, agent, settled },
+    cluster,
+    master,
+    agent,
+    settled,
     state: (taskId: string) => settled(taskId).state,
     inSeconds: (seconds: number) => Math.round(cluster.world.clock.wallMs()) + seconds * 1000,
     end: (taskId: string, how: 'TASK_FINISHED' | 'TASK_FAILED' = 'TASK_FINISHED') =>
@@ -236,7 +239,10 @@ test('whatever is asked in whatever order, the master lives and every task ends'
           : { queue: `q${bits}` };
         if (what < 6) {
           const { taskId: made } = cluster.ask('task.submit', {
-            ...{ name: 'n', command: 'x', held: has(0) && has(1), exclusive: has(2) && has(3) },
+            name: 'n',
+            command: 'x',
+            held: has(0) && has(1),
+            exclusive: has(2) && has(3),
             ...(has(4) && { array: { indices: '1-4', atOnce: 2 } }),
             ...(has(5) && { beginAtMs: inSeconds(1) }),
             ...(has(6) && { deadlineAtMs: inSeconds(3) }),

@@ -20,12 +20,12 @@ export interface EngineVolume extends Pick<Mount, 'target' | 'readOnly'> {
 }
 
 interface Common {
-  /** Beside its sandbox, and the folder in which it starts. */
+  /** Beside its sandbox, and the directory in which it starts. */
   readonly mounts: readonly Mount[];
   /** `host`, `none`; of an image also `bridge`, or the name of one that the engine has. */
   readonly network: string;
   readonly hostname?: string | undefined;
-  /** Lines of shell that run before it, outside, with its account and in its folder: actors/agent/launch/prelude.ts. */
+  /** Lines of shell that run before it, outside, with its account and in its directory: actors/agent/launch/prelude.ts. */
   readonly prelude: readonly string[];
 }
 
@@ -36,7 +36,7 @@ export interface ImageSpec extends Common {
   readonly alwaysPull: boolean;
   /** Instead of the image's; empty: none. */
   readonly entrypoint?: string | undefined;
-  /** Without a folder it starts in its sandbox, even where the image names another place. */
+  /** Without a directory it starts in its sandbox, even where the image names another place. */
   readonly startsInSandbox: boolean;
   readonly published: readonly PublishedPort[];
   readonly engineVolumes: readonly EngineVolume[];

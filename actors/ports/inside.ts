@@ -6,7 +6,7 @@ import type { TerminalSize } from '../../protocol/agents/attachment.ts';
 import type { TaskSignal } from '../../protocol/tasks/spec/signals.ts';
 import type { LaunchFailure, LaunchSpec, Pipe, PipeHandlers } from './processes.ts';
 
-/** It has the account, environment, folder, limits and view of the machine that the attempt has. */
+/** It has the account, environment, directory, limits and view of the machine that the attempt has. */
 export interface InsideSpec {
   readonly argv: readonly string[];
   /** Beside those of the attempt, or in their place. */
@@ -51,8 +51,12 @@ export function insideOf(
 const nothing = () => undefined;
 /** Takes everything and gives nothing: for who has only a part of a pipe. */
 export const IDLE_PIPE: Pipe = {
-  ...{ waitingBytes: 0, write: nothing, end: nothing },
-  ...{ destroy: nothing, pause: nothing, resume: nothing },
+  waitingBytes: 0,
+  write: nothing,
+  end: nothing,
+  destroy: nothing,
+  pause: nothing,
+  resume: nothing,
 };
 
 /** For a host: each call passes through `input`. */

@@ -52,7 +52,7 @@ export interface LaunchSpec {
   readonly argv: readonly string[];
   /**
    * Replaces the whole environment of the process. The port adds what only it knows: MESOZOO_SANDBOX and
-   * MESOS_SANDBOX (the sandbox's working directory), HOME and TMPDIR where none is given, and PWD of a folder. Any name will do that
+   * MESOS_SANDBOX (the sandbox's working directory), HOME and TMPDIR where none is given, and PWD of a directory. Any name will do that
    * is not empty and has neither "=" nor NUL.
    */
   readonly env: Readonly<Record<string, string>>;
@@ -62,7 +62,7 @@ export interface LaunchSpec {
   /** What it runs in. A port that cannot give it that fails the launch. */
   readonly container?: ContainerSpec | undefined;
   /** Where it starts; without it in its sandbox. The launch fails where it cannot be entered. */
-  readonly folder?: string;
+  readonly directory?: string;
   /** In octal digits. */
   readonly umask?: string;
   /** In the sandbox before it starts; paths lie below it. */
@@ -181,11 +181,11 @@ export interface Processes {
   /** To a port of this machine. One that nobody listens on is closed at once. */
   connect(port: number, handlers: PipeHandlers): Pipe;
   /**
-   * Which folder is there, by its `print` (see protocol/tasks/spec/task-info.ts); none where there is no folder, or no file `mark`
+   * Which directory is there, by its `print` (see protocol/tasks/spec/task-info.ts); none where there is no directory, or no file `mark`
    * in it, as far as `account` can see. `problem`: why the agent cannot look as that account.
    * `seen` is never called inside the call, and perhaps never, where a remote file system does not answer.
    */
-  lookAtFolder(
+  lookAtDirectory(
     look: { readonly path: string; readonly mark?: string; readonly account?: string },
     seen: (found: { readonly print?: string; readonly problem?: string }) => void,
   ): void;

@@ -31,7 +31,7 @@ export interface SandboxPiece {
 
 export interface FileRefusal {
   /** `special`: a pipe or a device. `busy`: it may be tried again. */
-  readonly refused: 'missing' | 'outside' | 'denied' | 'folder' | 'special' | 'crowded' | 'busy';
+  readonly refused: 'missing' | 'outside' | 'denied' | 'directory' | 'special' | 'crowded' | 'busy';
 }
 
 /** Called once, never inside the call. */
@@ -39,8 +39,8 @@ type Done<Result> = (result: Result | FileRefusal) => void;
 
 export interface SandboxFiles {
   /** From "/" on. */
-  folderOf(attemptId: string): string;
-  /** Sorted by name; empty for what is no folder. */
+  directoryOf(attemptId: string): string;
+  /** Sorted by name; empty for what is no directory. */
   list(where: SandboxPath, done: Done<SandboxEntry[]>): void;
   read(where: SandboxPath, offset: number, length: number, done: Done<SandboxPiece>): void;
 }
@@ -51,7 +51,7 @@ export function hostedSandboxFiles(
   input: (call: () => void) => void,
 ): SandboxFiles {
   return {
-    folderOf: (attemptId) => files.folderOf(attemptId),
+    directoryOf: (attemptId) => files.directoryOf(attemptId),
     list: (where, done) => files.list(where, (result) => input(() => done(result))),
     read: (where, offset, length, done) =>
       files.read(where, offset, length, (result) => input(() => done(result))),

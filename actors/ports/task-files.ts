@@ -5,7 +5,7 @@ import type { HttpAnswer } from './actor.ts';
 import type { LaunchFailure } from './processes.ts';
 import { hostedSandboxFiles, type SandboxFiles } from './sandbox-files.ts';
 
-/** Folders with what the dependencies of an attempt have made. */
+/** Directories with what the dependencies of an attempt have made. */
 export interface Inputs {
   /** `<name>/<path>`, of an array `<name>/<index>/<path>`. */
   readonly byTask: string;

@@ -6,7 +6,9 @@ test('numbers, labels and summaries are as Prometheus reads them', () => {
   const text = prometheusText([
     familyOf({ name: 'alone', value: 1.5, kind: 'gauge' }, 'Two\nlines and a \\.'),
     {
-      ...{ name: 'many_total', kind: 'counter', help: 'Many' },
+      name: 'many_total',
+      kind: 'counter',
+      help: 'Many',
       samples: [
         { value: 1, labels: { role: 'a "quoted" \\ name\n', resource: 'cpus' } },
         { value: Number.POSITIVE_INFINITY, labels: { role: '' } },
@@ -14,7 +16,9 @@ test('numbers, labels and summaries are as Prometheus reads them', () => {
     },
     { name: 'nothing', kind: 'gauge', help: 'No sample', samples: [] },
     {
-      ...{ name: 'latency', kind: 'summary', help: 'Latency' },
+      name: 'latency',
+      kind: 'summary',
+      help: 'Latency',
       samples: [
         { value: 2, labels: { quantile: '0.5' } },
         { value: 8, suffix: '_count' },

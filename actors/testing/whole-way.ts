@@ -109,7 +109,9 @@ export class WholeWay {
     const own = cluster.world.ports(`agent${++this.starts}`);
     const inbox = machine && `${inboxOfMachine(machine)}.${this.starts}`;
     const ports: AgentPorts = {
-      ...{ ...own, storage, processes },
+      ...own,
+      storage,
+      processes,
       ...(files && { files }),
       ...(machine && {
         transport: throughLeader(Object.assign(own.transport, { inbox }), 'mz', machine),
@@ -132,7 +134,10 @@ export class WholeWay {
     this.host = new Host(ports, { name: 'agent', defer: clock.soon, crash });
     this.host.start((hosted) => {
       this.agent = new AgentActor(hosted, {
-        ...{ cluster: 'mz', hostname: 'host', version: '0', digest: 'system:secret' },
+        cluster: 'mz',
+        hostname: 'host',
+        version: '0',
+        digest: 'system:secret',
         ...(machine && { digest: machineSecretOf('secret', machine) }),
         total: { cpus: 8, mem: 4096, disk: 4096, gpus: 0, ports: [[31000, 31009]] },
         attributes: { docker: 'yes', sandbox: 'yes' },

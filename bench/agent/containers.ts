@@ -31,7 +31,9 @@ export async function measureContainers(rounds: number, tasks: number): Promise<
       values: measured.map(({ theirsMs }) => theirsMs / starts),
     },
     {
-      ...{ what: 'containers a second, to docker run', unit: '×', goal: { atLeast: 0.8 } },
+      what: 'containers a second, to docker run',
+      unit: '×',
+      goal: { atLeast: 0.8 },
       values: measured.map(({ oursMs, theirsMs }) => theirsMs / oursMs),
     },
   ];

@@ -15,8 +15,11 @@ export async function measureRunning(rounds: number, tasks: number): Promise<Fig
   try {
     const client = await cluster.client();
     const { taskId } = await ask(client, 'mz.task.submit', {
-      ...{ name: 'sleeper', argv: ['sleep', '3600'], array: { indices: `1-${tasks}` } },
-      ...{ resources: { cpus: 0.001, mem: 1 }, limits: { mem: 32 } },
+      name: 'sleeper',
+      argv: ['sleep', '3600'],
+      array: { indices: `1-${tasks}` },
+      resources: { cpus: 0.001, mem: 1 },
+      limits: { mem: 32 },
     });
     const below = () => new ProcessTable().descendantsOf(cluster.pidOf(AGENT)!);
     const sleepers = () => below().filter(({ pid }) => proc(pid, 'comm') === 'sleep\n');

@@ -28,7 +28,9 @@ export async function measureStarts(rounds: number, starts: number): Promise<Fig
       values: measured.map(({ plainMs }) => plainMs),
     },
     ...rows.map(({ what, atMost }, at) => ({
-      ...{ what, unit: '×', ...(atMost !== undefined && { goal: { atMost } }) },
+      what,
+      unit: '×',
+      ...(atMost !== undefined && { goal: { atMost } }),
       values: measured.map(({ plainMs, oursMs }) => oursMs[at]! / plainMs),
     })),
   ];

@@ -76,7 +76,9 @@ try {
       for (const rival of rivals)
         await measureLoad(rival, name, {
           ...optionsFor(rival, progress),
-          ...{ first: round, stolenPercentMax, untilAtRest: () => untilAtRest(rivals) },
+          first: round,
+          stolenPercentMax,
+          untilAtRest: () => untilAtRest(rivals),
         });
   }
   for (const rival of rivals) measureMemory(rival, optionsFor(rival, ''));

@@ -1,5 +1,5 @@
 /**
- * A version of ours in a folder of its own, ready for `npm start`. It has copies of Node and nats-server: PSS divides
+ * A version of ours in a directory of its own, ready for `npm start`. It has copies of Node and nats-server: PSS divides
  * the pages of a file among all processes of the machine that run it.
  */
 import { execFileSync } from 'node:child_process';
@@ -22,17 +22,17 @@ const root = fileURLToPath(new URL('../../', import.meta.url));
 const NOT_SHARED = ['.bin', '.cache', '.mesozoo-stamp', 'node'];
 
 export interface Checkout {
-  readonly folder: string;
+  readonly directory: string;
   /** To stand first in the PATH: with nats-server, and with the Node on which npm runs. */
   readonly bin: string;
 }
 
 /** `revision`: of git; without it the files as they are now. */
-export async function checkOut(folder: string, revision?: string): Promise<Checkout> {
-  mkdirSync(folder, { recursive: true });
-  if (revision === undefined) copyWorkingFiles(folder);
-  else execFileSync('tar', ['-x', '-C', folder], { input: git('archive', revision) });
-  const modules = join(folder, 'node_modules');
+export async function checkOut(directory: string, revision?: string): Promise<Checkout> {
+  mkdirSync(directory, { recursive: true });
+  if (revision === undefined) copyWorkingFiles(directory);
+  else execFileSync('tar', ['-x', '-C', directory], { input: git('archive', revision) });
+  const modules = join(directory, 'node_modules');
   copy(process.execPath, join(modules, 'node', 'bin', 'node'));
   mkdirSync(join(modules, '.bin'));
   symlinkSync('../node/bin/node', join(modules, '.bin', 'node'));
@@ -40,18 +40,18 @@ export async function checkOut(folder: string, revision?: string): Promise<Check
     if (!NOT_SHARED.includes(name))
       symlinkSync(join(root, 'node_modules', name), join(modules, name));
   // It runs with our packages, whatever its own lock file says: nothing is installed.
-  const lock = readFileSync(join(folder, 'package-lock.json'));
+  const lock = readFileSync(join(directory, 'package-lock.json'));
   writeFileSync(join(modules, '.mesozoo-stamp'), createHash('sha256').update(lock).digest('hex'));
-  const bin = join(folder, 'bin');
+  const bin = join(directory, 'bin');
   copy((await ensureNatsServer(console.error)).path, join(bin, 'nats-server'));
   copy(process.env.npm_node_execpath ?? process.execPath, join(bin, 'node'));
-  return { folder, bin };
+  return { directory, bin };
 }
 
-function copyWorkingFiles(folder: string): void {
+function copyWorkingFiles(directory: string): void {
   const listed = git('ls-files', '-z', '--cached', '--others', '--exclude-standard');
   for (const file of listed.toString().split('\0'))
-    if (file !== '' && existsSync(join(root, file))) copy(join(root, file), join(folder, file));
+    if (file !== '' && existsSync(join(root, file))) copy(join(root, file), join(directory, file));
 }
 
 function git(...args: string[]): Buffer {

@@ -33,13 +33,15 @@ interface Row {
   readonly threads: number;
 }
 
-const folder = mkdtempSync(join(tmpdir(), 'mesozoo-idle-'));
+const directory = mkdtempSync(join(tmpdir(), 'mesozoo-idle-'));
 try {
   const { against } = options;
   const theirs = against === undefined ? undefined : await measureVersion(against);
   const ours = await measureVersion();
   const figure = (what: string, unit: string, of: (rows: readonly Row[]) => number) => ({
-    ...{ what, unit, values: [of(ours)] },
+    what,
+    unit,
+    values: [of(ours)],
     ...(theirs && { peers: { [against!]: [of(theirs)] } }),
   });
   const total = (field: Exclude<keyof Row, 'name'>) => (rows: readonly Row[]) =>
@@ -61,12 +63,12 @@ try {
     false,
   );
 } finally {
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 }
 
 async function measureVersion(revision?: string): Promise<Row[]> {
   const checkout = await checkOut(
-    join(folder, revision === undefined ? 'ours' : 'theirs'),
+    join(directory, revision === undefined ? 'ours' : 'theirs'),
     revision,
   );
   const rows = await whileStarted(checkout, async (pid) => {
@@ -83,11 +85,11 @@ async function measureVersion(revision?: string): Promise<Row[]> {
 }
 
 async function whileStarted<Result>(
-  { folder, bin }: Checkout,
+  { directory, bin }: Checkout,
   look: (npmPid: number) => Promise<Result>,
 ): Promise<Result> {
   const npm = spawn('npm', ['start', '--', '--port-offset', options['port-offset']], {
-    cwd: folder,
+    cwd: directory,
     env: { HOME: process.env.HOME, PATH: `${bin}:${process.env.PATH}` },
     stdio: ['ignore', 'pipe', 'inherit'],
   });

@@ -7,7 +7,7 @@ import { Lifecycle } from '../../actors/core/lifecycle.ts';
 import type { Clock, Transport } from '../../actors/ports/actor.ts';
 import type { Inspection } from '../../actors/ports/inspection.ts';
 import { subscriptionOf } from '../../actors/testing/subscription.ts';
-import { frameworkMachine } from '../../machines/framework.ts';
+import { frameworkMachine } from '../../machines/scheduling/framework.ts';
 import { encode } from '../../protocol/core/codec.ts';
 import { systemClock } from '../../runtime/basics/clock.ts';
 import { createLogger } from '../../runtime/basics/log.ts';
@@ -80,7 +80,11 @@ function inspected(clock: Clock): { inspection: Inspection; ask: (detail: string
     },
   };
   const inspection = new ProcessInspection({
-    ...{ transport, clock, defer: setImmediate, cluster: 'mz', process: 'bench' },
+    transport,
+    clock,
+    defer: setImmediate,
+    cluster: 'mz',
+    process: 'bench',
     log: createLogger({ level: 'silent', fields: {} }),
   });
   const ask = (detail: string) =>

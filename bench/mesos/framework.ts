@@ -85,8 +85,11 @@ export class HttpFramework {
     const task_infos = Array.from(
       { length },
       (): Mesos<'TaskInfo'> => ({
-        ...{ name: 'bench', task_id: { value: `task-${this.launched++}` }, agent_id },
-        ...{ command: { value: 'true' }, limits: { mem: { value: 32 } } },
+        name: 'bench',
+        task_id: { value: `task-${this.launched++}` },
+        agent_id,
+        command: { value: 'true' },
+        limits: { mem: { value: 32 } },
         resources: ['cpus', 'mem'].map((name) => ({
           name,
           type: 'SCALAR',

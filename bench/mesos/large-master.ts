@@ -19,7 +19,7 @@ import type { Probed } from './probe.ts';
 
 const AGENTS = 1000;
 const TASKS_PER_AGENT = 20;
-const ASKERS = 10;
+const CALLERS = 10;
 const FRAMEWORKS = 500;
 
 interface Master {
@@ -42,7 +42,7 @@ export function measureState(rounds: number): Promise<Figure[]> {
       all.push({
         none: await askState(master, 0),
         one: await askState(master, 1),
-        many: await askState(master, ASKERS),
+        many: await askState(master, CALLERS),
       });
     framework.close();
     await agents.close();
@@ -53,7 +53,7 @@ export function measureState(rounds: number): Promise<Figure[]> {
         all.map(({ one }) => one.cpuMs),
       ),
       ms(
-        `  for ${ASKERS} who ask at once`,
+        `  for ${CALLERS} who ask at once`,
         all.map(({ many }) => many.cpuMs),
       ),
       {
@@ -61,10 +61,8 @@ export function measureState(rounds: number): Promise<Figure[]> {
           '  longest wait of other work, in cpu time',
           all.map(({ one, many }) => Math.max(one.waitCpuMs, many.waitCpuMs)),
         ),
-        ...{
-          goal: { atMost: 20 },
-          peers: { 'nobody asks': all.map(({ none }) => none.waitCpuMs) },
-        },
+        goal: { atMost: 20 },
+        peers: { 'nobody asks': all.map(({ none }) => none.waitCpuMs) },
       },
       ms(
         '  by the clock',
@@ -103,7 +101,7 @@ async function subscribeMany({ port, look }: Master) {
   return { held: each('heldBytes'), resident: each('residentBytes') };
 }
 
-async function askState({ cluster, port, look }: Master, askers: number) {
+async function askState({ cluster, port, look }: Master, callers: number) {
   const usedMs = () => cpuTimeMs([cluster.pidOf('master-1')!]);
   const ask = async () => {
     const [answer] = await once(get(`http://127.0.0.1:${port}/state`), 'response');
@@ -113,14 +111,18 @@ async function askState({ cluster, port, look }: Master, askers: number) {
   await pause(1000);
   await look('waits');
   const beforeMs = usedMs();
-  await Promise.all(askers === 0 ? [pause(2000)] : Array.from({ length: askers }, ask));
+  await Promise.all(callers === 0 ? [pause(2000)] : Array.from({ length: callers }, ask));
   return { cpuMs: usedMs() - beforeMs, ...(await look('waits')) };
 }
 
 async function emulateAgents(cluster: TestCluster) {
   const connected = await connectTransport({
-    ...{ url: cluster.natsUrl, role: 'agent', name: 'bench', log: silentLog },
-    ...{ user: 'agent', pass: new DataDirectory(cluster.directory).secrets().agent },
+    url: cluster.natsUrl,
+    role: 'agent',
+    name: 'bench',
+    log: silentLog,
+    user: 'agent',
+    pass: new DataDirectory(cluster.directory).secrets().agent,
   });
   const agents = new EmulatedAgents(
     { clock: systemClock, random: systemRandom, log: silentLog, transport: connected.transport },

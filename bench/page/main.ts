@@ -131,7 +131,11 @@ async function measure(
 }
 
 const cluster = await startCluster({
-  ...{ coords: 1, masters: 1, agents: 1, executor: 'noop', pages: true },
+  coords: 1,
+  masters: 1,
+  agents: 1,
+  executor: 'noop',
+  pages: true,
   env: patientMasters,
 });
 try {

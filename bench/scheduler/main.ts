@@ -50,7 +50,9 @@ function rateBeside(one: EmulatedCluster, other: EmulatedCluster): number {
 function cycle(agents: number, frameworks: number, reference: string, wanted: string): Row {
   return {
     what: `all of ${agents} agents offered to ${frameworks} frameworks`,
-    ...{ reference, wanted: `${wanted}, in turns of 10 ms`, unit: 'ms' },
+    reference,
+    wanted: `${wanted}, in turns of 10 ms`,
+    unit: 'ms',
     make: (policy) => [new EmulatedCluster({ policy, agents, takers: frameworks })],
     // All frameworks decline in between.
     measure: (cluster) =>
@@ -67,13 +69,16 @@ const rows: Readonly<Record<string, Row>> = {
   placements: {
     what: 'placements a second: 4,000 agents, 100 applications, 100,000 waiting',
     reference: "YARN's CapacityScheduler: 12,600",
-    ...{ wanted: '50,000', unit: '/s' },
-    ...{ make: (policy) => [large(policy)], measure: perSecond },
+    wanted: '50,000',
+    unit: '/s',
+    make: (policy) => [large(policy)],
+    measure: perSecond,
   },
   impossible: {
     what: 'the same, with every tenth task one that can never run',
     reference: 'Kubernetes: three quarters of the rate without',
-    ...{ wanted: '0.9 of the rate without', unit: 'times' },
+    wanted: '0.9 of the rate without',
+    unit: 'times',
     make: (policy) => {
       const cluster = large(policy);
       cluster.addImpossible(10_000);
@@ -85,7 +90,9 @@ const rows: Readonly<Record<string, Row>> = {
   largeCycle: cycle(10_000, 1_000, 'Mesos 1.8: 1,100 ms', '275 ms'),
   change: {
     what: 'one agent back and offered again, of 10,000, with 1,000 frameworks',
-    ...{ reference: '', wanted: '1 ms', unit: 'ms' },
+    reference: '',
+    wanted: '1 ms',
+    unit: 'ms',
     make: (policy) => {
       const cluster = new EmulatedCluster({ policy, agents: 10_000, takers: 1_000 });
       cluster.offerAll();
@@ -119,7 +126,11 @@ const shown = (value: number) =>
 /** A master that has been at work has its code compiled. */
 function warmUp(policy: PolicyName): void {
   const cluster = new EmulatedCluster({
-    ...{ policy, agents: 2_000, applications: 20, waiting: 10_000, takers: 100 },
+    policy,
+    agents: 2_000,
+    applications: 20,
+    waiting: 10_000,
+    takers: 100,
   });
   cluster.churn(20_000);
   cluster.returnOneByOne(1_000);

@@ -1,6 +1,6 @@
 /**
  * `npm run bench:tasks`: what tasks cost and what people who submit them wait for, as medians over rounds, beside those of
- * the peers that can be had here (by apt-get and pip, into a temporary folder). One runs at a time. Processor time says
+ * the peers that can be had here (by apt-get and pip, into a temporary directory). One runs at a time. Processor time says
  * nearly the same on a machine that is busy with other things; rates and waits do not.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -81,16 +81,16 @@ function chosen<Measure>(all: Readonly<Record<string, Measure>>): Measure[] {
 async function figuresOf(name: string, start: StartContender): Promise<Figure[]> {
   if (chosen(measures).length === 0) return [];
   console.error(`${name} …`);
-  const folder = mkdtempSync(join(tmpdir(), 'mesozoo-bench-'));
+  const directory = mkdtempSync(join(tmpdir(), 'mesozoo-bench-'));
   let contender: Contender | undefined;
   try {
-    contender = await start(folder);
+    contender = await start(directory);
     const size = { rounds, tasks: Math.min(tasks, contender.tasksMax ?? tasks) };
     const found: Figure[] = [];
     for (const measure of chosen(measures)) found.push(...(await measure(contender, size)));
     return found;
   } finally {
     await contender?.stop?.();
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   }
 }

@@ -49,12 +49,12 @@ export async function withJob<Result>(
   tasks: readonly object[],
   use: (path: string) => Promise<Result>,
 ): Promise<Result> {
-  const folder = mkdtempSync(join(tmpdir(), 'mesozoo-bench-'));
-  const path = join(folder, 'job.json');
+  const directory = mkdtempSync(join(tmpdir(), 'mesozoo-bench-'));
+  const path = join(directory, 'job.json');
   writeFileSync(path, JSON.stringify({ tasks }));
   try {
     return await use(path);
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   }
 }

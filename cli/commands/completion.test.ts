@@ -187,7 +187,7 @@ describe('the scripts', () => {
     const words = line.split(/\s+|(?<=[=:])|(?=[=:])/);
     const script = `${completionScripts.bash}
 compopt() { echo "compopt $*" >&2; }
-cd ${home}; mkdir -p some-folder; touch some-file
+cd ${home}; mkdir -p some-directory; touch some-file
 COMP_WORDBREAKS=$' \\t\\n"><=;|&(:'
 COMP_LINE=$1; COMP_POINT=\${#1}; COMP_WORDS=(${program}); COMP_WORDS+=("\${@:2}"); COMP_CWORD=$#-1
 _mesozoo
@@ -217,12 +217,12 @@ printf '%s\\n' "\${COMPREPLY[@]}"; cat ${asked} >&2`;
     );
   });
 
-  test('bash: files and folders are its own', () => {
+  test('bash: files and directories are its own', () => {
     expect(inBash('mesozoo submit -f some', 'files\\n').reply.sort()).toEqual([
       'some-file',
-      'some-folder',
+      'some-directory',
     ]);
-    expect(inBash('mesozoo up --data some', 'directories\\n').reply).toEqual(['some-folder']);
+    expect(inBash('mesozoo up --data some', 'directories\\n').reply).toEqual(['some-directory']);
   });
 
   test('bash: an answer that does not come is no candidate', () => {

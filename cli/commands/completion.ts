@@ -8,13 +8,13 @@ import { type Candidate, type Wanted, wantedAt } from '../completion/wanted.ts';
 import { resolveAddress } from '../core/config/address.ts';
 import type { Surroundings } from '../core/context.ts';
 import { exitCodes } from '../core/exit-codes.ts';
-import type { CommandParts } from '../core/run-command.ts';
+import type { CommandDeps } from '../core/run-command.ts';
 
 /** Whoever presses a key waits for it. */
 const CONNECT_MS = 700;
 
-export function addCompletion(program: Command, parts: CommandParts): void {
-  const { surroundings } = parts;
+export function addCompletion(program: Command, deps: CommandDeps): void {
+  const { surroundings } = deps;
   program
     .command('completion')
     .description('print what your shell needs to complete commands, tasks, znodes with TAB')
@@ -31,7 +31,7 @@ Examples:
     )
     .action((shell: Shell) => {
       surroundings.stdout.write(completionScripts[shell]);
-      parts.ended(exitCodes.ok);
+      deps.ended(exitCodes.ok);
     });
   program
     .command('__complete', { hidden: true })
@@ -43,7 +43,7 @@ Examples:
       surroundings.stdout.write(
         linesOf(answer, line === undefined ? (word) => word : escapedForShell),
       );
-      parts.ended(exitCodes.ok);
+      deps.ended(exitCodes.ok);
     });
 }
 

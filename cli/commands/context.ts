@@ -18,7 +18,7 @@ import {
 } from '../core/config/config-schema.ts';
 import { exitCodes } from '../core/exit-codes.ts';
 import { clusterOptionsOf, given } from '../core/options.ts';
-import type { CommandParts } from '../core/run-command.ts';
+import type { CommandDeps } from '../core/run-command.ts';
 import { pairs, table } from '../format/table.ts';
 
 interface AddOptions {
@@ -40,8 +40,8 @@ interface OpenFile {
 
 const MASK = '***';
 
-export function addContext(program: Command, parts: CommandParts): void {
-  const { stdout, stderr, env } = parts.surroundings;
+export function addContext(program: Command, deps: CommandDeps): void {
+  const { stdout, stderr, env } = deps.surroundings;
   const context = program
     .command('context')
     .description('clusters that you use: addresses and credentials by name')
@@ -74,7 +74,7 @@ Examples:
       );
     return command.action(async (name: unknown) => {
       await run(await openFile(command, env), typeof name === 'string' ? name : '', command);
-      parts.ended(exitCodes.ok);
+      deps.ended(exitCodes.ok);
     });
   };
   const print = (command: Command, value: unknown, text: string) =>
@@ -151,7 +151,7 @@ Examples:
           `there is a context "${name}" already: --replace puts this one in its place`,
         );
       const stdin = Buffer.from(
-        options.passwordStdin || options.tokenStdin ? await parts.surroundings.readStdin() : [],
+        options.passwordStdin || options.tokenStdin ? await deps.surroundings.readStdin() : [],
       );
       const entry = entryOf(command, options, stdin.toString('utf8').replace(/\r?\n$/, ''));
       const config = {
@@ -182,7 +182,7 @@ Examples:
 
 async function openFile(
   command: Command,
-  env: CommandParts['surroundings']['env'],
+  env: CommandDeps['surroundings']['env'],
 ): Promise<OpenFile> {
   const place = configPath(textOf(command, 'config'), env);
   if (place === undefined)

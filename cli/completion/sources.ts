@@ -23,14 +23,14 @@ export interface Found {
   readonly isOpen?: boolean;
 }
 
-export interface SourceParts {
+export interface SourceDeps {
   readonly wanted: Wanted;
   readonly env: Readonly<Record<string, string | undefined>>;
   /** Throws where there is no cluster. */
   connect(): Promise<Connection>;
 }
 
-type Source = ShellDirective | ((parts: SourceParts) => Found | Promise<Found>);
+type Source = ShellDirective | ((deps: SourceDeps) => Found | Promise<Found>);
 
 /** Whoever presses a key waits: an answer that does not come soon is none. */
 const options = { deadlineMs: 600, patienceMs: 0, repeatable: true };
@@ -65,7 +65,7 @@ export const sources: Readonly<Record<string, Source>> = {
 
 /** What nobody can guess. */
 export const freePlaceholders: readonly string[] = [
-  ...['words', 'mode', 'folders', 'program', 'path[:target', 'port[/udp'],
+  ...['words', 'mode', 'directories', 'program', 'path[:target', 'port[/udp'],
   ...['arguments', 'variable', 'amounts', 'values'],
   ...[
     'acl',
@@ -97,7 +97,7 @@ function words(values: readonly string[]): Found {
   return { candidates: values.map((value) => ({ value })) };
 }
 
-async function tasks({ connect, wanted }: SourceParts, what = 'all'): Promise<Found> {
+async function tasks({ connect, wanted }: SourceDeps, what = 'all'): Promise<Found> {
   const { subjects, ask } = await connect();
   const isLive = ['kill', 'hold', 'release', 'change', 'exec', 'stats'].includes(
     wanted.command.name(),
@@ -121,7 +121,7 @@ async function tasks({ connect, wanted }: SourceParts, what = 'all'): Promise<Fo
   return { candidates: what === 'names' ? [...names.values()] : [...names.values(), ...ids] };
 }
 
-async function queues({ connect }: SourceParts): Promise<Found> {
+async function queues({ connect }: SourceDeps): Promise<Found> {
   const { subjects, ask } = await connect();
   const metrics = await ask<Metrics>(subjects.metrics(), {}, options);
   return {
@@ -132,28 +132,28 @@ async function queues({ connect }: SourceParts): Promise<Found> {
   };
 }
 
-async function schedules({ connect }: SourceParts): Promise<Found> {
+async function schedules({ connect }: SourceDeps): Promise<Found> {
   const { subjects, ask } = await connect();
   const request = { limit: limits.listPage };
   const page = await ask<CronReplies['list']>(subjects.cron('list'), request, options);
   return words(page.schedules.map(({ name }) => name));
 }
 
-async function volumes({ connect }: SourceParts): Promise<Found> {
+async function volumes({ connect }: SourceDeps): Promise<Found> {
   const { subjects, ask } = await connect();
   const request = { limit: limits.listPage };
   const page = await ask<VolumeReplies['list']>(subjects.volume('list'), request, options);
   return words(page.volumes.map(({ id, name, role }) => (role ? id : name)));
 }
 
-async function users({ connect }: SourceParts): Promise<Found> {
+async function users({ connect }: SourceDeps): Promise<Found> {
   const { subjects, ask } = await connect();
   const request = { limit: limits.listPage };
   const page = await ask<UserReplies['list']>(subjects.user('list'), request, options);
   return words(page.users.map(({ name }) => name));
 }
 
-async function roles({ connect }: SourceParts): Promise<Found> {
+async function roles({ connect }: SourceDeps): Promise<Found> {
   const { subjects, ask } = await connect();
   const request = { limit: limits.listPage };
   const page = await ask<RoleReplies['list']>(subjects.role('list'), request, options);
@@ -165,7 +165,7 @@ async function roles({ connect }: SourceParts): Promise<Found> {
   };
 }
 
-async function agents({ connect, wanted }: SourceParts): Promise<Found> {
+async function agents({ connect, wanted }: SourceDeps): Promise<Found> {
   const { subjects, ask } = await connect();
   if (wanted.command.parent?.name() === 'agent') {
     const request = { limit: limits.listPage };
@@ -189,7 +189,7 @@ async function agents({ connect, wanted }: SourceParts): Promise<Found> {
   };
 }
 
-async function coords({ connect }: SourceParts): Promise<Found> {
+async function coords({ connect }: SourceDeps): Promise<Found> {
   const { subjects, ask } = await connect();
   const state = await ask<ClusterState>(subjects.clusterState(), {}, options);
   return {
@@ -198,7 +198,7 @@ async function coords({ connect }: SourceParts): Promise<Found> {
 }
 
 /** Kinds, and after the dot the actors of a kind that the cluster tells of. */
-async function actors({ connect, wanted }: SourceParts): Promise<Found> {
+async function actors({ connect, wanted }: SourceDeps): Promise<Found> {
   const [kind, id] = wanted.prefix.split('.');
   if (id === undefined) return { ...words(actorKinds), isOpen: true };
   const { subjects, ask } = await connect();
@@ -213,7 +213,7 @@ async function actors({ connect, wanted }: SourceParts): Promise<Found> {
 }
 
 /** Children of what stands before the last slash. A single one that has children itself is left open. */
-async function znodes({ connect, wanted }: SourceParts): Promise<Found> {
+async function znodes({ connect, wanted }: SourceDeps): Promise<Found> {
   const { prefix, auth } = wanted;
   const slash = prefix.lastIndexOf('/');
   if (slash < 0) return prefix === '' ? { candidates: [{ value: '/' }], isOpen: true } : words([]);
@@ -235,7 +235,7 @@ async function znodes({ connect, wanted }: SourceParts): Promise<Found> {
   return { ...words(found), isOpen: below.children.length > 0 };
 }
 
-async function contexts({ wanted, env }: SourceParts): Promise<Found> {
+async function contexts({ wanted, env }: SourceDeps): Promise<Found> {
   const place = configPath(wanted.address.config, env);
   const config = place === undefined ? undefined : await readConfigFile(place.path);
   return {

@@ -4,7 +4,7 @@ import { type Context, contextOf, type Surroundings } from './context.ts';
 import { clusterOptionsOf } from './options.ts';
 
 /** What the table of commands gives to each. */
-export interface CommandParts {
+export interface CommandDeps {
   readonly surroundings: Surroundings;
   /** Takes the exit code. */
   ended(exitCode: number): void;
@@ -12,11 +12,11 @@ export interface CommandParts {
 
 /** For `command.action`: connects, runs, closes; the result is the exit code. */
 export async function runWithCluster(
-  parts: CommandParts,
+  deps: CommandDeps,
   command: Command,
   run: (context: Context) => Promise<number>,
 ): Promise<void> {
-  const { surroundings } = parts;
+  const { surroundings } = deps;
   const { json, address, warnings } = await clusterOptionsOf(command, surroundings.env);
   const tell = (text: string) => surroundings.stderr.write(`mesozoo: ${text}\n`);
   for (const warning of warnings) tell(warning);
@@ -25,7 +25,7 @@ export async function runWithCluster(
     // A command that only listens would never learn of it.
     const thrownOut = connection.thrownOut?.then((error) => Promise.reject(error));
     const running = run(contextOf(surroundings, connection, json));
-    parts.ended(await (thrownOut ? Promise.race([running, thrownOut]) : running));
+    deps.ended(await (thrownOut ? Promise.race([running, thrownOut]) : running));
   } finally {
     await connection.close();
   }

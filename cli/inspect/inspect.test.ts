@@ -10,7 +10,12 @@ import { InspectionLines } from './lines.ts';
 const at = (seconds: number) => String(Date.UTC(2026, 0, 1, 12, 0, seconds, 7));
 function actor(sessionId: string, value: unknown, more: object = {}): InspectionEvent {
   return {
-    ...{ type: '@xstate.actor', sessionId, rootId: sessionId, name: 'x', id: '1', _version: '0' },
+    type: '@xstate.actor',
+    sessionId,
+    rootId: sessionId,
+    name: 'x',
+    id: '1',
+    _version: '0',
     createdAt: at(10),
     process: 'master-1',
     definition: '{"id":"x"}',
@@ -21,7 +26,9 @@ function actor(sessionId: string, value: unknown, more: object = {}): Inspection
 function moved(sessionId: string, type: string, value: unknown, more: object = {}) {
   return {
     ...actor(sessionId, value),
-    ...{ type: '@xstate.snapshot', event: { type }, ...more },
+    type: '@xstate.snapshot',
+    event: { type },
+    ...more,
   } as InspectionEvent;
 }
 

@@ -9,7 +9,7 @@ import type { Options, Syntax } from './getopt.ts';
 /** Whose manual these commands follow. */
 export const SLURM_VERSION = '22.05.8';
 export const DEFAULT_PARTITION = 'default';
-export const commandsFolder = join(import.meta.dirname, 'bin');
+export const commandsDirectory = join(import.meta.dirname, 'bin');
 
 export interface SlurmCommand extends Syntax {
   /** Resolves with the exit code, where that may be another than 0. */

@@ -19,10 +19,22 @@ const AS_IT_IS = /^(cpu.bind=(q|quiet|no|none)|mpi=none|kill-on-invalid-dep=yes|
 
 /** Behind `SBATCH_`. */
 const optionsByVariable = {
-  ...{ ACCOUNT: 'account', ARRAY_INX: 'array', CONSTRAINT: 'constraint', ERROR: 'error' },
-  ...{ EXPORT: 'export', GPUS: 'gpus', GRES: 'gres', JOB_NAME: 'job-name', OUTPUT: 'output' },
-  ...{ MEM_PER_CPU: 'mem-per-cpu', MEM_PER_NODE: 'mem', OPEN_MODE: 'open-mode' },
-  ...{ PARTITION: 'partition', SIGNAL: 'signal', TIMELIMIT: 'time', WCKEY: 'wckey' },
+  ACCOUNT: 'account',
+  ARRAY_INX: 'array',
+  CONSTRAINT: 'constraint',
+  ERROR: 'error',
+  EXPORT: 'export',
+  GPUS: 'gpus',
+  GRES: 'gres',
+  JOB_NAME: 'job-name',
+  OUTPUT: 'output',
+  MEM_PER_CPU: 'mem-per-cpu',
+  MEM_PER_NODE: 'mem',
+  OPEN_MODE: 'open-mode',
+  PARTITION: 'partition',
+  SIGNAL: 'signal',
+  TIMELIMIT: 'time',
+  WCKEY: 'wckey',
 };
 
 export function optionsOfVariables(env: Call['surroundings']['env']): Option[] {

@@ -14,11 +14,26 @@ import { hostList } from './values.ts';
 
 /** Never "UNKNOWN", nor "CANCELLED by 0": Snakemake takes the one for finished and the other for running. */
 export const stateCodes = {
-  ...{ PENDING: 'PD', RUNNING: 'R', COMPLETING: 'CG', COMPLETED: 'CD', CANCELLED: 'CA' },
-  ...{ FAILED: 'F', TIMEOUT: 'TO', NODE_FAIL: 'NF', DEADLINE: 'DL', OUT_OF_MEMORY: 'OOM' },
+  PENDING: 'PD',
+  RUNNING: 'R',
+  COMPLETING: 'CG',
+  COMPLETED: 'CD',
+  CANCELLED: 'CA',
+  FAILED: 'F',
+  TIMEOUT: 'TO',
+  NODE_FAIL: 'NF',
+  DEADLINE: 'DL',
+  OUT_OF_MEMORY: 'OOM',
   // These may be asked for, and no job has them.
-  ...{ CONFIGURING: 'CF', SUSPENDED: 'S', STOPPED: 'ST', PREEMPTED: 'PR', REQUEUED: 'RQ' },
-  ...{ BOOT_FAIL: 'BF', RESIZING: 'RS', REVOKED: 'RV', SPECIAL_EXIT: 'SE' },
+  CONFIGURING: 'CF',
+  SUSPENDED: 'S',
+  STOPPED: 'ST',
+  PREEMPTED: 'PR',
+  REQUEUED: 'RQ',
+  BOOT_FAIL: 'BF',
+  RESIZING: 'RS',
+  REVOKED: 'RV',
+  SPECIAL_EXIT: 'SE',
 };
 export type JobState = keyof typeof stateCodes;
 

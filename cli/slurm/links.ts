@@ -2,13 +2,13 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { isLeftOver, isThere, makeLink, targetOf } from '../up/links.ts';
-import { commandsFolder } from './call.ts';
+import { commandsDirectory } from './call.ts';
 
-/** Into `folder`, unless one of `searched` has a command of such a name that is not ours. Gives one line that says which. */
-export function linkSlurmCommands(folder: string, searched: readonly string[]): string {
-  const names = readdirSync(commandsFolder);
+/** Into `directory`, unless one of `searched` has a command of such a name that is not ours. Gives one line that says which. */
+export function linkSlurmCommands(directory: string, searched: readonly string[]): string {
+  const names = readdirSync(commandsDirectory);
   const isOurs = (path: string, name: string) =>
-    targetOf(path) === targetOf(join(commandsFolder, name));
+    targetOf(path) === targetOf(join(commandsDirectory, name));
   const other = searched
     .flatMap((each) => names.map((name) => ({ name, path: join(each, name) })))
     .find(
@@ -17,9 +17,9 @@ export function linkSlurmCommands(folder: string, searched: readonly string[]): 
     );
   if (other !== undefined) return `mesozoo slurm sbatch, and so on (${other.path} is another one)`;
   const isLinked = (name: string) =>
-    isOurs(join(folder, name), name) ||
-    makeLink(join(commandsFolder, name), join(folder, name), false);
+    isOurs(join(directory, name), name) ||
+    makeLink(join(commandsDirectory, name), join(directory, name), false);
   return names.every(isLinked)
-    ? `sbatch, srun, squeue and others of Slurm: links in ${folder}`
+    ? `sbatch, srun, squeue and others of Slurm: links in ${directory}`
     : 'mesozoo slurm sbatch, and so on';
 }

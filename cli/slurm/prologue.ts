@@ -1,18 +1,18 @@
 /**
  * What makes a task a job of Slurm: lines of shell that set SLURM_*, and then become the script on the first node and the
- * server of steps on the others. They travel sealed, with the script, into a folder of the sandbox.
+ * server of steps on the others. They travel sealed, with the script, into a directory of the sandbox.
  */
 import { hostname } from 'node:os';
 import { parseIndices } from '../../protocol/tasks/arrays/index-ranges.ts';
 import type { SubmitInput } from '../../protocol/tasks/task-request.ts';
 import { entropy } from '../../runtime/basics/entropy.ts';
 import { type Allocation, spread, tasksPerNodeOf } from './allocation.ts';
-import { commandsFolder, DEFAULT_PARTITION } from './call.ts';
+import { commandsDirectory, DEFAULT_PARTITION } from './call.ts';
 import type { Options } from './getopt.ts';
 import { arrayIndices, count, countsText, mebibytes } from './values.ts';
 
-/** Names that folder. Snakemake removes what begins with SLURM_ before it calls srun. */
-export const JOB_FOLDER_VARIABLE = 'MESOZOO_SLURM_JOB';
+/** Names that directory. Snakemake removes what begins with SLURM_ before it calls srun. */
+export const JOB_DIRECTORY_VARIABLE = 'MESOZOO_SLURM_JOB';
 export const FACTS_FILE = 'job.json';
 
 /** What srun knows of the job that it is in. */
@@ -34,7 +34,7 @@ export interface JobStart {
   readonly options: Options;
   readonly allocation: Allocation;
   readonly cluster: string;
-  readonly submitFolder: string;
+  readonly submitDirectory: string;
   /** With a script its arguments; else a program and its arguments. */
   readonly words: readonly string[];
   readonly script?: Uint8Array | undefined;
@@ -76,15 +76,15 @@ function prologueOf(job: JobStart): string {
   const command =
     script === undefined
       ? '"$@"'
-      : `"$${JOB_FOLDER_VARIABLE}/slurm_script" "$@"${options.has('input') ? ` <${input}` : ''}`;
+      : `"$${JOB_DIRECTORY_VARIABLE}/slurm_script" "$@"${options.has('input') ? ` <${input}` : ''}`;
   return `${known.join('\n')}
-export ${JOB_FOLDER_VARIABLE}="$MESOZOO_SANDBOX/slurm"
+export ${JOB_DIRECTORY_VARIABLE}="$MESOZOO_SANDBOX/slurm"
 export SLURM_JOB_ID="$MESOZOO_TASK_NUMBER\${MESOZOO_INDEX:+_$MESOZOO_INDEX}"
 export SLURM_JOB_NODELIST="\${MESOZOO_HOSTS:-$HOSTNAME}" SLURMD_NODENAME="$HOSTNAME" SLURM_TASK_PID=$$
 export SLURM_JOBID="$SLURM_JOB_ID" SLURM_NODELIST="$SLURM_JOB_NODELIST" SLURM_JOB_USER="\${USER:-$(id -un)}"
 [ -z "$MESOZOO_INDEX" ] || export SLURM_ARRAY_JOB_ID="$MESOZOO_TASK_NUMBER" SLURM_ARRAY_TASK_ID="$MESOZOO_INDEX"
 [ -z "$MESOZOO_RESTARTS" ] || export SLURM_RESTART_COUNT="$MESOZOO_RESTARTS"
-mesozoo_commands=${quoted(commandsFolder)}
+mesozoo_commands=${quoted(commandsDirectory)}
 [ -d "$mesozoo_commands" ] || mesozoo_commands=$(mesozoo slurm path 2>/dev/null)
 PATH="\${mesozoo_commands:+$mesozoo_commands:}$PATH"
 [ "\${MESOZOO_RANK:-0}" = 0 ] || exec srun --serve-steps
@@ -105,11 +105,16 @@ function variablesOf(job: JobStart): Record<string, string | number | undefined>
     SLURM_JOB_PARTITION: partitionOf(options),
     SLURM_JOB_ACCOUNT: options.get('account'),
     SLURM_CLUSTER_NAME: job.cluster,
-    SLURM_SUBMIT_DIR: job.submitFolder,
+    SLURM_SUBMIT_DIR: job.submitDirectory,
     SLURM_SUBMIT_HOST: hostname(),
-    ...{ SLURM_JOB_NUM_NODES: nodes, SLURM_NNODES: nodes },
-    ...{ SLURM_NTASKS: namedTasks, SLURM_NPROCS: namedTasks },
-    ...{ SLURM_PROCID: 0, SLURM_LOCALID: 0, SLURM_NODEID: 0, SLURM_GTIDS: 0 },
+    SLURM_JOB_NUM_NODES: nodes,
+    SLURM_NNODES: nodes,
+    SLURM_NTASKS: namedTasks,
+    SLURM_NPROCS: namedTasks,
+    SLURM_PROCID: 0,
+    SLURM_LOCALID: 0,
+    SLURM_NODEID: 0,
+    SLURM_GTIDS: 0,
     SLURM_NTASKS_PER_NODE: tasksPerNode,
     SLURM_TASKS_PER_NODE: countsText(spread(tasks, nodes)),
     SLURM_CPUS_PER_TASK: options.get('cpus-per-task'),

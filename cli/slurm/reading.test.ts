@@ -88,7 +88,11 @@ test('values', () => {
 describe('on three nodes of four cpus', () => {
   const agents = ['n1', 'n2', 'n3'].map(
     (hostname): AgentEntry => ({
-      ...{ agentId: `agent-${hostname}`, hostname, state: 'active', attributes: {}, attempts: 0 },
+      agentId: `agent-${hostname}`,
+      hostname,
+      state: 'active',
+      attributes: {},
+      attempts: 0,
       total: { cpus: 4, mem: 8000, disk: 100, gpus: 2, ports: [] },
     }),
   );

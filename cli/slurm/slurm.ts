@@ -4,8 +4,8 @@ import type { Connection } from '../../runtime/nats/client-connection.ts';
 import { version } from '../../runtime/process/version.ts';
 import { exitCodes, messageOf } from '../core/exit-codes.ts';
 import { addClusterOptions, clusterOptionsOf, given } from '../core/options.ts';
-import type { CommandParts } from '../core/run-command.ts';
-import { type Call, commandsFolder, SLURM_VERSION, type SlurmCommand } from './call.ts';
+import type { CommandDeps } from '../core/run-command.ts';
+import { type Call, commandsDirectory, SLURM_VERSION, type SlurmCommand } from './call.ts';
 import { helpOf, readOptions } from './getopt.ts';
 
 const commands: Readonly<Record<string, () => Promise<SlurmCommand>>> = {
@@ -20,12 +20,12 @@ const commands: Readonly<Record<string, () => Promise<SlurmCommand>>> = {
   sshare: async () => (await import('./commands/accounts.ts')).sshare,
 };
 
-export function addSlurm(program: Command, parts: CommandParts): void {
+export function addSlurm(program: Command, deps: CommandDeps): void {
   const names = Object.keys(commands).join(', ');
   const command = program
     .command('slurm')
     .description("Slurm's commands, for scripts and tools that were made for it")
-    .argument('<command>', `${names}; or path, the folder that has them`)
+    .argument('<command>', `${names}; or path, the directory that has them`)
     .argument('[arguments...]', 'as Slurm takes them')
     .passThroughOptions()
     .addHelpText(
@@ -37,15 +37,15 @@ Examples:
   export PATH="$(mesozoo slurm path):$PATH"`,
     );
   addClusterOptions(command).action(async (name: string, words: string[]) => {
-    if (name === 'path') parts.surroundings.stdout.write(`${commandsFolder}\n`);
-    else if (Object.hasOwn(commands, name)) parts.ended(await run(parts, command, name, words));
+    if (name === 'path') deps.surroundings.stdout.write(`${commandsDirectory}\n`);
+    else if (Object.hasOwn(commands, name)) deps.ended(await run(deps, command, name, words));
     else command.error(`error: there is no ${name}; there are ${names}`);
   });
 }
 
 /** As in Slurm, whatever goes wrong ends with 1. */
 async function run(
-  { surroundings }: CommandParts,
+  { surroundings }: CommandDeps,
   command: Command,
   name: string,
   words: readonly string[],

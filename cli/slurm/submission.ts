@@ -33,11 +33,11 @@ export interface Submission
 export async function submitJob(call: Call, submission: Submission): Promise<TaskView | undefined> {
   const { options } = submission;
   const request = await requestOf(call, submission);
-  const folder = call.surroundings.place!().folder();
-  const cwd = resolve(folder, options.get('chdir') ?? '');
-  const world = callersWorld(call.surroundings, cwd === folder ? {} : { cwd });
+  const directory = call.surroundings.place!().directory();
+  const cwd = resolve(directory, options.get('chdir') ?? '');
+  const world = callersWorld(call.surroundings, cwd === directory ? {} : { cwd });
   try {
-    // In two steps: a request that brings files would be given no folder.
+    // In two steps: a request that brings files would be given no directory.
     const whole = world.of({ ...world.of({}), ...request });
     if (options.has('test-only')) {
       const { runsNow, hostname, why } = await askTask(call, 'plan', whole);
@@ -70,7 +70,7 @@ async function requestOf(call: Call, submission: Submission): Promise<SubmitInpu
       ...submission,
       allocation,
       cluster: connection.cluster,
-      submitFolder: call.surroundings.place!().folder(),
+      submitDirectory: call.surroundings.place!().directory(),
       needsBash: Object.keys(sealedEnv).some((variable) => /\W/.test(variable)),
     }),
     sealedEnv,

@@ -10,7 +10,7 @@ import { states } from '../core/arguments.ts';
 import type { Context } from '../core/context.ts';
 import { exitCodes } from '../core/exit-codes.ts';
 import { addClusterOptions } from '../core/options.ts';
-import { type CommandParts, runWithCluster } from '../core/run-command.ts';
+import { type CommandDeps, runWithCluster } from '../core/run-command.ts';
 import { choose } from './choice.ts';
 import { findLiveTask, findTask } from './lookup.ts';
 
@@ -46,7 +46,7 @@ const MANY: AskOptions = { repeatable: true, deadlineMs: 60_000 };
 
 export function addDeed<Options>(
   program: Command,
-  parts: CommandParts,
+  deps: CommandDeps,
   { name: deed, description, fields }: Deed<Options>,
 ): Command {
   const command = program
@@ -78,7 +78,7 @@ export function addDeed<Options>(
       const isFiltered = hasFilter || search !== undefined;
       if (words.length === 0 && !isFiltered)
         return command.error(`error: which tasks? For example: mesozoo ${deed} report`);
-      return runWithCluster(parts, command, (context) => {
+      return runWithCluster(deps, command, (context) => {
         const run = { context, deed, fields: async () => fields?.(options, context.connection) };
         return isFiltered || words.some(isPattern) ? many(run, words, options) : each(run, words);
       });

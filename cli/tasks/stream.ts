@@ -5,7 +5,7 @@
  * lost on the way) is read with `task.output`. Events may be lost too, so the task is asked for now and then.
  */
 
-import { readEvent } from '../../actors/client/asker.ts';
+import { readEvent } from '../../actors/client/request-client.ts';
 import type { Timer } from '../../actors/ports/actor.ts';
 import { LOCAL_USER } from '../../protocol/auth/owners.ts';
 import { type ErrorCode, MesozooError } from '../../protocol/core/errors.ts';

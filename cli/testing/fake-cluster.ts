@@ -159,7 +159,8 @@ export class FakeTerminal implements Terminal {
       start: ({ data }) => {
         keys = this.onKey((key) => data(Buffer.from(key)));
       },
-      ...{ pause: nothing, resume: nothing },
+      pause: nothing,
+      resume: nothing,
       stop: () => keys?.stop(),
     };
   };

@@ -12,8 +12,14 @@ export const someRatios: Ratios = {
 
 export function someMetrics(given: Partial<Metrics> = {}): Metrics {
   return {
-    ...{ ...someRatios, lastMinute: someRatios, lastHour: someRatios },
+    ...someRatios,
+    lastMinute: someRatios,
+    lastHour: someRatios,
     taskSchedulingDelay: { ratio: 0.9, secondsMean: 0.05, secondsP50: 0.04, secondsP99: 2 },
-    ...{ counters: {}, queues: {}, roles: {}, rolesLeftOut: 0, ...given },
+    counters: {},
+    queues: {},
+    roles: {},
+    rolesLeftOut: 0,
+    ...given,
   };
 }

@@ -11,7 +11,7 @@ const look = (atMs: number, submissions: number, ended: number, epoch = 1) => {
   });
 };
 
-test('rates are of the last seconds, and begin anew with a new leader', () => {
+test('rates are of the last seconds, and begin again with a new leader', () => {
   const rates = new RateKeeper();
   expect(rates.add(look(0, 100, 50))).toBeUndefined();
   expect(rates.add(look(1_000, 110, 55))).toEqual({

@@ -28,7 +28,7 @@ export class RateKeeper {
     const counts = countsOf(sample);
     if (counts === undefined) return undefined;
     const { seen } = this;
-    // A new leader begins to count anew.
+    // A new leader begins to count again.
     if (seen.at(-1)?.epoch !== counts.epoch) seen.length = 0;
     seen.push(counts);
     while (seen.length > 2 && counts.atMs - seen[1]!.atMs >= WINDOW_MS) seen.shift();

@@ -29,7 +29,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(home, { recursive: true, force: true }));
 
-test('a folder for the programs of the user is made where the PATH names it, and the link found again', () => {
+test('a directory for the programs of the user is made where the PATH names it, and the link found again', () => {
   const env = { HOME: home, PATH: `/work/node_modules/.bin:${bin}:/usr/bin` };
   const made = linkCommand(program, env);
   expect(made.name).toBe('mesozoo');
@@ -38,7 +38,7 @@ test('a folder for the programs of the user is made where the PATH names it, and
   expect(linkCommand(program, env).name).toBe('mesozoo');
 });
 
-test('where no folder of the PATH is his, nothing is written, and it is said what to type', () => {
+test('where no directory of the PATH is his, nothing is written, and it is said what to type', () => {
   const { name, told } = linkCommand(program, { HOME: home, PATH: '/usr/bin:/bin' });
   expect(name).toBe('npx mesozoo');
   expect(told).toContain(`export PATH="$PATH:${join(home, 'repository', 'cli')}"`);
@@ -56,7 +56,7 @@ test('another program of the name stays, wherever it stands on the PATH', () => 
   expect(existsSync(join(bin, 'mesozoo'))).toBe(false);
 });
 
-test('a link of ours to a repository that is gone is made anew, one to something else is not', () => {
+test('a link of ours to a repository that is gone is made again, one to something else is not', () => {
   mkdirSync(bin, { recursive: true });
   symlinkSync('/gone/cli/mesozoo', join(bin, 'mesozoo'));
   expect(linkCommand(program, { HOME: home, PATH: bin }).name).toBe('mesozoo');

@@ -1,4 +1,4 @@
-/** Puts the command `mesozoo` on the PATH of whoever starts a cluster: a link, in a folder where programs of his belong. */
+/** Puts the command `mesozoo` on the PATH of whoever starts a cluster: a link, in a directory where programs of his belong. */
 import { lstatSync, realpathSync } from 'node:fs';
 import { dirname, isAbsolute, join } from 'node:path';
 import { isPackage } from '../../runtime/process/version.ts';
@@ -24,17 +24,17 @@ export function linkCommand(
   program: string,
   { PATH = '', HOME = '' }: Readonly<Record<string, string | undefined>>,
 ): CommandPlace {
-  // npm puts folders of its own before the others while it runs.
-  const folders = PATH.split(':').filter(
-    (folder) => isAbsolute(folder) && !folder.includes('node_modules'),
+  // npm puts directories of its own before the others while it runs.
+  const directories = PATH.split(':').filter(
+    (directory) => isAbsolute(directory) && !directory.includes('node_modules'),
   );
-  const there = folders.map((folder) => join(folder, 'mesozoo')).find(isThere);
+  const there = directories.map((directory) => join(directory, 'mesozoo')).find(isThere);
   if (there !== undefined && targetOf(there) === realpathSync(program))
     return {
       name: 'mesozoo',
-      told: `mesozoo, from any folder (${there})`,
+      told: `mesozoo, from any directory (${there})`,
       ...(lstatSync(there).isSymbolicLink() && {
-        toldOfSlurm: linkSlurmCommands(dirname(there), folders),
+        toldOfSlurm: linkSlurmCommands(dirname(there), directories),
       }),
     };
   if (there !== undefined && !isLeftOver(there, '/cli/mesozoo'))
@@ -42,20 +42,20 @@ export function linkCommand(
   const own = HOME === '' ? [] : [join(HOME, '.local', 'bin'), join(HOME, 'bin')];
   const places =
     there === undefined
-      ? [...own, '/usr/local/bin'].filter((folder) => folders.includes(folder))
+      ? [...own, '/usr/local/bin'].filter((directory) => directories.includes(directory))
       : [dirname(there)];
-  for (const folder of places) {
-    const link = join(folder, 'mesozoo');
-    if (makeLink(program, link, own.includes(folder)))
+  for (const directory of places) {
+    const link = join(directory, 'mesozoo');
+    if (makeLink(program, link, own.includes(directory)))
       return {
         name: 'mesozoo',
-        told: `mesozoo, from any folder: ${link} is a link to it`,
-        toldOfSlurm: linkSlurmCommands(folder, folders),
+        told: `mesozoo, from any directory: ${link} is a link to it`,
+        toldOfSlurm: linkSlurmCommands(directory, directories),
       };
   }
   const name = isPackage() ? program : usualCommand();
   return {
     name,
-    told: `${name}; from any folder after: export PATH="$PATH:${dirname(program)}"`,
+    told: `${name}; from any directory after: export PATH="$PATH:${dirname(program)}"`,
   };
 }

@@ -54,7 +54,7 @@ export function addMachineOptions(command: Command): Command {
       'limits of tasks: required, none, or as far as possible (default: auto)',
     )
     .option('--docker-socket <path>', "of Docker's engine, or off (default: /var/run/docker.sock)")
-    .option('--container-mounts <folders>', 'that all accounts may mount: /scratch,/data:ro')
+    .option('--container-mounts <directories>', 'that all accounts may mount: /scratch,/data:ro')
     .option('--resources <amounts>', 'of your own naming, for each agent here: licence:3;token:1')
     .option('--attributes <values>', 'of the agents here, for constraints: rack:r1;ssd:yes')
     .option('--port-offset <n>', 'added to every port, for several clusters on one machine')
@@ -63,7 +63,7 @@ export function addMachineOptions(command: Command): Command {
       '--at-boot',
       'let systemd run it, now and after each reboot; a restart leaves tasks running',
     )
-    .option('--no-link', 'leave the folders of the PATH alone: no link to this command there');
+    .option('--no-link', 'leave the directories of the PATH alone: no link to this command there');
 }
 
 /** `args`: the same as a command line, for the background, where this one is another. */

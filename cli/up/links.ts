@@ -1,4 +1,4 @@
-/** Symbolic links to commands of ours, in folders that others write to as well. */
+/** Symbolic links to commands of ours, in directories that others write to as well. */
 import {
   accessSync,
   constants,
@@ -11,10 +11,10 @@ import {
 } from 'node:fs';
 import { dirname } from 'node:path';
 
-/** False where the folder is not ours to write to. */
-export function makeLink(program: string, link: string, mayMakeFolder: boolean): boolean {
+/** False where the directory is not ours to write to. */
+export function makeLink(program: string, link: string, mayMakeDirectory: boolean): boolean {
   try {
-    if (mayMakeFolder) mkdirSync(dirname(link), { recursive: true });
+    if (mayMakeDirectory) mkdirSync(dirname(link), { recursive: true });
     accessSync(dirname(link), constants.W_OK);
     if (isThere(link)) rmSync(link);
     symlinkSync(program, link);

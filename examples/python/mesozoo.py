@@ -173,7 +173,7 @@ class Cluster:
         self.patience_seconds = patience_seconds
 
     async def submit(self, *, here: bool = False, **request: Unpack[Request]) -> str:
-        """The id of the new task. `here`: in this very folder, with this environment."""
+        """The id of the new task. `here`: in this very directory, with this environment."""
         with _from_where(request, here) as whole:
             # By the key a repeat finds the task whose answer was lost.
             keyed = {"idempotencyKey": f"mesozoo-auto/{secrets.token_hex(16)}", **whole}
@@ -337,7 +337,7 @@ def _prove_account(port: int) -> dict[str, str] | None:
             door.settimeout(15)
             door.connect(f"\0mesozoo-login-{port}")
             door.sendall(json.dumps({"owner": owner}).encode() + b"\n")
-            proof = Path(json.loads(lines.readline())["folder"], f"for-port-{port}")
+            proof = Path(json.loads(lines.readline())["directory"], f"for-port-{port}")
             proof.mkdir(0o1700)
             account = proof.owner()
             door.sendall(b"{}\n")
@@ -362,7 +362,7 @@ def _trusting(authority: str) -> ssl.SSLContext:
 
 @contextmanager
 def _from_where(request: Request, here: bool) -> Iterator[Mapping[str, object]]:
-    """By a mark in it, agents tell this folder from others of its name."""
+    """By a mark in it, agents tell this directory from others of its name."""
     if not here:
         yield request
         return

@@ -1,4 +1,4 @@
-"""Against the cluster at MESOZOO_NATS: `python3 -m unittest` in this folder."""
+"""Against the cluster at MESOZOO_NATS: `python3 -m unittest` in this directory."""
 
 import contextlib
 import os
@@ -24,7 +24,7 @@ class OnACluster(unittest.IsolatedAsyncioTestCase):
 
     async def test_here(self) -> None:
         os.environ["WHO"] = "ann"
-        with tempfile.TemporaryDirectory() as folder, contextlib.chdir(folder):
+        with tempfile.TemporaryDirectory() as directory, contextlib.chdir(directory):
             task = await self.cluster.submit(here=True, name="here", command="echo $WHO >who")
             await self.cluster.wait(task)
             self.assertEqual(os.listdir(), ["who"])

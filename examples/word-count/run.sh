@@ -1,15 +1,15 @@
 #!/bin/sh
-# Counts the words in a folder of text by map and reduce, and prints them, the most frequent first.
+# Counts the words in a directory of text by map and reduce, and prints them, the most frequent first.
 #
 #   examples/word-count/run.sh docs/guides | head
 #
-# The agents have to see the folder. The counts need no shared disk: they go from agent to agent.
+# The agents have to see the directory. The counts need no shared disk: they go from agent to agent.
 set -eu
-folder=$(cd -- "${1:?name a folder of text}" && pwd)
+directory=$(cd -- "${1:?name a directory of text}" && pwd)
 cd -- "$(dirname -- "$0")"
 files=$(mktemp)
 trap 'rm -f "$files"' EXIT
-find "$folder/" -type f >"$files"
+find "$directory/" -type f >"$files"
 
 # An array, with one element for each file.
 map=$(mesozoo submit --detach --name map --each "$files" --include map.sh --makes counts.txt -- sh map.sh {})

@@ -1,15 +1,15 @@
 /** All charts of machines/: what each is for, what its events mean, and what a walk through it needs. */
 import type { AnyStateMachine, EventObject } from 'xstate';
-import { agentMachine } from '../agent.ts';
-import { attemptMachine } from '../attempt.ts';
-import { coordinatorMachine } from '../coordinator.ts';
-import { executorMachine } from '../executor.ts';
-import { frameworkMachine } from '../framework.ts';
-import { healthMachine } from '../health.ts';
-import { launchMachine } from '../launch.ts';
-import { masterMachine } from '../master.ts';
-import { subscriptionMachine } from '../subscription.ts';
-import { taskMachine } from '../task.ts';
+import { agentMachine } from '../agent/agent.ts';
+import { attemptMachine } from '../agent/attempt.ts';
+import { executorMachine } from '../agent/executor.ts';
+import { healthMachine } from '../agent/health.ts';
+import { coordinatorMachine } from '../quorum/coordinator.ts';
+import { frameworkMachine } from '../scheduling/framework.ts';
+import { launchMachine } from '../scheduling/launch.ts';
+import { masterMachine } from '../scheduling/master.ts';
+import { subscriptionMachine } from '../scheduling/subscription.ts';
+import { taskMachine } from '../scheduling/task.ts';
 
 export interface Chart {
   /** The file in machines/ and the machine's id. */
@@ -68,7 +68,7 @@ export const charts: readonly Chart[] = [
     name: 'agent',
     machine: agentMachine,
     purpose:
-      'An agent towards the masters: it finds again what it ran, looks for the leader, registers, and registers anew whenever the leader has changed or fallen silent; its tasks run on meanwhile.',
+      'An agent towards the masters: it finds again what it ran, looks for the leader, registers, and registers again whenever the leader has changed or fallen silent; its tasks run on meanwhile.',
     events: {
       RECOVERED: 'the journal is read and every attempt in it has been found again',
       LEADER_DETECTED: 'a master leads that the agent is not registered with',
@@ -141,7 +141,7 @@ export const charts: readonly Chart[] = [
       'A custom executor, as its agent speaks with it: from the start of its program to its end.',
     events: {
       STARTED: 'its process runs',
-      ADOPTED: 'the agent has started anew, and found its process',
+      ADOPTED: 'the agent has started again, and found its process',
       SUBSCRIBED: 'it has called SUBSCRIBE',
       DISCONNECTED: 'the stream of its events has broken',
       SHUTDOWN_ASKED: 'its framework, a drain or the end of the cluster wants it ended',
@@ -207,7 +207,7 @@ export const charts: readonly Chart[] = [
     name: 'subscription',
     machine: subscriptionMachine,
     purpose:
-      'A framework’s subscription as the framework lives through it: subscribed anew whenever the leading master changes, the connection breaks or an event is lost, until the framework is over for good.',
+      'A framework’s subscription as the framework lives through it: subscribed again whenever the leading master changes, the connection breaks or an event is lost, until the framework is over for good.',
     events: {
       OPENED: 'the framework wants to be subscribed',
       CONNECTED: 'there is a connection to NATS',

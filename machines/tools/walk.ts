@@ -25,7 +25,7 @@ export interface Step {
    * or two, where the first is left at once.
    */
   readonly to: string;
-  /** Entered anew although it was there already. */
+  /** Entered again although it was there already. */
   readonly again: boolean;
   /** The guard that held, where the chart chooses. */
   readonly guard: string | undefined;

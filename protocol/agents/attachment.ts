@@ -70,7 +70,7 @@ const clientMessages = {
 
 /**
  * `none`: the task was given no input. `ended`: it has all, or reads no more. `replaced`: another client writes it.
- * `lost`: the agent was started anew meanwhile, and what had arrived is not known.
+ * `lost`: the agent was started again meanwhile, and what had arrived is not known.
  */
 const inputStates = ['none', 'open', 'ended', 'replaced', 'lost'] as const;
 export type InputState = (typeof inputStates)[number];

@@ -33,7 +33,7 @@ import type { ExecutorInfo, ExecutorProgram, StatusDetails } from '../frameworks
 import type { FrameworkInfo } from '../frameworks/framework-info.ts';
 import { isOwnName, ownNames, type Resources, scalarNames } from '../resources/resources.ts';
 import { signalTargets, taskSignals } from '../tasks/spec/signals.ts';
-import { folderMarkForm, type TaskInfo } from '../tasks/spec/task-info.ts';
+import { directoryMarkForm, type TaskInfo } from '../tasks/spec/task-info.ts';
 import { type TaskState, taskReasons } from '../tasks/task-states.ts';
 import { terminalSize } from './attachment.ts';
 import { checkResults } from './check-results.ts';
@@ -46,7 +46,7 @@ const attemptId = like<AttemptId>(/^[A-Za-z0-9][A-Za-z0-9_-]{0,127}(\.[A-Za-z0-9
 const topic = like<TaskId>(/^[A-Za-z0-9][A-Za-z0-9_-]{0,127}$/);
 const requestId = text(128);
 const token = like(/^[A-Za-z0-9_-]{0,64}$/);
-const folderMark = like(folderMarkForm);
+const directoryMark = like(directoryMarkForm);
 const epoch = whole<Epoch>();
 const number = whole(1);
 const milliseconds = numberIn(0, Number.MAX_SAFE_INTEGER);
@@ -162,8 +162,11 @@ const orders = {
   /** The update, and those before it, are in the tree. */
   acknowledge: { attemptId, number },
   readOutput: {
-    ...{ requestId, attemptId, stream: oneOf(['stdout', 'stderr']) },
-    ...{ offset: whole(), length: whole(1) },
+    requestId,
+    attemptId,
+    stream: oneOf(['stdout', 'stderr']),
+    offset: whole(),
+    length: whole(1),
   },
   /** What is written is published as the output of `taskId`, under the token of each of `listeners`, or for `local`. */
   follow: {
@@ -177,19 +180,22 @@ const orders = {
   attach: { requestId, attemptId, visitor },
   /** A further command inside it, once. With `whole` it is answered at its end, else streamed to a client. */
   exec: {
-    ...{ requestId, attemptId, argv: list(requestText), env: table(requestText) },
+    requestId,
+    attemptId,
+    argv: list(requestText),
+    env: table(requestText),
     visitor,
     terminal: optional(terminalSize),
     whole: optional(record({ stdin: requestText, timeoutMs: milliseconds })),
   },
   /** Carried out once, however often it comes. */
   signal: { requestId, attemptId, signal: oneOf([...taskSignals]), to: oneOf([...signalTargets]) },
-  /** Whether a folder is there, and in it the file `mark`, where one is named: for `account`, or for the agent's own. */
-  lookAtFolder: {
+  /** Whether a directory is there, and in it the file `mark`, where one is named: for `account`, or for the agent's own. */
+  lookAtDirectory: {
     requestId,
     account: optional(words),
     path: text(limits.pathBytes),
-    mark: optional(folderMark),
+    mark: optional(directoryMark),
   },
 };
 
@@ -293,7 +299,9 @@ const agentMessages = {
   pong: { epoch, taken: optional(resources) },
   status: { epoch, update: statusUpdate },
   usage: {
-    ...{ epoch, cpus: amount, memMiB: amount },
+    epoch,
+    cpus: amount,
+    memMiB: amount,
     attempts: list(
       record({
         attemptId,
@@ -314,7 +322,9 @@ const agentMessages = {
   volumeRemoved: { volumeId },
   /** For the audit: what somebody has done at its HTTP door. */
   deed: {
-    ...{ who: text(256), from: text(128), attemptId },
+    who: text(256),
+    from: text(128),
+    attemptId,
     what: oneOf(['LAUNCH_CONTAINER', 'KILL_CONTAINER', 'ATTACH_CONTAINER']),
   },
   /** Of a joined machine, which has no session: what the leader is to write into its znode, beside its `info`. */
@@ -341,8 +351,8 @@ const agentMessages = {
     failure: optional(words),
   },
   signalled: { requestId, found: flag },
-  /** Without a print it is not there. The same folder has the same one wherever it is seen, until something changes in it. */
-  folderSeen: { requestId, print: optional(text(128)), problem: optional(words) },
+  /** Without a print it is not there. The same directory has the same one wherever it is seen, until something changes in it. */
+  directorySeen: { requestId, print: optional(text(128)), problem: optional(words) },
 };
 
 export type AgentMessages = MessagesOf<typeof agentMessages, RecordOf<typeof fromAgent>>;

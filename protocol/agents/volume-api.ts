@@ -1,5 +1,5 @@
 /**
- * Volumes (public): folders on one agent that outlive their tasks. People make them with `mz.volume.create` and name them
+ * Volumes (public): directories on one agent that outlive their tasks. People make them with `mz.volume.create` and name them
  * in task requests; frameworks make theirs of reserved disk (`disk.persistence` in resources/entries.ts).
  */
 import { z } from 'zod';
@@ -16,7 +16,7 @@ export const volumeName = z
 export const volumePath = z
   .string()
   .max(256)
-  .regex(/^\/?[^/\p{C}]+(\/[^/\p{C}]+)*$/u, 'the path of a folder, without "/" at its end')
+  .regex(/^\/?[^/\p{C}]+(\/[^/\p{C}]+)*$/u, 'the path of a directory, without "/" at its end')
   .refine((path) => !/(^|\/)\.\.?(\/|$)/.test(path), 'a path without "." and ".."')
   .refine((path) => !/^std(out|err)(\/|$)/.test(path), 'another path: the output is called so');
 
@@ -64,7 +64,7 @@ export const volumeRequests = {
 export type VolumeRequestName = keyof typeof volumeRequests;
 
 export interface VolumeView {
-  /** Never used again: its folder is `volumes/<id>` in the data of its agent. */
+  /** Never used again: its directory is `volumes/<id>` in the data of its agent. */
   readonly id: string;
   /** Of a framework's volume: `disk.persistence.id`. */
   readonly name: string;

@@ -1,4 +1,4 @@
-/** Every owner has names of his own for schedules and volumes: `nightly` is the asker's, `nightly@anna` is anna's. */
+/** Every owner has names of his own for schedules and volumes: `nightly` is the caller's, `nightly@anna` is anna's. */
 import { LOCAL_USER } from './owners.ts';
 
 /** As `reader` calls it. Without one: as it is kept, so that what `local` has made before there were owners keeps its place. */

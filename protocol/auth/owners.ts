@@ -28,7 +28,7 @@ export function inboxPrefixOf(owner: string): string {
 
 const ORIGIN_LENGTH_MAX = 64;
 
-/** A token for a reply subject, by which the asker says where he is: NATS does not tell that. */
+/** A token for a reply subject, by which the caller says where he is: NATS does not tell that. */
 export function originToken(place: string): string {
   return `from=${tokenOf(place.slice(0, ORIGIN_LENGTH_MAX))}`;
 }

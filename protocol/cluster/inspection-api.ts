@@ -39,7 +39,7 @@ export const inspectStart = z
     detail: z.enum(inspectionDetails).default('full'),
     /**
      * Chosen by the listener. The same word again renews the lease without a new beginning; without one each request
-     * begins with every actor anew.
+     * begins with every actor again.
      */
     lease: z
       .string()

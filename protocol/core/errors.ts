@@ -138,7 +138,10 @@ export const errorCatalogue = {
     meaning: 'the leading master lacks the history of ended tasks, or its disk fails',
   },
   NO_DEPENDENCY: { definite: true, meaning: 'a task in dependsOn does not exist' },
-  NO_FOLDER: { definite: true, meaning: 'no agent has the folder in which the task is to start' },
+  NO_DIRECTORY: {
+    definite: true,
+    meaning: 'no agent has the directory in which the task is to start',
+  },
   NO_SCHEDULE: { definite: true, meaning: 'there is no such schedule' },
   SCHEDULE_EXISTS: { definite: true, meaning: 'another schedule has this name' },
   TOO_MANY_SCHEDULES: { definite: true, meaning: 'the cluster takes no more schedules' },

@@ -58,9 +58,9 @@ export const limits = {
   /** Of a task request with the environment and the files that it brings along: what the tree keeps of it fits a znode. */
   submissionBytes: 512 * 1024,
   filesPerTask: 256,
-  /** Entries of `makes`: each may be a folder or a pattern. */
+  /** Entries of `makes`: each may be a directory or a pattern. */
   promisesPerTask: 64,
-  /** Files and folders that one task or element makes: one answer lists them. */
+  /** Files and directories that one task or element makes: one answer lists them. */
   madeFilesPerTask: 10_000,
   /** That one task gets of its dependencies: its agent has the list in memory. */
   inputFilesPerTask: 100_000,
@@ -88,7 +88,7 @@ export const limits = {
   pageRequestBytes: 1024 * 1024,
   /** Of one page at a time. */
   pageRequestsUnderWay: 64,
-  /** A page that lets so much wait is cut off, and connects anew. */
+  /** A page that lets so much wait is cut off, and connects again. */
   pageUnreadBytes: 8 * 1024 * 1024,
   launchesPerAccept: 1000,
   /** Of one LAUNCH_GROUP: each names all others, and the tree gets them in one write. */
@@ -97,7 +97,7 @@ export const limits = {
   executorMessageBytes: 256 * 1024,
   /** Of `data` and `labels` in a status of an executor: the tree keeps five statuses with the task. */
   statusDetailsBytes: 16 * 1024,
-  /** All stand in one znode, also destroyed ones whose folder is still there. */
+  /** All stand in one znode, also destroyed ones whose directory is still there. */
   volumesPerAgent: 128,
   /** What is reserved on one agent, also as volumes: it is one znode, and each has books of its own. */
   reservationsPerAgent: 128,
@@ -213,10 +213,10 @@ export const limits = {
   completedPerAgent: 500,
   /** Clients that read or write containers, or download files, at one agent; each may keep a window of bytes. */
   streamsPerAgent: 512,
-  /** Folders that are being listed and pieces that are being read for Mesos' endpoints of one agent. */
+  /** Directories that are being listed and pieces that are being read for Mesos' endpoints of one agent. */
   sandboxReadsAtOnce: 128,
-  /** Of a folder that is listed by Mesos' endpoints, which have no pages. */
-  folderEntriesListed: 20_000,
+  /** Of a directory that is listed by Mesos' endpoints, which have no pages. */
+  directoryEntriesListed: 20_000,
   /** Of one whose answer is waited for, where it names no time. */
   execSeconds: 30,
   followLeaseMs: 10_000,
@@ -248,6 +248,6 @@ export const limits = {
   inspectRequestBytes: 4096,
   /** Of one published inspection event: values are left out above it. */
   inspectEventBytes: 256 * 1024,
-  /** Events that wait to be published: beyond it they are lost, and every actor is begun anew. */
+  /** Events that wait to be published: beyond it they are lost, and every actor is begun again. */
   inspectWaiting: 20_000,
 } as const;

@@ -113,7 +113,7 @@ export const frameworkCall = z.discriminatedUnion('type', [
     /** Inbox of the framework's connection, for this subscription alone. */
     events: z.string().min(1).max(256),
   }),
-  /** The whole description anew; user, checkpoint and principal stay what they are. */
+  /** The whole description again; user, checkpoint and principal stay what they are. */
   z.object({
     type: z.literal('UPDATE_FRAMEWORK'),
     ...subscribed,

@@ -21,7 +21,13 @@ export function taskSettings(info: KeptInfo, isSubmitted: boolean) {
     limits,
   } = info;
   return {
-    ...{ name, task_id, labels, discovery, kill_policy, limits, user: info.command?.user },
+    name,
+    task_id,
+    labels,
+    discovery,
+    kill_policy,
+    limits,
+    user: info.command?.user,
     container: container && shownContainer(container),
     health_check: check && {
       ...check,

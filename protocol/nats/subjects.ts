@@ -174,7 +174,7 @@ export const subjectTable: readonly SubjectRow[] = [
   role('list', 'Roles in pages: settings, guarantee, what is held, runs and waits.'),
   role('preview', 'What changes of roles and policy would come to; nothing is changed.'),
   role('apply', 'Changes several roles and the policy: all, or nothing.'),
-  volume('create', 'Makes a volume: a folder on one agent that outlives its tasks.'),
+  volume('create', 'Makes a volume: a directory on one agent that outlives its tasks.'),
   volume('list', 'Volumes in pages, those of frameworks too.'),
   volume('remove', 'Destroys a volume that no task needs, with all that is in it.'),
   policy('get', 'By which policy resources are given.'),
@@ -383,7 +383,7 @@ export function inboxFor(inbox: string, machine: string | undefined): string {
 const INBOX_LENGTH_MAX = 1024;
 
 /**
- * A reply subject, or the subject for watch events, is chosen by the asker but published on with our rights:
+ * A reply subject, or the subject for watch events, is chosen by the caller but published on with our rights:
  * anything but an inbox would let a client speak with our voice.
  */
 export function isInbox(subject: string): boolean {
@@ -450,7 +450,7 @@ export function subjectsOf(cluster: string, owner: string = LOCAL_USER) {
     cron: (name: CronRequestName) => `${owned}.cron.${name}`,
     znode: (name: ZnodeRequestName) => `${cluster}.znode.${name}`,
     session: (name: keyof SessionReplies) => `${cluster}.session.${name}`,
-    /** `run` is new at each start of the member: requests to a former run find no responder, and the client attaches anew. */
+    /** `run` is new at each start of the member: requests to a former run find no responder, and the client attaches again. */
     atMember: (member: MemberId, run: string) => `${cluster}.session.at.${member}-${run}.>`,
     /**
      * `token` is new with each attachment and known to the session's client alone: who knows only the id of a session,

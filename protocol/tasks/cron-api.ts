@@ -82,7 +82,7 @@ export type CronRequestName = keyof typeof cronRequests;
 /** Times are milliseconds since 1970. */
 export interface ScheduleView
   extends Pick<ScheduleRequest, 'schedule' | 'timeZone' | 'missed' | 'overlap'> {
-  /** By which the asker names it: his own by its name, another's as `name@owner`. */
+  /** By which the caller names it: his own by its name, another's as `name@owner`. */
   readonly id: string;
   readonly name: string;
   readonly owner: string;

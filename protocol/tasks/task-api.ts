@@ -315,8 +315,8 @@ export interface ExplainReply {
   readonly before?: readonly { readonly id: string; readonly role: string }[];
   /** For people: what would let it run. */
   readonly remedy?: string;
-  /** Where it is to start, if that is one certain folder, and the agents that are known to have it. */
-  readonly folder?: { readonly path: string; readonly agents: readonly string[] };
+  /** Where it is to start, if that is one certain directory, and the agents that are known to have it. */
+  readonly directory?: { readonly path: string; readonly agents: readonly string[] };
   /** Of a gang: the agents that there are could not run it if nothing else ran. */
   readonly never?: true;
 }

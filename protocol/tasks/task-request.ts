@@ -19,9 +19,9 @@ import { text } from './spec/process-text.ts';
 import { makesRequest, outputRequest } from './spec/task-files.ts';
 import {
   accountName,
-  folder,
-  folderMarkForm,
-  folderPrintForm,
+  directory,
+  directoryMarkForm,
+  directoryPrintForm,
   signalFields,
   umask,
   variableName,
@@ -130,18 +130,18 @@ export const submitRequest = z
       .describe(
         'Variables whose values stand in no znode, listing or log, but sealed on the disks of the masters; an idempotency key does not compare them',
       ),
-    cwd: folder
+    cwd: directory
       .optional()
-      .describe('The folder in which it starts, as its agent sees it; without it its sandbox'),
+      .describe('The directory in which it starts, as its agent sees it; without it its sandbox'),
     cwdMark: z
       .string()
       .refine(
-        (mark) => folderMarkForm.test(mark) || folderPrintForm.test(mark),
+        (mark) => directoryMarkForm.test(mark) || directoryPrintForm.test(mark),
         'the name of a file, ".mesozoo-" and 32 hexadecimal digits',
       )
       .optional()
       .describe(
-        'Name of an empty file in `cwd`, `.mesozoo-` and 32 random hexadecimal digits, to be removed after the answer: it runs only where that file is seen, so in this very folder and in none of the same name',
+        'Name of an empty file in `cwd`, `.mesozoo-` and 32 random hexadecimal digits, to be removed after the answer: it runs only where that file is seen, so in this very directory and in none of the same name',
       ),
     umask: umask.optional().describe('Of the files that it makes: `022`'),
     files: z
@@ -160,12 +160,12 @@ export const submitRequest = z
     output: outputRequest
       .optional()
       .describe(
-        'Files for `stdout` and `stderr`, from its folder on, with the patterns of sbatch: `out/%a.txt`; `stdout` alone takes both. Emptied first, unless `append`',
+        'Files for `stdout` and `stderr`, from its directory on, with the patterns of sbatch: `out/%a.txt`; `stdout` alone takes both. Emptied first, unless `append`',
       ),
     makes: makesRequest
       .optional()
       .describe(
-        'Files and folders that it leaves where it starts, or it fails; those that depend on it get them in `$MESOZOO_INPUTS`',
+        'Files and directories that it leaves where it starts, or it fails; those that depend on it get them in `$MESOZOO_INPUTS`',
       ),
     resources: resourceRequest
       .default({ disk: 0, gpus: 0, ports: 0 })
@@ -333,7 +333,7 @@ export const submitRequest = z
     message: 'what runs in a terminal writes there: give output or terminal, not both',
   })
   .refine((request) => request.cwdMark === undefined || request.cwd !== undefined, {
-    message: 'cwdMark: name its folder as cwd',
+    message: 'cwdMark: name its directory as cwd',
   })
   .superRefine((request, context) => {
     const message = limitProblem(request.resources, request.limits);

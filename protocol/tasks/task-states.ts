@@ -75,7 +75,7 @@ export const refusalReasons: readonly TaskReason[] = [
   'REASON_AGENT_DRAINING',
 ];
 
-/** With these a TASK_LOST says that the attempt went with its machine: that is gone, or was started anew. */
+/** With these a TASK_LOST says that the attempt went with its machine: that is gone, or was started again. */
 export const agentLossReasons: readonly TaskReason[] = [
   'REASON_AGENT_REMOVED',
   'REASON_AGENT_REMOVED_BY_OPERATOR',

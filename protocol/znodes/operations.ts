@@ -96,7 +96,7 @@ export type WriteOperation =
   | { readonly kind: 'multi'; readonly operations: readonly ZnodeOperation[] };
 
 /**
- * Operations on sessions. Numbers begin anew at 1 with each incarnation for a session whose holder numbers the
+ * Operations on sessions. Numbers begin again at 1 with each incarnation for a session whose holder numbers the
  * writes; a session whose client numbers them (`clientNumbered`) goes on across incarnations.
  */
 export type SessionOperation =
@@ -178,6 +178,6 @@ export interface Configuration {
   readonly observers?: readonly QuorumObserver[];
   /** When it was proposed, of one that clients are told; not kept beyond the entry. */
   readonly wallMs?: number;
-  /** The request that asked for it, which its asker knows it by; not kept beyond the entry. */
+  /** The request that asked for it, which its caller knows it by; not kept beyond the entry. */
   readonly request?: string;
 }

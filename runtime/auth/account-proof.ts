@@ -3,7 +3,7 @@
  * makes the directory that the door names, and the kernel vouches for the directory's owner.
  *
  * One line of JSON each way, twice, on a socket of Linux' abstract namespace, which reaches as far as loopback does:
- * `{owner?}` → `{folder}`; `{}` once the directory is there → `{login}`, `{}` (go without one) or `{error}`.
+ * `{owner?}` → `{directory}`; `{}` once the directory is there → `{login}`, `{}` (go without one) or `{error}`.
  */
 import { mkdirSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
@@ -21,7 +21,7 @@ export function doorAddress(natsPort: number): string {
   return `\0mesozoo-login-${natsPort}`;
 }
 
-/** The asker's own word: a door that passes on the folder of another cluster's door gets no proof for that one. */
+/** The caller's own word: a door that passes on the directory of another cluster's door gets no proof for that one. */
 export function proofName(natsPort: number): string {
   return `for-port-${natsPort}`;
 }
@@ -47,8 +47,8 @@ export async function proveAccount(
   socket.setTimeout(patienceMs, () => socket.destroy());
   try {
     send(socket, { owner });
-    const { folder } = (await nextMessage()) ?? {};
-    if (typeof folder !== 'string' || !madeProof(join(folder, proofName(natsPort))))
+    const { directory } = (await nextMessage()) ?? {};
+    if (typeof directory !== 'string' || !madeProof(join(directory, proofName(natsPort))))
       return undefined;
     socket.setTimeout(PROOF_MS);
     send(socket, {});

@@ -4,12 +4,12 @@ import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { readCredentials } from './credentials.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'mesozoo-credentials-'));
-afterAll(() => rmSync(folder, { recursive: true }));
+const directory = mkdtempSync(join(tmpdir(), 'mesozoo-credentials-'));
+afterAll(() => rmSync(directory, { recursive: true }));
 
 function read(text: string) {
-  writeFileSync(join(folder, 'file'), text);
-  return readCredentials(`file://${folder}/file`);
+  writeFileSync(join(directory, 'file'), text);
+  return readCredentials(`file://${directory}/file`);
 }
 
 const credentials = [
@@ -36,5 +36,5 @@ test.each([
 });
 
 test('a file that is not there opens no door', () => {
-  expect(() => readCredentials(join(folder, 'none'))).toThrow('cannot be read (ENOENT)');
+  expect(() => readCredentials(join(directory, 'none'))).toThrow('cannot be read (ENOENT)');
 });

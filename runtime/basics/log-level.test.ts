@@ -8,9 +8,9 @@ import { createLogger } from './log.ts';
 import { serveLogLevel } from './log-level.ts';
 
 it('a process that is meant logs more for a time, in the children of its logger too', () => {
-  const folder = mkdtempSync(join(tmpdir(), 'mesozoo-log-'));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  const file = join(folder, 'log');
+  const directory = mkdtempSync(join(tmpdir(), 'mesozoo-log-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const file = join(directory, 'log');
   const log = createLogger({ level: 'warn', file, fields: {} });
   const child = log.child({ part: 'one' }).child({ more: 1 });
   const clock = new FakeClock();

@@ -27,8 +27,12 @@ beforeEach(() => {
 function event(fields: object): Uint8Array {
   return Buffer.from(
     JSON.stringify({
-      ...{ type: '@xstate.actor', sessionId: 'master.9', process: 'master-9', id: 'r-1' },
-      ...{ createdAt: '1', snapshot: { status: 'active', value: 'closed', since: 1 } },
+      type: '@xstate.actor',
+      sessionId: 'master.9',
+      process: 'master-9',
+      id: 'r-1',
+      createdAt: '1',
+      snapshot: { status: 'active', value: 'closed', since: 1 },
       ...fields,
     }),
   );
@@ -110,7 +114,7 @@ describe('a listener', () => {
     ]);
   });
 
-  it('ends what a process told before it was started anew, though it was hardly away', () => {
+  it('ends what a process told before it was started again, though it was hardly away', () => {
     const former = world.process('master-2');
     world.door('1', former);
     world.door('2', former);
@@ -193,7 +197,7 @@ describe('a listener', () => {
     ]);
   });
 
-  it('has everything begun anew when a process that was taken for dead answers again', () => {
+  it('has everything begun again when a process that was taken for dead answers again', () => {
     world.door('1');
     listener.watch([{ detail: 'list' }]);
     world.clock.advance(1);
@@ -241,7 +245,7 @@ describe('a listener', () => {
     expect(heard.filter((line) => line.includes('stopped'))).toHaveLength(1);
   });
 
-  it('tells when the connection is lost, and begins anew when it is back', () => {
+  it('tells when the connection is lost, and begins again when it is back', () => {
     world.door('1');
     listener.watch([{ detail: 'list' }]);
     world.clock.advance(1);

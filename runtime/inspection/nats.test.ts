@@ -32,7 +32,12 @@ afterAll(() => server.stop());
 
 async function join(role: Role) {
   const connected = await connectTransport({
-    ...{ url: server.url, role, name: `${role}-test`, user: role, pass: testSecrets[role], log },
+    url: server.url,
+    role,
+    name: `${role}-test`,
+    user: role,
+    pass: testSecrets[role],
+    log,
   });
   closing.push(() => connected.close());
   return connected.transport;
@@ -41,7 +46,11 @@ async function join(role: Role) {
 async function processOf(role: Exclude<Role, 'client'>) {
   const transport = await join(role);
   const inspection = new ProcessInspection({
-    ...{ transport, clock: systemClock, log, defer: setImmediate, cluster: 'mz' },
+    transport,
+    clock: systemClock,
+    log,
+    defer: setImmediate,
+    cluster: 'mz',
     process: `${role}-1`,
   });
   closing.push(() => inspection.end());
@@ -52,7 +61,10 @@ async function processOf(role: Exclude<Role, 'client'>) {
 async function listen() {
   const heard: InspectionEvent[] = [];
   const listener = new InspectionListener({
-    ...{ transport: await join('client'), clock: systemClock, random: systemRandom, cluster: 'mz' },
+    transport: await join('client'),
+    clock: systemClock,
+    random: systemRandom,
+    cluster: 'mz',
     heard: (event) => heard.push(event),
     trouble: () => undefined,
   });

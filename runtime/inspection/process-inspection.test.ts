@@ -107,7 +107,7 @@ describe('a lease', () => {
     expect(world.told()).toEqual([]);
   });
 
-  it('without a word of its own begins anew at each request', () => {
+  it('without a word of its own begins again at each request', () => {
     const world = new World();
     world.door('1');
     for (let time = 0; time < 3; time += 1) {
@@ -150,7 +150,7 @@ describe('a lease', () => {
     ]);
   });
 
-  it('is begun anew when the connection was lost, since what was published meanwhile is gone', () => {
+  it('is begun again when the connection was lost, since what was published meanwhile is gone', () => {
     const world = new World();
     const door = world.door('1');
     world.ask({ detail: 'list' });

@@ -1,7 +1,7 @@
 /** The command line's connection to a cluster: a client that speaks as its user, made when a command first needs it. */
 
 import { ErrorCode, NatsError } from 'nats/lib/nats-base-client/internal_mod.js';
-import { type Asker, asker } from '../../actors/client/asker.ts';
+import { type RequestClient, createRequestClient } from '../../actors/client/request-client.ts';
 import type { Logger, Ports, Timer } from '../../actors/ports/actor.ts';
 import type { Login } from '../../protocol/auth/logins.ts';
 import { LOCAL_USER } from '../../protocol/auth/owners.ts';
@@ -105,7 +105,9 @@ export async function connectCluster(
     for (const refuse of refusals) refuse(error);
   });
   return {
-    ...{ ...connection, login: connected.login, thrownOut },
+    ...connection,
+    login: connected.login,
+    thrownOut,
     // Not a race with `thrownOut`, which would keep every answer for as long as the connection lives.
     ask: (subject, request, how) =>
       new Promise((resolve, reject) => {
@@ -124,7 +126,7 @@ export function connectionOver(
   close: () => Promise<void>,
   tell: (text: string) => void = nothing,
 ): Connection {
-  const asking = asker(ports);
+  const asking = createRequestClient(ports);
   const { owner = LOCAL_USER } = ports.transport;
   let told = false;
   /** Of questions that wait: none keeps this process when the connection is closed. */
@@ -157,7 +159,7 @@ export function connectionOver(
 }
 
 async function askPatiently(
-  asking: Asker,
+  asking: RequestClient,
   ports: Ports,
   subject: string,
   request: object,

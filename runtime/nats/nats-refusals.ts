@@ -1,5 +1,5 @@
 /**
- * NATS tells a client that it may not publish somewhere, but not which request that was: the asker would wait for his
+ * NATS tells a client that it may not publish somewhere, but not which request that was: the caller would wait for his
  * deadline. Here the latest requests are remembered, so that each gets the refusal as its answer.
  */
 import type { Delivery } from '../../actors/ports/actor.ts';

@@ -67,7 +67,10 @@ describe('transport over NATS', () => {
     const got: string[] = [];
     const gotWhenDrained: number[] = [];
     const endpoint: Endpoint = {
-      ...{ service: 'mesozoo-znodes', name: 'get', subject: 'mz.znode.get', queue: 'coords' },
+      service: 'mesozoo-znodes',
+      name: 'get',
+      subject: 'mz.znode.get',
+      queue: 'coords',
     };
     const draining = one.serve(endpoint, ({ payload }) => {
       // With the first one: many more are behind it in what the server has sent to this connection.
@@ -90,8 +93,12 @@ describe('transport over NATS', () => {
   it('has drained at once without a connection', async () => {
     const own = await startNatsServer();
     const connected = await connectTransport({
-      ...{ url: own.url, role: 'coord', name: 'lonely', user: 'coord' },
-      ...{ pass: testSecrets.coord, log },
+      url: own.url,
+      role: 'coord',
+      name: 'lonely',
+      user: 'coord',
+      pass: testSecrets.coord,
+      log,
     });
     open.push(connected);
     const { transport } = connected;
@@ -108,7 +115,7 @@ describe('transport over NATS', () => {
     expect((await join('client')).inbox).toMatch(/^_INBOX\.[0-9a-f]+$/);
   });
 
-  it('tells an asker that nobody listens, with the status 503', async () => {
+  it('tells a caller that nobody listens, with the status 503', async () => {
     const client = await join('client');
     const got: Delivery[] = [];
     client.subscribe(`${client.inbox}.>`, (delivery) => got.push(delivery));
@@ -294,14 +301,12 @@ describe('a server that goes away', () => {
   it('does not keep a connection from being drained and closed', async () => {
     const own = await startNatsServer();
     const connected = await connectTransport({
-      ...{
-        url: own.url,
-        role: 'coord',
-        name: 'coord',
-        user: 'coord',
-        pass: testSecrets.coord,
-        log,
-      },
+      url: own.url,
+      role: 'coord',
+      name: 'coord',
+      user: 'coord',
+      pass: testSecrets.coord,
+      log,
     });
     connected.transport.subscribe('mz.quorum.all', () => undefined);
     await settle(connected.transport);

@@ -41,7 +41,11 @@ export class Stranger {
     this.mayTryAtMs = Number.POSITIVE_INFINITY;
     try {
       const connected = await connectTransport({
-        ...{ url: this.url, role: 'client', name: 'stranger', version, log: this.log },
+        url: this.url,
+        role: 'client',
+        name: 'stranger',
+        version,
+        log: this.log,
         quietMs: QUIET_MS,
         thrownOut: () => {
           void connected.close();

@@ -75,7 +75,9 @@ function secureServer(
   const handshakeTimeout = HANDSHAKE_TIMEOUT_MS;
   const server = createTlsServer({
     ...tls.options,
-    ...{ noDelay: true, keepAlive: true, handshakeTimeout },
+    noDelay: true,
+    keepAlive: true,
+    handshakeTimeout,
   });
   const forget = tls.onRenewal((options) => server.setSecureContext(options));
   server.once('close', forget);

@@ -258,7 +258,7 @@ const schemas = {
       /** What every account may mount into a container, beside what is its own. */
       containerMounts: z
         .string()
-        .regex(/^\/[^,:]*(:ro)?(,\/[^,:]*(:ro)?)*$/, 'folders such as /scratch,/data:ro')
+        .regex(/^\/[^,:]*(:ro)?(,\/[^,:]*(:ro)?)*$/, 'directories such as /scratch,/data:ro')
         .transform((text) =>
           text
             .split(',')

@@ -63,8 +63,12 @@ export async function runProcess<Kind extends ProcessKind, P extends HostedPorts
       process: options.name(config),
     });
     const logging = serveLogLevel({
-      ...{ transport: prepared.ports.transport, clock: systemClock, log },
-      ...{ cluster: config.cluster, kind: options.kind, process: options.name(config) },
+      transport: prepared.ports.transport,
+      clock: systemClock,
+      log,
+      cluster: config.cluster,
+      kind: options.kind,
+      process: options.name(config),
     });
     const host = new Host(
       { ...prepared.ports, inspection, ownProcess: { ...logging, system: systemFacts } },

@@ -80,7 +80,7 @@ describe.each([
       nowMs += syncMs;
       return nowMs;
     });
-    // Some temporary folders lie in memory, where no write is direct.
+    // Some temporary directories lie in memory, where no write is direct.
     const path = mkdtempSync(join('/var/tmp', 'mesozoo-'));
     const logged: string[] = [];
     const storage = openFiles(path, { ...silentLog, info: (message) => logged.push(message) });

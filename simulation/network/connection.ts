@@ -1,6 +1,6 @@
 /**
  * One client's connection to the simulated server: the transport port of one process. What is sent travels in order;
- * a connection that breaks loses what was under way, reconnects for ever, and subscribes anew.
+ * a connection that breaks loses what was under way, reconnects for ever, and subscribes again.
  */
 import type {
   Delivery,

@@ -30,7 +30,10 @@ function clientOver(connection: HttpConnection) {
   return {
     ask(request: Parameters<HttpConnection['ask']>[0]) {
       const answer = {
-        ...{ status: undefined as number | undefined, headers: {}, bytes: 0, text: '' },
+        status: undefined as number | undefined,
+        headers: {},
+        bytes: 0,
+        text: '',
         isEnded: false,
       };
       connection.ask(request, {

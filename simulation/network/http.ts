@@ -64,7 +64,9 @@ export class SimulatedHttp {
         const clients = new Set<ClientOfServer>();
         const accept = (connection: TcpConnection): TcpHandlers => {
           const client = new ClientOfServer({
-            ...{ connection, address, handler },
+            connection,
+            address,
+            handler,
             over: () => clients.delete(client),
             later: (run) => this.tcp.world.scheduler.after(0, () => life.input(run)),
           });
@@ -141,7 +143,7 @@ export class HttpConnection {
   }
 }
 
-interface ClientParts {
+interface ClientDeps {
   readonly connection: TcpConnection;
   readonly address: HttpAddress;
   readonly handler: Handler;
@@ -152,7 +154,7 @@ interface ClientParts {
 /** One client as its server has it. */
 class ClientOfServer implements TcpHandlers {
   readonly connection: TcpConnection;
-  private readonly parts: ClientParts;
+  private readonly deps: ClientDeps;
   private readonly frames = new Frames((frame) => this.receive(frame));
   private isOver = false;
   /** Of the answer that is being written. */
@@ -161,9 +163,9 @@ class ClientOfServer implements TcpHandlers {
   /** Who wants to know if the client goes before its answer begins. */
   private waiting: (() => void)[] = [];
 
-  constructor(parts: ClientParts) {
-    this.parts = parts;
-    this.connection = parts.connection;
+  constructor(deps: ClientDeps) {
+    this.deps = deps;
+    this.connection = deps.connection;
   }
 
   data(bytes: Uint8Array): void {
@@ -176,7 +178,7 @@ class ClientOfServer implements TcpHandlers {
 
   closed(): void {
     this.isOver = true;
-    this.parts.over();
+    this.deps.over();
     this.upload?.add(false);
     this.tellGone();
   }
@@ -189,11 +191,11 @@ class ClientOfServer implements TcpHandlers {
     }
     const { method, path, query = {}, headers = {}, body = new Uint8Array() } = frame.request;
     const reply = this.replyTo(method);
-    const { address, handler } = this.parts;
+    const { address, handler } = this.deps;
     const { uploadType } = address;
     const isUpload = uploadType !== undefined && lowerCased(headers)['content-type'] === uploadType;
     const bodyBytesMax = isUpload ? undefined : address.bodyBytesMax;
-    this.upload = isUpload ? new Upload(this.parts) : undefined;
+    this.upload = isUpload ? new Upload(this.deps) : undefined;
     if (body.length > 0) this.upload?.add(new Uint8Array(body));
     if (!frame.request.goesOn) this.upload?.add(true);
     if (bodyBytesMax !== undefined && body.length > bodyBytesMax) {
@@ -201,7 +203,8 @@ class ClientOfServer implements TcpHandlers {
       return;
     }
     const request: HttpRequest = {
-      ...{ method, path },
+      method,
+      path,
       query: new Map(Object.entries(query)),
       headers: new Map(Object.entries(lowerCased(headers))),
       body: bodyBytesMax === undefined ? new Uint8Array() : new Uint8Array(body),
@@ -264,41 +267,41 @@ class ClientOfServer implements TcpHandlers {
   private tellGone(): void {
     const { stream } = this;
     this.stream = undefined;
-    if (stream !== undefined) this.parts.later(() => stream.gone());
-    for (const gone of this.waiting.splice(0)) this.parts.later(gone);
+    if (stream !== undefined) this.deps.later(() => stream.gone());
+    for (const gone of this.waiting.splice(0)) this.deps.later(gone);
   }
 }
 
 /** A body that comes over time. */
 class Upload {
   readonly port: HttpUpload;
-  private readonly parts: ClientParts;
+  private readonly deps: ClientDeps;
   /** Bytes, and at last whether they were all. */
   private readonly untold: (Uint8Array | boolean)[] = [];
   private handlers: HttpUploadHandlers | undefined;
   private isOver = false;
 
-  constructor(parts: ClientParts) {
-    this.parts = parts;
+  constructor(deps: ClientDeps) {
+    this.deps = deps;
     this.port = {
       read: (handlers) => {
         this.handlers = handlers;
-        parts.later(() => this.tell());
+        deps.later(() => this.tell());
       },
-      pause: () => this.isOver || parts.connection.pause(),
-      resume: () => parts.connection.resume(),
+      pause: () => this.isOver || deps.connection.pause(),
+      resume: () => deps.connection.resume(),
     };
   }
 
   add(next: Uint8Array | boolean): void {
     if (this.isOver) return;
     this.untold.push(next);
-    this.parts.later(() => this.tell());
+    this.deps.later(() => this.tell());
   }
 
   drop(): void {
     this.isOver = true;
-    this.parts.connection.resume();
+    this.deps.connection.resume();
   }
 
   private tell(): void {

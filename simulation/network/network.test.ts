@@ -157,7 +157,7 @@ describe('a subscription that drains', () => {
 
 test('a request without a responder is answered with the status 503', () => {
   const world = new World({ seed: 3 });
-  const { connection } = connect(world, 'asker');
+  const { connection } = connect(world, 'caller');
   const got: unknown[] = [];
   connection.subscribe(`${connection.inbox}.>`, (delivery) => got.push(delivery.status));
   connection.publish('nobody', bytes('?'), { reply: `${connection.inbox}.1` });
@@ -281,9 +281,9 @@ test.each([1, 2, 3, 4, 5, 6])(
   (seed) => {
     const world = new World({ seed });
     world.server.settings = PLAIN_NETWORK;
-    const asker = connect(world, 'asker').connection;
+    const caller = connect(world, 'caller').connection;
     const answers: string[] = [];
-    asker.subscribe('_INBOX.asker.>', ({ subject, status }) =>
+    caller.subscribe('_INBOX.caller.>', ({ subject, status }) =>
       answers.push(`${subject} ${status}`),
     );
     for (const death of ['process', 'machine'] as const) {
@@ -294,17 +294,17 @@ test.each([1, 2, 3, 4, 5, 6])(
     }
     const ask = (when: string) => {
       for (const death of ['process', 'machine'])
-        asker.publish(`to.${death}`, bytes(''), { reply: `_INBOX.asker.${death}-${when}` });
+        caller.publish(`to.${death}`, bytes(''), { reply: `_INBOX.caller.${death}-${when}` });
       world.runForMs(5);
     };
     world.runForMs(5);
     ask('soon');
-    expect(answers).toEqual(['_INBOX.asker.process-soon 503']);
+    expect(answers).toEqual(['_INBOX.caller.process-soon 503']);
     world.runForMs(networkBounds.serverStaleMs);
     ask('later');
     expect(answers.slice(1).sort()).toEqual([
-      '_INBOX.asker.machine-later 503',
-      '_INBOX.asker.process-later 503',
+      '_INBOX.caller.machine-later 503',
+      '_INBOX.caller.process-later 503',
     ]);
   },
 );
@@ -314,17 +314,17 @@ test.each(['paused', 'dead'])(
   (how) => {
     const world = new World({ seed: 11 });
     world.server.settings = PLAIN_NETWORK;
-    const asker = connect(world, 'asker').connection;
+    const caller = connect(world, 'caller').connection;
     const { life, connection } = connect(world, 'other');
     const statuses: (number | undefined)[] = [];
-    asker.subscribe('_INBOX.asker', ({ status }) => statuses.push(status));
+    caller.subscribe('_INBOX.caller', ({ status }) => statuses.push(status));
     connection.subscribe('to.other', () => undefined);
     world.runForMs(5);
     if (how === 'paused') life.pause();
     else life.end('machine');
     const send = (count: number) => {
       for (let each = 0; each < count; each++)
-        asker.publish('to.other', new Uint8Array(1024 * 1024), { reply: '_INBOX.asker' });
+        caller.publish('to.other', new Uint8Array(1024 * 1024), { reply: '_INBOX.caller' });
       world.runForMs(networkBounds.writeDeadlineMs + 100);
     };
     send(10);
@@ -338,14 +338,14 @@ test.each(['paused', 'dead'])(
 test('services are found by name', () => {
   const world = new World({ seed: 10 });
   const server = connect(world, 'server').connection;
-  const asker = connect(world, 'asker').connection;
+  const caller = connect(world, 'caller').connection;
   const service = 'mesozoo-tasks';
   server.serve({ service, name: 'submit', subject: 'mz.x', queue: 'q' }, () => undefined);
   const got: string[] = [];
-  asker.subscribe('_INBOX.asker.>', (delivery) => got.push(JSON.parse(text(delivery)).name));
+  caller.subscribe('_INBOX.caller.>', (delivery) => got.push(JSON.parse(text(delivery)).name));
   world.runForMs(5);
-  asker.publish('$SRV.PING', bytes(''), { reply: '_INBOX.asker.1' });
-  asker.publish('$SRV.INFO.other', bytes(''), { reply: '_INBOX.asker.2' });
+  caller.publish('$SRV.PING', bytes(''), { reply: '_INBOX.caller.1' });
+  caller.publish('$SRV.INFO.other', bytes(''), { reply: '_INBOX.caller.2' });
   world.runForMs(10);
   expect(got).toEqual([service]);
 });

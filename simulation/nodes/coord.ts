@@ -36,10 +36,18 @@ export interface CoordNodeOptions {
 
 /** The port is one for all: each member is a machine of its own. */
 export const simulatedGateway = {
-  ...{ host: '127.0.0.1', port: 2181, settings: generousSettings },
+  host: '127.0.0.1',
+  port: 2181,
+  settings: generousSettings,
   process: {
-    ...{ version: '3.9.3-simulated', builtOn: 'simulated', dataDirectory: 'data', environment: [] },
-    ...{ initialConfiguration: '', openFiles: () => 0, openFilesMax: 0, series: () => [] },
+    version: '3.9.3-simulated',
+    builtOn: 'simulated',
+    dataDirectory: 'data',
+    environment: [],
+    initialConfiguration: '',
+    openFiles: () => 0,
+    openFilesMax: 0,
+    series: () => [],
   },
 };
 

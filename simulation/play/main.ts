@@ -19,7 +19,7 @@ function run(files: readonly string[]): void {
   const results: ScenarioResult[] = [];
   for (const file of files)
     try {
-      // npm runs scripts in the folder of package.json.
+      // npm runs scripts in the directory of package.json.
       results.push(...play(readFileSync(resolve(process.env.INIT_CWD ?? '.', file), 'utf8')));
     } catch (error) {
       const isOfFile = error instanceof MesozooError || (error as { code?: string }).code;

@@ -53,8 +53,8 @@ export interface MachineProcessesOptions {
 export class MachineProcesses {
   /** Of launches that fail although nothing is wrong with the request. */
   launchFailureChance = 0;
-  /** Prints of the machine's folders, by their paths and those of the marks in them. */
-  readonly folders = new Map<string, string>();
+  /** Prints of the machine's directories, by their paths and those of the marks in them. */
+  readonly directories = new Map<string, string>();
   private readonly options: MachineProcessesOptions;
   private readonly sandboxes = new Map<string, Sandbox>();
   private readonly live = new Map<number, Running>();
@@ -135,8 +135,8 @@ export class MachineProcesses {
         if (life.mayCall()) soon(() => handlers.ended({ exitCode: 127 }));
         return { ...closedPipe, resize: () => undefined, signal: () => undefined };
       },
-      lookAtFolder: ({ path, mark }, seen) => {
-        const print = this.folders.get(mark === undefined ? path : `${path}/${mark}`);
+      lookAtDirectory: ({ path, mark }, seen) => {
+        const print = this.directories.get(mark === undefined ? path : `${path}/${mark}`);
         soon(() => seen({ print }));
       },
       listSandboxes: () => [...this.sandboxes.keys()].sort(),
@@ -248,8 +248,12 @@ function heardBy(handlers: PipeHandlers, soon: (run: () => void) => void): PipeH
 
 const nothing = () => undefined;
 const closedPipe: Pipe = {
-  ...{ waitingBytes: 0, write: nothing, end: nothing, destroy: nothing },
-  ...{ pause: nothing, resume: nothing },
+  waitingBytes: 0,
+  write: nothing,
+  end: nothing,
+  destroy: nothing,
+  pause: nothing,
+  resume: nothing,
 };
 
 function isSame(a: ProcessIdentity, b: ProcessIdentity): boolean {

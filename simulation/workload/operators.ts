@@ -14,7 +14,7 @@ import { isLoose, OperatorClient } from './operator-client.ts';
 import { type OperatorOrder, OperatorRecords } from './operator-records.ts';
 import type { Workload } from './workload.ts';
 
-/** Until a machine whose agent was given up is set up anew. */
+/** Until a machine whose agent was given up is set up again. */
 const REPLACED_MS = [2_000, 8_000] as const;
 
 export interface OperatorsWorkloadOptions {

@@ -37,7 +37,7 @@ export async function startAtBoot(
 ): Promise<boolean> {
   const systemd = new Systemd();
   const unit = writeUnit(systemd, data, given);
-  terminal.done('at boot', join(systemd.folder, unit));
+  terminal.done('at boot', join(systemd.directory, unit));
   const { username } = userInfo();
   if (systemd.scope === 'user' && !systemd.linger(username))
     terminal.problem(
@@ -80,7 +80,7 @@ export function stopAtBoot(data: DataDirectory, forGood: boolean, terminal: Term
   if (systemd.isRunning()) systemd.systemctl('stop', unit);
   if (forGood) {
     removeUnit(data);
-    terminal.done('removed', join(systemd.folder, unit));
+    terminal.done('removed', join(systemd.directory, unit));
   } else {
     const start = systemd.command('systemctl', 'start', unit);
     terminal.line(`It starts again at boot, or with "${start}"; --not-at-boot ends that.`);
@@ -93,13 +93,13 @@ export function removeUnit(data: DataDirectory): void {
   const unit = systemd.unitOf(data.path);
   if (unit === undefined) return;
   // A supervisor whose machine has left does this too, perhaps at the same time.
-  rmSync(join(systemd.folder, `${targetOf(systemd.scope)}.wants`, unit), { force: true });
-  rmSync(join(systemd.folder, unit), { force: true });
+  rmSync(join(systemd.directory, `${targetOf(systemd.scope)}.wants`, unit), { force: true });
+  rmSync(join(systemd.directory, unit), { force: true });
   for (const name of [ENVIRONMENT_FILE, READY_FILE]) rmSync(data.of(name), { force: true });
   if (systemd.isRunning()) systemd.systemctl('daemon-reload');
 }
 
-/** The words of `up` for a start from any folder with nobody looking on. */
+/** The words of `up` for a start from any directory with nobody looking on. */
 export function upArguments(data: DataDirectory, given: Given): string[] {
   // The number of coords holds for the first start only, and would be refused after `mesozoo coord add`.
   const { atBoot, detach, example, link, data: _, coords, ...passed } = given;
@@ -136,20 +136,20 @@ function writeUnit(systemd: Systemd, data: DataDirectory, given: Given): string 
   const environmentFile = data.of(ENVIRONMENT_FILE);
   const command = [program, ...upArguments(data, given)] as const;
   const text = unitText({ scope: systemd.scope, data: data.path, environmentFile, command });
-  const unit = systemd.unitOf(data.path) ?? freeName(systemd.folder);
+  const unit = systemd.unitOf(data.path) ?? freeName(systemd.directory);
   if (given.coords === undefined) makePassable(data.path);
   else data.openCluster(Number(given.coords));
   writeFileSync(environmentFile, environmentText(process.env), { mode: 0o600 });
-  mkdirSync(systemd.folder, { recursive: true });
-  writeFileSync(join(systemd.folder, unit), text, { mode: 0o644 });
+  mkdirSync(systemd.directory, { recursive: true });
+  writeFileSync(join(systemd.directory, unit), text, { mode: 0o644 });
   systemd.systemctl('enable', '--no-reload', unit);
   return unit;
 }
 
-function freeName(folder: string): string {
+function freeName(directory: string): string {
   for (let number = 1; ; number += 1) {
     const name = number === 1 ? 'mesozoo.service' : `mesozoo-${number}.service`;
-    if (!existsSync(join(folder, name))) return name;
+    if (!existsSync(join(directory, name))) return name;
   }
 }
 

@@ -11,7 +11,7 @@ const ANSWER_MS = 120_000;
 export class Systemd {
   readonly scope: UnitSpec['scope'] = process.getuid?.() === 0 ? 'system' : 'user';
   /** Where units are written. */
-  readonly folder =
+  readonly directory =
     this.scope === 'system'
       ? '/etc/systemd/system'
       : join(process.env.XDG_CONFIG_HOME || join(homedir(), '.config'), 'systemd', 'user');
@@ -45,10 +45,12 @@ export class Systemd {
 
   /** The name of the unit that was written for this data directory. */
   unitOf(data: string): string | undefined {
-    const names = existsSync(this.folder) ? readdirSync(this.folder, { withFileTypes: true }) : [];
+    const names = existsSync(this.directory)
+      ? readdirSync(this.directory, { withFileTypes: true })
+      : [];
     return names
       .filter((entry) => entry.isFile() && /^mesozoo.*\.service$/.test(entry.name))
-      .find(({ name }) => readFileSync(join(this.folder, name), 'utf8').startsWith(markOf(data)))
+      .find(({ name }) => readFileSync(join(this.directory, name), 'utf8').startsWith(markOf(data)))
       ?.name;
   }
 

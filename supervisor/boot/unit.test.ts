@@ -19,13 +19,13 @@ const spec = {
 test.each(['system', 'user'] as const)('systemd finds no fault with a %s unit', async (scope) => {
   const isThere = () => which('systemd-analyze') !== undefined;
   expect(isThere() || (await installPackages(['systemd'], isThere, console.log))).toBe(true);
-  const folder = mkdtempSync(join(tmpdir(), 'mesozoo-unit-'));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  const [file, text] = [join(folder, 'mesozoo.service'), unitText({ ...spec, scope })];
+  const directory = mkdtempSync(join(tmpdir(), 'mesozoo-unit-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const [file, text] = [join(directory, 'mesozoo.service'), unitText({ ...spec, scope })];
   writeFileSync(file, text);
   const { status, stderr } = spawnSync('systemd-analyze', [`--${scope}`, 'verify', file], {
     encoding: 'utf8',
-    env: { ...process.env, XDG_RUNTIME_DIR: folder },
+    env: { ...process.env, XDG_RUNTIME_DIR: directory },
   });
   // It also tells of the machine's other units.
   expect(stderr).not.toContain('mesozoo');
@@ -45,7 +45,7 @@ test('no argument adds a line to the unit', () => {
   expect(() => unitText({ ...spec, scope: 'user', command })).toThrow('control character');
 });
 
-test('the unit starts with the options that were given, from any folder', () => {
+test('the unit starts with the options that were given, from any directory', () => {
   const given = {
     atBoot: true,
     detach: true,

@@ -58,12 +58,12 @@ const KEPT = /^(HOME|USER|LOGNAME|LANG|LC_\w+|TZ|MESOZOO_(?!INVITATION$|DETACHED
 
 /** What a start by hand would have had of `env`. It may hold secrets, and everybody may read a unit. */
 export function environmentText(env: Readonly<Record<string, string | undefined>>): string {
-  // npm puts folders of its own before the others while it runs.
-  const folders = (env.PATH ?? '')
+  // npm puts directories of its own before the others while it runs.
+  const directories = (env.PATH ?? '')
     .split(':')
-    .filter((folder) => isAbsolute(folder) && !folder.includes('node_modules'));
+    .filter((directory) => isAbsolute(directory) && !directory.includes('node_modules'));
   const kept = Object.entries(env).filter(([name]) => KEPT.test(name));
-  return [...(folders.length > 0 ? [['PATH', folders.join(':')]] : []), ...kept]
+  return [...(directories.length > 0 ? [['PATH', directories.join(':')]] : []), ...kept]
     .map(([name, value = '']) => `${name}="${value.replace(/["\\`$]/g, '\\$&')}"\n`)
     .join('');
 }

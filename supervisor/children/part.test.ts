@@ -65,7 +65,9 @@ describe('a part of the cluster', () => {
     const told: string[] = [];
     const part: Part = new Part(
       {
-        ...{ name: 'coord-1', env: {}, log: join(directory, 'coord-1.log') },
+        name: 'coord-1',
+        env: {},
+        log: join(directory, 'coord-1.log'),
         command: () => ['/bin/sh', '-c', 'exit 74'],
       },
       {

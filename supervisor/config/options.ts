@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { USUAL_DATA } from '../../cli/core/config/folder-cluster.ts';
+import { USUAL_DATA } from '../../cli/core/config/directory-cluster.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { attributes, ownResources } from '../../runtime/agent/host/agent-traits.ts';
 import { isPackage } from '../../runtime/process/version.ts';
@@ -73,7 +73,7 @@ export function dataDirectoryOf(options: { readonly data?: string | undefined })
   return new DataDirectory(options.data ?? usualData());
 }
 
-/** A machine that the line of `mesozoo invite` has set up (supervisor/install/install.sh) is found from any folder, until it has left. */
+/** A machine that the line of `mesozoo invite` has set up (supervisor/install/install.sh) is found from any directory, until it has left. */
 function usualData(): string {
   if (!isPackage() || existsSync(USUAL_DATA)) return USUAL_DATA;
   const joined =

@@ -13,14 +13,14 @@ import {
 } from './member-ports.ts';
 import { readZooCfgFile } from './zoo-cfg-file.ts';
 
-let folder: string;
+let directory: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'mesozoo-zoo-cfg-'));
+  directory = mkdtempSync(join(tmpdir(), 'mesozoo-zoo-cfg-'));
 });
-afterEach(() => rmSync(folder, { recursive: true }));
+afterEach(() => rmSync(directory, { recursive: true }));
 
 function fileOf(text: string) {
-  const path = join(folder, 'zoo.cfg');
+  const path = join(directory, 'zoo.cfg');
   writeFileSync(path, text);
   return readZooCfgFile(path);
 }
@@ -118,7 +118,7 @@ it('a key store that cannot be read is told before anything is started', () => {
 });
 
 it('a JAAS file that has no users is told before anything is started', () => {
-  const jaas = join(folder, 'jaas.conf');
+  const jaas = join(directory, 'jaas.conf');
   writeFileSync(jaas, 'Server { x.Y required; };');
   expect(() => fileOf(`java.security.auth.login.config=${jaas}`)).toThrow(
     /^zoo.cfg: java.security.auth.login.config: .*jaas.conf: the section "Server" has no user_NAME/,
@@ -126,5 +126,5 @@ it('a JAAS file that has no users is told before anything is started', () => {
 });
 
 it('a file that is not there is told by its option', () => {
-  expect(() => readZooCfgFile(join(folder, 'nowhere'))).toThrow(/^--zoo-cfg: .*nowhere/);
+  expect(() => readZooCfgFile(join(directory, 'nowhere'))).toThrow(/^--zoo-cfg: .*nowhere/);
 });

@@ -15,7 +15,11 @@ const line = (number: number, role = 'participant') =>
   `server.${number}=127.0.0.1:2888:3888:${role};127.0.0.1:${2180 + number}`;
 const configuration = (...lines: readonly string[]) => [...lines, 'version=b'].join('\n');
 const view = (id: number, role: string, decidedUpTo: number) => ({
-  ...{ id, role, decidedUpTo, ballot: 1, zxid: decidedUpTo },
+  id,
+  role,
+  decidedUpTo,
+  ballot: 1,
+  zxid: decidedUpTo,
 });
 
 let cluster: FakeCluster;
@@ -70,7 +74,11 @@ describe('mesozoo coord', () => {
   it('tells the same to programs', async () => {
     const { stdout } = await coord('--json');
     expect(JSON.parse(stdout)[1]).toEqual({
-      ...{ number: 2, role: 'following', clients: '127.0.0.1:2182', slot: 17, lag: 3 },
+      number: 2,
+      role: 'following',
+      clients: '127.0.0.1:2182',
+      slot: 17,
+      lag: 3,
     });
   });
 
@@ -88,7 +96,8 @@ describe('mesozoo coord add', () => {
     supervise();
     const { exitCode, stdout } = await coord('add');
     expect({ exitCode, stdout }).toEqual({
-      ...{ exitCode: 0, stdout: 'coord 4 has joined; members: 1, 2, 3, 4\n' },
+      exitCode: 0,
+      stdout: 'coord 4 has joined; members: 1, 2, 3, 4\n',
     });
     expect(cluster.addresses).toEqual(['nats://127.0.0.1:7222 mz']);
     expect(reconfigurations()[0]?.request.joining).toBe(
@@ -204,17 +213,22 @@ describe('mesozoo coord remove', () => {
 describe('which coords there are to be', () => {
   it('numbers are given once, up to the greatest', () => {
     expect(withOneMore({ present: [1], given: 3 })).toEqual({
-      ...{ present: [1, 4], given: 4, joining: 4 },
+      present: [1, 4],
+      given: 4,
+      joining: 4,
     });
     expect(() => withOneMore({ present: [1], given: 255 })).toThrow('255');
   });
 
   it('one that was to join and goes is not gone on with', () => {
     expect(without({ present: [1, 4], given: 4, joining: 4 }, 4)).toEqual({
-      ...{ present: [1], given: 4 },
+      present: [1],
+      given: 4,
     });
     expect(without({ present: [1, 2, 4], given: 4, joining: 4 }, 2)).toEqual({
-      ...{ present: [1, 4], given: 4, joining: 4 },
+      present: [1, 4],
+      given: 4,
+      joining: 4,
     });
   });
 });

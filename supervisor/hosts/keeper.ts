@@ -45,7 +45,7 @@ import {
 import { type KnownRoster, noRoster, RosterStore, rosterFrom } from './registry/roster-store.ts';
 import { Repeated } from './repeated.ts';
 
-export interface KeeperParts {
+export interface KeeperDeps {
   readonly data: DataDirectory;
   readonly terminal: Terminal;
   readonly secrets: Secrets;
@@ -62,7 +62,7 @@ export interface KeeperParts {
 }
 
 export class Keeper {
-  private readonly parts: KeeperParts;
+  private readonly deps: KeeperDeps;
   private readonly store: RosterStore;
   private readonly reception: Reception;
   private readonly changes = new EventEmitter().setMaxListeners(0);
@@ -75,19 +75,21 @@ export class Keeper {
   private inviting: Promise<unknown> = Promise.resolve();
   private closing: NodeJS.Timeout | undefined;
 
-  constructor(parts: KeeperParts) {
-    this.parts = parts;
-    this.store = new RosterStore(parts.connection, parts.secrets.system);
+  constructor(deps: KeeperDeps) {
+    this.deps = deps;
+    this.store = new RosterStore(deps.connection, deps.secrets.system);
     this.reception = new Reception({
-      ...{ ...parts, store: this.store, roster: () => this.roster },
+      ...deps,
+      store: this.store,
+      roster: () => this.roster,
       whenChanged: (signal) => once(this.changes, 'change', { signal }),
       follow: (roster) => this.follow(roster),
     });
-    const tell = (text: string) => parts.terminal.problem(text);
+    const tell = (text: string) => deps.terminal.problem(text);
     this.following = new Repeated(() => this.followRoster(), tell);
     this.settling = new Repeated(() => this.settle(), tell);
     this.seeingOut = new Repeated(() => this.seeOut(), tell);
-    if (parts.enrolment() !== undefined) this.watch();
+    if (deps.enrolment() !== undefined) this.watch();
   }
 
   /** Which coords run here has changed. */
@@ -114,7 +116,7 @@ export class Keeper {
   async list(): Promise<MachineReplies['list']> {
     const roster = await this.store.read();
     const { machines, invitations } = roster;
-    const agents = await askAgents(this.parts.connection);
+    const agents = await askAgents(this.deps.connection);
     const openAt = (nowMs: number) => invitations.filter((each) => stateOf(each, nowMs) === 'open');
     if (openAt(this.store.lastNowMs).length > 0) await this.store.nowMs();
     return {
@@ -123,7 +125,7 @@ export class Keeper {
       ...(roster.hasJoined && {
         outside: {
           url: natsUrlOf(serversOf(roster)),
-          authority: readFileSync(tlsPathsOf(this.parts.data).ca, 'utf8'),
+          authority: readFileSync(tlsPathsOf(this.deps.data).ca, 'utf8'),
         },
       }),
     };
@@ -136,7 +138,7 @@ export class Keeper {
 
   /** The first machine enters itself at its first invitation; its address may change until another has joined. */
   private async prepare(address: string | undefined): Promise<Server> {
-    const { portOffset, enrolment } = this.parts;
+    const { portOffset, enrolment } = this.deps;
     const former = enrolment();
     const { hasJoined, machines: entered } = await this.store.read();
     const own = entered.find(({ id }) => id === former?.id);
@@ -155,21 +157,27 @@ export class Keeper {
   }
 
   private async enter(address: string): Promise<Server> {
-    const { data, portOffset, masters, agents, enrolment, enrol } = this.parts;
+    const { data, portOffset, masters, agents, enrolment, enrol } = this.deps;
     const former = enrolment();
     const name = former?.name ?? nameFromHost(hostname());
     const key = ownKey(data);
     const own: Enrolment = {
       id: former?.id ?? `${name}-${randomBytes(3).toString('hex')}`,
       address,
-      ...{ name, portOffset, publicKey: publicTextOf(key) },
-      ...{ clusterKey: this.reception.clusterKey, servers: [], version: -1 },
+      name,
+      portOffset,
+      publicKey: publicTextOf(key),
+      clusterKey: this.reception.clusterKey,
+      servers: [],
+      version: -1,
     };
     await assertPortsFree(own, ['nats', 'innerRoutes', 'outerRoutes']);
     await this.reception.open(own);
     const { authority } = this.reception;
     const certificate = await authority.issue({
-      ...{ name: own.id, publicKey: createPublicKey(key), serverAt: own.address },
+      name: own.id,
+      publicKey: createPublicKey(key),
+      serverAt: own.address,
     });
     writeCertificates(data, certificate, await authority.certificate());
     enrol(own);
@@ -186,7 +194,7 @@ export class Keeper {
 
   private watch(): void {
     if (this.watches.length > 0) return;
-    const { tree } = this.parts;
+    const { tree } = this.deps;
     this.watches = [
       tree.follow('get', treePaths.roster, (answer) => {
         if (answer.ok && answer.value.kind === 'get')
@@ -208,13 +216,13 @@ export class Keeper {
 
   private async followRoster(): Promise<void> {
     const { roster } = this;
-    const own = this.parts.enrolment();
+    const own = this.deps.enrolment();
     // A member that is behind may tell of the time before this machine.
     if (own === undefined || roster.version < Math.max(0, own.version)) return;
     if (!roster.hasJoined) return this.openWhileInvited(own);
     clearTimeout(this.closing);
-    await this.parts.cluster.configureNats('machines', agentMachinesSection(roster));
-    await this.parts.stands(standingOf(roster, own.publicKey));
+    await this.deps.cluster.configureNats('machines', agentMachinesSection(roster));
+    await this.deps.stands(standingOf(roster, own.publicKey));
     await this.reception.open(own);
   }
 
@@ -229,7 +237,7 @@ export class Keeper {
   }
 
   private async settle(): Promise<void> {
-    const { data, cluster, masters, agents, enrolment } = this.parts;
+    const { data, cluster, masters, agents, enrolment } = this.deps;
     const own = this.own();
     if (own === undefined || own.leaving !== undefined) return;
     const { present: coords, given } = data.coords();
@@ -240,11 +248,11 @@ export class Keeper {
     if (!roster.hasJoined) return;
     const cameWith = enrolment()?.joined?.coords ?? [];
     const clientsOf = (coord: number) => cluster.clientsOf(coord);
-    await settleCoords({ ...this.parts, clientsOf, cameWith }, roster, { ...own, coords });
+    await settleCoords({ ...this.deps, clientsOf, cameWith }, roster, { ...own, coords });
   }
 
   private async seeOut(): Promise<'again' | undefined> {
-    const { connection, terminal } = this.parts;
+    const { connection, terminal } = this.deps;
     const leaving = this.roster.machines.filter((each) => each.leaving && each !== this.own());
     if (leaving.length === 0) return undefined;
     const agents = await askAgents(connection);
@@ -269,6 +277,6 @@ export class Keeper {
   }
 
   private own(): Machine | undefined {
-    return this.roster.machines.find(({ id }) => id === this.parts.enrolment()?.id);
+    return this.roster.machines.find(({ id }) => id === this.deps.enrolment()?.id);
   }
 }

@@ -42,12 +42,17 @@ export function routesSection({ own, others, shut, tls, round }: RoutesOptions):
   const settings = (name: string, port: number, twinPort: number, more = {}): NatsSettings => ({
     server_name: `${own.id}-${name}`,
     cluster: {
-      ...{ name: 'mesozoo', host, port, advertise: hostAndPort(own.address, port), ...more },
+      name: 'mesozoo',
+      host,
+      port,
+      advertise: hostAndPort(own.address, port),
+      ...more,
       routes: [hostAndPort(ownEnd(host), twinPort), ...routesToOthers].map(
         (each) => `nats-route://${each}`,
       ),
       tls: {
-        ...{ ...files, ca_file: tls.ca },
+        ...files,
+        ca_file: tls.ca,
         pinned_certs: [...pins, ofNoKey],
       },
     },
@@ -59,7 +64,9 @@ export function routesSection({ own, others, shut, tls, round }: RoutesOptions):
     outer: {
       settings: {
         ...settings('outer', ports.outerRoutes, ports.innerRoutes),
-        ...{ host, port: ports.nats, client_advertise: hostAndPort(own.address, ports.nats) },
+        host,
+        port: ports.nats,
+        client_advertise: hostAndPort(own.address, ports.nats),
         tls: files,
       },
     },

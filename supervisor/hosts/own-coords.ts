@@ -9,7 +9,7 @@ import { askConfiguration, type ConfiguredCoord, serverLineOf } from '../coords/
 import { bracketed, hostAndPort } from './ports.ts';
 import type { Machine, Roster } from './registry/roster.ts';
 
-export interface OwnCoordsParts {
+export interface OwnCoordsDeps {
   readonly data: DataDirectory;
   readonly terminal: Terminal;
   readonly connection: Connection;
@@ -21,7 +21,7 @@ export interface OwnCoordsParts {
 
 /** Rejects with MesozooError, also while `mesozoo coord` is at work here: it is to be tried again. */
 export async function settleCoords(
-  { data, terminal, connection, clientsOf, cameWith }: OwnCoordsParts,
+  { data, terminal, connection, clientsOf, cameWith }: OwnCoordsDeps,
   roster: Roster,
   own: Machine,
 ): Promise<void> {

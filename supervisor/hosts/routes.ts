@@ -22,7 +22,7 @@ const CONNECT_MS = 2_000;
 /** A server that was only started again is back by then, and its twin's routes are good. */
 const BACK_MS = 750;
 
-export interface RoutesParts extends Pick<RoutesOptions, 'own' | 'tls'> {
+export interface RoutesDeps extends Pick<RoutesOptions, 'own' | 'tls'> {
   readonly cluster: Pick<Cluster, 'configureNats'>;
   readonly clientSecret: string;
   readonly stopping: AbortSignal;
@@ -30,20 +30,20 @@ export interface RoutesParts extends Pick<RoutesOptions, 'own' | 'tls'> {
 }
 
 export class Routes {
-  private readonly parts: RoutesParts;
+  private readonly deps: RoutesDeps;
   private others: readonly Server[] = [];
   /** By the id of the machine; aborted when that is one no more. */
   private readonly probes = new Map<string, AbortController>();
   private readonly shut = new Set<string>();
   private round = 0;
 
-  constructor(parts: RoutesParts) {
-    this.parts = parts;
+  constructor(deps: RoutesDeps) {
+    this.deps = deps;
   }
 
   /** Resolves when the servers have been told. Rejects with what the disk throws. */
   follow(servers: readonly Server[]): Promise<void> {
-    this.others = servers.filter(({ id }) => id !== this.parts.own.id);
+    this.others = servers.filter(({ id }) => id !== this.deps.own.id);
     for (const [id, probe] of this.probes) {
       if (this.others.some((other) => other.id === id)) continue;
       probe.abort();
@@ -55,14 +55,14 @@ export class Routes {
   }
 
   private configure(): Promise<void> {
-    const { cluster, own, tls } = this.parts;
+    const { cluster, own, tls } = this.deps;
     const { others, shut, round } = this;
     return cluster.configureNats('routes', routesSection({ own, tls, others, shut, round }));
   }
 
   private async configureOrTell(): Promise<void> {
-    if (this.parts.stopping.aborted) return;
-    await this.configure().catch((error: Error) => this.parts.problem(error.message));
+    if (this.deps.stopping.aborted) return;
+    await this.configure().catch((error: Error) => this.deps.problem(error.message));
   }
 
   /** A handshake that was under way at the reload is judged by the keys of before. */
@@ -73,15 +73,21 @@ export class Routes {
   }
 
   private async probe(server: Server): Promise<void> {
-    const { clientSecret, tls, stopping } = this.parts;
+    const { clientSecret, tls, stopping } = this.deps;
     const removed = new AbortController();
     this.probes.set(server.id, removed);
     const over = AbortSignal.any([removed.signal, stopping]);
     while (!over.aborted) {
       const connected = await connectTransport({
-        ...{ url: natsUrlOf([server]), staysWithUrl: true, tls: { ca: tls.ca } },
-        ...{ role: 'client', name: 'probe', user: 'client', pass: clientSecret },
-        ...{ log: createLogger({ level: 'silent', fields: {} }), ended: () => undefined },
+        url: natsUrlOf([server]),
+        staysWithUrl: true,
+        tls: { ca: tls.ca },
+        role: 'client',
+        name: 'probe',
+        user: 'client',
+        pass: clientSecret,
+        log: createLogger({ level: 'silent', fields: {} }),
+        ended: () => undefined,
         firstConnectTimeoutMs: CONNECT_MS,
       }).catch((error: unknown) => {
         if (!(error instanceof MesozooError)) throw error;

@@ -13,14 +13,21 @@ const serverOf = (id: string) => ({ id, address: id, portOffset: 0, publicKey: '
 test.each([[['first', 'second']], [['second']]])(
   "among %j a joined master runs the tasks of local as the first machine's account, and tells that to the next",
   (servers) => {
-    const folder = mkdtempSync(join(tmpdir(), 'mesozoo-machine-'));
-    onTestFinished(() => rmSync(folder, { recursive: true }));
-    const data = new DataDirectory(folder);
+    const directory = mkdtempSync(join(tmpdir(), 'mesozoo-machine-'));
+    onTestFinished(() => rmSync(directory, { recursive: true }));
+    const data = new DataDirectory(directory);
     const enrolment: Enrolment = {
-      ...{ ...serverOf('second'), name: 'second', clusterKey: '', version: 1 },
+      ...serverOf('second'),
+      name: 'second',
+      clusterKey: '',
+      version: 1,
       servers: servers.map(serverOf),
       joined: {
-        ...{ invitation: '', clusterId: '0123456789abcdef', coords: [], masters: 1, options: {} },
+        invitation: '',
+        clusterId: '0123456789abcdef',
+        coords: [],
+        masters: 1,
+        options: {},
         account: 'anna',
       },
     };

@@ -222,8 +222,14 @@ export class ThisMachine {
     const { Keeper } = await import('./keeper.ts');
     const { data, terminal, options } = this;
     return new Keeper({
-      ...{ data, terminal, secrets: this.secrets!, cluster: this.cluster!, tree: tree.client },
-      ...{ portOffset: options.portOffset, masters: options.masters, agents: options.agents },
+      data,
+      terminal,
+      secrets: this.secrets!,
+      cluster: this.cluster!,
+      tree: tree.client,
+      portOffset: options.portOffset,
+      masters: options.masters,
+      agents: options.agents,
       connection: connectionOver(tree.ports, DEFAULT_CLUSTER, () => Promise.resolve()),
       enrolment: () => this.enrolment,
       enrol: (enrolment) => this.enrol(enrolment),
@@ -267,8 +273,11 @@ export class ThisMachine {
     this.assertOwnServer();
     const { Routes } = await import('./routes.ts');
     this.routes ??= new Routes({
-      ...{ own, tls: tlsPathsOf(this.data), cluster: this.cluster! },
-      ...{ clientSecret: this.secrets!.client, stopping: this.stopping.signal },
+      own,
+      tls: tlsPathsOf(this.data),
+      cluster: this.cluster!,
+      clientSecret: this.secrets!.client,
+      stopping: this.stopping.signal,
       problem: (text) => this.terminal.problem(text),
     });
     await this.routes.follow(this.enrolment!.servers);

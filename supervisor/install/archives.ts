@@ -35,28 +35,28 @@ export interface Archives {
 
 /**
  * Where they lie. The clusters of a clone share them, as they do its bundles; a package may not be writable, so there each
- * has them in its `own` folder.
+ * has them in its `own` directory.
  */
-export function archivesFolder(own: string): string {
+export function archivesDirectory(own: string): string {
   return isPackage() ? own : join(root, 'node_modules', '.cache', 'mesozoo-archives');
 }
 
-/** Makes those that `folder` has not yet, which takes some seconds. Rejects with MISSING_PROGRAM where npm cannot pack. */
-export async function makeArchives(folder: string): Promise<Archives> {
-  const unlock = await lockInTurn(folder);
+/** Makes those that `directory` has not yet, which takes some seconds. Rejects with MISSING_PROGRAM where npm cannot pack. */
+export async function makeArchives(directory: string): Promise<Archives> {
+  const unlock = await lockInTurn(directory);
   try {
-    return await makeMissing(folder);
+    return await makeMissing(directory);
   } finally {
     unlock();
   }
 }
 
 /** Two of `npm pack` at once would take each other's dist/ away. */
-async function lockInTurn(folder: string): Promise<() => void> {
+async function lockInTurn(directory: string): Promise<() => void> {
   const deadlineMs = performance.now() + PACK_MS;
   for (;;) {
     try {
-      return await lockDirectory(folder);
+      return await lockDirectory(directory);
     } catch (error) {
       if (!(error instanceof MesozooError) || performance.now() > deadlineMs) throw error;
       await pause(LOCK_AGAIN_MS);
@@ -64,16 +64,16 @@ async function lockInTurn(folder: string): Promise<() => void> {
   }
 }
 
-async function makeMissing(folder: string): Promise<Archives> {
+async function makeMissing(directory: string): Promise<Archives> {
   const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
-  const addon = addonFolders();
+  const addon = addonDirectories();
   const linked = (kind: string, links: Links) =>
-    kept(folder, kind, Object.values(links), (work) => archiveOf(links, work));
+    kept(directory, kind, Object.values(links), (work) => archiveOf(links, work));
   const sources = ['package.json', 'package-lock.json', ...(manifest.files as string[])]
     .filter((name) => !name.startsWith('!') && name !== 'dist')
     .map((name) => join(root, name));
   const [packed, node, library] = await Promise.all([
-    kept(folder, 'package', sources, isPackage() ? packAgain : npmPack),
+    kept(directory, 'package', sources, isPackage() ? packAgain : npmPack),
     linked('node', { 'node/bin/node': process.execPath }),
     addon && linked('addon', addon),
   ]);
@@ -89,7 +89,7 @@ async function makeMissing(folder: string): Promise<Archives> {
 type Links = Readonly<Record<string, string>>;
 
 /** Undefined where koffi, which is optional, is not installed. */
-function addonFolders(): Links | undefined {
+function addonDirectories(): Links | undefined {
   const names = ['koffi', `@koromix/koffi-${process.platform}-${process.arch}`];
   const modules = createRequire(import.meta.url)
     .resolve.paths('koffi')
@@ -100,21 +100,21 @@ function addonFolders(): Links | undefined {
 
 /** The archive of the last time, unless a file in `sources` has changed since. `make` gives the path of a new one in `work`. */
 async function kept(
-  folder: string,
+  directory: string,
   kind: string,
   sources: readonly string[],
   make: (work: string) => Promise<string>,
 ): Promise<Archive> {
-  const note = join(folder, `${kind}-${stampOf(sources)}`);
+  const note = join(directory, `${kind}-${stampOf(sources)}`);
   let digest = existsSync(note) ? readFileSync(note, 'utf8') : '';
-  if (digest === '' || !existsSync(join(folder, digest))) {
-    const work = await mkdtemp(join(folder, 'work-'));
+  if (digest === '' || !existsSync(join(directory, digest))) {
+    const work = await mkdtemp(join(directory, 'work-'));
     try {
       const made = await make(work);
       const hash = createHash('sha256');
       await pipeline(createReadStream(made), hash);
       digest = hash.digest('hex');
-      await rename(made, join(folder, digest));
+      await rename(made, join(directory, digest));
       await writeFile(note, digest);
     } finally {
       await rm(work, { recursive: true, force: true });
@@ -122,8 +122,8 @@ async function kept(
   }
   // What is not used is forgotten by its age.
   const now = new Date();
-  for (const path of [note, join(folder, digest)]) await utimes(path, now, now);
-  return { digest, bytes: statSync(join(folder, digest)).size };
+  for (const path of [note, join(directory, digest)]) await utimes(path, now, now);
+  return { digest, bytes: statSync(join(directory, digest)).size };
 }
 
 /** The time of the inode: npm gives all files of all versions one time of modification. */

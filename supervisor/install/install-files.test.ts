@@ -31,13 +31,13 @@ function script(path: string, text: string): void {
   writeFileSync(path, `#!/bin/sh\n${text}\n`, { mode: 0o755 });
 }
 
-function archiveOf(path: string, text: string, folder: string): Archive {
-  const work = mkdtempSync(join(folder, 'work-'));
+function archiveOf(path: string, text: string, directory: string): Archive {
+  const work = mkdtempSync(join(directory, 'work-'));
   script(join(work, path), text);
   if (path.startsWith('package/')) mkdirSync(join(work, 'package', 'node_modules'));
   const bytes = execFileSync('tar', ['-cz', path.split('/')[0]!], { cwd: work });
   const digest = createHash('sha256').update(bytes).digest('hex');
-  writeFileSync(join(folder, digest), bytes);
+  writeFileSync(join(directory, digest), bytes);
   return { digest, bytes: bytes.length };
 }
 
@@ -49,12 +49,12 @@ async function listening(server: Server): Promise<number> {
 
 /** `onTheWay`: what becomes of each answer that begins with "ok", and of the installer. */
 async function world(onTheWay: (answer: Buffer) => Buffer = (answer) => answer) {
-  const folder = mkdtempSync(join(tmpdir(), 'mesozoo-install-'));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  const [bin, prefix] = [join(folder, 'bin'), join(folder, 'pre fix')];
+  const directory = mkdtempSync(join(tmpdir(), 'mesozoo-install-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const [bin, prefix] = [join(directory, 'bin'), join(directory, 'pre fix')];
   mkdirSync(bin);
   for (const name of ESSENTIAL.split(' ')) symlinkSync(which(name)!, join(bin, name));
-  const files = new InstallFiles(join(folder, 'door'), async (into) => ({
+  const files = new InstallFiles(join(directory, 'door'), async (into) => ({
     package: archiveOf('package/cli/mesozoo', 'echo "called $* with $MESOZOO_INVITATION"', into),
     node: archiveOf('node/bin/node', `echo ${process.version}`, into),
     addonVersion: '3',

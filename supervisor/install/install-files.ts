@@ -2,7 +2,7 @@
 import { mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import type { Server } from 'node:net';
 import { join } from 'node:path';
-import { type Archives, archivesFolder, makeArchives } from './archives.ts';
+import { type Archives, archivesDirectory, makeArchives } from './archives.ts';
 import { frontOf, type Offered } from './front.ts';
 import { digestOf, type Invitation, installerOf, lineOf } from './line.ts';
 
@@ -11,7 +11,7 @@ const INSTALLER_KEPT_MS = 30 * 24 * 60 * 60 * 1000;
 /** After the last invitation that named it. */
 const ARCHIVE_KEPT_MS = 2 * 60 * 60 * 1000;
 
-type MakeArchives = (folder: string) => Promise<Archives>;
+type MakeArchives = (directory: string) => Promise<Archives>;
 
 export class InstallFiles {
   private readonly installers: string;
@@ -19,18 +19,18 @@ export class InstallFiles {
   private readonly make: MakeArchives;
   private making: Promise<Archives> | undefined;
 
-  /** What lies in `folder` holds for the next process too. Tests make archives of their own. */
-  constructor(folder: string, make?: MakeArchives) {
-    this.installers = join(folder, 'installers');
-    const own = join(folder, 'archives');
-    this.archives = make === undefined ? archivesFolder(own) : own;
+  /** What lies in `directory` holds for the next process too. Tests make archives of their own. */
+  constructor(directory: string, make?: MakeArchives) {
+    this.installers = join(directory, 'installers');
+    const own = join(directory, 'archives');
+    this.archives = make === undefined ? archivesDirectory(own) : own;
     this.make = make ?? makeArchives;
   }
 
   /** The line to paste. The first one packs, for some seconds. Rejects with MISSING_PROGRAM or BAD_ARGUMENT. */
   async line(invitation: Invitation): Promise<string> {
-    for (const folder of [this.installers, this.archives])
-      mkdirSync(folder, { recursive: true, mode: 0o700 });
+    for (const directory of [this.installers, this.archives])
+      mkdirSync(directory, { recursive: true, mode: 0o700 });
     this.making ??= this.make(this.archives).finally(() => {
       this.making = undefined;
     });
@@ -53,9 +53,9 @@ export class InstallFiles {
   }
 }
 
-function forgetOld(folder: string, keptMs: number): void {
-  for (const name of readdirSync(folder)) {
-    const path = join(folder, name);
+function forgetOld(directory: string, keptMs: number): void {
+  for (const name of readdirSync(directory)) {
+    const path = join(directory, name);
     if (Date.now() - statSync(path).mtimeMs > keptMs) rmSync(path, { recursive: true });
   }
 }

@@ -15,14 +15,14 @@ main() {
     fail "the invitation in this line is not the one that the cluster gave, or its key is another: copy the whole line again. Nothing was installed."
   choose_places
   (umask 022 && mkdir -p "$prefix/lib" "$prefix/bin") && work=$(mktemp -d "$prefix/lib/.mesozoo.XXXXXX") ||
-    fail "$prefix cannot be written to: put MESOZOO_PREFIX=FOLDER before the line to install elsewhere."
+    fail "$prefix cannot be written to: put MESOZOO_PREFIX=DIRECTORY before the line to install elsewhere."
   trap 'rm -rf "$work"' EXIT
   say "$host:$port is the cluster that has invited you."
   if [ "$(cat "$home/.digest" 2>/dev/null)" = "$package_digest" ] && runs "$home/node_modules/node/bin/node"; then
     say "mesozoo $version is in $home already."
   else
     [ "$(room_kib)" -ge $((ROOM_MIB * 1024)) ] ||
-      fail "there is no room in $prefix/lib, where $ROOM_MIB MiB are needed: make some, or put MESOZOO_PREFIX=FOLDER before the line."
+      fail "there is no room in $prefix/lib, where $ROOM_MIB MiB are needed: make some, or put MESOZOO_PREFIX=DIRECTORY before the line."
     unpack "mesozoo $version" "$package_digest" "$package_bytes" "$work"
     bring_node "$work/package/node_modules"
     put_in_place
@@ -48,7 +48,7 @@ choose_places() {
   home=$prefix/lib/mesozoo
 }
 
-# NAME DIGEST BYTES FOLDER
+# NAME DIGEST BYTES DIRECTORY
 unpack() {
   say "Fetching $1 ($((($3 + 524288) / 1048576)) MiB) ..."
   fetch "$1" "$2" "$3" "$work/$2"
@@ -102,7 +102,7 @@ fetch_from() {
   exec 3<&-
 }
 
-# MODULES: Node, and what else is made for one kind of machine, into that folder.
+# MODULES: Node, and what else is made for one kind of machine, into that directory.
 bring_node() {
   local node=$1/node/bin/node own here
   here=$(platform)
@@ -135,7 +135,7 @@ from_npm() {
 put_in_place() {
   echo "$package_digest" >"$work/package/.digest"
   if [ -e "$home" ]; then
-    [ -e "$home/.digest" ] || fail "$home is there, and was not installed by this line: move it away, or put MESOZOO_PREFIX=FOLDER before the line."
+    [ -e "$home/.digest" ] || fail "$home is there, and was not installed by this line: move it away, or put MESOZOO_PREFIX=DIRECTORY before the line."
     mv "$home" "$work/former"
     say "What runs here goes on with the former version until it is started again."
   fi
@@ -149,7 +149,7 @@ link_command() {
   if ! [ "$link" -ef "$home/cli/mesozoo" ]; then
     say "$link is another one: the command is $home/cli/mesozoo."
   elif [[ :$PATH: != *":$prefix/bin:"* ]]; then
-    say "The command is $link: its folder is not on your PATH yet."
+    say "The command is $link: its directory is not on your PATH yet."
   fi
 }
 

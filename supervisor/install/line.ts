@@ -29,7 +29,9 @@ export const digestOf = (text: string) => createHash('sha256').update(text).dige
 /** The text of the installer. Throws BAD_ARGUMENT for an invitation that a shell would read as something else. */
 export function installerOf(invitation: Invitation, archives: Archives): string {
   const variables = {
-    ...{ host: invitation.host, port: invitation.port, invitation: invitation.invitationId },
+    host: invitation.host,
+    port: invitation.port,
+    invitation: invitation.invitationId,
     token_digest: digestOf(`line ${invitation.token}`),
     version,
     platform: `${process.platform}-${process.arch}`,

@@ -17,12 +17,12 @@ const LOOKUP_MS = 5_000;
 
 export class Accounts {
   /** Where `passwd` lies. */
-  readonly folder: string;
+  readonly directory: string;
   private readonly root: string;
 
   constructor(root = '/') {
     this.root = root;
-    this.folder = join(root, 'etc');
+    this.directory = join(root, 'etc');
   }
 
   /** Those of /etc/passwd. */

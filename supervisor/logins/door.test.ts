@@ -1,4 +1,4 @@
-/** The door and its asker, on the real file system. */
+/** The door and its caller, on the real file system. */
 import { chmodSync, existsSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
@@ -38,9 +38,9 @@ async function knock() {
   const socket = connect(doorAddress(port));
   const next = messagesOf(socket);
   send(socket, {});
-  const folder = (await next())!.folder as string;
-  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-  return { socket, next, folder };
+  const directory = (await next())!.directory as string;
+  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
+  return { socket, next, directory };
 }
 
 test('an account gets its login, or is told why not', async () => {
@@ -53,14 +53,14 @@ test('an account gets its login, or is told why not', async () => {
   ]);
 });
 
-test.each<[string, (proof: string, folder: string) => void]>([
+test.each<[string, (proof: string, directory: string) => void]>([
   ['nothing', () => undefined],
   ['a file', (proof) => writeFileSync(proof, '', { mode: PROOF_MODE })],
   [
     'a link to a good proof',
-    (proof, folder) => {
-      mkdirSync(join(folder, 'good'), PROOF_MODE);
-      symlinkSync(join(folder, 'good'), proof);
+    (proof, directory) => {
+      mkdirSync(join(directory, 'good'), PROOF_MODE);
+      symlinkSync(join(directory, 'good'), proof);
     },
   ],
   [
@@ -73,11 +73,11 @@ test.each<[string, (proof: string, folder: string) => void]>([
   ['a directory that was made for something else', (proof) => mkdirSync(proof, 0o700)],
   [
     "the proof for another cluster's door",
-    (_, folder) => mkdirSync(join(folder, proofName(port + 1)), PROOF_MODE),
+    (_, directory) => mkdirSync(join(directory, proofName(port + 1)), PROOF_MODE),
   ],
 ])('%s proves no account', async (_, make) => {
-  const { socket, next, folder } = await knock();
-  make(join(folder, proofName(port)), folder);
+  const { socket, next, directory } = await knock();
+  make(join(directory, proofName(port)), directory);
   send(socket, {});
   expect(await next()).toMatchObject({ error: { code: 'AUTH_FAILED' } });
   expect(proven).toEqual([]);
@@ -90,9 +90,9 @@ test("a stranger's door cannot make us its own user", async () => {
 
 test('who says nonsense or goes away leaves nothing behind', async () => {
   for (const words of ['no JSON\n', 'x'.repeat(10_000), '']) {
-    const { socket, folder } = await knock();
+    const { socket, directory } = await knock();
     socket.end(words);
-    await expect.poll(() => existsSync(folder)).toBe(false);
+    await expect.poll(() => existsSync(directory)).toBe(false);
   }
   expect(proven).toEqual([]);
 });

@@ -14,29 +14,30 @@ import {
   send,
 } from '../../runtime/auth/account-proof.ts';
 
-/** Undefined: none is needed. Rejects with MesozooError, which the asker is told. */
+/** Undefined: none is needed. Rejects with MesozooError, which the caller is told. */
 export type LoginOfAccount = (uid: number, owner: string | undefined) => Promise<Login | undefined>;
 
 /** The oldest makes room: a flood displaces itself. */
-const ASKERS_MAX = 256;
+const CALLERS_MAX = 256;
 /** Everybody may make something in it; nobody lists it, or moves what is another's. */
-const FOLDER_MODE = 0o1733;
+const DIRECTORY_MODE = 0o1733;
 /** Not TMPDIR, which may be ours alone. */
-const FOLDERS = '/tmp';
+const DIRECTORIES = '/tmp';
 
 /** Rejects with PORT_TAKEN where somebody else has the door of this port. */
 export async function openDoor(
   natsPort: number,
   loginOf: LoginOfAccount,
 ): Promise<{ close(): void }> {
-  const askers = new Set<Socket>();
+  const callers = new Set<Socket>();
   const server = createServer((socket) => {
-    if (askers.size >= ASKERS_MAX) for (const oldest of askers.values().take(1)) oldest.destroy();
-    askers.add(socket);
+    if (callers.size >= CALLERS_MAX)
+      for (const oldest of callers.values().take(1)) oldest.destroy();
+    callers.add(socket);
     const deadline = setTimeout(() => socket.destroy(), PROOF_MS);
     socket.once('close', () => {
       clearTimeout(deadline);
-      askers.delete(socket);
+      callers.delete(socket);
     });
     void serve(socket, natsPort, loginOf);
   });
@@ -48,12 +49,12 @@ export async function openDoor(
       { cause },
     );
   });
-  // A connection that could not be accepted is the asker's loss alone.
+  // A connection that could not be accepted is the caller's loss alone.
   server.on('error', () => undefined);
   return {
     close() {
       server.close();
-      for (const socket of askers) socket.destroy();
+      for (const socket of callers) socket.destroy();
     },
   };
 }
@@ -61,13 +62,13 @@ export async function openDoor(
 async function serve(socket: Socket, natsPort: number, loginOf: LoginOfAccount): Promise<void> {
   const nextMessage = messagesOf(socket);
   const asked = await nextMessage();
-  const folder = asked && newFolder();
-  if (asked === undefined || folder === undefined) return void socket.destroy();
-  send(socket, { folder });
+  const directory = asked && newDirectory();
+  if (asked === undefined || directory === undefined) return void socket.destroy();
+  send(socket, { directory });
   const isMade = (await nextMessage()) !== undefined;
-  const proof = join(folder, proofName(natsPort));
-  const uid = isMade ? makerOf(proof, folder) : undefined;
-  removeEmpty(proof, folder);
+  const proof = join(directory, proofName(natsPort));
+  const uid = isMade ? makerOf(proof, directory) : undefined;
+  removeEmpty(proof, directory);
   try {
     if (uid === undefined) throw new MesozooError('AUTH_FAILED', `${proof} proves no account`);
     const owner = typeof asked.owner === 'string' ? asked.owner : undefined;
@@ -79,26 +80,26 @@ async function serve(socket: Socket, natsPort: number, loginOf: LoginOfAccount):
   socket.end();
 }
 
-/** One for each asker: no proof of another lies in it, to be renamed. Undefined on a full disk. */
-function newFolder(): string | undefined {
+/** One for each caller: no proof of another lies in it, to be renamed. Undefined on a full disk. */
+function newDirectory(): string | undefined {
   try {
-    const folder = mkdtempSync(join(FOLDERS, 'mesozoo-login-'));
-    chmodSync(folder, FOLDER_MODE);
-    return folder;
+    const directory = mkdtempSync(join(DIRECTORIES, 'mesozoo-login-'));
+    chmodSync(directory, DIRECTORY_MODE);
+    return directory;
   } catch {
     return undefined;
   }
 }
 
 /**
- * A directory is moved to another folder only by one who may write to it: one that is closed to all others was brought
+ * A directory is moved to another directory only by one who may write to it: one that is closed to all others was brought
  * here by its owner. A link is not followed, and what is mounted there may claim any owner.
  */
-function makerOf(proof: string, folder: string): number | undefined {
+function makerOf(proof: string, directory: string): number | undefined {
   try {
     const found = lstatSync(proof);
     const isClosed = (found.mode & 0o1777) === PROOF_MODE;
-    const isHere = found.dev === lstatSync(folder).dev;
+    const isHere = found.dev === lstatSync(directory).dev;
     return found.isDirectory() && isClosed && isHere ? found.uid : undefined;
   } catch {
     return undefined;
@@ -106,9 +107,9 @@ function makerOf(proof: string, folder: string): number | undefined {
 }
 
 function removeEmpty(...directories: readonly string[]): void {
-  for (const directory of directories) {
+  for (const path of directories) {
     try {
-      rmdirSync(directory);
+      rmdirSync(path);
     } catch {
       // It was never made, or a stranger has put something there: we do not walk through that with our rights.
     }

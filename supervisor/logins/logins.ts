@@ -21,7 +21,7 @@ import { Accounts } from './accounts.ts';
 import { openDoor } from './door.ts';
 import { ownerOfAccount, whoElseRunsTasks } from './rules.ts';
 
-export interface LoginsParts {
+export interface LoginsDeps {
   readonly data: DataDirectory;
   /** With a server of its own. */
   readonly cluster: Pick<Cluster, 'natsPort' | 'natsConfiguration' | 'configureNats'>;
@@ -40,7 +40,7 @@ const TREE_PATIENCE_MS = 6_000;
 const ACCOUNT_FILES = /^(passwd|shadow|nsswitch\.conf|login\.defs)$/;
 
 export class Logins {
-  private readonly parts: LoginsParts;
+  private readonly deps: LoginsDeps;
   private readonly digest: string;
   private readonly accounts: Accounts;
   private readonly ownUid = process.getuid?.() ?? -1;
@@ -55,18 +55,18 @@ export class Logins {
   private toldUnwritten = false;
 
   /** Throws WRONG_DATA_DIRECTORY. */
-  constructor(parts: LoginsParts) {
-    this.parts = parts;
-    this.accounts = parts.accounts ?? new Accounts();
-    this.digest = `system:${parts.secrets.system}`;
-    this.users = new Map(parts.data.read(KEPT) as [string, UserRecord][] | undefined);
+  constructor(deps: LoginsDeps) {
+    this.deps = deps;
+    this.accounts = deps.accounts ?? new Accounts();
+    this.digest = `system:${deps.secrets.system}`;
+    this.users = new Map(deps.data.read(KEPT) as [string, UserRecord][] | undefined);
   }
 
   /** Before the server starts. Rejects with PORT_TAKEN. */
   async open(): Promise<void> {
     await this.write();
     if (process.platform !== 'linux') return;
-    this.door = await openDoor(this.parts.cluster.natsPort, (uid, owner) =>
+    this.door = await openDoor(this.deps.cluster.natsPort, (uid, owner) =>
       this.loginOfAccount(uid, owner),
     );
   }
@@ -80,7 +80,7 @@ export class Logins {
       this.hasReadTree = true;
       this.writeAfter(0);
     });
-    if (this.parts.anonymous === 'auto') this.watcher ??= this.watchAccounts();
+    if (this.deps.anonymous === 'auto') this.watcher ??= this.watchAccounts();
   }
 
   /** Of `local` and all users, for a further server. */
@@ -94,7 +94,7 @@ export class Logins {
 
   /** Undefined while a connection without credentials is let in. */
   get whyNotAnonymous(): string | undefined {
-    return this.parts.cluster.natsConfiguration?.whyNotAnonymous;
+    return this.deps.cluster.natsConfiguration?.whyNotAnonymous;
   }
 
   /** Who gets in without credentials, and why, for people. */
@@ -103,7 +103,7 @@ export class Logins {
     if (why !== undefined)
       return `nobody gets in without credentials, since ${why}; commands log in by their account`;
     const reason =
-      this.parts.anonymous === 'on' ? 'by --anonymous on' : 'while nobody else can log in here';
+      this.deps.anonymous === 'on' ? 'by --anonymous on' : 'while nobody else can log in here';
     return `without credentials a client is "${LOCAL_USER}" and may do everything, ${reason}`;
   }
 
@@ -121,13 +121,13 @@ export class Logins {
 
   private watchAccounts(): FSWatcher | undefined {
     const unwatched = (error: unknown) =>
-      this.parts.terminal.problem(
+      this.deps.terminal.problem(
         `new accounts are noticed only at the next start: ${String(error)}`,
       );
     try {
       const changed = (_: string, file: string | null) =>
         ACCOUNT_FILES.test(file ?? '') && this.writeAfter(0);
-      return watch(this.accounts.folder, changed).on('error', unwatched);
+      return watch(this.accounts.directory, changed).on('error', unwatched);
     } catch (error) {
       return void unwatched(error);
     }
@@ -142,7 +142,7 @@ export class Logins {
         this.toldUnwritten = false;
       } catch (error) {
         if (!this.toldUnwritten)
-          this.parts.terminal.problem(
+          this.deps.terminal.problem(
             `NATS cannot be told who may log in, for now: ${String(error)}`,
           );
         this.toldUnwritten = true;
@@ -155,19 +155,19 @@ export class Logins {
   private async write(): Promise<void> {
     const why = this.whoElseIsHere();
     const wasOn = this.whyNotAnonymous === undefined;
-    await this.parts.cluster.configureNats('people', {
+    await this.deps.cluster.configureNats('people', {
       logins: this.natsLogins,
       ...(why !== undefined && { refusesAnonymous: why }),
     });
     if (this.tree !== undefined && wasOn !== (this.whyNotAnonymous === undefined))
-      this.parts.terminal.done('logins', this.inWords);
-    this.parts.data.write(KEPT, [...this.users]);
+      this.deps.terminal.done('logins', this.inWords);
+    this.deps.data.write(KEPT, [...this.users]);
   }
 
   private whoElseIsHere(): string | undefined {
     const { accounts, ownUid } = this;
-    if (this.parts.anonymous === 'on') return undefined;
-    if (this.parts.anonymous === 'off') return 'it was started with --anonymous off';
+    if (this.deps.anonymous === 'on') return undefined;
+    if (this.deps.anonymous === 'off') return 'it was started with --anonymous off';
     return accounts.whoElseLogsIn(ownUid) ?? whoElseRunsTasks(this.users, accounts.all(), ownUid);
   }
 

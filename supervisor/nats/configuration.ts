@@ -76,7 +76,7 @@ export class NatsConfiguration {
     if (content === this.written) return false;
     mkdirSync(this.data.of('nats'), { recursive: true, mode: 0o700 });
     this.data.write(SECTIONS, this.sections);
-    // Not synced: it is written anew at each start.
+    // Not synced: it is written again at each start.
     this.data.writeText(CONFIG, text, false);
     this.writeOuter();
     this.written = content;

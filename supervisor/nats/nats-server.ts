@@ -61,7 +61,7 @@ export function natsServerCommand(
   if (server.kind === 'program') return [server.path, '-c', config, '-p', String(port)];
   return [
     ...[server.path, 'run', '--rm', '--name', `mesozoo-${name}`],
-    // The folder: a file that is mounted stays the old one when another takes its name.
+    // The directory: a file that is mounted stays the old one when another takes its name.
     ...['-p', `127.0.0.1:${port}:${port}`, '-v', `${dirname(config)}:/config:ro`],
     ...variables.flatMap((variable) => ['-e', variable]),
     ...[dockerImage, '-c', `/config/${basename(config)}`, '-a', '0.0.0.0', '-p', String(port)],

@@ -8,7 +8,7 @@ const LOOK_MS = 20;
 /** One that takes longer has ended, and reads the new file at its next start. */
 const START_MS = 5_000;
 
-export interface NatsServersParts {
+export interface NatsServersDeps {
   readonly server: NatsServer;
   readonly configuration: NatsConfiguration;
   readonly port: number;
@@ -21,17 +21,17 @@ export interface NatsServersParts {
 }
 
 export class NatsServers {
-  private readonly parts: NatsServersParts;
+  private readonly deps: NatsServersDeps;
   private readonly inner: Part;
   private outer: Part | undefined;
   /** Routes are opened at a start only. */
   private innerHasRoutes = false;
   private telling: Promise<void> = Promise.resolve();
 
-  constructor(parts: NatsServersParts) {
-    this.parts = parts;
-    const { server, configuration, port, name } = parts;
-    this.inner = parts.addPart('nats', () => {
+  constructor(deps: NatsServersDeps) {
+    this.deps = deps;
+    const { server, configuration, port, name } = deps;
+    this.inner = deps.addPart('nats', () => {
       configuration.write();
       this.innerHasRoutes = configuration.outer !== undefined;
       return natsServerCommand(server, configuration.path, { port, name });
@@ -41,15 +41,15 @@ export class NatsServers {
 
   /** Replaces a section; resolves when the servers have been told, and listen. Rejects with what the disk throws. */
   async configure(name: string, section: NatsSection): Promise<void> {
-    if (this.parts.configuration.set(name, section)) {
-      if (this.parts.isOn()) this.telling = this.telling.then(() => this.tell());
+    if (this.deps.configuration.set(name, section)) {
+      if (this.deps.isOn()) this.telling = this.telling.then(() => this.tell());
       else this.addOuter();
     }
     await this.telling;
   }
 
   private async tell(): Promise<void> {
-    const { configuration, port, stopGraceMs, isOn } = this.parts;
+    const { configuration, port, stopGraceMs, isOn } = this.deps;
     const { outer } = configuration;
     if (outer !== undefined && !this.innerHasRoutes && isOn()) {
       await this.inner.stop(stopGraceMs);
@@ -61,7 +61,7 @@ export class NatsServers {
   }
 
   private addOuter(): Part | undefined {
-    const { server, configuration, addPart } = this.parts;
+    const { server, configuration, addPart } = this.deps;
     const { outer } = configuration;
     if (outer === undefined || this.outer !== undefined) return undefined;
     this.outer = addPart('nats-outer', () => [server.path, '-c', outer.path]);

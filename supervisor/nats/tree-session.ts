@@ -22,8 +22,11 @@ export function openTreeSession(transport: Transport, systemSecret: string): Tre
   const log = createLogger({ level: 'silent', fields: {} });
   const ports = { clock: systemClock, random: systemRandom, transport, log };
   const client = new SessionClient(ports, {
-    ...{ cluster: DEFAULT_CLUSTER, digest: `system:${systemSecret}` },
-    ...{ timeoutMs: TIMEOUT_MS, timing: TIMING, reopen: true },
+    cluster: DEFAULT_CLUSTER,
+    digest: `system:${systemSecret}`,
+    timeoutMs: TIMEOUT_MS,
+    timing: TIMING,
+    reopen: true,
   });
   client.open();
   return { ports, client };

@@ -33,7 +33,11 @@ describe.skipIf(missing !== undefined)('a cluster of containers', () => {
       if (broken !== undefined) throw broken;
       const { name } = fault;
       const result = await playRound({
-        ...{ cluster, fault, name, random: random.fork(name), series },
+        cluster,
+        fault,
+        name,
+        random: random.fork(name),
+        series,
       }).catch(async (error: Error) => {
         broken = new Error(`the cluster has not outlived ${name}`, { cause: error });
         await cluster.saveLogs(join(chaosDirectory, `logs-${name}`));

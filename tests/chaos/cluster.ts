@@ -42,7 +42,7 @@ export interface Death {
   readonly exitCode: number;
 }
 
-interface Parts {
+interface Deps {
   readonly project: string;
   readonly natsUrl: string;
   readonly clientSecret: string;
@@ -67,21 +67,21 @@ export class ContainerCluster {
   private readonly observer: NatsConnection;
 
   private constructor(
-    parts: Parts & {
+    deps: Deps & {
       readonly services: ReadonlyMap<string, Service>;
       readonly events: Readable;
       readonly observer: NatsConnection;
     },
   ) {
-    this.project = parts.project;
-    this.natsUrl = parts.natsUrl;
-    this.clientSecret = parts.clientSecret;
-    this.zookeeperPorts = parts.zookeeperPorts;
-    this.masterPorts = parts.masterPorts;
-    this.environment = parts.environment;
-    this.services = parts.services;
-    this.events = parts.events;
-    this.observer = parts.observer;
+    this.project = deps.project;
+    this.natsUrl = deps.natsUrl;
+    this.clientSecret = deps.clientSecret;
+    this.zookeeperPorts = deps.zookeeperPorts;
+    this.masterPorts = deps.masterPorts;
+    this.environment = deps.environment;
+    this.services = deps.services;
+    this.events = deps.events;
+    this.observer = deps.observer;
     createInterface({ input: this.events }).on('line', (line) => this.noteEvent(line));
   }
 
@@ -112,14 +112,12 @@ export class ContainerCluster {
     try {
       const natsUrl = ports.nats.map((port) => `nats://127.0.0.1:${port}`).join(',');
       const cluster = await ContainerCluster.over({
-        ...{
-          project,
-          natsUrl,
-          clientSecret,
-          environment,
-          zookeeperPorts: ports.zookeeper,
-          masterPorts: ports.masters,
-        },
+        project,
+        natsUrl,
+        clientSecret,
+        environment,
+        zookeeperPorts: ports.zookeeper,
+        masterPorts: ports.masters,
       });
       await cluster.untilWell();
       return cluster;
@@ -129,11 +127,11 @@ export class ContainerCluster {
     }
   }
 
-  private static async over(parts: Parts): Promise<ContainerCluster> {
+  private static async over(deps: Deps): Promise<ContainerCluster> {
     const client = await getContainerRuntimeClient();
-    const { project, natsUrl, clientSecret } = parts;
+    const { project, natsUrl, clientSecret } = deps;
     return new ContainerCluster({
-      ...parts,
+      ...deps,
       services: await findServices(client, project),
       events: (await client.container.dockerode.getEvents({
         filters: { label: [`com.docker.compose.project=${project}`], event: ['die'] },
@@ -163,7 +161,11 @@ export class ContainerCluster {
   /** For programs that hold sessions. */
   async transport(name: string): Promise<ConnectedTransport> {
     const connected = await connectTransport({
-      ...{ url: this.natsUrl, role: 'client', name, user: 'client', pass: this.clientSecret },
+      url: this.natsUrl,
+      role: 'client',
+      name,
+      user: 'client',
+      pass: this.clientSecret,
       log: createLogger({ level: 'silent', fields: {} }),
     });
     this.closers.push(() => connected.close());
@@ -256,7 +258,8 @@ async function findServices(
   project: string,
 ): Promise<ReadonlyMap<string, Service>> {
   const containers = await client.container.dockerode.listContainers({
-    ...{ all: true, filters: { label: [`com.docker.compose.project=${project}`] } },
+    all: true,
+    filters: { label: [`com.docker.compose.project=${project}`] },
   });
   return new Map(
     containers.map(({ Id, Labels }) => {
@@ -268,8 +271,14 @@ async function findServices(
 
 function connectClient(natsUrl: string, secret: string, name: string): Promise<NatsConnection> {
   return connect({
-    ...{ servers: natsUrl.split(','), user: 'client', pass: secret, name },
-    ...{ maxReconnectAttempts: -1, reconnectTimeWait: 50, pingInterval: 1000, maxPingOut: 2 },
+    servers: natsUrl.split(','),
+    user: 'client',
+    pass: secret,
+    name,
+    maxReconnectAttempts: -1,
+    reconnectTimeWait: 50,
+    pingInterval: 1000,
+    maxPingOut: 2,
     timeout: 2000,
   });
 }

@@ -41,7 +41,9 @@ describe.skipIf(missing !== undefined)('docker compose', () => {
   it('starts nothing without secrets, and says how to make them', () => {
     const { MESOZOO_NATS: _, ...environment } = process.env;
     const done = spawnSync('docker', ['compose', '--env-file', '/dev/null', 'config'], {
-      ...{ cwd: root, env: environment, encoding: 'utf8' },
+      cwd: root,
+      env: environment,
+      encoding: 'utf8',
     });
     expect(done.status).not.toBe(0);
     expect(done.stderr).toContain('make the secrets first with "npm run secrets"');

@@ -21,7 +21,9 @@ export async function measureFigures(rounds: number): Promise<number> {
   }
   const cluster = await ContainerCluster.start();
   const { rounds: played, broken } = await runFaults({
-    ...{ cluster, seed: 'figures', hurry: new AbortController().signal },
+    cluster,
+    seed: 'figures',
+    hurry: new AbortController().signal,
     faults: Array.from({ length: rounds }, () => readFaults('coord-killed,master-killed')).flat(),
     began: () => undefined,
     ended: (result) => console.log(roundLine(result)),

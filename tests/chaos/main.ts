@@ -40,7 +40,10 @@ const startedMs = performance.now();
 cluster = await ContainerCluster.start();
 console.log(`the cluster is ready after ${((performance.now() - startedMs) / 1000).toFixed(1)} s`);
 const result = await runFaults({
-  ...{ cluster, faults: options.faults, seed: options.seed, hurry: hurry.signal },
+  cluster,
+  faults: options.faults,
+  seed: options.seed,
+  hurry: hurry.signal,
   ...(options.minutes !== undefined && { minutes: options.minutes }),
   began: (fault, number) => progress(`${String(number).padStart(4)} ${fault.name} …`),
   ended: (round) => console.log(`${clearLine}${clock()} ${roundLine(round)}`),
@@ -77,7 +80,10 @@ function readOptions() {
     if (!(Number.isInteger(rounds) && rounds > 0))
       throw new RangeError('--rounds wants a whole number above 0');
     return {
-      ...{ minutes, rounds, seed: values.seed, figures: values.figures },
+      minutes,
+      rounds,
+      seed: values.seed,
+      figures: values.figures,
       faults: values.faults === undefined ? faults : readFaults(values.faults),
       report: values.report ?? join(chaosDirectory, `report-${values.seed}.html`),
     };

@@ -40,7 +40,7 @@ export interface RoundResult {
   readonly withoutStartMs: number;
   readonly acknowledgedWrites: number;
   readonly acknowledgedTasks: number;
-  /** Another master leads, or the same one anew. */
+  /** Another master leads, or the same one again. */
   readonly masterChanged: boolean;
   /** In sentences; empty when everything is as it must be. */
   readonly violations: readonly string[];
@@ -96,9 +96,15 @@ export async function playRound(options: RoundOptions): Promise<RoundResult> {
   };
   await loads.end();
   return {
-    ...{ fault: fault.name, victims: harm.victims, strikeMs, healedMs, violations },
-    ...{ withoutWriteMs: gaps.writeMs, withoutStartMs: gaps.startMs },
-    ...{ ...acknowledged, masterChanged },
+    fault: fault.name,
+    victims: harm.victims,
+    strikeMs,
+    healedMs,
+    violations,
+    withoutWriteMs: gaps.writeMs,
+    withoutStartMs: gaps.startMs,
+    ...acknowledged,
+    masterChanged,
   };
 }
 
@@ -118,11 +124,16 @@ async function startLoads({ cluster, name, series }: RoundOptions): Promise<Load
   const client = await cluster.client(`load-${name}`);
   const { transport, close } = await cluster.transport(`sessions-${name}`);
   const ports = {
-    ...{ clock: systemClock, random: systemRandom, transport },
+    clock: systemClock,
+    random: systemRandom,
+    transport,
     log: createLogger({ level: 'silent', fields: {} }),
   };
   const bare = await Load.start(client, {
-    ...{ name, directory: RUNS, pauseMs: WRITE_PAUSE_MS, observer: series },
+    name,
+    directory: RUNS,
+    pauseMs: WRITE_PAUSE_MS,
+    observer: series,
     task: (submitter, runsFile) => ({
       command: notingCommand(runsFile, TASK_SECONDS),
       // Of one half: a lost attempt may be made good by another one.
@@ -130,10 +141,14 @@ async function startLoads({ cluster, name, series }: RoundOptions): Promise<Load
     }),
   });
   const sessions = await SessionWriters.start(ports, {
-    ...{ name, writers: SESSION_WRITERS, pauseMs: WRITE_PAUSE_MS, observer: series },
+    name,
+    writers: SESSION_WRITERS,
+    pauseMs: WRITE_PAUSE_MS,
+    observer: series,
   });
   return {
-    ...{ bare, sessions },
+    bare,
+    sessions,
     async end() {
       await Promise.all([bare.removePaths(), sessions.remove()]);
       await cluster.service('disks').run(`rm -f ${bare.runsFile}`);

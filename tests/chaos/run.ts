@@ -46,7 +46,12 @@ export async function runFaults(options: RunOptions): Promise<RunResult> {
     try {
       const { hurry } = options;
       const result = await playRound({
-        ...{ cluster, fault, name, random: random.fork(name), series, hurry },
+        cluster,
+        fault,
+        name,
+        random: random.fork(name),
+        series,
+        hurry,
       });
       rounds.push(result);
       options.ended(result);

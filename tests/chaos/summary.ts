@@ -18,9 +18,12 @@ export function rowsOf(rounds: readonly RoundResult[]): FaultRow[] {
     const writes = of.map(({ withoutWriteMs }) => withoutWriteMs);
     const starts = of.map(({ withoutStartMs }) => withoutStartMs);
     return {
-      ...{ fault, rounds: of.length },
-      ...{ writeMedianMs: median(writes), writeMaxMs: Math.max(...writes) },
-      ...{ startMedianMs: median(starts), startMaxMs: Math.max(...starts) },
+      fault,
+      rounds: of.length,
+      writeMedianMs: median(writes),
+      writeMaxMs: Math.max(...writes),
+      startMedianMs: median(starts),
+      startMaxMs: Math.max(...starts),
       violations: of.reduce((sum, { violations }) => sum + violations.length, 0),
     };
   });

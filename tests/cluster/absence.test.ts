@@ -39,7 +39,9 @@ it('a member that was away for many writes becomes equal to the others', async (
         const first = next;
         next += PER_MULTI;
         const operations = Array.from({ length: PER_MULTI }, (_, index) => ({
-          ...{ op, path: `/absence/${(first + index) % ZNODES}`, data },
+          op,
+          path: `/absence/${(first + index) % ZNODES}`,
+          data,
         }));
         const answer = await ask(client, 'mz.znode.multi', { operations }, 20_000);
         expect(answer.error).toBeUndefined();

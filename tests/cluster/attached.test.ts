@@ -93,7 +93,7 @@ describe('what is piped in', () => {
   );
 
   it(
-    'in part, when its agent is started anew, ends the task and says why',
+    'in part, when its agent is started again, ends the task and says why',
     async () => {
       const run = mesozoo('pipe', 'submit', '--', 'cat; echo the end');
       run.type('half');
@@ -162,7 +162,7 @@ describe('a terminal', () => {
       first.child.kill('SIGKILL');
       await first.exit;
       const second = inTerminal('attach', 'kept');
-      // Its prompt is drawn anew for whoever returns.
+      // Its prompt is drawn again for whoever returns.
       await second.says(PROMPT);
       second.type('echo "is it $kept"; exit 6\r');
       expect(await second.exit).toBe(0);

@@ -40,7 +40,10 @@ export class BareLoad {
   static async start(cluster: TestCluster, { parent, lanes }: BareLoadOptions): Promise<BareLoad> {
     const log = createLogger({ level: 'silent', fields: {} });
     const { transport, close } = await connectTransport({
-      ...{ url: cluster.natsUrl, role: 'client', name: 'bare load', log },
+      url: cluster.natsUrl,
+      role: 'client',
+      name: 'bare load',
+      log,
     });
     const requests = new Requests({ clock: systemClock, random: systemRandom, transport });
     const load = new BareLoad(parent, requests, close);

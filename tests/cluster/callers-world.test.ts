@@ -1,6 +1,6 @@
 /**
  * Tasks start where they were submitted, on a real cluster, typed as a user types them. One agent more has a mount
- * namespace of its own: there the folder has the same name and is another one.
+ * namespace of its own: there the directory has the same name and is another one.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -24,14 +24,14 @@ const hasNamespaces = process.getuid?.() === 0;
 let cluster: TestCluster;
 let directory: string;
 /** Where the user is. */
-let folder: string;
+let project: string;
 let island: ChildProcess | undefined;
 
 beforeAll(async () => {
   cluster = await startCluster({ coords: 1, masters: 1, agents: 2 });
   directory = mkdtempSync(join(tmpdir(), 'mesozoo-world-'));
-  folder = join(directory, 'my project');
-  mkdirSync(folder);
+  project = join(directory, 'my project');
+  mkdirSync(project);
   mkdirSync(join(directory, 'bin'));
   const write = (path: string, text: string) => {
     writeFileSync(join(directory, path), text);
@@ -60,7 +60,7 @@ function startIsland(): ChildProcess {
     ...['--http', 'off', '--ports', '20000-20010'],
   ];
   const hide = 'mount -t tmpfs none "$0" && exec "$@"';
-  return spawn('unshare', ['-m', '/bin/sh', '-c', hide, folder, ...agent], {
+  return spawn('unshare', ['-m', '/bin/sh', '-c', hide, project, ...agent], {
     env: {
       PATH: process.env.PATH,
       MESOZOO_AGENT_SECRET: secrets.agent,
@@ -76,14 +76,18 @@ interface Ran {
   readonly errors: string;
 }
 
-/** In the folder, by a shell. */
+/** In the project, by a shell. */
 function type(line: string, env: Record<string, string> = {}): Promise<Ran> {
   const { PATH, HOME = '/' } = process.env;
   const child = spawn('/bin/sh', ['-c', line], {
-    cwd: folder,
+    cwd: project,
     env: {
-      ...{ PATH: `${join(directory, 'bin')}:${PATH}`, HOME, PWD: folder, NO_COLOR: '1' },
-      ...{ MESOZOO_NATS: cluster.natsUrl, ...env },
+      PATH: `${join(directory, 'bin')}:${PATH}`,
+      HOME,
+      PWD: project,
+      NO_COLOR: '1',
+      MESOZOO_NATS: cluster.natsUrl,
+      ...env,
     },
   });
   let output = '';
@@ -116,19 +120,19 @@ it('the examples of the help work as they stand', async () => {
     'report\n',
     expect.stringContaining('echo report'),
   ]);
-  expect(readdirSync(folder).sort()).toEqual(['build.sh', 'job.json', 'report.sh']);
+  expect(readdirSync(project).sort()).toEqual(['build.sh', 'job.json', 'report.sh']);
 }, 120_000);
 
-it('a task has the caller’s folder, environment and umask, and the tree has no value of them', async () => {
+it('a task has the caller’s project, environment and umask, and the tree has no value of them', async () => {
   const line = `umask 027; mesozoo submit --name world --key world -- 'pwd; umask; echo "$TOKEN $STAGE"; echo x >made'`;
   const ran = await type(line, { TOKEN: 'hunter2', STAGE: 'test' });
   expect(ran).toEqual({
     exitCode: 0,
-    output: `${folder}\n0027\nhunter2 test\n`,
+    output: `${project}\n0027\nhunter2 test\n`,
     errors: '',
   });
-  expect(readFileSync(join(folder, 'made'), 'utf8')).toBe('x\n');
-  rmSync(join(folder, 'made'));
+  expect(readFileSync(join(project, 'made'), 'utf8')).toBe('x\n');
+  rmSync(join(project, 'made'));
   const dots = await type('mesozoo submit -e a.b=dots -- printenv a.b');
   expect(dots).toEqual({ exitCode: 0, output: 'dots\n', errors: '' });
   const again = await type(line, { TOKEN: 'another' });
@@ -139,11 +143,11 @@ it('a task has the caller’s folder, environment and umask, and the tree has no
   expect(JSON.stringify(tasks)).not.toContain('hunter2');
 }, 60_000);
 
-it('a folder that no agent has is an error that says what to do', async () => {
+it('a directory that no agent has is an error that says what to do', async () => {
   const client = await cluster.client();
   const request = { name: 'a', command: 'true', cwd: '/', cwdMark: `.mesozoo-${'0'.repeat(32)}` };
   expect(await ask(client, 'mz.task.submit', request)).toMatchObject({
-    error: { code: 'NO_FOLDER' },
+    error: { code: 'NO_DIRECTORY' },
   });
   const gone = await type('mkdir gone && cd gone && rmdir ../gone && mesozoo submit -- true');
   expect(gone).toMatchObject({
@@ -152,7 +156,7 @@ it('a folder that no agent has is an error that says what to do', async () => {
   });
 }, 60_000);
 
-describe.runIf(hasNamespaces)('an agent with another folder of the same name', () => {
+describe.runIf(hasNamespaces)('an agent with another directory of the same name', () => {
   it('gets no task from here, unless it is named or sent along', async () => {
     const client = await cluster.client();
     const plan = {
@@ -163,10 +167,10 @@ describe.runIf(hasNamespaces)('an agent with another folder of the same name', (
     while ((await ask(client, 'mz.task.plan', plan)).runsNow !== true) await pause(100);
     const where = '--constraint island=yes';
     const dry = await type(`mesozoo submit --dry-run ${where} -- ls`);
-    expect(dry.output).toContain(`it does not have the folder ${folder}`);
+    expect(dry.output).toContain(`it does not have the directory ${project}`);
     expect(await type(`mesozoo submit ${where} --cwd . -- 'pwd; ls'`)).toEqual({
       exitCode: 0,
-      output: `${folder}\n`,
+      output: `${project}\n`,
       errors: '',
     });
     const sent = await type(

@@ -80,20 +80,23 @@ it(
   async () => {
     await up();
     expect(await coord('add')).toMatchObject({
-      ...{ code: 0, stdout: 'coord 4 has joined; members: 1, 2, 3, 4\n' },
+      code: 0,
+      stdout: 'coord 4 has joined; members: 1, 2, 3, 4\n',
     });
     expect(running()).toEqual([1, 2, 3, 4]);
     expect(await zk('create', '/kept', 'what was written')).toMatchObject({ code: 0 });
     const leader = (await settled()).find(({ role }) => role === 'leading')!.number;
     const left = [1, 2, 3, 4].filter((number) => number !== leader);
     expect(await coord('remove', String(leader))).toMatchObject({
-      ...{ code: 0, stdout: `coord ${leader} has left; members: ${left.join(', ')}\n` },
+      code: 0,
+      stdout: `coord ${leader} has left; members: ${left.join(', ')}\n`,
     });
     expect(running()).toEqual(left);
     expect(await zk('get', '/kept')).toMatchObject({ code: 0, stdout: 'what was written' });
 
     expect(await coord('remove', '9')).toMatchObject({
-      ...{ code: 1, stderr: expect.stringContaining('no coord 9') as string },
+      code: 1,
+      stderr: expect.stringContaining('no coord 9') as string,
     });
     expect(await coord('remove', 'one')).toMatchObject({ code: 2 });
 

@@ -22,7 +22,7 @@ beforeAll(async () => {
 }, 120_000);
 afterAll(() => cluster.stop());
 
-const folders = (name: string) => globSync(`${cluster.directory}/{*,*/*}/volumes/${name}`);
+const directories = (name: string) => globSync(`${cluster.directory}/{*,*/*}/volumes/${name}`);
 
 test('a volume outlives its tasks, and is removed from an agent that was away', async () => {
   const client = await cluster.client();
@@ -37,15 +37,15 @@ test('a volume outlives its tasks, and is removed from an agent that was away', 
       expect(await call('task.get', { taskId })).toMatchObject({ state: 'TASK_FINISHED' }),
     );
   }
-  const folder = folders('notes-*')[0]!;
+  const directory = directories('notes-*')[0]!;
   await cluster.kill('agent-1');
   expect(await call('volume.remove', { name: 'notes' })).toHaveProperty('id');
-  expect(readFileSync(join(folder, 'file'), 'utf8')).toBe('one\ntwo\n');
+  expect(readFileSync(join(directory, 'file'), 'utf8')).toBe('one\ntwo\n');
   cluster.start('agent-1');
-  await until(() => expect(existsSync(folder)).toBe(false));
+  await until(() => expect(existsSync(directory)).toBe(false));
 });
 
-test('a group shares a folder, and dies with the task that failed while the agent was away', async () => {
+test('a group shares a directory, and dies with the task that failed while the agent was away', async () => {
   const { framework, onOffer, reaches } = await subscribed(cluster);
   const source = { type: 'SANDBOX_PATH', sandbox_path: { type: 'PARENT', path: 'both' } } as const;
   const commands = {
@@ -64,11 +64,11 @@ test('a group shares a folder, and dies with the task that failed while the agen
   });
   for (const id of ['a', 'b']) await reaches(id, { state: 'TASK_RUNNING' });
   await cluster.kill('agent-1');
-  writeFileSync(join(folders('shared.*')[0]!, 'go'), '');
+  writeFileSync(join(directories('shared.*')[0]!, 'go'), '');
   cluster.start('agent-1');
   await reaches('a', { state: 'TASK_FAILED', exit_code: 4 });
   await reaches('b', { state: 'TASK_KILLED', executor_id: { value: 'pod' } });
-  await until(() => expect(folders('shared.*')).toEqual([]));
+  await until(() => expect(directories('shared.*')).toEqual([]));
 });
 
 test('examples/executor.ts keeps its tasks over a restart of the agent, until it is shut down', async () => {

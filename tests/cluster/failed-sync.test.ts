@@ -27,7 +27,10 @@ describe('a coord whose fdatasync fails once', () => {
     async (role, leads) => {
       await cluster.untilWell();
       const load = await SessionLoad.start(cluster, {
-        ...{ parent: `/${role}`, members: [0, 1, 2], clientsPerMember: 1, natsClients: 1 },
+        parent: `/${role}`,
+        members: [0, 1, 2],
+        clientsPerMember: 1,
+        natsClients: 1,
       });
       await pause(500);
       const leader = await cluster.leadingCoord();

@@ -50,7 +50,8 @@ describe('a cluster of processes', () => {
       await cluster.untilWell();
       const name = `${whom}-${how}`.replace(/\W+/g, '-');
       const load = await Load.start(await cluster.client(), {
-        ...{ name, directory: cluster.directory },
+        name,
+        directory: cluster.directory,
       });
       await Promise.all([pause(1000), load.exceeds(100, 2)]);
       const part = await find();

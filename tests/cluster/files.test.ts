@@ -13,7 +13,7 @@ import { startCluster, type TestCluster } from './harness.ts';
 
 const MIB = 1024 * 1024;
 const program = resolve(import.meta.dirname, '../../cli/mesozoo.mjs');
-const folder = mkdtempSync(join(tmpdir(), 'mesozoo-files-'));
+const directory = mkdtempSync(join(tmpdir(), 'mesozoo-files-'));
 const server = createServer();
 let cluster: TestCluster;
 let url: string;
@@ -27,14 +27,14 @@ beforeAll(async () => {
 afterAll(async () => {
   server.close().closeAllConnections();
   await cluster.stop();
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 });
 
 function type(line: string): Promise<{ exitCode: unknown; output: string; errors: string }> {
   const { PATH, HOME = '/' } = process.env;
   const script = `mesozoo() { "${process.execPath}" "${program}" "$@"; }; exec </dev/null; ${line}`;
   const options = {
-    cwd: folder,
+    cwd: directory,
     env: { PATH, HOME, MESOZOO_NATS: cluster.natsUrl },
     maxBuffer: 8 * MIB,
   };
@@ -92,7 +92,7 @@ describe('the files of a task', { timeout: 180_000 }, () => {
     expect(sandboxOf(taskId)).toBeUndefined();
   });
 
-  it('are fetched anew when its agent is killed', async () => {
+  it('are fetched again when its agent is killed', async () => {
     const { taskId, closed } = await fetching('');
     await cluster.kill('agent-1');
     await closed;

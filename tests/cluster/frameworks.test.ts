@@ -151,7 +151,7 @@ describe('a service kept at four instances', () => {
     const victim = (await agents()).toSorted((a, b) => b.attempts - a.attempts)[0]!;
     expect(victim.attempts).toBeGreaterThan(0);
     cluster.signal(victim.agentId.split('-').slice(0, 2).join('-'), 'SIGKILL');
-    await until('it has registered anew, with what it runs', async () => {
+    await until('it has registered again, with what it runs', async () => {
       const seen = (await agents()).find(({ agentId }) => agentId === victim.agentId);
       return (
         seen?.state === 'active' &&

@@ -115,7 +115,13 @@ export async function startCluster(
   const parts = () =>
     new Cluster(
       {
-        ...{ data, secrets, masters, agents, natsPort, portOffset, taskPorts: size.taskPorts },
+        data,
+        secrets,
+        masters,
+        agents,
+        natsPort,
+        portOffset,
+        taskPorts: size.taskPorts,
         record: data.openCluster(coords),
         nats: { server },
         ...(zooCfg !== undefined && { zooCfg }),
@@ -133,7 +139,10 @@ export async function startCluster(
   let cluster = parts();
   const logins = size.people
     ? new Logins({
-        ...{ data, cluster, secrets, anonymous: 'on' },
+        data,
+        cluster,
+        secrets,
+        anonymous: 'on',
         terminal: createTerminal((text) => process.stderr.write(text), false),
       })
     : undefined;
@@ -145,7 +154,10 @@ export async function startCluster(
     rmSync(directory, { recursive: true, force: true });
   });
   const sighting = await connectTransport({
-    ...{ url: cluster.natsUrl, role: 'master', user: 'master', pass: secrets.master },
+    url: cluster.natsUrl,
+    role: 'master',
+    user: 'master',
+    pass: secrets.master,
     name: 'test',
     log: createLogger({ level: 'silent', fields: {} }),
   });
@@ -218,7 +230,9 @@ export async function startCluster(
     pidOf: (part) => cluster.part(part).running?.pid,
     async client() {
       const client = await connect({
-        ...{ servers: cluster.natsUrl, maxReconnectAttempts: -1, reconnectTimeWait: 50 },
+        servers: cluster.natsUrl,
+        maxReconnectAttempts: -1,
+        reconnectTimeWait: 50,
         timeout: 2000,
       });
       clients.push(client);

@@ -39,11 +39,15 @@ it('do not when a bug is planted: reads that are not confirmed', async () => {
     new URL('../linearizability/planted/unconfirmed-reads.ts', import.meta.url),
   );
   cluster = await startCluster({
-    ...{ masters: 1, agents: 0, relays: true },
+    masters: 1,
+    agents: 0,
+    relays: true,
     env: { NODE_OPTIONS: `--import=${bug}`, MESOZOO_FROM_SOURCES: '1' },
   });
   const { violations } = await runHistories({
-    ...{ cluster, seed: SEED_OF_STALE_READS, seconds: STALE_READS_SECONDS_MAX },
+    cluster,
+    seed: SEED_OF_STALE_READS,
+    seconds: STALE_READS_SECONDS_MAX,
     untilViolation: true,
   });
   expect(violations.join('\n')).toMatch(/none of these can follow, and one must/);

@@ -34,13 +34,16 @@ beforeAll(async () => {
   cluster = await startCluster({ coords: 1, masters: 1, agents: 1, pages: true });
   const { system } = new DataDirectory(cluster.directory).secrets();
   const logins = ['far', 'evil'].map((user) => ({
-    ...{ user, password: `p_${user}` },
+    user,
+    password: `p_${user}`,
     permissions: agentPermissions('mz', user),
   }));
   await cluster.configureNats('machines', { logins });
   evil = await eventually(() =>
     connect({
-      ...{ servers: cluster.natsUrl, user: 'evil', pass: 'p_evil' },
+      servers: cluster.natsUrl,
+      user: 'evil',
+      pass: 'p_evil',
       inboxPrefix: inboxOfMachine('evil'),
     }).catch(() => undefined),
   );
@@ -54,14 +57,16 @@ beforeAll(async () => {
   far = spawn(program!, args, {
     stdio: 'ignore',
     env: {
-      ...{ PATH: process.env.PATH, MESOZOO_NATS: cluster.natsUrl, MESOZOO_AGENT_SECRET: 'p_far' },
-      ...{ MESOZOO_MACHINE: 'far', MESOZOO_MACHINE_SECRET: machineSecretOf(system, 'far') },
-      ...{ MESOZOO_DATA: join(cluster.directory, 'far'), MESOZOO_HOSTNAME: 'far' },
-      ...{
-        MESOZOO_PORT: String(farPort),
-        MESOZOO_HTTP_ANONYMOUS: 'none',
-        MESOZOO_TASKS_AT_STOP: 'end',
-      },
+      PATH: process.env.PATH,
+      MESOZOO_NATS: cluster.natsUrl,
+      MESOZOO_AGENT_SECRET: 'p_far',
+      MESOZOO_MACHINE: 'far',
+      MESOZOO_MACHINE_SECRET: machineSecretOf(system, 'far'),
+      MESOZOO_DATA: join(cluster.directory, 'far'),
+      MESOZOO_HOSTNAME: 'far',
+      MESOZOO_PORT: String(farPort),
+      MESOZOO_HTTP_ANONYMOUS: 'none',
+      MESOZOO_TASKS_AT_STOP: 'end',
     },
   });
   client = await cluster.client();
@@ -174,7 +179,8 @@ describe('a hostile one', { timeout: 120_000 }, () => {
 
   it("reads another agent's files with a grant of the leader, and with none of its own", async () => {
     const { taskId } = await ask(client, 'mz.task.submit', {
-      ...{ name: 'victim', command: 'echo mine >f' },
+      name: 'victim',
+      command: 'echo mine >f',
       constraints: [{ attribute: 'hostname', equals: 'far' }],
     });
     await ask(client, 'mz.task.wait', { taskIds: [taskId] });

@@ -17,12 +17,17 @@ afterAll(() => cluster.stop());
 
 it('shows every actor, a task through its whole life, and how another master rises', async () => {
   const connected = await connectTransport({
-    ...{ url: cluster.natsUrl, role: 'client', name: 'test' },
+    url: cluster.natsUrl,
+    role: 'client',
+    name: 'test',
     log: createLogger({ level: 'silent', fields: {} }),
   });
   const heard: InspectionEvent[] = [];
   const listener = new InspectionListener({
-    ...{ transport: connected.transport, clock: systemClock, random: systemRandom, cluster: 'mz' },
+    transport: connected.transport,
+    clock: systemClock,
+    random: systemRandom,
+    cluster: 'mz',
     heard: (event) => heard.push(event),
     trouble: () => undefined,
   });

@@ -34,7 +34,9 @@ export async function subscribed(cluster: TestCluster) {
     },
   });
   return {
-    ...{ framework, messages, statuses },
+    framework,
+    messages,
+    statuses,
     /** With the next offer, and again where that was void. `taskId`: of one of those that are launched. */
     onOffer(taskId: string, launch: (offer: Offer) => Promise<unknown>) {
       [wanted, isDue] = [{ taskId, launch }, true];

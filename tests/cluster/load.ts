@@ -99,7 +99,9 @@ export class Load {
     let after: string | undefined;
     for (;;) {
       const { children, more } = (await this.insist('mz.znode.children', {
-        ...{ path: this.parent, linearizable: true, limit: 5000 },
+        path: this.parent,
+        linearizable: true,
+        limit: 5000,
         ...(after !== undefined && { after }),
       })) as { children: string[]; more: boolean };
       for (const name of children) present.add(`${this.parent}/${name}`);
@@ -129,7 +131,9 @@ export class Load {
   async removePaths(): Promise<void> {
     for (;;) {
       const { children } = (await this.insist('mz.znode.children', {
-        ...{ path: this.parent, linearizable: true, limit: 1000 },
+        path: this.parent,
+        linearizable: true,
+        limit: 1000,
       })) as { children: string[] };
       const paths = children.map((name) => `${this.parent}/${name}`);
       if (paths.length === 0) break;

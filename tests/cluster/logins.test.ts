@@ -107,8 +107,11 @@ it.runIf(process.getuid?.() === 0)(
     const login = JSON.parse((await asNobody('whoami', '--credentials', '--json')).stdout);
     expect(await overHttp(5150, '/whoami', login)).toBe('200 {"owner":"nobody"}');
     const client = await connect({
-      ...{ servers: natsUrl, reconnect: false },
-      ...{ user: login.user, pass: login.password, inboxPrefix: login.inboxPrefix },
+      servers: natsUrl,
+      reconnect: false,
+      user: login.user,
+      pass: login.password,
+      inboxPrefix: login.inboxPrefix,
     });
     const answer = await client.request('mz.as.nobody.user.get', '{}', { timeout: 30_000 });
     expect(answer.json()).toMatchObject({ name: 'nobody', isOperator: false });

@@ -14,8 +14,8 @@ import { ask, startCluster, type TestCluster } from './harness.ts';
 
 vi.setConfig({ testTimeout: 120_000 });
 
-const folder = mkdtempSync(join(tmpdir(), 'mesozoo-machine-'));
-const file = (name: string) => join(folder, name);
+const directory = mkdtempSync(join(tmpdir(), 'mesozoo-machine-'));
+const file = (name: string) => join(directory, name);
 const eventually = <Value>(look: () => Value) => expect.poll(look, { timeout: 100_000 });
 const written = (name: string) => () => readFileSync(file(name), 'utf8');
 let cluster: TestCluster;
@@ -39,11 +39,11 @@ esac`;
 });
 afterAll(async () => {
   await cluster?.stop();
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
 });
 
 async function submit(name: string, command: string, resources = {}) {
-  const request = { name, command, resources, cwd: folder, idempotencyKey: name };
+  const request = { name, command, resources, cwd: directory, idempotencyKey: name };
   const submitted = () => ask(client, 'mz.task.submit', request, 10_000);
   const taskId = await vi.waitFor(async () => {
     const answer = await submitted();

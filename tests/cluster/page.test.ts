@@ -27,12 +27,19 @@ describe.skipIf(browserMissing !== undefined)('the page of a cluster', () => {
   beforeAll(async () => {
     cluster = await startCluster({ agents: 1, pages: true, env: patientMasters });
     const { transport } = await connectTransport({
-      ...{ url: cluster.natsUrl, role: 'client', name: 'page' },
+      url: cluster.natsUrl,
+      role: 'client',
+      name: 'page',
       log: createLogger({ level: 'silent', fields: {} }),
     });
     server = await serveInspection({
-      ...{ transport, clock: systemClock, random: systemRandom, cluster: 'mz', version: 'test' },
-      ...{ host: '127.0.0.1', port: 0 },
+      transport,
+      clock: systemClock,
+      random: systemRandom,
+      cluster: 'mz',
+      version: 'test',
+      host: '127.0.0.1',
+      port: 0,
     });
     browser = await launchBrowser();
     const client = await cluster.client();

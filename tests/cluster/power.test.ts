@@ -12,7 +12,8 @@ afterAll(() => cluster.stop());
 
 it('what was acknowledged is there after everything was killed at once', async () => {
   const load = await Load.start(await cluster.client(), {
-    ...{ name: 'power', directory: cluster.directory },
+    name: 'power',
+    directory: cluster.directory,
   });
   await Promise.all([pause(1500), load.exceeds(100, 2)]);
   const faultMs = performance.now();

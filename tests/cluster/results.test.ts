@@ -9,28 +9,28 @@ import { startCluster, type TestCluster } from './harness.ts';
 
 const root = resolve(import.meta.dirname, '../..');
 let cluster: TestCluster;
-let folder: string;
+let directory: string;
 
 beforeAll(async () => {
   cluster = await startCluster({ coords: 1, masters: 1, agents: 2, pages: true });
-  folder = mkdtempSync(join(tmpdir(), 'mesozoo-results-'));
-  mkdirSync(join(folder, 'bin'));
+  directory = mkdtempSync(join(tmpdir(), 'mesozoo-results-'));
+  mkdirSync(join(directory, 'bin'));
   const command = `#!/bin/sh\nexec "${process.execPath}" "${root}/cli/mesozoo.mjs" "$@"\n`;
-  writeFileSync(join(folder, 'bin/mesozoo'), command, { mode: 0o755 });
+  writeFileSync(join(directory, 'bin/mesozoo'), command, { mode: 0o755 });
 }, 120_000);
 afterAll(async () => {
   await cluster.stop();
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 });
 
 function type(line: string): Promise<{ exitCode: unknown; output: string; errors: string }> {
   const { PATH, HOME = '/' } = process.env;
-  const env = { PATH: `${folder}/bin:${PATH}`, HOME, MESOZOO_NATS: cluster.natsUrl };
+  const env = { PATH: `${directory}/bin:${PATH}`, HOME, MESOZOO_NATS: cluster.natsUrl };
   return new Promise((done) => {
     execFile(
       '/bin/sh',
       ['-ec', `exec </dev/null; ${line}`],
-      { cwd: folder, env },
+      { cwd: directory, env },
       (error, output, errors) => done({ exitCode: error?.code ?? 0, output, errors }),
     );
   });
@@ -40,7 +40,7 @@ async function outputOf(line: string): Promise<string> {
   expect(exitCode, errors).toBe(0);
   return output;
 }
-const read = (path: string) => readFileSync(join(folder, path), 'utf8');
+const read = (path: string) => readFileSync(join(directory, path), 'utf8');
 
 describe('results', { timeout: 120_000 }, () => {
   it('of an array are printed whichever streams an element has written to, and are counted', async () => {
@@ -111,7 +111,8 @@ describe('results', { timeout: 120_000 }, () => {
       /5000000 .* d\/big\n.* d\/empty\/\n.* d\/sum\n/,
     );
     expect(await type('mesozoo cp maker:none maker:d/sum -')).toMatchObject({
-      ...{ exitCode: 1, output: read('d/sum') },
+      exitCode: 1,
+      output: read('d/sum'),
       errors: expect.stringContaining('maker:none: there is no such file'),
     });
   });
@@ -127,7 +128,7 @@ describe('results', { timeout: 120_000 }, () => {
         command: 'cat f; ls "$MESOZOO_INPUTS/first"',
       },
     ];
-    writeFileSync(join(folder, 'job.json'), JSON.stringify({ tasks }));
+    writeFileSync(join(directory, 'job.json'), JSON.stringify({ tasks }));
     await outputOf('mesozoo submit --no-cwd -f job.json');
     expect(await outputOf('mesozoo logs second_2')).toBe('of 2\n2\n');
   });
@@ -135,7 +136,7 @@ describe('results', { timeout: 120_000 }, () => {
   it('of the word count in examples/ are right', async () => {
     const words = ['the', 'The', 'zoo', 'Äpfel', 'äpfel', '007', '7', 'слово', 'a'];
     const counts = new Map<string, number>();
-    mkdirSync(join(folder, 'the texts/more'), { recursive: true });
+    mkdirSync(join(directory, 'the texts/more'), { recursive: true });
     for (let file = 0; file < 12; file++) {
       const text = Array.from(
         { length: file * 500 },
@@ -143,7 +144,7 @@ describe('results', { timeout: 120_000 }, () => {
       );
       for (const word of text)
         counts.set(word.toLowerCase(), (counts.get(word.toLowerCase()) ?? 0) + 1);
-      const path = join(folder, 'the texts', file % 2 ? 'more' : '', `it's ${file}.txt`);
+      const path = join(directory, 'the texts', file % 2 ? 'more' : '', `it's ${file}.txt`);
       writeFileSync(path, text.join(file % 3 ? ', ' : '\n'));
     }
     const lines = (await outputOf(`"${root}/examples/word-count/run.sh" 'the texts'`))

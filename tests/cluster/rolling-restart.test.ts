@@ -12,7 +12,10 @@ afterAll(() => cluster.stop());
 
 it('coords are restarted one after another without a failed request', async () => {
   const load = await SessionLoad.start(cluster, {
-    ...{ parent: '/rolling', members: [0, 1, 2], clientsPerMember: 2, natsClients: 2 },
+    parent: '/rolling',
+    members: [0, 1, 2],
+    clientsPerMember: 2,
+    natsClients: 2,
   });
   const bare = await BareLoad.start(cluster, { parent: '/rolling', lanes: 100 });
   await pause(1000);

@@ -11,7 +11,7 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { startCluster, type TestCluster } from './harness.ts';
 
 const root = resolve(import.meta.dirname, '../..');
-const folder = mkdtempSync(join(tmpdir(), 'mesozoo-schedules-'));
+const directory = mkdtempSync(join(tmpdir(), 'mesozoo-schedules-'));
 const patiently = { timeout: 90_000, interval: 250 };
 let cluster: TestCluster;
 
@@ -20,7 +20,7 @@ beforeAll(async () => {
 }, 120_000);
 afterAll(async () => {
   await cluster.stop();
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 });
 
 function mesozoo(...args: string[]): Promise<{ exitCode: unknown; output: string }> {
@@ -29,7 +29,7 @@ function mesozoo(...args: string[]): Promise<{ exitCode: unknown; output: string
     execFile(
       process.execPath,
       [join(root, 'cli/mesozoo.mjs'), ...args],
-      { cwd: folder, env },
+      { cwd: directory, env },
       (error, stdout, stderr) => done({ exitCode: error?.code ?? 0, output: stdout + stderr }),
     ).stdin?.end();
   });
@@ -52,8 +52,8 @@ it('no time runs twice, and an end is told, though the leader is killed', async 
   onTestFinished(() => void hook.close());
   await once(hook, 'listening');
   const url = `http://127.0.0.1:${(hook.address() as AddressInfo).port}/secret`;
-  writeFileSync(join(folder, 'ticks'), '');
-  const ticks = () => readFileSync(join(folder, 'ticks'), 'utf8').split('\n').slice(0, -1);
+  writeFileSync(join(directory, 'ticks'), '');
+  const ticks = () => readFileSync(join(directory, 'ticks'), 'utf8').split('\n').slice(0, -1);
 
   const added = await mesozoo(
     'cron',
@@ -81,7 +81,7 @@ it('no time runs twice, and an end is told, though the leader is killed', async 
 
   await cluster.kill(await cluster.leadingMaster());
   const before = ticks().length;
-  writeFileSync(join(folder, 'go'), '');
+  writeFileSync(join(directory, 'go'), '');
   expect(await waiting).toMatchObject({ exitCode: 3 });
   await expect.poll(() => heard[0], patiently).toMatchObject({ name: 'long', exitCode: 3 });
   await expect.poll(() => ticks().length, patiently).toBeGreaterThan(before + 2);

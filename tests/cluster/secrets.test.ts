@@ -19,27 +19,27 @@ const PROVE = 'printf %s "$TOKEN" | sha256sum';
 
 let cluster: TestCluster;
 let client: NatsConnection;
-let folder: string;
+let directory: string;
 /** Events, output and inspection, and all that the command has printed. */
 const told: string[] = [];
 
 beforeAll(async () => {
   const env = { MESOZOO_LOG_LEVEL: 'debug', MESOZOO_ENDED_TASKS_IN_TREE: '2' };
   cluster = await startCluster({ coords: 1, masters: 2, agents: 1, pages: true, env });
-  folder = mkdtempSync(join(tmpdir(), 'mesozoo-secrets-'));
+  directory = mkdtempSync(join(tmpdir(), 'mesozoo-secrets-'));
   client = await cluster.client();
   for (const subject of ['mz.task.events.>', 'mz.task.logs.>', 'mz.inspect.*.>'])
     client.subscribe(subject, { callback: (_, message) => void told.push(message.string()) });
 }, 120_000);
 afterAll(async () => {
   await cluster.stop();
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 });
 
 async function mesozoo(...args: string[]): Promise<string> {
   await ask(client, 'mz.inspect.start', {});
   const env = { ...process.env, MESOZOO_NATS: cluster.natsUrl, TOKEN: VALUE, COPY: `x${VALUE}` };
-  const running = promisify(execFile)(process.execPath, [entry, ...args], { cwd: folder, env });
+  const running = promisify(execFile)(process.execPath, [entry, ...args], { cwd: directory, env });
   running.child.stdin!.end();
   const { stdout, stderr } = await running;
   told.push(stdout, stderr);
@@ -50,7 +50,7 @@ function contentOf(path: string): string {
   try {
     return readFileSync(path, 'latin1');
   } catch {
-    // A folder, or gone meanwhile.
+    // A directory, or gone meanwhile.
     return '';
   }
 }
@@ -58,9 +58,9 @@ function contentOf(path: string): string {
 it('reaches tasks, jobs and schedules, before and after a failover', async () => {
   const secret = ['--secret', 'TOKEN'];
   expect(await mesozoo('submit', '-n', 'first', ...secret, '--', PROVE)).toContain(PROOF);
-  writeFileSync(join(folder, 'token'), `${VALUE}\n`);
+  writeFileSync(join(directory, 'token'), `${VALUE}\n`);
   const task = { name: 'inner', secrets: ['KEY=@token'], command: 'test "$KEY" = "$(cat token)"' };
-  writeFileSync(join(folder, 'job.json'), JSON.stringify({ tasks: [task] }));
+  writeFileSync(join(directory, 'job.json'), JSON.stringify({ tasks: [task] }));
   await mesozoo('submit', '-f', 'job.json', '--export', 'NONE');
   await mesozoo('cron', 'add', '@daily', '-n', 'daily', ...secret, '--', PROVE);
   await mesozoo('submit', '-d', '-n', 'later', '--hold', '--array', '1-3', ...secret, '--', PROVE);

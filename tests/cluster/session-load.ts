@@ -3,7 +3,7 @@
  * each creates one child after another and reads back what it has created. Whatever goes wrong beyond the end of a
  * connection, after which the same is asked again, is noted.
  */
-import { type CoordSession, connect } from '../../actors/client/promises.ts';
+import { type CoordSession, connect } from '../../actors/client/async.ts';
 import { systemClock } from '../../runtime/basics/clock.ts';
 import { createLogger } from '../../runtime/basics/log.ts';
 import { systemRandom } from '../../runtime/basics/random.ts';
@@ -117,13 +117,18 @@ export class SessionLoad {
   private async addNatsClients(cluster: TestCluster, count: number): Promise<void> {
     const log = createLogger({ level: 'silent', fields: {} });
     const { transport, close } = await connectTransport({
-      ...{ url: cluster.natsUrl, role: 'client', name: 'session load', log },
+      url: cluster.natsUrl,
+      role: 'client',
+      name: 'session load',
+      log,
     });
     this.closeNats = close;
     const ports = { clock: systemClock, random: systemRandom, transport, log };
     for (let index = 0; index < count; index += 1) {
       const session = await connect(ports, {
-        ...{ cluster: 'mz', timeoutMs: SESSION_MS, reopen: false },
+        cluster: 'mz',
+        timeoutMs: SESSION_MS,
+        reopen: false,
       });
       session.client.onState((state) => {
         if (state === 'expired') this.wrong.push('a session on NATS has expired');

@@ -21,14 +21,14 @@ import { freePortOffset } from '../support/nats-server.ts';
 const entry = join(import.meta.dirname, '../../cli/mesozoo.mjs');
 const LIMIT_MS = 120_000;
 const SMALL = ['--cpus', '0.1', '--mem', '64'];
-const folder = mkdtempSync(join(tmpdir(), 'mesozoo-machines-'));
+const directory = mkdtempSync(join(tmpdir(), 'mesozoo-machines-'));
 const offsets = new Map<string, number>();
-const dataOf = (name: string) => new DataDirectory(join(folder, name));
+const dataOf = (name: string) => new DataDirectory(join(directory, name));
 /** Through whose NATS the operator asks. */
 let at = 'first';
 
 function mesozoo(...args: string[]): Promise<{ code: number; out: string; all: string }> {
-  const env = { ...process.env, XDG_CONFIG_HOME: folder, MESOZOO_NATS: '' };
+  const env = { ...process.env, XDG_CONFIG_HOME: directory, MESOZOO_NATS: '' };
   return new Promise((resolve) =>
     execFile(process.execPath, [entry, ...args], { env }, (error, out, rest) =>
       resolve({ code: Number(error?.code ?? 0), out, all: out + rest }),
@@ -64,14 +64,14 @@ function signalAll(name: string, signal: NodeJS.Signals): void {
 
 /** It runs as long as the file is there. */
 async function holdTask(on: string, file: string): Promise<string> {
-  const script = `touch ${folder}/${file}; while [ -e ${folder}/${file} ]; do sleep 0.1; done`;
+  const script = `touch ${directory}/${file}; while [ -e ${directory}/${file} ]; do sleep 0.1; done`;
   const taskId = await operator('submit', '-d', ...SMALL, '--on', on, '--', script);
-  await expect.poll(() => existsSync(join(folder, file))).toBe(true);
+  await expect.poll(() => existsSync(join(directory, file))).toBe(true);
   return taskId;
 }
 
 async function endTask(taskId: string, file: string): Promise<void> {
-  rmSync(join(folder, file));
+  rmSync(join(directory, file));
   await operator('wait', taskId);
 }
 
@@ -89,10 +89,13 @@ afterAll(async () => {
     const { supervisor, parts } = dataOf(name).processes();
     if (supervisor !== undefined) signalRecorded(supervisor, 'SIGKILL');
     await endLeftovers(findLeftovers({ parts }), 'tasksGoOn', {
-      ...{ agent: 0, master: 0, coord: 0, nats: 0 },
+      agent: 0,
+      master: 0,
+      coord: 0,
+      nats: 0,
     });
   }
-  rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
+  rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
 });
 
 test("nothing is open until somebody invites, and an hour is the cluster's to judge", async () => {
@@ -170,7 +173,9 @@ test('an agent machine has no shared secret, and its key speaks for its agent on
 test('only operators invite and take out, and the audit has both', async () => {
   await operator('user', 'add', 'ada');
   const connection = await plainly({
-    ...{ user: 'master', pass: dataOf('first').secrets().master, inboxPrefix: '_MZ_INBOX.master' },
+    user: 'master',
+    pass: dataOf('first').secrets().master,
+    inboxPrefix: '_MZ_INBOX.master',
   });
   for (const [name, request] of Object.entries({ invite: {}, leave: { name: agentMachine } })) {
     const subject = `mz.as.ada.machine.${name}`;

@@ -68,7 +68,9 @@ describe('a member that is slowed down a hundredfold', () => {
       const victim = leads ? leader : (leader % 3) + 1;
       const others = [1, 2, 3].filter((member) => member !== victim);
       const load = await SessionLoad.start(cluster, {
-        ...{ parent: `/slow-${role}`, clientsPerMember: 4, natsClients: 0 },
+        parent: `/slow-${role}`,
+        clientsPerMember: 4,
+        natsClients: 0,
         members: others.map((member) => member - 1),
       });
       await pause(500);

@@ -15,7 +15,7 @@ import { createConnection } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { openTaskFolder } from '../../cli/tasks/files/task-folder.ts';
+import { openTaskDirectory } from '../../cli/tasks/files/task-directory.ts';
 import type { TaskReplies } from '../../protocol/tasks/task-api.ts';
 import { type Connection, connectCluster } from '../../runtime/nats/client-connection.ts';
 import { commandsOn } from './command-run.ts';
@@ -24,7 +24,7 @@ import { startCluster, type TestCluster } from './harness.ts';
 const isRoot = process.getuid?.() === 0;
 const DAEMON = 1;
 let cluster: TestCluster;
-let folder: string;
+let directory: string;
 const users: Record<string, Connection> = {};
 
 const starters = Object.fromEntries(
@@ -50,18 +50,18 @@ const [daemon, nobody, ghost] = [commands.daemon!, commands.nobody!, commands.gh
 beforeAll(async () => {
   cluster = await startCluster({ coords: 1, masters: 1, agents: 1, people: true });
   for (const name of Object.keys(commands)) users[name] = await cluster.connectAs(name);
-  folder = mkdtempSync(join(tmpdir(), 'mesozoo-accounts-'));
-  chmodSync(folder, 0o755);
+  directory = mkdtempSync(join(tmpdir(), 'mesozoo-accounts-'));
+  chmodSync(directory, 0o755);
 });
 
 afterAll(async () => {
   await cluster?.stop();
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 });
 
-/** In a folder that only `daemon` may enter. */
+/** In a directory that only `daemon` may enter. */
 function submitFromHome(name: string) {
-  const [cwd, cwdMark] = [join(folder, 'home'), `.mesozoo-${'a'.repeat(32)}`];
+  const [cwd, cwdMark] = [join(directory, 'home'), `.mesozoo-${'a'.repeat(32)}`];
   mkdirSync(cwd, { mode: 0o700, recursive: true });
   if (isRoot) chownSync(cwd, DAEMON, DAEMON);
   writeFileSync(join(cwd, cwdMark), '');
@@ -88,7 +88,7 @@ it.runIf(isRoot)('each runs as his account, and cannot reach what the other runs
     nobody('ps', '--user', 'daemon'),
     nobody('logs', 'job'),
     nobody('exec', 'job', '--', 'id'),
-    nobody('cp', 'job:note', join(folder, 'stolen')),
+    nobody('cp', 'job:note', join(directory, 'stolen')),
     nobody('kill', 'job'),
   ]);
   expect(ps!.output).toMatch(/job +daemon +\S*RUNNING/);
@@ -103,26 +103,26 @@ it.runIf(isRoot)('each runs as his account, and cannot reach what the other runs
 });
 
 it.runIf(isRoot)(
-  "folders are looked at, and files written and read, with the owner's rights",
+  "directories are looked at, and files written and read, with the owner's rights",
   async () => {
-    await expect(submitFromHome('nobody')).rejects.toMatchObject({ code: 'NO_FOLDER' });
+    await expect(submitFromHome('nobody')).rejects.toMatchObject({ code: 'NO_DIRECTORY' });
     await submitFromHome('daemon');
     expect((await daemon('wait', 'home')).code).toBe(0);
-    expect(statSync(join(folder, 'home/out')).uid).toBe(DAEMON);
+    expect(statSync(join(directory, 'home/out')).uid).toBe(DAEMON);
 
-    writeFileSync(join(folder, 'of-root'), 'private', { mode: 0o600 });
-    await nobody('submit', '--cwd', folder, '--name', 'near', '--', 'true');
+    writeFileSync(join(directory, 'of-root'), 'private', { mode: 0o600 });
+    await nobody('submit', '--cwd', directory, '--name', 'near', '--', 'true');
     const [copy, written, logs] = [
-      await nobody('cp', 'near:of-root', join(folder, 'stolen')),
-      await nobody('submit', '--cwd', folder, '--name', 'over', '-o', 'of-root', '--', 'true'),
+      await nobody('cp', 'near:of-root', join(directory, 'stolen')),
+      await nobody('submit', '--cwd', directory, '--name', 'over', '-o', 'of-root', '--', 'true'),
       await nobody('logs', 'over'),
     ];
     expect([copy.code === 0, written.code === 0]).toEqual([false, false]);
     expect(logs.output).not.toContain('private');
-    expect([existsSync(join(folder, 'stolen')), statSync(join(folder, 'of-root')).size]).toEqual([
-      false,
-      7,
-    ]);
+    expect([
+      existsSync(join(directory, 'stolen')),
+      statSync(join(directory, 'of-root')).size,
+    ]).toEqual([false, 7]);
   },
 );
 
@@ -181,7 +181,7 @@ it.runIf(isRoot)("who is no operator any more is put out of another's task", asy
     socket.on('error', () => undefined),
     'data',
   );
-  const files = await openTaskFolder(users.nobody!, taskId);
+  const files = await openTaskDirectory(users.nobody!, taskId);
   const list = () => files({ do: 'list', path: '.' }).then(() => 'listed', String);
   expect(await list()).toBe('listed');
   await change('revoke', 'operate');

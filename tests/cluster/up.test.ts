@@ -79,7 +79,10 @@ function partPid(name: string): number {
 async function servingCoords(): Promise<number[]> {
   const { master } = new DataDirectory(directory).secrets();
   const client = await connect({
-    ...{ servers: natsUrl, user: 'master', pass: master, inboxPrefix: inboxPrefixes.master },
+    servers: natsUrl,
+    user: 'master',
+    pass: master,
+    inboxPrefix: inboxPrefixes.master,
   });
   const answers = await client.requestMany('mz.quorum.state', '{}', {
     strategy: RequestStrategy.Count,

@@ -76,7 +76,9 @@ export function httpConformance(name: string, create: () => Promise<HttpUnderTes
         reply({ ...PLAIN, status: 202, headers: { 'Mesos-Stream-Id': 'abc' }, body: 'grüße' });
       };
       const answer = await answered(world.connect(), {
-        ...{ method: 'POST', path: '/api/v1/scheduler', body: text('{"type":"SUBSCRIBE"}') },
+        method: 'POST',
+        path: '/api/v1/scheduler',
+        body: text('{"type":"SUBSCRIBE"}'),
         headers: { 'Content-Type': 'application/json' },
       });
       expect(asked).toHaveLength(1);
@@ -85,7 +87,8 @@ export function httpConformance(name: string, create: () => Promise<HttpUnderTes
       expect(new TextDecoder().decode(asked[0]!.body)).toBe('{"type":"SUBSCRIBE"}');
       expect(answer).toMatchObject({ status: 202, text: 'grüße' });
       expect(answer.headers).toMatchObject({
-        ...{ 'content-type': PLAIN.contentType, 'mesos-stream-id': 'abc' },
+        'content-type': PLAIN.contentType,
+        'mesos-stream-id': 'abc',
       });
     });
 
@@ -123,7 +126,9 @@ export function httpConformance(name: string, create: () => Promise<HttpUnderTes
       };
       const client = world.connect();
       const post = (bytes: number) => ({
-        ...{ method: 'POST', path: '/', body: new Uint8Array(bytes) },
+        method: 'POST',
+        path: '/',
+        body: new Uint8Array(bytes),
       });
       const statuses: (number | undefined)[] = [];
       for (const bytes of [BODY_BYTES_MAX, BODY_BYTES_MAX + 1, 1_000_000, 1])
@@ -142,7 +147,9 @@ export function httpConformance(name: string, create: () => Promise<HttpUnderTes
     it('an upload has no bound, and one that is not read leaves the connection usable', async () => {
       const client = world.connect();
       const request = {
-        ...{ method: 'POST', path: '/', headers: { 'Content-Type': UPLOAD_TYPE } },
+        method: 'POST',
+        path: '/',
+        headers: { 'Content-Type': UPLOAD_TYPE },
         body: new Uint8Array(5000),
       };
       handler = (_, reply) => reply({ ...PLAIN, body: 'no' });

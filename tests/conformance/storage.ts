@@ -8,7 +8,7 @@ import type { Storage, StorageFailure } from '../../actors/ports/actor.ts';
 export interface StorageUnderTest {
   readonly storage: Storage;
   settle(): Promise<void>;
-  /** The same files seen by a process that starts anew, after everything that was answered. */
+  /** The same files seen by a process that starts again, after everything that was answered. */
   reopen(): Promise<Storage>;
 }
 
@@ -259,7 +259,7 @@ export function storageConformance(name: string, create: () => Promise<StorageUn
       expect(storage.list()).toEqual([{ name: 'other', bytes: 1 }]);
     });
 
-    it('shows to a process that starts anew what was answered', async () => {
+    it('shows to a process that starts again what was answered', async () => {
       const { storage, settle, reopen } = await create();
       storage.append('log', [text('kept')], () => undefined);
       storage.replace('meta', text('{}'), () => undefined);

@@ -22,21 +22,24 @@ const unheard = { data: nothing, ended: nothing, drained: nothing, closed: nothi
 export function runsCommands(at: Setting): void {
   it('gives the environment, keeps both outputs, and tells the exit code', async () => {
     const end = await at.run('echo "$A" $PORT0; ulimit -n >&2; cat; touch "$(mktemp)" && exit 7', {
-      ...{ env: { A: 'two\nlines' }, limits: { openFiles: 99 } },
+      env: { A: 'two\nlines' },
+      limits: { openFiles: 99 },
       resources: { ...RESOURCES, ports: [[31_000, 31_000]] },
     });
     expect(end).toMatchObject({ exitCode: 7, stdout: 'two\nlines 31000\n', stderr: '99\n' });
   });
 
-  it('runs as the account, in its folder, and writes to the files that it names', async () => {
+  it('runs as the account, in its directory, and writes to the files that it names', async () => {
     const end = await at.run('id -u; pwd >&2; touch made "$MESOS_SANDBOX/too"', {
-      ...{ user: 'nobody', cwd: at.folder, umask: '027' },
+      user: 'nobody',
+      cwd: at.directory,
+      umask: '027',
       output: { stdout: { path: 'a/out', append: false }, stderr: { path: 'err', append: false } },
     });
     expect(end).toMatchObject({ exitCode: 0, stdout: '', stderr: '' });
-    expect([at.read('a/out'), at.read('err')]).toEqual([`${NOBODY}\n`, `${at.folder}\n`]);
+    expect([at.read('a/out'), at.read('err')]).toEqual([`${NOBODY}\n`, `${at.directory}\n`]);
     for (const name of ['made', 'a/out'])
-      expect(statSync(join(at.folder, name))).toMatchObject({ uid: NOBODY, mode: 0o100640 });
+      expect(statSync(join(at.directory, name))).toMatchObject({ uid: NOBODY, mode: 0o100640 });
   });
 
   it('opens no output that the account may not write', async () => {
@@ -46,8 +49,8 @@ export function runsCommands(at: Setting): void {
   });
 
   it('tells a program that is missing from one that is not executable', async () => {
-    writeFileSync(join(at.folder, 'text'), '');
-    const run = (program: string) => at.run(undefined, { argv: [program], cwd: at.folder });
+    writeFileSync(join(at.directory, 'text'), '');
+    const run = (program: string) => at.run(undefined, { argv: [program], cwd: at.directory });
     expect(await run('./none')).toMatchObject({ exitCode: 127 });
     expect(await run('./text')).toMatchObject({ exitCode: 126 });
   });
@@ -111,7 +114,7 @@ export function runsCommands(at: Setting): void {
       grep CapEff /proc/self/status; readlink /proc/self/ns/pid; grep -E "memory|^0:" /proc/self/cgroup`;
     const running = await at.start(`echo noted >"\${TMPDIR:?}/note"; ${look}; ${WAIT}`, {
       env: { A: 'a' },
-      cwd: at.folder,
+      cwd: at.directory,
     });
     const seen = at.agent.inside(running, `${look}; cat; echo err >&2; exit 3`);
     seen.command.write(Buffer.from('ready\n'));
@@ -212,9 +215,9 @@ function withPid(at: Setting, running: Running, pid: number): Running {
 /** For those with a view of the machine of their own. */
 export function contains(at: Setting): void {
   it('shows mounts of the machine and of the sandbox, and no other files or processes', async () => {
-    writeFileSync(join(at.folder, 'file'), 'seen\n', { mode: 0o644 });
+    writeFileSync(join(at.directory, 'file'), 'seen\n', { mode: 0o644 });
     const mounts = [
-      { source: at.folder, target: '/in', readOnly: true },
+      { source: at.directory, target: '/in', readOnly: true },
       { source: 'kept/here', target: '/out' },
     ];
     const task = at.task(
@@ -228,7 +231,7 @@ export function contains(at: Setting): void {
   it('refuses a mount that is not there, or that the account cannot reach, and leaves nothing', async () => {
     const hidden = join(at.listed, 'closed/open');
     mkdirSync(hidden, { recursive: true, mode: 0o700 });
-    for (const source of [join(at.folder, 'none'), hidden]) {
+    for (const source of [join(at.directory, 'none'), hidden]) {
       const mounts = [{ source, target: '/in', readOnly: true }];
       expect(
         await at.agent.launch(at.task('true', { user: 'nobody', container: { mounts } })),

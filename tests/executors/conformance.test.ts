@@ -67,7 +67,8 @@ describe.skipIf(await ensurePrograms())('every executor', () => {
       );
       const read = (name: string) => readFileSync(join(cwd, name), 'utf8');
       return {
-        ...{ id, read },
+        id,
+        read,
         release: () => writeFileSync(join(cwd, 'go'), ''),
         runs: async () => {
           await launching.reaches(id, { state: 'TASK_RUNNING' });

@@ -41,7 +41,7 @@ describe.skipIf(await ensurePrograms())('the executor container', () => {
   runsWhatFrameworksSend(at, () => engine);
   pinsSources(at, () => engine);
 
-  it('pulls an image, and keeps to its entry point, command, folder and variables', async () => {
+  it('pulls an image, and keeps to its entry point, command, directory and variables', async () => {
     const said = async (wish: Wish) => (await at.run(undefined, { image: TOOL, ...wish })).stdout;
     expect(await said({})).toBe('entry default\n');
     expect(await said({ argv: ['a', 'b'] })).toBe('entry a b\n');
@@ -83,7 +83,8 @@ describe.skipIf(await ensurePrograms())('the executor container', () => {
 
   it('publishes a port, tells its address, and has the limits of the task', async () => {
     const wish: Wish = {
-      ...{ container: { publish: [{ port: 80 }] }, limits: { cpus: 1.5, processes: 50 } },
+      container: { publish: [{ port: 80 }] },
+      limits: { cpus: 1.5, processes: 50 },
       resources: { ...RESOURCES, ports: [[31_000, 31_000]] },
     };
     const running = await at.start(`echo served >index.html; httpd -p 80; ${WAIT}`, wish);
@@ -106,9 +107,9 @@ describe.skipIf(await ensurePrograms())('the executor container', () => {
       user,
       container: { mounts: [{ source, target: '/in', readOnly }] },
     });
-    symlinkSync('/etc', join(at.folder, 'link'));
+    symlinkSync('/etc', join(at.directory, 'link'));
     await fails(mounting('/etc'), '--container-mounts');
-    await fails(mounting(join(at.folder, 'link')), '/etc may not');
+    await fails(mounting(join(at.directory, 'link')), '/etc may not');
     await fails({ user, cwd: '/etc' }, '/etc may not');
     await fails(mounting(at.listed, false), 'for reading only');
     await fails({ user, container: { privileged: true } }, 'for operators');

@@ -66,12 +66,11 @@ export class TestEngine extends Engine {
   async start(settings: object = {}): Promise<void> {
     const { directory } = this;
     const config = {
-      ...{
-        hosts: [`unix://${this.socket}`],
-        'data-root': join(directory, 'data'),
-        iptables: false,
-      },
-      ...{ containerd: '/run/containerd/containerd.sock', pidfile: `/run/${crypto.randomUUID()}` },
+      hosts: [`unix://${this.socket}`],
+      'data-root': join(directory, 'data'),
+      iptables: false,
+      containerd: '/run/containerd/containerd.sock',
+      pidfile: `/run/${crypto.randomUUID()}`,
       'cgroup-parent': directory.slice(directory.lastIndexOf('/')),
       'exec-opts': ['native.cgroupdriver=cgroupfs'],
     };

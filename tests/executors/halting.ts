@@ -2,7 +2,7 @@
  * Loaded before an agent (`node --import`). While the file that HALT_FILE names holds `{taskId, step}`, the agent counts
  * the steps of that task's start. Behind the one that is named it removes the file and stands still, to be killed there.
  *
- * The first step writes the task into the journal. The others write there again, make a folder, put a note in place, or
+ * The first step writes the task into the journal. The others write there again, make a directory, put a note in place, or
  * say something to the engine, a wrapper or a custom executor.
  */
 import fs from 'node:fs';

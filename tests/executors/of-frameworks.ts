@@ -16,8 +16,12 @@ function taskOf(command: object, container: object, more: object = {}): OrderedT
     scalar: { value },
   }));
   const sent = {
-    ...{ name: 'mc:shop:web', task_id: { value: 'shop_web.0' }, agent_id: { value: 'a' } },
-    ...{ resources, discovery: { visibility: 'EXTERNAL', ports: {} }, ...more },
+    name: 'mc:shop:web',
+    task_id: { value: 'shop_web.0' },
+    agent_id: { value: 'a' },
+    resources,
+    discovery: { visibility: 'EXTERNAL', ports: {} },
+    ...more,
     command: { environment: {}, ...command },
     container: {
       type: 'DOCKER',
@@ -36,11 +40,13 @@ function taskOf(command: object, container: object, more: object = {}): OrderedT
 }
 
 const dockerWith = (parameters: Record<string, string>, more: object = {}) => ({
-  ...{ image: IMAGE, ...more },
+  image: IMAGE,
+  ...more,
   parameters: Object.entries(parameters).map(([key, value]) => ({ key, value })),
 });
 const volume = (name: string, container_path: string, mode = 'RW') => ({
-  ...{ container_path, mode },
+  container_path,
+  mode,
   source: { type: 'DOCKER_VOLUME', docker_volume: { name, driver: 'local' } },
 });
 
@@ -48,15 +54,20 @@ export function runsWhatFrameworksSend(at: Setting, engine: () => TestEngine): v
   it('joins a network of the user under an alias, with the parameters of docker run', async () => {
     await engine().ask('POST /networks/create', { body: { Name: 'shop' } });
     const parameters = {
-      ...{
-        'net-alias': 'web',
-        'volume-driver': 'local',
-        ulimit: 'nofile=500:600',
-        runtime: 'runc',
-      },
-      ...{ 'cap-add': 'NET_ADMIN', 'cap-drop': 'CHOWN', 'shm-size': '1.5gb', 'memory-swap': '1g' },
-      ...{ cgroupns: 'host', tmpfs: '/quick:size=1m', sysctl: 'net.core.somaxconn=77' },
-      ...{ device: '/dev/zero:/dev/nought:r', 'group-add': '44', cpus: '0.7' },
+      'net-alias': 'web',
+      'volume-driver': 'local',
+      ulimit: 'nofile=500:600',
+      runtime: 'runc',
+      'cap-add': 'NET_ADMIN',
+      'cap-drop': 'CHOWN',
+      'shm-size': '1.5gb',
+      'memory-swap': '1g',
+      cgroupns: 'host',
+      tmpfs: '/quick:size=1m',
+      sysctl: 'net.core.somaxconn=77',
+      device: '/dev/zero:/dev/nought:r',
+      'group-add': '44',
+      cpus: '0.7',
     };
     const looks = [
       ...['hostname', 'echo $HOSTNAME', 'ulimit -n', 'ulimit -Hn', 'id -G', 'ls /dev/nought'],
@@ -97,7 +108,7 @@ export function runsWhatFrameworksSend(at: Setting, engine: () => TestEngine): v
       { shell: 'true', value: 'tee /dags/a /logs/b /mnt/mesos/sandbox/c </file; echo oops >&2' },
       {
         docker: dockerWith({ volume: `${at.listed}/file:/file:ro` }, { network: 'USER' }),
-        volumes: [volume('dags', '/dags'), volume(join(at.folder, 'new'), '/logs')],
+        volumes: [volume('dags', '/dags'), volume(join(at.directory, 'new'), '/logs')],
       },
     );
     expect(await at.agent.run(first)).toMatchObject({ exitCode: 0 });
@@ -107,7 +118,9 @@ export function runsWhatFrameworksSend(at: Setting, engine: () => TestEngine): v
     const second = taskOf(
       { value: 'test -t 1 && cat /dags/a && ! touch /dags/a 2>/dev/null' },
       {
-        ...{ type: 'MESOS', tty_info: {}, volumes: [volume('dags', '/dags', 'RO')] },
+        type: 'MESOS',
+        tty_info: {},
+        volumes: [volume('dags', '/dags', 'RO')],
         mesos: { image: { type: 'DOCKER', docker: { name: IMAGE } } },
       },
     );

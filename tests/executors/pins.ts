@@ -13,24 +13,24 @@ export function pinsSources(at: Setting, engine: () => TestEngine): void {
     (await once(engine().spawn('sh', '-c', line), 'exit'))[0];
   const NO_PINS = 'test -z "$(ls /run/mesozoo-pins)"';
 
-  it('mounts folders and files for another account, and leaves the mounts of the machine as they were', async () => {
-    const below = join(at.folder, 'below');
-    const shared = `mount --bind ${at.folder} ${at.folder} && mount --make-shared ${at.folder}`;
+  it('mounts directories and files for another account, and leaves the mounts of the machine as they were', async () => {
+    const below = join(at.directory, 'below');
+    const shared = `mount --bind ${at.directory} ${at.directory} && mount --make-shared ${at.directory}`;
     mkdirSync(below);
     expect(await atEngine(`${shared} && mount -t tmpfs tmpfs ${below}`)).toBe(0);
     writeFileSync(join(at.listed, 'file'), 'seen\n', { mode: 0o644 });
     const mounts = [
-      { source: at.folder, target: '/own' },
+      { source: at.directory, target: '/own' },
       { source: join(at.listed, 'file'), target: '/file', readOnly: true },
       { source: 'kept', target: '/kept' },
     ];
     const wish = { user: 'nobody', container: { mounts } };
     expect(await at.run('tee /own/below/a /kept/b </file', wish)).toMatchObject({ exitCode: 0 });
-    expect(await atEngine(`test -s ${below}/a && ${NO_PINS} && umount -R ${at.folder}`)).toBe(0);
+    expect(await atEngine(`test -s ${below}/a && ${NO_PINS} && umount -R ${at.directory}`)).toBe(0);
   });
 
   it('does not start with a source that was exchanged after it had been checked', async () => {
-    const source = join(at.folder, 'own');
+    const source = join(at.directory, 'own');
     mkdirSync(source);
     chownSync(source, NOBODY, NOBODY);
     const { create } = Inventory.prototype;
@@ -42,7 +42,7 @@ export function pinsSources(at: Setting, engine: () => TestEngine): void {
       return create.apply(this, asked);
     });
     const mounts = [
-      { source: at.folder, target: '/first' },
+      { source: at.directory, target: '/first' },
       { source, target: '/in' },
     ];
     expect(

@@ -18,16 +18,20 @@ function keep(type: string, bytes: Buffer) {
 
 const layer = readFileSync(process.argv[2]!);
 const image = {
-  ...{ os: 'linux', architecture: process.arch === 'x64' ? 'amd64' : process.arch },
+  os: 'linux',
+  architecture: process.arch === 'x64' ? 'amd64' : process.arch,
   rootfs: { type: 'layers', diff_ids: [digestOf(layer)] },
   config: {
-    ...{ Entrypoint: ['echo', 'entry'], Cmd: ['default'], WorkingDir: '/app' },
+    Entrypoint: ['echo', 'entry'],
+    Cmd: ['default'],
+    WorkingDir: '/app',
     Env: ['PATH=/app:/bin', 'KEPT=image', 'CHANGED=image'],
   },
 };
 const mediaType = `${TYPE}.distribution.manifest.v2+json`;
 const manifest = json({
-  ...{ schemaVersion: 2, mediaType },
+  schemaVersion: 2,
+  mediaType,
   config: keep('container.image.v1+json', json(image)),
   layers: [keep('image.rootfs.diff.tar.gzip', gzipSync(layer))],
 });

@@ -1,4 +1,4 @@
-/** What each test of an executor has: an agent and a folder of its own, and ways to wait. */
+/** What each test of an executor has: an agent and a directory of its own, and ways to wait. */
 import {
   chmodSync,
   chownSync,
@@ -27,7 +27,7 @@ export const soon = <Value>(look: () => Value) => expect.poll(look, { timeout: 6
 export class Setting {
   agent!: TestAgent;
   /** Of the account nobody. */
-  folder!: string;
+  directory!: string;
   /** Of root, and listed for all to read. */
   listed!: string;
   private readonly common: Wish;
@@ -38,14 +38,15 @@ export class Setting {
     let root: string;
     beforeEach(() => {
       root = mkdtempSync(join(tmpdir(), 'mesozoo-executor-'));
-      [this.folder, this.listed] = [join(root, 'folder'), join(root, 'listed')];
-      for (const path of [root, this.folder, this.listed]) {
+      [this.directory, this.listed] = [join(root, 'directory'), join(root, 'listed')];
+      for (const path of [root, this.directory, this.listed]) {
         mkdirSync(path, { recursive: true });
         chmodSync(path, 0o755);
       }
-      chownSync(this.folder, NOBODY, NOBODY);
+      chownSync(this.directory, NOBODY, NOBODY);
       this.agent = new TestAgent({
-        ...{ data: root, dockerSocket: engine?.().socket ?? 'off' },
+        data: root,
+        dockerSocket: engine?.().socket ?? 'off',
         containerMounts: [{ path: this.listed, readOnly: true }],
       });
     });
@@ -78,9 +79,9 @@ export class Setting {
     writeFileSync(this.agent.pathOf(task, 'go'), '');
   }
 
-  /** Of a file in `folder`. */
+  /** Of a file in `directory`. */
   read(name: string): string {
-    return readFileSync(join(this.folder, name), 'utf8');
+    return readFileSync(join(this.directory, name), 'utf8');
   }
 }
 

@@ -3,7 +3,7 @@ import { chmodSync, existsSync, globSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { withVolumes } from '../../actors/agent/resources/volumes/given.ts';
-import { openVolumeFolders } from '../../runtime/agent/host/volume-folders.ts';
+import { openVolumeDirectories } from '../../runtime/agent/host/volume-directories.ts';
 import { ensurePrograms } from './programs.ts';
 import { Setting, soon, WAIT } from './setting.ts';
 
@@ -13,30 +13,30 @@ describe.skipIf(await ensurePrograms())('a process', () => {
   it.each(["it's/here", '/data'])(
     'has a volume at %s, which outlives the sandbox',
     async (path) => {
-      const folders = openVolumeFolders(join(dirname(at.folder), 'volumes'));
-      expect(await new Promise((done) => folders.make(['v'], 'nobody', done))).toBeUndefined();
+      const directories = openVolumeDirectories(join(dirname(at.directory), 'volumes'));
+      expect(await new Promise((done) => directories.make(['v'], 'nobody', done))).toBeUndefined();
       const task = withVolumes(
-        at.task(`echo kept >"${path}/file" && ln -s ${at.folder} "$MESOZOO_VOLUME_MY_V/link"`),
+        at.task(`echo kept >"${path}/file" && ln -s ${at.directory} "$MESOZOO_VOLUME_MY_V/link"`),
         [{ id: 'v', name: 'my-v', path, sizeMiB: 1 }],
-        folders.pathOf,
+        directories.pathOf,
       );
       expect(await at.agent.run(task)).toMatchObject({ exitCode: 0 });
       at.agent.processes.removeSandbox(task.attemptId);
       await soon(() => globSync(at.agent.pathOf(task, '../../.removed-*'))).toEqual([]);
-      expect(readFileSync(join(folders.pathOf('v'), 'file'), 'utf8')).toBe('kept\n');
-      await new Promise((done) => folders.remove('v', done));
-      expect([folders.list(), existsSync(at.folder)]).toEqual([[], true]);
+      expect(readFileSync(join(directories.pathOf('v'), 'file'), 'utf8')).toBe('kept\n');
+      await new Promise((done) => directories.remove('v', done));
+      expect([directories.list(), existsSync(at.directory)]).toEqual([[], true]);
     },
   );
 
   it.each(['here', '/data'])(
     "says why it has no volume at %s where the agent's data are closed",
     async (path) => {
-      chmodSync(dirname(at.folder), 0o700);
+      chmodSync(dirname(at.directory), 0o700);
       const task = withVolumes(
         at.task('true'),
         [{ id: 'v', name: 'v', path, sizeMiB: 1 }],
-        () => at.folder,
+        () => at.directory,
       );
       expect(await at.agent.run(task)).toMatchObject({
         exitCode: 1,

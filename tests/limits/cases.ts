@@ -17,7 +17,7 @@ const HIDDEN = DAEMON.replace('setsid', 'env -i setsid');
 const lives = (pid: string | number) => !isGone(readStat(Number(pid)));
 
 export const casesOfEnds: Cases = {
-  async 'folders that it has made read-only go too'(rig) {
+  async 'directories that it has made read-only go too'(rig) {
     const closed = 'for d in . "$TMPDIR"; do mkdir -p "$d/a/b"; chmod 500 "$d/a"; done';
     const { output } = await rig.run(`${closed}; realpath "$TMPDIR"`, { sandbox: 'closed.1' });
     assert(!existsSync(output.trim()));
@@ -93,9 +93,9 @@ export const casesOfEnds: Cases = {
   async 'TMPDIR is its own, short enough for sockets, and gone at the end'(rig) {
     for (const sandbox of ['a.1', `${'long'.repeat(20)}.1`]) {
       const { output } = await rig.run('mktemp', { sandbox });
-      const folder = dirname(output.trim());
-      assert.match(folder, /^(?=.*mesozoo).{1,60}$/);
-      assert.equal(lstatSync(folder, { throwIfNoEntry: false }), undefined);
+      const directory = dirname(output.trim());
+      assert.match(directory, /^(?=.*mesozoo).{1,60}$/);
+      assert.equal(lstatSync(directory, { throwIfNoEntry: false }), undefined);
       assert(!existsSync(join(rig.data, 'sandboxes', sandbox, 'tmp')));
     }
   },
@@ -173,7 +173,7 @@ export const casesOfLimits: Cases = {
   },
 
   async 'a launch that fails leaves no group'(rig) {
-    await assert.rejects(rig.start('true', { ...small, folder: '/no/such/folder' }));
+    await assert.rejects(rig.start('true', { ...small, directory: '/no/such/directory' }));
     assert.equal(rig.cgroups.survey().size, 0);
   },
 

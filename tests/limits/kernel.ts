@@ -21,15 +21,15 @@ export function ensureKernel(): Promise<boolean> {
   return ensure({ 'linux.uml': 'user-mode-linux', busybox: 'busybox-static' });
 }
 
-/** The command that boots it with `init` as its first process. Files that it needs are made in `folder`. */
-export async function bootCommand(init: string, folder: string): Promise<string[]> {
-  const trial = join(folder, 'trial.sh');
+/** The command that boots it with `init` as its first process. Files that it needs are made in `directory`. */
+export async function bootCommand(init: string, directory: string): Promise<string[]> {
+  const trial = join(directory, 'trial.sh');
   writeFileSync(trial, '#!/bin/sh\n/usr/bin/id\n/bin/busybox poweroff -f\n', { mode: 0o755 });
-  const tried = await outputOf([...USER_MODE, `init=${trial}`], folder, TRY_MS);
+  const tried = await outputOf([...USER_MODE, `init=${trial}`], directory, TRY_MS);
   if (tried.includes('uid=0')) return [...USER_MODE, `init=${init}`];
   console.log(`user-mode-linux does not run here, so QEMU is used:\n${tried.slice(-500)}`);
   await ensure({ [QEMU]: 'qemu-system-x86' });
-  execFileSync(join(import.meta.dirname, 'initramfs.sh'), [init], { cwd: folder });
+  execFileSync(join(import.meta.dirname, 'initramfs.sh'), [init], { cwd: directory });
   return [
     ...[QEMU, '-m', '1500', '-nodefaults', '-display', 'none', '-serial', 'stdio', '-no-reboot'],
     ...[

@@ -52,14 +52,14 @@ describe.runIf(process.getuid?.() === 0)('with cgroups', () => {
     expect((await rig.run(look)).output).toBe('zero\nfull\nurandom\n');
   });
 
-  it('another account has its own groups, no way back, and no folder that is closed to it', async () => {
+  it('another account has its own groups, no way back, and no directory that is closed to it', async () => {
     const rig = newRig();
     const { output } = await rig.run('id; cat /proc/self/status', { user: 'nobody' });
     expect(output).toContain(execFileSync('id', ['nobody'], { encoding: 'utf8' }));
     expect(output).toMatch(/^Uid:(\t65534){4}$.*^CapPrm:\t0+$/ms);
-    const folder = join(rig.data, 'closed');
-    mkdirSync(folder, { mode: 0o770 });
-    await expect(rig.run('true', { user: 'nobody', folder })).rejects.toEqual({
+    const directory = join(rig.data, 'closed');
+    mkdirSync(directory, { mode: 0o770 });
+    await expect(rig.run('true', { user: 'nobody', directory })).rejects.toEqual({
       failure: expect.stringContaining('may not be entered'),
     });
   });

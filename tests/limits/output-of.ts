@@ -4,12 +4,15 @@ import { sendSignal } from '../../runtime/agent/processes/linux/signals.ts';
 /** Both outputs. In a session of its own: user-mode-linux signals its whole process group when it ends. */
 export async function outputOf(
   [program, ...args]: readonly string[],
-  folder: string,
+  directory: string,
   timeoutMs: number,
   account = {},
 ): Promise<string> {
   const child = spawn(program!, args, {
-    ...{ ...account, cwd: folder, env: { PATH: process.env.PATH, HOME: folder }, detached: true },
+    ...account,
+    cwd: directory,
+    env: { PATH: process.env.PATH, HOME: directory },
+    detached: true,
     stdio: ['ignore', 'pipe', 'pipe'],
   });
   const killAll = () => sendSignal(-child.pid!, 'SIGKILL');

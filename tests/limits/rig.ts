@@ -1,4 +1,4 @@
-/** The port Processes with real cgroups in a folder of its own, by promises. Without Vitest: it runs in other kernels too. */
+/** The port Processes with real cgroups in a directory of its own, by promises. Without Vitest: it runs in other kernels too. */
 import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -48,7 +48,9 @@ export class Rig {
     const file = (name: string) => join(this.data, 'sandboxes', sandbox, 'work', name);
     const output = () => readFileSync(file('stdout'), 'utf8');
     return {
-      ...{ sandbox, identity, output },
+      sandbox,
+      identity,
+      output,
       go: () => writeFileSync(file('go'), ''),
       end: () => new Promise<ProcessEnd>((done) => this.processes.watch(sandbox, identity, done)),
       firstLine: () => until(() => output().includes('\n')).then(() => output().split('\n')[0]!),

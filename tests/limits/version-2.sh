@@ -1,12 +1,12 @@
 #!/bin/sh
-# The first process of a kernel of our own (elsewhere.test.ts), in a folder that has `node` and run-cases.ts as `cases.mjs`.
+# The first process of a kernel of our own (elsewhere.test.ts), in a directory that has `node` and run-cases.ts as `cases.mjs`.
 export PATH=/usr/sbin:/usr/bin:/sbin:/bin
 cd "$(dirname "$0")"
 groups=/sys/fs/cgroup
 mount -t proc proc /proc
 mount -t sysfs sysfs /sys
 mount -t cgroup2 cgroup2 $groups
-# The folder lies below /tmp.
+# The directory lies below /tmp.
 mount --bind . /mnt
 cd /mnt
 mount -t tmpfs tmpfs /tmp

@@ -28,7 +28,9 @@ process.on('uncaughtException', (error) => {
 });
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => void leave(130));
 const record = await runHistories({
-  ...{ cluster, seed: values.seed, seconds },
+  cluster,
+  seed: values.seed,
+  seconds,
   checked: ({ number, operations }, { violations }) =>
     console.log(
       `round ${number}: ${operations.length} operations, ${violations.length} violations`,

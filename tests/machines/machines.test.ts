@@ -17,7 +17,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFailed, test } from 'vitest';
 import type { MachineReplies } from '../../protocol/cluster/machine-api.ts';
-import { archivesFolder, makeArchives } from '../../supervisor/install/archives.ts';
+import { archivesDirectory, makeArchives } from '../../supervisor/install/archives.ts';
 import { type Machine, Network } from './network.ts';
 import { ensurePrograms, fakeTime, natsPrograms } from './programs.ts';
 
@@ -40,21 +40,23 @@ const servers = [
 ] as const;
 
 const clockOff = (by: string) => ({
-  ...{ LD_PRELOAD: fakeTime(), FAKETIME: by },
-  ...{ FAKETIME_DONT_FAKE_MONOTONIC: '1', NO_FAKE_STAT: '1' },
+  LD_PRELOAD: fakeTime(),
+  FAKETIME: by,
+  FAKETIME_DONT_FAKE_MONOTONIC: '1',
+  NO_FAKE_STAT: '1',
 });
 
 /** The long form takes the Node of the system: the first command fetches another where that is too old. */
-async function installWithNpm(machine: Machine, folder: string): Promise<void> {
-  const archives = archivesFolder(folder);
-  const file = join(folder, 'mesozoo.tgz');
+async function installWithNpm(machine: Machine, directory: string): Promise<void> {
+  const archives = archivesDirectory(directory);
+  const file = join(directory, 'mesozoo.tgz');
   copyFileSync(join(archives, (await makeArchives(archives)).package.digest), file);
   const PATH = process.env
     .PATH!.split(':')
     .filter((each) => !isLong || !each.includes('node_modules'))
     .join(':');
   const run = (program: string, ...args: string[]) =>
-    promisify(execFile)(program, args, { cwd: folder, env: { ...process.env, PATH } });
+    promisify(execFile)(program, args, { cwd: directory, env: { ...process.env, PATH } });
   await run(
     'npm',
     'install',
@@ -111,7 +113,7 @@ describe.skipIf(await ensurePrograms()).each(servers)(
 
     /** It notes each of its starts, and runs until `finish`, which checks how often it has begun, and that it ends well. */
     async function holdTask(on: Machine, name: string) {
-      const file = join(network.folder, name);
+      const file = join(network.directory, name);
       const script = `echo began >>${file}; until [ -e ${file}.end ]; do sleep 0.2; done; echo ended`;
       // Without the variables of libfaketime, which name what goes away with the command.
       const options = `-d --export NONE ${SMALL} --on ${on.name}`;
@@ -144,7 +146,7 @@ describe.skipIf(await ensurePrograms()).each(servers)(
       // Only `far` needs Node from the cluster.
       for (const machine of [second, third])
         symlinkSync(process.execPath, machine.path('/usr/local/bin/node'));
-      await installWithNpm(first, network.folder);
+      await installWithNpm(first, network.directory);
     }, timeout);
     beforeEach(() => onTestFailed(() => showLogs(network)));
     afterAll(() => network.close(), timeout);

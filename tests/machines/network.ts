@@ -19,7 +19,7 @@ export interface Outcome {
 /** Against hanging, not against a slow machine. */
 const COMMAND_MS = 180_000;
 /** What a machine has for itself; the rest of the files are this one's. */
-const OWN_FOLDERS = ['/usr/local', '/var/lib', '/etc/systemd/system', '/run'];
+const OWN_DIRECTORIES = ['/usr/local', '/var/lib', '/etc/systemd/system', '/run'];
 const PATH = '/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 
 /** Runs `setup` behind `command`, and stays until its input ends. */
@@ -45,7 +45,7 @@ const inNetwork = (held: ChildProcess, script: string) =>
   execFileSync('nsenter', [networkOf(held), 'sh', '-ec', script]);
 
 export class Network {
-  readonly folder = mkdtempSync(join(tmpdir(), 'mesozoo-net-'));
+  readonly directory = mkdtempSync(join(tmpdir(), 'mesozoo-net-'));
   readonly machines: Machine[] = [];
   private readonly held: ChildProcess[] = [];
   private readonly roundTripMs: number;
@@ -73,12 +73,12 @@ export class Network {
       ip tuntap add ${far} mode tap; ip link set ${far} up master hub`,
     );
     inNetwork(own, `ip address add ${address}/24 dev eth0; ip link set eth0 up`);
-    const socket = join(this.folder, `switch-${number}`);
+    const socket = join(this.directory, `switch-${number}`);
     // Both end with their input. A round trip passes two links, each in both directions.
     this.start(['vde_switch', '--hub', '--tap', near!, '--sock', socket]);
     while (!existsSync(join(socket, 'ctl'))) await pause(20);
     this.start(['wirefilter', '-v', `${socket}:tap://${far}`, '-d', String(this.roundTripMs / 4)]);
-    const machine = new Machine(name, address, join(this.folder, name), own, env);
+    const machine = new Machine(name, address, join(this.directory, name), own, env);
     this.machines.push(machine);
     await machine.powerOn();
     return machine;
@@ -87,7 +87,7 @@ export class Network {
   async close(): Promise<void> {
     await Promise.all(this.machines.map((machine) => machine.powerOff()));
     for (const child of this.held) child.kill('SIGKILL');
-    rmSync(this.folder, { recursive: true, force: true, maxRetries: 5 });
+    rmSync(this.directory, { recursive: true, force: true, maxRetries: 5 });
   }
 
   private async hold(command: readonly string[], setup: string): Promise<ChildProcess> {
@@ -106,7 +106,7 @@ export class Network {
 export class Machine {
   readonly name: string;
   readonly address: string;
-  private readonly folder: string;
+  private readonly directory: string;
   private readonly network: ChildProcess;
   private readonly env: Readonly<Record<string, string>>;
   private init: ChildProcess | undefined;
@@ -114,26 +114,26 @@ export class Machine {
   constructor(
     name: string,
     address: string,
-    folder: string,
+    directory: string,
     network: ChildProcess,
     env: Machine['env'],
   ) {
     this.name = name;
     this.address = address;
-    this.folder = folder;
+    this.directory = directory;
     this.network = network;
     this.env = env;
-    for (const path of [...OWN_FOLDERS, '/usr/local/bin', '/home'])
+    for (const path of [...OWN_DIRECTORIES, '/usr/local/bin', '/home'])
       mkdirSync(this.path(path), { recursive: true });
   }
 
   /** Where a file of its own is, seen from outside. */
   path(inside: string): string {
-    return join(this.folder, inside);
+    return join(this.directory, inside);
   }
 
   async powerOn(): Promise<void> {
-    const mounts = OWN_FOLDERS.filter(existsSync).map(
+    const mounts = OWN_DIRECTORIES.filter(existsSync).map(
       (path) => `mount --bind ${this.path(path)} ${path}`,
     );
     // libfaketime names its shared memory by pid, and each machine counts its own.

@@ -7,7 +7,7 @@ import { ensureNatsServer, which } from '../../supervisor/nats/nats-server.ts';
 import { installPackages } from '../support/packages.ts';
 
 const TODAYS_NATS = '2.15.3';
-const todaysFolder = resolve(
+const todaysDirectory = resolve(
   import.meta.dirname,
   '../../node_modules/.cache',
   `nats-${TODAYS_NATS}`,
@@ -35,7 +35,7 @@ export const natsPrograms = {
     const version = /\d+\.\d+\.\d+/.exec(execFileSync(path, ['--version'], { encoding: 'utf8' }));
     return { path, version: version![0] };
   },
-  today: { path: join(todaysFolder, 'nats-server'), version: TODAYS_NATS },
+  today: { path: join(todaysDirectory, 'nats-server'), version: TODAYS_NATS },
 };
 
 /** The library that sets a process' clock off. */
@@ -53,7 +53,7 @@ export async function ensurePrograms(): Promise<string | undefined> {
   if (go === undefined) return `nats-server ${TODAYS_NATS} is built with go`;
   // Go keeps what it has compiled, so only the first time on a machine takes minutes.
   const build = [go, 'install', `github.com/nats-io/nats-server/v2@v${TODAYS_NATS}`];
-  await promisify(execFile)('nice', build, { env: { ...process.env, GOBIN: todaysFolder } });
+  await promisify(execFile)('nice', build, { env: { ...process.env, GOBIN: todaysDirectory } });
   return undefined;
 }
 

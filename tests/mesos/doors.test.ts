@@ -17,7 +17,8 @@ test('a master that does not lead redirects, under the name by which it was aske
   const headers = { Host: `box:${other.port}` };
   const target = `/master${path}/a%20%3F?b=c%26d&e=f`;
   expect(cluster.ask({ path: target, headers }, other)).toMatchObject({
-    ...{ status: 307, headers: { location: `//box:${leader.port}${target}` } },
+    status: 307,
+    headers: { location: `//box:${leader.port}${target}` },
   });
   for (const master of cluster.masters)
     expect(cluster.ask({ path: '/redirect' }, master).headers.location).toBe(

@@ -38,8 +38,11 @@ export interface Server<A extends MasterActor | AgentActor = MasterActor | Agent
 }
 
 const common = {
-  ...{ cluster: CLUSTER, digest: SYSTEM_DIGEST, version: 'simulated' },
-  ...{ hostname: 'localhost', ip: '127.0.0.1' },
+  cluster: CLUSTER,
+  digest: SYSTEM_DIGEST,
+  version: 'simulated',
+  hostname: 'localhost',
+  ip: '127.0.0.1',
 };
 
 const ownProcess = { system: systemFacts, verbosity: () => 0, setVerbosity: () => undefined };
@@ -52,7 +55,8 @@ export class VirtualCluster {
   readonly agents: readonly (Server<AgentActor> & { readonly machine: MachineProcesses })[];
   private readonly client = new Life('client');
   readonly nats = new SimulatedConnection(this.world.server, this.client, {
-    ...{ node: 'client', inbox: `${inboxPrefixes.client}.client` },
+    node: 'client',
+    inbox: `${inboxPrefixes.client}.client`,
   });
   private questions = 0;
 
@@ -60,8 +64,14 @@ export class VirtualCluster {
   constructor({ masters = 1, agents = 2, master = {}, agent = {} }: VirtualOptions = {}) {
     const { world } = this;
     this.coord = makeCoordNode({
-      ...{ world, bounds: {}, truth: new Truth(world.violations), planted: NO_PLANTED_BUGS },
-      ...{ member: 1, members: 1, isObserver: false, hasGateway: false },
+      world,
+      bounds: {},
+      truth: new Truth(world.violations),
+      planted: NO_PLANTED_BUGS,
+      member: 1,
+      members: 1,
+      isObserver: false,
+      hasGateway: false,
     });
     this.masters = Array.from({ length: masters }, (_, index) => this.master(index + 1, master));
     this.agents = Array.from({ length: agents }, (_, index) => this.agent(index + 1, agent));
@@ -136,13 +146,19 @@ export class VirtualCluster {
   private master(number: number, options: Partial<MasterOptions>): Server<MasterActor> {
     const [name, port] = [`master-${number}`, pagePort('master', number, 0)];
     const process = new SimulatedProcess<MasterActor>({
-      ...{ world: this.world, name, inboxPrefix: inboxPrefixes.master, listens: true },
+      world: this.world,
+      name,
+      inboxPrefix: inboxPrefixes.master,
+      listens: true,
       create(ports, run) {
         const masterId = `${name}-${run}` as MasterId;
         return new MasterActor(
           { ...ports, ownProcess },
           {
-            ...{ ...common, masterId, port, http: { host: common.ip } },
+            ...common,
+            masterId,
+            port,
+            http: { host: common.ip },
             bundled: [bundledTasks(ports, { cluster: CLUSTER, masterId })],
             ...options,
           },
@@ -158,11 +174,18 @@ export class VirtualCluster {
     const random = this.world.random.fork(name);
     const machine = new MachineProcesses({ machine: name, scheduler, random, trace });
     const process = new SimulatedProcess<AgentActor>({
-      ...{ world: this.world, name, inboxPrefix: inboxPrefixes.agent, listens: true },
-      ...{ disk: new SimulatedDisk(scheduler, random.fork('disk')), processes: machine },
+      world: this.world,
+      name,
+      inboxPrefix: inboxPrefixes.agent,
+      listens: true,
+      disk: new SimulatedDisk(scheduler, random.fork('disk')),
+      processes: machine,
       create: (ports) =>
         new AgentActor(ports as AgentPorts, {
-          ...{ ...common, name, attributes: {}, account: { name: 'root', uid: 0 } },
+          ...common,
+          name,
+          attributes: {},
+          account: { name: 'root', uid: 0 },
           total: { cpus: 2, mem: 1024, disk: 4096, gpus: 0, ports: [[31_000, 32_000]] },
           ...options,
           http: { host: common.ip, ...options.http, port },

@@ -81,7 +81,10 @@ const calls: readonly Row[] = [
     START_MAINTENANCE: { machines },
     STOP_MAINTENANCE: { machines },
     UPDATE_MAINTENANCE_SCHEDULE: { schedule },
-    ...{ DRAIN_AGENT: none, DEACTIVATE_AGENT: none, REACTIVATE_AGENT: none, MARK_AGENT_GONE: none },
+    DRAIN_AGENT: none,
+    DEACTIVATE_AGENT: none,
+    REACTIVATE_AGENT: none,
+    MARK_AGENT_GONE: none,
   }).map(([type, payload]) => call(type, 'operators', payload)),
 ];
 const teardowns: readonly Row[] = [
@@ -158,9 +161,18 @@ describe('the scheduler API', () => {
   const [id, uuid] = [{ value: 'runs' }, 'AAAAAAAAQACAAAAAAAAAAA=='];
   const framework_info = { ...web.info, principal: undefined };
   const payloads: Record<string, object | undefined> = {
-    ...{ UNKNOWN: undefined, TEARDOWN: undefined, REVIVE: {}, SUPPRESS: {}, REQUEST: {} },
-    ...{ ACCEPT: {}, DECLINE: {}, ACCEPT_INVERSE_OFFERS: {}, DECLINE_INVERSE_OFFERS: {} },
-    ...{ RECONCILE: {}, RECONCILE_OPERATIONS: {}, KILL: { task_id: id } },
+    UNKNOWN: undefined,
+    TEARDOWN: undefined,
+    REVIVE: {},
+    SUPPRESS: {},
+    REQUEST: {},
+    ACCEPT: {},
+    DECLINE: {},
+    ACCEPT_INVERSE_OFFERS: {},
+    DECLINE_INVERSE_OFFERS: {},
+    RECONCILE: {},
+    RECONCILE_OPERATIONS: {},
+    KILL: { task_id: id },
     SHUTDOWN: { agent_id, executor_id: id },
     MESSAGE: { agent_id, executor_id: id, data: '' },
     ACKNOWLEDGE: { agent_id, task_id: id, uuid },

@@ -81,7 +81,8 @@ test("a role's bound for each user counts by owner, also for a framework that na
     events,
   });
   const asking = (role: string) => ({
-    ...{ type: 'REQUEST', ...own },
+    type: 'REQUEST',
+    ...own,
     request: { requests: [{ id: 'r', role, user: 'mia', resources: scalars({ cpus: 0.1 }) }] },
   });
   expect(people.codeOf('ada', 'framework.call', asking('top'))).toBe('NOT_ALLOWED');

@@ -94,11 +94,13 @@ export function request(more: object = {}) {
 export function thingsOfAda(people: People) {
   const { cluster } = people;
   const personal = {
-    ...{ env: { KEY: SECRET }, sealedEnv: { [SECRET]: 'x' }, labels: { note: SECRET } },
+    env: { KEY: SECRET },
+    sealedEnv: { [SECRET]: 'x' },
+    labels: { note: SECRET },
     notify: `http://localhost/${SECRET}`,
   };
   const submit = (more: object) => people.submit('ada', { ...personal, ...more });
-  cluster.agents[0]!.machine.folders.set(`/${SECRET}/${MARK}`, '1:2:3');
+  cluster.agents[0]!.machine.directories.set(`/${SECRET}/${MARK}`, '1:2:3');
   const things = {
     running: submit({ command: `echo ${SECRET}; sleep 1000`, makes: [SECRET] }),
     failed: submit({ command: 'false' }),

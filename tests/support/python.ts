@@ -7,15 +7,15 @@ import { installPackages } from './packages.ts';
 
 const run = promisify(execFile);
 
-/** `requirements`: the path of such a file. Resolves with the folder of its programs; rejects with what pip has said. */
+/** `requirements`: the path of such a file. Resolves with the directory of its programs; rejects with what pip has said. */
 export async function ensureVirtualenv(
   name: string,
   requirements: string,
   progress: (what: string) => void,
   givenPython?: string,
 ): Promise<string> {
-  const folder = resolve(import.meta.dirname, '../../node_modules/.cache', name);
-  const [bin, installed] = [join(folder, 'bin'), join(folder, 'installed.txt')];
+  const directory = resolve(import.meta.dirname, '../../node_modules/.cache', name);
+  const [bin, installed] = [join(directory, 'bin'), join(directory, 'installed.txt')];
   const wanted = readFileSync(requirements, 'utf8');
   const isThere = existsSync(installed) && existsSync(join(bin, 'python'));
   if (isThere && readFileSync(installed, 'utf8') === wanted) return bin;
@@ -23,8 +23,8 @@ export async function ensureVirtualenv(
     await installPackages(['python3-venv'], () => findPython() !== undefined, progress);
   const python = givenPython ?? findPython();
   if (python === undefined) throw new Error('Install Python 3.11 or later, with its module venv.');
-  progress(`Installing ${requirements} from PyPI into ${folder}`);
-  await run(python, ['-m', 'venv', '--clear', folder]);
+  progress(`Installing ${requirements} from PyPI into ${directory}`);
+  await run(python, ['-m', 'venv', '--clear', directory]);
   const install = ['-m', 'pip', 'install', '--quiet', '--no-compile', '-r', requirements];
   await run(join(bin, 'python'), install);
   writeFileSync(installed, wanted);

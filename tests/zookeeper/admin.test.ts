@@ -38,13 +38,18 @@ describe('the admin commands', () => {
     expect(await told('voting_view')).toMatchObject({
       current_config: {
         1: {
-          ...{ server_addresses: [address], election_addresses: [address] },
-          ...{ client_address: `127.0.0.1:${port}`, learner_type: 'participant' },
+          server_addresses: [address],
+          election_addresses: [address],
+          client_address: `127.0.0.1:${port}`,
+          learner_type: 'participant',
         },
       },
     });
     expect(await told('zabstate')).toMatchObject({
-      ...{ myid: 1, voting: true, zabstate: 'broadcast', quorum_address: { one: address } },
+      myid: 1,
+      voting: true,
+      zabstate: 'broadcast',
+      quorum_address: { one: address },
     });
     expect(await told('conf', 1)).toMatchObject({
       command: 'configuration',
@@ -60,7 +65,8 @@ describe('the admin commands', () => {
 
   it('have neither snapshot nor restore', async () => {
     const answer = await fetch(`${cluster.adminUrls[0]}/commands/restore`, {
-      ...{ method: 'POST', body: 'a snapshot' },
+      method: 'POST',
+      body: 'a snapshot',
     });
     expect(answer.status).toBe(503);
     expect(await answer.json()).toMatchObject({ command: 'restore' });
@@ -117,7 +123,9 @@ it('Prometheus reads numbers under the names of mntr', async () => {
 
 it('a zoo.cfg moves the pages, and gives metrics a port of their own', async () => {
   const other = await startCluster({
-    ...{ coords: 1, masters: 1, agents: 0 },
+    coords: 1,
+    masters: 1,
+    agents: 0,
     zooCfg: [
       ...['clientPort=21810', 'admin.serverPort=21820', 'admin.commandURL=/zk'],
       'metricsProvider.className=org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider',

@@ -9,7 +9,7 @@ import { javaShell } from './support/java-shell.ts';
 import { isZooKeeperInstalled } from './support/zookeeper-server.ts';
 import { exists } from './wire/requests.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'mesozoo-sasl-'));
+const directory = mkdtempSync(join(tmpdir(), 'mesozoo-sasl-'));
 const MODULE = 'org.apache.zookeeper.server.auth.DigestLoginModule required';
 let cluster: TestCluster;
 
@@ -19,7 +19,9 @@ beforeAll(async () => {
     `Server {\n  ${MODULE}\n  user_bob="secret"\n  user_root="r";\n};`,
   );
   cluster = await startCluster({
-    ...{ coords: 1, masters: 1, agents: 0 },
+    coords: 1,
+    masters: 1,
+    agents: 0,
     zooCfg: [
       ...['clientPort=24810', 'admin.enableServer=false', 'superUser.1=root'],
       ...['sessionRequireClientSASLAuth=true', `java.security.auth.login.config=${users}`],
@@ -28,11 +30,11 @@ beforeAll(async () => {
 }, 60_000);
 afterAll(async () => {
   await cluster.stop();
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
 });
 
 function fileOf(name: string, text: string): string {
-  const path = join(folder, name);
+  const path = join(directory, name);
   writeFileSync(path, text);
   return path;
 }

@@ -20,7 +20,7 @@ import { isZooKeeperInstalled } from './support/zookeeper-server.ts';
 import { WireConnection } from './wire/connection.ts';
 import { auth, create, getData, whoAmI } from './wire/requests.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'mesozoo-tls-'));
+const directory = mkdtempSync(join(tmpdir(), 'mesozoo-tls-'));
 let authority: Authority;
 let server: Keys;
 let client: Keys;
@@ -28,17 +28,19 @@ let admin: Keys;
 let stranger: Keys;
 
 beforeAll(() => {
-  authority = createAuthority(folder, 'authority');
+  authority = createAuthority(directory, 'authority');
   server = authority.sign('server', '/CN=localhost');
   client = authority.sign('client', '/C=DE/O=Example, Inc/OU=Zoo/CN=client');
   admin = authority.sign('admin', '/O=Example/CN=admin');
-  stranger = createAuthority(folder, 'elsewhere').sign('stranger', '/CN=stranger');
+  stranger = createAuthority(directory, 'elsewhere').sign('stranger', '/CN=stranger');
 });
-afterAll(() => rmSync(folder, { recursive: true }));
+afterAll(() => rmSync(directory, { recursive: true }));
 
 const cluster = (...lines: readonly string[]) =>
   startCluster({
-    ...{ coords: 1, masters: 1, agents: 0 },
+    coords: 1,
+    masters: 1,
+    agents: 0,
     zooCfg: ['clientPort=22810\nsecureClientPort=22910\nadmin.serverPort=23010', ...lines].join(
       '\n',
     ),
@@ -49,8 +51,12 @@ const securePort = (of: TestCluster) => of.memberPorts[0]?.secure as number;
 function secured(of: TestCluster, keys?: Keys, more: ConnectionOptions = {}) {
   const own = keys && { key: readFileSync(keys.both), cert: readFileSync(keys.both) };
   const socket = connect({
-    ...{ host: '127.0.0.1', port: securePort(of), servername: 'localhost' },
-    ...{ ca: readFileSync(authority.certificate), ...own, ...more },
+    host: '127.0.0.1',
+    port: securePort(of),
+    servername: 'localhost',
+    ca: readFileSync(authority.certificate),
+    ...own,
+    ...more,
   });
   return WireConnection.over(socket, 'secureConnect');
 }
@@ -121,7 +127,9 @@ describe('at the client port as well', () => {
   let unified: TestCluster;
   beforeAll(async () => {
     unified = await startCluster({
-      ...{ coords: 1, masters: 1, agents: 0 },
+      coords: 1,
+      masters: 1,
+      agents: 0,
       zooCfg: [
         ...['clientPort=23810', 'client.portUnification=true', 'admin.enableServer=false'],
         ...['4lw.commands.whitelist=ruok', `ssl.keyStore.location=${server.both}`],
@@ -151,7 +159,7 @@ describe('with PKCS12 stores, and certificates that are only wanted', () => {
   beforeAll(async () => {
     secure = await cluster(
       `ssl.keyStore.location=${server.pkcs12}\nssl.keyStore.password=${storePassword}`,
-      `ssl.trustStore.location=${pkcs12TrustStore(folder, authority.certificate)}`,
+      `ssl.trustStore.location=${pkcs12TrustStore(directory, authority.certificate)}`,
       `ssl.trustStore.password=${storePassword}`,
       'ssl.clientAuth=want\nssl.enabledProtocols=TLSv1.2',
       'ssl.ciphersuites=TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256',
@@ -178,7 +186,7 @@ describe('with PKCS12 stores, and certificates that are only wanted', () => {
 });
 
 describe('with a super user, revocations and files that change', () => {
-  const file = (name: string) => join(folder, name);
+  const file = (name: string) => join(directory, name);
   let secure: TestCluster;
   let named: Keys;
   let revoked: Keys;

@@ -12,7 +12,9 @@ const NO_NODE = -101;
 let cluster: TestCluster;
 beforeAll(async () => {
   cluster = await startCluster({
-    ...{ coords: 1, masters: 1, agents: 0 },
+    coords: 1,
+    masters: 1,
+    agents: 0,
     zooCfg: [
       ...['clientPort=26810', `clientPortAddress=${HOST}`, 'admin.enableServer=false'],
       ...[

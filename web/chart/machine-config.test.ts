@@ -1,13 +1,13 @@
 /** What the page reads in a machine's configuration is what XState makes of it. */
 import { describe, expect, test } from 'vitest';
 import type { AnyStateMachine } from 'xstate';
-import { agentMachine } from '../../machines/agent.ts';
-import { attemptMachine } from '../../machines/attempt.ts';
-import { coordinatorMachine } from '../../machines/coordinator.ts';
-import { frameworkMachine } from '../../machines/framework.ts';
-import { launchMachine } from '../../machines/launch.ts';
-import { masterMachine } from '../../machines/master.ts';
-import { taskMachine } from '../../machines/task.ts';
+import { agentMachine } from '../../machines/agent/agent.ts';
+import { attemptMachine } from '../../machines/agent/attempt.ts';
+import { coordinatorMachine } from '../../machines/quorum/coordinator.ts';
+import { frameworkMachine } from '../../machines/scheduling/framework.ts';
+import { launchMachine } from '../../machines/scheduling/launch.ts';
+import { masterMachine } from '../../machines/scheduling/master.ts';
+import { taskMachine } from '../../machines/scheduling/task.ts';
 import { definitionOf } from '../../runtime/inspection/form.ts';
 import { everythingMachine } from '../testing/scenarios.ts';
 import type { StateDefinition } from './definition.ts';

@@ -6,10 +6,10 @@ import {
   initialTransition,
   transition,
 } from 'xstate';
-import { attemptMachine } from '../../machines/attempt.ts';
-import { coordinatorMachine } from '../../machines/coordinator.ts';
-import { masterMachine } from '../../machines/master.ts';
-import { taskMachine } from '../../machines/task.ts';
+import { attemptMachine } from '../../machines/agent/attempt.ts';
+import { coordinatorMachine } from '../../machines/quorum/coordinator.ts';
+import { masterMachine } from '../../machines/scheduling/master.ts';
+import { taskMachine } from '../../machines/scheduling/task.ts';
 import { definitionOf } from '../../runtime/inspection/form.ts';
 import type { StateValue } from '../model/wire.ts';
 import { everythingMachine } from '../testing/scenarios.ts';
@@ -75,7 +75,7 @@ test('transitions of outer states, into states with an inside, and of delays', (
   ).toBe('active: ATTEMPT_FAILED [mayRetry] → waiting.retrying');
 });
 
-test('what stays where it is, what enters itself anew, and what goes on by itself', () => {
+test('what stays where it is, what enters itself again, and what goes on by itself', () => {
   const { attemptId, graceMs } = { attemptId: 'x.1', graceMs: 1000 };
   expect(
     explained(attemptMachine, { attemptId, graceMs }, [

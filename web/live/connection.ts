@@ -11,7 +11,7 @@ export type ConnectionState =
   /** The server does not take what this page sends, and would not the next time: nothing is tried by itself. */
   | { readonly state: 'refused'; readonly reason: string };
 
-export interface ConnectionParts {
+export interface ConnectionDeps {
   /** Asked at every opening: where to, and what is said first. */
   readonly way: () => Way;
   readonly onState: (state: ConnectionState) => void;
@@ -27,39 +27,39 @@ export interface Connection {
   retryNow(): void;
 }
 
-export function connectLive(parts: ConnectionParts): Connection {
+export function connectLive(deps: ConnectionDeps): Connection {
   let socket: WebSocket | undefined;
   let failures = 0;
   let timer: ReturnType<typeof setTimeout> | undefined;
 
   const open = () => {
     clearTimeout(timer);
-    const { url, greeting } = parts.way();
+    const { url, greeting } = deps.way();
     const opening = new WebSocket(url);
     socket = opening;
     opening.addEventListener('open', () => {
-      parts.onState({ state: 'open' });
-      if (greeting === undefined) watch(parts.watched());
+      deps.onState({ state: 'open' });
+      if (greeting === undefined) watch(deps.watched());
       else opening.send(JSON.stringify(greeting));
     });
     opening.addEventListener('message', ({ data }) => {
       // Not before: a server that closes what it has just accepted is no better than one that does not answer.
       failures = 0;
-      parts.onMessage(JSON.parse(String(data)) as ServerMessage);
+      deps.onMessage(JSON.parse(String(data)) as ServerMessage);
     });
     // A master listens only once it has let the page in.
     if (greeting !== undefined)
-      opening.addEventListener('message', () => watch(parts.watched()), { once: true });
+      opening.addEventListener('message', () => watch(deps.watched()), { once: true });
     opening.addEventListener('close', ({ code, reason }) => {
       if (socket !== opening) return;
       socket = undefined;
       if (code === refusedCode) {
-        parts.onState({ state: 'refused', reason });
+        deps.onState({ state: 'refused', reason });
         return;
       }
       failures += 1;
       const waitMs = backoffMs(failures);
-      parts.onState({ state: 'lost', retryAt: Date.now() + waitMs });
+      deps.onState({ state: 'lost', retryAt: Date.now() + waitMs });
       timer = setTimeout(open, waitMs);
     });
   };

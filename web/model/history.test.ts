@@ -203,7 +203,7 @@ test('the oldest steps are forgotten, never the state that somebody is in', () =
   expect(busy.at(-1)!.at).toBe(500);
 });
 
-test('who has ended is forgotten with its last step, and not met anew when the past is told again', () => {
+test('who has ended is forgotten with its last step, and not met again when the past is told again', () => {
   const history = new History(100);
   const task = (index: number) => [
     actor(3 * index, `task.t${index}`, 'running'),

@@ -12,7 +12,7 @@ function move(history: History, sessionId: string, at: number, status = 'active'
   ]);
 }
 
-test('is always what merging anew would give, whatever comes in which order, and whoever is open', () => {
+test('is always what merging again would give, whatever comes in which order, and whoever is open', () => {
   const action = fc.record({
     who: fc.integer({ min: 0, max: 2 }),
     at: fc.integer({ min: 0, max: 30 }),
@@ -27,10 +27,10 @@ test('is always what merging anew would give, whatever comes in which order, and
       for (const { who, at, status, open, look } of actions) {
         move(history, ids[who]!, at, status);
         if (!look) continue;
-        const anew = open
+        const rebuilt = open
           .flatMap((id) => history.actors.get(id)?.steps ?? [])
           .sort((one, other) => one.at - other.at || one.number - other.number);
-        expect(merged.of(history, open)).toEqual(anew);
+        expect(merged.of(history, open)).toEqual(rebuilt);
       }
     }),
     { numRuns: 300 },

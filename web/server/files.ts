@@ -18,9 +18,9 @@ export interface ServedFile {
   readonly scriptHashes: readonly string[];
 }
 
-const webFolder = fileURLToPath(new URL('../', import.meta.url));
-const protocolFolder = fileURLToPath(new URL('../../protocol/', import.meta.url));
-const modulesFolder = fileURLToPath(new URL('../../node_modules/', import.meta.url));
+const webDirectory = fileURLToPath(new URL('../', import.meta.url));
+const protocolDirectory = fileURLToPath(new URL('../../protocol/', import.meta.url));
+const modulesDirectory = fileURLToPath(new URL('../../node_modules/', import.meta.url));
 
 const types: Readonly<Record<string, string>> = {
   '.html': 'text/html; charset=utf-8',
@@ -55,20 +55,20 @@ export const sharedFiles: ReadonlySet<string> = new Set([
   'owners.ts',
 ]);
 
-/** Lower-case names in folders of such names; not the server's own folder, nor tests and their helpers. */
+/** Lower-case names in directories of such names; not the server's own directory, nor tests and their helpers. */
 const OWN_FILE =
   /^(?!(?:server|testing|tools)\/)(?:[a-z][a-z0-9-]*\/)*[a-z][a-z0-9-]*\.(?:ts|css|svg)$/;
 
 export class PageFiles {
-  private readonly folder: string;
+  private readonly directory: string;
   private readonly kept = new Map<string, { readonly stamp: string; readonly file: ServedFile }>();
 
   /** Tests serve a page of their own. */
-  constructor(folder = webFolder) {
-    this.folder = folder;
+  constructor(directory = webDirectory) {
+    this.directory = directory;
   }
 
-  /** Undefined for what is not served or not there. Read anew when the file has changed. */
+  /** Undefined for what is not served or not there. Read again when the file has changed. */
   async read(path: string): Promise<ServedFile | undefined> {
     const place = this.placeOf(path);
     if (place === undefined) return undefined;
@@ -81,10 +81,10 @@ export class PageFiles {
     return file;
   }
 
-  /** The paths of all that is served of one folder, with those below it. */
-  async list(folder: string): Promise<readonly string[]> {
-    const names = await readdir(join(this.folder, folder), { recursive: true });
-    const paths = names.map((name) => `${folder}/${name}`).filter((path) => OWN_FILE.test(path));
+  /** The paths of all that is served of one directory, with those below it. */
+  async list(directory: string): Promise<readonly string[]> {
+    const names = await readdir(join(this.directory, directory), { recursive: true });
+    const paths = names.map((name) => `${directory}/${name}`).filter((path) => OWN_FILE.test(path));
     return paths.sort().map((path) => `/${path}`);
   }
 
@@ -96,18 +96,18 @@ export class PageFiles {
   }
 
   private placeOf(path: string): string | undefined {
-    if (path === '/') return join(this.folder, 'index.html');
+    if (path === '/') return join(this.directory, 'index.html');
     if (Object.hasOwn(pageBundles, path)) return pageBundles[path];
-    if (path === '/cluster/') return join(this.folder, 'cluster', 'index.html');
+    if (path === '/cluster/') return join(this.directory, 'cluster', 'index.html');
     if (path.startsWith('/protocol/')) {
       const name = path.slice('/protocol/'.length);
-      return sharedFiles.has(name) ? join(protocolFolder, name) : undefined;
+      return sharedFiles.has(name) ? join(protocolDirectory, name) : undefined;
     }
     if (path.startsWith('/lib/')) {
       const name = path.slice('/lib/'.length);
-      return libraryFiles.has(name) ? join(modulesFolder, name) : undefined;
+      return libraryFiles.has(name) ? join(modulesDirectory, name) : undefined;
     }
-    return OWN_FILE.test(path.slice(1)) ? join(this.folder, path.slice(1)) : undefined;
+    return OWN_FILE.test(path.slice(1)) ? join(this.directory, path.slice(1)) : undefined;
   }
 }
 

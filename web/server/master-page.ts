@@ -167,7 +167,11 @@ export class MasterPage {
     const session = async (): Promise<Session> => {
       await this.masters.look();
       return {
-        ...{ cluster, version, masterId, owner: visitor.owner, nowMs: clock.wallMs() },
+        cluster,
+        version,
+        masterId,
+        owner: visitor.owner,
+        nowMs: clock.wallMs(),
         submitSubject: subjectsOf(cluster, visitor.owner).task('submit'),
         masters: this.masters.seenFrom(asked.host, asked.isNear),
         pass: this.passOf(asked.origin ?? `http://${asked.host}`),

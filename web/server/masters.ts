@@ -9,7 +9,7 @@ import type { ZnodeReplies } from '../../protocol/znodes/znode-api.ts';
 import type { Session } from '../model/link-wire.ts';
 import type { Questions } from './questions.ts';
 
-export interface MastersParts {
+export interface MastersDeps {
   readonly questions: Questions;
   readonly clock: Clock;
   readonly cluster: string;
@@ -22,17 +22,17 @@ const PATIENCE_MS = 400;
 const MASTERS_MAX = 16;
 
 export class Masters {
-  private readonly parts: MastersParts;
+  private readonly deps: MastersDeps;
   private known: readonly (MasterAddress & { readonly masterId: string })[] = [];
   private last: { readonly atMs: number; readonly done: Promise<void> } | undefined;
 
-  constructor(parts: MastersParts) {
-    this.parts = parts;
+  constructor(deps: MastersDeps) {
+    this.deps = deps;
   }
 
   /** Where no coord answers, what was known stays. */
   look(): Promise<void> {
-    const atMs = this.parts.clock.monotonicMs();
+    const atMs = this.deps.clock.monotonicMs();
     if (this.last === undefined || atMs - this.last.atMs >= FRESH_MS)
       this.last = { atMs, done: this.read() };
     return this.last.done;
@@ -41,7 +41,7 @@ export class Masters {
   /** `host`: by which a browser has come here; `isNear`: over loopback. */
   seenFrom(host: string, isNear: boolean): Session['masters'] {
     const name = host.replace(/:\d+$/, '');
-    const own = this.known.find(({ masterId }) => masterId === this.parts.masterId);
+    const own = this.known.find(({ masterId }) => masterId === this.deps.masterId);
     return this.known.map(({ masterId, hostname, ip, port }) => {
       // As with docker-compose.yml: each master's port is published on the browser's machine.
       const isPublished = isLoopback(name) && !isNear && port !== own?.port;
@@ -52,7 +52,7 @@ export class Masters {
   }
 
   private async read(): Promise<void> {
-    const { questions, cluster } = this.parts;
+    const { questions, cluster } = this.deps;
     const ask = <Name extends 'children' | 'get.many'>(name: Name, body: object) =>
       questions.read<ZnodeReplies[Name]>(
         subjectsOf(cluster).znode(name),

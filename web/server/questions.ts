@@ -6,7 +6,7 @@ import { type ErrorCode, MesozooError } from '../../protocol/core/errors.ts';
 import { inboxFor, machineAt, subjectsOf } from '../../protocol/nats/subjects.ts';
 import { jsonOf } from './visitor.ts';
 
-export interface QuestionsParts {
+export interface QuestionsDeps {
   readonly transport: Transport;
   readonly clock: Clock;
   readonly random: Random;
@@ -17,15 +17,15 @@ const NO_RESPONDERS = 503;
 const PATIENCE_MS = 3_000;
 
 export class Questions {
-  private readonly parts: QuestionsParts;
+  private readonly deps: QuestionsDeps;
   private readonly waiting = new Map<string, (text: string) => void>();
   /** A joined machine learns the connection's inbox, and could have others answer into any part of it that it can guess. */
   private readonly inbox: string;
   private count = 0;
 
-  constructor(parts: QuestionsParts) {
-    this.parts = parts;
-    const { transport, random } = parts;
+  constructor(deps: QuestionsDeps) {
+    this.deps = deps;
+    const { transport, random } = deps;
     this.inbox = `${transport.inbox}.${Buffer.from(random.bytes(12)).toString('hex')}`;
     const hear = (inbox: string, textOf: (text: string) => string) =>
       transport.subscribe(`${inbox}.page.>`, ({ subject, payload, status }) =>
@@ -46,7 +46,7 @@ export class Questions {
 
   /** Never rejects: what goes wrong is an answer `{error}` as well. `from` is for the audit. */
   ask(subject: string, body: object, timeoutMs: number, from = 'page'): Promise<string> {
-    const { transport, clock } = this.parts;
+    const { transport, clock } = this.deps;
     if (!transport.isConnected())
       return Promise.resolve(errorText('UNAVAILABLE', 'this master does not reach NATS'));
     const machine = machineAt(subject);
@@ -78,7 +78,7 @@ export class Questions {
   /** Undefined while nobody can say. */
   async mayOperate(owner: string): Promise<boolean | undefined> {
     if (owner === LOCAL_USER) return true;
-    const subject = subjectsOf(this.parts.cluster, owner).user('get');
+    const subject = subjectsOf(this.deps.cluster, owner).user('get');
     return (await this.read<UserView>(subject, {}, PATIENCE_MS))?.isOperator;
   }
 }

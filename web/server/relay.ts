@@ -9,7 +9,7 @@ import { errorText, type Questions } from './questions.ts';
 import { requestsOf } from './relayed.ts';
 import { jsonOf, type Visitor } from './visitor.ts';
 
-export interface RelayParts {
+export interface RelayDeps {
   readonly socket: WebSocket;
   readonly visitor: Visitor;
   readonly questions: Questions;
@@ -30,19 +30,19 @@ const linkRequest = z.strictObject({
 });
 
 export class Relay {
-  private readonly parts: RelayParts;
+  private readonly deps: RelayDeps;
   private readonly subjectOf: (name: string) => string | undefined;
   private underWay = 0;
   private hasAnswered = true;
   private heartbeat: Timer | undefined;
 
-  constructor(parts: RelayParts) {
-    this.parts = parts;
-    this.subjectOf = requestsOf(subjectsOf(parts.cluster, parts.visitor.owner));
+  constructor(deps: RelayDeps) {
+    this.deps = deps;
+    this.subjectOf = requestsOf(subjectsOf(deps.cluster, deps.visitor.owner));
   }
 
   start(): void {
-    const { socket, session } = this.parts;
+    const { socket, session } = this.deps;
     socket.on('message', (data) => void this.receive(String(data)));
     socket.on('pong', () => {
       this.hasAnswered = true;
@@ -55,29 +55,29 @@ export class Relay {
   private async receive(text: string): Promise<void> {
     const request = linkRequest.safeParse(jsonOf(text)).data;
     if (request === undefined)
-      return this.parts.socket.close(closeCodes.malformed, 'expected {id, ask, body, timeoutMs}');
+      return this.deps.socket.close(closeCodes.malformed, 'expected {id, ask, body, timeoutMs}');
     if (this.underWay >= limits.pageRequestsUnderWay)
       return this.send(request.id, errorText('TOO_MANY_REQUESTS'));
     this.underWay += 1;
-    if (await this.parts.visitor.isStillKnown()) this.send(request.id, await this.answer(request));
+    if (await this.deps.visitor.isStillKnown()) this.send(request.id, await this.answer(request));
     this.underWay -= 1;
   }
 
   private async answer({ ask, body, timeoutMs }: z.output<typeof linkRequest>): Promise<string> {
-    if (ask === sessionRequest) return JSON.stringify(await this.parts.session());
+    if (ask === sessionRequest) return JSON.stringify(await this.deps.session());
     const subject = this.subjectOf(ask);
     if (subject === undefined) return errorText('BAD_REQUEST', `a page cannot ask for "${ask}"`);
-    return this.parts.questions.ask(subject, body, timeoutMs, `page:${this.parts.visitor.address}`);
+    return this.deps.questions.ask(subject, body, timeoutMs, `page:${this.deps.visitor.address}`);
   }
 
   private send(id: number, reply: string): void {
-    const { socket } = this.parts;
+    const { socket } = this.deps;
     if (socket.bufferedAmount > limits.pageUnreadBytes) socket.terminate();
     else socket.send(`{"id":${id},"reply":${reply}}`);
   }
 
   private askWhetherThere(): void {
-    const { socket, clock } = this.parts;
+    const { socket, clock } = this.deps;
     this.heartbeat = clock.after(HEARTBEAT_MS, () => {
       if (!this.hasAnswered) return socket.terminate();
       this.hasAnswered = false;

@@ -26,7 +26,7 @@ export interface Visitor {
   isStillKnown(): Promise<boolean>;
 }
 
-export interface VisitorParts {
+export interface VisitorDeps {
   readonly socket: WebSocket;
   readonly connection: TcpEnds;
   readonly door: Door;
@@ -37,8 +37,8 @@ const GREETING_TIMEOUT_MS = 5_000;
 const greeting = z.strictObject({ authorization: z.string().max(4096).optional() });
 
 /** What comes behind the greeting is lost until `admitted` has been called: a page waits for the first word of the master. */
-export function greet(parts: VisitorParts, admitted: (visitor: Visitor) => void): void {
-  const { socket, clock } = parts;
+export function greet(deps: VisitorDeps, admitted: (visitor: Visitor) => void): void {
+  const { socket, clock } = deps;
   const late = clock.after(GREETING_TIMEOUT_MS, () => socket.terminate());
   // It is closed next, which is all that need be done.
   socket.on('error', () => undefined);
@@ -46,14 +46,14 @@ export function greet(parts: VisitorParts, admitted: (visitor: Visitor) => void)
   socket.once('message', async (data) => {
     const given = greeting.safeParse(jsonOf(String(data))).data;
     if (given === undefined) return socket.close(closeCodes.malformed, 'expected a greeting');
-    const owner = await recognise(parts, given.authorization);
+    const owner = await recognise(deps, given.authorization);
     if (owner === undefined || socket.readyState !== socket.OPEN) return;
     late.cancel();
     admitted({
       owner,
-      address: parts.connection.peerAddress,
+      address: deps.connection.peerAddress,
       async isStillKnown() {
-        const present = await recognise(parts, given.authorization);
+        const present = await recognise(deps, given.authorization);
         if (present !== undefined && present !== owner) socket.terminate();
         return present === owner;
       },
@@ -62,7 +62,7 @@ export function greet(parts: VisitorParts, admitted: (visitor: Visitor) => void)
 }
 
 /** Undefined for one who is not let in: his socket is closed. */
-async function recognise({ socket, connection, door }: VisitorParts, authorization?: string) {
+async function recognise({ socket, connection, door }: VisitorDeps, authorization?: string) {
   const headers = new Map(authorization === undefined ? [] : [['authorization', authorization]]);
   const request = { method: 'GET', path: '/whoami', query: new Map(), body: new Uint8Array() };
   const answer = await new Promise<HttpAnswer>((resolve) => {

@@ -6,12 +6,12 @@ import {
   initialTransition,
   transition,
 } from 'xstate';
-import { agentMachine } from '../../machines/agent.ts';
-import { attemptMachine } from '../../machines/attempt.ts';
-import { coordinatorMachine } from '../../machines/coordinator.ts';
-import { frameworkMachine } from '../../machines/framework.ts';
-import { masterMachine } from '../../machines/master.ts';
-import { taskMachine } from '../../machines/task.ts';
+import { agentMachine } from '../../machines/agent/agent.ts';
+import { attemptMachine } from '../../machines/agent/attempt.ts';
+import { coordinatorMachine } from '../../machines/quorum/coordinator.ts';
+import { frameworkMachine } from '../../machines/scheduling/framework.ts';
+import { masterMachine } from '../../machines/scheduling/master.ts';
+import { taskMachine } from '../../machines/scheduling/task.ts';
 import { definitionOf } from '../../runtime/inspection/form.ts';
 import { splitId } from '../model/history.ts';
 import type { InspectedSnapshot, InspectionEvent, LiveItem } from '../model/wire.ts';

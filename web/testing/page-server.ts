@@ -19,25 +19,25 @@ export interface PageServer {
   stop(): Promise<void>;
 }
 
-export interface PageServerParts {
+export interface PageServerDeps {
   readonly port?: number;
   /** What a page is told when it comes. */
   readonly greeting: () => readonly ServerMessage[];
   readonly onWatch: (sessionIds: readonly string[]) => void;
 }
 
-export async function startPageServer(parts: PageServerParts): Promise<PageServer> {
+export async function startPageServer(deps: PageServerDeps): Promise<PageServer> {
   const files = new PageFiles();
   const http = createServer((request, response) => void answer(request, response, files, host));
   const sockets = new WebSocketServer({ server: http, path: '/live' });
   const tell = (socket: WebSocket, message: ServerMessage) => socket.send(JSON.stringify(message));
   sockets.on('connection', (socket) => {
-    for (const message of parts.greeting()) tell(socket, message);
+    for (const message of deps.greeting()) tell(socket, message);
     socket.on('message', (data) => {
-      parts.onWatch((JSON.parse(String(data)) as WatchRequest).watch);
+      deps.onWatch((JSON.parse(String(data)) as WatchRequest).watch);
     });
   });
-  http.listen(parts.port ?? 0, host);
+  http.listen(deps.port ?? 0, host);
   await once(http, 'listening');
   const address = http.address();
   if (typeof address !== 'object' || address === null) throw new Error('no port');

@@ -10,7 +10,7 @@ export interface OpenedPage {
   readonly cluster: FakeCluster;
   /** What the page has logged as an error: to be empty. */
   readonly errors: readonly string[];
-  /** As if its address had been given anew. */
+  /** As if its address had been given again. */
   reload(): Promise<void>;
   /** The lists of actors that it asked to watch. */
   readonly watches: readonly (readonly string[])[];

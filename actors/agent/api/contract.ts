@@ -2,7 +2,7 @@
 
 import type { AgentMessages } from '../../../protocol/agents/orders.ts';
 import type { ContainerId } from '../../../protocol/tasks/spec/container-info.ts';
-import type { Asker } from '../../shared/auth/asker.ts';
+import type { Caller } from '../../shared/auth/caller.ts';
 import type { RoutedRequest } from '../../shared/http/routes.ts';
 import type { AgentPorts } from '../agent.ts';
 import type { Attempts } from '../attempts/attempts.ts';
@@ -15,7 +15,7 @@ import type { AgentOptions } from '../options.ts';
 import type { Sandboxes } from '../resources/sandboxes.ts';
 import type { StreamSlots } from './stream-slots.ts';
 
-export interface AgentParts extends Access {
+export interface AgentDeps extends Access {
   readonly ports: AgentPorts;
   readonly options: AgentOptions;
   readonly registration: Registration;
@@ -26,26 +26,26 @@ export interface AgentParts extends Access {
   masterHostname(): string | undefined;
 }
 
-export interface HttpAsker extends Asker {
+export interface HttpCaller extends Caller {
   /** See `Visitor`. */
   readonly passwordMark: string | undefined;
 }
 
-export interface WholeAgent extends AgentParts {
+export interface WholeAgent extends AgentDeps {
   readonly slots: StreamSlots;
   readonly started: { readonly wallMs: number; readonly monotonicMs: number };
 }
 
 /** What one request may see and reach of it (sight.ts). */
 export interface AgentContext extends Omit<WholeAgent, 'chronicle' | 'consoles'> {
-  readonly asker: Asker;
+  readonly caller: Caller;
   readonly chronicle: Pick<Chronicle, 'all' | 'live'>;
   readonly consoles: Pick<Consoles, 'find' | 'runningNested' | 'launch' | 'remove' | 'attemptOf'>;
   /** For sums over all attempts. */
   readonly whole: WholeAgent;
-  /** The asker stays inside an attempt for a while: see `Visits.begin`. */
+  /** The caller stays inside an attempt for a while: see `Visits.begin`. */
   visit(attemptId: string | undefined, expel: (why: string) => void): () => void;
-  /** Tells the leader that the asker has done this to a container. */
+  /** Tells the leader that the caller has done this to a container. */
   audit(what: AgentMessages['deed']['what'], id: ContainerId): void;
 }
 

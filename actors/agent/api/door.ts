@@ -4,7 +4,7 @@ import { statusAnswer } from '../../shared/http/answers.ts';
 import type { Route } from '../../shared/http/routes.ts';
 import { serveHttp } from '../../shared/http/server.ts';
 import type { MetricFamily } from '../../shared/prometheus.ts';
-import type { AgentParts, ContextOf } from './contract.ts';
+import type { AgentDeps, ContextOf } from './contract.ts';
 import { endpointRoutes } from './endpoints/routes.ts';
 import { executorRoute } from './executor.ts';
 import { AgentLogins } from './logins.ts';
@@ -14,16 +14,16 @@ import { StreamSlots } from './stream-slots.ts';
 
 /** Undefined for an agent without HTTP. */
 export function openHttpDoor(
-  parts: AgentParts,
+  deps: AgentDeps,
   metrics: () => Iterable<MetricFamily>,
 ): { close(): void } | undefined {
-  const { http, log, clock } = parts.ports;
+  const { http, log, clock } = deps.ports;
   const started = { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
-  const context = { ...parts, started, slots: new StreamSlots() };
+  const context = { ...deps, started, slots: new StreamSlots() };
   const { http: settings, hostname } = context.options;
   if (http === undefined || settings === undefined) return undefined;
-  const logins = new AgentLogins(parts);
-  const contextOf: ContextOf = (request) => seenBy(context, logins.askerOf(request));
+  const logins = new AgentLogins(deps);
+  const contextOf: ContextOf = (request) => seenBy(context, logins.callerOf(request));
   const routes: Route[] = [
     executorRoute(context.attempts.ties.custom, settings),
     taskFilesRoute(context),
@@ -49,9 +49,12 @@ export function openHttpDoor(
 }
 
 /** What such a request carries is its proof. */
-function taskFilesRoute({ ports: { files } }: AgentParts): Route {
+function taskFilesRoute({ ports: { files } }: AgentDeps): Route {
   return {
-    ...{ path: FILES_PATH, isGlobal: true, isExact: true, isOpen: true },
+    path: FILES_PATH,
+    isGlobal: true,
+    isExact: true,
+    isOpen: true,
     handle: ({ method, body }, reply) => {
       if (files !== undefined && method === 'POST') files.answer(body, reply);
       else reply(statusAnswer(404));

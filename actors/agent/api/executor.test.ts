@@ -47,8 +47,11 @@ function started(lock: Partial<HttpSettings> = {}, type: MediaType = JSON_TYPE) 
   const framework_info = { user: '', name: 'fw', failover_timeout: 0 };
   world.order({ ...launchOf('e.1'), program: { executor_info, framework_info } });
   const info = {
-    ...{ command: undefined, data: 'eA==', executor: { name: 5 } },
-    ...{ limits: { mem: { value: 'Infinity' } }, max_completion_time: { nanoseconds: 1.5 } },
+    command: undefined,
+    data: 'eA==',
+    executor: { name: 5 },
+    limits: { mem: { value: 'Infinity' } },
+    max_completion_time: { nanoseconds: 1.5 },
   };
   const membership = { executor: 'e.1' as AttemptId, executorId: 'e', isCustom: true };
   world.order({ ...launchOf('a.1', { info }), membership });

@@ -15,7 +15,11 @@ import { acceptedType, expecting, readCall } from '../../shared/http/calls.ts';
 import { openRecords } from '../../shared/http/records.ts';
 import type { Route } from '../../shared/http/routes.ts';
 import { anonymousOf, type HttpSettings } from '../../shared/http/server.ts';
-import type { Caller, EventStream, ExecutorService } from '../executors/custom/door.ts';
+import type {
+  EventStream,
+  ExecutorCredentials,
+  ExecutorService,
+} from '../executors/custom/door.ts';
 
 type Call = Mesos<'executor.Call'>;
 
@@ -59,7 +63,7 @@ export function executorRoute(service: ExecutorService, settings: HttpSettings):
   return { path: EXECUTOR_PATH, isOpen: true, handle };
 }
 
-function callerOf({ headers, connection }: HttpRequest, isLocked: boolean): Caller {
+function callerOf({ headers, connection }: HttpRequest, isLocked: boolean): ExecutorCredentials {
   const token = /^Bearer +(.+)/i.exec(headers.get('authorization') ?? '')?.[1];
   const isHere = connection?.peerAddress === connection?.ownAddress;
   return { token, connection, isBelieved: isHere && !isLocked };

@@ -10,18 +10,18 @@ import { limits } from '../../../protocol/core/limits.ts';
 import { subjectsOf } from '../../../protocol/nats/subjects.ts';
 import { Requests } from '../../client/requests.ts';
 import type { Ports } from '../../ports/actor.ts';
-import { allows } from '../../shared/auth/asker.ts';
+import { allows } from '../../shared/auth/caller.ts';
 import { passwordSha256 } from '../../shared/auth/user-password.ts';
 import type { RoutedRequest } from '../../shared/http/routes.ts';
 import type { HttpLogins } from '../../shared/http/server.ts';
 import { LOGIN_ANSWER_MS } from '../exec/visits.ts';
-import type { AgentParts, HttpAsker } from './contract.ts';
+import type { AgentDeps, HttpCaller } from './contract.ts';
 
 const REMEMBERED_MS = 60_000;
 
 export class AgentLogins implements HttpLogins {
   private readonly ports: Ports;
-  private readonly registration: AgentParts['registration'];
+  private readonly registration: AgentDeps['registration'];
   private readonly subject: string;
   private requests: Requests | undefined;
   /** By name and hash of the password. */
@@ -29,7 +29,7 @@ export class AgentLogins implements HttpLogins {
   /** Of the one whose request is being handled. */
   private current: AgentLoginReply = {};
 
-  constructor({ ports, options, registration }: AgentParts) {
+  constructor({ ports, options, registration }: AgentDeps) {
     this.registration = registration;
     this.ports = ports;
     this.subject = subjectsOf(options.cluster).agentAsks('login');
@@ -63,7 +63,7 @@ export class AgentLogins implements HttpLogins {
   }
 
   /** Only inside the call in which a route gets the request. */
-  askerOf({ owner, connection }: RoutedRequest): HttpAsker {
+  callerOf({ owner, connection }: RoutedRequest): HttpCaller {
     const { grants = [], passwordMark } = this.current;
     return {
       name: owner,

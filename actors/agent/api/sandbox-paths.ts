@@ -12,7 +12,7 @@ import { executorsOf, type ShownExecutor } from './views/executors.ts';
 export function directoryOf(context: AgentContext, executor: ShownExecutor): string {
   const { own } = executor;
   return (
-    (own && context.ports.files?.sandboxes.folderOf(own.attemptId)) ??
+    (own && context.ports.files?.sandboxes.directoryOf(own.attemptId)) ??
     mesosPathsOf(context, executor)[0]!
   );
 }
@@ -29,7 +29,7 @@ export function sandboxPaths(context: AgentContext): ReadonlyMap<string, Attempt
       const places = own
         ? ['']
         : [`/tasks/${record.info.task_id.value}`, `/containers/${containerIdOf(record).value}`];
-      paths.set(files.folderOf(record.attemptId), record);
+      paths.set(files.directoryOf(record.attemptId), record);
       for (const run of mesosPathsOf(context, executor))
         for (const place of places) paths.set(run + place, record);
     }
@@ -65,11 +65,11 @@ export function refusalAnswer({ refused }: FileRefusal, path: string, verb = 're
     missing: [404, ''],
     outside: [400, `'${path}' is inaccessible.\n`],
     denied: [403, `The account of the task may not read '${path}'.\n`],
-    folder: [400, `Cannot ${verb} a directory.\n`],
+    directory: [400, `Cannot ${verb} a directory.\n`],
     special: [400, `Cannot ${verb} what is no regular file.\n`],
     crowded: [
       400,
-      `Cannot list more than ${limits.folderEntriesListed} files: ask for them by name.\n`,
+      `Cannot list more than ${limits.directoryEntriesListed} files: ask for them by name.\n`,
     ],
     busy: [503, 'The sandbox cannot be read now: try again.\n'],
   } as const;
@@ -77,9 +77,9 @@ export function refusalAnswer({ refused }: FileRefusal, path: string, verb = 're
   return textAnswer(status, text);
 }
 
-/** Of an entry in the folder that was asked for. */
-export function pathIn(folder: string, name: string): string {
-  return folder.endsWith('/') ? folder + name : `${folder}/${name}`;
+/** Of an entry in the directory that was asked for. */
+export function pathIn(directory: string, name: string): string {
+  return directory.endsWith('/') ? directory + name : `${directory}/${name}`;
 }
 
 function mesosPathsOf(

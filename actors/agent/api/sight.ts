@@ -8,19 +8,21 @@ import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
 import type { ContainerId } from '../../../protocol/tasks/spec/container-info.ts';
 import type { AttemptRecord } from '../attempts/chronicle.ts';
 import { visitorOf } from '../exec/visits.ts';
-import type { AgentContext, HttpAsker, WholeAgent } from './contract.ts';
+import type { AgentContext, HttpCaller, WholeAgent } from './contract.ts';
 
-export function seenBy(whole: WholeAgent, asker: HttpAsker): AgentContext {
+export function seenBy(whole: WholeAgent, caller: HttpCaller): AgentContext {
   const { chronicle, consoles, registration, visits } = whole;
   const sees = ({ owner = LOCAL_USER }: AttemptRecord) =>
-    owner === asker.name || asker.may('operate');
+    owner === caller.name || caller.may('operate');
   const reaches = (id: ContainerId) => {
-    if (asker.may('operate')) return true;
+    if (caller.may('operate')) return true;
     const attemptId = consoles.attemptOf(id);
     return chronicle.all().some((record) => record.attemptId === attemptId && sees(record));
   };
   return {
-    ...{ ...whole, whole, asker },
+    ...whole,
+    whole,
+    caller,
     chronicle: {
       all: () => chronicle.all().filter(sees),
       live: () => chronicle.live().filter(sees),
@@ -34,12 +36,12 @@ export function seenBy(whole: WholeAgent, asker: HttpAsker): AgentContext {
     },
     visit: (attemptId, expel) => {
       const owner = chronicle.all().find((record) => record.attemptId === attemptId)?.owner;
-      return visits.begin(visitorOf(asker, owner), expel);
+      return visits.begin(visitorOf(caller, owner), expel);
     },
     audit: (what, id) => {
       const attemptId = consoles.attemptOf(id);
       if (attemptId === undefined) return;
-      const { name: who, from } = asker;
+      const { name: who, from } = caller;
       registration.sayToPartner(() => ({ type: 'deed', who, from, what, attemptId }));
     },
   };

@@ -60,7 +60,12 @@ export function withResults(
   statusNow: () => Status,
   done: (status: Status) => void,
 ): void {
-  const { output, user, working_directory: folder, makes: promised } = attempt.task!.info.command!;
+  const {
+    output,
+    user,
+    working_directory: directory,
+    makes: promised,
+  } = attempt.task!.info.command!;
   const makes = isTaskRequest(attempt) ? promised : undefined;
   const status = statusNow();
   const isOwnEnd = attempt.stopping === undefined && status.state !== 'TASK_LOST';
@@ -69,7 +74,7 @@ export function withResults(
     return;
   }
   const { exitCode, ...facts } = status;
-  const ending = { attemptId: attempt.attemptId, user, folder, output, makes, exitCode };
+  const ending = { attemptId: attempt.attemptId, user, directory, output, makes, exitCode };
   attempt.transfer = files.conclude(ending, (failure) => {
     if (failure === undefined || attempt.stopping !== undefined) done(statusNow());
     else

@@ -1,6 +1,6 @@
 /** One attempt in the agent's memory: what was ordered, what it became, and its chart, which alone knows its state. */
 
-import type { attemptMachine } from '../../../machines/attempt.ts';
+import type { attemptMachine } from '../../../machines/agent/attempt.ts';
 import type { AttemptId } from '../../../protocol/core/ids.ts';
 import { NOTHING, type Resources } from '../../../protocol/resources/resources.ts';
 import { graceMsOf } from '../../../protocol/tasks/spec/task-info.ts';

@@ -3,7 +3,7 @@
  * a status update of everything that becomes of it. Each attempt's chart owns its state; its effects are here and, where
  * they concern what runs, in execution.ts.
  */
-import { attemptMachine } from '../../../machines/attempt.ts';
+import { attemptMachine } from '../../../machines/agent/attempt.ts';
 import type { AttemptReport, MasterOrders } from '../../../protocol/agents/orders.ts';
 import { assert } from '../../../protocol/core/errors.ts';
 import type { AttemptId } from '../../../protocol/core/ids.ts';
@@ -310,7 +310,7 @@ export class Attempts {
     for (const attempt of this.attempts.values()) yield* recordsOf(this.checkpointOf(attempt));
   }
 
-  /** What `held` must be, counted anew: for `invariants`. */
+  /** What `held` must be, counted again: for `invariants`. */
   private heldAnew(): Resources {
     let held = NOTHING;
     for (const attempt of this.attempts.values()) held = addResources(held, holds(attempt));

@@ -23,7 +23,7 @@ import { type Attempt, isLive, killGraceMsOf, statusOfEnd } from './attempt.ts';
 import { withInputs, withResults } from './attempt-files.ts';
 import type { Journal } from './checkpoint/journal.ts';
 import type { StopCause, Stopping, Verdict } from './checkpoint/records.ts';
-import { type ChecksParts, checksOf } from './checks/attempt-checks.ts';
+import { type ChecksDeps, checksOf } from './checks/attempt-checks.ts';
 import { statusOfNeverStarted } from './refusals.ts';
 import { elapsedMs, type Moment, momentOf, type Uptime, withTimes } from './run-time.ts';
 import type { Status } from './status-updates.ts';
@@ -33,11 +33,11 @@ import type { Ties } from './ties.ts';
 const DEADLINE_STEP_MS = 2 ** 30;
 /** Also for a process that is so young that it cannot be seen yet. */
 const DEADLINE_AGAIN_MS = 100;
-/** One that takes longer fetches files, or hangs on a folder: nothing waits for it. */
+/** One that takes longer fetches files, or hangs on a directory: nothing waits for it. */
 const LAUNCH_USUAL_MS = 400;
 const REASON_MESSAGE_MAX = 1024;
 
-export interface ExecutionOptions extends Omit<ChecksParts, 'execution'> {
+export interface ExecutionOptions extends Omit<ChecksDeps, 'execution'> {
   readonly clock: Clock;
   readonly uptime?: (() => Uptime) | undefined;
   readonly journal: Journal;
@@ -265,7 +265,7 @@ export class Execution {
     else if (attempt.lifecycle.matches('killing')) this.signal(attempt, 'SIGKILL');
   }
 
-  /** An agent that starts anew between the warning and the deadline warns again: better twice than never. */
+  /** An agent that starts again between the warning and the deadline warns again: better twice than never. */
   private armDeadline(attempt: Attempt, atMs: number): void {
     const awaitEnd = () => this.at(attempt, atMs, () => this.deadlineReached(attempt));
     const warning = attempt.task!.info.completion_warning;

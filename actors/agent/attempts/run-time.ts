@@ -1,5 +1,5 @@
 /**
- * How long an attempt has run. The wall clock may be set at any time, and the agent's monotonic clock begins anew with
+ * How long an attempt has run. The wall clock may be set at any time, and the agent's monotonic clock begins again with
  * each agent process: so it is measured by the time since the machine was booted.
  */
 import type { Clock } from '../../ports/actor.ts';

@@ -7,7 +7,7 @@ import type { MasterOrders } from '../../../protocol/agents/orders.ts';
 import type { AgentId, AttemptId } from '../../../protocol/core/ids.ts';
 import { toMesos, toMesosAttributes } from '../../../protocol/resources/entries.ts';
 import type { Ports } from '../../ports/actor.ts';
-import type { VolumeFolders } from '../../ports/volume-folders.ts';
+import type { VolumeDirectories } from '../../ports/volume-directories.ts';
 import type { HttpSettings } from '../../shared/http/server.ts';
 import { CustomExecutors } from '../executors/custom/custom.ts';
 import { asCustomTask, asProgram, mesosVariablesOf } from '../executors/custom/translation.ts';
@@ -21,8 +21,8 @@ import type { Attempts } from './attempts.ts';
 import type { Journal } from './checkpoint/journal.ts';
 import type { Status, StatusUpdates } from './status-updates.ts';
 
-export interface TiesParts {
-  readonly ports: Ports & { readonly volumes?: VolumeFolders };
+export interface TiesDeps {
+  readonly ports: Ports & { readonly volumes?: VolumeDirectories };
   readonly options: AgentOptions;
   readonly agentId: AgentId;
   readonly journal: Journal;
@@ -38,24 +38,31 @@ export class Ties {
   private readonly http: HttpSettings | undefined;
 
   constructor(
-    { ports, options, agentId, journal, updates, message }: TiesParts,
+    { ports, options, agentId, journal, updates, message }: TiesDeps,
     attempts: Attempts,
   ) {
-    const { clock, log, inspection, volumes: folders } = ports;
+    const { clock, log, inspection, volumes: directories } = ports;
     const timing = { ...defaultAgentTiming, ...options.timing };
     this.http = options.http;
     this.volumes = new Volumes({
       clock,
       log,
-      folders,
+      directories,
       stop: (...why) => attempts.execution.stop(...why),
     });
     this.custom = new CustomExecutors({
-      ...{ clock, inspection, journal, updates, attempts, message },
+      clock,
+      inspection,
+      journal,
+      updates,
+      attempts,
+      message,
       secret: options.digest,
       registrationTimeoutMs: timing.executorRegistrationTimeoutMs,
       agentInfo: {
-        ...{ id: { value: agentId }, hostname: options.hostname, port: options.http?.port },
+        id: { value: agentId },
+        hostname: options.hostname,
+        port: options.http?.port,
         resources: toMesos(options.total),
         attributes: toMesosAttributes(options.attributes),
       },

@@ -21,7 +21,7 @@ export interface Access {
   readonly visits: Visits;
 }
 
-interface AccessParts extends AgentPorts {
+interface AccessDeps extends AgentPorts {
   readonly cluster: string;
   readonly subjects: Subjects;
   readonly agentId: string;
@@ -32,26 +32,26 @@ interface AccessParts extends AgentPorts {
   readonly ownAccount: string | undefined;
 }
 
-export function openAccess(parts: AccessParts): Access {
-  const { attempts, updates, sandboxes } = parts;
+export function openAccess(deps: AccessDeps): Access {
+  const { attempts, updates, sandboxes } = deps;
   const output = new Output({
-    ...parts,
-    rotation: parts.files?.rotation,
+    ...deps,
+    rotation: deps.files?.rotation,
     wanted: (attemptId) => sandboxes.wanted(attemptId),
-    find: (asked) => findAttempt(asked, keptAttempts(parts)),
+    find: (asked) => findAttempt(asked, keptAttempts(deps)),
     knows: (attemptId) => attempts.has(attemptId),
     isLive: (attemptId) => attempts.isLive(attemptId),
   });
-  const visits = new Visits(parts);
-  const attachments = new Attachments({ ...parts, output, visits });
-  const execs = new Execs({ ...parts, visits });
+  const visits = new Visits(deps);
+  const attachments = new Attachments({ ...deps, output, visits });
+  const execs = new Execs({ ...deps, visits });
   const chronicle = new Chronicle(attempts, updates);
-  const consoles = new Consoles({ ...parts, output, execs, chronicle });
+  const consoles = new Consoles({ ...deps, output, execs, chronicle });
   return { output, attachments, execs, chronicle, consoles, visits };
 }
 
 /** Of which there may be output. */
-function* keptAttempts({ sandboxes, attempts }: AccessParts): Generator<string> {
+function* keptAttempts({ sandboxes, attempts }: AccessDeps): Generator<string> {
   yield* sandboxes.names();
   yield* attempts.ids();
 }

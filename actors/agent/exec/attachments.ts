@@ -35,7 +35,7 @@ const CLIENTS_MAX = 1000;
 const CONNECTIONS_MAX = 256;
 const TOKEN_BYTES = 16;
 
-export interface AttachmentsParts {
+export interface AttachmentsDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
@@ -69,14 +69,14 @@ interface Input {
 }
 
 export class Attachments {
-  private readonly parts: AttachmentsParts;
+  private readonly deps: AttachmentsDeps;
   private readonly clients = new Set<Client>();
   private readonly inputs = new Map<AttemptId, Input>();
   private readonly handlers: Handlers<AttachedClientMessages, [client: Client]>;
   private timer: Timer | undefined;
 
-  constructor(parts: AttachmentsParts) {
-    this.parts = parts;
+  constructor(deps: AttachmentsDeps) {
+    this.deps = deps;
     this.handlers = {
       here: (message, client) => this.here(message, client),
       connect: (message, client) => this.connect(message, client),
@@ -92,7 +92,7 @@ export class Attachments {
     attemptId: AttemptId,
     visitor?: Admitted,
   ): { readonly found: boolean; readonly token: string } {
-    const { clock, random, transport, subjects, agentId, attempts, visits } = this.parts;
+    const { clock, random, transport, subjects, agentId, attempts, visits } = this.deps;
     const attempt = attempts.running(attemptId);
     if (attempt === undefined || this.clients.size >= CLIENTS_MAX)
       return { found: false, token: '' };
@@ -132,10 +132,10 @@ export class Attachments {
     } catch (error) {
       if (!(error instanceof MesozooError)) throw error;
       const { attemptId } = client;
-      this.parts.log.warn('word of an attached client ignored', { attemptId, why: error.message });
+      this.deps.log.warn('word of an attached client ignored', { attemptId, why: error.message });
       return;
     }
-    client.heardAtMs = this.parts.clock.monotonicMs();
+    client.heardAtMs = this.deps.clock.monotonicMs();
     const handle = this.handlers[message.type] as (
       message: AttachedClientMessage,
       client: Client,
@@ -147,7 +147,7 @@ export class Attachments {
     { inbox, input: wantsInput, interrupts, size }: AttachedClientMessages['here'],
     client: Client,
   ): void {
-    const { attempts, output } = this.parts;
+    const { attempts, output } = this.deps;
     if (!isInbox(inbox)) return;
     const isNew = client.inbox === undefined;
     client.inbox = inbox;
@@ -196,7 +196,7 @@ export class Attachments {
       },
     });
     client.connections.set(number, channel);
-    channel.pipe = this.parts.processes.connect(port, channel.handlers);
+    channel.pipe = this.deps.processes.connect(port, channel.handlers);
     channel.tell();
   }
 
@@ -217,7 +217,7 @@ export class Attachments {
 
   /** Opened when the first client wants to write. */
   private inputOf(attemptId: AttemptId): Input | undefined {
-    const { attempts, processes } = this.parts;
+    const { attempts, processes } = this.deps;
     const known = this.inputs.get(attemptId);
     if (known !== undefined) return known;
     const attempt = attempts.running(attemptId);
@@ -239,7 +239,7 @@ export class Attachments {
   }
 
   private say(client: Client, message: AttachedAgentMessage): void {
-    if (client.inbox !== undefined) this.parts.transport.publish(client.inbox, pack(message));
+    if (client.inbox !== undefined) this.deps.transport.publish(client.inbox, pack(message));
   }
 
   private forget(client: Client): void {
@@ -251,12 +251,12 @@ export class Attachments {
     if (input?.writer === client) input.writer = undefined;
     for (const { attemptId, size } of this.clients)
       if (attemptId === client.attemptId && size !== '') return;
-    this.parts.output.calm(client.attemptId);
+    this.deps.output.calm(client.attemptId);
   }
 
   private arm(): void {
     if (this.timer !== undefined || this.clients.size + this.inputs.size === 0) return;
-    this.timer = this.parts.clock.after(ATTACHED_WORD_MS, () => {
+    this.timer = this.deps.clock.after(ATTACHED_WORD_MS, () => {
       this.timer = undefined;
       this.look();
       this.arm();
@@ -264,7 +264,7 @@ export class Attachments {
   }
 
   private look(): void {
-    const { clock, attempts } = this.parts;
+    const { clock, attempts } = this.deps;
     const silentSinceMs = clock.monotonicMs() - ATTACHED_SILENCE_MS;
     for (const client of this.clients) {
       if (client.heardAtMs < silentSinceMs) this.forget(client);

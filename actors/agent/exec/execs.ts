@@ -9,7 +9,7 @@ import { limits } from '../../../protocol/core/limits.ts';
 import type { Random } from '../../ports/actor.ts';
 import type { InsideCommand, InsideHandlers, InsideSpec } from '../../ports/inside.ts';
 import type { Attempt } from '../attempts/attempt.ts';
-import { StreamedExec, type StreamedExecParts } from './streamed-exec.ts';
+import { StreamedExec, type StreamedExecDeps } from './streamed-exec.ts';
 import { type Visits, visitorOf } from './visits.ts';
 
 const TOKEN_BYTES = 16;
@@ -21,17 +21,17 @@ type Order = MasterOrders['exec'];
 type Answer = (answer: Omit<AgentMessages['executed'], 'type' | 'agentId' | 'requestId'>) => void;
 
 export class Execs {
-  private readonly parts: StreamedExecParts & { readonly random: Random; readonly visits: Visits };
+  private readonly deps: StreamedExecDeps & { readonly random: Random; readonly visits: Visits };
   private readonly open = new Set<{ destroy(): void }>();
   private readonly seen: string[] = [];
 
-  constructor(parts: Execs['parts']) {
-    this.parts = parts;
+  constructor(parts: Execs['deps']) {
+    this.deps = parts;
   }
 
   /** Once, however often the order comes. */
   run(order: Order, answer: Answer): void {
-    const { attempts } = this.parts;
+    const { attempts } = this.deps;
     const { attemptId, epoch, requestId, whole } = order;
     const key = `${epoch} ${requestId}`;
     if (this.seen.includes(key)) return;
@@ -45,7 +45,7 @@ export class Execs {
 
   /** In an attempt that runs, for any door. Throws TOO_MANY_REQUESTS. */
   start(attempt: Attempt, spec: InsideSpec, handlers: InsideHandlers): InsideCommand {
-    const { attempts, log } = this.parts;
+    const { attempts, log } = this.deps;
     if (this.open.size >= limits.execsPerAgent)
       throw new MesozooError('TOO_MANY_REQUESTS', TOO_MANY);
     log.info('command inside an attempt', { attemptId: attempt.attemptId, program: spec.argv[0] });
@@ -65,17 +65,19 @@ export class Execs {
   }
 
   private visit(attempt: Attempt, order: Order, expel: (failure: string) => void): () => void {
-    return this.parts.visits.begin(visitorOf(order.visitor, attempt.task?.owner), (why) =>
+    return this.deps.visits.begin(visitorOf(order.visitor, attempt.task?.owner), (why) =>
       expel(`${why}, which ends the command`),
     );
   }
 
   private stream(attempt: Attempt, order: Order, answer: Answer): void {
     const { attemptId, argv, env, terminal } = order;
-    this.parts.log.info('command inside an attempt', { attemptId, program: argv[0] });
-    const token = Buffer.from(this.parts.random.bytes(TOKEN_BYTES)).toString('hex');
-    const exec: StreamedExec = new StreamedExec(this.parts, {
-      ...{ attemptId, token, spec: { argv, env, terminal } },
+    this.deps.log.info('command inside an attempt', { attemptId, program: argv[0] });
+    const token = Buffer.from(this.deps.random.bytes(TOKEN_BYTES)).toString('hex');
+    const exec: StreamedExec = new StreamedExec(this.deps, {
+      attemptId,
+      token,
+      spec: { argv, env, terminal },
       over: () => {
         this.open.delete(exec);
         endVisit();
@@ -92,7 +94,7 @@ export class Execs {
     { stdin, timeoutMs }: NonNullable<Order['whole']>,
     answer: Answer,
   ): void {
-    const { clock } = this.parts;
+    const { clock } = this.deps;
     const { argv, env } = order;
     const kept = { stdout: Buffer.alloc(0), stderr: Buffer.alloc(0) };
     const flags = { truncated: false, timedOut: false };

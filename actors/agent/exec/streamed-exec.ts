@@ -26,7 +26,7 @@ import {
 import { ByteChannel } from '../../shared/byte-channel.ts';
 import type { Attempts } from '../attempts/attempts.ts';
 
-export interface StreamedExecParts {
+export interface StreamedExecDeps {
   readonly clock: Clock;
   readonly log: Logger;
   readonly transport: Transport;
@@ -43,7 +43,7 @@ interface Options {
 }
 
 export class StreamedExec {
-  private readonly parts: StreamedExecParts;
+  private readonly deps: StreamedExecDeps;
   private readonly options: Options;
   private readonly subscription: Subscription;
   /** Those that are not over. */
@@ -57,13 +57,13 @@ export class StreamedExec {
   private silentMs = 0;
   private timer: Timer;
 
-  constructor(parts: StreamedExecParts, options: Options) {
-    this.parts = parts;
+  constructor(deps: StreamedExecDeps, options: Options) {
+    this.deps = deps;
     this.options = options;
     this.size = options.spec.terminal;
-    const subject = parts.subjects.taskAt(parts.agentId, options.token);
-    this.subscription = parts.transport.subscribe(subject, ({ payload }) => this.receive(payload));
-    this.timer = parts.clock.after(ATTACHED_WORD_MS, () => this.look());
+    const subject = deps.subjects.taskAt(deps.agentId, options.token);
+    this.subscription = deps.transport.subscribe(subject, ({ payload }) => this.receive(payload));
+    this.timer = deps.clock.after(ATTACHED_WORD_MS, () => this.look());
   }
 
   /** `failure`: what the client is told. */
@@ -87,7 +87,7 @@ export class StreamedExec {
     } catch (error) {
       if (!(error instanceof MesozooError)) throw error;
       const { attemptId } = this.options;
-      this.parts.log.warn('word of an attached client ignored', { attemptId, why: error.message });
+      this.deps.log.warn('word of an attached client ignored', { attemptId, why: error.message });
       return;
     }
     this.silentMs = 0;
@@ -111,7 +111,7 @@ export class StreamedExec {
   }
 
   private start(hasInput: boolean): void {
-    const { attempts } = this.parts;
+    const { attempts } = this.deps;
     const attempt = attempts.running(this.options.attemptId);
     if (attempt === undefined) {
       this.end = { failure: 'the task has ended' };
@@ -149,7 +149,8 @@ export class StreamedExec {
 
   private open(number: number, direction: 'in' | 'out'): ByteChannel {
     const channel = new ByteChannel({
-      ...{ channel: number, direction },
+      channel: number,
+      direction,
       say: (message) => this.say(message),
       over: () => {
         this.channels.delete(number);
@@ -167,13 +168,13 @@ export class StreamedExec {
   }
 
   private look(): void {
-    this.timer = this.parts.clock.after(ATTACHED_WORD_MS, () => this.look());
+    this.timer = this.deps.clock.after(ATTACHED_WORD_MS, () => this.look());
     this.silentMs += ATTACHED_WORD_MS;
     if (this.silentMs > ATTACHED_SILENCE_MS) this.close();
     else for (const channel of this.channels.values()) channel.look();
   }
 
   private say(message: AttachedAgentMessage): void {
-    if (this.inbox !== undefined) this.parts.transport.publish(this.inbox, pack(message));
+    if (this.inbox !== undefined) this.deps.transport.publish(this.inbox, pack(message));
   }
 }

@@ -9,14 +9,14 @@ import { pack } from '../../../protocol/core/codec.ts';
 import { subjectsOf } from '../../../protocol/nats/subjects.ts';
 import { Requests } from '../../client/requests.ts';
 import type { Ports, Timer } from '../../ports/actor.ts';
-import { allows } from '../../shared/auth/asker.ts';
+import { allows } from '../../shared/auth/caller.ts';
 
 interface Visit {
   readonly visitor: Visitor;
   readonly expel: (why: string) => void;
 }
 
-type VisitsParts = Pick<Ports, 'clock' | 'random' | 'transport' | 'log'> & {
+type VisitsDeps = Pick<Ports, 'clock' | 'random' | 'transport' | 'log'> & {
   readonly cluster: string;
 };
 
@@ -33,13 +33,13 @@ export function visitorOf(admitted: Admitted = { name: LOCAL_USER }, owner = LOC
 }
 
 export class Visits {
-  private readonly parts: VisitsParts;
+  private readonly deps: VisitsDeps;
   private readonly open = new Set<Visit>();
   private requests: Requests | undefined;
   private timer: Timer | undefined;
 
-  constructor(parts: VisitsParts) {
-    this.parts = parts;
+  constructor(deps: VisitsDeps) {
+    this.deps = deps;
   }
 
   /** `expel` is called at most once, never inside this call. What is returned ends the visit, however often it is called. */
@@ -57,7 +57,7 @@ export class Visits {
 
   private askSoon(): void {
     if (this.timer !== undefined || this.open.size === 0) return;
-    this.timer = this.parts.clock.after(ASK_EVERY_MS, () => {
+    this.timer = this.deps.clock.after(ASK_EVERY_MS, () => {
       this.timer = undefined;
       const byName = Map.groupBy(this.open, ({ visitor }) => visitor.name);
       for (const [name, visits] of byName) this.ask(name, visits);
@@ -67,14 +67,14 @@ export class Visits {
 
   /** The answer may be older than a visit that begins meanwhile: that one is not judged by it. */
   private ask(name: string, visits: readonly Visit[]): void {
-    const subject = subjectsOf(this.parts.cluster).agentAsks('login');
-    this.requests ??= new Requests(this.parts);
+    const subject = subjectsOf(this.deps.cluster).agentAsks('login');
+    this.requests ??= new Requests(this.deps);
     this.requests.ask(subject, pack({ name }), LOGIN_ANSWER_MS, (outcome) => {
       if (outcome.kind !== 'reply') return;
       for (const visit of visits) {
         const why = lostRight(visit.visitor, outcome.value as AgentLoginReply);
         if (why === undefined || !this.open.delete(visit)) continue;
-        this.parts.log.info('visit ended', { why });
+        this.deps.log.info('visit ended', { why });
         visit.expel(why);
       }
     });

@@ -1,4 +1,4 @@
-/** What a container is to see: its `volumes`, and its parameters `volume`, as folders to mount and volumes of the engine. */
+/** What a container is to see: its `volumes`, and its parameters `volume`, as directories to mount and volumes of the engine. */
 import type {
   ContainerInfo,
   ContainerVolume,

@@ -6,8 +6,12 @@ import { contained, containerProblem } from './container.ts';
 const plain = { sandbox: 'a.1', argv: ['as-a-process'], env: {} };
 const infoOf = (container: object, command: object = { value: 'line' }) =>
   taskInfo.parse({
-    ...{ name: 'a', task_id: { value: 'a' }, agent_id: { value: 'b' }, resources: [] },
-    ...{ command, container },
+    name: 'a',
+    task_id: { value: 'a' },
+    agent_id: { value: 'b' },
+    resources: [],
+    command,
+    container,
   });
 const docker = { type: 'DOCKER', docker: { image: 'a' } };
 const mesos = { type: 'MESOS', mesos: { image: { type: 'DOCKER', docker: { name: 'a' } } } };

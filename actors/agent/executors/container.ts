@@ -33,12 +33,18 @@ export function contained(spec: LaunchSpec, info: TaskInfo): LaunchSpec {
   const { argv, entrypoint } = commandOf(info);
   const { makes, inputs } = info.command!;
   const ofImage: ImageSpec = {
-    ...{ kind: 'image', ...common, image, entrypoint, engineVolumes },
+    kind: 'image',
+    ...common,
+    image,
+    entrypoint,
+    engineVolumes,
     prefersImagesUser: isAsInMesos,
     alwaysPull: docker?.force_pull_image ?? mesos?.image?.cached === false,
     startsInSandbox: (makes ?? inputs ?? spec.files) !== undefined,
-    ...{ network: networkOf(container), published: publishedOf(container) },
-    ...{ privileged: docker?.privileged === true, parameters: docker?.parameters ?? [] },
+    network: networkOf(container),
+    published: publishedOf(container),
+    privileged: docker?.privileged === true,
+    parameters: docker?.parameters ?? [],
   };
   return { ...spec, argv, container: ofImage };
 }
@@ -71,7 +77,7 @@ export function containerProblem({ container, resources }: TaskInfo): string | u
 export function seeing(
   spec: LaunchSpec,
   inputs: Inputs | undefined,
-  volumes: readonly { folder: string; path: string; isReadOnly?: boolean }[] = [],
+  volumes: readonly { directory: string; path: string; isReadOnly?: boolean }[] = [],
 ): LaunchSpec {
   const { container } = spec;
   if (container === undefined) return spec;
@@ -84,8 +90,8 @@ export function seeing(
   const mounts = [
     ...container.mounts,
     ...(inputs === undefined ? [] : [mount(inputs.byTask, inputs.byTask, true)]),
-    ...volumes.flatMap(({ folder, path, isReadOnly }) =>
-      [folder, path].map((target) => mount(folder, target, isReadOnly)),
+    ...volumes.flatMap(({ directory, path, isReadOnly }) =>
+      [directory, path].map((target) => mount(directory, target, isReadOnly)),
     ),
   ];
   return {

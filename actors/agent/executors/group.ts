@@ -11,22 +11,22 @@ import type { Verdict } from '../attempts/checkpoint/records.ts';
 import type { StatusUpdates } from '../attempts/status-updates.ts';
 import type { CustomExecutors } from './custom/custom.ts';
 
-export interface GroupsParts {
+export interface GroupsDeps {
   readonly attempts: Attempts;
   readonly updates: StatusUpdates;
   readonly custom: CustomExecutors;
 }
 
 export class Groups {
-  private readonly parts: GroupsParts;
+  private readonly deps: GroupsDeps;
   private readonly members = new Set<Attempt>();
   /** On disk, and held back. */
   private readonly waiting = new WeakSet<Attempt>();
   private readonly released = new WeakSet<Attempt>();
   private hasChanged = false;
 
-  constructor(parts: GroupsParts) {
-    this.parts = parts;
+  constructor(deps: GroupsDeps) {
+    this.deps = deps;
   }
 
   admitted(attempt: Attempt): void {
@@ -55,7 +55,7 @@ export class Groups {
   }
 
   private lookAt(attempt: Attempt): void {
-    const { attempts } = this.parts;
+    const { attempts } = this.deps;
     if (!isLive(attempt) || attempt.stopping !== undefined) {
       this.members.delete(attempt);
       return;
@@ -70,7 +70,7 @@ export class Groups {
   }
 
   private mayStart({ task }: Attempt): boolean {
-    const { attempts, custom } = this.parts;
+    const { attempts, custom } = this.deps;
     const { executor, isCustom, group = [] } = task!.membership!;
     const isReady = (attemptId: AttemptId) => {
       const other = attempts.get(attemptId);
@@ -81,7 +81,7 @@ export class Groups {
   }
 
   private verdictOn({ attemptId, task, started }: Attempt): Verdict | undefined {
-    const { attempts, updates, custom } = this.parts;
+    const { attempts, updates, custom } = this.deps;
     const { executor, isCustom, group = [] } = task!.membership!;
     if (isCustom) {
       const end = custom.endOfTasks(executor);

@@ -1,5 +1,5 @@
 /**
- * Lines of shell that a task's own process runs before it becomes the command. So they have the task's account, folder and
+ * Lines of shell that a task's own process runs before it becomes the command. So they have the task's account, directory and
  * umask, and a file system that hangs holds up this task alone.
  */
 import { finishPattern } from '../../../protocol/tasks/spec/file-patterns.ts';
@@ -52,10 +52,10 @@ export function redirections({ stdout, stderr }: OutputFiles, account: string): 
     const path = finishPattern(file.path, account);
     if (at === 1 && file.path === stdout?.path) return ['exec 2>&1'];
     const name = quoted(path);
-    const folder = quoted(path.slice(0, path.lastIndexOf('/') + 1) || '.');
+    const directory = quoted(path.slice(0, path.lastIndexOf('/') + 1) || '.');
     const advice = `mesozoo: the output cannot be written to ${path}: name a file that ${account} may write, on a disk with room`;
     const steps = [
-      `{ [ -d ${folder} ] || command -p mkdir -p -- ${folder}; }`,
+      `{ [ -d ${directory} ] || command -p mkdir -p -- ${directory}; }`,
       ...(file.append ? [] : [`{ [ ! -f ${name} ] || true >${name}; }`]),
       `command exec ${at + 1}>>${name}`,
     ];
@@ -63,21 +63,21 @@ export function redirections({ stdout, stderr }: OutputFiles, account: string): 
   });
 }
 
-/** Only a sandbox gets them under their own names: in somebody's folder they would overwrite what is there. */
-export function takingInputs({ byTask, merged }: Inputs, { folder }: LaunchSpec): string[] {
+/** Only a sandbox gets them under their own names: in somebody's directory they would overwrite what is there. */
+export function takingInputs({ byTask, merged }: Inputs, { directory }: LaunchSpec): string[] {
   const from = quoted(`${merged}/.`);
   // Links, unless sandboxes have a file system of their own.
   const copy = `command -p cp -Rlf ${from} . 2>/dev/null || command -p cp -Rf ${from} . || exit 1`;
-  return [`export MESOZOO_INPUTS=${quoted(byTask)}`, ...(folder === undefined ? [copy] : [])];
+  return [`export MESOZOO_INPUTS=${quoted(byTask)}`, ...(directory === undefined ? [copy] : [])];
 }
 
 /** Links, since an agent without root can mount nothing; and the removal of a sandbox never follows one. */
 export function linking(volumes: readonly GivenVolume[]): string[] {
-  const links = volumes.map(({ name, folder, path }) => {
+  const links = volumes.map(({ name, directory, path }) => {
     const link = `"$MESOZOO_SANDBOX"/${quoted(path)}`;
     const above = `"$MESOZOO_SANDBOX"/${quoted(path.slice(0, path.lastIndexOf('/') + 1))}`;
     const advice = `mesozoo: the volume ${name} cannot be put at ${path}: name a path that is free`;
-    return `command -p mkdir -p ${above} && command -p ln -sT ${quoted(folder)} ${link} || { printf '%s\\n' ${quoted(advice)} >&2; exit 1; }`;
+    return `command -p mkdir -p ${above} && command -p ln -sT ${quoted(directory)} ${link} || { printf '%s\\n' ${quoted(advice)} >&2; exit 1; }`;
   });
   return links.length === 0 ? [] : [REACHING_SANDBOX, ...links];
 }

@@ -62,7 +62,7 @@ export function readTask(info: unknown, seal: Seal): TaskInfo | { readonly probl
 
 export function processOf(task: OrderedTask, hostname: string, seal: Seal): LaunchSpec {
   const { attemptId, info, gpus } = task;
-  const { user, working_directory: folder, umask, sealed, secrets } = info.command!;
+  const { user, working_directory: directory, umask, sealed, secrets } = info.command!;
   const hidden = secrets === undefined ? undefined : seal.open(secrets)?.variables;
   const brought = sealed === undefined ? undefined : seal.open(sealed);
   const rlimits = rlimitsOf(info);
@@ -72,7 +72,7 @@ export function processOf(task: OrderedTask, hostname: string, seal: Seal): Laun
     argv: argvOf(info),
     env: environmentOf(task, hostname, brought?.variables, hidden),
     ...(user !== undefined && { user }),
-    ...(folder !== undefined && { folder }),
+    ...(directory !== undefined && { directory }),
     ...(umask !== undefined && { umask }),
     ...(brought !== undefined && brought.files.length > 0 && { files: filesOf(brought) }),
     bounds: boundsOf(info),

@@ -22,7 +22,7 @@ const handedBack: Verdict = {
   message: 'The agent was stopped, and its tasks cannot run on without it',
 };
 
-export interface DepartureParts {
+export interface DepartureDeps {
   readonly clock: Clock;
   readonly log: Logger;
   readonly timing: AgentTiming;
@@ -32,20 +32,20 @@ export interface DepartureParts {
 }
 
 export class Departure {
-  private readonly parts: DepartureParts;
+  private readonly deps: DepartureDeps;
   private readonly tasks: TasksAtStop;
   /** Undefined once the agent has gone. */
   private waiting: (() => void)[] | undefined = [];
   private awaitsAcknowledgement = false;
   private ended = 0;
 
-  constructor(parts: DepartureParts, tasks: TasksAtStop) {
-    this.parts = parts;
+  constructor(deps: DepartureDeps, tasks: TasksAtStop) {
+    this.deps = deps;
     this.tasks = tasks;
   }
 
   get report(): StopReport {
-    return { ended: this.ended, running: [...this.parts.attempts.live()].length };
+    return { ended: this.ended, running: [...this.deps.attempts.live()].length };
   }
 
   /** Whether the master is to wait for the agent. */
@@ -54,7 +54,7 @@ export class Departure {
   }
 
   begin(): void {
-    const { attempts, timing, clock } = this.parts;
+    const { attempts, timing, clock } = this.deps;
     attempts.admitNoMore();
     const live = [...attempts.live()];
     if (this.tasks !== 'keep') this.ended = live.filter(({ started }) => started).length;
@@ -75,7 +75,7 @@ export class Departure {
   }
 
   endTurn(): void {
-    const { attempts, updates, clock, timing } = this.parts;
+    const { attempts, updates, clock, timing } = this.deps;
     for (const { lifecycle } of attempts.live())
       if (this.tasks !== 'keep' || !lifecycle.matches('running')) return;
     if (updates.openCount === 0) this.finish('all updates are acknowledged');
@@ -97,7 +97,7 @@ export class Departure {
   }
 
   private finish(why: string): void {
-    const { registration, log, updates } = this.parts;
+    const { registration, log, updates } = this.deps;
     if (!registration.lifecycle.matches('leaving')) return;
     log.info('agent leaves', { why, tasks: this.report, unacknowledged: updates.openCount });
     registration.lifecycle.send({ type: 'DRAINED' });

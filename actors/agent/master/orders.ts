@@ -23,7 +23,7 @@ import type { Registration } from './registration.ts';
 /** A repeat of an order follows it closely. */
 const SIGNALS_REMEMBERED = 256;
 
-export interface OrdersParts {
+export interface OrdersDeps {
   readonly log: Logger;
   readonly planted: PlantedBugs;
   readonly registration: Registration;
@@ -38,18 +38,18 @@ export interface OrdersParts {
 }
 
 export class Orders {
-  private readonly parts: OrdersParts;
+  private readonly deps: OrdersDeps;
   private readonly handlers: Handlers<MasterOrders>;
   /** How many, by kind. */
   readonly refused = new Map<MasterOrder['type'], number>();
 
-  constructor(parts: OrdersParts) {
-    this.parts = parts;
-    this.handlers = handlersOf(parts);
+  constructor(deps: OrdersDeps) {
+    this.deps = deps;
+    this.handlers = handlersOf(deps);
   }
 
   receive({ payload }: Delivery): void {
-    const { log, registration, planted } = this.parts;
+    const { log, registration, planted } = this.deps;
     let order: MasterOrder;
     try {
       order = readOrder(payload);
@@ -68,14 +68,14 @@ export class Orders {
   }
 }
 
-function handlersOf(parts: OrdersParts): Handlers<MasterOrders> {
-  const { registration, attempts, updates, output, attachments, processes, say } = parts;
+function handlersOf(deps: OrdersDeps): Handlers<MasterOrders> {
+  const { registration, attempts, updates, output, attachments, processes, say } = deps;
   const signalsSent: string[] = [];
   return {
     registered: (order) => registration.registered(order),
     registerAgain: () => registration.registerAgain(),
     ping: (order) => registration.ping(order),
-    launch: (order) => parts.devices.launch(order),
+    launch: (order) => deps.devices.launch(order),
     kill: ({ attemptId, graceMs }) => attempts.kill(attemptId, graceMs),
     giveUp: ({ attemptId }) => attempts.giveUp(attemptId),
     message: ({ attemptId, data }) => attempts.ties.custom.messageTo(attemptId, data),
@@ -95,7 +95,7 @@ function handlersOf(parts: OrdersParts): Handlers<MasterOrders> {
     attach: ({ masterId, requestId, attemptId, visitor }) =>
       say(masterId, { type: 'attached', requestId, ...attachments.attach(attemptId, visitor) }),
     exec: (order) =>
-      parts.execs.run(order, (answer) =>
+      deps.execs.run(order, (answer) =>
         say(order.masterId, { type: 'executed', requestId: order.requestId, ...answer }),
       ),
     signal: ({ masterId, epoch, requestId, attemptId, signal, to }) => {
@@ -107,9 +107,9 @@ function handlersOf(parts: OrdersParts): Handlers<MasterOrders> {
       }
       say(masterId, { type: 'signalled', requestId, found: attempt !== undefined });
     },
-    lookAtFolder: ({ masterId, requestId, path, mark, account }) =>
-      processes.lookAtFolder({ path, mark, account }, (seen) =>
-        say(masterId, { type: 'folderSeen', requestId, ...seen }),
+    lookAtDirectory: ({ masterId, requestId, path, mark, account }) =>
+      processes.lookAtDirectory({ path, mark, account }, (seen) =>
+        say(masterId, { type: 'directorySeen', requestId, ...seen }),
       ),
   };
 }

@@ -61,7 +61,7 @@ describe('registration', () => {
     expect(storedFirst).toBe(true);
   });
 
-  it('keeps the agent id over restarts, and begins anew with an empty disk', () => {
+  it('keeps the agent id over restarts, and begins again with an empty disk', () => {
     const world = AgentWorld.registered({ name: 'agent 1' });
     const { agentId } = world.agent;
     expect(agentId).toMatch(/^agent-1-[0-9a-f]{16}-S\d+$/);
@@ -73,7 +73,7 @@ describe('registration', () => {
     expect(world.agent.agentId).not.toBe(agentId);
   });
 
-  it('is made anew with the next leader, and the one before is refused from then on', () => {
+  it('is made again with the next leader, and the one before is refused from then on', () => {
     const world = AgentWorld.registered();
     world.tree.lead('m2', 20);
     world.run(1000);

@@ -3,7 +3,7 @@
  * has to do with, and the epoch: once stored, no order of an older one is obeyed, whoever has forgotten what.
  */
 
-import { agentMachine } from '../../../machines/agent.ts';
+import { agentMachine } from '../../../machines/agent/agent.ts';
 import type {
   AgentInfo,
   AgentMessageBody,
@@ -29,7 +29,7 @@ export interface LeadingMaster {
 /** After so many the pauses have grown: a leader with much to read has answered none of them. */
 const TRIES_IN_VAIN = 2;
 const TURNED_AWAY =
-  'turned away: an operator has said that this agent is gone (start it with an empty data folder), or down for maintenance';
+  'turned away: an operator has said that this agent is gone (start it with an empty data directory), or down for maintenance';
 
 export interface RegistrationOptions {
   readonly clock: Clock;

@@ -26,7 +26,7 @@ const LOOK_AGAIN_MS = 5_000;
 /** An order that has waited longer may have been given up since; if not, the master repeats it. */
 const ORDER_AGE_MAX_MS = GPU_LOOK_MS + 2_000;
 
-export interface DevicesParts {
+export interface DevicesDeps {
   readonly clock: Clock;
   readonly log: Logger;
   readonly machineUse?: MachineUse | undefined;
@@ -36,7 +36,7 @@ export interface DevicesParts {
 }
 
 export class Devices {
-  private readonly parts: DevicesParts;
+  private readonly deps: DevicesDeps;
   private takenPorts: readonly number[] = [];
   /** By their ids: who has them. */
   private takenGpus: ReadonlyMap<string, number> = new Map();
@@ -46,13 +46,13 @@ export class Devices {
   /** By programs outside the cluster; undefined where nothing is. */
   taken: Resources | undefined;
 
-  constructor(parts: DevicesParts) {
-    this.parts = parts;
+  constructor(deps: DevicesDeps) {
+    this.deps = deps;
   }
 
   /** Hands the order to the attempts: one with GPUs after a look at them. */
   launch(order: MasterOrders['launch']): void {
-    const { attempts, gpus, machineUse } = this.parts;
+    const { attempts, gpus, machineUse } = this.deps;
     if (gpus && machineUse && asksForGpus(order)) this.lookAtGpus().push(order);
     else attempts.launch(order);
   }
@@ -66,7 +66,7 @@ export class Devices {
       if (port !== undefined)
         return this.refuse(`another program listens on port ${port}; other ports are offered now`);
     }
-    const { gpus } = this.parts;
+    const { gpus } = this.deps;
     if (gpus === undefined) return task;
     const count = Math.floor(asked.gpus);
     const free = count === 0 ? [] : this.unheldGpus().filter(({ id }) => !this.takenGpus.has(id));
@@ -84,15 +84,15 @@ export class Devices {
   }
 
   private unheldGpus(): readonly Gpu[] {
-    const held = [...this.parts.attempts.live()].flatMap(({ task }) => task?.gpus?.given ?? []);
-    return this.parts.gpus!.own.filter(
+    const held = [...this.deps.attempts.live()].flatMap(({ task }) => task?.gpus?.given ?? []);
+    return this.deps.gpus!.own.filter(
       ({ id, index }) => !held.some((gpu) => gpu.id === id || gpu.index === index),
     );
   }
 
   private lookAtPorts(): void {
-    const { available } = this.parts.attempts;
-    const listening = [...(this.parts.machineUse?.listeningPorts() ?? [])];
+    const { available } = this.deps.attempts;
+    const listening = [...(this.deps.machineUse?.listeningPorts() ?? [])];
     this.takenPorts = listening.filter((port) =>
       available.ports.some(([first, last]) => first <= port && port <= last),
     );
@@ -102,7 +102,7 @@ export class Devices {
   /** Gives the list of the orders that go on afterwards. */
   private lookAtGpus(): MasterOrders['launch'][] {
     if (this.waiting !== undefined) return this.waiting;
-    const { clock, attempts, registration, machineUse } = this.parts;
+    const { clock, attempts, registration, machineUse } = this.deps;
     const orders: MasterOrders['launch'][] = [];
     const askedAtMs = clock.monotonicMs();
     // An attempt that ends during the look may still be seen on its GPU.
@@ -122,7 +122,7 @@ export class Devices {
 
   /** Each later pong says it again. */
   private tell(): void {
-    const { clock, registration, log } = this.parts;
+    const { clock, registration, log } = this.deps;
     const sum = this.takenPorts
       .map(portOf)
       .reduce(addResources, { ...NOTHING, gpus: this.takenGpus.size });

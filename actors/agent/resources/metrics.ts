@@ -27,7 +27,9 @@ export function agentFamilies(facts: AgentFacts): MetricFamily[] {
     familyOf({ name, kind, value }, help);
   return [
     {
-      ...{ name: 'mesozoo_agent_info', kind: 'gauge', help: 'Always 1: which agent this is' },
+      name: 'mesozoo_agent_info',
+      kind: 'gauge',
+      help: 'Always 1: which agent this is',
       samples: [{ value: 1, labels: { id, hostname, version } }],
     },
     single(
@@ -40,14 +42,17 @@ export function agentFamilies(facts: AgentFacts): MetricFamily[] {
     amounts('capacity', 'What there is; mem and disk in MiB', facts.total),
     amounts('held', 'What its tasks hold', facts.held),
     {
-      ...{ name: 'mesozoo_agent_resource_used', kind: 'gauge', help: 'What its tasks use' },
+      name: 'mesozoo_agent_resource_used',
+      kind: 'gauge',
+      help: 'What its tasks use',
       samples: [
         { value: used.cpus, labels: { resource: 'cpus' } },
         { value: used.memMiB, labels: { resource: 'mem' } },
       ],
     },
     {
-      ...{ name: 'mesozoo_agent_attempts', kind: 'gauge' },
+      name: 'mesozoo_agent_attempts',
+      kind: 'gauge',
       help: 'Attempts by state; one that has ended stays until that is acknowledged',
       samples: counts(facts.attempts, 'state'),
     },
@@ -64,7 +69,8 @@ export function agentFamilies(facts: AgentFacts): MetricFamily[] {
       'Launches that did not fit, or came while it stops',
     ),
     {
-      ...{ name: 'mesozoo_agent_orders_refused_total', kind: 'counter' },
+      name: 'mesozoo_agent_orders_refused_total',
+      kind: 'counter',
       help: 'Orders that were not obeyed: of a deposed master, or too early',
       samples: counts(facts.ordersRefused, 'order'),
     },
@@ -73,9 +79,12 @@ export function agentFamilies(facts: AgentFacts): MetricFamily[] {
 
 function amounts(name: string, help: string, resources: Resources): MetricFamily {
   return {
-    ...{ name: `mesozoo_agent_resource_${name}`, kind: 'gauge', help },
+    name: `mesozoo_agent_resource_${name}`,
+    kind: 'gauge',
+    help,
     samples: Object.entries(quantitiesOf(resources)).map(([resource, quantity]) => ({
-      ...{ value: inUnits(quantity), labels: { resource } },
+      value: inUnits(quantity),
+      labels: { resource },
     })),
   };
 }

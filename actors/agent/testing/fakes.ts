@@ -196,8 +196,8 @@ export class FakeProcesses implements Processes {
   readonly sandboxBytes = new Map<string, number>();
   readonly removed: string[] = [];
   readonly outputs = new Map<string, Uint8Array>();
-  /** Prints of folders, by their paths and those of the marks in them. */
-  readonly folders = new Map<string, string>();
+  /** Prints of directories, by their paths and those of the marks in them. */
+  readonly directories = new Map<string, string>();
   launchMs = 1;
   /** How a launch of this sandbox fails. */
   readonly failures = new Map<string, string>();
@@ -299,8 +299,8 @@ export class FakeProcesses implements Processes {
     return pipe;
   }
 
-  lookAtFolder(...[{ path, mark }, seen]: Parameters<Processes['lookAtFolder']>): void {
-    const print = this.folders.get(mark === undefined ? path : `${path}/${mark}`);
+  lookAtDirectory(...[{ path, mark }, seen]: Parameters<Processes['lookAtDirectory']>): void {
+    const print = this.directories.get(mark === undefined ? path : `${path}/${mark}`);
     this.clock.soon(() => seen({ print }));
   }
 

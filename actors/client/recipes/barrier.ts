@@ -9,7 +9,7 @@ import {
   createEphemeral,
   ensure,
   insist,
-  type RecipeParts,
+  type RecipeDeps,
   remove,
   sessionClosed,
 } from './parts.ts';
@@ -17,26 +17,26 @@ import {
 type Done = (error: MesozooError | undefined) => void;
 
 export class Barrier {
-  private readonly parts: RecipeParts;
+  private readonly deps: RecipeDeps;
   private readonly path: string;
 
-  constructor(parts: RecipeParts, path: string) {
-    this.parts = parts;
+  constructor(deps: RecipeDeps, path: string) {
+    this.deps = deps;
     this.path = path;
   }
 
   /** Closes it; one that is closed already is no failure. It stays until `lift`, whoever dies. */
   raise(done: Done): void {
-    ensure(this.parts, this.path, done);
+    ensure(this.deps, this.path, done);
   }
 
   lift(done: () => void): void {
-    remove(this.parts, this.path, done);
+    remove(this.deps, this.path, done);
   }
 
   /** `passed` once it is not there, unless stopped before. */
   wait(passed: () => void): { stop(): void } {
-    const following = this.parts.client.follow('exists', this.path, (answer) => {
+    const following = this.deps.client.follow('exists', this.path, (answer) => {
       if (!answer.ok || answer.value.kind !== 'exists' || answer.value.exists) return;
       following.stop();
       passed();
@@ -49,15 +49,15 @@ const READY = 'ready';
 
 /** One member, for one passing: enter, then leave. */
 export class DoubleBarrier {
-  private readonly parts: RecipeParts;
+  private readonly deps: RecipeDeps;
   private readonly options: DoubleBarrierOptions;
   private following: { stop(): void } | undefined;
   private states: { stop(): void } | undefined;
   /** Of the entering or leaving that is under way. */
   private done: Done | undefined;
 
-  constructor(parts: RecipeParts, options: DoubleBarrierOptions) {
-    this.parts = parts;
+  constructor(deps: RecipeDeps, options: DoubleBarrierOptions) {
+    this.deps = deps;
     this.options = options;
   }
 
@@ -85,14 +85,14 @@ export class DoubleBarrier {
     if (this.done !== undefined)
       throw new MesozooError('BAD_ARGUMENT', 'the member is still on its way');
     this.done = done;
-    this.states = this.parts.client.onState((state) => {
+    this.states = this.deps.client.onState((state) => {
       if (state === 'expired') this.settle(new MesozooError('SESSION_EXPIRED'));
       if (state === 'closed') this.settle(sessionClosed());
     });
   }
 
   private createOwn(): void {
-    createEphemeral(this.parts, { path: this.own, data: '' }, (answer) => {
+    createEphemeral(this.deps, { path: this.own, data: '' }, (answer) => {
       if (this.done === undefined) return;
       if (answer.ok) this.waitForOthers();
       else this.settle(answer.error);
@@ -104,7 +104,7 @@ export class DoubleBarrier {
     this.follow(this.ready, true, () => this.settle(undefined));
     this.members((members) => {
       if (members.length < this.options.members) return;
-      insist(this.parts, 'create', { path: this.ready, ephemeral: true }, (answer) => {
+      insist(this.deps, 'create', { path: this.ready, ephemeral: true }, (answer) => {
         if (!answer.ok && answer.error.code !== 'NODE_EXISTS') this.settle(answer.error);
       });
     });
@@ -121,12 +121,12 @@ export class DoubleBarrier {
       const highest = members.at(-1);
       if (lowest === undefined || highest === undefined) this.settle(undefined);
       else if (lowest === member && highest === member)
-        remove(this.parts, this.ready, () =>
-          remove(this.parts, this.own, () => this.settle(undefined)),
+        remove(this.deps, this.ready, () =>
+          remove(this.deps, this.own, () => this.settle(undefined)),
         );
       else if (lowest === member) this.waitUntilGone(highest);
       else if (members.includes(member))
-        remove(this.parts, this.own, () => {
+        remove(this.deps, this.own, () => {
           if (this.done !== undefined) this.waitUntilGone(lowest);
         });
       else this.waitUntilGone(lowest);
@@ -138,7 +138,7 @@ export class DoubleBarrier {
   }
 
   private members(told: (names: readonly string[]) => void): void {
-    childrenOf(this.parts, this.options.path, (names) => {
+    childrenOf(this.deps, this.options.path, (names) => {
       if (this.done === undefined) return;
       if (names.ok) told(names.value.filter((name) => name !== READY).sort());
       else this.settle(names.error);
@@ -146,7 +146,7 @@ export class DoubleBarrier {
   }
 
   private follow(path: string, wanted: boolean, happened: () => void): void {
-    const following = this.parts.client.follow('exists', path, (answer) => {
+    const following = this.deps.client.follow('exists', path, (answer) => {
       if (this.following !== following || !answer.ok || answer.value.kind !== 'exists') return;
       if (answer.value.exists !== wanted) return;
       this.stopFollowing();

@@ -14,7 +14,11 @@ export function candidateAt(
     new Contender(
       parts,
       {
-        ...{ parent, kind: prefix, kinds: [prefix], data, hasPlainNames: true },
+        parent,
+        kind: prefix,
+        kinds: [prefix],
+        data,
+        hasPlainNames: true,
         ...(acl !== undefined && { acl }),
         ...(isFenced !== undefined && { isFenced }),
         obstacle: (line, index) => line[index - 1],

@@ -14,7 +14,7 @@ import type { AclEntry } from '../../../protocol/znodes/operations.ts';
 import type { Timer } from '../../ports/actor.ts';
 import { certainForMs } from '../session/certainty.ts';
 import { type Contestant, lineOf, ownPrefix } from './line.ts';
-import { childrenOf, ensure, insist, type RecipeParts, remove, sessionClosed } from './parts.ts';
+import { childrenOf, ensure, insist, type RecipeDeps, remove, sessionClosed } from './parts.ts';
 
 export interface Place {
   /** Persistent znode of the line; made where it is missing. */
@@ -71,7 +71,7 @@ export interface ContenderHandlers {
 type State = 'entering' | 'waiting' | 'holding' | 'leaving' | 'ended';
 
 export class Contender implements Entered {
-  private readonly parts: RecipeParts;
+  private readonly deps: RecipeDeps;
   private readonly place: Place;
   private readonly handlers: ContenderHandlers;
   private readonly prefix: string;
@@ -84,12 +84,12 @@ export class Contender implements Entered {
   private readonly whenLeft: (() => void)[] = [];
 
   /** Enters at once. */
-  constructor(parts: RecipeParts, place: Place, handlers: ContenderHandlers) {
-    this.parts = parts;
+  constructor(deps: RecipeDeps, place: Place, handlers: ContenderHandlers) {
+    this.deps = deps;
     this.place = place;
     this.handlers = handlers;
-    this.prefix = `${place.hasPlainNames ? '' : ownPrefix(parts.random)}${place.kind}`;
-    this.states = parts.client.onState((state) => {
+    this.prefix = `${place.hasPlainNames ? '' : ownPrefix(deps.random)}${place.kind}`;
+    this.states = deps.client.onState((state) => {
       if (state === 'expired') this.lose(new MesozooError('SESSION_EXPIRED'));
       if (state === 'closed') this.lose(sessionClosed());
     });
@@ -97,13 +97,13 @@ export class Contender implements Entered {
   }
 
   get isHolding(): boolean {
-    const { client, clock } = this.parts;
+    const { client, clock } = this.deps;
     return this.state === 'holding' && certainForMs(client, clock) > 0;
   }
 
   leave(done?: () => void): void {
     if (this.state === 'ended') {
-      if (done !== undefined) this.parts.clock.after(0, done);
+      if (done !== undefined) this.deps.clock.after(0, done);
       return;
     }
     if (done !== undefined) this.whenLeft.push(done);
@@ -119,10 +119,13 @@ export class Contender implements Entered {
     const { parent, data, acl } = this.place;
     const path = `${parent}/${this.prefix}`;
     const request = {
-      ...{ path, ephemeral: true, sequential: true, data: data ?? '' },
+      path,
+      ephemeral: true,
+      sequential: true,
+      data: data ?? '',
       ...(acl !== undefined && { acl: [...acl] }),
     };
-    this.parts.client.request('create', request, (answer) => {
+    this.deps.client.request('create', request, (answer) => {
       if (this.state === 'ended') return;
       if (answer.ok) this.created(answer.value.path, answer.value.stat.czxid);
       else if (answer.error.code === 'NO_NODE') this.createParent();
@@ -145,7 +148,7 @@ export class Contender implements Entered {
       this.end();
       return;
     }
-    ensure(this.parts, this.place.parent, (error) => {
+    ensure(this.deps, this.place.parent, (error) => {
       if (this.state === 'ended') return;
       if (error !== undefined) this.lose(error);
       else if (this.state === 'leaving') this.end();
@@ -155,7 +158,7 @@ export class Contender implements Entered {
 
   /** A node of ours may have been made whose name we were not told. */
   private findOwn(): void {
-    childrenOf(this.parts, this.place.parent, (names) => {
+    childrenOf(this.deps, this.place.parent, (names) => {
       if (this.state === 'ended') return;
       if (!names.ok) {
         this.lose(names.error);
@@ -174,14 +177,14 @@ export class Contender implements Entered {
       return;
     }
     const path = `${this.place.parent}/${name}`;
-    insist(this.parts, 'exists', { path }, (found) => {
+    insist(this.deps, 'exists', { path }, (found) => {
       if (this.state === 'ended') return;
       if (!found.ok) {
         this.lose(found.error);
         return;
       }
       const { stat } = found.value;
-      if (stat !== undefined && stat.ephemeralOwner === this.parts.client.session)
+      if (stat !== undefined && stat.ephemeralOwner === this.deps.client.session)
         this.created(path, stat.czxid);
       else this.findAmong(names);
     });
@@ -189,7 +192,7 @@ export class Contender implements Entered {
 
   private look(): void {
     this.stopWatching();
-    childrenOf(this.parts, this.place.parent, (names) => {
+    childrenOf(this.deps, this.place.parent, (names) => {
       if (this.state !== 'waiting' || this.holding === undefined) return;
       if (!names.ok) {
         this.lose(names.error);
@@ -215,7 +218,7 @@ export class Contender implements Entered {
   }
 
   private hold(holding: Holding): void {
-    const { client, clock } = this.parts;
+    const { client, clock } = this.deps;
     const isFenced = this.place.isFenced === true;
     // A program that was busy has yet to hear that its session lives, and nothing to lose until then.
     if (!isFenced && certainForMs(client, clock) <= client.timing.renewalMs) {
@@ -229,7 +232,7 @@ export class Contender implements Entered {
   }
 
   private watchCertainty(): void {
-    const { client, clock } = this.parts;
+    const { client, clock } = this.deps;
     const certainMs = certainForMs(client, clock);
     if (certainMs > 0)
       this.certainty = clock.after(Math.ceil(certainMs), () => this.watchCertainty());
@@ -245,7 +248,7 @@ export class Contender implements Entered {
   /** `closed`: its ACL does not let this session see it. */
   private follow(path: string, gone: () => void, closed: () => void = () => undefined): void {
     const { state } = this;
-    const following = this.parts.client.follow('exists', path, (answer) => {
+    const following = this.deps.client.follow('exists', path, (answer) => {
       if (this.following !== following || this.state !== state) return;
       if (answer.ok && answer.value.kind === 'exists' && !answer.value.exists) gone();
       else if (!answer.ok && answer.error.code === 'NO_AUTH') closed();
@@ -255,7 +258,7 @@ export class Contender implements Entered {
 
   private waitForAnybody(seen: readonly string[]): void {
     this.following?.stop();
-    const following = this.parts.client.follow('children', this.place.parent, (answer) => {
+    const following = this.deps.client.follow('children', this.place.parent, (answer) => {
       if (this.following !== following || !answer.ok || answer.value.kind !== 'children') return;
       const { children } = answer.value;
       if (seen.some((name) => !children.includes(name))) this.look();
@@ -271,7 +274,7 @@ export class Contender implements Entered {
   }
 
   private removeNode(): void {
-    remove(this.parts, this.holding?.path ?? '', () => this.end());
+    remove(this.deps, this.holding?.path ?? '', () => this.end());
   }
 
   private lose(error: MesozooError): void {
@@ -280,8 +283,8 @@ export class Contender implements Entered {
     this.end();
     if (state === 'leaving') return;
     // Where the session lives on after all, the node would be in everybody's way.
-    if (holding !== undefined && this.parts.client.session !== undefined)
-      remove(this.parts, holding.path);
+    if (holding !== undefined && this.deps.client.session !== undefined)
+      remove(this.deps, holding.path);
     this.handlers.lost(error);
   }
 

@@ -6,22 +6,22 @@
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import { parentOf } from '../../../protocol/znodes/paths.ts';
 import type { Answer } from '../contract.ts';
-import { bytesOf, ensure, insist, type RecipeParts, textOf } from './parts.ts';
+import { bytesOf, ensure, insist, type RecipeDeps, textOf } from './parts.ts';
 
 const RETRY_MAX_MS = 100;
 
 export class Counter {
-  private readonly parts: RecipeParts;
+  private readonly deps: RecipeDeps;
   private readonly path: string;
 
-  constructor(parts: RecipeParts, path: string) {
-    this.parts = parts;
+  constructor(deps: RecipeDeps, path: string) {
+    this.deps = deps;
     this.path = path;
   }
 
   /** Zero where there is no node; BAD_REQUEST where its data are no number. */
   get(done: (answer: Answer<number>) => void): void {
-    insist(this.parts, 'get', { path: this.path }, (answer) => {
+    insist(this.deps, 'get', { path: this.path }, (answer) => {
       if (answer.ok) done(numberIn(answer.value.data as Uint8Array, this.path));
       else if (answer.error.code === 'NO_NODE') done({ ok: true, value: 0 });
       else done(answer);
@@ -36,10 +36,10 @@ export class Counter {
   private tryToAdd(delta: number, tries: number, done: (answer: Answer<number>) => void): void {
     const again = () => {
       // The more contend, the longer each one stays away: one of them always succeeds.
-      const waitMs = this.parts.random.next() * Math.min(RETRY_MAX_MS, 2 ** tries);
-      this.parts.clock.after(waitMs, () => this.tryToAdd(delta, tries + 1, done));
+      const waitMs = this.deps.random.next() * Math.min(RETRY_MAX_MS, 2 ** tries);
+      this.deps.clock.after(waitMs, () => this.tryToAdd(delta, tries + 1, done));
     };
-    insist(this.parts, 'get', { path: this.path }, (found) => {
+    insist(this.deps, 'get', { path: this.path }, (found) => {
       if (!found.ok) {
         if (found.error.code === 'NO_NODE') this.create(again, done);
         else done(found);
@@ -57,7 +57,7 @@ export class Counter {
       }
       const { version } = found.value.stat;
       const request = { path: this.path, data: bytesOf(String(value)), version };
-      this.parts.client.request('set', request, (answer) => {
+      this.deps.client.request('set', request, (answer) => {
         if (answer.ok) done({ ok: true, value });
         else if (answer.error.code === 'BAD_VERSION' || answer.error.code === 'NO_NODE') again();
         else done(answer);
@@ -66,12 +66,12 @@ export class Counter {
   }
 
   private create(again: () => void, done: (answer: Answer<number>) => void): void {
-    ensure(this.parts, parentOf(this.path), (error) => {
+    ensure(this.deps, parentOf(this.path), (error) => {
       if (error !== undefined) {
         done({ ok: false, error });
         return;
       }
-      insist(this.parts, 'create', { path: this.path, data: '0' }, (answer) => {
+      insist(this.deps, 'create', { path: this.path, data: '0' }, (answer) => {
         if (answer.ok || ['NODE_EXISTS', 'NO_NODE'].includes(answer.error.code)) again();
         else done(answer);
       });

@@ -5,17 +5,17 @@
 import { nameOf } from '../../../protocol/znodes/paths.ts';
 import type { CoordClient } from '../contract.ts';
 import { type CachedNode, CachedTree } from './cached-tree.ts';
-import type { RecipeParts } from './parts.ts';
+import type { RecipeDeps } from './parts.ts';
 import { Presence, type PresenceHandlers } from './presence.ts';
 
 /** Belongs to the group until `stop`, or for as long as this program lives and is heard. */
 export function joinGroup(
-  parts: RecipeParts,
+  deps: RecipeDeps,
   path: string,
   member: { readonly name: string; readonly data?: string | Uint8Array },
   handlers?: PresenceHandlers,
 ): Presence {
-  return new Presence(parts, `${path}/${member.name}`, member.data ?? '', handlers);
+  return new Presence(deps, `${path}/${member.name}`, member.data ?? '', handlers);
 }
 
 /** Members and their data by name; told when all that were there are known, and then at each change. */

@@ -3,10 +3,10 @@
  * InterProcessReadWriteLock: both may contend for the same path. Not reentrant: each contender is one holder.
  */
 import { Contender, type ContenderHandlers, type Entered, type Place } from './contender.ts';
-import type { RecipeParts } from './parts.ts';
+import type { RecipeDeps } from './parts.ts';
 
 /** Makes one contender: it enters, and is told when it holds. */
-export type Claim = (parts: RecipeParts, handlers: ContenderHandlers) => Entered;
+export type Claim = (deps: RecipeDeps, handlers: ContenderHandlers) => Entered;
 
 const LOCK = 'lock-';
 const READ = '__READ__';

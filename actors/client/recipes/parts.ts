@@ -10,7 +10,7 @@ import type { Ports } from '../../ports/actor.ts';
 import type { Answer, CoordClient } from '../contract.ts';
 import { isPassing } from '../session/lane.ts';
 
-export interface RecipeParts {
+export interface RecipeDeps {
   readonly client: CoordClient;
   readonly clock: Ports['clock'];
   readonly random: Ports['random'];
@@ -24,46 +24,46 @@ const RETRY_MS = 200;
  * and deletions, whose second answer is NO_NODE.
  */
 export function insist<Name extends ZnodeRequestName>(
-  parts: RecipeParts,
+  deps: RecipeDeps,
   name: Name,
   request: ZnodeRequest<Name>,
   done: (answer: Answer<ZnodeReplies[Name]>) => void,
 ): void {
-  parts.client.request(name, request, (answer) => {
+  deps.client.request(name, request, (answer) => {
     const again =
       !answer.ok &&
       (isPassing(answer.error) || answer.error.code === 'REPLY_FORGOTTEN') &&
-      parts.client.state !== 'closed';
+      deps.client.state !== 'closed';
     if (!again) done(answer);
-    else parts.clock.after(RETRY_MS, () => insist(parts, name, request, done));
+    else deps.clock.after(RETRY_MS, () => insist(deps, name, request, done));
   });
 }
 
 /** Removes a node whatever its version; one that is not there is no failure. Given up when the session is gone. */
-export function remove(parts: RecipeParts, path: string, done: () => void = () => undefined): void {
-  insist(parts, 'delete', { path }, (answer) => {
+export function remove(deps: RecipeDeps, path: string, done: () => void = () => undefined): void {
+  insist(deps, 'delete', { path }, (answer) => {
     if (!answer.ok && answer.error.code !== 'NO_NODE' && answer.error.code !== 'SESSION_EXPIRED')
-      parts.log.warn('node not removed', { path, error: answer.error });
+      deps.log.warn('node not removed', { path, error: answer.error });
     done();
   });
 }
 
 /** Makes a persistent node and those above it where they are missing. */
 export function ensure(
-  parts: RecipeParts,
+  deps: RecipeDeps,
   path: string,
   done: (error: MesozooError | undefined) => void,
 ): void {
   if (path === '/') {
-    parts.clock.after(0, () => done(undefined));
+    deps.clock.after(0, () => done(undefined));
     return;
   }
-  insist(parts, 'create', { path }, (answer) => {
+  insist(deps, 'create', { path }, (answer) => {
     if (answer.ok || answer.error.code === 'NODE_EXISTS') done(undefined);
     else if (answer.error.code !== 'NO_NODE') done(answer.error);
     else
-      ensure(parts, parentOf(path), (error) => {
-        if (error === undefined) ensure(parts, path, done);
+      ensure(deps, parentOf(path), (error) => {
+        if (error === undefined) ensure(deps, path, done);
         else done(error);
       });
   });
@@ -71,26 +71,26 @@ export function ensure(
 
 /** Makes an ephemeral node of this session, and its parents. NODE_EXISTS when it is another session's. */
 export function createEphemeral(
-  parts: RecipeParts,
+  deps: RecipeDeps,
   node: Pick<ZnodeRequest<'create'>, 'path' | 'data' | 'acl'>,
   done: (answer: Answer<{ readonly czxid: number }>) => void,
 ): void {
   const { path } = node;
-  insist(parts, 'create', { ...node, ephemeral: true }, (answer) => {
+  insist(deps, 'create', { ...node, ephemeral: true }, (answer) => {
     if (answer.ok) done({ ok: true, value: answer.value.stat });
     else if (answer.error.code === 'NO_NODE')
-      ensure(parts, parentOf(path), (error) => {
-        if (error === undefined) createEphemeral(parts, node, done);
+      ensure(deps, parentOf(path), (error) => {
+        if (error === undefined) createEphemeral(deps, node, done);
         else done({ ok: false, error });
       });
     else if (answer.error.code !== 'NODE_EXISTS') done(answer);
     // It may be ours: made by a try whose answer was lost.
     else
-      insist(parts, 'exists', { path }, (found) => {
+      insist(deps, 'exists', { path }, (found) => {
         // One of ours could be read.
         if (!found.ok) done(found.error.code === 'NO_AUTH' ? answer : found);
-        else if (found.value.stat === undefined) createEphemeral(parts, node, done);
-        else if (found.value.stat.ephemeralOwner !== parts.client.session) done(answer);
+        else if (found.value.stat === undefined) createEphemeral(deps, node, done);
+        else if (found.value.stat.ephemeralOwner !== deps.client.session) done(answer);
         else done({ ok: true, value: found.value.stat });
       });
   });
@@ -98,21 +98,21 @@ export function createEphemeral(
 
 /** The names of all children; none where the node is not there. */
 export function childrenOf(
-  parts: RecipeParts,
+  deps: RecipeDeps,
   path: string,
   done: (answer: Answer<readonly string[]>) => void,
   before: readonly string[] = [],
 ): void {
   const after = before.at(-1);
   const request = { path, ...(after !== undefined && { after }) };
-  insist(parts, 'children', request, (answer) => {
+  insist(deps, 'children', request, (answer) => {
     if (!answer.ok) {
       if (answer.error.code === 'NO_NODE') done({ ok: true, value: [] });
       else done(answer);
       return;
     }
     const names = [...before, ...answer.value.children];
-    if (answer.value.more) childrenOf(parts, path, done, names);
+    if (answer.value.more) childrenOf(deps, path, done, names);
     else done({ ok: true, value: names });
   });
 }

@@ -5,7 +5,7 @@
 import type { MesozooError } from '../../../protocol/core/errors.ts';
 import type { AclEntry } from '../../../protocol/znodes/operations.ts';
 import type { Timer } from '../../ports/actor.ts';
-import { createEphemeral, type RecipeParts, remove } from './parts.ts';
+import { createEphemeral, type RecipeDeps, remove } from './parts.ts';
 
 export interface PresenceHandlers {
   /** The node is there and ours. */
@@ -25,7 +25,7 @@ const RETRY_MS = 500;
 
 export class Presence {
   readonly path: string;
-  private readonly parts: RecipeParts;
+  private readonly deps: RecipeDeps;
   private readonly options: PresenceOptions;
   private readonly states: { stop(): void };
   private data: string | Uint8Array;
@@ -39,16 +39,16 @@ export class Presence {
 
   /** The session should be opened with `reopen`: otherwise an expiry ends the presence. */
   constructor(
-    parts: RecipeParts,
+    deps: RecipeDeps,
     path: string,
     data: string | Uint8Array,
     options: PresenceOptions = {},
   ) {
-    this.parts = parts;
+    this.deps = deps;
     this.path = path;
     this.data = data;
     this.options = options;
-    this.states = parts.client.onState((state) => {
+    this.states = deps.client.onState((state) => {
       if (state === 'expired') this.gone(undefined);
       if (state === 'connected' && !this.isPresent) this.make();
     });
@@ -59,10 +59,10 @@ export class Presence {
   set(data: string | Uint8Array): void {
     this.data = data;
     if (!this.isPresent) return;
-    this.parts.client.request('set', { path: this.path, data }, (answer) => {
+    this.deps.client.request('set', { path: this.path, data }, (answer) => {
       // Where it is gone, the next one is made with the new data.
       if (!answer.ok && answer.error.code !== 'NO_NODE' && !this.stopped)
-        this.parts.log.warn('presence not changed', { path: this.path, error: answer.error });
+        this.deps.log.warn('presence not changed', { path: this.path, error: answer.error });
     });
   }
 
@@ -73,9 +73,9 @@ export class Presence {
     this.states.stop();
     this.following?.stop();
     this.retrying?.cancel();
-    if (wasPresent) remove(this.parts, this.path, done);
+    if (wasPresent) remove(this.deps, this.path, done);
     else if (this.making) this.whenMade.push(done);
-    else this.parts.clock.after(0, done);
+    else this.deps.clock.after(0, done);
   }
 
   private make(): void {
@@ -85,13 +85,13 @@ export class Presence {
     this.making = true;
     const { acl, takesOver } = this.options;
     const node = { path: this.path, data, ...(acl !== undefined && { acl: [...acl] }) };
-    createEphemeral(this.parts, node, (answer) => {
+    createEphemeral(this.deps, node, (answer) => {
       this.making = false;
       if (this.stopped) {
         const stopped = () => {
           for (const done of this.whenMade.splice(0)) done();
         };
-        if (answer.ok) remove(this.parts, this.path, stopped);
+        if (answer.ok) remove(this.deps, this.path, stopped);
         else stopped();
       } else if (answer.ok) {
         this.isPresent = true;
@@ -99,7 +99,7 @@ export class Presence {
         this.follow();
         this.options.present?.();
       } else if (answer.error.code === 'NODE_EXISTS' && takesOver === true) {
-        remove(this.parts, this.path, () => this.make());
+        remove(this.deps, this.path, () => this.make());
       } else {
         this.options.absent?.(answer.error);
         this.retry();
@@ -109,14 +109,14 @@ export class Presence {
 
   /** Another session's node may be our own former one's: it goes with that, or stays; asked now and then. */
   private retry(): void {
-    const { state } = this.parts.client;
+    const { state } = this.deps.client;
     if (state === 'closed' || state === 'expired') return;
-    this.retrying = this.parts.clock.after(RETRY_MS, () => this.make());
+    this.retrying = this.deps.clock.after(RETRY_MS, () => this.make());
   }
 
   private follow(): void {
     this.following?.stop();
-    const following = this.parts.client.follow('exists', this.path, (answer) => {
+    const following = this.deps.client.follow('exists', this.path, (answer) => {
       if (this.following !== following || !this.isPresent) return;
       if (!answer.ok || answer.value.kind !== 'exists' || answer.value.exists) return;
       this.gone(undefined);

@@ -6,17 +6,17 @@
 import type { MesozooError } from '../../../protocol/core/errors.ts';
 import type { Answer } from '../contract.ts';
 import { byCounter, counterOf } from './line.ts';
-import { childrenOf, ensure, insist, type RecipeParts, sessionClosed } from './parts.ts';
+import { childrenOf, ensure, insist, type RecipeDeps, sessionClosed } from './parts.ts';
 
 const PRIORITY_DEFAULT = 100;
 const ENTRY = /^entry-(\d{3})-/;
 
 export class Queue {
-  private readonly parts: RecipeParts;
+  private readonly deps: RecipeDeps;
   private readonly path: string;
 
-  constructor(parts: RecipeParts, path: string) {
-    this.parts = parts;
+  constructor(deps: RecipeDeps, path: string) {
+    this.deps = deps;
     this.path = path;
   }
 
@@ -30,11 +30,11 @@ export class Queue {
     priority = PRIORITY_DEFAULT,
   ): void {
     const path = `${this.path}/entry-${String(priority).padStart(3, '0')}-`;
-    this.parts.client.request('create', { path, data, sequential: true }, (answer) => {
+    this.deps.client.request('create', { path, data, sequential: true }, (answer) => {
       if (answer.ok) done(undefined);
       else if (answer.error.code !== 'NO_NODE') done(answer.error);
       else
-        ensure(this.parts, this.path, (error) => {
+        ensure(this.deps, this.path, (error) => {
           if (error === undefined) this.put(data, done, priority);
           else done(error);
         });
@@ -46,8 +46,8 @@ export class Queue {
    * data are lost.
    */
   poll(done: (answer: Answer<Uint8Array | undefined>) => void): void {
-    // Read anew each time: an entry of a smaller priority may have come.
-    childrenOf(this.parts, this.path, (names) => {
+    // Read again each time: an entry of a smaller priority may have come.
+    childrenOf(this.deps, this.path, (names) => {
       if (!names.ok) {
         done(names);
         return;
@@ -61,7 +61,7 @@ export class Queue {
    * when something is put into it.
    */
   take(done: (answer: Answer<Uint8Array>) => void): { stop(): void } {
-    const taking = new Taking(this.parts, this.path, (found) => this.poll(found), done);
+    const taking = new Taking(this.deps, this.path, (found) => this.poll(found), done);
     return { stop: () => taking.stop() };
   }
 
@@ -76,14 +76,14 @@ export class Queue {
       return;
     }
     const path = `${this.path}/${name}`;
-    insist(this.parts, 'get', { path }, (found) => {
+    insist(this.deps, 'get', { path }, (found) => {
       if (!found.ok) {
         if (found.error.code === 'NO_NODE') this.takeFirst(names, index + 1, done);
         else done(found);
         return;
       }
       // Not asked twice: a second answer of NO_NODE would not tell who took it.
-      this.parts.client.request('delete', { path }, (deleted) => {
+      this.deps.client.request('delete', { path }, (deleted) => {
         if (deleted.ok) done({ ok: true, value: found.value.data as Uint8Array });
         else if (deleted.error.code === 'NO_NODE') this.takeFirst(names, index + 1, done);
         else done(deleted);
@@ -117,17 +117,17 @@ class Taking {
   private stopped = false;
 
   constructor(
-    parts: RecipeParts,
+    deps: RecipeDeps,
     path: string,
     poll: (found: (answer: Answer<Uint8Array | undefined>) => void) => void,
     done: (answer: Answer<Uint8Array>) => void,
   ) {
     this.poll = poll;
     this.done = done;
-    this.states = parts.client.onState((state) => {
+    this.states = deps.client.onState((state) => {
       if (state === 'closed') this.settle({ ok: false, error: sessionClosed() });
     });
-    this.following = parts.client.follow('children', path, (answer) => {
+    this.following = deps.client.follow('children', path, (answer) => {
       if (answer.ok) this.look();
     });
   }

@@ -5,7 +5,7 @@
  */
 import { Contender, type ContenderHandlers, type Entered } from './contender.ts';
 import { type Claim, lockAt } from './lock.ts';
-import type { RecipeParts } from './parts.ts';
+import type { RecipeDeps } from './parts.ts';
 
 const LEASE = 'lease-';
 
@@ -20,7 +20,7 @@ class LeaseContender implements Entered {
   private over = false;
 
   constructor(
-    parts: RecipeParts,
+    deps: RecipeDeps,
     { path, leases, data }: { path: string; leases: number; data: string | undefined },
     handlers: ContenderHandlers,
   ) {
@@ -31,7 +31,7 @@ class LeaseContender implements Entered {
     };
     const enterLeases = () =>
       new Contender(
-        parts,
+        deps,
         {
           parent: `${path}/leases`,
           kind: LEASE,
@@ -47,7 +47,7 @@ class LeaseContender implements Entered {
           lost,
         },
       );
-    this.turn = lockAt(`${path}/locks`)(parts, {
+    this.turn = lockAt(`${path}/locks`)(deps, {
       held: () => {
         this.lease = enterLeases();
       },

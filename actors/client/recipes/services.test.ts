@@ -71,7 +71,7 @@ describe('a group over three real members', () => {
 });
 
 describe('services over three real members', () => {
-  test('are found, registered anew after an expiry and a deletion, and gone when withdrawn', () => {
+  test('are found, registered again after an expiry and a deletion, and gone when withdrawn', () => {
     const { cluster, open, write, read } = recipeWorld();
     const seen: string[] = [];
     const wrong: string[] = [];

@@ -6,7 +6,7 @@ import { z } from 'zod';
 import { nameOf } from '../../../protocol/znodes/paths.ts';
 import type { CoordClient } from '../contract.ts';
 import { watchChildren } from './group.ts';
-import { type RecipeParts, textOf } from './parts.ts';
+import { type RecipeDeps, textOf } from './parts.ts';
 import { Presence, type PresenceHandlers } from './presence.ts';
 
 const SERVICES = '/services';
@@ -19,18 +19,18 @@ const instanceSchema = z.looseObject({
 });
 export type ServiceInstance = z.infer<typeof instanceSchema>;
 
-/** Registers anew in each session, until it is withdrawn. */
+/** Registers again in each session, until it is withdrawn. */
 export class Registration {
   private readonly presence: Presence;
 
   constructor(
-    parts: RecipeParts,
+    deps: RecipeDeps,
     service: string,
     instance: ServiceInstance,
     handlers?: PresenceHandlers,
   ) {
     const path = `${SERVICES}/${service}/${instance.id}`;
-    this.presence = new Presence(parts, path, JSON.stringify(instance), handlers);
+    this.presence = new Presence(deps, path, JSON.stringify(instance), handlers);
   }
 
   /** The id cannot change. */

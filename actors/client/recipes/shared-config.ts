@@ -6,7 +6,7 @@ import { z } from 'zod';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import { parentOf } from '../../../protocol/znodes/paths.ts';
 import type { Answer } from '../contract.ts';
-import { bytesOf, ensure, type RecipeParts, textOf } from './parts.ts';
+import { bytesOf, ensure, type RecipeDeps, textOf } from './parts.ts';
 
 export interface ConfigHandlers<Value> {
   /** `version` is the znode's, for a `set` that must not overwrite what it has not seen. */
@@ -16,18 +16,18 @@ export interface ConfigHandlers<Value> {
 }
 
 export class SharedConfig<Schema extends z.ZodType> {
-  private readonly parts: RecipeParts;
+  private readonly deps: RecipeDeps;
   private readonly path: string;
   private readonly schema: Schema;
 
-  constructor(parts: RecipeParts, path: string, schema: Schema) {
-    this.parts = parts;
+  constructor(deps: RecipeDeps, path: string, schema: Schema) {
+    this.deps = deps;
     this.path = path;
     this.schema = schema;
   }
 
   watch(handlers: ConfigHandlers<z.output<Schema>>): { stop(): void } {
-    return this.parts.client.follow('get', this.path, (answer) => {
+    return this.deps.client.follow('get', this.path, (answer) => {
       if (!answer.ok) {
         if (answer.error.code === 'NO_NODE') handlers.wrong?.(`${this.path} does not exist`);
         return;
@@ -51,12 +51,12 @@ export class SharedConfig<Schema extends z.ZodType> {
     const parsed = this.schema.safeParse(value);
     if (!parsed.success) {
       const problem = new MesozooError('BAD_REQUEST', z.prettifyError(parsed.error));
-      this.parts.clock.after(0, () => done({ ok: false, error: problem }));
+      this.deps.clock.after(0, () => done({ ok: false, error: problem }));
       return;
     }
     const data = bytesOf(JSON.stringify(value));
     const request = { path: this.path, data, ...(version !== undefined && { version }) };
-    this.parts.client.request('set', request, (answer) => {
+    this.deps.client.request('set', request, (answer) => {
       if (answer.ok) done({ ok: true, value: answer.value.stat.version });
       else if (answer.error.code !== 'NO_NODE' || version !== undefined) done(answer);
       else this.create(value, data, done);
@@ -68,12 +68,12 @@ export class SharedConfig<Schema extends z.ZodType> {
     data: Uint8Array,
     done: (answer: Answer<number>) => void,
   ): void {
-    ensure(this.parts, parentOf(this.path), (error) => {
+    ensure(this.deps, parentOf(this.path), (error) => {
       if (error !== undefined) {
         done({ ok: false, error });
         return;
       }
-      this.parts.client.request('create', { path: this.path, data }, (answer) => {
+      this.deps.client.request('create', { path: this.path, data }, (answer) => {
         if (answer.ok) done({ ok: true, value: answer.value.stat.version });
         else if (answer.error.code === 'NODE_EXISTS') this.set(value, done);
         else done(answer);

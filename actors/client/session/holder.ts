@@ -26,7 +26,7 @@ export interface Attachment {
   readonly member: MemberId;
 }
 
-export interface HolderParts {
+export interface HolderDeps {
   readonly ports: Ports;
   readonly options: CoordClientOptions;
   readonly subjects: Subjects;
@@ -65,7 +65,7 @@ export class Holder {
   timing: ClientTiming;
   /** Why the last try to open or attach failed: for who gives up waiting. */
   lastProblem: MesozooError | undefined;
-  private readonly parts: HolderParts;
+  private readonly deps: HolderDeps;
   private heardAtMs = 0;
   private pingSentAtMs = 0;
   private pingAtMs = 0;
@@ -76,9 +76,9 @@ export class Holder {
   /** Number of the last event of this attachment. */
   private eventsSeen = 0;
 
-  constructor(parts: HolderParts) {
-    this.parts = parts;
-    const { timeoutMs, timing } = parts.options;
+  constructor(deps: HolderDeps) {
+    this.deps = deps;
+    const { timeoutMs, timing } = deps.options;
     this.timeoutMs = timeoutMs;
     this.timing = timingOf(timeoutMs, undefined, timing);
   }
@@ -89,14 +89,14 @@ export class Holder {
 
   /** Until then it needs no tick for its own sake; undefined while it waits for an answer. */
   get idleUntilMs(): number | undefined {
-    const isWaiting = this.parts.state() !== 'connected' || this.unansweredPingAtMs !== undefined;
+    const isWaiting = this.deps.state() !== 'connected' || this.unansweredPingAtMs !== undefined;
     return isWaiting ? undefined : this.pingAtMs;
   }
 
   /** Of a request in the session; undefined while nobody answers. */
   subject(name: Parameters<Subjects['atHolder']>[1]): string | undefined {
     const holder = this.attachment?.holder;
-    return holder === undefined ? undefined : this.parts.subjects.atHolder(holder, name);
+    return holder === undefined ? undefined : this.deps.subjects.atHolder(holder, name);
   }
 
   startAttaching(): void {
@@ -105,8 +105,8 @@ export class Holder {
   }
 
   connectionChanged(connected: boolean): void {
-    if (this.parts.requests() === undefined) return;
-    // Events that were published meanwhile are lost: attaching anew finds what was missed.
+    if (this.deps.requests() === undefined) return;
+    // Events that were published meanwhile are lost: attaching again finds what was missed.
     if (!connected) this.lost('disconnected');
     else if (this.isAttaching()) this.startAttaching();
   }
@@ -123,11 +123,11 @@ export class Holder {
 
   /** Nothing more is expected of it: another one is looked for. */
   lost(why: string): void {
-    if (this.parts.state() !== 'connected' || this.attachment === undefined) return;
-    if (this.parts.isEnding()) return; // by ourselves
-    this.parts.log.info('session suspended', { session: this.attachment.session, why });
+    if (this.deps.state() !== 'connected' || this.attachment === undefined) return;
+    if (this.deps.isEnding()) return; // by ourselves
+    this.deps.log.info('session suspended', { session: this.attachment.session, why });
     this.attachment = { ...this.attachment, holder: undefined };
-    this.parts.lost();
+    this.deps.lost();
     this.startAttaching();
   }
 
@@ -141,7 +141,7 @@ export class Holder {
     if (typeof events !== 'number' || events === this.eventsSeen) return;
     const missed = events > this.eventsSeen;
     this.eventsSeen = events;
-    if (missed) this.parts.eventMissed();
+    if (missed) this.deps.eventMissed();
   }
 
   /** Of an event that has come; says whether one before it has not. */
@@ -154,43 +154,43 @@ export class Holder {
 
   ping(): void {
     const { attachment } = this;
-    const requests = this.parts.requests();
+    const requests = this.deps.requests();
     if (attachment?.holder === undefined || requests === undefined) return;
     const sentAtMs = this.nowMs();
     this.pingSentAtMs = sentAtMs;
     this.pingAtMs = sentAtMs + this.timing.pingIntervalMs;
     this.unansweredPingAtMs ??= sentAtMs;
     requests.ask(
-      this.parts.subjects.atHolder(attachment.holder, 'ping'),
+      this.deps.subjects.atHolder(attachment.holder, 'ping'),
       pack({ sessionId: attachment.session }),
       limits.requestDeadlineMs,
       (outcome) => {
         if (this.attachment === attachment) this.receivePong(outcome, sentAtMs);
       },
     );
-    this.parts.pinged();
+    this.deps.pinged();
   }
 
   tick(): void {
     const nowMs = this.nowMs();
-    if (this.parts.state() === 'connected') {
+    if (this.deps.state() === 'connected') {
       const unansweredMs = nowMs - (this.unansweredPingAtMs ?? nowMs);
       if (unansweredMs > this.timing.silenceMs) this.lost('silent');
-      else if (nowMs - this.parts.oldestSentAtMs() > this.timing.stuckMs) this.lost('stuck');
+      else if (nowMs - this.deps.oldestSentAtMs() > this.timing.stuckMs) this.lost('stuck');
       else if (this.shouldPing(nowMs)) this.ping();
     }
     if (this.isAttaching() && nowMs >= this.attachAtMs) this.tryToAttach();
   }
 
   private isAttaching(): boolean {
-    const state = this.parts.state();
+    const state = this.deps.state();
     return state === 'connecting' || state === 'suspended';
   }
 
   /** Opens the session, or attaches it. Earlier tries still count: the quorum may take any of them, the last one wins. */
   private tryToAttach(): void {
-    const { ports, options, subjects } = this.parts;
-    const requests = this.parts.requests();
+    const { ports, options, subjects } = this.deps;
+    const requests = this.deps.requests();
     if (requests === undefined || !ports.transport.isConnected()) {
       this.attachAtMs = this.nowMs() + this.timing.attachRetryMs;
       return;
@@ -202,7 +202,7 @@ export class Holder {
     const sentAtMs = this.nowMs();
     const request = {
       timeoutMs: options.timeoutMs,
-      eventsTo: this.parts.eventsTo(),
+      eventsTo: this.deps.eventsTo(),
       numbered: true,
       ...(options.digest !== undefined && {
         auth: [{ scheme: 'digest', auth: options.digest }],
@@ -237,12 +237,12 @@ export class Holder {
     const outcome = given.kind === 'reply' ? notReadable() : given;
     if (!this.isAttaching() || session !== this.session) return;
     if (outcome.kind === 'error' && saysSessionIsGone(outcome.error) && session !== undefined) {
-      this.parts.expired();
+      this.deps.expired();
       return;
     }
     this.lastProblem = problemOf(outcome);
     if (outcome.kind === 'error' && !isPassing(outcome.error))
-      this.parts.log.error('session refused', { error: outcome.error });
+      this.deps.log.error('session refused', { error: outcome.error });
     // An answer that came at once is no reason to ask again at once.
     if (outcome.kind !== 'timeout')
       this.attachAtMs = Math.min(this.attachAtMs, this.nowMs() + this.timing.attachRetryMs);
@@ -254,7 +254,7 @@ export class Holder {
     sentAtMs: number,
   ): void {
     const { attachment } = this;
-    if (asked === undefined && (attachment !== undefined || this.parts.state() !== 'connecting')) {
+    if (asked === undefined && (attachment !== undefined || this.deps.state() !== 'connecting')) {
       this.closeOrphan(opened);
       return;
     }
@@ -268,7 +268,7 @@ export class Holder {
       member: opened.member as MemberId,
     };
     this.timeoutMs = opened.timeoutMs;
-    this.timing = timingOf(opened.timeoutMs, opened.reportIntervalMs, this.parts.options.timing);
+    this.timing = timingOf(opened.timeoutMs, opened.reportIntervalMs, this.deps.options.timing);
     this.eventsSeen = opened.events ?? 0;
     this.lastProblem = undefined;
     // It was attached by a majority, after this.
@@ -276,18 +276,18 @@ export class Holder {
     this.confirmed(sentAtMs);
     this.pingSentAtMs = this.nowMs();
     this.pingAtMs = this.pingSentAtMs + this.timing.pingIntervalMs;
-    this.parts.log.info('session attached', {
+    this.deps.log.info('session attached', {
       session: opened.sessionId,
       member: opened.member,
       incarnation: opened.incarnation,
     });
-    this.parts.attached(opened.number);
+    this.deps.attached(opened.number);
   }
 
   /** Two tries to open may both succeed; the second session has nothing, and need not live until it expires. */
   private closeOrphan(opened: SessionReplies['open']): void {
     if (opened.sessionId === this.session) return;
-    const { ports, subjects } = this.parts;
+    const { ports, subjects } = this.deps;
     const { sessionId, password } = opened;
     ports.transport.publish(subjects.session('close'), pack({ sessionId, password }));
   }
@@ -306,14 +306,14 @@ export class Holder {
       if (typeof confirmedAgoMs === 'number') this.confirmed(sentAtMs - confirmedAgoMs);
       if (confirmedAgoMs === 0 && sentAtMs === this.pingSentAtMs) this.pingOnBeat();
       this.noteEvents(events);
-      this.parts.pinged();
+      this.deps.pinged();
     }
   }
 
   /** Counted from the last ping, however late its answer was. */
   private pingOnBeat(): void {
     const { quietPingIntervalMs } = this.timing;
-    const beatMs = this.nowMs() + untilBeatMs(this.parts.ports.clock, quietPingIntervalMs);
+    const beatMs = this.nowMs() + untilBeatMs(this.deps.ports.clock, quietPingIntervalMs);
     this.pingAtMs = Math.min(beatMs, this.pingSentAtMs + quietPingIntervalMs + TIMER_SLACK_MS);
   }
 
@@ -322,14 +322,14 @@ export class Holder {
     if (nowMs >= this.pingAtMs - TIMER_SLACK_MS) return true;
     const { probeAfterMs } = this.timing;
     return (
-      nowMs - this.parts.oldestSentAtMs() >= probeAfterMs &&
+      nowMs - this.deps.oldestSentAtMs() >= probeAfterMs &&
       nowMs - this.heardAtMs >= probeAfterMs &&
       sincePingMs >= probeAfterMs
     );
   }
 
   private nowMs(): number {
-    return this.parts.ports.clock.monotonicMs();
+    return this.deps.ports.clock.monotonicMs();
   }
 }
 

@@ -375,7 +375,7 @@ describe('the session', () => {
     expect(triedAtMs.at(-1)! - triedAtMs.at(-2)!).toBeGreaterThanOrEqual(1_500);
   });
 
-  test('is opened anew after an expiry when that is wanted', () => {
+  test('is opened again after an expiry when that is wanted', () => {
     const { world, coord, client, states } = setUp({ reopen: true });
     const first = client.session;
     coord.expire(first!);

@@ -57,7 +57,7 @@ export class Follower {
     if (concernsUs && (this.reading || event.zxid > this.zxid)) this.refresh();
   }
 
-  /** Reads anew with a new watch. */
+  /** Reads again with a new watch. */
   refresh(): void {
     if (this.stopped) return;
     if (this.reading) {

@@ -14,7 +14,9 @@ const dataOf = (isOperator: boolean) => JSON.stringify({ ...record, isOperator }
 function setUp() {
   const cluster = new Cluster().ready();
   const process = new SimulatedProcess<Actor & { client: SessionClient }>({
-    ...{ world: cluster.world, name: 'follower', inboxPrefix: '_INBOX' },
+    world: cluster.world,
+    name: 'follower',
+    inboxPrefix: '_INBOX',
     create(ports) {
       const options = { cluster: CLUSTER, timeoutMs: 4_000, reopen: true, digest: SYSTEM_DIGEST };
       const client = new SessionClient(ports, options);

@@ -55,7 +55,7 @@ export class WatchKeeper {
   }
 
   /**
-   * A read was answered; `settle` tells its asker. `overtakenBy` are events that came before the answer but follow it,
+   * A read was answered; `settle` tells its caller. `overtakenBy` are events that came before the answer but follow it,
    * `looks` is how many looks there had been when it was asked to be told.
    */
   settleRead(

@@ -91,7 +91,7 @@ export function missedEvent(watch: Watch, now: Answer<object>): EventType | unde
   if (!now.ok && now.error.code !== 'NO_NODE') return undefined;
   if (before === undefined) return after === undefined ? undefined : 'created';
   if (after === undefined) return 'deleted';
-  // A node of another birth: it was deleted, and made anew.
+  // A node of another birth: it was deleted, and made again.
   if (after.czxid !== before.czxid) return watch.kind === 'children' ? 'deleted' : 'dataChanged';
   if (watch.kind === 'children')
     return after.pzxid === before.pzxid ? undefined : 'childrenChanged';

@@ -19,7 +19,10 @@ describe('a founding order on an empty disk', () => {
     const storage = withOrder();
     const { identity } = openLog(storage, { bootstrap: false });
     expect(identity).toMatchObject({
-      ...{ clusterId: 'founded', member: 1, disk: 'founded-1', mayVote: true },
+      clusterId: 'founded',
+      member: 1,
+      disk: 'founded-1',
+      mayVote: true,
     });
     expect(identity.configuration.members.map(({ disk }) => disk)).toEqual([
       'founded-1',

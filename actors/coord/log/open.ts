@@ -202,7 +202,7 @@ function describeLoss(content: LogContent, reach: Slot, known: number): string[]
   return lost;
 }
 
-/** The id that the quorum knows stands for a disk that forgets nothing: this one is to be admitted anew. */
+/** The id that the quorum knows stands for a disk that forgets nothing: this one is to be admitted again. */
 function afterLoss(
   options: OpenOptions,
   identity: Identity,

@@ -304,7 +304,7 @@ describe('a transfer', () => {
     expect(asked.length).toBeGreaterThan(3);
   });
 
-  it('begins anew with a newer file when the one asked for has gone', () => {
+  it('begins again with a newer file when the one asked for has gone', () => {
     const source = large();
     const { run, outcome } = transfer(source);
     run(2);

@@ -3,7 +3,7 @@
  *
  * The member that lags asks for pieces of the file, a window at a time, and so grants the credit; the one that has the
  * snapshot only reads and answers, and keeps nothing. A piece that is lost is asked for again; a file that has gone
- * meanwhile is answered with a newer one, and the transfer begins anew. What has come is read back step by step; only
+ * meanwhile is answered with a newer one, and the transfer begins again. What has come is read back step by step; only
  * when a state has come of it does the file count as a snapshot of this member.
  */
 

@@ -62,9 +62,9 @@ describe('the leader refuses', () => {
     const cluster = new Cluster({ seed: 1 }).ready();
     const client = cluster.client();
     const before = membersOf(cluster);
-    const asker = cluster.leader()!.id === 1 ? 2 : 1;
+    const caller = cluster.leader()!.id === 1 ? 2 : 1;
     const codes: string[] = [];
-    client.listen(subjects.quorumMember(asker as MemberId), (payload) => {
+    client.listen(subjects.quorumMember(caller as MemberId), (payload) => {
       const text = Buffer.from(payload).toString('latin1');
       for (const code of ['NO_AUTH', 'BAD_VERSION', 'NEW_CONFIG_NO_QUORUM', 'BAD_REQUEST'])
         if (text.includes(code)) codes.push(code);

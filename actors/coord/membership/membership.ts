@@ -1,7 +1,7 @@
 /**
  * Who the members are to be: what they say of themselves, and the requests of clients to change them.
  *
- * A request goes from the member that has it to the leader, which proposes a configuration or refuses. The asker hears
+ * A request goes from the member that has it to the leader, which proposes a configuration or refuses. The caller hears
  * of the configuration by its entry, and answers when most of the new members have stored that and all before it: then
  * those who were left can be stopped.
  */

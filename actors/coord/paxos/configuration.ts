@@ -83,7 +83,7 @@ function forgetReplaced({ state }: Context, configuration: Configuration): void 
   }
 }
 
-/** A configuration of the bootstrap admits nobody anew: only one that was decided does. */
+/** A configuration of the bootstrap admits nobody again: only one that was decided does. */
 export function noticeAdmission(context: Context): void {
   const { state, me, disk } = context;
   if (state.mayVote || state.configurationSlot === 0) return;

@@ -1,6 +1,6 @@
 /** The coordinator's chart behind the core's contract: as a running actor, and as a plain value that can be copied. */
 import { getNextSnapshot } from 'xstate';
-import { coordinatorMachine } from '../../../machines/coordinator.ts';
+import { coordinatorMachine } from '../../../machines/quorum/coordinator.ts';
 import { InvariantError } from '../../../protocol/core/errors.ts';
 import type { MemberId } from '../../../protocol/core/ids.ts';
 import { Lifecycle } from '../../core/lifecycle.ts';

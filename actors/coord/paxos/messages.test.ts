@@ -8,7 +8,11 @@ const ballot = ballotOf(7, from);
 const other = ballotOf(9, 3 as MemberId);
 const slot = (number: number) => number as Slot;
 const accept: Accept = {
-  ...{ type: 'accept', from, ballot, slot: slot(9), decidedUpTo: slot(8) },
+  type: 'accept',
+  from,
+  ballot,
+  slot: slot(9),
+  decidedUpTo: slot(8),
   value: { kind: 'entry', bytes: new Uint8Array([0, 255, 1]) },
 };
 

@@ -35,7 +35,7 @@ import type { Value } from './contract.ts';
 export interface ReportedEntry {
   readonly slot: Slot;
   readonly ballot: Ballot;
-  /** Absent in an answer to `fetch` where the asker said that it holds this slot under this very ballot. */
+  /** Absent in an answer to `fetch` where the caller said that it holds this slot under this very ballot. */
   readonly value?: Value;
 }
 
@@ -113,8 +113,14 @@ export const quorumMessages = {
    * Entries up to `decidedUpTo` are decided.
    */
   promise: {
-    ...{ disk, ballot, index: count, last: flag },
-    ...{ after: slot, upTo: slot, decidedUpTo: slot, entries },
+    disk,
+    ballot,
+    index: count,
+    last: flag,
+    after: slot,
+    upTo: slot,
+    decidedUpTo: slot,
+    entries,
   },
   /** To the sender of a prepare, accept or heartbeat under `refused`: a greater `ballot` has been seen. */
   refused: { refused: ballot, ballot },
@@ -132,9 +138,9 @@ export const quorumMessages = {
   /** The sender had seen no greater ballot when this round reached it. */
   heartbeatAcknowledged: { disk, ballot, round: count },
 
-  /** Asks for decided entries above `after`. `held`: the ballots under which the asker holds the slots after it, 0 for none. */
+  /** Asks for decided entries above `after`. `held`: the ballots under which the caller holds the slots after it, 0 for none. */
   fetch: { after: slot, held: list(ballotOrNone) },
-  /** Decided entries. After the chunk marked `last` the asker asks again if it wants more. */
+  /** Decided entries. After the chunk marked `last` the caller asks again if it wants more. */
   fetched: { last: flag, decidedUpTo: slot, entries: entriesWithoutHeld },
 
   /** From a member whose disk is not in the configuration: propose one with this disk in place of the old. */

@@ -4,11 +4,11 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { runScenario } from './testing/scenario.ts';
 
-const folder = join(import.meta.dirname, 'scenarios');
+const directory = join(import.meta.dirname, 'scenarios');
 
 describe('scenarios', () => {
-  test.each(readdirSync(folder).filter((name) => name.endsWith('.txt')))('%s', (name) => {
-    const path = join(folder, name);
+  test.each(readdirSync(directory).filter((name) => name.endsWith('.txt')))('%s', (name) => {
+    const path = join(directory, name);
     const text = readFileSync(path, 'utf8');
     const now = runScenario(text);
     if (process.env.UPDATE_SCENARIOS === '1') writeFileSync(path, now);
@@ -16,13 +16,13 @@ describe('scenarios', () => {
   });
 
   test('a leader that goes on although its promises are not of the new members decides a slot anew', () => {
-    const text = readFileSync(join(folder, '20-new-members-asked.txt'), 'utf8');
+    const text = readFileSync(join(directory, '20-new-members-asked.txt'), 'utf8');
     const run = () => runScenario(text, new Set(['new-members-not-asked']));
     expect(run).toThrow('member 2 decides b in slot 2, which was a');
   });
 
   test('a leader that counts the vote of an observer decides what others do not hear of', () => {
-    const text = readFileSync(join(folder, '21-observer.txt'), 'utf8');
+    const text = readFileSync(join(directory, '21-observer.txt'), 'utf8');
     const run = () => runScenario(text, new Set(['observer-votes']));
     expect(run).toThrow('decides c in slot 3, which was b');
   });

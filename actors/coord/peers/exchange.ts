@@ -4,7 +4,7 @@ import type { MemberId } from '../../../protocol/core/ids.ts';
 import type { CoordPorts } from '../options.ts';
 import { decodeQuorumMessage, type QuorumMessage } from '../paxos/messages.ts';
 import type { Leadership } from '../replication/leadership.ts';
-import type { Parts } from '../server/parts.ts';
+import type { Components } from '../server/components.ts';
 import type { MemberMail } from './member-mail.ts';
 import {
   decodeMemberMessage,
@@ -29,14 +29,14 @@ export interface ExchangeOptions {
 }
 
 export class Exchange {
-  private readonly parts: Parts;
+  private readonly deps: Components;
   private readonly ports: ExchangeOptions['ports'];
   private readonly member: MemberId;
   private readonly mail: MemberMail;
   private readonly leadership: Leadership;
 
-  constructor(parts: Parts, { ports, member, mail, leadership }: ExchangeOptions) {
-    this.parts = parts;
+  constructor(deps: Components, { ports, member, mail, leadership }: ExchangeOptions) {
+    this.deps = deps;
     this.ports = ports;
     this.member = member;
     this.mail = mail;
@@ -51,10 +51,10 @@ export class Exchange {
 
   /** What is new among this member's operations, to the leader. */
   forward(): void {
-    if (!this.parts.outbox.hasUnsent()) return;
-    const { leader, leaderBallot } = this.parts.paxos.status();
+    if (!this.deps.outbox.hasUnsent()) return;
+    const { leader, leaderBallot } = this.deps.paxos.status();
     if (leader === undefined || leaderBallot !== this.leadership.streamBallot) return;
-    for (const forward of this.parts.outbox.takeForwards()) this.sendTo(leader, forward);
+    for (const forward of this.deps.outbox.takeForwards()) this.sendTo(leader, forward);
   }
 
   /** What cannot be read is logged, and changes nothing. */
@@ -69,7 +69,7 @@ export class Exchange {
   }
 
   private receiveQuorumMessage(message: QuorumMessage): void {
-    const { tempo, paxos, membership } = this.parts;
+    const { tempo, paxos, membership } = this.deps;
     if (message.from === this.member) return;
     if (message.type === 'heartbeat') tempo.heartbeatHeard();
     else if (message.type !== 'heartbeatAcknowledged') tempo.stir();
@@ -79,12 +79,12 @@ export class Exchange {
 
   private receiveMemberMessage(message: MemberMessage): void {
     if (message.from === this.member) return;
-    if (!OF_LULLS.has(message.type)) this.parts.tempo.stir();
+    if (!OF_LULLS.has(message.type)) this.deps.tempo.stir();
     this.takeMemberMessage(message);
   }
 
   private takeMemberMessage(message: MemberMessage): void {
-    const { parts } = this;
+    const { deps } = this;
     switch (message.type) {
       case 'forward':
         this.receiveForward(message);
@@ -96,55 +96,55 @@ export class Exchange {
         this.receiveTouched(message);
         return;
       case 'touchedConfirmed':
-        parts.reports.answered(message.id, message.doubtful);
-        parts.pings.answerIfConfirmed();
+        deps.reports.answered(message.id, message.doubtful);
+        deps.pings.answerIfConfirmed();
         return;
       case 'readIndex':
-        parts.confirmations.askedBy(message.from, message.id);
+        deps.confirmations.askedBy(message.from, message.id);
         return;
       case 'readIndexAnswer':
-        parts.confirmations.answered(message.id, message.slot);
+        deps.confirmations.answered(message.id, message.slot);
         return;
       case 'snapshotRead':
-        parts.snapshots.serve(message);
+        deps.snapshots.serve(message);
         return;
       case 'snapshotPiece':
-        parts.snapshots.receivePiece(message);
+        deps.snapshots.receivePiece(message);
         return;
       case 'probe':
-        parts.tempo.probed();
+        deps.tempo.probed();
         return;
       case 'lull':
-        parts.tempo.lullHeard(message);
-        if (parts.tempo.isLull) parts.membership.lullGoesOn(parts.tempo.restMs);
+        deps.tempo.lullHeard(message);
+        if (deps.tempo.isLull) deps.membership.lullGoesOn(deps.tempo.restMs);
         return;
       case 'ballast':
         return;
       case 'leaving':
-        parts.paxos.leaderLeaves(message.ballot);
+        deps.paxos.leaderLeaves(message.ballot);
         return;
       case 'paceAsked':
       case 'paceTold':
       case 'foundSlow':
-        parts.succession.receive(message);
+        deps.succession.receive(message);
         return;
       case 'clusterAsked':
         this.tellCluster(message.from);
         return;
       case 'digestTold':
-        parts.agreement.heard(message);
+        deps.agreement.heard(message);
         return;
       case 'clusterTold':
-        if (parts.log.identity.clusterId === '') parts.log.learnCluster(message.clusterId);
+        if (deps.log.identity.clusterId === '') deps.log.learnCluster(message.clusterId);
         return;
       case 'announced':
-        parts.membership.heard(message, parts.tempo.restMs);
+        deps.membership.heard(message, deps.tempo.restMs);
         return;
       case 'reconfigAsked':
-        parts.membership.receiveAsked(message);
+        deps.membership.receiveAsked(message);
         return;
       case 'reconfigRefused':
-        parts.membership.receiveRefused(message);
+        deps.membership.receiveRefused(message);
         return;
       default:
         message satisfies never;
@@ -154,32 +154,32 @@ export class Exchange {
   private receiveTouched({ from, id, agoMs, sessions }: Touched): void {
     if (!this.leadership.isLeading) return;
     const heardMs = this.ports.clock.monotonicMs() - agoMs;
-    const doubtful = sessions.filter((session) => !this.parts.expiry.touched(session, heardMs));
-    this.parts.confirmations.whenConfirmed(
+    const doubtful = sessions.filter((session) => !this.deps.expiry.touched(session, heardMs));
+    this.deps.confirmations.whenConfirmed(
       () => this.sendTo(from, { type: 'touchedConfirmed', from: this.member, id, doubtful }),
       'withNextHeartbeat',
     );
-    this.parts.tempo.reported();
+    this.deps.tempo.reported();
   }
 
   private receiveForward(forward: Forward): void {
-    const { role, leaderBallot } = this.parts.paxos.status();
+    const { role, leaderBallot } = this.deps.paxos.status();
     if (role !== 'leading' || forward.ballot !== leaderBallot) return;
     // The core may have been elected within this turn, before anybody looked.
     this.leadership.follow();
-    const taken = this.parts.inbox.take(forward);
+    const taken = this.deps.inbox.take(forward);
     if (taken === undefined) return;
     this.sendTo(forward.from, { type: 'resend', from: this.member, stream: forward.stream, taken });
   }
 
   private receiveResend(resend: Resend): void {
-    const { leader } = this.parts.paxos.status();
+    const { leader } = this.deps.paxos.status();
     if (leader === undefined) return;
-    for (const forward of this.parts.outbox.resend(resend)) this.sendTo(leader, forward);
+    for (const forward of this.deps.outbox.resend(resend)) this.sendTo(leader, forward);
   }
 
   private tellCluster(to: MemberId): void {
-    const { clusterId } = this.parts.log.identity;
+    const { clusterId } = this.deps.log.identity;
     if (clusterId !== '') this.mail.send(to, { type: 'clusterTold', from: this.member, clusterId });
   }
 }

@@ -11,7 +11,12 @@ import {
 
 const from = 3 as MemberId;
 const forward: Forward = {
-  ...{ type: 'forward', from, stream: '3-run-1', ballot: 259 as Ballot, after: 4, runs: [5, 2] },
+  type: 'forward',
+  from,
+  stream: '3-run-1',
+  ballot: 259 as Ballot,
+  after: 4,
+  runs: [5, 2],
   operations: framesOf([Uint8Array.of(1, 2, 3), Uint8Array.of(4)]),
 };
 

@@ -73,7 +73,7 @@ export const memberMessages = {
   announced: { disk, address: text, storedUpTo: slot },
   /**
    * To the leader: propose other members. What is null was not said; the configuration that comes of it bears `request`.
-   * `version` is the zxid of the one that is to be changed, -1 for any. The asker has applied up to `after`, and so must
+   * `version` is the zxid of the one that is to be changed, -1 for any. The caller has applied up to `after`, and so must
    * have the leader.
    */
   reconfigAsked: {

@@ -38,7 +38,8 @@ const rows = codecs.flatMap(([table, encode, decode]) =>
     const of = Object.entries(fields).map(([name, field]) => [name, valuesOf(field)] as const);
     const count = Math.max(1, ...of.map(([, found]) => found.length));
     const messages = Array.from({ length: count }, (_, at) => ({
-      ...{ type, from },
+      type,
+      from,
       ...Object.fromEntries(of.map(([name, found]) => [name, found[at % found.length]])),
     }));
     const encoded = messages.map((message) => encode(message as never));

@@ -28,7 +28,7 @@ const ASK_MS = { least: 100, most: 300 } as const;
 const FINDING_MS = 2000;
 /**
  * A leader leads at least so long, and at each hand-over of its own twice as long the next time: members that are slow
- * by turns must not pass the lead around. After a calm time it begins anew.
+ * by turns must not pass the lead around. After a calm time it begins again.
  */
 const TENURE_MS = { first: 5000, most: 320_000 } as const;
 const CALM_MS = 900_000;

@@ -4,7 +4,7 @@ import type { Timer } from '../../ports/actor.ts';
 import type { Door } from '../api/doors.ts';
 import type { CoordOptions, CoordPorts, CoordTiming } from '../options.ts';
 import type { Decided } from '../paxos/contract.ts';
-import type { Parts } from '../server/parts.ts';
+import type { Components } from '../server/components.ts';
 import type { Applied, ApplyListener, ZnodeState } from '../znodes/contract.ts';
 import type { Leadership } from './leadership.ts';
 
@@ -18,19 +18,19 @@ export interface ApplierOptions {
 }
 
 export class Applier implements ApplyListener {
-  private readonly parts: Parts;
+  private readonly deps: Components;
   private readonly options: ApplierOptions;
   private decided: Decided[] = [];
   private resumeTimer: Timer | undefined;
 
-  constructor(parts: Parts, options: ApplierOptions) {
-    this.parts = parts;
+  constructor(deps: Components, options: ApplierOptions) {
+    this.deps = deps;
     this.options = options;
   }
 
   /** Everything decided that this member has heard of is applied. */
   get isCurrent(): boolean {
-    return !this.hasMore && !this.parts.snapshots.isFetching;
+    return !this.hasMore && !this.deps.snapshots.isFetching;
   }
 
   /** Of what is decided, something is left for the next turn. */
@@ -42,22 +42,22 @@ export class Applier implements ApplyListener {
   take(decided: readonly Decided[]): boolean {
     for (const one of decided) this.decided.push(one);
     const applied = this.applyForStretch();
-    this.parts.confirmations.appliedUpTo(this.options.tree().slot);
+    this.deps.confirmations.appliedUpTo(this.options.tree().slot);
     return applied;
   }
 
   /** The tree is another member's from now on. */
   treeReplaced(): void {
-    const { parts } = this;
+    const { deps } = this;
     const state = this.options.tree();
-    parts.paxos.installed(state.slot, state.configuration);
+    deps.paxos.installed(state.slot, state.configuration);
     this.decided = this.decided.filter(({ slot }) => slot > state.slot);
-    for (const door of parts.doors) door.stateReplaced();
-    parts.memberSession.check(state);
+    for (const door of deps.doors) door.stateReplaced();
+    deps.memberSession.check(state);
     // The leader has taken these, and may have decided them unseen: `apply` tells them from new ones.
     const { streamBallot } = this.options.leadership;
-    if (streamBallot !== undefined) parts.outbox.beginStream(streamBallot);
-    parts.confirmations.appliedUpTo(state.slot);
+    if (streamBallot !== undefined) deps.outbox.beginStream(streamBallot);
+    deps.confirmations.appliedUpTo(state.slot);
   }
 
   stop(): void {
@@ -77,7 +77,7 @@ export class Applier implements ApplyListener {
     }
     this.decided = this.decided.slice(count);
     if (this.decided.length > 0) this.resumeSoon();
-    this.parts.snapshots.consider(this.options.tree());
+    this.deps.snapshots.consider(this.options.tree());
     return true;
   }
 
@@ -105,7 +105,7 @@ export class Applier implements ApplyListener {
           applied = [told];
           this.applied(told);
         }
-        this.parts.membership.applied(slot, value.configuration);
+        this.deps.membership.applied(slot, value.configuration);
         this.options.ports.log.info('configuration changed', { slot, ...value.configuration });
         break;
       }
@@ -113,8 +113,8 @@ export class Applier implements ApplyListener {
         value satisfies never;
     }
     const digest = () => state.digest();
-    this.parts.agreement.applied(slot, digest);
-    this.parts.digests.applied(zxidBefore, state.zxid, digest);
+    this.deps.agreement.applied(slot, digest);
+    this.deps.digests.applied(zxidBefore, state.zxid, digest);
     this.options.observe?.applied({
       slot,
       value: value.kind === 'entry' ? value.bytes : JSON.stringify(value),
@@ -141,28 +141,28 @@ export class Applier implements ApplyListener {
   }
 
   isAsked(tag: number): boolean {
-    return this.parts.outbox.has(tag);
+    return this.deps.outbox.has(tag);
   }
 
   applied(applied: Applied): void {
     const { session, result, ended } = applied;
     // Its events go out before any answer that shows it.
     const isEventLate = this.options.planted?.has('event-after-answer') === true;
-    if (!isEventLate) fire(this.parts.doors, applied);
+    if (!isEventLate) fire(this.deps.doors, applied);
     if (ended !== undefined) {
-      for (const door of this.parts.doors) door.ended(ended);
-      this.parts.expiry.ended(ended.session);
-      this.parts.reports.ended(ended.session);
+      for (const door of this.deps.doors) door.ended(ended);
+      this.deps.expiry.ended(ended.session);
+      this.deps.reports.ended(ended.session);
     }
     if (result.kind === 'session' && this.options.leadership.isLeading) {
-      this.parts.expiry.began(session, this.options.ports.clock.monotonicMs());
+      this.deps.expiry.began(session, this.options.ports.clock.monotonicMs());
     }
     if (result.kind === 'error' && result.error.code === 'SEQUENCE_GAP') {
       // Another leader's slot was lost before this one: the write comes again in its place.
-      if (this.parts.outbox.hasEarlier(applied.tag)) return;
+      if (this.deps.outbox.hasEarlier(applied.tag)) return;
     }
-    this.parts.outbox.settle(applied.tag, session, applied.number)?.done(result, applied.zxid);
-    if (isEventLate) fire(this.parts.doors, applied);
+    this.deps.outbox.settle(applied.tag, session, applied.number)?.done(result, applied.zxid);
+    if (isEventLate) fire(this.deps.doors, applied);
   }
 }
 

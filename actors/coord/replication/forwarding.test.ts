@@ -82,7 +82,7 @@ describe('the stream of a holder to the leader', () => {
     expect(queued(inbox)).toEqual([1]);
   });
 
-  it('begins anew for each leadership, with all that was not seen applied', () => {
+  it('begins again for each leadership, with all that was not seen applied', () => {
     const outbox = new Outbox(one, 'run', 0);
     outbox.beginStream(FIRST);
     const tags = [1, 2, 3].map((number) => add(outbox, number));
@@ -106,7 +106,10 @@ describe('the stream of a holder to the leader', () => {
       const outbox = new Outbox(one, 'run', 0, messageBytesFor(payloadBytesMax));
       outbox.beginStream(FIRST);
       const ofLength = (length: number): Omit<Operation, 'tag'> => ({
-        ...{ session, incarnation: 1 as SessionIncarnation, number: 1, identities: [] },
+        session,
+        incarnation: 1 as SessionIncarnation,
+        number: 1,
+        identities: [],
         body: { kind: 'set', path: '/', data: new Uint8Array(length), version: -1 },
       });
       const fits = Math.min(limits.znodeDataBytes, payloadBytesMax * 0.75 - 200);

@@ -1,7 +1,7 @@
 /**
  * The way of operations from the member that holds the session to the leader.
  *
- * The holder keeps every operation until it sees it applied. For each leadership it begins a stream anew with all
+ * The holder keeps every operation until it sees it applied. For each leadership it begins a stream again with all
  * that it still keeps, in order; the leader takes a stream's operations exactly in that order, each once, and holds
  * nothing back: what comes behind a gap is dropped and asked for again. So within one leadership no write of a
  * session can reach the log before an earlier one, and a change of the leader can at most repeat operations, which

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { KeptByTag } from './kept-by-tag.ts';
 
-test('it has what a map would have, in its order, also where the tags begin anew and old ones stay', () => {
+test('it has what a map would have, in its order, also where the tags begin again and old ones stay', () => {
   const firstTag = fc.constantFrom(0, 2 ** 31 - 100, 2 ** 32 - 100);
   const deletedAt = fc.array(fc.option(fc.nat(), { freq: 2 }), { minLength: 600, maxLength: 900 });
   fc.assert(

@@ -1,5 +1,5 @@
 /**
- * Operations by their tags, which count upwards. Not a `Map`: one that is a queue makes its table anew every few hundred
+ * Operations by their tags, which count upwards. Not a `Map`: one that is a queue makes its table again every few hundred
  * entries, and V8 keeps all that stood in a former table until its next full collection.
  */
 

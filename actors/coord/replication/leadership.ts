@@ -1,18 +1,18 @@
-/** Who leads, as this member last saw it in its Paxos core; and what its parts begin anew when that changes. */
+/** Who leads, as this member last saw it in its Paxos core; and what its parts begin again when that changes. */
 import type { Ballot } from '../../../protocol/core/ids.ts';
 import type { CoordPorts } from '../options.ts';
 import type { PaxosStatus } from '../paxos/contract.ts';
-import type { Parts } from '../server/parts.ts';
+import type { Components } from '../server/components.ts';
 
 export class Leadership {
   /** Of the leader to whom this member's operations go; undefined until one is known. */
   streamBallot: Ballot | undefined;
   private role: PaxosStatus['role'] = 'recovering';
-  private readonly parts: Parts;
+  private readonly deps: Components;
   private readonly ports: Pick<CoordPorts, 'clock' | 'log'>;
 
-  constructor(parts: Parts, ports: Pick<CoordPorts, 'clock' | 'log'>) {
-    this.parts = parts;
+  constructor(deps: Components, ports: Pick<CoordPorts, 'clock' | 'log'>) {
+    this.deps = deps;
     this.ports = ports;
   }
 
@@ -23,8 +23,8 @@ export class Leadership {
 
   /** Looks. */
   follow(): void {
-    const { parts, ports } = this;
-    const { role, leader, leaderBallot: ballot } = parts.paxos.status();
+    const { deps, ports } = this;
+    const { role, leader, leaderBallot: ballot } = deps.paxos.status();
     if (role !== this.role) {
       ports.log.info('role changed', { role, ballot });
       if (this.isLeading) this.dropProposals();
@@ -36,19 +36,19 @@ export class Leadership {
       // This member may have been deposed and elected again between two looks.
       if (this.isLeading) this.beginToLead();
       this.streamBallot = ballot;
-      parts.tempo.housekeepSoon();
-      parts.outbox.beginStream(ballot);
+      deps.tempo.housekeepSoon();
+      deps.outbox.beginStream(ballot);
     }
   }
 
   private beginToLead(): void {
     this.dropProposals();
-    this.parts.expiry.begin(this.ports.clock.monotonicMs());
+    this.deps.expiry.begin(this.ports.clock.monotonicMs());
   }
 
   /** What waits is sent again by those who hold it. */
   private dropProposals(): void {
-    this.parts.inbox.clear();
-    this.parts.proposals.reset();
+    this.deps.inbox.clear();
+    this.deps.proposals.reset();
   }
 }

@@ -30,7 +30,7 @@ import { SessionReports } from '../sessions/session-reports.ts';
 import { WaitingPings } from '../sessions/waiting-pings.ts';
 import type { ZnodeState } from '../znodes/contract.ts';
 import { DIGEST_FORMAT, znodeStates } from '../znodes/znodes.ts';
-import type { Parts } from './parts.ts';
+import type { Components } from './components.ts';
 import { Tempo, type TimedWork } from './tempo.ts';
 
 export interface Assembling {
@@ -50,7 +50,7 @@ export interface Assembling {
   readonly work: TimedWork;
 }
 
-export function assemble(assembling: Assembling): Parts {
+export function assemble(assembling: Assembling): Components {
   const { ports, options, opened, timing, bounds, mail, subjects, nowMs } = assembling;
   const { tree, submit, install } = assembling;
   const { storage, random, clock, log: logger } = ports;
@@ -119,7 +119,12 @@ export function assemble(assembling: Assembling): Parts {
   });
   const memberSession = new MemberSession(member, submit, logger);
   const membership = new Membership({
-    ...{ member, disk: opened.identity.disk, run, clock, log: logger, paxos },
+    member,
+    disk: opened.identity.disk,
+    run,
+    clock,
+    log: logger,
+    paxos,
     address: zookeeper === undefined ? '' : ownAddress(zookeeper),
     tree,
     send: (to, message) => mail.send(to, message),
@@ -191,7 +196,11 @@ export function assemble(assembling: Assembling): Parts {
             const members = configuration.members.map(({ id }) => id);
             const observers = (configuration.observers ?? []).map(({ id }) => id);
             return {
-              ...{ role, leader, members, observers, files: storage.list() },
+              role,
+              leader,
+              members,
+              observers,
+              files: storage.list(),
               isCatchingUp: leader !== undefined && !memberSession.isOpen,
               presenceOf: (id) => membership.presenceOf(id),
               lastSnapshot: snapshots.lastSaved,
@@ -200,21 +209,33 @@ export function assemble(assembling: Assembling): Parts {
           },
         });
   const nats = new NatsDoor({
-    ...{ ports, quorum, subjects, run, withdrawAfterMs: timing.withdrawAfterMs },
+    ports,
+    quorum,
+    subjects,
+    run,
+    withdrawAfterMs: timing.withdrawAfterMs,
     reconfig: reconfigRules(zookeeper?.settings ?? generousSettings),
   });
   const firstTag = Math.floor(random.next() * 2 ** 32);
   const outbox = new Outbox(member, run, firstTag, messageBytesMax);
   const inbox = new Inbox(planted, messageBytesMax);
   return {
-    ...{ chart, paxos, log, snapshots, outbox, digests, nats },
+    chart,
+    paxos,
+    log,
+    snapshots,
+    outbox,
+    digests,
+    nats,
     doors: gateway === undefined ? [nats] : [nats, gateway],
     inbox,
     proposals: new Proposals({ paxos, inbox, clock, bounds, timing }),
     confirmations,
     reports,
     agreement: new Agreement({
-      ...{ member, log: logger, format: DIGEST_FORMAT },
+      member,
+      log: logger,
+      format: DIGEST_FORMAT,
       members: () => tree().configuration.members.map(({ id }) => id),
     }),
     expiry: new SessionExpiry(
@@ -223,7 +244,9 @@ export function assemble(assembling: Assembling): Parts {
     ),
     memberSession,
     membership,
-    ...{ leaderWatch, tempo, pings },
+    leaderWatch,
+    tempo,
+    pings,
     succession: new Succession({ member, paxos, clock, random, log: logger, mail }),
   };
 }

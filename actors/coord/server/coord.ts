@@ -28,14 +28,14 @@ import { Leadership } from '../replication/leadership.ts';
 import type { ZnodeState } from '../znodes/contract.ts';
 import { znodeStates } from '../znodes/znodes.ts';
 import { assemble } from './assembly.ts';
+import type { Components } from './components.ts';
 import { Housekeeping } from './housekeeping.ts';
-import type { Parts } from './parts.ts';
 import { answerState, describeMember } from './state-answer.ts';
 
 export type { CoordBounds, CoordOptions, CoordPorts, CoordTiming } from '../options.ts';
 
 /** The parts, and those that need nearly all of them. */
-interface Running extends Parts {
+interface Running extends Components {
   readonly leadership: Leadership;
   readonly applier: Applier;
   readonly exchange: Exchange;
@@ -85,18 +85,27 @@ export class CoordActor implements Actor {
     parts.tempo.start();
   }
 
-  private open(): Parts {
+  private open(): Components {
     const { storage, random, log } = this.ports;
     const { planted, bootstrap, member } = this.options;
     const opened = openData({
-      ...{ storage, random, log, member, znodes: znodeStates },
+      storage,
+      random,
+      log,
+      member,
+      znodes: znodeStates,
       ...(bootstrap !== undefined && { bootstrap }),
       ...(planted !== undefined && { planted }),
     });
     this.state = opened.state;
     return assemble({
-      ...{ ports: this.ports, options: this.options, opened, timing: this.timing },
-      ...{ bounds: this.bounds, mail: this.mail, subjects: this.subjects },
+      ports: this.ports,
+      options: this.options,
+      opened,
+      timing: this.timing,
+      bounds: this.bounds,
+      mail: this.mail,
+      subjects: this.subjects,
       nowMs: this.ports.clock.monotonicMs(),
       tree: () => this.tree(),
       submit: (operation, done) => this.submit(operation, done),
@@ -116,19 +125,24 @@ export class CoordActor implements Actor {
     });
   }
 
-  private join(parts: Parts): Running {
+  private join(deps: Components): Running {
     const { ports, member, timing, mail } = this;
     const { observe, planted, systemDigest } = this.options;
     const tree = () => this.tree();
-    const leadership = new Leadership(parts, ports);
-    const applier = new Applier(parts, { ports, timing, leadership, observe, planted, tree });
-    const exchange = new Exchange(parts, { ports, member, mail, leadership });
+    const leadership = new Leadership(deps, ports);
+    const applier = new Applier(deps, { ports, timing, leadership, observe, planted, tree });
+    const exchange = new Exchange(deps, { ports, member, mail, leadership });
     const housekeeping = new Housekeeping({
-      ...{ ports, member, systemDigest, timing, parts, tree },
+      ports,
+      member,
+      systemDigest,
+      timing,
+      deps,
+      tree,
       send: (to, message) => exchange.sendTo(to, message),
       askCluster: () => mail.send('all', { type: 'clusterAsked', from: member }),
     });
-    return { ...parts, leadership, applier, exchange, housekeeping };
+    return { ...deps, leadership, applier, exchange, housekeeping };
   }
 
   private get parts(): Running {
@@ -220,10 +234,10 @@ export class CoordActor implements Actor {
     return applied || output.confirmed.length > 0;
   }
 
-  private propose(parts: Parts): void {
-    this.proposeConfiguration(parts.paxos);
-    parts.membership.decideRequests();
-    parts.proposals.propose();
+  private propose(deps: Components): void {
+    this.proposeConfiguration(deps.paxos);
+    deps.membership.decideRequests();
+    deps.proposals.propose();
   }
 
   /** The bootstrap's configuration is the first entry, so that whoever joins later learns it like everything else. */

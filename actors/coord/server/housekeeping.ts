@@ -12,7 +12,7 @@ import type { PaxosStatus } from '../paxos/contract.ts';
 import type { MemberMessage } from '../peers/member-messages.ts';
 import { encodeOperation } from '../znodes/codec/operation-codec.ts';
 import type { ZnodeState } from '../znodes/contract.ts';
-import type { Parts } from './parts.ts';
+import type { Components } from './components.ts';
 import { missingSystemNodes } from './system-tree.ts';
 
 export interface HousekeepingOptions {
@@ -20,7 +20,7 @@ export interface HousekeepingOptions {
   readonly member: MemberId;
   readonly systemDigest: string;
   readonly timing: CoordTiming;
-  readonly parts: Parts;
+  readonly deps: Components;
   readonly tree: () => ZnodeState;
   /** To this member itself as well. */
   readonly send: (to: MemberId, message: MemberMessage) => void;
@@ -46,16 +46,16 @@ export class Housekeeping {
 
   /** `isCurrent`: everything decided is applied, and no snapshot is needed. */
   run(nowMs: number, isCurrent: boolean): void {
-    const { parts, send, askCluster } = this.options;
-    const status = parts.paxos.status();
+    const { deps, send, askCluster } = this.options;
+    const status = deps.paxos.status();
     const { leader, role } = status;
-    parts.log.flushLazily();
-    parts.confirmations.resend(nowMs);
-    parts.membership.housekeep(nowMs, parts.tempo.isLull);
-    const mayWrite = leader !== undefined && role !== 'catchingUp' && !parts.outbox.isFull();
-    if (mayWrite) parts.memberSession.ensure();
+    deps.log.flushLazily();
+    deps.confirmations.resend(nowMs);
+    deps.membership.housekeep(nowMs, deps.tempo.isLull);
+    const mayWrite = leader !== undefined && role !== 'catchingUp' && !deps.outbox.isFull();
+    if (mayWrite) deps.memberSession.ensure();
     if (leader !== undefined) {
-      const probe = parts.outbox.probe();
+      const probe = deps.outbox.probe();
       if (probe !== undefined) send(leader, probe);
     }
     this.reportSessions();
@@ -66,53 +66,53 @@ export class Housekeeping {
         this.removeStale(nowMs);
       }
     }
-    if (parts.log.identity.clusterId === '') askCluster();
+    if (deps.log.identity.clusterId === '') askCluster();
     const standing = this.standing(status, isCurrent);
-    for (const door of parts.doors) door.sweep(standing);
-    parts.snapshots.consider(this.options.tree());
+    for (const door of deps.doors) door.sweep(standing);
+    deps.snapshots.consider(this.options.tree());
   }
 
   reportSessions(): void {
-    const { member, parts, send } = this.options;
-    const { leader, leaderBallot } = parts.paxos.status();
+    const { member, deps, send } = this.options;
+    const { leader, leaderBallot } = deps.paxos.status();
     if (leader === undefined) return;
-    for (const report of parts.reports.take(leaderBallot))
+    for (const report of deps.reports.take(leaderBallot))
       send(leader, { type: 'touched', from: member, ...report });
   }
 
   /** Whether nothing is left to do here before the next round of a lull. */
   isSettled(nowMs: number, isCurrent: boolean): boolean {
-    const { parts, timing } = this.options;
-    const status = parts.paxos.status();
+    const { deps, timing } = this.options;
+    const status = deps.paxos.status();
     return (
       this.standing(status, isCurrent) === 'ready' &&
       status.storedUpTo >= status.acceptedUpTo &&
-      parts.outbox.size + parts.inbox.size === 0 &&
-      nowMs - parts.reports.unansweredSinceMs < timing.resendMs &&
+      deps.outbox.size + deps.inbox.size === 0 &&
+      nowMs - deps.reports.unansweredSinceMs < timing.resendMs &&
       !(status.role === 'leading' && this.isAnyOverdueSoon(nowMs))
     );
   }
 
   /** At the leader: a session, or a member that has missed a round. */
   private isAnyOverdueSoon(nowMs: number): boolean {
-    const { parts, tree, timing } = this.options;
+    const { deps, tree, timing } = this.options;
     return (
-      parts.expiry.isAnyDueBy(tree(), nowMs + timing.lullMs) ||
-      parts.membership.isAnyQuietSince(nowMs - timing.lullMs - timing.resendMs)
+      deps.expiry.isAnyDueBy(tree(), nowMs + timing.lullMs) ||
+      deps.membership.isAnyQuietSince(nowMs - timing.lullMs - timing.resendMs)
     );
   }
 
   /** At the leader. */
   expireSessions(nowMs: number): void {
-    const { parts, ports, tree } = this.options;
-    for (const { id, incarnation } of parts.expiry.due(tree(), nowMs)) {
+    const { deps, ports, tree } = this.options;
+    for (const { id, incarnation } of deps.expiry.due(tree(), nowMs)) {
       ports.log.info('session expired', { session: id });
-      parts.inbox.push(
+      deps.inbox.push(
         encodeOperation({
           session: id,
           incarnation,
           number: 0,
-          tag: parts.outbox.takeTag(),
+          tag: deps.outbox.takeTag(),
           identities: [],
           body: { kind: 'closeSession', expired: true },
         }),
@@ -121,8 +121,8 @@ export class Housekeeping {
   }
 
   private makeSystemTree(): void {
-    const { parts, ports, tree, systemDigest } = this.options;
-    if (this.makingSystemTree || !parts.memberSession.isOpen) return;
+    const { deps, ports, tree, systemDigest } = this.options;
+    if (this.makingSystemTree || !deps.memberSession.isOpen) return;
     // Hundreds of paths: more than all else that an idle leader does.
     if (tree().zxid === this.wholeAtZxid) return;
     const operations = missingSystemNodes(tree(), systemDigest);
@@ -132,25 +132,25 @@ export class Housekeeping {
     }
     this.makingSystemTree = true;
     const identities = [digestIdentity(systemDigest)];
-    parts.memberSession.write({ kind: 'multi', operations }, identities, (result) => {
+    deps.memberSession.write({ kind: 'multi', operations }, identities, (result) => {
       this.makingSystemTree = false;
       if (result.kind === 'error') ports.log.warn('system tree not made', { error: result.error });
       else ports.log.info('system tree made', { nodes: operations.length });
     });
   }
 
-  /** Whether a node still is not needed is found anew when the write is applied. */
+  /** Whether a node still is not needed is found again when the write is applied. */
   private removeStale(nowMs: number): void {
-    const { parts, ports, tree, timing } = this.options;
+    const { deps, ports, tree, timing } = this.options;
     if (nowMs - this.staleCheckedMs < timing.containerCheckIntervalMs) return;
-    if (!parts.memberSession.isOpen) return;
+    if (!deps.memberSession.isOpen) return;
     this.staleCheckedMs = nowMs;
     const { containerUnusedMs: unusedMs } = timing;
     const paths = tree().stale(ports.clock.wallMs(), STALE_PER_CHECK, unusedMs);
     for (let start = 0; start < paths.length; start += STALE_PER_WRITE) {
       const some = paths.slice(start, start + STALE_PER_WRITE);
       const operations = some.map((path) => ({ kind: 'removeStale', path, unusedMs }) as const);
-      parts.memberSession.write({ kind: 'multi', operations }, NOBODY, (result) => {
+      deps.memberSession.write({ kind: 'multi', operations }, NOBODY, (result) => {
         if (result.kind === 'error')
           ports.log.warn('unneeded nodes not removed', { error: result.error });
       });
@@ -158,10 +158,10 @@ export class Housekeeping {
   }
 
   private standing({ role, leader, isFetching }: PaxosStatus, isCurrent: boolean): Standing {
-    const { parts, tree } = this.options;
+    const { deps, tree } = this.options;
     const isLed =
       leader !== undefined && (role === 'leading' || role === 'following' || role === 'observing');
-    if (!isLed || !isCurrent || !parts.memberSession.isOpen) return 'useless';
+    if (!isLed || !isCurrent || !deps.memberSession.isOpen) return 'useless';
     const isWhole = !isFetching && tree().exists(treePaths.root) !== undefined;
     return isWhole ? 'ready' : 'lagging';
   }

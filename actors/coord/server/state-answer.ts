@@ -6,7 +6,7 @@ import { isInbox } from '../../../protocol/nats/subjects.ts';
 import type { Delivery, Transport } from '../../ports/actor.ts';
 import type { PaxosStatus } from '../paxos/contract.ts';
 import type { ZnodeState } from '../znodes/contract.ts';
-import type { Parts } from './parts.ts';
+import type { Components } from './components.ts';
 
 export interface MemberState {
   readonly id: MemberId;
@@ -17,10 +17,10 @@ export interface MemberState {
 
 export function describeMember(
   id: MemberId,
-  parts: Parts,
+  deps: Components,
   state: ZnodeState,
 ): MemberState & Record<string, unknown> {
-  const { paxos, log, nats, outbox } = parts;
+  const { paxos, log, nats, outbox } = deps;
   const status = paxos.status();
   return {
     id,

@@ -158,8 +158,13 @@ export class Tempo {
     if (mayRest && this.isCalm(nowMs, timing.calmMs / 2)) {
       const untilMs = nowMs + forMs + timing.heartbeatMs;
       this.round = {
-        ...{ ballot, isLeading: false, beganMs: nowMs, forMs, untilMs },
-        ...{ isUnconfirmed: false, isUntold: false },
+        ballot,
+        isLeading: false,
+        beganMs: nowMs,
+        forMs,
+        untilMs,
+        isUnconfirmed: false,
+        isUntold: false,
       };
       this.housekeep(nowMs);
     } else this.wakeAll();
@@ -211,8 +216,13 @@ export class Tempo {
     const forMs = isPingedOften ? timing.shortLullMs : timing.lullMs;
     work.rests(nowMs + forMs);
     const round: Round = {
-      ...{ ballot: paxos.status().leaderBallot, isLeading: true },
-      ...{ beganMs: nowMs, forMs, untilMs: nowMs + forMs, isUnconfirmed: true, isUntold: true },
+      ballot: paxos.status().leaderBallot,
+      isLeading: true,
+      beganMs: nowMs,
+      forMs,
+      untilMs: nowMs + forMs,
+      isUnconfirmed: true,
+      isUntold: true,
     };
     // Before the core's tick, whose heartbeat then serves for it.
     confirmations.whenConfirmed(() => {

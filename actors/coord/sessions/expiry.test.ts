@@ -92,7 +92,7 @@ describe('the expiry of sessions', () => {
     expect(run(1200, 4000)).toHaveLength(1);
   });
 
-  it('starts anew for everybody after a time in which nobody looked', () => {
+  it('starts again for everybody after a time in which nobody looked', () => {
     const { run } = world(3);
     run(0, 1800);
     expect(run(5000, 7000)).toEqual([]);

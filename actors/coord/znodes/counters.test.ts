@@ -18,14 +18,22 @@ function writesOn(counters: Partial<NodeRecord>) {
   const first = { czxid: zxid, mzxid: zxid, pzxid: zxid, ctimeMs: 0, mtimeMs: 0 };
   const fresh = { version: 0, aversion: 0, creates: 0, owner: '', container: false, ttlMs: 0 };
   tree.restore({
-    ...{ path: '/a', data: NO_DATA, acl: openAcl },
+    path: '/a',
+    data: NO_DATA,
+    acl: openAcl,
     ...first,
     ...fresh,
     ...counters,
   } as NodeRecord);
   const session = new Session({
-    ...{ id: '0000000000000001' as SessionId, password: new Uint8Array(16), timeoutMs: 1000 },
-    ...{ clientNumbered: false, ofMember: false, holder: 1 as never, number: 0, beginnings: [] },
+    id: '0000000000000001' as SessionId,
+    password: new Uint8Array(16),
+    timeoutMs: 1000,
+    clientNumbered: false,
+    ofMember: false,
+    holder: 1 as never,
+    number: 0,
+    beginnings: [],
     incarnation: 1 as SessionIncarnation,
   });
   const write = (operation: ZnodeOperation): OperationResult =>

@@ -302,7 +302,7 @@ describe('the state machine', () => {
     );
   });
 
-  test('has at every moment the digest that is computed anew from a snapshot', () => {
+  test('has at every moment the digest that is computed again from a snapshot', () => {
     fc.assert(
       fc.property(steps, (all) => {
         const run = new Run();

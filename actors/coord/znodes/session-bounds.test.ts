@@ -72,11 +72,11 @@ describe('the bounds of sessions', () => {
       sessions.took(session, 2, 2 as Zxid, 0, { kind: 'checked' });
     }
     const { high, low } = sessions.settledSum();
-    const anew = new HashSum();
+    const rebuilt = new HashSum();
     for (const session of sessions.all.values()) {
       session.hash();
-      anew.add(session.hashHigh, session.hashLow);
+      rebuilt.add(session.hashHigh, session.hashLow);
     }
-    expect([high, low]).toEqual([anew.high, anew.low]);
+    expect([high, low]).toEqual([rebuilt.high, rebuilt.low]);
   });
 });

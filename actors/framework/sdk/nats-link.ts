@@ -6,7 +6,7 @@
  * answered before the next SUBSCRIBED is told; calls of an older subscription are refused by the master from then on.
  */
 
-import { subscriptionMachine } from '../../../machines/subscription.ts';
+import { subscriptionMachine } from '../../../machines/scheduling/subscription.ts';
 import { roleNamed } from '../../../protocol/cluster/role-names.ts';
 import { encode, type Form } from '../../../protocol/core/codec.ts';
 import { type ErrorCode, MesozooError } from '../../../protocol/core/errors.ts';

@@ -276,9 +276,15 @@ describe('a service', () => {
     });
     const { clock, random, log } = ports;
     const keeper = new ServiceKeeper(link, {
-      ...{ clock, random, log, records: new Map() },
+      clock,
+      random,
+      log,
+      records: new Map(),
       spec: {
-        ...{ name: 'web', command: 'serve $PORT0', env: {}, killGraceSeconds: 1 },
+        name: 'web',
+        command: 'serve $PORT0',
+        env: {},
+        killGraceSeconds: 1,
         resources: { cpus: 1, mem: 64, disk: 0, gpus: 0, ports: 1 },
       },
       registry: { register: () => undefined, withdraw: () => undefined },

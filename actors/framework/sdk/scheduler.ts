@@ -186,7 +186,7 @@ export class Scheduler {
   }
 
   /**
-   * The framework describes itself anew, as a whole: what is left out is gone. Offers in roles that it leaves are
+   * The framework describes itself again, as a whole: what is left out is gone. Offers in roles that it leaves are
    * rescinded. BAD_REQUEST for another user, principal or checkpoint.
    */
   updateFramework(

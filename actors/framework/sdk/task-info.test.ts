@@ -67,8 +67,14 @@ describe('a task', () => {
 
   test('times are nanoseconds, limits and labels lists', () => {
     const info = taskInfo({
-      ...{ id: 't1', name: 'web', on, resources, command: 'true' },
-      ...{ killGraceSeconds: 1.5, timeoutSeconds: 60, labels: { a: 'b' } },
+      id: 't1',
+      name: 'web',
+      on,
+      resources,
+      command: 'true',
+      killGraceSeconds: 1.5,
+      timeoutSeconds: 60,
+      labels: { a: 'b' },
       limits: { openFiles: 64, fileSizeMiB: 1 },
     });
     expect(schema.parse(info)).toMatchObject({

@@ -29,7 +29,7 @@ export interface TaskDescription extends CheckRequests, Readonly<ContainerReques
   readonly argv?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
   readonly user?: string;
-  /** The folder in which it starts; without it its sandbox. */
+  /** The directory in which it starts; without it its sandbox. */
   readonly cwd?: string;
   /** `022` */
   readonly umask?: string;

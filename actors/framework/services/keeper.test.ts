@@ -37,7 +37,10 @@ function start(instances = 3, more: Partial<ServiceSpec> = {}): Run {
   });
   const over: string[] = [];
   const keeper = new ServiceKeeper(link, {
-    ...{ clock: ports.clock, random: ports.random, log: ports.log, spec: { ...spec, ...more } },
+    clock: ports.clock,
+    random: ports.random,
+    log: ports.log,
+    spec: { ...spec, ...more },
     registry: {
       register: (record) => registered.set(record.id, record),
       withdraw: (id) => registered.delete(id),

@@ -24,7 +24,7 @@ import {
   type ServiceSpec,
 } from './spec.ts';
 
-export interface KeeperParts {
+export interface KeeperDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
@@ -59,7 +59,7 @@ const NOT_NEEDED = { refuse_seconds: 60 };
 const crashes: ReadonlySet<TaskState> = new Set(['TASK_FINISHED', 'TASK_FAILED', 'TASK_ERROR']);
 
 export class ServiceKeeper {
-  private readonly parts: KeeperParts;
+  private readonly deps: KeeperDeps;
   private readonly scheduler: Scheduler;
   private readonly instances = new Map<string, Instance>();
   private readonly backoff = new CrashBackoff();
@@ -75,8 +75,8 @@ export class ServiceKeeper {
   private drained: (() => void) | undefined;
   private timer: Timer;
 
-  constructor(link: SchedulerLink, parts: KeeperParts) {
-    this.parts = parts;
+  constructor(link: SchedulerLink, deps: KeeperDeps) {
+    this.deps = deps;
     this.scheduler = new Scheduler(link, {
       subscribed: () => this.findOut(),
       offers: (offers) => {
@@ -89,16 +89,16 @@ export class ServiceKeeper {
       update: (status) => this.update(status),
       error: (message) => {
         this.stop();
-        parts.over(message);
+        deps.over(message);
       },
       callFailed: ({ type }, error) => {
         // The next tick sees that what was asked for has not come about.
-        parts.log.debug('call failed', { type, code: error.code });
+        deps.log.debug('call failed', { type, code: error.code });
         if (type === 'SUPPRESS') this.isSuppressed = false;
         if (type === 'REVIVE') this.isSuppressed = true;
       },
     });
-    this.timer = parts.clock.after(TICK_MS, () => this.tick());
+    this.timer = deps.clock.after(TICK_MS, () => this.tick());
   }
 
   /** Instances that run or are about to, by id. */
@@ -109,14 +109,14 @@ export class ServiceKeeper {
   scaleTo(instances: number): void {
     if (this.wanted === instances) return;
     this.wanted = instances;
-    this.parts.log.info('scaled', { instances });
+    this.deps.log.info('scaled', { instances });
     this.balance();
   }
 
   /** Ends all instances; `done` is called once, when those that can be reached have ended. */
   drain(done: () => void): void {
     this.drained = done;
-    this.parts.log.info('draining', { instances: this.instances.size });
+    this.deps.log.info('draining', { instances: this.instances.size });
     this.balance();
   }
 
@@ -124,7 +124,7 @@ export class ServiceKeeper {
   teardown(done: () => void): void {
     this.scheduler.teardown((result) => {
       // Without a subscription there is nobody to ask: the failover timeout does the same.
-      if (!result.ok) this.parts.log.warn('not torn down', { code: result.error.code });
+      if (!result.ok) this.deps.log.warn('not torn down', { code: result.error.code });
       done();
     });
   }
@@ -144,7 +144,7 @@ export class ServiceKeeper {
     this.confirmed = new Set();
     const barrier = this.newId('barrier');
     this.barrier = barrier;
-    this.askedAtMs = this.parts.clock.monotonicMs();
+    this.askedAtMs = this.deps.clock.monotonicMs();
     this.scheduler.reconcile([], (result) => {
       // Only now: were the first question lost, the answer to the second would say that nothing runs.
       if (result.ok && this.barrier === barrier) this.scheduler.reconcile([{ value: barrier }]);
@@ -154,9 +154,9 @@ export class ServiceKeeper {
   private foundOut(): void {
     this.barrier = undefined;
     for (const { id } of [...this.instances.values()]) if (!this.confirmed.has(id)) this.forget(id);
-    for (const id of this.parts.records.keys())
-      if (!this.instances.has(id)) this.parts.registry.withdraw(id);
-    this.parts.log.info('found', { instances: this.instances.size });
+    for (const id of this.deps.records.keys())
+      if (!this.instances.has(id)) this.deps.registry.withdraw(id);
+    this.deps.log.info('found', { instances: this.instances.size });
     this.balance();
   }
 
@@ -175,10 +175,14 @@ export class ServiceKeeper {
 
   private adopt(status: TaskStatus): Instance {
     const id = status.task_id.value;
-    const record = this.parts.records.get(id);
+    const record = this.deps.records.get(id);
     const instance: Instance = {
-      ...{ id, agentId: status.agent_id?.value ?? '', record, state: 'starting' },
-      ...{ startedAtMs: Number.NEGATIVE_INFINITY, killedAtMs: undefined },
+      id,
+      agentId: status.agent_id?.value ?? '',
+      record,
+      state: 'starting',
+      startedAtMs: Number.NEGATIVE_INFINITY,
+      killedAtMs: undefined,
     };
     this.instances.set(id, instance);
     return instance;
@@ -186,7 +190,7 @@ export class ServiceKeeper {
 
   private goesOn(instance: Instance, status: TaskStatus): void {
     const { state } = status;
-    const { registry, clock, log } = this.parts;
+    const { registry, clock, log } = this.deps;
     const { id, record } = instance;
     if (state === 'TASK_UNREACHABLE') {
       if (instance.state !== 'unreachable') log.warn('instance unreachable', { id });
@@ -211,19 +215,19 @@ export class ServiceKeeper {
   private ended(id: string, { state, reason, message }: TaskStatus): void {
     const instance = this.instances.get(id);
     if (instance === undefined) return;
-    this.parts.log.info('instance ended', { id, state, reason, message });
+    this.deps.log.info('instance ended', { id, state, reason, message });
     this.forget(id);
     if (instance.killedAtMs !== undefined || !(crashes.has(state) || reason === HEALTH_REASON))
       return;
-    const nowMs = this.parts.clock.monotonicMs();
+    const nowMs = this.deps.clock.monotonicMs();
     this.backoff.ended(nowMs, nowMs - (instance.startedAtMs ?? nowMs));
     const waitMs = this.backoff.waitMs(nowMs);
-    if (waitMs > 0) this.parts.log.warn('instances end too soon', { waitMs });
+    if (waitMs > 0) this.deps.log.warn('instances end too soon', { waitMs });
   }
 
   private forget(id: string): void {
     this.instances.delete(id);
-    this.parts.registry.withdraw(id);
+    this.deps.registry.withdraw(id);
   }
 
   private alive(): Instance[] {
@@ -244,7 +248,7 @@ export class ServiceKeeper {
     for (const instance of surplus(unhealthy, alive.length - wanted)) this.kill(instance);
     for (const instance of surplus(others, others.length - wanted)) this.kill(instance);
     const missing = wanted - alive.length;
-    if (missing > 0 && this.backoff.waitMs(this.parts.clock.monotonicMs()) === 0)
+    if (missing > 0 && this.backoff.waitMs(this.deps.clock.monotonicMs()) === 0)
       this.launchSome(missing);
     else this.beContent();
     if (this.drained !== undefined) this.finishDraining(this.drained);
@@ -258,7 +262,7 @@ export class ServiceKeeper {
     const agents = byAgent(this.held.splice(0));
     const present = (agentId: string) =>
       this.alive().filter((instance) => instance.agentId === agentId).length;
-    const places = spread(agents, missing, this.parts.spec.resources, present);
+    const places = spread(agents, missing, this.deps.spec.resources, present);
     for (const agent of agents) {
       const here = places.filter((place) => place.agent === agent);
       if (here.length === 0) this.scheduler.decline(agent.offers);
@@ -268,19 +272,27 @@ export class ServiceKeeper {
 
   /** On one agent. */
   private launch(places: readonly Place[]): void {
-    const { spec, registry, log } = this.parts;
+    const { spec, registry, log } = this.deps;
     const tasks = places.map(({ agent, resources }) => {
       const id = this.newId();
       const agentId = agent.agent_id.value;
       const { hostname } = agent;
       const ports = portsOf(resources);
       const record: InstanceRecord = {
-        ...{ id, agentId, hostname, ports, state: 'starting' },
+        id,
+        agentId,
+        hostname,
+        ports,
+        state: 'starting',
         ...(spec.healthCheck && { hasHealthCheck: true }),
       };
       this.instances.set(id, {
-        ...{ id, agentId, record, state: 'starting' },
-        ...{ startedAtMs: undefined, killedAtMs: undefined },
+        id,
+        agentId,
+        record,
+        state: 'starting',
+        startedAtMs: undefined,
+        killedAtMs: undefined,
       });
       this.confirmed.add(id);
       registry.register(record);
@@ -298,7 +310,7 @@ export class ServiceKeeper {
   }
 
   private kill(instance: Instance): void {
-    instance.killedAtMs = this.parts.clock.monotonicMs();
+    instance.killedAtMs = this.deps.clock.monotonicMs();
     this.scheduler.kill({ value: instance.id });
   }
 
@@ -318,9 +330,9 @@ export class ServiceKeeper {
   }
 
   private tick(): void {
-    this.timer = this.parts.clock.after(TICK_MS, () => this.tick());
+    this.timer = this.deps.clock.after(TICK_MS, () => this.tick());
     if (!this.isSubscribed) return;
-    const nowMs = this.parts.clock.monotonicMs();
+    const nowMs = this.deps.clock.monotonicMs();
     if (this.barrier !== undefined && nowMs - this.askedAtMs > ASK_AGAIN_MS) this.findOut();
     for (const instance of this.instances.values())
       if (instance.killedAtMs !== undefined && nowMs - instance.killedAtMs > KILL_AGAIN_MS)
@@ -329,8 +341,8 @@ export class ServiceKeeper {
   }
 
   private newId(kind = ''): string {
-    const token = Buffer.from(this.parts.random.bytes(4)).toString('hex');
-    return `${this.parts.spec.name}.${kind}${token}`;
+    const token = Buffer.from(this.deps.random.bytes(4)).toString('hex');
+    return `${this.deps.spec.name}.${kind}${token}`;
   }
 }
 

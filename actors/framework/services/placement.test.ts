@@ -8,13 +8,13 @@ import { spread, surplus } from './placement.ts';
 const agent = (id: string, cpus: number) =>
   new AgentOffers([
     {
-      ...{
-        id: { value: `o-${id}` },
-        framework_id: { value: 'f' },
-        allocation_info: { role: 'default' },
-        agent_id: { value: id },
-      },
-      ...{ hostname: id, attributes: [], resources: toMesos({ ...NOTHING, cpus }) },
+      id: { value: `o-${id}` },
+      framework_id: { value: 'f' },
+      allocation_info: { role: 'default' },
+      agent_id: { value: id },
+      hostname: id,
+      attributes: [],
+      resources: toMesos({ ...NOTHING, cpus }),
     },
   ]);
 const one = { cpus: 1, mem: 0, disk: 0, gpus: 0, ports: 0 };

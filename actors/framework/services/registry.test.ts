@@ -10,7 +10,11 @@ let coord: FakeCoord;
 let registry: ServiceRegistry;
 
 const record = (id: string, state: InstanceRecord['state'] = 'running'): InstanceRecord => ({
-  ...{ id, agentId: 'a1', hostname: 'host', ports: [31000], state },
+  id,
+  agentId: 'a1',
+  hostname: 'host',
+  ports: [31000],
+  state,
 });
 const inTree = () =>
   [...coord.nodes]
@@ -34,7 +38,10 @@ beforeEach(() => {
   client.open();
   world.runUntil(() => client.state === 'connected');
   registry = new ServiceRegistry(client, {
-    ...{ clock: ports.clock, log: ports.log, name: 'web', present: ['old'] },
+    clock: ports.clock,
+    log: ports.log,
+    name: 'web',
+    present: ['old'],
   });
 });
 

@@ -110,12 +110,18 @@ test('of late: by role with those below it, also of what a former leader has see
       [...metrics.outcomes(span)].map(([role, { ended, finished }]) => [role, [finished, ended]]),
     );
   expect(told('lastMinute')).toEqual({
-    ...{ '': [1, 2], team: [1, 2], 'team/a': [1, 1], 'team/b': [0, 1] },
+    '': [1, 2],
+    team: [1, 2],
+    'team/a': [1, 1],
+    'team/b': [0, 1],
   });
   expect(told('lastHour')).toEqual({ ...told('lastMinute'), '': [2, 3], team: [2, 3] });
   expect(told()).toEqual({ ...told('lastHour'), '': [2, 4], default: [0, 1] });
   expect(metrics.outcomes('lastMinute').get('team')).toMatchObject({
-    ...{ runSeconds: 6, sinceSubmissionSeconds: 8, started: 2, delaySeconds: 2 },
+    runSeconds: 6,
+    sinceSubmissionSeconds: 8,
+    started: 2,
+    delaySeconds: 2,
   });
   expect(metrics.report().taskSchedulingDelay).toMatchObject({ ratio: 0.75, secondsMean: 1 });
 });

@@ -3,7 +3,7 @@
 import type { TaskId } from '../../../protocol/core/ids.ts';
 import type { Steps } from '../../../protocol/mesos/codec/long-messages.ts';
 import { taskBuckets, treePaths } from '../../../protocol/znodes/paths.ts';
-import { type ReadRecord, TreeReader, type TreeReaderParts } from '../../client/tree-reader.ts';
+import { type ReadRecord, TreeReader, type TreeReaderDeps } from '../../client/tree-reader.ts';
 import { inSteps, SlicedWork } from '../../core/sliced-work.ts';
 import { sharingParts } from '../../shared/shared-parts.ts';
 import type { Accounts } from './history/accounts.ts';
@@ -30,7 +30,7 @@ type TakeUp = (tasks: readonly Task[], orphans: readonly TaskId[]) => Steps<void
 export class TaskRecovery {
   /** In the tree, but of no use. */
   readonly unreadable = new Set<string>();
-  private readonly parts: TreeReaderParts;
+  private readonly deps: TreeReaderDeps;
   private readonly reader: TreeReader;
   private readonly work: SlicedWork;
   /** With the arrays. */
@@ -38,10 +38,10 @@ export class TaskRecovery {
   private readonly arrays: Task[] = [];
   private readonly elements: FoundElement[] = [];
 
-  constructor(parts: TreeReaderParts) {
-    this.parts = parts;
-    this.reader = new TreeReader(parts);
-    this.work = new SlicedWork(parts.clock);
+  constructor(deps: TreeReaderDeps) {
+    this.deps = deps;
+    this.reader = new TreeReader(deps);
+    this.work = new SlicedWork(deps.clock);
   }
 
   /**
@@ -50,7 +50,7 @@ export class TaskRecovery {
    */
   start(accounts: Accounts, takeUp: TakeUp, done: () => void): void {
     const begin = () => {
-      accounts.recover(this.reader, this.parts.log);
+      accounts.recover(this.reader, this.deps.log);
       readTasks(
         this.reader,
         (found) => this.take(found),
@@ -98,7 +98,7 @@ export class TaskRecovery {
   /** No master writes what is not readable: somebody with the system's secret did. It stays where it is. */
   private noteUnreadable(id: TaskId, error: unknown): void {
     this.unreadable.add(id);
-    this.parts.log.error('task is not readable', { taskId: id, error: String(error) });
+    this.deps.log.error('task is not readable', { taskId: id, error: String(error) });
   }
 }
 

@@ -21,9 +21,9 @@ import type { Ports } from '../../ports/actor.ts';
 import type { HistoryStore } from '../../ports/history-store.ts';
 import type { Span, Sums } from '../../shared/recent-sums.ts';
 import type {
+  BundledDeps,
   BundledFramework,
   BundledMaker,
-  BundledParts,
   PastHolding,
   Route,
   WriteGroup,
@@ -52,7 +52,7 @@ import { submittedAs, type Task } from './model/task.ts';
 import { defaultRetention, type Retention } from './options.ts';
 import { readTasks, TaskRecovery } from './recovery.ts';
 import { Searches } from './search/searches.ts';
-import { TaskFolders } from './submit/folders.ts';
+import { TaskDirectories } from './submit/directories.ts';
 import { secretIdsOf } from './submit/secrets.ts';
 import { type Submission, submitTask } from './submit/submit.ts';
 import { whenAndWhere } from './submit/translation.ts';
@@ -92,13 +92,13 @@ export class TasksFramework implements BundledFramework {
     ],
   };
   readonly routes: readonly Route[];
-  readonly parts: BundledParts;
+  readonly deps: BundledDeps;
   readonly book = new TaskBook();
   readonly keeper: MetricsKeeper;
   readonly life: TaskLife;
   readonly output: Output;
   readonly scheduler: Scheduler;
-  readonly folders: TaskFolders;
+  readonly directories: TaskDirectories;
   readonly schedules: Schedules;
   readonly waits: Waits;
   readonly searches: Searches;
@@ -118,19 +118,19 @@ export class TasksFramework implements BundledFramework {
   /** Of the last event: the next one is mostly for the same owner. */
   private told: { readonly owner: string; readonly subjects: Subjects } | undefined;
 
-  constructor(parts: BundledParts, copy: HistoryCopy, retention: Retention) {
-    const { clock, log } = parts.ports;
+  constructor(deps: BundledDeps, copy: HistoryCopy, retention: Retention) {
+    const { clock, log } = deps.ports;
     const { book } = this;
     const metrics = new MetricsKeeper(clock);
     this.keeper = metrics;
     this.historyMs = copy.bounds.timeMs;
-    this.parts = parts;
+    this.deps = deps;
     book.past = new PastTasks(copy.store, (id) => book.get(id));
-    const archiving = { bundled: parts, book, copy, retention, metrics };
+    const archiving = { bundled: deps, book, copy, retention, metrics };
     this.archive = new Archive(archiving);
     this.health = new HistoryHealth(archiving, this.archive);
-    this.subjects = subjectsOf(parts.cluster);
-    this.scheduler = new Scheduler(parts.link, {
+    this.subjects = subjectsOf(deps.cluster);
+    this.scheduler = new Scheduler(deps.link, {
       subscribed: () => this.attempts.reconcile(book.all()),
       offers: (offers) => this.attempts.launch(offers),
       update: (status) => this.attempts.update(status),
@@ -139,11 +139,11 @@ export class TasksFramework implements BundledFramework {
     });
     const { scheduler } = this;
     this.output = new Output(clock, scheduler);
-    this.folders = new TaskFolders({
+    this.directories = new TaskDirectories({
       clock,
-      search: parts.folders,
+      search: deps.directories,
       // He is an operator, and may name another account.
-      accountOf: (owner) => (owner === LOCAL_USER ? undefined : parts.accountOf(owner)),
+      accountOf: (owner) => (owner === LOCAL_USER ? undefined : deps.accountOf(owner)),
       spread: (task) => {
         // It may have been launched or held meanwhile.
         if (this.asked.has(task.id)) this.joinLine(task);
@@ -153,7 +153,7 @@ export class TasksFramework implements BundledFramework {
       clock,
       book,
       metrics,
-      inspection: parts.ports.inspection,
+      inspection: deps.ports.inspection,
       tell: (event, owner) => this.tell(event, owner),
       joinLine: (task) => this.joinLine(task),
       leaveLine: (task) => this.leaveLine(task),
@@ -187,20 +187,23 @@ export class TasksFramework implements BundledFramework {
         this.arrays.launched(task);
       },
     });
-    this.recovery = new TaskRecovery({ client: parts.client, memory: parts.memory, clock, log });
+    this.recovery = new TaskRecovery({ client: deps.client, memory: deps.memory, clock, log });
     // Nobody is there to be told that a gang is too large: it waits, and `explain` says why.
     const submit = (submission: Submission) =>
-      submitTask({ ...parts.ports, book, life: this.life, whyNever: () => undefined }, submission);
+      submitTask({ ...deps.ports, book, life: this.life, whyNever: () => undefined }, submission);
     this.schedules = new Schedules({
-      ...{ client: parts.client, clock, log, book },
+      client: deps.client,
+      clock,
+      log,
+      book,
       submit: (submission) => {
-        checkSubmission(parts, book, submission);
+        checkSubmission(deps, book, submission);
         return submit(submission);
       },
     });
     this.notifications = new Notifications(book, submit);
     this.waits = new Waits(clock, book);
-    this.searches = new Searches({ book, scheduler, clock, random: parts.ports.random });
+    this.searches = new Searches({ book, scheduler, clock, random: deps.ports.random });
     this.routes = [...routesOf(this, this.subjects), ...routesOfSchedules(this, this.subjects)];
   }
 
@@ -228,11 +231,11 @@ export class TasksFramework implements BundledFramework {
     });
     for (const array of arrays) if (array.chart.isActive) this.resumeArray(array);
     life.recovered();
-    this.parts.secrets.watchUse({
+    this.deps.secrets.watchUse({
       keptMs: this.historyMs,
       ids: ({ endedToo }) => this.secretIds(endedToo),
     });
-    this.parts.ports.log.info('tasks recovered', { tasks: book.size, live: book.liveCount });
+    this.deps.ports.log.info('tasks recovered', { tasks: book.size, live: book.liveCount });
   }
 
   tick(): void {
@@ -240,7 +243,7 @@ export class TasksFramework implements BundledFramework {
     this.output.tick();
     this.schedules.tick();
     this.waits.tick();
-    this.folders.tick(this.inLine());
+    this.directories.tick(this.inLine());
     this.archive.tick();
     this.health.tick();
     this.book.past?.tick();
@@ -263,11 +266,11 @@ export class TasksFramework implements BundledFramework {
   }
 
   takeChanges(): Iterable<WriteGroup> {
-    const acl = this.parts.privateAcl();
+    const acl = this.deps.privateAcl();
     // The task of a run before the schedule that notes it.
     return oneAfterAnother([
       this.book.takeChanges(acl),
-      this.schedules.store.takeChanges(acl, this.parts.acl),
+      this.schedules.store.takeChanges(acl, this.deps.acl),
       this.archive.takeChanges(),
     ]);
   }
@@ -321,18 +324,18 @@ export class TasksFramework implements BundledFramework {
   }
 
   publishEvent(event: TaskEvent, owner: string): void {
-    this.parts.ports.transport.publish(this.subjectOf(event, owner), encode(event, 'json'));
+    this.deps.ports.transport.publish(this.subjectOf(event, owner), encode(event, 'json'));
   }
 
   private tell(event: TaskEvent, owner: string): void {
     const bytes = encode(event, 'json');
     const subject = this.subjectOf(event, owner);
-    this.parts.afterwards(() => this.parts.ports.transport.publish(subject, bytes));
+    this.deps.afterwards(() => this.deps.ports.transport.publish(subject, bytes));
   }
 
   private subjectOf({ taskId }: TaskEvent, owner: string): string {
     if (this.told?.owner !== owner)
-      this.told = { owner, subjects: subjectsOf(this.parts.cluster, owner) };
+      this.told = { owner, subjects: subjectsOf(this.deps.cluster, owner) };
     return this.told.subjects.taskEvents(taskId as TaskId);
   }
 
@@ -343,7 +346,7 @@ export class TasksFramework implements BundledFramework {
   }
 
   private stopArray(array: Task): void {
-    const { clock } = this.parts.ports;
+    const { clock } = this.deps.ports;
     this.arrays.stop(array, (element) =>
       killTask({ clock, life: this.life }, element, array.array!.killGraceSeconds),
     );
@@ -366,16 +369,16 @@ export class TasksFramework implements BundledFramework {
     }
     const { id, order, request, element } = task;
     if (roleProblem(request.queue) !== undefined)
-      this.parts.ports.log.warn('queue is no role: the task waits in the default one', {
+      this.deps.ports.log.warn('queue is no role: the task waits in the default one', {
         taskId: id,
         queue: request.queue,
       });
     this.asked.add(id);
     // Elements of one array stand one behind the other.
     const place = element === undefined ? order : order + element.position / limits.arrayElements;
-    const wanted = whenAndWhere(task, submittedAs(task).folderAgents);
+    const wanted = whenAndWhere(task, submittedAs(task).directoryAgents);
     // All are of a kind of their own then, and near to nobody.
-    if (this.parts.planted.has('kind-not-told')) wanted.kind = id;
+    if (this.deps.planted.has('kind-not-told')) wanted.kind = id;
     this.requests.set(id, { id, order: place, ...wanted });
   }
 

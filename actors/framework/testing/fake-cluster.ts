@@ -49,7 +49,11 @@ export class FakeCluster {
 
   addAgent(id: string, resources: Partial<StandardResources> = {}): FakeAgent {
     const total = {
-      ...{ ...NOTHING, cpus: 4, mem: 4096, disk: 1000, ports: [[31000, 31009] as const] },
+      ...NOTHING,
+      cpus: 4,
+      mem: 4096,
+      disk: 1000,
+      ports: [[31000, 31009] as const],
       ...resources,
     };
     const agent = { id, hostname: `host-${id}`, total, attributes: { rack: `rack-${id}` } };
@@ -84,8 +88,12 @@ export class FakeCluster {
     const resources = fromMesos(info.resources);
     const agentId = info.agent_id.value;
     const task: FakeTask = {
-      ...{ frameworkId, info, agentId, resources },
-      ...{ state: 'TASK_STAGING', updates: [] },
+      frameworkId,
+      info,
+      agentId,
+      resources,
+      state: 'TASK_STAGING',
+      updates: [],
     };
     this.tasks.set(info.task_id.value, task);
     this.began.push(info.task_id.value);
@@ -133,8 +141,12 @@ export class FakeCluster {
     task.state = state;
     this.uuids += 1;
     task.updates.push({
-      ...{ task_id: task.info.task_id, agent_id: { value: task.agentId }, state },
-      ...{ source: 'SOURCE_AGENT', timestamp: this.uuids, ...(reason && { reason }) },
+      task_id: task.info.task_id,
+      agent_id: { value: task.agentId },
+      state,
+      source: 'SOURCE_AGENT',
+      timestamp: this.uuids,
+      ...(reason && { reason }),
       ...(healthy !== undefined && { healthy }),
       uuid: Buffer.from(String(this.uuids).padStart(16, '0')).toString('base64'),
     });

@@ -174,8 +174,12 @@ export class FakeMaster {
     if (older !== undefined)
       this.tell(older, { type: 'ERROR', error: { message: 'Framework failed over' } });
     const stream: Stream = {
-      ...{ id: `stream-${++this.counter}`, inbox: call.events, form, sequence: 0 },
-      ...{ offers: new Map(), refusedUntilMs: new Map() },
+      id: `stream-${++this.counter}`,
+      inbox: call.events,
+      form,
+      sequence: 0,
+      offers: new Map(),
+      refusedUntilMs: new Map(),
       suppressed: (call.subscribe.suppressed_roles ?? []).length > 0,
       answeredAtMs: this.nowMs(),
     };
@@ -186,7 +190,8 @@ export class FakeMaster {
     this.tell(stream, {
       type: 'SUBSCRIBED',
       subscribed: {
-        ...{ framework_id: { value: id }, master_info },
+        framework_id: { value: id },
+        master_info,
         heartbeat_interval_seconds: HEARTBEAT_MS / 1000,
       },
     });
@@ -324,7 +329,10 @@ export class FakeMaster {
     agentId?: string,
   ): void {
     const status: TaskStatus = {
-      ...{ task_id: { value: taskId }, state, source: 'SOURCE_MASTER', timestamp: 0 },
+      task_id: { value: taskId },
+      state,
+      source: 'SOURCE_MASTER',
+      timestamp: 0,
       ...(reason && { reason }),
       ...(agentId !== undefined && { agent_id: { value: agentId } }),
     };
@@ -359,10 +367,13 @@ export class FakeMaster {
         const open = { id: offerId, agentId: agent.id, resources, madeAtMs: this.nowMs() };
         stream.offers.set(offerId, open);
         return {
-          ...{ id: { value: offerId }, framework_id: { value: id } },
+          id: { value: offerId },
+          framework_id: { value: id },
           allocation_info: { role: 'default' },
-          ...{ agent_id: { value: agent.id }, hostname: agent.hostname },
-          ...{ resources: toMesos(resources), attributes: this.cluster.attributesOf(agent) },
+          agent_id: { value: agent.id },
+          hostname: agent.hostname,
+          resources: toMesos(resources),
+          attributes: this.cluster.attributesOf(agent),
         };
       });
     if (offers.length > 0) this.tell(stream, { type: 'OFFERS', offers: { offers } });

@@ -184,7 +184,7 @@ export class Agents {
     this.ledger.give(holding);
   }
 
-  /** Before another report tells them anew. */
+  /** Before another report tells them again. */
   forgetStrays(agent: Agent): void {
     for (const attemptId of [...agent.strays.keys()]) this.strayEnded(agent.id, attemptId);
   }

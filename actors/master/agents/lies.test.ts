@@ -16,7 +16,11 @@ const word = one('', 'x', '__proto__', 'constructor', '*', 'a b\n', GOOD);
 const attemptId = fc.nat(7);
 const resources = fc.record(
   {
-    ...{ cpus: amount, mem: amount, disk: amount, gpus: amount, licence: amount },
+    cpus: amount,
+    mem: amount,
+    disk: amount,
+    gpus: amount,
+    licence: amount,
     ports: one([], [[0, 65_535]], [[31_000, 31_000]]),
   },
   { requiredKeys: ['cpus', 'mem', 'disk', 'gpus', 'ports'] },
@@ -26,9 +30,17 @@ const state = one('STARTING', 'RUNNING', 'KILLING', 'FINISHED', 'FAILED', 'KILLE
 );
 const update = fc.record(
   {
-    ...{ attemptId, state, number: one(1, 2, 3, 50), atMs: one(0, 1.7e12, 8.64e15) },
-    ...{ reason: one(...taskReasons), message: word, exitCode: one(-1, 0, 2 ** 50), signal: word },
-    ...{ pid: one(0, 2 ** 50), details: one({}, { healthy: false }), checks: one({ failures: 9 }) },
+    attemptId,
+    state,
+    number: one(1, 2, 3, 50),
+    atMs: one(0, 1.7e12, 8.64e15),
+    reason: one(...taskReasons),
+    message: word,
+    exitCode: one(-1, 0, 2 ** 50),
+    signal: word,
+    pid: one(0, 2 ** 50),
+    details: one({}, { healthy: false }),
+    checks: one({ failures: 9 }),
     used: fc.record({
       cpuSeconds: one(0, 1e11, Number.MAX_VALUE),
       memMiB: amount,
@@ -48,14 +60,19 @@ const message = fc.oneof(
   of('register', {
     attempts: fc.array(report, { maxLength: 3 }),
     info: fc.record({
-      ...{ hostname: word, ip: word, version: word, total: resources, orders: one(ORDERS_VERSION) },
+      hostname: word,
+      ip: word,
+      version: word,
+      total: resources,
+      orders: one(ORDERS_VERSION),
       attributes: fc.dictionary(word, word, { maxKeys: 2 }),
     }),
   }),
   { weight: 2, arbitrary: of('epochAccepted') },
   of('pong', { taken: resources }),
   of('usage', {
-    ...{ cpus: amount, memMiB: amount },
+    cpus: amount,
+    memMiB: amount,
     attempts: fc.array(fc.record({ attemptId, cpuSeconds: amount, cpus: amount, memMiB: amount })),
   }),
   of('presence', { state: word, available: resources }),

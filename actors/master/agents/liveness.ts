@@ -21,7 +21,7 @@ import type { Agent, Agents } from './agents.ts';
 import type { Orders } from './orders.ts';
 import { Removal } from './removal.ts';
 
-export interface LivenessParts {
+export interface LivenessDeps {
   readonly clock: Clock;
   readonly log: Logger;
   readonly timing: MasterTiming;
@@ -43,27 +43,27 @@ export interface LivenessParts {
 }
 
 export class Liveness {
-  private readonly parts: LivenessParts;
+  private readonly deps: LivenessDeps;
   private readonly removal: Removal;
   private tickedAtMs: number;
   private lookedAgainAtMs: number;
 
-  constructor(parts: LivenessParts) {
-    this.parts = parts;
-    this.removal = new Removal(parts);
-    this.tickedAtMs = parts.clock.monotonicMs();
+  constructor(deps: LivenessDeps) {
+    this.deps = deps;
+    this.removal = new Removal(deps);
+    this.tickedAtMs = deps.clock.monotonicMs();
     this.lookedAgainAtMs = this.tickedAtMs;
   }
 
   heard(agent: Agent): void {
-    agent.heardAtMs = this.parts.clock.monotonicMs();
+    agent.heardAtMs = this.deps.clock.monotonicMs();
   }
 
   tick(): void {
-    const { clock, timing, agents } = this.parts;
+    const { clock, timing, agents } = this.deps;
     const nowMs = clock.monotonicMs();
     // While this process stood still or was cut off itself, agents were not silent: it did not hear them.
-    const isCutOff = !this.parts.isHeard();
+    const isCutOff = !this.deps.isHeard();
     const sinceMs = nowMs - this.tickedAtMs;
     const deafMs = isCutOff ? sinceMs : Math.max(0, sinceMs - IDLE_TICKS * timing.tickMs);
     this.tickedAtMs = nowMs;
@@ -82,21 +82,21 @@ export class Liveness {
   /** Takes no launch from now on; what it has goes on, and its updates are needed. */
   drains(agent: Agent): void {
     if (agent.standing !== 'active' && agent.standing !== 'registering') return;
-    this.parts.log.info('agent drains', { agentId: agent.id, attempts: agent.attempts.size });
-    agent.drainingSinceMs ??= this.parts.clock.monotonicMs();
+    this.deps.log.info('agent drains', { agentId: agent.id, attempts: agent.attempts.size });
+    agent.drainingSinceMs ??= this.deps.clock.monotonicMs();
     this.withdraw(agent);
   }
 
   /** Stops in good order: where it `restarts` within the time for pings, its attempts do not change their state. */
   leaves(agent: Agent, restarts = false): void {
     if (agent.standing === 'awaited') return;
-    this.parts.log.info('agent leaves', { agentId: agent.id, attempts: agent.attempts.size });
+    this.deps.log.info('agent leaves', { agentId: agent.id, attempts: agent.attempts.size });
     if (agent.attempts.size === 0) {
       this.withdraw(agent);
-      this.parts.agents.remove(agent);
-      this.parts.chronicle.agentLost(agent, 'left');
+      this.deps.agents.remove(agent);
+      this.deps.chronicle.agentLost(agent, 'left');
     } else if (restarts) {
-      this.parts.agents.setRestarting(agent, true);
+      this.deps.agents.setRestarting(agent, true);
       this.drains(agent);
     } else if (agent.standing !== 'unreachable')
       this.loseContact(agent, 'REASON_AGENT_DISCONNECTED', 'the agent has left');
@@ -107,13 +107,13 @@ export class Liveness {
     if (launch.chart.value === 'killing' || launch.executor?.type === 'DEFAULT') return;
     const { agentId, attemptId } = launch;
     if (!this.mayOrder(agentId)) return;
-    launch.orderedAtMs = this.parts.clock.monotonicMs();
-    const { orders, executor, orderFields, secrets } = this.parts;
+    launch.orderedAtMs = this.deps.clock.monotonicMs();
+    const { orders, executor, orderFields, secrets } = this.deps;
     const info = secrets.withValues(launch.info);
     // It is ordered again, as if this order had been lost.
     if (info === undefined) return;
     const owner = ownerOf(launch);
-    const ownerAccount = this.parts.accountOf(owner);
+    const ownerAccount = this.deps.accountOf(owner);
     const frameworkAccount = launch.framework.info.user;
     orders.send(agentId, {
       type: 'launch',
@@ -130,13 +130,13 @@ export class Liveness {
   kill(launch: Launch): void {
     const { agentId, attemptId } = launch;
     if (!this.mayOrder(agentId) || launch.executor?.type === 'DEFAULT') return;
-    launch.orderedAtMs = this.parts.clock.monotonicMs();
-    this.parts.orders.send(agentId, { type: 'kill', attemptId, graceMs: killGraceMsOf(launch) });
+    launch.orderedAtMs = this.deps.clock.monotonicMs();
+    this.deps.orders.send(agentId, { type: 'kill', attemptId, graceMs: killGraceMsOf(launch) });
   }
 
   /** What the agent's attempts still need, where nothing was heard of it for a while. */
   orderAgain(agent: Agent, atOnce = false): void {
-    const { clock, timing } = this.parts;
+    const { clock, timing } = this.deps;
     const before = clock.monotonicMs() - timing.resendMs;
     for (const launch of agent.attempts.values()) {
       if (!launch.decided) continue;
@@ -147,11 +147,11 @@ export class Liveness {
   }
 
   private mayOrder(agentId: AgentId): boolean {
-    return this.parts.agents.isActive(agentId) && this.parts.isHeard();
+    return this.deps.agents.isActive(agentId) && this.deps.isHeard();
   }
 
   private lookAfter(agent: Agent, nowMs: number): void {
-    const { timing } = this.parts;
+    const { timing } = this.deps;
     if (agent.standing === 'awaited' || agent.standing === 'unreachable') {
       if (agent.standing === 'unreachable') this.ping(agent, nowMs);
       return;
@@ -169,24 +169,24 @@ export class Liveness {
 
   /** Our answer or its own was lost: it is heard, but has not said that it keeps the epoch. */
   private askAgain(agent: Agent, nowMs: number): void {
-    if (nowMs - agent.askedAtMs < this.parts.timing.resendMs) return;
+    if (nowMs - agent.askedAtMs < this.deps.timing.resendMs) return;
     agent.askedAtMs = nowMs;
-    this.parts.orders.send(agent.id, { type: 'registerAgain' });
+    this.deps.orders.send(agent.id, { type: 'registerAgain' });
   }
 
   private ping(agent: Agent, nowMs: number): void {
-    const { pingIntervalMs, tickMs } = this.parts.timing;
+    const { pingIntervalMs, tickMs } = this.deps.timing;
     // At the tick that is nearest to its time.
     if (nowMs - agent.pingedAtMs < pingIntervalMs - tickMs / 2) return;
     agent.pingedAtMs = nowMs;
-    this.parts.orders.send(agent.id, { type: 'ping', hasUsers: this.parts.hasUsers() });
+    this.deps.orders.send(agent.id, { type: 'ping', hasUsers: this.deps.hasUsers() });
   }
 
   private loseContact(agent: Agent, reason: TaskReason, why: string): void {
-    const { clock, log, timing, life } = this.parts;
+    const { clock, log, timing, life } = this.deps;
     log.warn('agent is unreachable', { agentId: agent.id, attempts: agent.attempts.size });
     agent.standing = 'unreachable';
-    const restarts = this.parts.agents.isRestarting(agent);
+    const restarts = this.deps.agents.isRestarting(agent);
     const waitMs = restarts ? timing.agentRestartTimeoutMs : timing.agentRemoveTimeoutMs;
     const message = restarts
       ? `the agent was stopped and left the task running: it is waited for ${waitMs / 1000} s`
@@ -197,7 +197,7 @@ export class Liveness {
     for (const launch of [...agent.attempts.values()])
       if (life.knows(launch, 'AGENT_UNREACHABLE'))
         life.send(launch, 'AGENT_UNREACHABLE', { atMs, reason, message });
-    this.parts.chronicle.agentLost(agent, 'unreachable');
+    this.deps.chronicle.agentLost(agent, 'unreachable');
   }
 
   /** What programs outside the cluster use there is not offered. */
@@ -205,18 +205,18 @@ export class Liveness {
     if (JSON.stringify(taken) === JSON.stringify(agent.taken)) return;
     if (taken && !contains(agent.taken ?? NOTHING, taken)) this.withdraw(agent);
     agent.taken = taken;
-    this.parts.agents.open(agent);
+    this.deps.agents.open(agent);
   }
 
   /** Nothing of it is offered any more. */
   withdraw(agent: Agent): void {
-    this.parts.offers.rescindOfAgent(agent.id);
-    this.parts.ledger.close(agent.id);
+    this.deps.offers.rescindOfAgent(agent.id);
+    this.deps.ledger.close(agent.id);
   }
 
   /** Its attempts are lost. `why`, where an operator has said so, is what their frameworks are told. */
   remove(agent: Agent, why?: string): void {
-    const { clock, log, agents, life, removed } = this.parts;
+    const { clock, log, agents, life, removed } = this.deps;
     log.warn('agent is removed', { agentId: agent.id, attempts: agent.attempts.size });
     const atMs = clock.wallMs();
     const message = why ?? `the agent ${agent.id} did not come back`;
@@ -228,7 +228,7 @@ export class Liveness {
     }
     agents.forgetStrays(agent);
     agents.remove(agent);
-    this.parts.chronicle.agentLost(agent, 'removed');
+    this.deps.chronicle.agentLost(agent, 'removed');
     removed(agent.id);
   }
 }

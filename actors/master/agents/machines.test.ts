@@ -35,7 +35,10 @@ function started(victimId = GOOD) {
     expect(cluster.crashes).toEqual([]);
   };
   const end = (taskId: string, more = {}): StatusUpdate => ({
-    ...{ attemptId: cluster.attempt(taskId), number: 9, state: 'TASK_FINISHED', atMs: 1 },
+    attemptId: cluster.attempt(taskId),
+    number: 9,
+    state: 'TASK_FINISHED',
+    atMs: 1,
     ...more,
   });
   const heard = (pattern: string) => {

@@ -8,7 +8,7 @@ import { pack } from '../../../protocol/core/codec.ts';
 import type { AgentId, AttemptId, Epoch, TaskId } from '../../../protocol/core/ids.ts';
 import { limits } from '../../../protocol/core/limits.ts';
 import { isInbox, machineOfInbox, type Subjects } from '../../../protocol/nats/subjects.ts';
-import type { RecipeParts } from '../../client/recipes/parts.ts';
+import type { RecipeDeps } from '../../client/recipes/parts.ts';
 import type { Delivery, Subscription, Transport } from '../../ports/actor.ts';
 import { AgentZnode } from '../../shared/scheduler/agent-znode.ts';
 import type { LaunchBook } from '../launches/book.ts';
@@ -16,7 +16,7 @@ import type { MasterOptions } from '../options.ts';
 import type { Agent, Agents } from './agents.ts';
 import { isExcessive } from './excess.ts';
 
-export interface MachinesParts extends RecipeParts {
+export interface MachinesDeps extends RecipeDeps {
   readonly transport: Transport;
   readonly options: Pick<MasterOptions, 'cluster' | 'masterId' | 'hostname' | 'digest'>;
   readonly subjects: Subjects;
@@ -34,7 +34,7 @@ const LEASE_SLACK_MS = 5_000;
 const MACHINE_TOKEN = 3;
 
 export class Machines {
-  private readonly parts: MachinesParts;
+  private readonly deps: MachinesDeps;
   private subscriptions: readonly Subscription[] = [];
   private readonly znodes = new Map<
     Agent,
@@ -43,13 +43,13 @@ export class Machines {
   /** Monotonic ends of leases, by the subject on which the machine hands the output over. */
   private readonly outputs = new Map<string, number>();
 
-  constructor(parts: MachinesParts) {
-    this.parts = parts;
+  constructor(deps: MachinesDeps) {
+    this.deps = deps;
   }
 
   /** `receive` gets what agents say to this master, with the machine that NATS has let say it. */
   begin(receive: (delivery: Delivery, machine: string) => void): void {
-    const { transport, subjects, options, epoch } = this.parts;
+    const { transport, subjects, options, epoch } = this.deps;
     const { masterId, hostname } = options;
     const leading = { type: 'leading', masterId, epoch, hostname };
     const listen = (pattern: string, handler: typeof receive) =>
@@ -64,13 +64,13 @@ export class Machines {
           transport.publish(reply, pack(leading));
       }),
     ];
-    const spreadMs = Math.round(this.parts.agents.size * REGISTRATION_MS);
+    const spreadMs = Math.round(this.deps.agents.size * REGISTRATION_MS);
     transport.publish(subjects.whoLeads(), pack({ ...leading, spreadMs }));
   }
 
   /** Why a message of this machine, about an agent of its own, is not taken; undefined where it is. */
   problemOf(message: AgentMessage, machine: string): string | undefined {
-    const { agents } = this.parts;
+    const { agents } = this.deps;
     if (message.type === 'register' && agents.get(message.agentId) === undefined) {
       const others = [...agents.all()].filter(({ id }) => machineOf(id) === machine);
       if (others.length >= limits.agentsPerMachine) return 'its machine has too many agents';
@@ -80,7 +80,7 @@ export class Machines {
 
   /** For `leaseMs` the agent's word counts as the output of `topic`, for the owner of `to`. */
   allowOutput(agentId: AgentId, to: Subjects, topic: TaskId, leaseMs: number): void {
-    const { subjects, clock } = this.parts;
+    const { subjects, clock } = this.deps;
     const machine = machineOf(agentId);
     if (machine === undefined) return;
     for (const stream of ['stdout', 'stderr'] as const)
@@ -98,8 +98,10 @@ export class Machines {
       return;
     }
     if (machineOf(agent.id) === undefined) return;
-    const znode = new AgentZnode(this.parts, {
-      ...{ agentId: agent.id, digest: this.parts.options.digest, intervalMs: ZNODE_INTERVAL_MS },
+    const znode = new AgentZnode(this.deps, {
+      agentId: agent.id,
+      digest: this.deps.options.digest,
+      intervalMs: ZNODE_INTERVAL_MS,
       describe: () => {
         const { hostname, attributes, total } = agent.info!;
         const { state, available } = this.znodes.get(agent)!.said;
@@ -111,7 +113,7 @@ export class Machines {
   }
 
   tick(): void {
-    const { agents, clock } = this.parts;
+    const { agents, clock } = this.deps;
     for (const [agent, { znode }] of this.znodes) {
       if (agents.get(agent.id) === agent && agent.standing !== 'unreachable') continue;
       znode.stop();
@@ -128,7 +130,7 @@ export class Machines {
   }
 
   private passOn({ subject, payload }: Delivery, machine: string): void {
-    const { transport, subjects } = this.parts;
+    const { transport, subjects } = this.deps;
     const wanted = subject.slice(subjects.passOn(machine, '').length);
     if (this.outputs.has(subject) || this.isOwnInspection(wanted, machine))
       transport.publish(wanted, payload);
@@ -136,7 +138,7 @@ export class Machines {
 
   /** Of its agent, or of an attempt there. One that has ended is forgotten here before the agent tells its last. */
   private isOwnInspection(subject: string, machine: string): boolean {
-    const { subjects, launches } = this.parts;
+    const { subjects, launches } = this.deps;
     const [, , kind = '', ...rest] = subject.split('.');
     const id = rest.join('.');
     if (id === '' || subject !== subjects.inspect(kind, id)) return false;

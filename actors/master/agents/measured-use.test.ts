@@ -5,7 +5,8 @@ import { MeasuredSum, quantitiesUsed } from './measured-use.ts';
 test('the sum of all agents, whatever order they come and go in, also those that use nothing', () => {
   const role = new Role('a', undefined);
   const use = (cpus: number) => ({
-    ...{ all: quantitiesUsed(cpus, 0), byRole: new Map([[role, quantitiesUsed(cpus, 0)]]) },
+    all: quantitiesUsed(cpus, 0),
+    byRole: new Map([[role, quantitiesUsed(cpus, 0)]]),
   });
   const sum = new MeasuredSum();
   for (const cpus of [0, 0.1, 0.2, 0]) sum.add(use(cpus));

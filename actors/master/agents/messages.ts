@@ -10,7 +10,7 @@ import type { Handlers } from '../../../protocol/core/checks.ts';
 import type { MesozooError } from '../../../protocol/core/errors.ts';
 import type { Epoch } from '../../../protocol/core/ids.ts';
 import type { Delivery, Logger } from '../../ports/actor.ts';
-import type { Folders } from '../api/relay/folders.ts';
+import type { Directories } from '../api/relay/directories.ts';
 import type { OutputRelay } from '../api/relay/relay.ts';
 import type { Audit } from '../auth/audit.ts';
 import type { People } from '../auth/people.ts';
@@ -26,7 +26,7 @@ import type { Machines } from './machines.ts';
 import type { Orders } from './orders.ts';
 import type { Registration } from './registration.ts';
 
-export interface AgentInboxParts {
+export interface AgentInboxDeps {
   readonly log: Logger;
   readonly epoch: Epoch;
   readonly agents: Agents;
@@ -39,7 +39,7 @@ export interface AgentInboxParts {
   readonly registration: Registration;
   readonly updates: StatusUpdates;
   readonly relay: OutputRelay;
-  readonly folders: Folders;
+  readonly directories: Directories;
   readonly executors: Executors;
   readonly volumes: Volumes;
   readonly schedule: Schedule;
@@ -50,12 +50,12 @@ export interface AgentInboxParts {
 type RegisteredHandlers = Handlers<Omit<AgentMessages, 'register'>, [agent: Agent]>;
 
 export class AgentInbox {
-  private readonly parts: AgentInboxParts;
+  private readonly deps: AgentInboxDeps;
   private readonly handlers: RegisteredHandlers;
 
-  constructor(parts: AgentInboxParts) {
-    this.parts = parts;
-    this.handlers = handlersOf(parts);
+  constructor(deps: AgentInboxDeps) {
+    this.deps = deps;
+    this.handlers = handlersOf(deps);
   }
 
   /** `machine`: the joined one that the subject names. NATS vouches for that; all else is only the sender's word. */
@@ -65,10 +65,10 @@ export class AgentInbox {
       message = readAgentMessage(payload);
     } catch (error) {
       const { message: problem } = error as MesozooError;
-      this.parts.log.warn('message is not one of an agent', { problem, bytes: payload.length });
+      this.deps.log.warn('message is not one of an agent', { problem, bytes: payload.length });
       return;
     }
-    const { chronicle, maintenance, schedule, machines, log } = this.parts;
+    const { chronicle, maintenance, schedule, machines, log } = this.deps;
     const problem =
       machineOf(message.agentId) === machine
         ? machine && machines.problemOf(message, machine)
@@ -88,12 +88,12 @@ export class AgentInbox {
 
   private register({ agentId, epoch, info, attempts }: AgentMessages['register']): void {
     // Another one is meant for a leadership of this master that is over, or one to come: the agent repeats it.
-    if (epoch === this.parts.epoch) this.parts.registration.register(agentId, info, attempts);
+    if (epoch === this.deps.epoch) this.deps.registration.register(agentId, info, attempts);
   }
 
   /** So that it forgets what it has ended, and ends the rest. */
   private fromGone(message: AgentMessage): void {
-    const { registration, updates, epoch } = this.parts;
+    const { registration, updates, epoch } = this.deps;
     const { agentId } = message;
     if (message.type === 'status') updates.receive(agentId, message.update);
     else if (message.type === 'register' && message.epoch === epoch)
@@ -101,10 +101,10 @@ export class AgentInbox {
   }
 
   private fromKnown(message: Exclude<AgentMessage, { type: 'register' }>): void {
-    const { agents, orders, liveness } = this.parts;
+    const { agents, orders, liveness } = this.deps;
     const agent = agents.get(message.agentId);
     if (agent === undefined || agent.standing === 'awaited' || agent.standing === 'unreachable') {
-      this.parts.chronicle.counts.add('messages dropped');
+      this.deps.chronicle.counts.add('messages dropped');
       if (message.type !== 'leaving') orders.send(message.agentId, { type: 'registerAgain' });
       return;
     }
@@ -114,8 +114,8 @@ export class AgentInbox {
   }
 }
 
-function handlersOf(parts: AgentInboxParts): RegisteredHandlers {
-  const { log, epoch: ours, agents, liveness, registration, updates, relay, folders } = parts;
+function handlersOf(deps: AgentInboxDeps): RegisteredHandlers {
+  const { log, epoch: ours, agents, liveness, registration, updates, relay, directories } = deps;
   return {
     epochAccepted: ({ agentId, epoch }) => {
       if (epoch === ours) registration.epochAccepted(agentId);
@@ -128,21 +128,21 @@ function handlersOf(parts: AgentInboxParts): RegisteredHandlers {
     draining: ({ epoch }, agent) => {
       if (epoch === ours) liveness.drains(agent);
     },
-    message: (message) => parts.executors.messageFrom(message),
-    volumeRemoved: ({ agentId, volumeId }) => parts.volumes.folderRemoved(agentId, volumeId),
+    message: (message) => deps.executors.messageFrom(message),
+    volumeRemoved: ({ agentId, volumeId }) => deps.volumes.directoryRemoved(agentId, volumeId),
     deed: ({ agentId, who, from, what, attemptId }, agent) => {
       // It is only that agent's word, and says so.
-      if (!parts.people.has(who) || !agent.attempts.has(attemptId)) return;
+      if (!deps.people.has(who) || !agent.attempts.has(attemptId)) return;
       const deed = { what: `agent.${what}`, target: attemptId, isFrequent: true };
-      parts.audit.note({ name: who, from: `${from} at ${agentId}` }, deed);
+      deps.audit.note({ name: who, from: `${from} at ${agentId}` }, deed);
     },
-    presence: (message, agent) => parts.machines.present(agent, message),
+    presence: (message, agent) => deps.machines.present(agent, message),
     leaving: ({ restarts }, agent) => liveness.leaves(agent, restarts),
     outputRead: (message) => relay.answered(message),
     following: (message) => relay.answered(message),
     attached: (message) => relay.answered(message),
     executed: (message) => relay.answered(message),
     signalled: (message) => relay.answered(message),
-    folderSeen: (message) => folders.answered(message),
+    directorySeen: (message) => directories.answered(message),
   };
 }

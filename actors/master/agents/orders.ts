@@ -41,10 +41,10 @@ export class Orders {
     const { sealed, secrets } = command ?? {};
     if (command === undefined || (sealed ?? secrets) === undefined) return info;
     const pass = (text: string) => this.seal.passTo(this.seal.ofAgent(agentId), text);
-    const anew = {
+    const rebuilt = {
       ...(sealed && { sealed: pass(sealed) }),
       ...(secrets && { secrets: pass(secrets) }),
     };
-    return { ...info, command: { ...command, ...anew } };
+    return { ...info, command: { ...command, ...rebuilt } };
   }
 }

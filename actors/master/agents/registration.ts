@@ -33,7 +33,7 @@ import type { Ledger } from '../scheduling/ledger/ledger.ts';
 import type { Agent, Agents } from './agents.ts';
 import type { Orders } from './orders.ts';
 
-export interface RegistrationParts {
+export interface RegistrationDeps {
   readonly clock: Clock;
   readonly log: Logger;
   readonly timing: MasterTiming;
@@ -60,14 +60,14 @@ const NOBODY = { frameworkId: 'strays' as FrameworkId, role: DEFAULT_ROLE, user:
 const AGENTS_TOLD_MAX = 1000;
 
 export class Registration {
-  private readonly parts: RegistrationParts;
+  private readonly deps: RegistrationDeps;
 
-  constructor(parts: RegistrationParts) {
-    this.parts = parts;
+  constructor(deps: RegistrationDeps) {
+    this.deps = deps;
   }
 
   register(agentId: AgentId, info: AgentInfo, attempts: readonly AttemptReport[]): void {
-    const { agents, ledger, offers, clock, log } = this.parts;
+    const { agents, ledger, offers, clock, log } = this.deps;
     const agent = agents.obtain(agentId);
     const { hostname, version } = info;
     // One line is enough, when it is active.
@@ -90,7 +90,7 @@ export class Registration {
     agent.drainingSinceMs = undefined;
     agents.setRestarting(agent, false);
     agents.forgetStrays(agent);
-    this.parts.chronicle.agentRegistered(agent);
+    this.deps.chronicle.agentRegistered(agent);
     const giveUp = this.takeReports(agent, attempts);
     this.missing(agent, attempts);
     this.askAgain(agent);
@@ -101,12 +101,12 @@ export class Registration {
   turnAway(agentId: AgentId, attempts: readonly AttemptReport[]): void {
     // It asks again and again.
     const level = attempts.length > 0 ? 'warn' : 'debug';
-    this.parts.log[level]('agent that is gone or down is turned away', {
+    this.deps.log[level]('agent that is gone or down is turned away', {
       agentId,
       attempts: attempts.length,
     });
     for (const { unacknowledged } of attempts)
-      for (const update of unacknowledged) this.parts.updates.receive(agentId, update);
+      for (const update of unacknowledged) this.deps.updates.receive(agentId, update);
     this.confirm(
       agentId,
       attempts.map(({ attemptId }) => attemptId),
@@ -116,7 +116,7 @@ export class Registration {
 
   /** The agent keeps our epoch from now on: it can be used. */
   epochAccepted(agentId: AgentId): void {
-    const { agents, log } = this.parts;
+    const { agents, log } = this.deps;
     const agent = agents.get(agentId);
     if (agent?.standing !== 'registering' || agent.info === undefined) return;
     agent.standing = 'active';
@@ -125,7 +125,7 @@ export class Registration {
     const isExpected = agent.registration === 1 && agent.attempts.size > 0;
     const level = isExpected && agents.size > AGENTS_TOLD_MAX ? 'debug' : 'info';
     log[level]('agent is active', { agentId, hostname, attempts: agent.attempts.size });
-    this.parts.orderAgain(agent);
+    this.deps.orderAgain(agent);
   }
 
   /** What the agent must give up. */
@@ -138,12 +138,12 @@ export class Registration {
         if (report.state === 'TASK_STAGING' || !isFinal(report.state))
           agent.strays.set(
             report.attemptId,
-            this.parts.ledger.take(agent.id, NOBODY, report.resources, 1),
+            this.deps.ledger.take(agent.id, NOBODY, report.resources, 1),
           );
         continue;
       }
       this.seenAgain(launch, report);
-      for (const update of report.unacknowledged) this.parts.updates.receive(agent.id, update);
+      for (const update of report.unacknowledged) this.deps.updates.receive(agent.id, update);
     }
     return giveUp;
   }
@@ -152,8 +152,8 @@ export class Registration {
     // A refused attempt was never there again.
     if (launch.chart.value !== 'unreachable' || report.unacknowledged.some(isRefusal)) return;
     const event = returned[report.state];
-    this.parts.life.send(launch, event, {
-      atMs: this.parts.clock.wallMs(),
+    this.deps.life.send(launch, event, {
+      atMs: this.deps.clock.wallMs(),
       reason: 'REASON_AGENT_REREGISTERED',
     });
   }
@@ -161,12 +161,12 @@ export class Registration {
   private missing(agent: Agent, attempts: readonly AttemptReport[]): void {
     const reported = new Set(attempts.map((report) => report.attemptId));
     const missing = new Set<AttemptId>();
-    const atMs = this.parts.clock.wallMs();
+    const atMs = this.deps.clock.wallMs();
     for (const [attemptId, launch] of [...agent.attempts]) {
       if (reported.has(attemptId)) continue;
       if (launch.updateNumber === 0) {
         if (launch.chart.value === 'unreachable')
-          this.parts.life.send(launch, 'ATTEMPT_STAGING', {
+          this.deps.life.send(launch, 'ATTEMPT_STAGING', {
             atMs,
             reason: 'REASON_AGENT_REREGISTERED',
           });
@@ -178,20 +178,20 @@ export class Registration {
 
   private lose(agent: Agent, launch: Launch, atMs: number): void {
     const { attemptId } = launch;
-    this.parts.log.warn('attempt unknown to its agent', { agentId: agent.id, attemptId });
-    this.parts.life.send(launch, 'ATTEMPT_LOST', {
+    this.deps.log.warn('attempt unknown to its agent', { agentId: agent.id, attemptId });
+    this.deps.life.send(launch, 'ATTEMPT_LOST', {
       atMs,
       reason: 'REASON_ATTEMPT_UNKNOWN',
       message: `the agent ${agent.id} does not know the attempt any more`,
     });
-    this.parts.writes.afterwards(() =>
-      this.parts.orders.send(agent.id, { type: 'giveUp', attemptId }),
+    this.deps.writes.afterwards(() =>
+      this.deps.orders.send(agent.id, { type: 'giveUp', attemptId }),
     );
   }
 
   /** For another report, while this one leaves something open; ever more seldom. */
   private askAgain(agent: Agent): void {
-    const { agents, clock, orders, timing } = this.parts;
+    const { agents, clock, orders, timing } = this.deps;
     const isOpen = () => agent.missing.size > 0 || agent.strays.size > 0;
     if (!isOpen()) {
       agent.asked = 0;
@@ -200,23 +200,23 @@ export class Registration {
     const delayMs = timing.pingIntervalMs * 2 ** Math.min(agent.asked++, 5);
     const { registration } = agent;
     clock.after(delayMs, () => {
-      if (this.parts.ended() || agents.get(agent.id) !== agent) return;
+      if (this.deps.ended() || agents.get(agent.id) !== agent) return;
       if (agent.registration === registration && isOpen())
         orders.send(agent.id, { type: 'registerAgain' });
     });
   }
 
   private confirm(agentId: AgentId, giveUp: readonly AttemptId[], isTurnedAway = false): void {
-    const { pingIntervalMs, pingTimeoutMs } = this.parts.timing;
+    const { pingIntervalMs, pingTimeoutMs } = this.deps.timing;
     // What is given up must have been decided.
-    this.parts.writes.afterwards(() =>
-      this.parts.orders.send(agentId, {
+    this.deps.writes.afterwards(() =>
+      this.deps.orders.send(agentId, {
         type: 'registered',
         pingIntervalMs,
         pingTimeoutMs,
         giveUp,
         ...(isTurnedAway && { isTurnedAway }),
-        hasUsers: this.parts.hasUsers(),
+        hasUsers: this.deps.hasUsers(),
       }),
     );
   }

@@ -12,19 +12,19 @@ const MANY = 3;
 /** Of those that were there. */
 const MANY_SHARE = 1 / 3;
 
-export interface RemovalParts {
+export interface RemovalDeps {
   readonly agents: Agents;
   readonly timing: MasterTiming;
   readonly log: Logger;
 }
 
 export class Removal {
-  private readonly parts: RemovalParts;
+  private readonly deps: RemovalDeps;
   /** Monotonic: when the last one of many was removed. */
   private lastAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(parts: RemovalParts) {
-    this.parts = parts;
+  constructor(deps: RemovalDeps) {
+    this.deps = deps;
   }
 
   /** Those that are to be removed now. Call at every tick. */
@@ -32,13 +32,13 @@ export class Removal {
     const due: Agent[] = [];
     const silent: Agent[] = [];
     let present = 0;
-    for (const agent of this.parts.agents.all()) {
+    for (const agent of this.deps.agents.all()) {
       if (agent.standing === 'active' || agent.standing === 'registering') {
         present += 1;
         continue;
       }
       if (nowMs >= agent.removeAtMs) due.push(agent);
-      if (this.isNewlySilent(agent, nowMs) && !this.parts.agents.isRestarting(agent))
+      if (this.isNewlySilent(agent, nowMs) && !this.deps.agents.isRestarting(agent))
         silent.push(agent);
     }
     if (silent.length >= MANY && silent.length > (silent.length + present) * MANY_SHARE)
@@ -48,13 +48,13 @@ export class Removal {
 
   /** For a new leader those that it has waited for in vain fall silent together, when the time is up. */
   private isNewlySilent({ standing, removeAtMs }: Agent, nowMs: number): boolean {
-    const { agentRemoveTimeoutMs, pingTimeoutMs } = this.parts.timing;
+    const { agentRemoveTimeoutMs, pingTimeoutMs } = this.deps.timing;
     if (standing === 'awaited') return nowMs >= removeAtMs;
     return nowMs - (removeAtMs - agentRemoveTimeoutMs) <= pingTimeoutMs;
   }
 
   private spare(silent: readonly Agent[], present: number): void {
-    const { log, timing } = this.parts;
+    const { log, timing } = this.deps;
     if (!silent.some((agent) => agent.vanishedWithMany))
       log.warn('many agents fell silent at once: perhaps the network, they are removed slowly', {
         silent: silent.length,
@@ -65,7 +65,7 @@ export class Removal {
   }
 
   private isNext(nowMs: number): boolean {
-    if (nowMs - this.lastAtMs < this.parts.timing.removalIntervalMs) return false;
+    if (nowMs - this.lastAtMs < this.deps.timing.removalIntervalMs) return false;
     this.lastAtMs = nowMs;
     return true;
   }

@@ -11,7 +11,7 @@ import { type EventStream, HEARTBEAT_SECONDS } from '../frameworks/event-stream.
 const SILENCE_MAX_MS = 10_000;
 const STEP_MAX_MS = 2_000;
 
-export interface NatsStreamParts {
+export interface NatsStreamDeps {
   readonly clock: Clock;
   readonly transport: Transport;
   readonly log: Logger;
@@ -27,7 +27,7 @@ export interface NatsStreamParts {
 
 export class NatsStream implements EventStream {
   readonly id: string;
-  private readonly parts: NatsStreamParts;
+  private readonly deps: NatsStreamDeps;
   private readonly pulse: string;
   private readonly answers: Subscription;
   private sequence = 0;
@@ -38,25 +38,25 @@ export class NatsStream implements EventStream {
   private tickedAtMs: number;
   private ended = false;
 
-  constructor(parts: NatsStreamParts) {
-    this.parts = parts;
-    this.id = parts.id;
-    this.heardAtMs = parts.clock.monotonicMs();
+  constructor(deps: NatsStreamDeps) {
+    this.deps = deps;
+    this.id = deps.id;
+    this.heardAtMs = deps.clock.monotonicMs();
     this.beatAtMs = this.heardAtMs;
     this.tickedAtMs = this.heardAtMs;
-    this.pulse = parts.pulse ?? `${parts.transport.inbox}.framework-${parts.id}`;
-    this.answers = parts.transport.subscribe(this.pulse, ({ status }) => {
+    this.pulse = deps.pulse ?? `${deps.transport.inbox}.framework-${deps.id}`;
+    this.answers = deps.transport.subscribe(this.pulse, ({ status }) => {
       // NATS itself answers where nobody listens any more.
       if (status === undefined) this.heard();
     });
   }
 
   deliver(event: FrameworkEvent): void {
-    this.parts.afterwards(() => this.publish(event));
+    this.deps.afterwards(() => this.publish(event));
   }
 
   heard(): void {
-    this.heardAtMs = this.parts.clock.monotonicMs();
+    this.heardAtMs = this.deps.clock.monotonicMs();
   }
 
   /** NATS keeps a connection's calls in order: what comes late is a repeat. */
@@ -68,13 +68,13 @@ export class NatsStream implements EventStream {
   }
 
   tick(): boolean {
-    const nowMs = this.parts.clock.monotonicMs();
+    const nowMs = this.deps.clock.monotonicMs();
     const sinceMs = nowMs - this.tickedAtMs;
     this.tickedAtMs = nowMs;
     // While this process stood still or was cut off itself, the framework was not silent: it did not hear it.
-    if (!this.parts.isHeard() || sinceMs > STEP_MAX_MS) this.heardAtMs += sinceMs;
+    if (!this.deps.isHeard() || sinceMs > STEP_MAX_MS) this.heardAtMs += sinceMs;
     // A leader that may not lead any more must not keep its frameworks from the next one.
-    if (this.parts.isHeard() && nowMs - this.beatAtMs >= HEARTBEAT_SECONDS * 1000) {
+    if (this.deps.isHeard() && nowMs - this.beatAtMs >= HEARTBEAT_SECONDS * 1000) {
       this.beatAtMs = nowMs;
       this.publish({ type: 'HEARTBEAT' }, this.pulse);
     }
@@ -88,7 +88,7 @@ export class NatsStream implements EventStream {
 
   private publish(event: FrameworkEvent, reply?: string): void {
     if (this.ended) return;
-    const { transport, inbox, form, log } = this.parts;
+    const { transport, inbox, form, log } = this.deps;
     const bytes = encode({ ...event, sequence: this.sequence + 1 }, form);
     if (bytes.length > transport.maxPayloadBytes) {
       log.error('event is larger than a message', { type: event.type, bytes: bytes.length });

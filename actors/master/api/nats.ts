@@ -12,7 +12,7 @@ import { limits } from '../../../protocol/core/limits.ts';
 import { problemOf } from '../../../protocol/core/problem.ts';
 import { isInbox, queues, subjectsOf } from '../../../protocol/nats/subjects.ts';
 import type { Delivery, Logger, Subscription, Transport } from '../../ports/actor.ts';
-import { type Asker, demand } from '../../shared/auth/asker.ts';
+import { type Caller, demand } from '../../shared/auth/caller.ts';
 import type { Route } from '../../shared/scheduler/bundled.ts';
 import type { Audit } from '../auth/audit.ts';
 import { deedOf, refusedDeedOf } from '../auth/deeds.ts';
@@ -24,10 +24,10 @@ interface Waiter {
   readonly form: Form;
 }
 
-export interface NatsDoorParts {
+export interface NatsDoorDeps {
   readonly cluster: string;
   readonly epoch: Epoch;
-  readonly people: Pick<People, 'askerOf'>;
+  readonly people: Pick<People, 'callerOf'>;
   readonly audit: Pick<Audit, 'note'>;
   readonly transport: Transport;
   readonly log: Logger;
@@ -38,7 +38,7 @@ export interface NatsDoorParts {
 }
 
 export class NatsDoor {
-  private readonly parts: NatsDoorParts;
+  private readonly deps: NatsDoorDeps;
   private endpoints: Subscription[] = [];
   /** Asked and not answered. */
   private readonly open = new Set<Waiter>();
@@ -46,19 +46,19 @@ export class NatsDoor {
   private draining = 0;
   private isLeaving = false;
 
-  constructor(parts: NatsDoorParts) {
-    this.parts = parts;
+  constructor(deps: NatsDoorDeps) {
+    this.deps = deps;
   }
 
   offer(): void {
     if (this.isLeaving) return;
-    this.endpoints = this.parts.routes.map((route) =>
-      this.parts.transport.serve(
+    this.endpoints = this.deps.routes.map((route) =>
+      this.deps.transport.serve(
         {
           service: route.service,
           name: route.name,
           subject: route.subject,
-          queue: queues.leadingMaster(this.parts.epoch),
+          queue: queues.leadingMaster(this.deps.epoch),
           description: route.description,
           schema: route.schema,
         },
@@ -80,7 +80,7 @@ export class NatsDoor {
       this.draining += 1;
       endpoint.drain(() => {
         this.draining -= 1;
-        if (this.draining === 0) for (const route of this.parts.routes) route.drained?.();
+        if (this.draining === 0) for (const route of this.deps.routes) route.drained?.();
       });
     }
     this.endpoints = [];
@@ -104,7 +104,7 @@ export class NatsDoor {
 
   /** One subscription for all: the server's permissions see to it that the subject names who has published. */
   private offerToOwners(): Subscription {
-    const { cluster, epoch, routes, transport } = this.parts;
+    const { cluster, epoch, routes, transport } = this.deps;
     const byName = new Map(routes.map((route) => [this.nameOf(route), route]));
     const tokenAt = `${cluster}.as.`.length;
     const receive = (delivery: Delivery) => {
@@ -119,28 +119,28 @@ export class NatsDoor {
 
   /** `task.submit`. */
   private nameOf({ subject }: Route): string {
-    return subject.slice(this.parts.cluster.length + 1);
+    return subject.slice(this.deps.cluster.length + 1);
   }
 
   private receive(route: Route | undefined, owner: string, delivery: Delivery): void {
     const { reply } = delivery;
     // Silence: a refusal, however definite, could overtake the answer of the one that carries the request out.
-    if (!this.parts.mayServe()) return;
+    if (!this.deps.mayServe()) return;
     if (reply !== undefined && !isInbox(reply)) {
-      this.parts.log.warn('reply subject is no inbox', { subject: delivery.subject, reply });
+      this.deps.log.warn('reply subject is no inbox', { subject: delivery.subject, reply });
       return;
     }
     let form = formOf(delivery.payload);
     let input: Record<string, unknown> = {};
     let request: unknown;
-    let asker: Asker | undefined;
+    let caller: Caller | undefined;
     try {
       const origin = originIn(reply);
-      asker = this.parts.people.askerOf(owner, origin === undefined ? 'NATS' : `NATS ${origin}`);
+      caller = this.deps.people.callerOf(owner, origin === undefined ? 'NATS' : `NATS ${origin}`);
       if (route === undefined)
         throw new MesozooError('BAD_REQUEST', `no request has the subject ${delivery.subject}`);
       refuseAbove(route.bytesMax, delivery);
-      route.admitAsker?.(reply);
+      route.admitCaller?.(reply);
       ({ form, value: input } = decode(delivery.payload));
       if (route.bytesMaxOf !== undefined) refuseAbove(route.bytesMaxOf(input), delivery);
       route.admit?.(input, reply);
@@ -150,38 +150,38 @@ export class NatsDoor {
       // Nothing was read of what is being decided: need not wait for it.
       if (!(error instanceof MesozooError)) throw error;
       if (reply !== undefined) this.publishError({ reply, form }, error.toBody());
-      else if (asker !== undefined) route?.refused?.(input, error, asker);
+      else if (caller !== undefined) route?.refused?.(input, error, caller);
       return;
     }
-    this.handle(route, asker, input, request, reply === undefined ? undefined : { reply, form });
+    this.handle(route, caller, input, request, reply === undefined ? undefined : { reply, form });
   }
 
   private handle(
     route: Route,
-    asker: Asker,
+    caller: Caller,
     input: Record<string, unknown>,
     request: unknown,
     waiter: Waiter | undefined,
   ): void {
     if (waiter !== undefined) this.open.add(waiter);
-    const { audit } = this.parts;
+    const { audit } = this.deps;
     const answer = (value: unknown) => {
       const deed = deedOf(this.nameOf(route), request, value);
-      if (deed !== undefined) audit.note(asker, deed);
+      if (deed !== undefined) audit.note(caller, deed);
       this.respond(waiter, value);
     };
     const respond = Object.assign(answer, { form: waiter?.form ?? 'json' });
     const refuse = (error: MesozooError) => {
       if (error.code === 'NOT_ALLOWED')
-        audit.note(asker, refusedDeedOf(this.nameOf(route), request, error.message));
-      this.parts.afterwards(() => {
-        if (waiter === undefined) route.refused?.(input, error, asker);
+        audit.note(caller, refusedDeedOf(this.nameOf(route), request, error.message));
+      this.deps.afterwards(() => {
+        if (waiter === undefined) route.refused?.(input, error, caller);
         else if (this.open.delete(waiter)) this.publishError(waiter, error.toBody());
       });
     };
     try {
-      if (route.isForOperators) demand(asker, 'operate');
-      route.handle(request as never, respond, refuse, asker);
+      if (route.isForOperators) demand(caller, 'operate');
+      route.handle(request as never, respond, refuse, caller);
     } catch (error) {
       if (!(error instanceof MesozooError)) throw error;
       refuse(error);
@@ -192,7 +192,7 @@ export class NatsDoor {
     if (waiter === undefined) return;
     // Encoded now: what is told is the state of this moment, not that of the moment when it leaves.
     const bytes = encode(value, waiter.form);
-    if (bytes.length > this.parts.transport.maxPayloadBytes) {
+    if (bytes.length > this.deps.transport.maxPayloadBytes) {
       this.publishError(
         waiter,
         new MesozooError(
@@ -203,14 +203,14 @@ export class NatsDoor {
       this.open.delete(waiter);
       return;
     }
-    this.parts.afterwards(() => {
+    this.deps.afterwards(() => {
       if (!this.open.delete(waiter)) return;
-      this.parts.transport.publish(waiter.reply, bytes);
+      this.deps.transport.publish(waiter.reply, bytes);
     });
   }
 
   private publishError({ reply, form }: Waiter, error: ErrorBody): void {
-    this.parts.transport.publish(reply, encode({ error }, form), { error });
+    this.deps.transport.publish(reply, encode({ error }, form), { error });
   }
 }
 

@@ -7,7 +7,7 @@ import { MesozooError } from '../../../protocol/core/errors.ts';
 import { limits } from '../../../protocol/core/limits.ts';
 import { type FrameworkCall, frameworkCall } from '../../../protocol/frameworks/framework-api.ts';
 import { isInbox, type Subjects, subjectsOf } from '../../../protocol/nats/subjects.ts';
-import type { Asker } from '../../shared/auth/asker.ts';
+import type { Caller } from '../../shared/auth/caller.ts';
 import type { Respond, Route } from '../../shared/scheduler/bundled.ts';
 import type { EventStream } from '../frameworks/event-stream.ts';
 import type { Framework } from '../frameworks/framework.ts';
@@ -27,18 +27,18 @@ export function routesOf(term: Term, subjects: Subjects): readonly Route[] {
       subject: subjects.frameworkCall(),
       description: "A call of a framework, in Mesos' form.",
       schema: frameworkCall,
-      admitAsker: (reply) => term.kernel.budgets.admitAsker(reply),
+      admitCaller: (reply) => term.kernel.budgets.admitCaller(reply),
       admit: (call, reply) => term.kernel.budgets.admit(call, reply),
       handle: ((
         call: FrameworkCall,
         respond: Respond,
         refuse: (error: MesozooError) => void,
-        asker: Asker,
+        caller: Caller,
       ) =>
         call.type === 'SUBSCRIBE'
-          ? subscribe(term, call, asker, respond, refuse)
+          ? subscribe(term, call, caller, respond, refuse)
           : term.kernel.calls.carryOut(
-              term.kernel.frameworks.ofCall(call.framework_id.value, call.stream_id, asker),
+              term.kernel.frameworks.ofCall(call.framework_id.value, call.stream_id, caller),
               call,
               respond,
               refuse,
@@ -84,7 +84,7 @@ export function routesOf(term: Term, subjects: Subjects): readonly Route[] {
 function subscribe(
   term: Term,
   call: Extract<FrameworkCall, { type: 'SUBSCRIBE' }>,
-  asker: Asker,
+  caller: Caller,
   respond: Respond,
   superseded: (error: MesozooError) => void,
 ): void {
@@ -93,11 +93,11 @@ function subscribe(
       'BAD_REQUEST',
       `the field "events" is no inbox: ${JSON.stringify(call.events)}`,
     );
-  const isUser = asker.name !== LOCAL_USER;
-  if (isUser && !call.events.startsWith(`${inboxPrefixOf(asker.name)}.`))
+  const isUser = caller.name !== LOCAL_USER;
+  if (isUser && !call.events.startsWith(`${inboxPrefixOf(caller.name)}.`))
     throw new MesozooError(
       'NOT_ALLOWED',
-      `the field "events" is no inbox of ${asker.name}: those begin with ${inboxPrefixOf(asker.name)}`,
+      `the field "events" is no inbox of ${caller.name}: those begin with ${inboxPrefixOf(caller.name)}`,
     );
   const answer = (framework: Framework, stream: EventStream) =>
     respond({ framework_id: { value: framework.id }, stream_id: stream.id });
@@ -118,7 +118,7 @@ function subscribe(
   const id = call.framework_id ?? info.id;
   term.kernel.frameworks.subscribe(
     { ...call.subscribe, framework_info: { ...info, id } },
-    asker,
+    caller,
     (framework) => {
       const streamId = Buffer.from(term.kernel.random.bytes(16)).toString('hex');
       const stream = new NatsStream({
@@ -131,7 +131,7 @@ function subscribe(
         inbox: call.events,
         // A user may not answer into any inbox: he could speak with another's voice.
         pulse: isUser
-          ? subjectsOf(term.kernel.cluster, asker.name).frameworkAlive(streamId)
+          ? subjectsOf(term.kernel.cluster, caller.name).frameworkAlive(streamId)
           : undefined,
         form: respond.form,
       });

@@ -9,7 +9,7 @@ import type { AclEntry } from '../../../protocol/znodes/operations.ts';
 import { treePaths } from '../../../protocol/znodes/paths.ts';
 import type { TreeReader } from '../../client/tree-reader.ts';
 import type { Clock, Logger } from '../../ports/actor.ts';
-import type { Asker } from '../../shared/auth/asker.ts';
+import type { Caller } from '../../shared/auth/caller.ts';
 import type { WriteGroup } from '../../shared/scheduler/bundled.ts';
 import { TreeRecords } from '../leadership/tree-records.ts';
 
@@ -51,7 +51,7 @@ export class Audit {
     this.log = log;
   }
 
-  note({ name, from }: Pick<Asker, 'name' | 'from'>, deed: Deed): void {
+  note({ name, from }: Pick<Caller, 'name' | 'from'>, deed: Deed): void {
     if (!deed.isFrequent && deed.refused === undefined) {
       this.add(name, from, deed);
       return;
@@ -98,8 +98,13 @@ export class Audit {
 
   private add(who: string, from: string, { what, target, refused }: Deed): Entry {
     const entry: Entry = {
-      ...{ id: this.nextId++, atMs: this.clock.wallMs(), who, from, what },
-      ...{ targets: target === '' ? [] : [short(target)], count: 1 },
+      id: this.nextId++,
+      atMs: this.clock.wallMs(),
+      who,
+      from,
+      what,
+      targets: target === '' ? [] : [short(target)],
+      count: 1,
       ...(refused !== undefined && { refused: short(refused) }),
     };
     this.log.info('audit', { ...entry });

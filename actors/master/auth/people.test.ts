@@ -5,7 +5,7 @@ import type { AuditEntry, Grant, Right } from '../../../protocol/auth/user-api.t
 import { encode } from '../../../protocol/core/codec.ts';
 import { limits } from '../../../protocol/core/limits.ts';
 import { VirtualWorld } from '../../client/testing/virtual-world.ts';
-import { allows } from '../../shared/auth/asker.ts';
+import { allows } from '../../shared/auth/caller.ts';
 import { passwordSha256 } from '../../shared/auth/user-password.ts';
 import { type RunningMaster, SmallCluster } from '../testing/small-cluster.ts';
 import { Audit } from './audit.ts';

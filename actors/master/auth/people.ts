@@ -19,13 +19,13 @@ import type { AclEntry } from '../../../protocol/znodes/operations.ts';
 import { treePaths } from '../../../protocol/znodes/paths.ts';
 import type { TreeReader } from '../../client/tree-reader.ts';
 import type { Clock, Logger, Random } from '../../ports/actor.ts';
-import { type Asker, allows } from '../../shared/auth/asker.ts';
+import { allows, type Caller } from '../../shared/auth/caller.ts';
 import { passwordOf, passwordSha256 } from '../../shared/auth/user-password.ts';
 import type { WriteGroup } from '../../shared/scheduler/bundled.ts';
 import { TreeRecords } from '../leadership/tree-records.ts';
 import { Grants } from './grants.ts';
 
-export interface PeopleParts {
+export interface PeopleDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
@@ -39,19 +39,19 @@ export interface PeopleParts {
 type Request<Name extends keyof typeof userRequests> = z.output<(typeof userRequests)[Name]>;
 
 export class People {
-  private readonly parts: PeopleParts;
+  private readonly deps: PeopleDeps;
   private readonly users = new Map<string, UserRecord>();
   private readonly kept = new TreeRecords<string>(treePaths.users);
   private readonly grants = new Grants();
   /** By user, so that a request costs no search; forgotten with each change. */
   private readonly granted = new Map<string, readonly Grant[]>();
 
-  constructor(parts: PeopleParts) {
-    this.parts = parts;
+  constructor(deps: PeopleDeps) {
+    this.deps = deps;
   }
 
   /** Throws AUTH_FAILED for one who is no user, or none any more. */
-  askerOf(name: string, from: string): Asker {
+  callerOf(name: string, from: string): Caller {
     if (!this.has(name))
       throw new MesozooError(
         'AUTH_FAILED',
@@ -61,7 +61,7 @@ export class People {
   }
 
   /** For what acts for an owner long after he has asked: a schedule, a framework. Once he is removed it may nothing. */
-  inNameOf(name: string, from = 'the cluster'): Asker {
+  inNameOf(name: string, from = 'the cluster'): Caller {
     return { name, from, may: (right, role) => this.may(name, right, role) };
   }
 
@@ -78,7 +78,7 @@ export class People {
   loginOf({ name, passwordSha256: proof }: z.output<typeof agentLoginRequest>): AgentLoginReply {
     const record = this.users.get(name);
     if (record === undefined) {
-      const ofLocal = passwordSha256(passwordOf(this.parts.digest, LOCAL_USER, ''));
+      const ofLocal = passwordSha256(passwordOf(this.deps.digest, LOCAL_USER, ''));
       const isLocal = proof === undefined || (name === LOCAL_USER && proof === ofLocal);
       return isLocal ? { owner: LOCAL_USER } : {};
     }
@@ -102,7 +102,7 @@ export class People {
 
   /** That an owner's tasks run as, also after he was removed. Undefined only for `local`, where that is root. */
   accountOf(owner: string): string | undefined {
-    if (owner === LOCAL_USER) return this.parts.localAccount;
+    if (owner === LOCAL_USER) return this.deps.localAccount;
     return this.users.get(owner)?.account ?? owner;
   }
 
@@ -115,7 +115,7 @@ export class People {
       );
     const former = this.find(name);
     this.save(name, {
-      ...(former ?? { ...this.newPassword(name), addedAtMs: this.parts.clock.wallMs() }),
+      ...(former ?? { ...this.newPassword(name), addedAtMs: this.deps.clock.wallMs() }),
       account: account ?? former?.account ?? name,
       groups: [...new Set(groups ?? former?.groups)],
       isOperator: false,
@@ -135,7 +135,7 @@ export class People {
   /** Throws NO_USER. */
   password(name: string, renew: boolean): UserReplies['password'] {
     if (renew) this.save(name, { ...this.user(name), ...this.newPassword(name) });
-    return { name, password: passwordOf(this.parts.digest, name, this.user(name).nonce) };
+    return { name, password: passwordOf(this.deps.digest, name, this.user(name).nonce) };
   }
 
   /** Throws NO_USER. */
@@ -197,7 +197,7 @@ export class People {
 
   /** Asks for what a former leader has left. */
   recover(reader: Pick<TreeReader, 'get' | 'children'>): void {
-    const { log } = this.parts;
+    const { log } = this.deps;
     this.grants.recover(reader, log);
     this.kept.recover(
       reader,
@@ -237,7 +237,7 @@ export class People {
   }
 
   private newPassword(name: string): Pick<UserRecord, 'nonce' | 'passwordSha256'> {
-    const { random, digest } = this.parts;
+    const { random, digest } = this.deps;
     const nonce = Buffer.from(random.bytes(12)).toString('hex');
     return { nonce, passwordSha256: passwordSha256(passwordOf(digest, name, nonce)) };
   }
@@ -248,13 +248,13 @@ export class People {
     const saved = { ...record, isOperator: this.may(name, 'operate') };
     this.users.set(name, saved);
     this.kept.set(name, saved);
-    this.parts.changed();
+    this.deps.changed();
   }
 
   private followGrants(): void {
     this.granted.clear();
     for (const [name, record] of this.users)
       if (record.isOperator !== this.may(name, 'operate')) this.save(name, record);
-    this.parts.changed();
+    this.deps.changed();
   }
 }

@@ -6,11 +6,11 @@
 import type { FrameworkId } from '../../../protocol/core/ids.ts';
 import type { AclEntry } from '../../../protocol/znodes/operations.ts';
 import { taskBuckets, treePaths } from '../../../protocol/znodes/paths.ts';
-import { TreeReader, type TreeReaderParts } from '../../client/tree-reader.ts';
+import { TreeReader, type TreeReaderDeps } from '../../client/tree-reader.ts';
 import type { WriteGroup } from '../../shared/scheduler/bundled.ts';
 import type { People } from './people.ts';
 
-export interface PrivacyParts extends TreeReaderParts {
+export interface PrivacyDeps extends TreeReaderDeps {
   readonly people: Pick<People, 'isEmpty'>;
   /** Whether NATS asks for credentials. Other accounts and joined machines read znodes without being users. */
   readonly isLocked: () => boolean;
@@ -24,22 +24,22 @@ const WRITES_AT_ONCE = 128;
 const RETRY_MS = 200;
 
 export class Privacy {
-  private readonly parts: PrivacyParts;
+  private readonly deps: PrivacyDeps;
   private readonly closedAcl: AclEntry[];
   private readonly reader: TreeReader;
   private readonly open: string[] = [];
   private step: 'open' | 'closing' | 'closed' | 'over' = 'open';
   private underWay = 0;
 
-  constructor(parts: PrivacyParts) {
-    this.parts = parts;
-    this.closedAcl = parts.acl.filter(({ scheme }) => scheme !== 'world');
-    this.reader = new TreeReader(parts);
+  constructor(deps: PrivacyDeps) {
+    this.deps = deps;
+    this.closedAcl = deps.acl.filter(({ scheme }) => scheme !== 'world');
+    this.reader = new TreeReader(deps);
   }
 
   /** For such a znode that is made now. */
   get acl(): AclEntry[] {
-    return this.step === 'open' && !this.isShared() ? this.parts.acl : this.closedAcl;
+    return this.step === 'open' && !this.isShared() ? this.deps.acl : this.closedAcl;
   }
 
   recover(reader: Pick<TreeReader, 'get'>): void {
@@ -53,11 +53,11 @@ export class Privacy {
     if (this.step === 'open' && this.isShared()) {
       this.step = 'closing';
       // What was written before is in the tree by then.
-      this.parts.afterwards(() => this.list());
+      this.deps.afterwards(() => this.list());
     }
     if (this.step !== 'closed') return [];
     this.step = 'over';
-    return [[{ op: 'create', path: treePaths.closed, data: '', acl: this.parts.acl }]];
+    return [[{ op: 'create', path: treePaths.closed, data: '', acl: this.deps.acl }]];
   }
 
   /** The leadership is over. */
@@ -67,7 +67,7 @@ export class Privacy {
   }
 
   private isShared(): boolean {
-    return !this.parts.people.isEmpty || this.parts.isLocked();
+    return !this.deps.people.isEmpty || this.deps.isLocked();
   }
 
   private list(): void {
@@ -97,7 +97,7 @@ export class Privacy {
   }
 
   private close(path: string): void {
-    const { client, clock } = this.parts;
+    const { client, clock } = this.deps;
     if (this.step !== 'closing') return;
     client.request('acl.set', { path, acl: this.closedAcl }, (answer) => {
       if (answer.ok || answer.error.code === 'NO_NODE') {

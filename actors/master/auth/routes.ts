@@ -2,7 +2,7 @@
 
 import { agentLoginRequest, userRequests as requests } from '../../../protocol/auth/user-api.ts';
 import type { Subjects } from '../../../protocol/nats/subjects.ts';
-import { demand } from '../../shared/auth/asker.ts';
+import { demand } from '../../shared/auth/caller.ts';
 import type { Route } from '../../shared/scheduler/bundled.ts';
 import { forOperators, route } from '../operators/routes.ts';
 import type { Audit } from './audit.ts';
@@ -28,18 +28,18 @@ export function routesOfPeople(
     },
     route('user.list', user('list'), requests.list, (request) => people.list(request)),
     route('user.grants', user('grants'), requests.grants, () => ({ grants: people.allGrants() })),
-    route('user.get', user('get'), requests.get, ({ name }, asker) =>
-      people.view(name ?? asker.name),
+    route('user.get', user('get'), requests.get, ({ name }, caller) =>
+      people.view(name ?? caller.name),
     ),
-    route('user.password', user('password'), requests.password, (request, asker) => {
-      const { name = asker.name, renew } = request;
-      if (name !== asker.name) demand(asker, 'operate');
+    route('user.password', user('password'), requests.password, (request, caller) => {
+      const { name = caller.name, renew } = request;
+      if (name !== caller.name) demand(caller, 'operate');
       return people.password(name, renew);
     }),
-    route('user.audit', user('audit'), requests.audit, (wanted, asker) => {
-      if (asker.may('operate')) return audit.list(wanted);
-      if ((wanted.who ?? asker.name) !== asker.name) demand(asker, 'operate');
-      return audit.list({ ...wanted, who: asker.name });
+    route('user.audit', user('audit'), requests.audit, (wanted, caller) => {
+      if (caller.may('operate')) return audit.list(wanted);
+      if ((wanted.who ?? caller.name) !== caller.name) demand(caller, 'operate');
+      return audit.list({ ...wanted, who: caller.name });
     }),
   ];
 }

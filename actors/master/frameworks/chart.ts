@@ -1,6 +1,6 @@
 /** What the chart of a framework does: above all, how it comes to stand in the allocator's lines, and leaves them. */
 
-import { frameworkMachine } from '../../../machines/framework.ts';
+import { frameworkMachine } from '../../../machines/scheduling/framework.ts';
 import type { FrameworkId } from '../../../protocol/core/ids.ts';
 import { REQUESTED_OFFERS } from '../../../protocol/frameworks/framework-api.ts';
 import type { Allocator } from '../scheduling/allocator/allocator.ts';
@@ -8,7 +8,7 @@ import type { Ledger } from '../scheduling/ledger/ledger.ts';
 import type { Framework } from './framework.ts';
 import { isFull, type Offers } from './offers/offers.ts';
 
-interface TakingParts {
+interface TakingDeps {
   readonly allocator: Allocator;
   readonly ledger: Ledger;
   readonly offers: Offers;
@@ -24,8 +24,8 @@ interface Book {
 export const CHART_PREFIX = 'framework.';
 
 /** One for all frameworks: `provide` copies the whole chart, which is more than all else that a framework needs. */
-export function frameworkChart(parts: TakingParts, { find, record, forget }: Book) {
-  const { allocator } = parts;
+export function frameworkChart(deps: TakingDeps, { find, record, forget }: Book) {
+  const { allocator } = deps;
   const action =
     (run: (framework: Framework) => void) =>
     ({ self }: { readonly self: { readonly id: string } }) =>
@@ -34,9 +34,9 @@ export function frameworkChart(parts: TakingParts, { find, record, forget }: Boo
     actions: {
       activateFramework: action((framework) => {
         allocator.activateFramework(framework.id);
-        takeAnything(parts, framework);
+        takeAnything(deps, framework);
       }),
-      deactivateFramework: action((framework) => takeNothing(parts, framework)),
+      deactivateFramework: action((framework) => takeNothing(deps, framework)),
       suppressOffers: action(({ id }) => allocator.deactivateFramework(id)),
       reviveOffers: action(({ id }) => allocator.activateFramework(id)),
       recordFramework: action(record),
@@ -46,7 +46,7 @@ export function frameworkChart(parts: TakingParts, { find, record, forget }: Boo
 }
 
 /** Its subscription is over: what it has not answered or not got yet is void. */
-function takeNothing({ allocator, offers }: TakingParts, framework: Framework): void {
+function takeNothing({ allocator, offers }: TakingDeps, framework: Framework): void {
   allocator.deactivateFramework(framework.id);
   offers.closeAll(framework);
   for (const role of framework.taking) allocator.removeTaker(framework.id, role);
@@ -56,7 +56,7 @@ function takeNothing({ allocator, offers }: TakingParts, framework: Framework): 
 }
 
 /** In each of its roles that it has not suppressed. */
-export function takeAnything({ allocator, ledger }: TakingParts, framework: Framework): void {
+export function takeAnything({ allocator, ledger }: TakingDeps, framework: Framework): void {
   const wanted = framework.hasCapability(REQUESTED_OFFERS)
     ? []
     : framework.roles.filter((role) => !framework.suppressed.has(role));

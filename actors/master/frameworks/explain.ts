@@ -2,7 +2,7 @@
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { RequestId } from '../../../protocol/core/ids.ts';
 import type { CallReplies, FrameworkCall } from '../../../protocol/frameworks/framework-api.ts';
-import { MISSING_FOLDER } from '../../shared/scheduler/bundled.ts';
+import { MISSING_DIRECTORY } from '../../shared/scheduler/bundled.ts';
 import type { Agents } from '../agents/agents.ts';
 import type { Allocator } from '../scheduling/allocator/allocator.ts';
 import type { BoundMet } from '../scheduling/allocator/bounds.ts';
@@ -16,7 +16,7 @@ import type { Framework } from './framework.ts';
 type Asked = Extract<FrameworkCall, { type: 'EXPLAIN' }>['explain'];
 type Explanation = CallReplies['EXPLAIN'];
 
-export interface ExplainParts {
+export interface ExplainDeps {
   readonly agents: Agents;
   readonly allocator: Allocator;
   readonly ledger: Ledger;
@@ -28,21 +28,21 @@ export interface ExplainParts {
 const AGENTS_TOLD = 20;
 const HOSTS_TOLD = 5;
 const KEPT = 'kept for one that goes first';
-const BUT_FOLDER = ' that has the folder in which it was submitted (--no-cwd does without)';
+const BUT_DIRECTORY = ' that has the directory in which it was submitted (--no-cwd does without)';
 const MORE_ROOM = 'the end of tasks that run, asking for less, or more agents';
 
 export class Explain {
-  private readonly parts: ExplainParts;
+  private readonly deps: ExplainDeps;
 
-  constructor(parts: ExplainParts) {
-    this.parts = parts;
+  constructor(deps: ExplainDeps) {
+    this.deps = deps;
   }
 
   /** Throws NO_REQUEST, NO_TASK. */
   answer(framework: Framework, { request_id, task_id, without_place }: Asked): Explanation {
     if (request_id !== undefined) {
       const requestId = requestIdOf(framework, request_id);
-      const request = this.parts.allocator.waiting(requestId);
+      const request = this.deps.allocator.waiting(requestId);
       if (request === undefined)
         throw new MesozooError('NO_REQUEST', `no request ${request_id} waits for resources`);
       return without_place
@@ -55,7 +55,7 @@ export class Explain {
 
   /** As if the request waited, and nothing is kept of it. */
   plan(request: WaitingRequest): Explanation {
-    const { allocator } = this.parts;
+    const { allocator } = this.deps;
     allocator.requestWaits(request);
     const { requestId } = request;
     const { explanation, room } = allocator.atTurnOf(requestId, () => ({
@@ -79,7 +79,7 @@ export class Explain {
     const launch = framework.launches.get(taskId);
     if (launch === undefined) throw new MesozooError('NO_TASK', `there is no task ${taskId}`);
     const { agentId, chart } = launch;
-    if (chart.region === 'active' && this.parts.agents.get(agentId)?.standing === 'awaited')
+    if (chart.region === 'active' && this.deps.agents.get(agentId)?.standing === 'awaited')
       return {
         why: `the leader has changed, and agent ${agentId} has not registered again yet`,
         waitingFor: 'agent',
@@ -88,7 +88,7 @@ export class Explain {
   }
 
   private explainRequest(id: RequestId, request: WaitingRequest): Explanation {
-    const { count, first } = this.parts.allocator.ahead(id);
+    const { count, first } = this.deps.allocator.ahead(id);
     return {
       ...this.explainCause(id, request, count),
       ahead: count,
@@ -97,13 +97,13 @@ export class Explain {
   }
 
   private explainCause(id: RequestId, request: WaitingRequest, ahead?: number): Explanation {
-    const bound = this.parts.allocator.boundOfRequest(id);
+    const bound = this.deps.allocator.boundOfRequest(id);
     return bound === undefined ? this.explainRoom(id, request, ahead) : explainBound(bound);
   }
 
   /** What each agent that takes tasks lacks for it. */
   private lookAtAgents(id: RequestId, request: WaitingRequest): readonly Seen[] {
-    const { allocator, ledger } = this.parts;
+    const { allocator, ledger } = this.deps;
     const { keptFor, keptAgents } = allocator;
     const kept: Lack = { reason: KEPT, words: `kept for ${keptFor}`, missing: 0 };
     const lacksOn = lacksOf(request, ledger);
@@ -115,7 +115,7 @@ export class Explain {
   }
 
   private explainRoom(id: RequestId, request: WaitingRequest, ahead?: number): Explanation {
-    const { allocator, agents } = this.parts;
+    const { allocator, agents } = this.deps;
     const place = (sign: string) => (ahead === undefined ? '' : `${sign} ${ahead} ahead of it`);
     const seen = this.lookAtAgents(id, request);
     const agentsDrained = agents.countDrained();
@@ -127,7 +127,7 @@ export class Explain {
       };
     const { parts } = request.gang ?? ALONE;
     const possible = request.gang === undefined ? parts : allocator.countPossible(id);
-    const never = possible < parts && this.parts.isSettled();
+    const never = possible < parts && this.deps.isSettled();
     const common = {
       ...summaryOf(seen),
       ...(agentsDrained > 0 && { agentsDrained }),
@@ -143,7 +143,7 @@ export class Explain {
       };
     if (isShort(({ reason }) => reason.startsWith('not allowed')))
       return {
-        why: `its constraints hold for no agent${seen.some(lacksOnlyFolder) ? BUT_FOLDER : ''}`,
+        why: `its constraints hold for no agent${seen.some(lacksOnlyDirectory) ? BUT_DIRECTORY : ''}`,
         waitingFor: 'constraints',
         remedy: 'other constraints, or an agent for which they hold',
         ...common,
@@ -229,7 +229,7 @@ function summaryOf(seen: readonly Seen[]) {
 }
 
 /** As a new machine does that shares no files with the submitter's. */
-function lacksOnlyFolder({ lacks }: { readonly lacks: readonly Lack[] }): boolean {
+function lacksOnlyDirectory({ lacks }: { readonly lacks: readonly Lack[] }): boolean {
   const refusals = lacks.filter(({ reason }) => reason.startsWith('not allowed'));
-  return refusals.length > 0 && refusals.every(({ reason }) => reason.includes(MISSING_FOLDER));
+  return refusals.length > 0 && refusals.every(({ reason }) => reason.includes(MISSING_DIRECTORY));
 }

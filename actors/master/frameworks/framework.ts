@@ -1,6 +1,6 @@
-/** A framework as the leading master holds it. Its chart (machines/framework.ts) owns where it stands. */
+/** A framework as the leading master holds it. Its chart (machines/scheduling/framework.ts) owns where it stands. */
 
-import type { frameworkMachine } from '../../../machines/framework.ts';
+import type { frameworkMachine } from '../../../machines/scheduling/framework.ts';
 import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { AgentId, FrameworkId, RequestId } from '../../../protocol/core/ids.ts';

@@ -19,7 +19,7 @@ import type { AclEntry } from '../../../protocol/znodes/operations.ts';
 import { Lifecycle } from '../../core/lifecycle.ts';
 import type { Clock, Logger, Random } from '../../ports/actor.ts';
 import type { Inspection } from '../../ports/inspection.ts';
-import type { Asker } from '../../shared/auth/asker.ts';
+import type { Caller } from '../../shared/auth/caller.ts';
 import type { People } from '../auth/people.ts';
 import type { Chronicle } from '../metrics/recent/chronicle.ts';
 import type { Allocator } from '../scheduling/allocator/allocator.ts';
@@ -35,7 +35,7 @@ import { Wishes } from './offers/wishes.ts';
 import { FrameworkRecords, type FrameworkWrites } from './records.ts';
 import { Subscriptions } from './subscriptions.ts';
 
-export interface FrameworksParts {
+export interface FrameworksDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
@@ -63,7 +63,7 @@ const STEP_MAX_MS = 2_000;
 
 export class Frameworks {
   readonly subscriptions = new Subscriptions();
-  private readonly parts: FrameworksParts;
+  private readonly deps: FrameworksDeps;
   private readonly frameworks = new Map<FrameworkId, Framework>();
   private readonly records = new FrameworkRecords();
   /** Torn down a moment ago: an action of a chart cannot ask the chart yet where it stands. */
@@ -74,15 +74,15 @@ export class Frameworks {
   private readonly chart: ReturnType<typeof frameworkChart>;
   private tickedAtMs: number;
 
-  constructor(parts: FrameworksParts) {
-    this.parts = parts;
-    this.chart = frameworkChart(parts, {
+  constructor(deps: FrameworksDeps) {
+    this.deps = deps;
+    this.chart = frameworkChart(deps, {
       find: (id) => this.frameworks.get(id)!,
       record: (framework) => this.records.changed(framework),
       forget: (framework) => this.ending.push(framework),
     });
-    this.heardClock = new HeardClock(parts.clock);
-    this.tickedAtMs = parts.clock.monotonicMs();
+    this.heardClock = new HeardClock(deps.clock);
+    this.tickedAtMs = deps.clock.monotonicMs();
   }
 
   get(id: FrameworkId): Framework | undefined {
@@ -94,9 +94,9 @@ export class Frameworks {
   }
 
   /** Throws NO_FRAMEWORK, NOT_ALLOWED, NOT_SUBSCRIBED. */
-  ofCall(id: string, streamId: string, asker: Asker): Framework {
+  ofCall(id: string, streamId: string, caller: Caller): Framework {
     const framework = this.obtained(id);
-    checkOwner(asker, framework);
+    checkOwner(caller, framework);
     // The bundled ones do not come by this door, nor those that have subscribed over HTTP.
     if (framework.isBundled || framework.stream?.id !== streamId || framework.stream.isPatient)
       throw new MesozooError('NOT_SUBSCRIBED');
@@ -139,25 +139,25 @@ export class Frameworks {
    */
   subscribe(
     { framework_info: info, suppressed_roles = [], offer_constraints }: FrameworkDescription,
-    asker: Asker,
+    caller: Caller,
     stream: (framework: Framework) => EventStream,
     bundledAs: FrameworkId | undefined,
     told: (framework: Framework) => void,
     superseded: (error: MesozooError) => void,
   ): void {
-    checkDescription(asker, info);
+    checkDescription(caller, info);
     const framework =
       bundledAs !== undefined
-        ? (this.frameworks.get(bundledAs) ?? this.make(bundledAs, asker.name, info, true, 0))
+        ? (this.frameworks.get(bundledAs) ?? this.make(bundledAs, caller.name, info, true, 0))
         : info.id === undefined
-          ? this.makeNew(asker.name, info)
-          : this.ofId(info.id.value as FrameworkId, asker.name, info);
+          ? this.makeNew(caller.name, info)
+          : this.ofId(info.id.value as FrameworkId, caller.name, info);
     if (framework.isBundled !== (bundledAs !== undefined))
       throw new MesozooError(
         'NO_FRAMEWORK',
         `the id ${framework.id} belongs to the cluster itself`,
       );
-    checkOwner(asker, framework);
+    checkOwner(caller, framework);
     // As in Mesos what ran under the user goes on under it.
     const { user, checkpoint, principal = info.principal } = framework.info;
     const changed = { ...info, user, checkpoint, principal, id: { value: framework.id } };
@@ -171,7 +171,7 @@ export class Frameworks {
     }
     this.endStream(framework, 'Framework failed over');
     framework.info = changed;
-    framework.subscribedAtMs = this.parts.clock.wallMs();
+    framework.subscribedAtMs = this.deps.clock.wallMs();
     framework.filters.clear();
     framework.suppressed = new Set(suppressed_roles.map(roleNamed));
     framework.wishes = new Wishes(info, offer_constraints);
@@ -181,8 +181,8 @@ export class Frameworks {
       type: 'SUBSCRIBE_RECEIVED',
       failoverTimeoutMs: framework.info.failover_timeout * 1000,
     });
-    this.parts.log.info('framework subscribes', { frameworkId: framework.id, name: info.name });
-    this.parts.afterwards(() => {
+    this.deps.log.info('framework subscribes', { frameworkId: framework.id, name: info.name });
+    this.deps.afterwards(() => {
       if (framework.stream !== current) {
         superseded(new MesozooError('FAILED_OVER'));
         return;
@@ -191,29 +191,29 @@ export class Frameworks {
       framework.lifecycle.send({ type: 'SUBSCRIBED' });
       this.suppress(framework, framework.suppressed);
       framework.tell(this.subscribedEvent(framework));
-      this.parts.chronicle.subscribed(framework);
-      this.parts.subscribed(framework);
+      this.deps.chronicle.subscribed(framework);
+      this.deps.subscribed(framework);
     });
   }
 
-  /** It describes itself anew. Throws BAD_REQUEST for what cannot change, NOT_ALLOWED, PAYLOAD_TOO_LARGE. */
+  /** It describes itself again. Throws BAD_REQUEST for what cannot change, NOT_ALLOWED, PAYLOAD_TOO_LARGE. */
   update(framework: Framework, description: FrameworkDescription): void {
     const { framework_info: info, suppressed_roles = [], offer_constraints } = description;
     checkUpdate(framework, info);
-    checkDescription(this.parts.people.inNameOf(framework.owner), info);
+    checkDescription(this.deps.people.inNameOf(framework.owner), info);
     framework.info = { ...info, id: { value: framework.id } };
     const failoverTimeoutMs = info.failover_timeout * 1000;
     framework.lifecycle.send({ type: 'UPDATED', failoverTimeoutMs });
     const { roles } = framework;
     for (const offer of [...framework.offers])
       if (offer.requests.length === 0 && !roles.includes(offer.role))
-        this.parts.offers.rescind(offer);
+        this.deps.offers.rescind(offer);
     const suppressed = suppressed_roles.map(roleNamed);
     framework.filters.clear([...framework.suppressed].filter((role) => !suppressed.includes(role)));
     framework.wishes = new Wishes(info, offer_constraints);
     this.suppress(framework, suppressed);
-    this.parts.chronicle.updated(framework);
-    this.parts.allocator.refusedNothing(framework.id);
+    this.deps.chronicle.updated(framework);
+    this.deps.allocator.refusedNothing(framework.id);
   }
 
   /** It wants no offers in these roles, and in its others it does. */
@@ -222,22 +222,22 @@ export class Frameworks {
     framework.suppressed = suppressed;
     const wantsNone = suppressed.size > 0 && framework.roles.every((role) => suppressed.has(role));
     framework.lifecycle.offer({ type: wantsNone ? 'SUPPRESSED' : 'REVIVED' });
-    takeAnything(this.parts, framework);
+    takeAnything(this.deps, framework);
   }
 
   /** `why` is told to it as an ERROR. */
   disconnect(framework: Framework, why?: string): void {
-    this.parts.log.warn('framework is disconnected', { frameworkId: framework.id, why });
+    this.deps.log.warn('framework is disconnected', { frameworkId: framework.id, why });
     this.endStream(framework, why);
     framework.lifecycle.offer({ type: 'DISCONNECTED' });
-    this.parts.chronicle.updated(framework);
+    this.deps.chronicle.updated(framework);
   }
 
   /** After a change of users or grants: one whose owner has lost a right that it needs is sent away. */
   followRights(): void {
     for (const framework of [...this.frameworks.values()]) {
       if (framework.stream === undefined) continue;
-      const why = lostRight(this.parts.people.inNameOf(framework.owner), framework);
+      const why = lostRight(this.deps.people.inNameOf(framework.owner), framework);
       if (why !== undefined) this.disconnect(framework, why);
     }
   }
@@ -250,14 +250,14 @@ export class Frameworks {
   /** Before a turn's writes: ends what those have launched that were torn down. */
   settle(): void {
     for (let over = this.ending.shift(); over !== undefined; over = this.ending.shift()) {
-      this.parts.log.info('framework is torn down', { frameworkId: over.id });
+      this.deps.log.info('framework is torn down', { frameworkId: over.id });
       this.records.changed(over);
-      this.parts.chronicle.tornDown(over, this.parts.clock.wallMs());
-      this.parts.killLaunches(over);
+      this.deps.chronicle.tornDown(over, this.deps.clock.wallMs());
+      this.deps.killLaunches(over);
     }
   }
 
-  /** Its znode is to be written anew. */
+  /** Its znode is to be written again. */
   changed(framework: Framework): void {
     this.records.changed(framework);
   }
@@ -275,21 +275,21 @@ export class Frameworks {
       state: framework.lifecycle.state(),
       tasks: framework.launches.size,
       offers: framework.offers.size,
-      allocated: this.parts.ledger.heldBy(framework.id),
+      allocated: this.deps.ledger.heldBy(framework.id),
     }));
   }
 
   tick(): void {
-    const nowMs = this.parts.clock.monotonicMs();
+    const nowMs = this.deps.clock.monotonicMs();
     // A longer step is one in which this process stood still.
     const sinceMs = Math.min(nowMs - this.tickedAtMs, STEP_MAX_MS);
     this.tickedAtMs = nowMs;
-    if (this.parts.isHeard()) this.heardClock.pass(sinceMs);
+    if (this.deps.isHeard()) this.heardClock.pass(sinceMs);
     this.makeRoom();
     this.dropOldest();
     for (const framework of this.frameworks.values())
       if (framework.taking.size > 0 && framework.filters.haveEnded())
-        this.parts.allocator.refusedNothing(framework.id);
+        this.deps.allocator.refusedNothing(framework.id);
     for (const framework of [...this.frameworks.values()])
       if (framework.lifecycle.matches('subscribed') && !framework.stream!.tick())
         this.disconnect(framework);
@@ -333,7 +333,7 @@ export class Frameworks {
       this.leaving.delete(framework);
       this.frameworks.delete(framework.id);
       this.records.drop(framework);
-      this.parts.chronicle.former.addCountsOf(framework.activity);
+      this.deps.chronicle.former.addCountsOf(framework.activity);
     }
   }
 
@@ -355,7 +355,7 @@ export class Frameworks {
   private ofId(id: FrameworkId, owner: string, info: FrameworkInfo): Framework {
     if (this.frameworks.has(id)) return this.obtained(id);
     this.mayBeOneMore();
-    return this.make(id, owner, info, false, this.parts.clock.wallMs());
+    return this.make(id, owner, info, false, this.deps.clock.wallMs());
   }
 
   private mayBeOneMore(): void {
@@ -368,7 +368,7 @@ export class Frameworks {
 
   private makeNew(owner: string, info: FrameworkInfo): Framework {
     this.mayBeOneMore();
-    const { clock, random } = this.parts;
+    const { clock, random } = this.deps;
     const name = info.name.replace(/[^A-Za-z0-9_-]/g, '-').slice(0, 60);
     for (;;) {
       const suffix = Math.floor(random.next() * 2 ** 40).toString(36);
@@ -385,7 +385,7 @@ export class Frameworks {
     isBundled: boolean,
     subscribedAtMs: number,
   ): Framework {
-    const { clock, inspection } = this.parts;
+    const { clock, inspection } = this.deps;
     const framework = new Framework(id, owner, info, isBundled, subscribedAtMs, new Filters(clock));
     const input = { failoverTimeoutMs: info.failover_timeout * 1000 };
     const options = { id: CHART_PREFIX + id, clock: this.heardClock, inspection, input };
@@ -401,7 +401,7 @@ export class Frameworks {
     if (message === undefined) stream.end();
     else {
       stream.deliver({ type: 'ERROR', error: { message } });
-      this.parts.afterwards(() => stream.end());
+      this.deps.afterwards(() => stream.end());
     }
   }
 
@@ -411,7 +411,7 @@ export class Frameworks {
       subscribed: {
         framework_id: { value: framework.id },
         heartbeat_interval_seconds: HEARTBEAT_SECONDS,
-        master_info: this.parts.masterInfo,
+        master_info: this.deps.masterInfo,
       },
     };
   }

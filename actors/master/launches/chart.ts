@@ -1,6 +1,6 @@
-/** The chart of machines/launch.ts, run for all launched tasks. */
+/** The chart of machines/scheduling/launch.ts, run for all launched tasks. */
 import type { EventFromLogic } from 'xstate';
-import { launchMachine } from '../../../machines/launch.ts';
+import { launchMachine } from '../../../machines/scheduling/launch.ts';
 import { type TaskState, taskStates } from '../../../protocol/tasks/task-states.ts';
 import { type ChartSnapshot, SharedChart } from '../../core/shared-chart.ts';
 

@@ -3,7 +3,7 @@
  * what happened to the framework as a status. Nothing here leaves before it is decided (see writes.ts).
  */
 
-import { launchMachine } from '../../../machines/launch.ts';
+import { launchMachine } from '../../../machines/scheduling/launch.ts';
 import type { StatusUpdate } from '../../../protocol/agents/orders.ts';
 import { assert } from '../../../protocol/core/errors.ts';
 import type { TaskStatus } from '../../../protocol/frameworks/framework-api.ts';
@@ -32,7 +32,7 @@ export interface Fact {
   readonly signal?: string;
 }
 
-export interface LaunchLifeParts {
+export interface LaunchLifeDeps {
   readonly clock: Clock;
   readonly launches: LaunchBook;
   readonly ledger: Ledger;
@@ -45,16 +45,16 @@ export interface LaunchLifeParts {
 }
 
 export class LaunchLife {
-  private readonly parts: LaunchLifeParts;
+  private readonly deps: LaunchLifeDeps;
   private shown: ShownGroup<Launch> | undefined;
 
-  constructor(parts: LaunchLifeParts) {
-    this.parts = parts;
+  constructor(deps: LaunchLifeDeps) {
+    this.deps = deps;
   }
 
   /** The book has all launches that were there before: from now on they can be inspected. */
   recovered(): void {
-    const { inspection, launches } = this.parts;
+    const { inspection, launches } = this.deps;
     if (inspection === undefined) return;
     const shown = new ShownGroup<Launch>(inspection, {
       kind: 'launch',
@@ -88,52 +88,51 @@ export class LaunchLife {
     this.shown?.changed(launch, event);
     for (const action of actions) this.carryOut(action, launch);
     if (next.isFinal) return;
-    this.parts.launches.changed(launch);
+    this.deps.launches.changed(launch);
     if (launch.executor !== undefined && next.region === 'ended')
-      this.parts.statuses.executorEnded(launch, fact);
+      this.deps.statuses.executorEnded(launch, fact);
     if (launch.framework.isTornDown || launch.executor !== undefined) this.acknowledged(launch);
-    else if (next.state !== before.state) this.parts.statuses.add(launch, fact);
-    if (this.parts.planted.has('launch-forgotten-before-acknowledgement'))
-      this.forgetAtOnce(launch);
+    else if (next.state !== before.state) this.deps.statuses.add(launch, fact);
+    if (this.deps.planted.has('launch-forgotten-before-acknowledgement')) this.forgetAtOnce(launch);
   }
 
   /** Its checks, or its executor, have something new to say; its state stays. */
   checked(launch: Launch, fact: Fact): void {
-    this.parts.launches.changed(launch);
-    this.parts.statuses.add(launch, fact);
+    this.deps.launches.changed(launch);
+    this.deps.statuses.add(launch, fact);
   }
 
   /** It is to be killed already: sooner now. */
   shortenKill(launch: Launch, graceMs: number): void {
     launch.killGraceMs = graceMs;
-    this.parts.launches.changed(launch);
-    this.parts.orderKill(launch);
+    this.deps.launches.changed(launch);
+    this.deps.orderKill(launch);
   }
 
   /** Call when the framework has acknowledged a status: the end of an ended launch may have been the last. */
   acknowledged(launch: Launch): void {
-    this.parts.launches.changed(launch);
+    this.deps.launches.changed(launch);
     if (launch.chart.region === 'ended' && launch.pending.length === 0)
-      this.send(launch, 'END_ACKNOWLEDGED', { atMs: this.parts.clock.wallMs() });
+      this.send(launch, 'END_ACKNOWLEDGED', { atMs: this.deps.clock.wallMs() });
   }
 
   private forgetAtOnce(launch: Launch): void {
     if (launch.chart.region === 'ended' && !launch.framework.isBundled)
-      this.send(launch, 'END_ACKNOWLEDGED', { atMs: this.parts.clock.wallMs() });
+      this.send(launch, 'END_ACKNOWLEDGED', { atMs: this.deps.clock.wallMs() });
   }
 
   private carryOut(action: LaunchAction, launch: Launch): void {
     switch (action) {
       case 'orderKill':
-        this.parts.orderKill(launch);
+        this.deps.orderKill(launch);
         return;
       case 'freeResources':
         this.freeResources(launch);
         return;
       case 'forget':
         launch.framework.endedLaunches -= 1;
-        this.parts.launches.remove(launch);
-        this.parts.forgotten(launch);
+        this.deps.launches.remove(launch);
+        this.deps.forgotten(launch);
         return;
       default:
         action satisfies never;
@@ -141,7 +140,7 @@ export class LaunchLife {
   }
 
   private freeResources(launch: Launch): void {
-    const { ledger, agents, planted } = this.parts;
+    const { ledger, agents, planted } = this.deps;
     const { agentId, attemptId, holdings, framework } = launch;
     framework.endedLaunches += 1;
     agents.unassign(agentId, attemptId);

@@ -8,7 +8,7 @@ import type { LaunchBook } from './book.ts';
 import type { Launch } from './launch.ts';
 import type { LaunchLife } from './life.ts';
 
-export interface PreemptingParts {
+export interface PreemptingDeps {
   readonly clock: Clock;
   readonly log: Logger;
   readonly allocator: Allocator;
@@ -19,15 +19,15 @@ export interface PreemptingParts {
 }
 
 export class Preempting {
-  private readonly parts: PreemptingParts;
+  private readonly deps: PreemptingDeps;
 
-  constructor(parts: PreemptingParts) {
-    this.parts = parts;
+  constructor(deps: PreemptingDeps) {
+    this.deps = deps;
   }
 
   /** From time to time, when all that had room was placed. */
   look(): void {
-    const { allocator, ledger, offers } = this.parts;
+    const { allocator, ledger, offers } = this.deps;
     const policy = allocator.policyName;
     // The others know no guarantees.
     if (policy !== 'capacity' && policy !== 'drf') return;
@@ -46,13 +46,13 @@ export class Preempting {
 
   private launched(): ReadonlyMap<Holding, Launch> {
     const launched = new Map<Holding, Launch>();
-    for (const launch of this.parts.launches.all())
+    for (const launch of this.deps.launches.all())
       for (const holding of launch.holdings) launched.set(holding, launch);
     return launched;
   }
 
   private end(launch: Launch): void {
-    const { clock, life, log } = this.parts;
+    const { clock, life, log } = this.deps;
     if (!life.knows(launch, 'KILL_REQUESTED')) return;
     const { attemptId, role } = launch;
     log.info('task is preempted', { attemptId, role });

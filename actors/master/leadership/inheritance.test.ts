@@ -13,7 +13,9 @@ function read(taskId: string, stagedAtMs: number, port: number): FoundLaunch {
     info: { task_id: { value: taskId }, resources: [] },
     resources: { ...NOTHING, cpus: 1, ports: [[port, port]] },
     chart: { value: 'running', killRequested: false },
-    ...{ agentId, stagedAtMs, pending: [] },
+    agentId,
+    stagedAtMs,
+    pending: [],
   };
   const attemptId = `${taskId}.${stagedAtMs}` as AttemptId;
   return decodeLaunch({ isBundled: false }, attemptId, Buffer.from(JSON.stringify(node)));

@@ -12,7 +12,7 @@ import { AgentInbox } from '../agents/messages.ts';
 import { Orders } from '../agents/orders.ts';
 import { Registration } from '../agents/registration.ts';
 import { CoordStates } from '../api/relay/coords.ts';
-import { Folders } from '../api/relay/folders.ts';
+import { Directories } from '../api/relay/directories.ts';
 import { OutputRelay } from '../api/relay/relay.ts';
 import { Audit } from '../auth/audit.ts';
 import { People } from '../auth/people.ts';
@@ -59,7 +59,7 @@ import { Volumes } from '../volumes/volumes.ts';
 import type { Inheritance } from './inheritance.ts';
 import { Writes } from './writes.ts';
 
-export interface KernelParts {
+export interface KernelDeps {
   readonly ports: Ports;
   readonly options: MasterOptions;
   readonly client: CoordClient;
@@ -109,7 +109,7 @@ export class Kernel {
   readonly executors: Executors;
   readonly preempting: Preempting;
   readonly relay: OutputRelay;
-  readonly folders: Folders;
+  readonly directories: Directories;
   readonly liveness: Liveness;
   readonly updates: StatusUpdates;
   readonly clusterMetrics: ClusterMetrics;
@@ -123,18 +123,18 @@ export class Kernel {
   private readonly inverseOffers: InverseOffers;
   readonly offerTimes: OfferTimes;
   private readonly operations: OperationStatuses;
-  private readonly parts: KernelParts;
+  private readonly deps: KernelDeps;
 
-  constructor(parts: KernelParts) {
-    const { ports, options, client, candidate } = parts;
+  constructor(deps: KernelDeps) {
+    const { ports, options, client, candidate } = deps;
     const { clock, random, transport } = ports;
     const planted = options.planted ?? NO_PLANTED_BUGS;
     const timing: MasterTiming = { ...defaultTiming, ...options.timing };
     const settings: OfferSettings = { ...defaultOffers, ...options.offers };
-    this.parts = parts;
-    this.ledger = parts.inheritance.ledger;
+    this.deps = deps;
+    this.ledger = deps.inheritance.ledger;
     this.roles = this.ledger.roles;
-    this.launches = parts.inheritance.launches;
+    this.launches = deps.inheritance.launches;
     this.timing = timing;
     this.clock = clock;
     this.random = random;
@@ -167,13 +167,17 @@ export class Kernel {
     this.writes = new Writes(
       client,
       candidate.path,
-      (error) => parts.failed(`a write was not carried out: ${error.code}: ${error.message}`),
+      (error) => deps.failed(`a write was not carried out: ${error.code}: ${error.message}`),
       () => clock.monotonicMs(),
     );
     this.seal = new Seal(options.digest);
     this.secrets = new SecretKeeper({
-      ...{ clock, random, client },
-      ...{ log: this.log, seal: this.seal, copy: parts.secrets },
+      clock,
+      random,
+      client,
+      log: this.log,
+      seal: this.seal,
+      copy: deps.secrets,
     });
     this.orders = new Orders(transport, this.subjects, options.masterId, this.epoch, this.seal);
     const { orders, writes, agents, allocator, ledger, launches, log, epoch, subjects } = this;
@@ -181,7 +185,10 @@ export class Kernel {
     const isHeard = () => this.isHeard();
     const { chronicle } = this;
     this.schedule = new Schedule({
-      ...{ clock, log, agents, orders },
+      clock,
+      log,
+      agents,
+      orders,
       changed: (agentId) => {
         this.offers.rescindOfAgent(agentId);
         this.inverseOffers.rescindOfAgent(agentId);
@@ -304,8 +311,8 @@ export class Kernel {
       afterwards,
     });
     const isSettled = () => this.isSettled();
-    this.folders = new Folders({ clock, agents, orders, isSettled });
-    const { liveness, updates, relay, folders } = this;
+    this.directories = new Directories({ clock, agents, orders, isSettled });
+    const { liveness, updates, relay, directories } = this;
     const { maintenance } = this.operators;
     this.agentKeeper = new AgentKeeper({
       clock,
@@ -335,7 +342,7 @@ export class Kernel {
       registration,
       updates,
       relay,
-      folders,
+      directories,
       executors,
       volumes,
     });
@@ -389,7 +396,7 @@ export class Kernel {
     this.statuses.tick();
     this.relay.tick();
     this.machines.tick();
-    this.folders.tick();
+    this.directories.tick();
     this.frameworks.tick();
     this.offerTimes.tick();
     this.inverseOffers.tick();
@@ -405,7 +412,7 @@ export class Kernel {
 
   /** Connected, and still leading as far as the clock can tell. */
   isHeard(): boolean {
-    return this.transport.isConnected() && this.parts.mayLead();
+    return this.transport.isConnected() && this.deps.mayLead();
   }
 
   /** The agents on which former leaders have left something running. */

@@ -2,14 +2,14 @@
 
 import type { AttemptId, FrameworkId } from '../../../protocol/core/ids.ts';
 import { treePaths } from '../../../protocol/znodes/paths.ts';
-import { type ReadRecord, TreeReader, type TreeReaderParts } from '../../client/tree-reader.ts';
+import { type ReadRecord, TreeReader, type TreeReaderDeps } from '../../client/tree-reader.ts';
 import { decodeFramework, type Framework, type FrameworkNode } from '../frameworks/framework.ts';
 import type { Frameworks } from '../frameworks/frameworks.ts';
 import { decodeLaunch, type FoundLaunch } from '../launches/launch.ts';
 import type { Reservations } from '../scheduling/ledger/reservations.ts';
 import type { Inheritance } from './inheritance.ts';
 
-export interface RecoveryParts extends TreeReaderParts {
+export interface RecoveryDeps extends TreeReaderDeps {
   readonly frameworks: Frameworks;
   /** Of what operators have set. */
   readonly keepers: readonly { recover(reader: TreeReader): void }[];
@@ -21,24 +21,24 @@ export interface RecoveryParts extends TreeReaderParts {
 }
 
 export class Recovery {
-  private readonly parts: RecoveryParts;
+  private readonly deps: RecoveryDeps;
   private readonly reader: TreeReader;
 
-  constructor(parts: RecoveryParts) {
-    this.parts = parts;
-    this.reader = new TreeReader(parts);
+  constructor(deps: RecoveryDeps) {
+    this.deps = deps;
+    this.reader = new TreeReader(deps);
   }
 
   start(): void {
-    this.parts.inheritance.beginReading();
+    this.deps.inheritance.beginReading();
     this.reader.start(
       treePaths.root,
       () => {
-        for (const keeper of this.parts.keepers) keeper.recover(this.reader);
-        this.parts.reservations.recover(this.reader, this.parts.log);
+        for (const keeper of this.deps.keepers) keeper.recover(this.reader);
+        this.deps.reservations.recover(this.reader, this.deps.log);
         this.reader.children(treePaths.frameworks, (id) => this.readFramework(id as FrameworkId));
       },
-      this.parts.done,
+      this.deps.done,
     );
   }
 
@@ -54,15 +54,15 @@ export class Recovery {
       readLaunches(
         this.reader,
         framework,
-        (found) => this.parts.inheritance.found(found, framework),
+        (found) => this.deps.inheritance.found(found, framework),
         (attemptId, error) => this.noteUnreadable(attemptId, error),
       );
     });
   }
 
   private recovered(id: FrameworkId, node: FrameworkNode): Framework {
-    const framework = this.parts.frameworks.recover(id, node, this.parts.isBundled(id));
-    const { launches, executors } = this.parts.inheritance.launcherOf(id);
+    const framework = this.deps.frameworks.recover(id, node, this.deps.isBundled(id));
+    const { launches, executors } = this.deps.inheritance.launcherOf(id);
     return Object.assign(framework, { launches, executors });
   }
 
@@ -77,7 +77,7 @@ export class Recovery {
 
   /** No master writes what is not readable: somebody with the system's secret did. It stays where it is. */
   private noteUnreadable(id: string, error: unknown): void {
-    this.parts.log.error('record is not readable', { id, error: String(error) });
+    this.deps.log.error('record is not readable', { id, error: String(error) });
   }
 }
 

@@ -38,10 +38,10 @@ import {
 import { IDLE_TICKS } from '../options.ts';
 import { PLACED_A_TURN } from '../scheduling/allocator/allocator.ts';
 import { VolumeKeeper } from '../volumes/volume-keeper.ts';
-import { Kernel, type KernelParts } from './kernel.ts';
+import { Kernel, type KernelDeps } from './kernel.ts';
 import { Recovery } from './recovery.ts';
 
-export interface TermParts extends KernelParts {
+export interface TermDeps extends KernelDeps {
   /** What was read ahead: this leadership's to use up. */
   readonly memory: TreeMemory;
   readonly recovered: () => void;
@@ -56,7 +56,7 @@ interface Bundled {
 export class Term {
   readonly kernel: Kernel;
   readonly door: NatsDoor;
-  private readonly parts: TermParts;
+  private readonly deps: TermDeps;
   private readonly supervisors: Supervisors;
   private readonly recovery: Recovery;
   /** At one stroke a hundred thousand launches would hold up the session's pings for seconds. */
@@ -71,13 +71,13 @@ export class Term {
   /** The next tick, where it was planned for a cluster without work. */
   private idleTick: Timer | undefined;
 
-  constructor(parts: TermParts) {
-    const { ports, options, client, memory } = parts;
+  constructor(deps: TermDeps) {
+    const { ports, options, client, memory } = deps;
     const planted = options.planted ?? NO_PLANTED_BUGS;
-    this.parts = parts;
-    this.kernel = new Kernel(parts);
+    this.deps = deps;
+    this.kernel = new Kernel(deps);
     const { clock, transport, log, epoch, subjects, writes } = this.kernel;
-    const { ledger, agents, offers, volumes, folders, people, audit, seal } = this.kernel;
+    const { ledger, agents, offers, volumes, directories, people, audit, seal } = this.kernel;
     const afterwards = (effect: () => void) => writes.afterwards(effect);
     this.sinceMs = clock.wallMs();
     this.acl = systemAcl(options.digest);
@@ -110,7 +110,7 @@ export class Term {
         memory,
         acl: this.acl,
         privateAcl: () => privacy.acl,
-        askerOf: (owner) => people.inNameOf(owner),
+        callerOf: (owner) => people.inNameOf(owner),
         accountOf: (owner) => people.accountOf(owner),
         passwordMarkOf: (name) => people.passwordMarkOf(name),
         afterwards,
@@ -118,7 +118,7 @@ export class Term {
         seal,
         secrets: this.kernel.secrets,
         checkVolumes: (named, owner) => volumes.check(named, owner),
-        folders,
+        directories,
         planted,
       });
       return { framework, link };
@@ -142,7 +142,7 @@ export class Term {
       transport,
       log,
       afterwards: planted.has('answered-before-written') ? (effect) => effect() : afterwards,
-      mayServe: parts.mayLead,
+      mayServe: deps.mayLead,
       routes: [
         ...this.bundled.flatMap(({ framework }) => framework.routes),
         ...routesOf(this, subjects),
@@ -165,7 +165,7 @@ export class Term {
       keepers: [this.kernel.operators, this.kernel.schedule, people, audit, privacy],
       reservations: ledger.reservations,
       isBundled: (id) => this.isBundled(id),
-      inheritance: parts.inheritance,
+      inheritance: deps.inheritance,
       done: () => this.adoption.begin('launches', this.adopt(), () => this.recoverBundled(0)),
     });
   }
@@ -223,19 +223,19 @@ export class Term {
     this.door.end();
     this.supervisors.end();
     kernel.coords.end();
-    kernel.folders.end();
+    kernel.directories.end();
     for (const { framework } of this.bundled) framework.end();
     kernel.life.end();
     kernel.frameworks.end();
   }
 
   get leader(): ClusterState['leader'] {
-    return { masterId: this.parts.options.masterId, epoch: this.kernel.epoch, since: this.sinceMs };
+    return { masterId: this.deps.options.masterId, epoch: this.kernel.epoch, since: this.sinceMs };
   }
 
   clusterState(): Omit<ClusterState, 'coords'> {
     return {
-      cluster: this.parts.options.cluster,
+      cluster: this.deps.options.cluster,
       leader: this.leader,
       agents: this.kernel.agents.views(),
       frameworks: this.kernel.frameworks.views(),
@@ -300,7 +300,7 @@ export class Term {
 
   private *adopt(): Steps<void> {
     const { kernel } = this;
-    const { inheritance } = this.parts;
+    const { inheritance } = this.deps;
     yield* inheritance.enterAll();
     kernel.awaitAgents(inheritance.byAgent);
     inheritance.byAgent.clear();
@@ -327,7 +327,7 @@ export class Term {
 
   private begin(): void {
     const { kernel } = this;
-    this.parts.memory.clear();
+    this.deps.memory.clear();
     kernel.log.info('recovered', { launches: kernel.launches.size });
     kernel.begunAtMs = kernel.clock.monotonicMs();
     for (const { framework } of this.bundled) kernel.clusterMetrics.past(framework.pastHoldings());
@@ -344,16 +344,16 @@ export class Term {
         },
         framework.id,
         () => undefined,
-        (error) => this.parts.failed(error.message),
+        (error) => this.deps.failed(error.message),
       );
     this.messages = kernel.transport.subscribe(
-      kernel.subjects.toMaster(this.parts.options.masterId),
+      kernel.subjects.toMaster(this.deps.options.masterId),
       (delivery) => kernel.inbox.receive(delivery),
     );
     kernel.machines.begin((delivery, machine) => kernel.inbox.receive(delivery, machine));
     // What has fallen due while nobody led is not to wait.
     this.scheduleTick(false);
-    this.parts.recovered();
+    this.deps.recovered();
   }
 
   /** Nothing runs, no task waits, and no framework waits for offers. */

@@ -34,10 +34,12 @@ test('without agents every share is null: 0 ÷ 0', () => {
   cluster.lead(cluster.master('m1'));
   const nothing = { cpus: null, mem: null, disk: null };
   const ratios = {
-    ...{ resourceAllocationRatio: nothing, resourceOfferedRatio: nothing },
+    resourceAllocationRatio: nothing,
+    resourceOfferedRatio: nothing,
     resourceReservedRatio: nothing,
     resourceUtilization: { cpus: null, mem: null },
-    ...{ taskSchedulingDelay: { ratio: null, secondsMean: null }, taskSuccessRate: null },
+    taskSchedulingDelay: { ratio: null, secondsMean: null },
+    taskSuccessRate: null,
   };
   expect(told(cluster)).toMatchObject({ ...ratios, lastMinute: ratios, lastHour: ratios });
 });
@@ -47,7 +49,10 @@ test('what tasks hold counts for their role and all above; offers stand beside i
   const { cluster, agent } = world;
   const attempts = [run(world, 'team/a', 1), run(world, 'team/b', 0.5)];
   agent.send({
-    ...{ type: 'usage', epoch: agent.epoch, cpus: 1, memMiB: 50 },
+    type: 'usage',
+    epoch: agent.epoch,
+    cpus: 1,
+    memMiB: 50,
     attempts: attempts.map((attemptId) => ({ attemptId, cpuSeconds: 9, cpus: 0.5, memMiB: 25 })),
   });
   const framework = new TestFramework(cluster.world, 'f1', { id: { value: 'fw' } });

@@ -21,7 +21,7 @@ import type { Clock } from '../../ports/actor.ts';
 import { addTo, RecentSums, type Span, type Sums, times } from '../../shared/recent-sums.ts';
 import type { BundledFramework, PastHolding } from '../../shared/scheduler/bundled.ts';
 import { ratiosOf, type Whole } from './ratios.ts';
-import { ALL, type Kind, nameOf, presentUse, type UseParts } from './use.ts';
+import { ALL, type Kind, nameOf, presentUse, type UseDeps } from './use.ts';
 
 const MINUTE_MS = 60_000;
 const LOOK_MS = 1_000;
@@ -30,7 +30,7 @@ const LOOK_LATER_MS = 0.2;
 /** A step that is so much longer is one in which this process stood still. */
 const STOOD_STILL_MS = 2_000;
 
-export interface MetricsParts extends UseParts {
+export interface MetricsDeps extends UseDeps {
   readonly clock: Clock;
 }
 
@@ -46,7 +46,7 @@ interface Told {
 }
 
 export class ClusterMetrics {
-  private readonly parts: MetricsParts;
+  private readonly deps: MetricsDeps;
   private readonly recent = new RecentSums();
   private readonly beganAtMs: number;
   /** Wall time of the first that is known. */
@@ -54,11 +54,11 @@ export class ClusterMetrics {
   /** Monotonic. */
   private lookedAtMs: number;
 
-  constructor(parts: MetricsParts) {
-    this.parts = parts;
-    this.beganAtMs = parts.clock.wallMs();
+  constructor(deps: MetricsDeps) {
+    this.deps = deps;
+    this.beganAtMs = deps.clock.wallMs();
     this.knownSinceMs = this.beganAtMs;
-    this.lookedAtMs = parts.clock.monotonicMs();
+    this.lookedAtMs = deps.clock.monotonicMs();
   }
 
   /** What was held before this leader began. */
@@ -74,7 +74,7 @@ export class ClusterMetrics {
   }
 
   tick(): void {
-    const { clock, agents, offers } = this.parts;
+    const { clock, agents, offers } = this.deps;
     const nowMs = clock.monotonicMs();
     const sinceMs = nowMs - this.lookedAtMs;
     const pauseMs = LOOK_MS + LOOK_LATER_MS * (agents.size + offers.size);
@@ -82,12 +82,12 @@ export class ClusterMetrics {
     this.lookedAtMs = nowMs;
     const seconds = Math.min(sinceMs, pauseMs + STOOD_STILL_MS) / 1000;
     const wallMs = clock.wallMs();
-    for (const [role, use] of presentUse(this.parts))
+    for (const [role, use] of presentUse(this.deps))
       this.recent.add(role, times(use, seconds), wallMs, wallMs);
   }
 
   report(tasks: BundledFramework): Report {
-    const use = presentUse(this.parts);
+    const use = presentUse(this.deps);
     const total = resourcesOf('total', use.get(ALL));
     const now: Told = {
       sums: together(use, tasks.outcomes()),
@@ -114,7 +114,7 @@ export class ClusterMetrics {
 
   /** Of all roles together. */
   minutes(tasks: BundledFramework): readonly Minute[] {
-    const nowMs = this.parts.clock.wallMs();
+    const nowMs = this.deps.clock.wallMs();
     const beginningMs = this.recent.beginningOf('lastHour', nowMs);
     const outcomes = tasks.outcomesByMinute();
     return this.recent.minutes(nowMs).map((sums, index) => {
@@ -123,7 +123,7 @@ export class ClusterMetrics {
       const seen = resourcesOf('total', use);
       const beforeMs =
         Math.min(atMs + MINUTE_MS, this.beganAtMs) - Math.max(atMs, this.knownSinceMs);
-      const total = times(this.parts.ledger.roles.whole, Math.max(0, beforeMs) / 1000);
+      const total = times(this.deps.ledger.roles.whole, Math.max(0, beforeMs) / 1000);
       add(total, seen);
       const { finished = 0, failed = 0 } = outcomes[index]!;
       return {
@@ -136,7 +136,7 @@ export class ClusterMetrics {
   }
 
   private over(span: Span, total: Quantities, tasks: BundledFramework): Told {
-    const nowMs = this.parts.clock.wallMs();
+    const nowMs = this.deps.clock.wallMs();
     const use = this.recent.over(span, nowMs);
     const seen = resourcesOf('total', use.get(ALL));
     const sinceMs = Math.max(this.knownSinceMs, this.recent.beginningOf(span, nowMs));

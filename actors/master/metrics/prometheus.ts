@@ -41,7 +41,9 @@ export function masterFamilies({
 }: MasterFacts): MetricFamily[] {
   return [
     {
-      ...{ name: 'mesozoo_master_info', kind: 'gauge', help: 'Always 1: which master this is' },
+      name: 'mesozoo_master_info',
+      kind: 'gauge',
+      help: 'Always 1: which master this is',
       samples: [{ value: 1, labels: { id: masterId, version } }],
     },
     familyOf(
@@ -60,7 +62,10 @@ export function masterFamilies({
 function clusterFamilies(facts: LeaderFacts): MetricFamily[] {
   const { metrics, use } = facts;
   const gauge = (name: string, help: string, samples: readonly MetricSample[]): MetricFamily => ({
-    ...{ name, kind: 'gauge', help, samples },
+    name,
+    kind: 'gauge',
+    help,
+    samples,
   });
   const counts = (name: string, help: string, of: Counts) =>
     gauge(
@@ -135,10 +140,12 @@ function clusterFamilies(facts: LeaderFacts): MetricFamily[] {
       sample(each.taskSuccessRate, labels),
     ),
     {
-      ...{ name: 'mesozoo_task_events_total', kind: 'counter' },
+      name: 'mesozoo_task_events_total',
+      kind: 'counter',
       help: 'Submissions, launches, and states that task requests came into, since this master leads',
       samples: Object.entries(metrics.counters).map(([event, value]) => ({
-        ...{ value, labels: { event } },
+        value,
+        labels: { event },
       })),
     },
   ];

@@ -17,7 +17,7 @@ import type { Offers } from '../frameworks/offers/offers.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
 import type { Role } from '../scheduling/roles/role.ts';
 
-export interface UseParts {
+export interface UseDeps {
   readonly ledger: Ledger;
   readonly offers: Offers;
   readonly agents: Agents;
@@ -30,7 +30,7 @@ export type Kind = 'held' | 'offered' | 'reserved' | 'used' | 'total';
 export const nameOf = (kind: Kind, resource: string) => `${kind} ${resource}`;
 
 /** In thousandths, of each role with those below it. Costs what it is long: agents, offers and roles. */
-export function presentUse({ ledger, offers, agents }: UseParts): Sums {
+export function presentUse({ ledger, offers, agents }: UseDeps): Sums {
   // Each role for itself at first: there are fewer roles than agents and offers.
   const offered = new Map<Role, Tally>();
   const outOfReach = new Map<Role, Tally>();

@@ -19,7 +19,7 @@ import type { LaunchLife } from '../launches/life.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
 import { drainViewOf, type Maintenance, type MaintenanceRecord } from './maintenance.ts';
 
-export interface AgentKeeperParts {
+export interface AgentKeeperDeps {
   readonly clock: Clock;
   readonly log: Logger;
   readonly maintenance: Maintenance;
@@ -37,15 +37,15 @@ export interface AgentKeeperParts {
 type Request<Name extends keyof typeof agentRequests> = z.output<(typeof agentRequests)[Name]>;
 
 export class AgentKeeper {
-  private readonly parts: AgentKeeperParts;
+  private readonly deps: AgentKeeperDeps;
 
-  constructor(parts: AgentKeeperParts) {
-    this.parts = parts;
+  constructor(deps: AgentKeeperDeps) {
+    this.deps = deps;
   }
 
   /** Again: another time, and it is drained since when it was. Throws NO_AGENT, AGENT_GONE, BAD_REQUEST. */
   drain({ agentId: id, withinSeconds, ...ending }: Request<'drain'>): AgentReplies['drain'] {
-    const { maintenance, agents, liveness, clock, log } = this.parts;
+    const { maintenance, agents, liveness, clock, log } = this.deps;
     const agentId = id as AgentId;
     const { agent, hostname } = this.known(agentId);
     this.refuseGone(agentId);
@@ -67,7 +67,7 @@ export class AgentKeeper {
 
   /** Of one that is not drained: changes nothing. Throws NO_AGENT, AGENT_GONE. */
   undrain({ agentId: id }: Request<'undrain'>): AgentReplies['undrain'] {
-    const { maintenance, agents, log } = this.parts;
+    const { maintenance, agents, log } = this.deps;
     const agentId = id as AgentId;
     const { agent, hostname } = this.known(agentId);
     this.refuseGone(agentId);
@@ -81,7 +81,7 @@ export class AgentKeeper {
 
   /** Its attempts are lost now, and given up whenever it is heard. Again: changes nothing. Throws NO_AGENT. */
   gone({ agentId: id }: Request<'gone'>): AgentReplies['gone'] {
-    const { maintenance, clock, log, ledger } = this.parts;
+    const { maintenance, clock, log, ledger } = this.deps;
     const agentId = id as AgentId;
     const { agent, hostname } = this.known(agentId);
     if (!maintenance.isGone(agentId)) {
@@ -96,7 +96,7 @@ export class AgentKeeper {
 
   /** Its attempts are lost, and it is told to end them. */
   expel(agent: Agent, why: string): void {
-    const { liveness, orders, afterwards } = this.parts;
+    const { liveness, orders, afterwards } = this.deps;
     const attempts = [...agent.attempts.keys(), ...agent.strays.keys()];
     liveness.withdraw(agent);
     liveness.remove(agent, why);
@@ -107,7 +107,7 @@ export class AgentKeeper {
 
   /** Open offers of it are void. Throws NO_AGENT, BAD_REQUEST. */
   unreserve({ agentId: id, role }: Request<'unreserve'>): AgentReplies['unreserve'] {
-    const { ledger, offers, agents, log } = this.parts;
+    const { ledger, offers, agents, log } = this.deps;
     const agentId = id as AgentId;
     const reserved = [...ledger.reservations.on(agentId).values()];
     if (reserved.length === 0) this.known(agentId);
@@ -133,18 +133,18 @@ export class AgentKeeper {
   }
 
   list({ after = '', limit }: Request<'agents'>): AgentReplies['agents'] {
-    const { agents } = this.parts;
+    const { agents } = this.deps;
     const found = [...this.ids()].filter((id) => id > after).sort();
     return {
       agents: found.slice(0, limit).map((id) => this.entry(id, agents.get(id))),
       more: found.length > limit,
-      ...(this.parts.isLeaderNew() && { mayLackSome: true }),
+      ...(this.deps.isLeaderNew() && { mayLackSome: true }),
     };
   }
 
   /** Of those that have registered with this leader, or of which an operator has said something. */
   ids(): ReadonlySet<AgentId> {
-    const { agents, maintenance } = this.parts;
+    const { agents, maintenance } = this.deps;
     const ids = new Set<AgentId>();
     // Also one that this leader has not heard yet, and that has tasks by the tree.
     for (const agent of agents.all())
@@ -155,7 +155,7 @@ export class AgentKeeper {
 
   /** Ends what has had its time. */
   tick(): void {
-    const { maintenance, agents, clock } = this.parts;
+    const { maintenance, agents, clock } = this.deps;
     const nowMs = clock.wallMs();
     for (const [agentId, record] of maintenance.all()) {
       if (record.state !== 'draining') continue;
@@ -166,7 +166,7 @@ export class AgentKeeper {
   }
 
   private endWhatIsDue(agent: Agent, nowMs: number): void {
-    const { maintenance, life } = this.parts;
+    const { maintenance, life } = this.deps;
     const drain = maintenance.drainOf(agent.id);
     if (drain?.untilMs === undefined || nowMs < drain.untilMs) return;
     const graceMsMax = (drain.graceSecondsMax ?? Number.POSITIVE_INFINITY) * 1000;
@@ -183,25 +183,25 @@ export class AgentKeeper {
   }
 
   private known(agentId: AgentId): { agent: Agent | undefined; hostname: string } {
-    const agent = this.parts.agents.get(agentId);
-    const record = this.parts.maintenance.get(agentId);
+    const agent = this.deps.agents.get(agentId);
+    const record = this.deps.maintenance.get(agentId);
     if (agent === undefined && record === undefined)
       throw new MesozooError('NO_AGENT', `there is no agent "${agentId}"`);
     return { agent, hostname: agent?.info?.hostname ?? record?.hostname ?? '' };
   }
 
   private refuseGone(agentId: AgentId): void {
-    if (this.parts.maintenance.isGone(agentId))
+    if (this.deps.maintenance.isGone(agentId))
       throw new MesozooError('AGENT_GONE', `the agent "${agentId}" is gone for good`);
   }
 
   entry(agentId: AgentId, agent: Agent | undefined): AgentEntry {
-    const record = this.parts.maintenance.get(agentId);
-    const view = agent && this.parts.agents.viewOf(agent);
+    const record = this.deps.maintenance.get(agentId);
+    const view = agent && this.deps.agents.viewOf(agent);
     if (view === undefined || record?.state === 'gone') return away(agentId, agent, record);
     const { hostname, total, available, attributes, attempts, drain } = view;
     const state = agentStateOf(view);
-    const reserved = [...this.parts.ledger.reservations.on(agentId).values()].map(
+    const reserved = [...this.deps.ledger.reservations.on(agentId).values()].map(
       ({ reservation, resources }) => ({ role: reservation.role, resources }),
     );
     return {

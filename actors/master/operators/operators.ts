@@ -12,7 +12,7 @@ import { Maintenance } from './maintenance.ts';
 import { PolicyKeeper } from './policy-keeper.ts';
 import { RoleKeeper } from './role-keeper.ts';
 
-export interface OperatorsParts {
+export interface OperatorsDeps {
   readonly roles: Roles;
   readonly allocator: Pick<Allocator, 'settingsChanged' | 'usePolicy' | 'waitingByRole'>;
   readonly log: Logger;
@@ -28,7 +28,7 @@ export class Operators {
   readonly maintenance: Maintenance;
   private readonly planted: PlantedBugs;
 
-  constructor({ roles, allocator, log, policy: first, planted }: OperatorsParts) {
+  constructor({ roles, allocator, log, policy: first, planted }: OperatorsDeps) {
     this.planted = planted ?? NO_PLANTED_BUGS;
     this.policy = new PolicyKeeper({ roles, allocator, log, first });
     this.maintenance = new Maintenance(log);

@@ -10,7 +10,7 @@ import type { Allocator } from '../scheduling/allocator/allocator.ts';
 import { policies } from '../scheduling/policies/policies.ts';
 import type { Roles } from '../scheduling/roles/roles.ts';
 
-export interface PolicyKeeperParts {
+export interface PolicyKeeperDeps {
   readonly roles: Roles;
   readonly allocator: Pick<Allocator, 'usePolicy'>;
   readonly log: Logger;
@@ -19,14 +19,14 @@ export interface PolicyKeeperParts {
 }
 
 export class PolicyKeeper {
-  private readonly parts: PolicyKeeperParts;
+  private readonly deps: PolicyKeeperDeps;
   private setting: PolicySetting;
   private isInTree = false;
   private isDirty = false;
 
-  constructor(parts: PolicyKeeperParts) {
-    this.parts = parts;
-    this.setting = parts.first;
+  constructor(deps: PolicyKeeperDeps) {
+    this.deps = deps;
+    this.setting = deps.first;
   }
 
   get present(): PolicySetting {
@@ -61,7 +61,7 @@ export class PolicyKeeper {
 
   private use(setting: PolicySetting): void {
     const { policy, strict } = setting;
-    const { roles, allocator } = this.parts;
+    const { roles, allocator } = this.deps;
     // The same again would forget who was passed how often.
     if (policy !== this.setting.policy || strict !== this.setting.strict)
       allocator.usePolicy(policies[policy]({ roles, isStrict: strict }));
@@ -73,7 +73,7 @@ export class PolicyKeeper {
     try {
       this.use(policyRequests.set.parse(JSON.parse(new TextDecoder().decode(data))));
     } catch (error) {
-      this.parts.log.error('the policy in the tree is not readable', { error: String(error) });
+      this.deps.log.error('the policy in the tree is not readable', { error: String(error) });
     }
   }
 }

@@ -1,6 +1,6 @@
 /**
  * What changes of roles and of the policy would come to. They are tried on a copy of the roles, by the same checks, and
- * the cluster is shared out anew by the policy's own ranks: as if it were one agent, and what is wanted stayed as it is.
+ * the cluster is shared out again by the policy's own ranks: as if it were one agent, and what is wanted stayed as it is.
  */
 
 import type {
@@ -27,7 +27,7 @@ import { Roles } from '../scheduling/roles/roles.ts';
 import { RoleKeeper } from './role-keeper.ts';
 import { ignoredBy, viewOf } from './settings.ts';
 
-type Parts = Pick<Kernel, 'roles' | 'allocator' | 'frameworks' | 'operators' | 'log'>;
+type Deps = Pick<Kernel, 'roles' | 'allocator' | 'frameworks' | 'operators' | 'log'>;
 
 /** What a role holds and waits for, without those below it. */
 interface Demand {
@@ -41,15 +41,15 @@ const PIECES = 400;
 const ROLES_MAX = 200;
 
 /** Throws BAD_REQUEST for what `role.apply` would refuse. */
-export function preview(parts: Parts, changes: RoleChanges): RoleReplies['preview'] {
-  const present = parts.operators.policy.present;
+export function preview(deps: Deps, changes: RoleChanges): RoleReplies['preview'] {
+  const present = deps.operators.policy.present;
   const next = changes.policy ?? present;
-  const [before, after] = [copyOf(parts.roles), copyOf(parts.roles)];
+  const [before, after] = [copyOf(deps.roles), copyOf(deps.roles)];
   const allocator = { settingsChanged: () => undefined, waitingByRole: () => new Map() };
-  new RoleKeeper({ roles: after, allocator, log: parts.log, policy: () => next.policy }).setAll(
+  new RoleKeeper({ roles: after, allocator, log: deps.log, policy: () => next.policy }).setAll(
     changes.roles,
   );
-  const demands = demandsOf(parts);
+  const demands = demandsOf(deps);
   const [wasSettled, isSettled] = [settle(before, present, demands), settle(after, next, demands)];
   const named = new Set(changes.roles.map(({ role }) => role));
   const told = (roles: Roles, name: string, isKnown: boolean) => {
@@ -61,8 +61,10 @@ export function preview(parts: Parts, changes: RoleChanges): RoleReplies['previe
   };
   const roles = [...after.all()]
     .map(({ name: role, settings }) => ({
-      ...{ role, settings: viewOf(settings) },
-      ...{ before: told(before, role, wasSettled), after: told(after, role, isSettled) },
+      role,
+      settings: viewOf(settings),
+      before: told(before, role, wasSettled),
+      after: told(after, role, isSettled),
     }))
     .filter(
       (one) => named.has(one.role) || JSON.stringify(one.before) !== JSON.stringify(one.after),
@@ -88,7 +90,7 @@ function copyOf(roles: Roles): Roles {
   return copy;
 }
 
-function demandsOf({ roles, allocator, frameworks }: Parts): ReadonlyMap<string, Demand> {
+function demandsOf({ roles, allocator, frameworks }: Deps): ReadonlyMap<string, Demand> {
   const demands = new Map<string, Demand>();
   const want = (name: string, quantities: Quantities, tasks: number) => {
     if (dominantShare(quantities, roles.whole) === 0) return;

@@ -5,7 +5,7 @@ import type { Quantities, Tally } from '../../../protocol/resources/quantities.t
 import type { Role } from '../scheduling/roles/role.ts';
 import type { Roles } from '../scheduling/roles/roles.ts';
 
-/** Parts of parts come to fractions of the smallest quantity. */
+/** Deps of parts come to fractions of the smallest quantity. */
 const TOLERANCE = 0.5;
 /** Stands among the names of resources for the sum of all parts, which may be too much without any agent. */
 const PARTS = '%';
@@ -88,7 +88,7 @@ export function overMaximum(roles: Roles, changed: Role, force: boolean): string
 function isWithin(roles: Roles, role: Role, above: Role, force: boolean): boolean {
   const guarantee = role.settings.guarantee!;
   const maximum = above.settings.maximum!;
-  // Parts of different roles cannot be compared: each is one of what its own parent has.
+  // Deps of different roles cannot be compared: each is one of what its own parent has.
   if ('part' in guarantee && 'part' in maximum)
     return role !== above || guarantee.part <= maximum.part;
   if (force && ('part' in guarantee || 'part' in maximum)) return true;

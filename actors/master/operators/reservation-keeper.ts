@@ -23,7 +23,7 @@ import type { Offers } from '../frameworks/offers/offers.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
 import type { Volumes } from '../volumes/volumes.ts';
 
-export interface ReservationKeeperParts {
+export interface ReservationKeeperDeps {
   readonly log: Logger;
   readonly ledger: Ledger;
   readonly offers: Offers;
@@ -51,10 +51,10 @@ export interface Shortage {
 }
 
 export class ReservationKeeper {
-  private readonly parts: ReservationKeeperParts;
+  private readonly deps: ReservationKeeperDeps;
 
-  constructor(parts: ReservationKeeperParts) {
-    this.parts = parts;
+  constructor(deps: ReservationKeeperDeps) {
+    this.deps = deps;
   }
 
   /** All that a registered agent has. */
@@ -64,7 +64,7 @@ export class ReservationKeeper {
 
   /** On a registered agent, whose offers are void then. Nothing changes where it returns a shortage or throws BAD_REQUEST. */
   convert(agent: Agent, conversion: Conversion): Shortage | undefined {
-    const { ledger, offers, volumes, log } = this.parts;
+    const { ledger, offers, volumes, log } = this.deps;
     const { from, to } = conversion;
     this.check(agent, conversion);
     const shortage = this.shortageOf(agent, from);
@@ -100,8 +100,8 @@ export class ReservationKeeper {
     if ([...from, ...to].some(({ reservation }) => reservation?.role === DEFAULT_ROLE))
       refuse(`nothing can be reserved for the role "${DEFAULT_ROLE}"`);
     if (from.some(isVolume)) return;
-    const checkVolume = volumeCheck(this.parts.volumes, agent.id);
-    const checkBounds = boundsCheck(this.parts.ledger, agent.id);
+    const checkVolume = volumeCheck(this.deps.volumes, agent.id);
+    const checkBounds = boundsCheck(this.deps.ledger, agent.id);
     for (const { reservation, resources } of from)
       if (reservation) refuse(checkBounds('UNRESERVE', { reservation, resources }));
     for (const { reservation, resources } of to) {
@@ -131,7 +131,7 @@ export class ReservationKeeper {
   }
 
   private partsOf({ id, info }: Agent): Map<string, Part> {
-    const { reservations } = this.parts.ledger;
+    const { reservations } = this.deps.ledger;
     const reserved = reservations.on(id);
     const sum = reserved.values().reduce((all, one) => addResources(all, one.resources), NOTHING);
     const resources = without(reservations.withVolumes(id, info!.total), sum);

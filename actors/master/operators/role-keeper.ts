@@ -21,7 +21,7 @@ import { newlyTooMuch, overMaximum, promisesIn } from './promises.ts';
 import { pathOf, ROOT, RoleNodes } from './role-nodes.ts';
 import { changedBy, decodeSettings, encodeSettings, ignoredBy, viewOf } from './settings.ts';
 
-export interface RoleKeeperParts {
+export interface RoleKeeperDeps {
   readonly roles: Roles;
   readonly allocator: Pick<Allocator, 'settingsChanged' | 'waitingByRole'>;
   readonly log: Logger;
@@ -29,18 +29,18 @@ export interface RoleKeeperParts {
 }
 
 export class RoleKeeper {
-  private readonly parts: RoleKeeperParts;
+  private readonly deps: RoleKeeperDeps;
   private readonly nodes = new RoleNodes();
   /** Names of those that the tree does not have as they are. */
   private dirty = new Set<string>();
 
-  constructor(parts: RoleKeeperParts) {
-    this.parts = parts;
+  constructor(deps: RoleKeeperDeps) {
+    this.deps = deps;
   }
 
   /** Throws BAD_REQUEST for what cannot be kept, and then nothing has changed. */
   set(request: SetRole): RoleReplies['set'] {
-    const { roles, policy } = this.parts;
+    const { roles, policy } = this.deps;
     const { role } = request;
     this.setAll([request]);
     return {
@@ -52,7 +52,7 @@ export class RoleKeeper {
 
   /** All or none, judged together: one role may get what another gives up. Throws BAD_REQUEST. */
   setAll(requests: readonly SetRole[]): void {
-    const { roles, allocator } = this.parts;
+    const { roles, allocator } = this.deps;
     const settingsOf = (role?: Role) => (role?.isSet ? role.settings : undefined);
     const before = new Map(requests.map(({ role }) => [role, settingsOf(roles.find(role))]));
     this.refuseTooMany([...before.values()].filter((one) => one === undefined).length);
@@ -70,7 +70,7 @@ export class RoleKeeper {
 
   /** Whoever uses the role goes on with the defaults. Throws NO_ROLE. */
   remove(name: string): RoleReplies['remove'] {
-    const { roles, allocator } = this.parts;
+    const { roles, allocator } = this.deps;
     if (roles.find(name) === undefined && !this.nodes.has(name))
       throw new MesozooError('NO_ROLE', `nobody uses a role "${name}", and nobody has set it`);
     roles.unset(name);
@@ -81,7 +81,7 @@ export class RoleKeeper {
 
   /** In the order of the tree: a role comes right before those below it. */
   list({ after, limit }: { readonly after?: string | undefined; readonly limit: number }) {
-    const { roles, allocator } = this.parts;
+    const { roles, allocator } = this.deps;
     const from = after === undefined ? '' : placeOf(after);
     const found = [...roles.all()]
       .map((role) => ({ role, place: placeOf(role.name) }))
@@ -105,7 +105,7 @@ export class RoleKeeper {
     const changes = this.dirty;
     if (changes.size === 0) return [];
     this.dirty = new Set();
-    const { roles } = this.parts;
+    const { roles } = this.deps;
     const isSet = (name: string) => roles.find(name)?.isSet === true;
     return [...changes]
       .map((name) =>
@@ -119,7 +119,7 @@ export class RoleKeeper {
   private refuseTooMany(added: number): void {
     if (added === 0) return;
     let count = added;
-    for (const { isSet } of this.parts.roles.all()) if (isSet) count++;
+    for (const { isSet } of this.deps.roles.all()) if (isSet) count++;
     if (count > limits.roles)
       throw new MesozooError(
         'BAD_REQUEST',
@@ -131,7 +131,7 @@ export class RoleKeeper {
     requests: readonly SetRole[],
     before: ReturnType<typeof promisesIn>,
   ): string | undefined {
-    const { roles } = this.parts;
+    const { roles } = this.deps;
     for (const { role, guarantee, maximum, force } of requests) {
       if (guarantee === undefined && maximum === undefined) continue;
       const over = overMaximum(roles, roles.find(role)!, force);
@@ -144,7 +144,7 @@ export class RoleKeeper {
   }
 
   private view(role: Role, waiting: number): RoleView {
-    const { roles } = this.parts;
+    const { roles } = this.deps;
     return {
       role: role.name,
       isSet: role.isSet,
@@ -160,7 +160,7 @@ export class RoleKeeper {
     reader.children(pathOf(parent), (part) => {
       const name = parent === ROOT ? part : `${parent}/${part}`;
       if (roleProblem(name) !== undefined) {
-        this.parts.log.error('znode is no role', { name });
+        this.deps.log.error('znode is no role', { name });
         return;
       }
       reader.get(pathOf(name), (data) => {
@@ -174,7 +174,7 @@ export class RoleKeeper {
 
   /** No master writes what is not readable: somebody with the system's secret did. It stays where it is. */
   private recoverOne(name: string, data: Uint8Array): void {
-    const { roles, log } = this.parts;
+    const { roles, log } = this.deps;
     try {
       roles.set(name, decodeSettings(data));
     } catch (error) {

@@ -10,7 +10,7 @@ import {
 } from '../../../protocol/cluster/role-api.ts';
 import { limits } from '../../../protocol/core/limits.ts';
 import { descriptionOf, type Subjects } from '../../../protocol/nats/subjects.ts';
-import type { Asker } from '../../shared/auth/asker.ts';
+import type { Caller } from '../../shared/auth/caller.ts';
 import type { Route } from '../../shared/scheduler/bundled.ts';
 import type { Kernel } from '../leadership/kernel.ts';
 import type { VolumeKeeper } from '../volumes/volume-keeper.ts';
@@ -79,12 +79,12 @@ export function routesOfAgents(keeper: AgentKeeper, subjects: Subjects): readonl
 export function routesOfVolumes(keeper: VolumeKeeper, subjects: Subjects): readonly Route[] {
   const { create, list, remove } = volumeRequests;
   return [
-    route('volume.create', subjects.volume('create'), create, (request, asker) =>
-      keeper.create(request, asker),
+    route('volume.create', subjects.volume('create'), create, (request, caller) =>
+      keeper.create(request, caller),
     ),
     route('volume.list', subjects.volume('list'), list, (request) => keeper.list(request)),
-    route('volume.remove', subjects.volume('remove'), remove, (request, asker) =>
-      keeper.remove(request, asker),
+    route('volume.remove', subjects.volume('remove'), remove, (request, caller) =>
+      keeper.remove(request, caller),
     ),
   ];
 }
@@ -98,7 +98,7 @@ export function route<Schema extends z.ZodType>(
   pattern: string,
   subject: string,
   schema: Schema,
-  answer: (request: z.output<Schema>, asker: Asker) => object,
+  answer: (request: z.output<Schema>, caller: Caller) => object,
 ): Route {
   return {
     service: 'mesozoo-cluster',
@@ -107,6 +107,6 @@ export function route<Schema extends z.ZodType>(
     subject,
     description: descriptionOf(pattern),
     schema,
-    handle: (request, respond, _, asker) => respond(answer(request, asker)),
+    handle: (request, respond, _, caller) => respond(answer(request, caller)),
   };
 }

@@ -41,7 +41,7 @@ export interface ScheduledMachine {
   isDown: boolean;
 }
 
-export interface ScheduleParts {
+export interface ScheduleDeps {
   readonly clock: Clock;
   readonly log: Logger;
   readonly agents: Agents;
@@ -53,14 +53,14 @@ export interface ScheduleParts {
 
 export class Schedule {
   windows: readonly Window[] = [];
-  private readonly parts: ScheduleParts;
+  private readonly deps: ScheduleDeps;
   private machines = new Map<string, ScheduledMachine>();
   /** Agents of machines that are down. */
   private readonly turnedAway = new Set<AgentId>();
   private readonly kept = new TreeRecords<'schedule'>(treePaths.machines);
 
-  constructor(parts: ScheduleParts) {
-    this.parts = parts;
+  constructor(deps: ScheduleDeps) {
+    this.deps = deps;
   }
 
   all(): readonly ScheduledMachine[] {
@@ -72,12 +72,12 @@ export class Schedule {
   }
 
   unavailabilityOf(agentId: AgentId): Window['unavailability'] | undefined {
-    return this.machinesOf(this.parts.agents.get(agentId)?.info)[0]?.unavailability;
+    return this.machinesOf(this.deps.agents.get(agentId)?.info)[0]?.unavailability;
   }
 
   answered(agentId: AgentId, frameworkId: FrameworkId, status: Answer['status']): void {
-    for (const { answers } of this.machinesOf(this.parts.agents.get(agentId)?.info)) {
-      answers.set(frameworkId, { status, atMs: this.parts.clock.wallMs() });
+    for (const { answers } of this.machinesOf(this.deps.agents.get(agentId)?.info)) {
+      answers.set(frameworkId, { status, atMs: this.deps.clock.wallMs() });
       if (answers.size > limits.frameworks) answers.delete(answers.keys().next().value!);
     }
   }
@@ -97,19 +97,19 @@ export class Schedule {
         `a schedule has ${limits.maintenanceScheduleBytes} bytes at most: plan fewer machines at a time`,
       );
     const told = (id: AgentId) => JSON.stringify(this.unavailabilityOf(id));
-    const before = Array.from(this.parts.agents.all(), ({ id }) => ({ id, was: told(id) }));
+    const before = Array.from(this.deps.agents.all(), ({ id }) => ({ id, was: told(id) }));
     this.take(windows, this.downKeys());
     this.keep();
-    for (const { id, was } of before) if (told(id) !== was) this.parts.changed(id);
+    for (const { id, was } of before) if (told(id) !== was) this.deps.changed(id);
   }
 
   /** What runs on them is lost, and their agents are turned away. */
   takeDown(machines: readonly ScheduledMachine[]): void {
     for (const one of machines) one.isDown = true;
     this.keep();
-    for (const agent of [...this.parts.agents.all()])
+    for (const agent of [...this.deps.agents.all()])
       if (this.turnsAway(agent.id, agent.info))
-        this.parts.expel(agent, `the machine of the agent ${agent.id} is down for maintenance`);
+        this.deps.expel(agent, `the machine of the agent ${agent.id} is down for maintenance`);
   }
 
   /** They leave the schedule. */
@@ -120,7 +120,7 @@ export class Schedule {
       unavailability,
     }));
     this.update(left.filter(({ machine_ids }) => machine_ids.length > 0));
-    for (const id of this.turnedAway) this.parts.orders.send(id, { type: 'registerAgain' });
+    for (const id of this.turnedAway) this.deps.orders.send(id, { type: 'registerAgain' });
     this.turnedAway.clear();
   }
 
@@ -132,7 +132,7 @@ export class Schedule {
         this.take(windows, down);
       },
       (_, error) =>
-        this.parts.log.error('maintenance schedule is not readable', { error: String(error) }),
+        this.deps.log.error('maintenance schedule is not readable', { error: String(error) }),
     );
   }
 
@@ -157,7 +157,7 @@ export class Schedule {
   private keep(): void {
     const { windows } = this;
     const down = this.downKeys();
-    this.parts.log.info('operator plans maintenance', {
+    this.deps.log.info('operator plans maintenance', {
       machines: this.machines.size,
       down: down.length,
     });

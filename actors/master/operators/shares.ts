@@ -5,13 +5,10 @@ import { type Quantities, subtract } from '../../../protocol/resources/quantitie
 import type { Kernel } from '../leadership/kernel.ts';
 import type { Role } from '../scheduling/roles/role.ts';
 
-type Parts = Pick<Kernel, 'operators' | 'roles' | 'offers' | 'log'>;
+type Deps = Pick<Kernel, 'operators' | 'roles' | 'offers' | 'log'>;
 
 /** All or none. Throws BAD_REQUEST. */
-export function setWeights(
-  { operators, roles, offers, log }: Parts,
-  all: readonly SetRole[],
-): void {
+export function setWeights({ operators, roles, offers, log }: Deps, all: readonly SetRole[]): void {
   operators.roles.setAll(all);
   const { policy } = operators.policy.present;
   log.info('operator sets weights', { roles: all.length, policy });
@@ -20,17 +17,17 @@ export function setWeights(
 }
 
 /** Guarantees and maxima, all or none. A role of which nothing is left is forgotten. Throws BAD_REQUEST. */
-export function setQuotas(parts: Parts, all: readonly SetRole[]): void {
-  const { operators, roles, log } = parts;
+export function setQuotas(deps: Deps, all: readonly SetRole[]): void {
+  const { operators, roles, log } = deps;
   operators.roles.setAll(all);
   log.info('operator sets quotas', { roles: all.length, policy: operators.policy.present.policy });
   for (const role of new Set(all.map(({ role }) => roles.find(role)!)))
     if (role.hasDefaults) operators.roles.remove(role.name);
-    else rescindFor(parts, role);
+    else rescindFor(deps, role);
 }
 
 /** Its own while it is above its maximum, and those of others until they make up for its guarantee. */
-function rescindFor({ roles, offers }: Parts, role: Role): void {
+function rescindFor({ roles, offers }: Deps, role: Role): void {
   const { quantities: held } = role.held;
   const maximum = Object.entries(roles.maximumOf(role) ?? {});
   const missing: Quantities = { ...(role.settings.guarantee && roles.guaranteeOf(role)) };

@@ -59,8 +59,8 @@ export class FakeAgent {
   slowToGiveUp = false;
   private heardAtMs = 0;
   private pingTimeoutMs = Number.POSITIVE_INFINITY;
-  /** Prints of folders, by their paths and those of the marks in them. */
-  readonly folders = new Map<string, string>();
+  /** Prints of directories, by their paths and those of the marks in them. */
+  readonly directories = new Map<string, string>();
   /** A silent agent neither hears nor says anything. */
   silent = false;
   /** What an attempt does when it is launched; nothing by default. */
@@ -231,10 +231,10 @@ export class FakeAgent {
       case 'exec':
         this.send({ type: 'executed', requestId: order.requestId, token: 'token' });
         return;
-      case 'lookAtFolder': {
+      case 'lookAtDirectory': {
         const { requestId, path, mark } = order;
-        const print = this.folders.get(mark === undefined ? path : `${path}/${mark}`);
-        this.send({ type: 'folderSeen', requestId, ...(print !== undefined && { print }) });
+        const print = this.directories.get(mark === undefined ? path : `${path}/${mark}`);
+        this.send({ type: 'directorySeen', requestId, ...(print !== undefined && { print }) });
         return;
       }
       default:

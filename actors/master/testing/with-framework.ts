@@ -29,7 +29,11 @@ export function withFramework() {
   settle();
   onTestFinished(() => expect(cluster.crashes).toEqual([]));
   return {
-    ...{ cluster, agent, framework, orders, settle },
+    cluster,
+    agent,
+    framework,
+    orders,
+    settle,
     addAgent: (id: string, disk: number) => cluster.agent(id, master, { disk }),
     /** With all offers. The message of its refusal, if it is refused. */
     accept(...operations: readonly object[]): string | undefined {

@@ -10,8 +10,8 @@ import { DEFAULT_ROLE } from '../../../protocol/cluster/role-names.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { AgentId } from '../../../protocol/core/ids.ts';
 import { limits } from '../../../protocol/core/limits.ts';
-import type { Asker } from '../../shared/auth/asker.ts';
-import { demand, demandToManage } from '../../shared/auth/asker.ts';
+import type { Caller } from '../../shared/auth/caller.ts';
+import { demand, demandToManage } from '../../shared/auth/caller.ts';
 import type { Agents } from '../agents/agents.ts';
 import type { People } from '../auth/people.ts';
 import type { Offers } from '../frameworks/offers/offers.ts';
@@ -19,7 +19,7 @@ import type { AgentBooks, Ledger } from '../scheduling/ledger/ledger.ts';
 import type { Volume } from '../scheduling/ledger/reservations.ts';
 import type { Volumes } from './volumes.ts';
 
-export interface VolumeKeeperParts {
+export interface VolumeKeeperDeps {
   readonly ledger: Ledger;
   readonly agents: Agents;
   readonly offers: Offers;
@@ -32,17 +32,17 @@ export interface VolumeKeeperParts {
 type Request<Name extends keyof typeof volumeRequests> = z.output<(typeof volumeRequests)[Name]>;
 
 export class VolumeKeeper {
-  private readonly parts: VolumeKeeperParts;
+  private readonly deps: VolumeKeeperDeps;
 
-  constructor(parts: VolumeKeeperParts) {
-    this.parts = parts;
+  constructor(deps: VolumeKeeperDeps) {
+    this.deps = deps;
   }
 
   /** Throws VOLUME_EXISTS, NO_AGENT, NO_ROOM_FOR_VOLUME, NOT_ALLOWED. */
-  create({ name, sizeMiB, agentId: wanted }: Request<'create'>, asker: Asker): VolumeView {
-    const { ledger, offers, volumes, people } = this.parts;
-    if (!people.maySubmitSomewhere(asker.name)) demand(asker, 'submit');
-    const keptAs = ownedName(name, asker.name);
+  create({ name, sizeMiB, agentId: wanted }: Request<'create'>, caller: Caller): VolumeView {
+    const { ledger, offers, volumes, people } = this.deps;
+    if (!people.maySubmitSomewhere(caller.name)) demand(caller, 'submit');
+    const keptAs = ownedName(name, caller.name);
     const before = ledger.reservations.namedVolume(keptAs);
     if (before !== undefined) {
       if (before.sizeMiB === sizeMiB && before.agentId === (wanted ?? before.agentId))
@@ -57,28 +57,28 @@ export class VolumeKeeper {
     // It is never offered, so nobody sees this path: each task names its own.
     const volume = { container_path: 'volume', mode: 'RW' as const };
     const disk = { persistence: { id: keptAs }, volume, sizeMiB };
-    return this.viewOf(volumes.create(agentId, { role: DEFAULT_ROLE, volume: disk }, asker.name));
+    return this.viewOf(volumes.create(agentId, { role: DEFAULT_ROLE, volume: disk }, caller.name));
   }
 
   list({ after = '', limit }: Request<'list'>): VolumeReplies['list'] {
-    const found = this.parts.ledger.reservations.allVolumes().filter(({ id }) => id > after);
+    const found = this.deps.ledger.reservations.allVolumes().filter(({ id }) => id > after);
     const page = found.sort((a, b) => (a.id < b.id ? -1 : 1)).slice(0, limit);
     const users = this.usersOn(new Set(page.map(({ agentId }) => agentId)));
     return { volumes: page.map((one) => this.viewOf(one, users)), more: found.length > limit };
   }
 
   /** Throws NO_VOLUME, VOLUME_IN_USE, NOT_ALLOWED. */
-  remove({ name }: Request<'remove'>, asker: Asker): VolumeView {
-    const { offers, volumes, taskWithVolume } = this.parts;
-    const volume = this.meantBy(name, asker);
+  remove({ name }: Request<'remove'>, caller: Caller): VolumeView {
+    const { offers, volumes, taskWithVolume } = this.deps;
+    const volume = this.meantBy(name, caller);
     const isNamed = volume.role === DEFAULT_ROLE;
     // One that people have made is in no role: it is not for who manages the default one.
-    if (isNamed && volume.owner !== asker.name && !asker.may('operate'))
+    if (isNamed && volume.owner !== caller.name && !caller.may('operate'))
       throw new MesozooError(
         'NOT_ALLOWED',
         `the volume "${name}" belongs to ${volume.owner}: ask ${volume.owner} or an operator`,
       );
-    demandToManage(asker, volume.owner, volume.role, `the volume "${name}"`);
+    demandToManage(caller, volume.owner, volume.role, `the volume "${name}"`);
     const user =
       (isNamed ? taskWithVolume(readOwnedName(volume.name).name, volume.owner) : undefined) ??
       this.usersOn([volume.agentId]).get(volume.id);
@@ -93,11 +93,11 @@ export class VolumeKeeper {
   }
 
   /** A framework's only by its id: a request that is sent twice must not find another of the same name. */
-  private meantBy(word: string, asker: Asker): Volume {
-    const { reservations } = this.parts.ledger;
+  private meantBy(word: string, caller: Caller): Volume {
+    const { reservations } = this.deps.ledger;
     const all = reservations.allVolumes();
     const found =
-      reservations.namedVolume(keptName(word, asker.name)) ?? all.find(({ id }) => id === word);
+      reservations.namedVolume(keptName(word, caller.name)) ?? all.find(({ id }) => id === word);
     if (found !== undefined) return found;
     const other = all.find(({ name, role }) => name === word && role !== DEFAULT_ROLE);
     const hint = other && `; that of the role ${other.role} is removed by its id, ${other.id}`;
@@ -106,7 +106,7 @@ export class VolumeKeeper {
 
   /** What is only on offer counts as free. */
   private placeFor(sizeMiB: number, wanted: string | undefined): AgentBooks {
-    const { ledger, offers, volumes } = this.parts;
+    const { ledger, offers, volumes } = this.deps;
     const open = [...ledger.openAgents()].filter(({ agentId }) => agentId === (wanted ?? agentId));
     if (open.length === 0)
       throw new MesozooError(
@@ -130,7 +130,7 @@ export class VolumeKeeper {
 
   /** For each volume there that is in use, by its id: a task that has it. */
   private usersOn(agentIds: Iterable<AgentId>): ReadonlyMap<string, string> {
-    const { agents, volumes } = this.parts;
+    const { agents, volumes } = this.deps;
     const users = new Map<string, string>();
     for (const agentId of agentIds)
       for (const launch of agents.get(agentId)?.attempts.values() ?? [])
@@ -140,7 +140,7 @@ export class VolumeKeeper {
 
   private viewOf({ role, ...volume }: Volume, users = this.usersOn([volume.agentId])): VolumeView {
     const use = users.has(volume.id) ? 'used' : 'free';
-    const state = this.parts.agents.isActive(volume.agentId) ? use : 'away';
+    const state = this.deps.agents.isActive(volume.agentId) ? use : 'away';
     const naming = role === DEFAULT_ROLE ? { name: readOwnedName(volume.name).name } : { role };
     return { ...volume, ...naming, state };
   }

@@ -46,7 +46,7 @@ describe('a volume of a framework', () => {
     expect(onOffer()).toEqual([volume()]);
   });
 
-  test('is plain disk after DESTROY, and another folder when it is made again', () => {
+  test('is plain disk after DESTROY, and another directory when it is made again', () => {
     const { accept, listed, agent, offered } = started();
     accept(reserve, create(volume()));
     const { id } = listed()[0]!;

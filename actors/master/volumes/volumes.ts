@@ -1,6 +1,6 @@
 /**
  * Volumes: made, found for the tasks that name them, and destroyed. The ledger books each as a reservation of its own. An
- * agent makes the folder when a task first needs it, and removes it only on an order that names it, never because a
+ * agent makes the directory when a task first needs it, and removes it only on an order that names it, never because a
  * list lacks it: a tree that was lost must not take everybody's data with it.
  */
 
@@ -15,7 +15,7 @@ import type { Constraint } from '../../../protocol/frameworks/constraints.ts';
 import { type Reservation, reservationOf } from '../../../protocol/resources/entries.ts';
 import type { TaskInfo } from '../../../protocol/tasks/spec/task-info.ts';
 import type { Clock, Logger, Random } from '../../ports/actor.ts';
-import { mayManage } from '../../shared/auth/asker.ts';
+import { mayManage } from '../../shared/auth/caller.ts';
 import type { Agents } from '../agents/agents.ts';
 import type { Orders } from '../agents/orders.ts';
 import type { People } from '../auth/people.ts';
@@ -24,7 +24,7 @@ import { ownerOf } from '../launches/launch.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
 import type { Volume } from '../scheduling/ledger/reservations.ts';
 
-export interface VolumesParts {
+export interface VolumesDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
@@ -40,33 +40,37 @@ type Wanting = Pick<TaskInfo, 'resources' | 'volumes'>;
 const ORDER_AGAIN_MS = 2_000;
 
 export class Volumes {
-  private readonly parts: VolumesParts;
+  private readonly deps: VolumesDeps;
   private orderAtMs = 0;
 
-  constructor(parts: VolumesParts) {
-    this.parts = parts;
+  constructor(deps: VolumesDeps) {
+    this.deps = deps;
   }
 
   find(agentId: AgentId, role: string, name: string): Volume | undefined {
-    const all = this.parts.ledger.reservations.volumesOn(agentId);
+    const all = this.deps.ledger.reservations.volumesOn(agentId);
     return all.find((one) => one.role === role && one.name === name);
   }
 
   /** How many more the agent may get. */
   roomOn(agentId: AgentId): number {
-    const { reservations } = this.parts.ledger;
+    const { reservations } = this.deps.ledger;
     const destroyed = reservations.destroyed.get(agentId)?.length ?? 0;
     return limits.volumesPerAgent - reservations.volumesOn(agentId).length - destroyed;
   }
 
   /** Of disk that nobody holds, on an agent that is registered. */
   create(agentId: AgentId, reservation: Reservation, owner: string): Volume {
-    const { ledger, agents, random, clock, log } = this.parts;
+    const { ledger, agents, random, clock, log } = this.deps;
     const { persistence, sizeMiB } = reservation.volume!;
     const readable = persistence.id.replace(/[^A-Za-z0-9]+/g, '_').slice(0, 63);
     const volume = {
       id: `${readable}-${Buffer.from(random.bytes(8)).toString('hex')}`,
-      ...{ name: persistence.id, owner, role: reservation.role, sizeMiB, agentId },
+      name: persistence.id,
+      owner,
+      role: reservation.role,
+      sizeMiB,
+      agentId,
       hostname: agents.get(agentId)!.info!.hostname,
       createdAtMs: clock.wallMs(),
     };
@@ -77,19 +81,19 @@ export class Volumes {
 
   /** One that nobody holds. */
   destroy(volume: Volume): void {
-    const { ledger, log } = this.parts;
+    const { ledger, log } = this.deps;
     const { agentId, id } = volume;
     ledger.rearrange(agentId, () => ledger.reservations.destroyVolume(volume));
     log.info('volume is destroyed', { volumeId: id, agentId });
     this.orderRemoval(agentId, id);
   }
 
-  folderRemoved(agentId: AgentId, volumeId: string): void {
-    this.parts.ledger.reservations.folderRemoved(agentId, volumeId);
+  directoryRemoved(agentId: AgentId, volumeId: string): void {
+    this.deps.ledger.reservations.directoryRemoved(agentId, volumeId);
   }
 
   tick(): void {
-    const { clock, ledger } = this.parts;
+    const { clock, ledger } = this.deps;
     if (clock.monotonicMs() < this.orderAtMs) return;
     this.orderAtMs = clock.monotonicMs() + ORDER_AGAIN_MS;
     for (const [agentId, ids] of ledger.reservations.destroyed)
@@ -99,7 +103,7 @@ export class Volumes {
   /** Throws NO_VOLUME, or BAD_REQUEST where no one agent has them all. */
   check(named: NamedVolumes, owner: string): void {
     const found = named.map(({ name }) => {
-      const volume = this.parts.ledger.reservations.namedVolume(ownedName(name, owner));
+      const volume = this.deps.ledger.reservations.namedVolume(ownedName(name, owner));
       if (volume === undefined) throw new MesozooError('NO_VOLUME', `there is no volume "${name}"`);
       return volume;
     });
@@ -114,7 +118,7 @@ export class Volumes {
   /** One that is not there binds to no agent: the launch fails at once, and says why. */
   constraintsFor(names: readonly string[], owner: string): Constraint[] {
     return names.flatMap((name) => {
-      const equals = this.parts.ledger.reservations.namedVolume(ownedName(name, owner))?.agentId;
+      const equals = this.deps.ledger.reservations.namedVolume(ownedName(name, owner))?.agentId;
       const because = `it does not have the volume ${name}`;
       return equals === undefined ? [] : [{ attribute: 'agentId', equals, because }];
     });
@@ -128,7 +132,7 @@ export class Volumes {
       const volume = this.find(agentId, role, keptAs);
       if (volume === undefined)
         return `there is no volume "${name}" on the agent ${agentId}: create it first`;
-      if (!mayManage(this.parts.people.inNameOf(owner), volume.owner, role))
+      if (!mayManage(this.deps.people.inNameOf(owner), volume.owner, role))
         return `the volume "${name}" belongs to ${volume.owner}`;
     }
     if (!arePathsApart(wanted.map(({ path }) => path)))
@@ -145,7 +149,7 @@ export class Volumes {
   }
 
   private orderRemoval(agentId: AgentId, volumeId: string): void {
-    const { agents, orders, afterwards } = this.parts;
+    const { agents, orders, afterwards } = this.deps;
     if (agents.isActive(agentId))
       afterwards(() => orders.send(agentId, { type: 'removeVolume', volumeId }));
   }

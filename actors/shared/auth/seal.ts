@@ -2,7 +2,7 @@
  * Encrypts what a task brings along and only its agent may read: it stands in the tree, where everybody reads, and on the
  * disks of agents. The key comes from the system's secret. Grants for files are signed with another key of the same origin.
  *
- * The agent of a joined machine has a secret of its own instead, derived from that: the leader seals anew what it sends
+ * The agent of a joined machine has a secret of its own instead, derived from that: the leader seals again what it sends
  * there, and signs the grants for its files with that machine's key.
  */
 import {

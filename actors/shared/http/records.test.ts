@@ -4,7 +4,9 @@ import { RecordStream } from './records.ts';
 
 test('one record may have any size; who leaves more than the bound unread beside it is cut off', () => {
   const unread = {
-    ...{ waitingBytes: 0, end: vi.fn(), cutOff: vi.fn() },
+    waitingBytes: 0,
+    end: vi.fn(),
+    cutOff: vi.fn(),
     write(bytes: Uint8Array) {
       unread.waitingBytes += bytes.length;
     },

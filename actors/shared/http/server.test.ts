@@ -15,7 +15,10 @@ function ask(
 ): string {
   const [method, path] = line.split(' ') as [string, string];
   const request = {
-    ...{ method, path, query: new Map(), body: new Uint8Array() },
+    method,
+    path,
+    query: new Map(),
+    body: new Uint8Array(),
     headers: new Map([['authorization', authorization]]),
     connection: { peerAddress, peerPort: 1, ownAddress: '', ownPort: 2 },
   };
@@ -28,7 +31,10 @@ function ask(
     },
   };
   serveHttp({
-    ...{ kind: 'master', http, hostname: 'here', log: silentLog },
+    kind: 'master',
+    http,
+    hostname: 'here',
+    log: silentLog,
     settings: { host: '0.0.0.0', port: 5050, ...settings },
     routes: [
       ...['/api/v1', '/api/v1/scheduler', '/state'].map((path) => ({ path, handle: tell })),
@@ -61,11 +67,11 @@ const credentials = [
 ];
 
 test('a password says who asks, and nothing where none is set', () => {
-  const asker = { authorization: basic('anna:a:ü') };
-  expect(ask('GET /state', { credentials }, { ...asker, peerAddress: '10.0.0.1' })).toBe(
+  const caller = { authorization: basic('anna:a:ü') };
+  expect(ask('GET /state', { credentials }, { ...caller, peerAddress: '10.0.0.1' })).toBe(
     '200 /state for anna',
   );
-  expect(ask('GET /state', {}, asker)).toBe('200 /state for undefined');
+  expect(ask('GET /state', {}, caller)).toBe('200 /state for undefined');
 });
 
 test.each(['', 'Basic ', 'Basic ?', 'Bearer b', ...[':', 'anna', 'anna:', 'anna:b'].map(basic)])(

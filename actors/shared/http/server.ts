@@ -36,7 +36,7 @@ export interface HttpLogins {
   ownerOf(name: string, password: string | undefined, done: (owner?: string) => void): void;
 }
 
-export interface ServerParts {
+export interface ServerDeps {
   readonly kind: 'master' | 'agent';
   readonly http: Http;
   readonly settings: HttpSettings;
@@ -56,11 +56,11 @@ const ASKS_FOR_PASSWORD =
 const processNames = { master: 'master', agent: 'slave(1)' } as const;
 
 /** Where the port is taken HTTP is missed, and nothing else: the service on NATS goes on. */
-export function serveHttp(parts: ServerParts): { close(): void } {
-  const { kind, http, hostname, log, metrics } = parts;
-  const { settings, logins } = parts;
+export function serveHttp(deps: ServerDeps): { close(): void } {
+  const { kind, http, hostname, log, metrics } = deps;
+  const { settings, logins } = deps;
   const { host, hostOfName = host, port, names = [], credentials } = settings;
-  const routes = new Routes(processNames[kind], withCommonRoutes(kind, parts.routes, metrics));
+  const routes = new Routes(processNames[kind], withCommonRoutes(kind, deps.routes, metrics));
   const passwords = credentials && new Passwords(credentials);
   const receive = (request: HttpRequest, reply: HttpReply) => {
     const route = routes.find(request.path);
@@ -95,8 +95,11 @@ export function serveHttp(parts: ServerParts): { close(): void } {
     );
   };
   const address = {
-    ...{ port, ownNames: [hostname, ...names], bodyBytesMax: limits.httpBodyBytes },
-    ...{ mayCompress: true, uploadType: kind === 'agent' ? 'application/recordio' : undefined },
+    port,
+    ownNames: [hostname, ...names],
+    bodyBytesMax: limits.httpBodyBytes,
+    mayCompress: true,
+    uploadType: kind === 'agent' ? 'application/recordio' : undefined,
   };
   const listeners = [...new Set([host, hostOfName])].map((each) =>
     http.listen({ ...address, host: each }, receive, (reason) =>
@@ -139,7 +142,7 @@ export function handleOrRefuse(handle: Handler, request: RoutedRequest, reply: H
 }
 
 /** The realms are Mesos'; here a password holds in all of them. */
-function unauthorized(kind: ServerParts['kind'], { path }: Route): HttpAnswer {
+function unauthorized(kind: ServerDeps['kind'], { path }: Route): HttpAnswer {
   const changes =
     /^\/(api|teardown|(un)?reserve|\w+-volumes|quota|weights|maintenance|machine|logging)/;
   const access = changes.test(path) ? 'readwrite' : 'readonly';

@@ -4,7 +4,7 @@
  */
 import type { AgentId } from '../../../protocol/core/ids.ts';
 import { treePaths } from '../../../protocol/znodes/paths.ts';
-import type { RecipeParts } from '../../client/recipes/parts.ts';
+import type { RecipeDeps } from '../../client/recipes/parts.ts';
 import { Presence } from '../../client/recipes/presence.ts';
 import { systemAcl } from '../../client/system-acl.ts';
 import type { Timer } from '../../ports/actor.ts';
@@ -19,21 +19,21 @@ export interface AgentZnodeOptions {
 }
 
 export class AgentZnode {
-  private readonly parts: RecipeParts;
+  private readonly deps: RecipeDeps;
   private readonly options: AgentZnodeOptions;
   private presence: Presence | undefined;
   private told = '';
   private timer: Timer | undefined;
 
-  constructor(parts: RecipeParts, options: AgentZnodeOptions) {
-    this.parts = parts;
+  constructor(deps: RecipeDeps, options: AgentZnodeOptions) {
+    this.deps = deps;
     this.options = options;
   }
 
   start(): void {
     const { agentId, digest } = this.options;
     this.told = this.text();
-    this.presence = new Presence(this.parts, treePaths.agent(agentId), this.told, {
+    this.presence = new Presence(this.deps, treePaths.agent(agentId), this.told, {
       acl: systemAcl(digest),
       // Another session's is a former run's of this agent.
       takesOver: true,
@@ -43,7 +43,7 @@ export class AgentZnode {
   /** Something that the znode says may have changed: it is written within the interval. */
   changed(): void {
     if (this.presence === undefined) return;
-    this.timer ??= this.parts.clock.after(this.options.intervalMs, () => {
+    this.timer ??= this.deps.clock.after(this.options.intervalMs, () => {
       this.timer = undefined;
       this.write();
     });

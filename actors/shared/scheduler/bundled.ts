@@ -19,13 +19,13 @@ import type { CoordClient } from '../../client/contract.ts';
 import type { TreeMemory, TreeReader } from '../../client/tree-reader.ts';
 import type { PlantedBugs } from '../../core/planted.ts';
 import type { Ports } from '../../ports/actor.ts';
-import type { Asker } from '../auth/asker.ts';
+import type { Caller } from '../auth/caller.ts';
 import type { Seal } from '../auth/seal.ts';
 import type { Span, Sums } from '../recent-sums.ts';
 import type { SchedulerLink } from './scheduler-link.ts';
 
-/** Begins the reason why an agent is not allowed for a task that starts in its submitter's folder. */
-export const MISSING_FOLDER = 'it does not have the folder';
+/** Begins the reason why an agent is not allowed for a task that starts in its submitter's directory. */
+export const MISSING_DIRECTORY = 'it does not have the directory';
 
 export type Write = z.input<typeof multiOperation>;
 /** Writes that must be decided together. */
@@ -55,7 +55,7 @@ export interface Route {
   /** A smaller bound for most of them. */
   readonly bytesMaxOf?: (input: Readonly<Record<string, unknown>>) => number;
   /** Throws MesozooError for who asks too often, and is to cost little: asked before a request is read. */
-  readonly admitAsker?: (reply: string | undefined) => void;
+  readonly admitCaller?: (reply: string | undefined) => void;
   /** The same before it is checked. */
   readonly admit?: (input: Readonly<Record<string, unknown>>, reply: string | undefined) => void;
   /** Nobody else gets as far as `handle`. */
@@ -65,7 +65,7 @@ export interface Route {
     request: never,
     respond: Respond,
     refuse: (error: MesozooError) => void,
-    asker: Asker,
+    caller: Caller,
   ) => void;
   /** The master is being stopped, and nothing more comes: what could be open for long is to be answered now. */
   readonly drained?: () => void;
@@ -73,29 +73,29 @@ export interface Route {
   readonly refused?: (
     input: Readonly<Record<string, unknown>>,
     error: MesozooError,
-    asker: Asker,
+    caller: Caller,
   ) => void;
 }
 
 /** Agents look at it with the rights of `account`, or without one with their own. */
-export interface Folder {
+export interface Directory {
   readonly path: string;
   readonly account?: string | undefined;
 }
 
 /** `asked`: how many agents. `problem`: why one of them could not look. */
-export type FolderFound = (agents: readonly AgentId[], asked: number, problem?: string) => void;
+export type DirectoryFound = (agents: readonly AgentId[], asked: number, problem?: string) => void;
 
-/** Which agents have one certain folder, and not another one of the same name. */
-export interface FolderSearch {
+/** Which agents have one certain directory, and not another one of the same name. */
+export interface DirectorySearch {
   /**
-   * `mark`: a file in it, or, where none can be made, what the folder looks like (see protocol/tasks/spec/task-info.ts). `found` is
+   * `mark`: a file in it, or, where none can be made, what the directory looks like (see protocol/tasks/spec/task-info.ts). `found` is
    * called once, later, also with none; never, if the leadership ends first.
    */
-  find(folder: Folder, mark: string, found: FolderFound): void;
-  /** Further ones that have the same folder as these; `found` is called once, later, or never. */
+  find(directory: Directory, mark: string, found: DirectoryFound): void;
+  /** Further ones that have the same directory as these; `found` is called once, later, or never. */
   findMore(
-    folder: Folder,
+    directory: Directory,
     known: readonly AgentId[],
     found: (agents: readonly AgentId[]) => void,
   ): void;
@@ -123,7 +123,7 @@ export interface SecretsInUse {
   readonly keptMs: number;
 }
 
-export interface BundledParts {
+export interface BundledDeps {
   /** Its transport is the master's. */
   readonly ports: Ports;
   readonly cluster: string;
@@ -138,7 +138,7 @@ export interface BundledParts {
   /** Of those that say what a task runs. */
   readonly privateAcl: () => AclEntry[];
   /** With the rights that he has now; one who is no user any more has none. */
-  readonly askerOf: (owner: string) => Asker;
+  readonly callerOf: (owner: string) => Caller;
   /** That his tasks run as; undefined only for `local`, where that is root. */
   readonly accountOf: (owner: string) => string | undefined;
   /** See `Visitor`. */
@@ -150,7 +150,7 @@ export interface BundledParts {
   /** For what agents alone may read. */
   readonly seal: Seal;
   readonly secrets: SecretKeeping;
-  readonly folders: FolderSearch;
+  readonly directories: DirectorySearch;
   /** Throws NO_VOLUME, or BAD_REQUEST where no one agent has them all. */
   readonly checkVolumes: (named: NamedVolumes, owner: string) => void;
   readonly planted: PlantedBugs;
@@ -215,7 +215,7 @@ export interface BundledFramework {
 /** What a master has of such a framework, whether it leads or not. */
 export interface BundledMaker {
   readonly id: FrameworkId;
-  make(parts: BundledParts): BundledFramework;
+  make(deps: BundledDeps): BundledFramework;
   /** While it does not lead: asks for the `records` that `recover` will ask for. */
   readAhead(reader: TreeReader): void;
 }

@@ -73,7 +73,10 @@ export class EmulatedAgents {
       },
       attempts: this.attempts.get(agentId)!.map(
         (attemptId): AttemptReport => ({
-          ...{ attemptId, state: 'TASK_RUNNING', resources: RESOURCES, unacknowledged: [] },
+          attemptId,
+          state: 'TASK_RUNNING',
+          resources: RESOURCES,
+          unacknowledged: [],
         }),
       ),
     });
@@ -93,7 +96,9 @@ export class EmulatedAgents {
           type: 'status',
           epoch,
           update: {
-            ...{ attemptId: order.attemptId, number: index + 1, state },
+            attemptId: order.attemptId,
+            number: index + 1,
+            state,
             atMs: this.ports.clock.wallMs(),
           },
         });

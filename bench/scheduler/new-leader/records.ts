@@ -62,8 +62,12 @@ export function runningTask(
     }),
     attempts: 1,
     attempt: {
-      ...{ attemptId, agentId, hostname, resources: RESOURCES },
-      ...{ stagedAtMs: atMs, startedAtMs: atMs },
+      attemptId,
+      agentId,
+      hostname,
+      resources: RESOURCES,
+      stagedAtMs: atMs,
+      startedAtMs: atMs,
     },
     history: states.map((state) => ({ state, atMs, attemptId })),
     openDependencies: 0,
@@ -71,11 +75,22 @@ export function runningTask(
   };
   const offer = { agent_id: { value: agentId } } as unknown as Offer;
   const launch = {
-    ...{ framework, attemptId, agentId, resources: RESOURCES },
+    framework,
+    attemptId,
+    agentId,
+    resources: RESOURCES,
     info: whatRuns(task, task.attempt!, offer, 0) as TaskInfo,
-    ...{ role: DEFAULT_ROLE, user: LOCAL_USER, kind: request.name, priority: 0 },
+    role: DEFAULT_ROLE,
+    user: LOCAL_USER,
+    kind: request.name,
+    priority: 0,
     chart: launchChart.restore({ value: 'running', context: { killRequested: false } }),
-    ...{ stagedAtMs: atMs, updateNumber: 2, statuses: 2, pending: [], holdings: [], decided: true },
+    stagedAtMs: atMs,
+    updateNumber: 2,
+    statuses: 2,
+    pending: [],
+    holdings: [],
+    decided: true,
   };
   const acl = systemAcl(digest);
   return { attemptId, records: [...creationOfTask(task, acl), ...creationOfLaunch(launch, acl)] };

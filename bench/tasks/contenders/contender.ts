@@ -20,5 +20,5 @@ export interface Contender {
   stop?(): Promise<unknown>;
 }
 
-/** Installs what it needs in `folder`, which is removed afterwards; throws where that cannot be done. */
-export type StartContender = (folder: string) => Promise<Contender>;
+/** Installs what it needs in `directory`, which is removed afterwards; throws where that cannot be done. */
+export type StartContender = (directory: string) => Promise<Contender>;

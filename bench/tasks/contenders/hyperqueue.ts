@@ -10,11 +10,19 @@ import { createInterface } from 'node:readline';
 import { runProgram } from '../run-command.ts';
 import type { StartContender } from './contender.ts';
 
-export const startHyperQueue: StartContender = async (folder) => {
-  await runProgram(['python3', '-m', 'pip', 'install', '--target', folder, 'hyperqueue==0.27.0']);
+export const startHyperQueue: StartContender = async (directory) => {
+  await runProgram([
+    'python3',
+    '-m',
+    'pip',
+    'install',
+    '--target',
+    directory,
+    'hyperqueue==0.27.0',
+  ]);
   const child = spawn('python3', [join(import.meta.dirname, 'hyperqueue_jobs.py')], {
-    cwd: folder,
-    env: { ...process.env, PYTHONPATH: folder },
+    cwd: directory,
+    env: { ...process.env, PYTHONPATH: directory },
     stdio: ['pipe', 'pipe', 'ignore'],
   });
   const exited = once(child, 'exit');

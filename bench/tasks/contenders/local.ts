@@ -11,9 +11,11 @@ export const startXargs: StartContender = async () => ({
   array: (tasks) => runProgram(fed(tasks, 'xargs', '-n1', `-P${availableParallelism()}`, 'true')),
 });
 
-export const startParallel: StartContender = async (folder) => {
-  await unpack(folder, 'parallel');
+export const startParallel: StartContender = async (directory) => {
+  await unpack(directory, 'parallel');
   const array = (tasks: number) =>
-    runProgram(fed(tasks, join(folder, 'usr/bin/parallel'), 'true'), { PARALLEL_HOME: folder });
+    runProgram(fed(tasks, join(directory, 'usr/bin/parallel'), 'true'), {
+      PARALLEL_HOME: directory,
+    });
   return { array, one: () => array(1) };
 };

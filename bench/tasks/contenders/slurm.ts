@@ -30,18 +30,20 @@ os.spawnlp(os.P_NOWAIT, "sh", "sh", "-c", sys.argv[1])
 signal.signal(signal.SIGTERM, lambda *_: signal.alarm(20))
 while True: os.wait()`;
 
-export const startSlurm: StartContender = async (folder) => {
-  await unpack(folder, ...PACKAGES.split(' '));
-  const plugins = globSync(join(folder, 'usr/lib/*/slurm-wlm'))[0]!;
+export const startSlurm: StartContender = async (directory) => {
+  await unpack(directory, ...PACKAGES.split(' '));
+  const plugins = globSync(join(directory, 'usr/lib/*/slurm-wlm'))[0]!;
   const env = {
-    SLURM_CONF: join(folder, 'slurm.conf'),
+    SLURM_CONF: join(directory, 'slurm.conf'),
     LD_LIBRARY_PATH: `${plugins}:${dirname(plugins)}`,
-    PATH: `${folder}/usr/bin:${folder}/usr/sbin:${process.env.PATH}`,
+    PATH: `${directory}/usr/bin:${directory}/usr/sbin:${process.env.PATH}`,
   };
-  writeFileSync(env.SLURM_CONF, await configuration(folder, plugins));
-  writeFileSync(join(folder, 'key'), randomBytes(128), { mode: 0o600 });
+  writeFileSync(env.SLURM_CONF, await configuration(directory, plugins));
+  writeFileSync(join(directory, 'key'), randomBytes(128), { mode: 0o600 });
   const daemons = spawn('python3', ['-c', REAPER, DAEMONS], {
-    ...{ cwd: folder, env: { ...process.env, ...env }, detached: true },
+    cwd: directory,
+    env: { ...process.env, ...env },
+    detached: true,
     stdio: ['pipe', 'ignore', 'ignore'],
   });
   const exited = once(daemons, 'exit');
@@ -54,7 +56,7 @@ export const startSlurm: StartContender = async (folder) => {
     }
   };
   const submit = (tasks: number) =>
-    run('sbatch', '--parsable', '-D', folder, `--array=1-${tasks}`, '--wrap=true');
+    run('sbatch', '--parsable', '-D', directory, `--array=1-${tasks}`, '--wrap=true');
   await untilPrinted('idle', 'sinfo', '-ho%t');
   return {
     tasksMax: 300,
@@ -79,7 +81,7 @@ export const startSlurm: StartContender = async (folder) => {
   };
 };
 
-async function configuration(folder: string, plugins: string): Promise<string> {
+async function configuration(directory: string, plugins: string): Promise<string> {
   const { username } = userInfo();
   return `ClusterName=bench
 SlurmctldHost=${hostname().split('.')[0]}(127.0.0.1)
@@ -87,14 +89,14 @@ SlurmctldPort=${await freePort()}
 SlurmdPort=${await freePort()}
 SlurmUser=${username}
 SlurmdUser=${username}
-AuthInfo=socket=${folder}/munge
+AuthInfo=socket=${directory}/munge
 PluginDir=${plugins}
-StateSaveLocation=${folder}/state
-SlurmdSpoolDir=${folder}/spool
-SlurmctldPidFile=${folder}/slurmctld.pid
-SlurmdPidFile=${folder}/slurmd.pid
-SlurmctldLogFile=${folder}/slurmctld.log
-SlurmdLogFile=${folder}/slurmd.log
+StateSaveLocation=${directory}/state
+SlurmdSpoolDir=${directory}/spool
+SlurmctldPidFile=${directory}/slurmctld.pid
+SlurmdPidFile=${directory}/slurmd.pid
+SlurmctldLogFile=${directory}/slurmctld.log
+SlurmdLogFile=${directory}/slurmd.log
 ProctrackType=proctrack/pgid
 CommunicationParameters=NoCtldInAddrAny,NoInAddrAny
 MpiDefault=none

@@ -6,7 +6,7 @@ import type { Connection } from '../../../runtime/nats/client-connection.ts';
 import { countValue } from '../../core/arguments.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
-import { type CommandParts, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { table } from '../../format/table.ts';
 import { localTime, momentValue } from '../../format/times.ts';
 
@@ -19,7 +19,7 @@ interface Options {
 
 const SHOWN = 50;
 
-export function addAudit(program: Command, parts: CommandParts): void {
+export function addAudit(program: Command, deps: CommandDeps): void {
   const command = program
     .command('audit')
     .description('who did what, when, from where; and what was not allowed')
@@ -39,7 +39,7 @@ Examples:
   mesozoo audit --what user --json`,
     );
   addClusterOptions(command).action(async (options: Options) =>
-    runWithCluster(parts, command, async (context) => {
+    runWithCluster(deps, command, async (context) => {
       const entries = (await newest(context.connection, options)).reverse();
       if (context.json) context.printJson(entries);
       else context.print(entries.length > 0 ? auditTable(entries) : 'Nothing was noted.\n');

@@ -5,7 +5,7 @@ import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
-import { type CommandParts, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { foreignText } from '../../format/foreign-text.ts';
 import { table } from '../../format/table.ts';
 
@@ -13,7 +13,7 @@ const WHO = 'a user, @GROUP, or @everybody';
 const RIGHT = 'submit, manage or operate';
 const ROLE = ['--role <role>', 'in this role and below it (default: in all)'] as const;
 
-export function addGrant(program: Command, parts: CommandParts): void {
+export function addGrant(program: Command, deps: CommandDeps): void {
   const command = program
     .command('grant')
     .description('gives a right to a user or a group; alone, it lists what was granted')
@@ -38,14 +38,14 @@ Examples:
     async (to: string | undefined, right: string | undefined, { role }: { role?: string }) => {
       if (right === undefined && (to ?? role) !== undefined)
         throw new MesozooError('BAD_ARGUMENT', `name ${WHO}, and a right: ${RIGHT}`);
-      await runWithCluster(parts, command, (context) =>
+      await runWithCluster(deps, command, (context) =>
         to === undefined ? listGrants(context) : change(context, 'grant', { to, right, role }),
       );
     },
   );
 }
 
-export function addRevoke(program: Command, parts: CommandParts): void {
+export function addRevoke(program: Command, deps: CommandDeps): void {
   const command = program
     .command('revoke')
     .description('takes a right back, as it was granted; what was submitted goes on')
@@ -55,7 +55,7 @@ export function addRevoke(program: Command, parts: CommandParts): void {
     .addHelpText('after', '\nExamples:\n  mesozoo revoke bob manage --role lab/teaching');
   addClusterOptions(command).action(
     async (to: string, right: string, { role }: { role?: string }) =>
-      runWithCluster(parts, command, (context) => change(context, 'revoke', { to, right, role })),
+      runWithCluster(deps, command, (context) => change(context, 'revoke', { to, right, role })),
   );
 }
 

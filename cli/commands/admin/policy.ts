@@ -9,9 +9,9 @@ import {
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
-import { type CommandParts, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 
-export function addPolicy(program: Command, parts: CommandParts): void {
+export function addPolicy(program: Command, deps: CommandDeps): void {
   const command = program
     .command('policy')
     .description('who gets resources first; another policy while everything runs')
@@ -40,7 +40,7 @@ Examples:
     async (policy: string | undefined, { strict = false }: { strict?: boolean }) => {
       const request = policy === undefined ? undefined : { policy, strict };
       refuseWrong(request, strict);
-      await runWithCluster(parts, command, async (context) => {
+      await runWithCluster(deps, command, async (context) => {
         const { subjects, ask } = context.connection;
         const options = { repeatable: true };
         const reply =

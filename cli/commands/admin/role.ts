@@ -9,7 +9,7 @@ import {
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { allRoles } from '../../core/role-lookup.ts';
-import { type CommandParts, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { foreignText } from '../../format/foreign-text.ts';
 import { mebibytes, round, table } from '../../format/table.ts';
 
@@ -19,7 +19,7 @@ const NONE = 'none';
 type Field = keyof typeof roleSettingFields;
 type SetOptions = Partial<Record<Field, string | number>> & { readonly force?: boolean };
 
-export function addRole(program: Command, parts: CommandParts): void {
+export function addRole(program: Command, deps: CommandDeps): void {
   const role = program
     .command('role')
     .description('roles, which are the queues: what each is guaranteed, and never passes')
@@ -34,12 +34,12 @@ Examples:
   mesozoo role set team/a --weight 2 --maximum cpus=4,mem=8G
   mesozoo role rm team/a`,
     );
-  addList(role, parts);
-  addSet(role, parts);
-  addRemove(role, parts);
+  addList(role, deps);
+  addSet(role, deps);
+  addRemove(role, deps);
 }
 
-function addList(role: Command, parts: CommandParts): void {
+function addList(role: Command, deps: CommandDeps): void {
   const command = role
     .command('ls')
     .description('all roles: settings, what they hold, and who waits')
@@ -54,7 +54,7 @@ Examples:
   mesozoo role ls --json | jq '.[] | select(.waiting > 0)'`,
     );
   addClusterOptions(command).action(async () =>
-    runWithCluster(parts, command, async (context) => {
+    runWithCluster(deps, command, async (context) => {
       const roles = await allRoles(context.connection);
       if (context.json) context.printJson(roles);
       else context.print(rolesTable(roles));
@@ -63,7 +63,7 @@ Examples:
   );
 }
 
-function addSet(role: Command, parts: CommandParts): void {
+function addSet(role: Command, deps: CommandDeps): void {
   const command = role
     .command('set')
     .description('changes settings of a role; those that are not given stay, "none" takes one away')
@@ -88,7 +88,7 @@ Examples:
   mesozoo role set team/a --maximum none`,
     );
   addClusterOptions(command).action(async (name: string, options: SetOptions) =>
-    runWithCluster(parts, command, async (context) => {
+    runWithCluster(deps, command, async (context) => {
       const { connection } = context;
       const fields = Object.keys(roleSettingFields) as Field[];
       const given = fields.filter((field) => options[field] !== undefined);
@@ -109,14 +109,14 @@ Examples:
   );
 }
 
-function addRemove(role: Command, parts: CommandParts): void {
+function addRemove(role: Command, deps: CommandDeps): void {
   const command = role
     .command('rm')
     .description('takes the settings of a role away; whoever uses it goes on with the defaults')
     .argument('<role>', 'its name')
     .addHelpText('after', '\nExamples:\n  mesozoo role rm batch\n  mesozoo role rm team/a');
   addClusterOptions(command).action(async (name: string) =>
-    runWithCluster(parts, command, async (context) => {
+    runWithCluster(deps, command, async (context) => {
       const { connection } = context;
       const subject = connection.subjects.role('remove');
       const reply = await connection.ask<RoleReplies['remove']>(subject, { role: name });

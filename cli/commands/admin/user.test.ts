@@ -4,7 +4,10 @@ import { FakeCluster } from '../../testing/fake-cluster.ts';
 
 const cells = (stdout: string) => stdout.split('\n').map((line) => line.split(/ {2,}/).join('|'));
 const ada = {
-  ...{ name: 'ada', account: 'ada', groups: ['lab'], isOperator: false },
+  name: 'ada',
+  account: 'ada',
+  groups: ['lab'],
+  isOperator: false,
   grants: [
     { to: '@everybody', right: 'submit' },
     { to: '@lab', right: 'manage', role: 'lab' },

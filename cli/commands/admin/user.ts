@@ -12,12 +12,12 @@ import { list } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions, clusterOptionsOf } from '../../core/options.ts';
-import { type CommandParts, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { foreignText } from '../../format/foreign-text.ts';
 import { table } from '../../format/table.ts';
 import { rightsInWords } from './grant.ts';
 
-export function addUser(program: Command, parts: CommandParts): void {
+export function addUser(program: Command, deps: CommandDeps): void {
   const user = program
     .command('user')
     .description('who may use the cluster')
@@ -32,14 +32,14 @@ Examples:
   mesozoo user password ada --renew
   mesozoo user rm ada`,
     );
-  addAdd(user, parts);
-  addList(user, parts);
-  addPassword(user, parts);
-  addRemove(user, parts);
-  addNatsConfig(user, parts);
+  addAdd(user, deps);
+  addList(user, deps);
+  addPassword(user, deps);
+  addRemove(user, deps);
+  addNatsConfig(user, deps);
 }
 
-function addAdd(user: Command, parts: CommandParts): void {
+function addAdd(user: Command, deps: CommandDeps): void {
   const command = user
     .command('add')
     .description('adds one, or changes the account and groups of one who is there')
@@ -53,7 +53,7 @@ function addAdd(user: Command, parts: CommandParts): void {
     );
   addClusterOptions(command).action(
     async (name: string, { account, group }: { account?: string; group?: string[] | false }) =>
-      runWithCluster(parts, command, async (context) => {
+      runWithCluster(deps, command, async (context) => {
         const { ask, subjects } = context.connection;
         const request = { name, account, groups: group === false ? [] : group };
         const added = await ask<UserReplies['add']>(subjects.user('add'), request);
@@ -80,13 +80,13 @@ function accountNote(account: string): string {
   return `Tasks run as the account "${account}", which the agents' machines must have. If it is a further account on the cluster's own machine, programs and the page need a login from now on: see "mesozoo whoami --env" and "mesozoo page".`;
 }
 
-function addList(user: Command, parts: CommandParts): void {
+function addList(user: Command, deps: CommandDeps): void {
   const command = user
     .command('ls')
     .description('all users, with what they may do')
     .addHelpText('after', '\nExamples:\n  mesozoo user ls');
   addClusterOptions(command).action(async () =>
-    runWithCluster(parts, command, async (context) => {
+    runWithCluster(deps, command, async (context) => {
       const users = await allUsers(context.connection);
       if (context.json) context.printJson(users);
       else context.print(usersTable(users));
@@ -95,7 +95,7 @@ function addList(user: Command, parts: CommandParts): void {
   );
 }
 
-function addPassword(user: Command, parts: CommandParts): void {
+function addPassword(user: Command, deps: CommandDeps): void {
   const command = user
     .command('password')
     .description('prints it, for NATS clients and HTTP')
@@ -107,7 +107,7 @@ function addPassword(user: Command, parts: CommandParts): void {
     );
   addClusterOptions(command).action(
     async (name: string | undefined, { renew }: { renew?: boolean }) =>
-      runWithCluster(parts, command, async (context) => {
+      runWithCluster(deps, command, async (context) => {
         const { ask, subjects } = context.connection;
         const told = await ask<UserReplies['password']>(subjects.user('password'), { name, renew });
         if (renew) await untilNatsTakes(context, command, told.name, told.password);
@@ -118,14 +118,14 @@ function addPassword(user: Command, parts: CommandParts): void {
   );
 }
 
-function addRemove(user: Command, parts: CommandParts): void {
+function addRemove(user: Command, deps: CommandDeps): void {
   const command = user
     .command('rm')
     .description('takes the password and all rights away; tasks that were submitted go on')
     .argument('<user>')
     .addHelpText('after', '\nExamples:\n  mesozoo user rm ada && mesozoo kill --user ada');
   addClusterOptions(command).action(async (name: string) =>
-    runWithCluster(parts, command, async (context) => {
+    runWithCluster(deps, command, async (context) => {
       const { ask, subjects } = context.connection;
       const removed = await ask<UserReplies['remove']>(subjects.user('remove'), { name });
       if (context.json) context.printJson(removed);
@@ -135,7 +135,7 @@ function addRemove(user: Command, parts: CommandParts): void {
   );
 }
 
-function addNatsConfig(user: Command, parts: CommandParts): void {
+function addNatsConfig(user: Command, deps: CommandDeps): void {
   const command = user
     .command('nats-config')
     .description(
@@ -146,7 +146,7 @@ function addNatsConfig(user: Command, parts: CommandParts): void {
       '\nExamples:\n  (umask 077; mesozoo user nats-config > new.conf) && cat new.conf > nats.conf && nats-server --signal reload',
     );
   addClusterOptions(command).action(async () =>
-    runWithCluster(parts, command, async (context) => {
+    runWithCluster(deps, command, async (context) => {
       const { ask, subjects, cluster } = context.connection;
       const logins: NatsLogin[] = [];
       for (const { name, isOperator } of await allUsers(context.connection)) {

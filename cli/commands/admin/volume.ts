@@ -1,4 +1,4 @@
-/** `mesozoo volume create|ls|rm`: folders on an agent that outlive their tasks. */
+/** `mesozoo volume create|ls|rm`: directories on an agent that outlive their tasks. */
 import type { Command } from 'commander';
 import type { VolumeReplies, VolumeView } from '../../../protocol/agents/volume-api.ts';
 import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
@@ -8,14 +8,14 @@ import { findAgent } from '../../core/agent-lookup.ts';
 import { sizeMebibytes } from '../../core/arguments.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
-import { type CommandParts, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { foreignText } from '../../format/foreign-text.ts';
 import { mebibytes, table } from '../../format/table.ts';
 
-export function addVolume(program: Command, parts: CommandParts): void {
+export function addVolume(program: Command, deps: CommandDeps): void {
   const volume = program
     .command('volume')
-    .description('folders on an agent that outlive their tasks')
+    .description('directories on an agent that outlive their tasks')
     .addHelpText(
       'after',
       `
@@ -25,12 +25,12 @@ Examples:
   mesozoo volume ls
   mesozoo volume rm cache`,
     );
-  addCreate(volume, parts);
-  addList(volume, parts);
-  addRemove(volume, parts);
+  addCreate(volume, deps);
+  addList(volume, deps);
+  addRemove(volume, deps);
 }
 
-function addCreate(volume: Command, parts: CommandParts): void {
+function addCreate(volume: Command, deps: CommandDeps): void {
   const command = volume
     .command('create')
     .description('makes an empty one; tasks that name it run on its agent')
@@ -40,7 +40,7 @@ function addCreate(volume: Command, parts: CommandParts): void {
     .addHelpText('after', '\nExamples:\n  mesozoo volume create db --size 20G --agent agent-2');
   addClusterOptions(command).action(
     async (name: string, { size, agent }: { size?: number; agent?: string }) =>
-      runWithCluster(parts, command, async (context) => {
+      runWithCluster(deps, command, async (context) => {
         const { connection } = context;
         const request = {
           name,
@@ -56,13 +56,13 @@ function addCreate(volume: Command, parts: CommandParts): void {
   );
 }
 
-function addList(volume: Command, parts: CommandParts): void {
+function addList(volume: Command, deps: CommandDeps): void {
   const command = volume
     .command('ls')
     .description('all volumes; those with a role are of frameworks')
     .addHelpText('after', '\nExamples:\n  mesozoo volume ls');
   addClusterOptions(command).action(async () =>
-    runWithCluster(parts, command, async (context) => {
+    runWithCluster(deps, command, async (context) => {
       const volumes = await allVolumes(context.connection);
       if (context.json) context.printJson(volumes);
       else if (volumes.length > 0) context.print(volumesTable(volumes));
@@ -72,14 +72,14 @@ function addList(volume: Command, parts: CommandParts): void {
   );
 }
 
-function addRemove(volume: Command, parts: CommandParts): void {
+function addRemove(volume: Command, deps: CommandDeps): void {
   const command = volume
     .command('rm')
     .description('destroys one that no task needs, with all that is in it')
     .argument('<volume>', "its name (another's is NAME@USER), or its id")
     .addHelpText('after', '\nExamples:\n  mesozoo volume rm cache');
   addClusterOptions(command).action(async (name: string) =>
-    runWithCluster(parts, command, async (context) => {
+    runWithCluster(deps, command, async (context) => {
       const { ask, subjects } = context.connection;
       const gone = await ask<VolumeView>(
         subjects.volume('remove'),

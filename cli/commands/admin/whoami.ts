@@ -10,7 +10,7 @@ import { authorityWord } from '../../../runtime/net/tls/authority-word.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions, clusterOptionsOf } from '../../core/options.ts';
-import { type CommandParts, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { foreignText } from '../../format/foreign-text.ts';
 import { pairs } from '../../format/table.ts';
 import { rightsInWords } from './grant.ts';
@@ -20,7 +20,7 @@ interface WhoamiOptions {
   readonly env?: boolean;
 }
 
-export function addWhoami(program: Command, parts: CommandParts): void {
+export function addWhoami(program: Command, deps: CommandDeps): void {
   const command = program
     .command('whoami')
     .description('as which user commands ask, and what that one may do')
@@ -36,7 +36,7 @@ export function addWhoami(program: Command, parts: CommandParts): void {
       '\nExamples:\n  mesozoo whoami\n  mesozoo whoami --credentials\n  eval "$(ssh head mesozoo whoami --env)"',
     );
   addClusterOptions(command).action(async ({ credentials, env }: WhoamiOptions) =>
-    runWithCluster(parts, command, async (context) => {
+    runWithCluster(deps, command, async (context) => {
       const { address } = await clusterOptionsOf(command, context.env);
       if (env) await tellVariables(context, address.url);
       else if (credentials) tellCredentials(context, address.url);

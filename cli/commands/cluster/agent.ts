@@ -7,14 +7,14 @@ import { seconds } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
-import { type CommandParts, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { foreignText } from '../../format/foreign-text.ts';
 import { duration, mebibytes, round, table } from '../../format/table.ts';
 import { localTime } from '../../format/times.ts';
 
 const agentArgument = 'its id, the beginning of it, or its host';
 
-export function addAgent(program: Command, parts: CommandParts): void {
+export function addAgent(program: Command, deps: CommandDeps): void {
   const agent = program
     .command('agent')
     .description('agents: which there are, and how they are taken out of use')
@@ -27,14 +27,14 @@ Examples:
   mesozoo agent undrain agent-2
   mesozoo agent gone agent-3`,
     );
-  addList(agent, parts);
-  addDrain(agent, parts);
-  addUndrain(agent, parts);
-  addUnreserve(agent, parts);
-  addGone(agent, parts);
+  addList(agent, deps);
+  addDrain(agent, deps);
+  addUndrain(agent, deps);
+  addUnreserve(agent, deps);
+  addGone(agent, deps);
 }
 
-function addList(agent: Command, parts: CommandParts): void {
+function addList(agent: Command, deps: CommandDeps): void {
   const command = agent
     .command('ls')
     .description('all agents, with those that are drained or gone for good')
@@ -48,7 +48,7 @@ Examples:
   mesozoo agent ls --json | jq '.[] | select(.state == "drained") | .agentId'`,
     );
   addClusterOptions(command).action(async () =>
-    runWithCluster(parts, command, async (context) => {
+    runWithCluster(deps, command, async (context) => {
       const agents = await allAgents(context.connection);
       if (context.json) context.printJson(agents);
       else context.print(agentsTable(agents, nowMs(context)));
@@ -57,7 +57,7 @@ Examples:
   );
 }
 
-function addDrain(agent: Command, parts: CommandParts): void {
+function addDrain(agent: Command, deps: CommandDeps): void {
   const command = agent
     .command('drain')
     .description('gives an agent nothing new; what runs there may end, or moves within a time')
@@ -67,14 +67,14 @@ function addDrain(agent: Command, parts: CommandParts): void {
       'after',
       `
 Tasks that are killed for it wait again at their old place and run elsewhere; the try does not count. It stays so, also
-when the agent or the master starts anew, until "mesozoo agent undrain".
+when the agent or the master starts again, until "mesozoo agent undrain".
 
 Examples:
   mesozoo agent drain agent-2
   mesozoo agent drain agent-2 --within 10m`,
     );
   addClusterOptions(command).action(async (word: string, { within }: { within?: number }) =>
-    runWithCluster(parts, command, async (context) => {
+    runWithCluster(deps, command, async (context) => {
       const more = within === undefined ? {} : { withinSeconds: within };
       const found = await change(context, 'drain', word, more);
       if (!context.json)
@@ -84,14 +84,14 @@ Examples:
   );
 }
 
-function addUndrain(agent: Command, parts: CommandParts): void {
+function addUndrain(agent: Command, deps: CommandDeps): void {
   const command = agent
     .command('undrain')
     .description('gives a drained agent tasks again')
     .argument('<agent>', agentArgument)
     .addHelpText('after', '\nExamples:\n  mesozoo agent undrain agent-2');
   addClusterOptions(command).action(async (word: string) =>
-    runWithCluster(parts, command, async (context) => {
+    runWithCluster(deps, command, async (context) => {
       const { agentId, state } = await change(context, 'undrain', word);
       if (!context.json) context.print(`${foreignText(agentId)} is no longer drained: ${state}\n`);
       return exitCodes.ok;
@@ -99,7 +99,7 @@ function addUndrain(agent: Command, parts: CommandParts): void {
   );
 }
 
-function addGone(agent: Command, parts: CommandParts): void {
+function addGone(agent: Command, deps: CommandDeps): void {
   const command = agent
     .command('gone')
     .description('an agent will never come back: what it ran is lost at once')
@@ -114,7 +114,7 @@ Examples:
   mesozoo agent gone agent-3`,
     );
   addClusterOptions(command).action(async (word: string) =>
-    runWithCluster(parts, command, async (context) => {
+    runWithCluster(deps, command, async (context) => {
       const { agentId } = await change(context, 'gone', word);
       if (!context.json) context.print(`${foreignText(agentId)} is gone for good\n`);
       return exitCodes.ok;
@@ -122,7 +122,7 @@ Examples:
   );
 }
 
-function addUnreserve(agent: Command, parts: CommandParts): void {
+function addUnreserve(agent: Command, deps: CommandDeps): void {
   const command = agent
     .command('unreserve')
     .description('frees what frameworks have reserved on an agent for a role')
@@ -137,7 +137,7 @@ Examples:
   mesozoo agent unreserve agent-2 databases`,
     );
   addClusterOptions(command).action(async (word: string, role: string) =>
-    runWithCluster(parts, command, async (context) => {
+    runWithCluster(deps, command, async (context) => {
       const { agentId } = await change(context, 'unreserve', word, { role });
       if (!context.json)
         context.print(`${foreignText(agentId)} has nothing reserved for ${foreignText(role)}\n`);

@@ -13,13 +13,13 @@ import { askCoords, type CoordSeen } from '../../../supervisor/coords/members.ts
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions, clusterOptionsOf, given } from '../../core/options.ts';
-import { type CommandParts, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { table } from '../../format/table.ts';
 
 /** A cluster that is just electing answers within it. */
 const PATIENCE_MS = 3_000;
 
-export function addCoord(program: Command, parts: CommandParts): void {
+export function addCoord(program: Command, deps: CommandDeps): void {
   const coord = program
     .command('coord')
     .description('the coords of the cluster; other ones while it runs')
@@ -41,10 +41,10 @@ Examples:
     command: Command,
     act: (context: Context, local: LocalCluster | undefined) => Promise<number>,
   ) => {
-    const local = await localOf(command, parts);
+    const local = await localOf(command, deps);
     const surroundings =
-      local === undefined ? parts.surroundings : reaching(parts.surroundings, local.natsUrl);
-    return runWithCluster({ ...parts, surroundings }, command, (context) => act(context, local));
+      local === undefined ? deps.surroundings : reaching(deps.surroundings, local.natsUrl);
+    return runWithCluster({ ...deps, surroundings }, command, (context) => act(context, local));
   };
 
   withOptions(coord).action(async () => run(coord, list));
@@ -88,7 +88,7 @@ Examples:
 
 async function localOf(
   command: Command,
-  { surroundings }: CommandParts,
+  { surroundings }: CommandDeps,
 ): Promise<LocalCluster | undefined> {
   const data = dataDirectoryOf({ data: givenData(command) });
   return findLocal(data, await clusterOptionsOf(command, surroundings.env));
@@ -99,7 +99,7 @@ function givenData(command: Command): string | undefined {
 }
 
 /** The supervisor knows where its NATS is, whatever its ports are. */
-function reaching(surroundings: CommandParts['surroundings'], url: string) {
+function reaching(surroundings: CommandDeps['surroundings'], url: string) {
   return {
     ...surroundings,
     connect: (...[address, ...rest]: Parameters<typeof surroundings.connect>) =>

@@ -9,21 +9,21 @@ import { interrupted } from '../../core/context.ts';
 import { exitCodeOfSignal, exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { isOperator } from '../../core/own-rights.ts';
-import { type CommandParts, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { foreignText } from '../../format/foreign-text.ts';
 import { localClock } from '../../format/times.ts';
 import { findTask } from '../../tasks/lookup.ts';
 import { watchTaskEvents } from '../../tasks/stream.ts';
 import { stateText } from '../../tasks/words.ts';
 
-export function addEvents(program: Command, parts: CommandParts): void {
+export function addEvents(program: Command, deps: CommandDeps): void {
   const command = program
     .command('events')
     .description('changes of state of your tasks (for operators: of all), until Ctrl-C')
     .argument('[task]', 'only of this one, to its end: id, beginning of an id, or name')
     .addHelpText('after', '\nExamples:\n  mesozoo events\n  mesozoo events report --json');
   addClusterOptions(command).action(async (word: string | undefined) =>
-    runWithCluster(parts, command, async (context) => {
+    runWithCluster(deps, command, async (context) => {
       const { connection } = context;
       const task = word === undefined ? undefined : await findTask(connection, word);
       const hearsAll = await isOperator(connection);

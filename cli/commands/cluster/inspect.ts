@@ -9,7 +9,7 @@ import { MesozooError } from '../../../protocol/core/errors.ts';
 import { wholeNumber } from '../../core/arguments.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { isOperator } from '../../core/own-rights.ts';
-import { type CommandParts, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { didYouMean } from '../../format/nearest.ts';
 import { printEvents } from '../../inspect/print.ts';
 import { serve } from '../../inspect/serve.ts';
@@ -24,7 +24,7 @@ interface Given {
   readonly stately?: string;
 }
 
-export function addInspect(program: Command, parts: CommandParts): void {
+export function addInspect(program: Command, deps: CommandDeps): void {
   const command = program
     .command('inspect')
     .description(
@@ -57,7 +57,7 @@ Examples:
   addClusterOptions(command).action(async (wanted: Inspected | undefined) => {
     const given = command.opts<Given>();
     const url = given.stately === undefined ? undefined : receiverUrl(given.stately);
-    await runWithCluster(parts, command, async (context) => {
+    await runWithCluster(deps, command, async (context) => {
       if (!(await isOperator(context.connection)))
         throw new MesozooError('NOT_ALLOWED', 'only operators inspect the actors');
       if (url !== undefined) return feedStately(context, url, wanted === undefined ? [] : [wanted]);

@@ -11,14 +11,14 @@ import { markLeft } from '../../../supervisor/hosts/registry/left.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
-import { type CommandParts, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { plainTerminal } from '../../up/commands.ts';
 import { stopCluster } from '../../up/down.ts';
 import { askMachines } from './machines.ts';
 
 const LOOK_MS = 300;
 
-export function addLeave(program: Command, parts: CommandParts): void {
+export function addLeave(program: Command, deps: CommandDeps): void {
   const leave = addClusterOptions(
     program.command('leave').description('take a machine out when its tasks have ended'),
   )
@@ -39,7 +39,7 @@ Examples:
   leave.action((name: string | undefined, given: { now?: boolean; data?: string }) =>
     name === undefined
       ? leaveHere(dataDirectoryOf(given), given.now === true)
-      : runWithCluster(parts, leave, (context) => leaveThere(context, name, given.now === true)),
+      : runWithCluster(deps, leave, (context) => leaveThere(context, name, given.now === true)),
   );
 }
 

@@ -14,14 +14,14 @@ import type { Connection } from '../../../runtime/nats/client-connection.ts';
 import { seconds } from '../../core/arguments.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
-import { type CommandParts, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { duration, table } from '../../format/table.ts';
 
 const FIRST_ANSWER_MS = 5000;
 /** Nobody knows how many will answer. */
 const NEXT_ANSWER_MS = 500;
 
-export function addLogLevel(program: Command, parts: CommandParts): void {
+export function addLogLevel(program: Command, deps: CommandDeps): void {
   const command = program
     .command('log-level')
     .description('how much coords, masters and agents log; changes it for a time')
@@ -45,7 +45,7 @@ Examples:
       const request = logLevelRequest.safeParse(given);
       if (!request.success)
         return command.error(`error: ${problemOf(request.error, given).message}`);
-      return runWithCluster(parts, command, async (context) => {
+      return runWithCluster(deps, command, async (context) => {
         const replies = await gather(context.connection, request.data);
         if (replies.length === 0)
           throw new MesozooError(

@@ -5,10 +5,10 @@ import { limits } from '../../../protocol/core/limits.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
-import { type CommandParts, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { table } from '../../format/table.ts';
 
-export function addInvite(program: Command, parts: CommandParts): void {
+export function addInvite(program: Command, deps: CommandDeps): void {
   const invite = addClusterOptions(
     program.command('invite').description('print a line that makes another machine one of ours'),
   )
@@ -30,7 +30,7 @@ Examples:
   ssh gpu-1 "$(mesozoo invite)"`,
     );
   invite.action(({ coord, master, address }: Record<string, unknown>) =>
-    runWithCluster(parts, invite, async (context) => {
+    runWithCluster(deps, invite, async (context) => {
       const { connection } = context;
       const reply = await connection.ask<MachineReplies['invite']>(
         connection.subjects.machine('invite'),
@@ -47,11 +47,11 @@ Examples:
   );
 }
 
-export function addMachines(program: Command, parts: CommandParts): void {
+export function addMachines(program: Command, deps: CommandDeps): void {
   const machines = addClusterOptions(
     program.command('machines').description('the machines of the cluster, and what each runs'),
   ).addHelpText('after', '\nExamples:\n  mesozoo machines\n  mesozoo machines --json');
-  machines.action(() => runWithCluster(parts, machines, list));
+  machines.action(() => runWithCluster(deps, machines, list));
 }
 
 export function askMachines({ connection }: Context): Promise<MachineReplies['list']> {

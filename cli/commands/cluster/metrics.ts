@@ -4,13 +4,13 @@ import type { Metrics, Ratios, RatiosOverTime } from '../../../protocol/cluster/
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
-import { type CommandParts, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { duration, percent, table } from '../../format/table.ts';
 
 const spans = { now: 'now', minute: 'over the last minute', hour: 'over the last hour' } as const;
 type SpanName = keyof typeof spans;
 
-export function addMetrics(program: Command, parts: CommandParts): void {
+export function addMetrics(program: Command, deps: CommandDeps): void {
   const command = program
     .command('metrics')
     .description('how full the cluster is and how its tasks fare, now and of late')
@@ -36,7 +36,7 @@ Examples:
     async (role: string | undefined, { roles }: { roles?: SpanName }) => {
       if (role !== undefined && roles !== undefined)
         throw new MesozooError('BAD_ARGUMENT', 'either one role, or --roles for all');
-      await runWithCluster(parts, command, async (context) => {
+      await runWithCluster(deps, command, async (context) => {
         const { subjects, ask } = context.connection;
         const metrics = await ask<Metrics>(subjects.metrics(), {}, { repeatable: true });
         const of = role === undefined ? metrics : ofRole(metrics, role);

@@ -5,11 +5,11 @@ import { MesozooError } from '../../../protocol/core/errors.ts';
 import { readMasters } from '../../core/cluster-status.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
-import { type CommandParts, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { foreignText } from '../../format/foreign-text.ts';
 import { pageLink } from '../../format/page-link.ts';
 
-export function addPage(program: Command, parts: CommandParts): void {
+export function addPage(program: Command, deps: CommandDeps): void {
   const command = program
     .command('page')
     .description("the address of the cluster's page, with your login in it")
@@ -22,7 +22,7 @@ Examples:
   mesozoo page`,
     );
   addClusterOptions(command).action(() =>
-    runWithCluster(parts, command, async (context) => {
+    runWithCluster(deps, command, async (context) => {
       const { connection } = context;
       const masters = await readMasters(connection, { repeatable: true });
       const master = masters.find(({ leads }) => leads) ?? masters[0];

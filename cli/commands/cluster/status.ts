@@ -6,7 +6,7 @@ import { taskStates } from '../../../protocol/tasks/task-states.ts';
 import { type MasterSeen, readStatus, type Status } from '../../core/cluster-status.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
-import { type CommandParts, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { foreignText } from '../../format/foreign-text.ts';
 import { duration, mebibytes, pairs, percent, round, table } from '../../format/table.ts';
 import { stateText } from '../../tasks/words.ts';
@@ -14,7 +14,7 @@ import { stateText } from '../../tasks/words.ts';
 /** A cluster that is just electing answers within it. */
 const PATIENCE_MS = 3_000;
 
-export function addStatus(program: Command, parts: CommandParts): void {
+export function addStatus(program: Command, deps: CommandDeps): void {
   const command = program
     .command('status')
     .description('masters, coords, agents, frameworks, tasks and metrics')
@@ -29,7 +29,7 @@ Examples:
   mesozoo status --json | jq .state.agents`,
     );
   addClusterOptions(command).action(async () =>
-    runWithCluster(parts, command, async (context) => {
+    runWithCluster(deps, command, async (context) => {
       const status = await readStatus(context.connection, {
         patienceMs: PATIENCE_MS,
         deadlineMs: PATIENCE_MS,

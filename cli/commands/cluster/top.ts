@@ -4,7 +4,7 @@ import { seconds } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
-import { type CommandParts, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { frame } from '../../top/frame.ts';
 import { runLive, Watcher } from '../../top/live.ts';
 import { firstView } from '../../top/view.ts';
@@ -18,7 +18,7 @@ const PAPER_COLUMNS = 100;
 const PAPER_TASKS = 20;
 const INTERVAL_SECONDS = { least: 0.2, most: 3600 };
 
-export function addTop(program: Command, parts: CommandParts): void {
+export function addTop(program: Command, deps: CommandDeps): void {
   const command = program
     .command('top')
     .description('the cluster, live: quorum, masters, agents, queues, tasks, rates')
@@ -37,7 +37,7 @@ Examples:
   mesozoo top --json | jq .metrics.queues`,
     );
   addClusterOptions(command).action(async (options: TopOptions) =>
-    runWithCluster(parts, command, async (context) => {
+    runWithCluster(deps, command, async (context) => {
       const view = { ...firstView, intervalSeconds: options.interval ?? firstView.intervalSeconds };
       const { terminal } = context;
       const live = terminal !== undefined && options.once !== true && !context.json;

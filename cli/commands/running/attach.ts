@@ -5,7 +5,7 @@ import { wholeNumber } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodeOfSignal } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
-import { type CommandParts, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { stayWith } from '../../tasks/attached/session.ts';
 import { findTask } from '../../tasks/lookup.ts';
 import { exitCodeOfTask } from '../../tasks/words.ts';
@@ -16,7 +16,7 @@ interface AttachOptions {
   readonly rank?: number;
 }
 
-export function addAttach(program: Command, parts: CommandParts): void {
+export function addAttach(program: Command, deps: CommandDeps): void {
   const command = program
     .command('attach')
     .description('return to a task that runs: its output, its input, its exit code')
@@ -35,7 +35,7 @@ Examples:
   mesozoo attach --from-start --no-input build`,
     );
   addClusterOptions(command).action(async (word: string, options: AttachOptions) =>
-    runWithCluster(parts, command, (context) => attachCommand(context, word, options)),
+    runWithCluster(deps, command, (context) => attachCommand(context, word, options)),
   );
 }
 
@@ -50,7 +50,10 @@ async function attachCommand(
       ? (context.piped ?? context.terminal?.input('lines'))
       : undefined;
   const ended = await stayWith(context, taskId, {
-    ...{ ranks: [rank], input, joins: true, fromStart: fromStart === true },
+    ranks: [rank],
+    input,
+    joins: true,
+    fromStart: fromStart === true,
     isTerminal: request.terminal !== undefined && wantsInput,
   });
   if (ended === 'left') return exitCodeOfSignal('SIGINT');

@@ -1,4 +1,4 @@
-/** `mesozoo cp TASK:PATH… TARGET` and `mesozoo ls TASK[:PATH]`: the files in a task's folder and sandbox. */
+/** `mesozoo cp TASK:PATH… TARGET` and `mesozoo ls TASK[:PATH]`: the files in a task's directory and sandbox. */
 import { statSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import type { Command } from 'commander';
@@ -10,11 +10,11 @@ import { wholeNumber } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
-import { type CommandParts, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { foreignText } from '../../format/foreign-text.ts';
 import { localTime } from '../../format/times.ts';
 import { type Copied, copyTo, entriesOf, type Source } from '../../tasks/files/copy.ts';
-import { openTaskFolder } from '../../tasks/files/task-folder.ts';
+import { openTaskDirectory } from '../../tasks/files/task-directory.ts';
 import { elementsNamed, findTask } from '../../tasks/lookup.ts';
 
 interface FileOptions {
@@ -30,14 +30,14 @@ const RANK = [
 /** Elements of one array of which nothing could be copied, before the rest is not tried. */
 const FAILURES_MAX = 100;
 
-export function addCp(program: Command, parts: CommandParts): void {
+export function addCp(program: Command, deps: CommandDeps): void {
   const command = program
     .command('cp')
-    .description('copy files and folders of a task to this machine')
+    .description('copy files and directories of a task to this machine')
     .usage('[options] TASK:PATH... TARGET')
-    .argument('<task>', 'TASK:PATH, from the folder where it started, or its sandbox')
-    .argument('<file...>', 'more of them, and last the file or folder here; - for stdout')
-    .option('-r, --recursive', 'folders with all that is in them, as without it')
+    .argument('<task>', 'TASK:PATH, from the directory where it started, or its sandbox')
+    .argument('<file...>', 'more of them, and last the file or directory here; - for stdout')
+    .option('-r, --recursive', 'directories with all that is in them, as without it')
     .option(...RANK)
     .addHelpText(
       'after',
@@ -56,37 +56,37 @@ Examples:
       return command.error(
         `error: "${wrong}" is not TASK:PATH, as in: mesozoo cp train:result.txt . (files go to a task with submit --include)`,
       );
-    return runWithCluster(parts, command, (context) =>
+    return runWithCluster(deps, command, (context) =>
       copyAll(context, words, rest.at(-1)!, options),
     );
   });
 }
 
-export function addLs(program: Command, parts: CommandParts): void {
+export function addLs(program: Command, deps: CommandDeps): void {
   const command = program
     .command('ls')
     .description('the files of a task')
     .argument('<task>', 'TASK, or TASK:PATH')
-    .option('-R, --recursive', 'also what is in its folders')
+    .option('-R, --recursive', 'also what is in its directories')
     .option(...RANK)
     .addHelpText('after', '\nExamples:\n  mesozoo ls train\n  mesozoo ls -R train:checkpoints');
   addClusterOptions(command).action(async (word: string, options: FileOptions) =>
-    runWithCluster(parts, command, async (context) => {
+    runWithCluster(deps, command, async (context) => {
       const { task, path } = await meantBy(context, word);
       const { taskId } = task;
-      const ask = await openTaskFolder(context.connection, taskId, options.rank);
+      const ask = await openTaskDirectory(context.connection, taskId, options.rank);
       const all = await entriesOf({ taskId, ask, path }, options.recursive ? undefined : 1).catch(
         (error) => {
           throw fileError(error, word);
         },
       );
-      const entries = all[0]!.kind === 'folder' ? all.slice(1) : all;
+      const entries = all[0]!.kind === 'directory' ? all.slice(1) : all;
       if (context.json) context.printJson(entries);
       else
         for (const { kind, bytes, modifiedAtMs, path: name } of entries) {
           const size = String(kind === 'file' ? bytes : '-').padStart(12);
           context.print(
-            `${size}  ${localTime(modifiedAtMs)}  ${foreignText(name)}${kind === 'folder' ? '/' : ''}\n`,
+            `${size}  ${localTime(modifiedAtMs)}  ${foreignText(name)}${kind === 'directory' ? '/' : ''}\n`,
           );
         }
       return exitCodes.ok;
@@ -102,7 +102,7 @@ async function copyAll(
   { rank }: FileOptions,
 ): Promise<number> {
   const note = (text: string) => context.note(`mesozoo: ${foreignText(text)}`);
-  const isFolder =
+  const isDirectory =
     words.length > 1 ||
     target.endsWith('/') ||
     statSync(target, { throwIfNoEntry: false })?.isDirectory();
@@ -110,12 +110,12 @@ async function copyAll(
   let failures = 0;
   for (const word of words) {
     const { task, path } = await meantBy(context, word);
-    for await (const { taskId, folder } of runsOf(context, word, task))
+    for await (const { taskId, directory } of runsOf(context, word, task))
       try {
         const source = {
           taskId,
           path,
-          ask: await openTaskFolder(context.connection, taskId, rank),
+          ask: await openTaskDirectory(context.connection, taskId, rank),
         };
         const name = basename(path) === '..' ? '' : basename(path);
         if (target === '-') await print(context, source);
@@ -123,12 +123,12 @@ async function copyAll(
           copied.push(
             await copyTo(
               source,
-              isFolder || folder !== '' ? join(target, folder, name) : target,
+              isDirectory || directory !== '' ? join(target, directory, name) : target,
               note,
             ),
           );
       } catch (error) {
-        const { message } = fileError(error, folder === '' ? word : `${taskId}:${path}`);
+        const { message } = fileError(error, directory === '' ? word : `${taskId}:${path}`);
         note(
           message.endsWith('no such file')
             ? `${message} (mesozoo ls ${taskId} lists its files)`
@@ -154,10 +154,10 @@ async function* runsOf(
   { connection }: Context,
   word: string,
   task: TaskView,
-): AsyncGenerator<{ taskId: string; folder: string }> {
+): AsyncGenerator<{ taskId: string; directory: string }> {
   const { indices, idOf } = await elementsNamed(connection, word.split(':')[0]!, task);
-  if (indices === undefined) yield { taskId: task.taskId, folder: '' };
-  else for (const index of indices) yield { taskId: idOf(index), folder: String(index) };
+  if (indices === undefined) yield { taskId: task.taskId, directory: '' };
+  else for (const index of indices) yield { taskId: idOf(index), directory: String(index) };
 }
 
 async function print(context: Context, { ask, path }: Source): Promise<void> {

@@ -5,7 +5,7 @@ import { environment, wholeNumber } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
-import { type CommandParts, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { type ExecPlace, stayWithExec } from '../../tasks/attached/exec.ts';
 import { findLiveTask } from '../../tasks/lookup.ts';
 
@@ -21,7 +21,7 @@ const USUAL_SIZE = { columns: 80, rows: 24 };
 const START_PATIENCE_MS = 5000;
 const AGAIN_MS = 100;
 
-export function addExec(program: Command, parts: CommandParts): void {
+export function addExec(program: Command, deps: CommandDeps): void {
   const command = program
     .command('exec')
     .description('run a command inside a running task, end with its exit code')
@@ -35,13 +35,13 @@ export function addExec(program: Command, parts: CommandParts): void {
     .option(
       '-e, --env <NAME=VALUE>',
       'one more variable; may be repeated',
-      environment(parts.surroundings.env),
+      environment(deps.surroundings.env),
     )
     .option('--rank <number>', 'of a task on several nodes: which part, from 0', wholeNumber)
     .addHelpText(
       'after',
       `
-It has the task's account, environment, folder, limits and container. It is killed when you leave or the task ends.
+It has the task's account, environment, directory, limits and container. It is killed when you leave or the task ends.
 With -it, Enter ~ . leaves.
 
 Examples:
@@ -49,7 +49,7 @@ Examples:
   mesozoo exec -it web -- sh`,
     );
   addClusterOptions(command).action(async (word: string, words: string[], options: ExecOptions) =>
-    runWithCluster(parts, command, (context) => execCommand(context, word, words, options)),
+    runWithCluster(deps, command, (context) => execCommand(context, word, words, options)),
   );
 }
 
@@ -64,7 +64,10 @@ async function execCommand(
   // A bare name needs no shell, which an image may not have.
   const isLine = words.length === 1 && !/^[\w./-]+$/.test(words[0]!);
   const place = await askOnceItRuns(context, {
-    ...{ taskId, rank, stream: true, terminal: size },
+    taskId,
+    rank,
+    stream: true,
+    terminal: size,
     ...(isLine ? { command: words[0] } : { argv: words }),
     env: { ...(tty && { TERM: context.env.TERM ?? 'xterm' }), ...env },
   });

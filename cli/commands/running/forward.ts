@@ -4,7 +4,7 @@ import { wholeNumber } from '../../core/arguments.ts';
 import { type Context, interrupted } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
-import { type CommandParts, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { type ForwardedPort, Forwarding } from '../../tasks/attached/forwarding.ts';
 import { findTask } from '../../tasks/lookup.ts';
 import { followTask } from '../../tasks/stream.ts';
@@ -16,7 +16,7 @@ interface ForwardOptions {
 
 const PORT_MAX = 65_535;
 
-export function addForward(program: Command, parts: CommandParts): void {
+export function addForward(program: Command, deps: CommandDeps): void {
   const command = program
     .command('forward')
     .description("bring a task's port to this machine, until the task ends")
@@ -33,7 +33,7 @@ Examples:
     );
   addClusterOptions(command).action(
     async (word: string, ports: readonly ForwardedPort[], options: ForwardOptions) =>
-      runWithCluster(parts, command, (context) => forwardCommand(context, word, ports, options)),
+      runWithCluster(deps, command, (context) => forwardCommand(context, word, ports, options)),
   );
 }
 

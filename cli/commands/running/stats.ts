@@ -9,7 +9,7 @@ import { findAgent } from '../../core/agent-lookup.ts';
 import { type Context, interrupted } from '../../core/context.ts';
 import { exitCodeOfSignal, exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
-import { type CommandParts, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { duration, mebibytes, round, table } from '../../format/table.ts';
 import { findLiveTask } from '../../tasks/lookup.ts';
 
@@ -21,7 +21,7 @@ interface StatsOptions {
   readonly watch?: boolean;
 }
 
-export function addStats(program: Command, parts: CommandParts): void {
+export function addStats(program: Command, deps: CommandDeps): void {
   const command = program
     .command('stats')
     .description('what running tasks use: cpus, memory, processes')
@@ -38,7 +38,7 @@ Examples:
   mesozoo stats --agent agent-1 --json`,
     );
   addClusterOptions(command).action(async (words: string[], options: StatsOptions) =>
-    runWithCluster(parts, command, (context) => statsCommand(context, words, options)),
+    runWithCluster(deps, command, (context) => statsCommand(context, words, options)),
   );
 }
 

@@ -9,7 +9,7 @@ import {
   sizeMebibytes,
   wholeNumber,
 } from '../../core/arguments.ts';
-import type { CommandParts } from '../../core/run-command.ts';
+import type { CommandDeps } from '../../core/run-command.ts';
 import { momentValue } from '../../format/times.ts';
 import { addDeed } from '../../tasks/deeds.ts';
 import {
@@ -32,10 +32,10 @@ interface Options extends MachineOptions {
   readonly deadline?: number | 'none';
 }
 
-export function addChange(program: Command, parts: CommandParts): void {
+export function addChange(program: Command, deps: CommandDeps): void {
   const orNone = (read: (text: string) => number) => (text: string) =>
     text === 'none' ? text : read(text);
-  const command = addDeed(program, parts, {
+  const command = addDeed(program, deps, {
     name: 'change',
     description: 'give tasks that wait another queue, priority, resources, machines or times',
     fields,

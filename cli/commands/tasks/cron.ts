@@ -5,7 +5,7 @@ import type { CronReplies, ScheduleInput, ScheduleView } from '../../../protocol
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
-import { type CommandParts, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { pairs, table } from '../../format/table.ts';
 import { localTime } from '../../format/times.ts';
 import { callersWorld } from '../../tasks/options/callers-world.ts';
@@ -29,7 +29,7 @@ const OF_ONE_RUN = [
 ];
 const COMMAND_CHARACTERS_SHOWN = 40;
 
-export function addCron(program: Command, parts: CommandParts): void {
+export function addCron(program: Command, deps: CommandDeps): void {
   const cron = addClusterOptions(program.command('cron'))
     .description('run commands on a schedule')
     .addHelpText(
@@ -40,11 +40,11 @@ Examples:
   mesozoo cron ls
   mesozoo cron pause backup`,
     );
-  addAdd(cron, parts);
+  addAdd(cron, deps);
   const ls = addClusterOptions(cron.command('ls'))
     .alias('list')
     .description('all schedules, with their next and last runs in your time zone');
-  ls.action(() => runWithCluster(parts, ls, list));
+  ls.action(() => runWithCluster(deps, ls, list));
   const addNamed = (
     word: string,
     request: 'get' | 'remove' | 'pause' | 'resume',
@@ -55,7 +55,7 @@ Examples:
       "its name; another's is NAME@USER",
     );
     return command.action((name: string) =>
-      runWithCluster(parts, command, async (context) => {
+      runWithCluster(deps, command, async (context) => {
         const { ask, subjects } = context.connection;
         const repeatable = request !== 'remove';
         return tell(context, await ask(subjects.cron(request), { name }, { repeatable }), text);
@@ -70,10 +70,10 @@ Examples:
     .description('remove one; a run that has begun goes on');
 }
 
-function addAdd(cron: Command, parts: CommandParts): void {
+function addAdd(cron: Command, deps: CommandDeps): void {
   const command = cron
     .command('add')
-    .description('submit a command whenever it is due: from this folder, with this environment')
+    .description('submit a command whenever it is due: from this directory, with this environment')
     .argument('<expression>', 'in quotes: minute, hour, day, month, weekday; or @hourly, @daily, …')
     .argument('[command...]', 'as for submit')
     .option('--tz <zone>', 'time zone of the expression: Europe/Berlin, UTC (yours)')
@@ -94,7 +94,7 @@ Examples:
   mesozoo cron add '30 2 * * mon-fri' --name backup --timeout 2h -- ./backup.sh
   mesozoo cron add @daily --tz UTC --missed skip -- sh report.sh`,
     );
-  for (const option of optionsOfSubmit(parts))
+  for (const option of optionsOfSubmit(deps))
     if (!OF_ONE_RUN.includes(option.name())) command.addOption(option);
   command.action(async (schedule: string, rest: string[]) => {
     // Options may stand behind the expression too; those behind the first word of the command are its own.
@@ -107,13 +107,15 @@ Examples:
       );
     const options = command.opts<AddOptions>();
     const { tz: timeZone = ownZone(), missed, overlap, replace } = options;
-    await runWithCluster(parts, command, async (context) => {
+    await runWithCluster(deps, command, async (context) => {
       const { ask, subjects } = context.connection;
       const wanted = await requestOf(context.connection, words, options);
       const world = callersWorld(context, options);
       const task = world.of(wanted);
       const request: ScheduleInput = {
-        ...{ schedule, timeZone, task },
+        schedule,
+        timeZone,
+        task,
         ...(missed && { missed }),
         ...(overlap && { overlap }),
         ...(replace && { replace }),
@@ -125,9 +127,9 @@ Examples:
 }
 
 /** Taken from the command itself, so that a schedule can say whatever `submit` learns. */
-function optionsOfSubmit(parts: CommandParts): readonly Option[] {
+function optionsOfSubmit(deps: CommandDeps): readonly Option[] {
   const program = new Command().enablePositionalOptions();
-  addSubmit(program, parts);
+  addSubmit(program, deps);
   return program.commands[0]!.options;
 }
 
@@ -190,7 +192,7 @@ function details(view: ScheduleView): string {
     ['name', view.id],
     ['schedule', `${view.schedule} (${view.timeZone})`],
     ['command', commandText(view)],
-    ['folder', view.withheld ? '-' : (view.task.cwd ?? 'an empty one')],
+    ['directory', view.withheld ? '-' : (view.task.cwd ?? 'an empty one')],
     ['missed runs', view.missed === 'once' ? 'made up once' : 'skipped'],
     ['overlap', view.overlap ? 'yes' : 'no'],
     ['runs', String(view.runs)],

@@ -4,21 +4,21 @@ import type { ExplainReply, PlanReply, TaskView } from '../../../protocol/tasks/
 import { type Explanation, sentencesOf } from '../../../protocol/tasks/text/explain-words.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
-import { type CommandParts, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { foreignText } from '../../format/foreign-text.ts';
 import { table } from '../../format/table.ts';
 import { findTask } from '../../tasks/lookup.ts';
 import { usedBy, useText } from '../../tasks/use.ts';
 import { stateText } from '../../tasks/words.ts';
 
-export function addExplain(program: Command, parts: CommandParts): void {
+export function addExplain(program: Command, deps: CommandDeps): void {
   const command = program
     .command('explain')
     .description('why a task is where it is, and what it waits for')
     .argument('<task>', 'id, beginning of an id, or name')
     .addHelpText('after', '\nExample:\n  mesozoo explain report');
   addClusterOptions(command).action(async (word: string) =>
-    runWithCluster(parts, command, async (context) => {
+    runWithCluster(deps, command, async (context) => {
       const { connection } = context;
       const task = await findTask(connection, word);
       const reply = await connection.ask<ExplainReply>(

@@ -3,19 +3,19 @@ import type { Command } from 'commander';
 import type { HistoryView } from '../../../protocol/tasks/history-api.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
-import { type CommandParts, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { duration, mebibytes, table } from '../../format/table.ts';
 
 const MIB = 1024 * 1024;
 
-export function addHistory(program: Command, parts: CommandParts): void {
+export function addHistory(program: Command, deps: CommandDeps): void {
   const command = program
     .command('history')
     .description("the masters' copies of the history; its tasks are shown by ps --since")
     .option('--accept-loss', 'go on without what the leader lacks: the keys in it may run again')
     .addHelpText('after', '\nEnds with 1 while something is wrong.\n\nExample:\n  mesozoo history');
   addClusterOptions(command).action(async ({ acceptLoss = false }: { acceptLoss?: boolean }) =>
-    runWithCluster(parts, command, async (context) => {
+    runWithCluster(deps, command, async (context) => {
       const { connection } = context;
       const view = await connection.ask<HistoryView>(
         connection.subjects.task('history'),

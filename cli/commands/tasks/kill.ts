@@ -1,11 +1,11 @@
 /** `mesozoo kill`, `hold` and `release`: tasks by id or name, or all that a filter names. */
 import type { Command } from 'commander';
 import { seconds } from '../../core/arguments.ts';
-import type { CommandParts } from '../../core/run-command.ts';
+import type { CommandDeps } from '../../core/run-command.ts';
 import { addDeed } from '../../tasks/deeds.ts';
 
-export function addKill(program: Command, parts: CommandParts): void {
-  addDeed(program, parts, {
+export function addKill(program: Command, deps: CommandDeps): void {
+  addDeed(program, deps, {
     name: 'kill',
     description: 'end tasks: SIGTERM to all their processes, then SIGKILL',
     fields: ({ grace }: { readonly grace?: number }) =>
@@ -23,15 +23,15 @@ Examples:
     );
 }
 
-export function addHold(program: Command, parts: CommandParts): void {
-  addDeed(program, parts, {
+export function addHold(program: Command, deps: CommandDeps): void {
+  addDeed(program, deps, {
     name: 'hold',
     description: 'tasks that wait do not start until they are released',
   }).addHelpText('after', '\nExamples:\n  mesozoo hold report\n  mesozoo hold --queue night --all');
 }
 
-export function addRelease(program: Command, parts: CommandParts): void {
-  addDeed(program, parts, { name: 'release', description: 'held tasks may start' }).addHelpText(
+export function addRelease(program: Command, deps: CommandDeps): void {
+  addDeed(program, deps, { name: 'release', description: 'held tasks may start' }).addHelpText(
     'after',
     '\nExamples:\n  mesozoo release report\n  mesozoo release --all',
   );

@@ -8,7 +8,7 @@ import { countValue, states, wholeNumber } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
-import { type CommandParts, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { foreignText } from '../../format/foreign-text.ts';
 import { type Choice, choose, elementsOf } from '../../tasks/choice.ts';
 import { findTask } from '../../tasks/lookup.ts';
@@ -31,7 +31,7 @@ interface LogsOptions {
 /** Between two looks for further elements. */
 const LOOK_MS = 300;
 
-export function addLogs(program: Command, parts: CommandParts): void {
+export function addLogs(program: Command, deps: CommandDeps): void {
   const command = program
     .command('logs')
     .description('what a task has written; of an array its elements, one after the other')
@@ -59,7 +59,7 @@ Examples:
   mesozoo logs --stderr --state failed sweep`,
     );
   addClusterOptions(command).action(async (word: string, options: LogsOptions) =>
-    runWithCluster(parts, command, async (context) => {
+    runWithCluster(deps, command, async (context) => {
       const choice = await choose(context.connection, word);
       const isOfMany = choice.task.array !== undefined;
       const earlier = choice.task.request.labels?.retryOf;

@@ -9,7 +9,7 @@ import { countValue, states } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
-import { type CommandParts, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { duration, mebibytes, round, table } from '../../format/table.ts';
 import { momentValue } from '../../format/times.ts';
 import { bookedFor, bookedMemoryText } from '../../tasks/booked.ts';
@@ -30,7 +30,7 @@ interface PsOptions {
   readonly array?: string;
 }
 
-export function addPs(program: Command, parts: CommandParts): void {
+export function addPs(program: Command, deps: CommandDeps): void {
   const command = program
     .command('ps')
     .description('tasks that wait or run')
@@ -65,7 +65,7 @@ Examples:
   mesozoo ps sweep --state failed,lost --json`,
     );
   addClusterOptions(command).action(async (words: string[], options: PsOptions) =>
-    runWithCluster(parts, command, async (context) => {
+    runWithCluster(deps, command, async (context) => {
       const tasks = await tasksOf(context, words, options);
       const nowMs = context.connection.ports.clock.wallMs();
       if (context.json)

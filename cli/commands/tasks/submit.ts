@@ -17,7 +17,7 @@ import {
 import type { Context } from '../../core/context.ts';
 import { exitCodeOfSignal, exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
-import { type CommandParts, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { type ArrayOptions, arrayValue, linesOf, withArray } from '../../tasks/arrays/arguments.ts';
 import { stayWithArray } from '../../tasks/arrays/run.ts';
 import { withInput } from '../../tasks/attached/requested-input.ts';
@@ -97,7 +97,7 @@ const WITH_FILE = [
   ...['nats', 'cluster', 'context', 'config', 'json'],
 ];
 
-export function addSubmit(program: Command, parts: CommandParts): void {
+export function addSubmit(program: Command, deps: CommandDeps): void {
   const command = program
     .command('submit')
     .description('run a command on an agent, print its output, end with its exit code')
@@ -137,11 +137,11 @@ export function addSubmit(program: Command, parts: CommandParts): void {
     )
     .option('--each <file>', 'once for each line of a file', linesOf)
     .option('--at-once <count>', 'so many elements of an array at one time', countValue)
-    .optionsGroup('Environment and folder:')
+    .optionsGroup('Environment and directory:')
     .option(
       '--env <NAME=VALUE>',
       'one more variable; may be repeated',
-      environment(parts.surroundings.env),
+      environment(deps.surroundings.env),
     )
     .option('--export <names>', 'your variables that it gets: ALL, NONE, or names (ALL)')
     .option(
@@ -150,7 +150,7 @@ export function addSubmit(program: Command, parts: CommandParts): void {
       (word: string, before: readonly string[] = []) => [...before, word],
     )
     .option('--cwd <dir>', 'where it starts, by that name on any agent (where you are)')
-    .option('--no-cwd', 'it starts in an empty folder of its own, on any agent')
+    .option('--no-cwd', 'it starts in an empty directory of its own, on any agent')
     .option('--include <file...>', 'small files that it finds there');
   addContainerOptions(command.optionsGroup('In a container:'));
   addWaitOptions(command.optionsGroup('When, and how often:'))
@@ -165,7 +165,7 @@ export function addSubmit(program: Command, parts: CommandParts): void {
     .addHelpText(
       'after',
       `
-It starts in the folder where you are, with your environment, on an agent that has this very folder.
+It starts in the directory where you are, with your environment, on an agent that has this very directory.
 Ctrl-C interrupts the task (SIGINT), a second one kills it, a third one leaves it. A terminal that closes leaves it
 running: mesozoo attach TASK returns to it. What is piped in is its standard input; </dev/null gives it none, and
 with --detach it has none.
@@ -190,7 +190,7 @@ With files of your own, build.sh, report.sh and job.json here:
   mesozoo submit --include report.sh -- sh report.sh
   mesozoo submit -f job.json`,
     );
-  addResultOptions(command.optionsGroup('Files:'), parts.surroundings.env);
+  addResultOptions(command.optionsGroup('Files:'), deps.surroundings.env);
   addCheckOptions(command.optionsGroup('Health and readiness:'));
   addClusterOptions(command.optionsGroup('Options:')).action(
     async (words: string[], options: SubmitOptions) => {
@@ -199,8 +199,8 @@ With files of your own, build.sh, report.sh and job.json here:
       if (options.file !== undefined && words.length > 0)
         return command.error('error: give a command or --file, not both');
       return options.file === undefined
-        ? runWithCluster(parts, command, (context) => submitCommand(context, words, options))
-        : submitFile(parts, command, options.file, options);
+        ? runWithCluster(deps, command, (context) => submitCommand(context, words, options))
+        : submitFile(deps, command, options.file, options);
     },
   );
 }
@@ -307,7 +307,7 @@ function gangOf({ nodes, tasksPerNode }: SubmitOptions): SubmitInput['gang'] {
 }
 
 async function submitFile(
-  parts: CommandParts,
+  deps: CommandDeps,
   command: Command,
   file: string,
   options: SubmitOptions,
@@ -325,7 +325,7 @@ async function submitFile(
   const { readJob } = await import('../../tasks/jobs/job.ts');
   const { checkedJob } = await import('../../tasks/jobs/check.ts');
   const read = readJob(file);
-  await runWithCluster(parts, command, async (context) => {
+  await runWithCluster(deps, command, async (context) => {
     const { connection } = context;
     const world = callersWorld(context, options);
     const job = await checkedJob(connection, read, world, options.notify);

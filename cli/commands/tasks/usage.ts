@@ -5,7 +5,7 @@ import type { TaskReplies } from '../../../protocol/tasks/task-api.ts';
 import type { Connection } from '../../../runtime/nats/client-connection.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
-import { type CommandParts, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { duration, round, table } from '../../format/table.ts';
 import { momentValue } from '../../format/times.ts';
 
@@ -24,7 +24,7 @@ interface Row {
   readonly sums: Usage;
 }
 
-export function addUsage(program: Command, parts: CommandParts): void {
+export function addUsage(program: Command, deps: CommandDeps): void {
   const command = program
     .command('usage')
     .description('what ended tasks have used, by user and day')
@@ -47,7 +47,7 @@ Examples:
   mesozoo usage --by month --json`,
     );
   addClusterOptions(command).action(async (options: Options) =>
-    runWithCluster(parts, command, async (context) => {
+    runWithCluster(deps, command, async (context) => {
       const { by } = options;
       const rows = summed(await readUsage(context.connection, options), by);
       if (context.json)

@@ -20,7 +20,10 @@ async function awaited(word: string, listed: TaskView[], others: TaskView[] = []
 
 const task = (taskId: string, name: string, minute: number, endMinute?: number) =>
   taskView({
-    ...{ taskId, name, number: minute, submittedAtMs: minute * 60_000 },
+    taskId,
+    name,
+    number: minute,
+    submittedAtMs: minute * 60_000,
     state: endMinute === undefined ? 'TASK_RUNNING' : 'TASK_FAILED',
     endedAtMs: endMinute && endMinute * 60_000,
   });

@@ -12,7 +12,7 @@ import { seconds } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
-import { type CommandParts, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { foreignText } from '../../format/foreign-text.ts';
 import { findLiveTask, listTasks } from '../../tasks/lookup.ts';
 import { exitCodeOfTask, stateText } from '../../tasks/words.ts';
@@ -32,7 +32,7 @@ const AGAIN_MS = 250;
 const BATCH_GAP_MS = 3_600_000;
 const PASSING = ['UNAVAILABLE', 'NOT_LEADER', 'TIMEOUT', 'CONNECTION_LOST', 'TOO_MANY_REQUESTS'];
 
-export function addWait(program: Command, parts: CommandParts): void {
+export function addWait(program: Command, deps: CommandDeps): void {
   const command = program
     .command('wait')
     .description('wait until tasks have ended; end with 0 if all have finished')
@@ -54,7 +54,7 @@ Examples:
   mesozoo wait --timeout 1h 'sim-*'`,
     );
   addClusterOptions(command).action((words: string[], options: Options) =>
-    runWithCluster(parts, command, (context) => wait(context, words, options)),
+    runWithCluster(deps, command, (context) => wait(context, words, options)),
   );
 }
 

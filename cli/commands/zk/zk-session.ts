@@ -1,7 +1,7 @@
 /** What needs a session of its own: an ephemeral znode that is held, and a watch. */
 
+import { type CoordSession, connect } from '../../../actors/client/async.ts';
 import type { Followed } from '../../../actors/client/contract.ts';
-import { type CoordSession, connect } from '../../../actors/client/promises.ts';
 import { dataForJson } from '../../../protocol/core/codec.ts';
 import type { ZnodeRequest } from '../../../protocol/znodes/znode-api.ts';
 import { type Context, interrupted } from '../../core/context.ts';

@@ -13,7 +13,7 @@ import { wholeNumber } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
-import { type CommandParts, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { pairs } from '../../format/table.ts';
 import { localTime } from '../../format/times.ts';
 import { aclText, readAcl } from '../../format/znode-acl.ts';
@@ -27,7 +27,7 @@ export interface ZkOptions {
   readonly auth?: string;
 }
 
-export function addZk(program: Command, parts: CommandParts): void {
+export function addZk(program: Command, deps: CommandDeps): void {
   const zk = program
     .command('zk')
     .description('look into the znode tree and change it')
@@ -67,7 +67,7 @@ Examples:
       .action(async (...given: unknown[]) => {
         const options = command.opts<ZkOptions & Record<string, unknown>>();
         const args = given.slice(0, command.registeredArguments.length) as string[];
-        await runWithCluster(parts, command, (context) => run(context, options, ...args));
+        await runWithCluster(deps, command, (context) => run(context, options, ...args));
       });
   };
 

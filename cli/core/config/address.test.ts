@@ -32,7 +32,7 @@ const prod = {
   credentials: { kind: 'user', user: 'me', password: 'secret' },
 };
 
-describe('in a folder whose cluster runs at other ports', () => {
+describe('in a directory whose cluster runs at other ports', () => {
   const natsUrl = 'nats://127.0.0.1:4522';
   const urlOf = async (env = {}) => (await resolveAddress({}, env, home)).address.url;
   const record = (startedAt = startOf(process.pid)) => {
@@ -111,12 +111,12 @@ describe('where a command goes', () => {
       current: 'a',
       contexts: { a: { nats: 'a', creds: 'me.creds', tls: { ca: 'ca.pem' } } },
     });
-    const folder = join(home, '.config', 'mesozoo');
+    const directory = join(home, '.config', 'mesozoo');
     expect((await resolveAddress({}, { HOME: home })).address).toEqual({
       url: 'a',
       cluster: 'mz',
-      credentials: { kind: 'creds', file: join(folder, 'me.creds') },
-      tls: { ca: join(folder, 'ca.pem') },
+      credentials: { kind: 'creds', file: join(directory, 'me.creds') },
+      tls: { ca: join(directory, 'ca.pem') },
     });
     expect((await resolveAddress({ nats: 'tls://a' }, {})).address.tls).toEqual({});
   });

@@ -1,6 +1,6 @@
 /**
  * Which cluster a command speaks to, and as whom. What is nearest counts: option, environment, configuration file,
- * the cluster of this folder, default. Address and credentials are taken together from one place: a password never
+ * the cluster of this directory, default. Address and credentials are taken together from one place: a password never
  * goes to a server that it was not given with.
  */
 import { accessSync, constants } from 'node:fs';
@@ -22,7 +22,7 @@ import {
   readConfigFile,
 } from './config-file.ts';
 import type { Config, ContextEntry } from './config-schema.ts';
-import { movedClusterIn, USUAL_DATA } from './folder-cluster.ts';
+import { movedClusterIn, USUAL_DATA } from './directory-cluster.ts';
 
 /** The options of the command line. */
 export interface GivenAddress {
@@ -49,7 +49,7 @@ export const DEFAULT_URL = 'nats://127.0.0.1:4222';
 export async function resolveAddress(
   given: GivenAddress,
   env: Environment,
-  folder = '.',
+  directory = '.',
 ): Promise<ResolvedAddress> {
   if (given.nats !== undefined && given.context !== undefined)
     throw new MesozooError('BAD_ARGUMENT', 'give --nats or --context, not both');
@@ -71,7 +71,7 @@ export async function resolveAddress(
   }
   const chosen = await chooseContext(given, env);
   if (chosen === undefined) {
-    const moved = await movedClusterIn(folder);
+    const moved = await movedClusterIn(directory);
     return {
       address: { url: moved ?? DEFAULT_URL, cluster: cluster() },
       source: moved === undefined ? 'default' : `the cluster in ${USUAL_DATA}`,

@@ -10,7 +10,7 @@ import { type Call, refuse, type SlurmCommand } from '../call.ts';
 import type { Options } from '../getopt.ts';
 import { stateOf } from '../job.ts';
 import { IGNORED_JOB_OPTIONS, JOB_OPTIONS, nameIgnored } from '../job-options.ts';
-import { JOB_FOLDER_VARIABLE } from '../prologue.ts';
+import { JOB_DIRECTORY_VARIABLE } from '../prologue.ts';
 import { stepVariables } from '../steps/layout.ts';
 import { submitJob } from '../submission.ts';
 
@@ -28,7 +28,7 @@ export const srun: SlurmCommand = {
   endsAtOperand: true,
   async run(call, options, words) {
     const { env } = call.surroundings;
-    const isInJob = env[JOB_FOLDER_VARIABLE] !== undefined;
+    const isInJob = env[JOB_DIRECTORY_VARIABLE] !== undefined;
     if (isInJob && options.has('serve-steps'))
       return (await import('../steps/server.ts')).serveSteps(env);
     if (words.length === 0) refuse('No command given to execute, for example: srun hostname');
@@ -54,7 +54,9 @@ async function runJob(call: Call, options: Options, words: readonly string[]): P
       OF_SEVERAL_TASKS.every((option) => (options.get(option) ?? '1') === '1'));
   const flags = passed.map((option) => `--${option.name}${option.value && `=${option.value}`}`);
   const submitted = await submitJob(call, {
-    ...{ name, options, command: words[0]! },
+    name,
+    options,
+    command: words[0]!,
     words: isPlain ? words : ['srun', ...flags, '--', ...words],
     variables: isPlain && !pty ? stepVariables(0, [1]) : undefined,
     fields: { ...input, requeue: false },

@@ -23,7 +23,10 @@ export function directServer(job: OwnJob, serve: (socket: Socket) => void): Serv
 /** No certificate is trusted: only who has the key gets through the handshake. */
 export function connectDirectly(job: OwnJob, node: number, port: number): Socket {
   return connect({
-    ...{ ...SETTINGS, host: job.hostnames[node]!, port, ca: [] },
+    ...SETTINGS,
+    host: job.hostnames[node]!,
+    port,
+    ca: [],
     pskCallback: () => ({ psk: keyOf(job), identity: 'srun' }),
     checkServerIdentity: () => undefined,
   }).setNoDelay();

@@ -58,9 +58,15 @@ export function stepVariables(stepId: number, counts: readonly number[]): Record
   const [step, nodes, perNode] = [String(stepId), String(counts.length), countsText(counts)];
   const tasks = String(counts.reduce((sum, each) => sum + each));
   return {
-    ...{ [STEP_VARIABLE]: step, SLURM_STEP_ID: step, SLURM_STEPID: step },
-    ...{ SLURM_NTASKS: tasks, SLURM_NPROCS: tasks, SLURM_STEP_NUM_TASKS: tasks },
-    ...{ SLURM_NNODES: nodes, SLURM_STEP_NUM_NODES: nodes },
-    ...{ SLURM_TASKS_PER_NODE: perNode, SLURM_STEP_TASKS_PER_NODE: perNode },
+    [STEP_VARIABLE]: step,
+    SLURM_STEP_ID: step,
+    SLURM_STEPID: step,
+    SLURM_NTASKS: tasks,
+    SLURM_NPROCS: tasks,
+    SLURM_STEP_NUM_TASKS: tasks,
+    SLURM_NNODES: nodes,
+    SLURM_STEP_NUM_NODES: nodes,
+    SLURM_TASKS_PER_NODE: perNode,
+    SLURM_STEP_TASKS_PER_NODE: perNode,
   };
 }

@@ -6,7 +6,7 @@ import { Socket } from 'node:net';
 import { join } from 'node:path';
 import type { Writable } from 'node:stream';
 import type { Stream } from '../../tasks/stream.ts';
-import { JOB_FOLDER_VARIABLE } from '../prologue.ts';
+import { JOB_DIRECTORY_VARIABLE } from '../prologue.ts';
 import type { Environment } from './own-job.ts';
 
 /** What the task has left running may keep its pipes open: they are closed after so long a silence. */
@@ -50,7 +50,7 @@ export function startLocalTask(
   output: TakeOutput,
   descriptors?: readonly number[],
 ): StepTask {
-  const pipes = descriptors ? [] : outputPipes(env[JOB_FOLDER_VARIABLE]!);
+  const pipes = descriptors ? [] : outputPipes(env[JOB_DIRECTORY_VARIABLE]!);
   const child = spawn(argv[0]!, argv.slice(1), {
     env,
     cwd,
@@ -78,9 +78,9 @@ export function startLocalTask(
 }
 
 /** Node's own are sockets, which `echo >/dev/stderr` cannot open. */
-function outputPipes(folder: string) {
+function outputPipes(directory: string) {
   const streams = ['stdout', 'stderr'] as const;
-  const pathOf = (stream: Stream) => join(folder, `${stream}-${process.pid}`);
+  const pathOf = (stream: Stream) => join(directory, `${stream}-${process.pid}`);
   execFileSync('mkfifo', streams.map(pathOf), { env: { PATH: '/usr/bin:/bin' } });
   return streams.map((stream) => {
     const fd = openSync(pathOf(stream), constants.O_RDONLY | constants.O_NONBLOCK);

@@ -2,12 +2,12 @@
 import { createHmac } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { FACTS_FILE, JOB_FOLDER_VARIABLE, type JobFacts } from '../prologue.ts';
+import { FACTS_FILE, JOB_DIRECTORY_VARIABLE, type JobFacts } from '../prologue.ts';
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
 export interface OwnJob extends JobFacts {
-  readonly folder: string;
+  readonly directory: string;
   readonly taskId: string;
   readonly number: number;
   /** Of an element of an array. */
@@ -21,10 +21,10 @@ export interface OwnJob extends JobFacts {
 }
 
 export function ownJob(env: Environment): OwnJob {
-  const folder = env[JOB_FOLDER_VARIABLE]!;
+  const directory = env[JOB_DIRECTORY_VARIABLE]!;
   return {
-    ...(JSON.parse(readFileSync(join(folder, FACTS_FILE), 'utf8')) as JobFacts),
-    folder,
+    ...(JSON.parse(readFileSync(join(directory, FACTS_FILE), 'utf8')) as JobFacts),
+    directory,
     taskId: env.MESOZOO_TASK_ID!,
     number: Number(env.MESOZOO_TASK_NUMBER),
     index: env.MESOZOO_INDEX === undefined ? undefined : Number(env.MESOZOO_INDEX),

@@ -189,9 +189,9 @@ function endText(end: TaskEnd): string {
   return end.problem ?? `Exited with exit code ${end.exitCode}`;
 }
 
-/** Whoever makes the folder of that number has it. */
-function nextStepId({ folder }: OwnJob): number {
-  const steps = join(folder, 'steps');
+/** Whoever makes the directory of that number has it. */
+function nextStepId({ directory }: OwnJob): number {
+  const steps = join(directory, 'steps');
   mkdirSync(steps, { recursive: true });
   for (let id = readdirSync(steps).length; ; id++)
     if (mkdirSync(join(steps, String(id)), { recursive: true }) !== undefined) return id;

@@ -105,7 +105,7 @@ export class ArrayOutput {
       : readEnded(this.connection, taskId, streams, handlers)
     ).catch(missed);
     if (isWhole || this.isLastChance) return pieces;
-    // Its agent may be starting anew: `finish` asks again.
+    // Its agent may be starting again: `finish` asks again.
     this.seen.delete(taskId);
     return [];
   }

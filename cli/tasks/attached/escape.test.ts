@@ -17,7 +17,9 @@ test.each([
       start: ({ data }) => {
         type = data;
       },
-      ...{ pause: nothing, resume: nothing, stop: nothing },
+      pause: nothing,
+      resume: nothing,
+      stop: nothing,
     };
     let passed = '';
     let hasLeft = false;

@@ -33,7 +33,9 @@ export async function stayWithExec(
       : (context.piped ?? context.terminal?.input('lines'));
   const source = interactive ? sourceOf() : undefined;
   const attachment = new Attachment(context.connection, place, {
-    ...{ input: source !== undefined, size, exited: end },
+    input: source !== undefined,
+    size,
+    exited: end,
     lost: () => end({ failure: 'its agent is not heard any more, which ends the command' }),
   });
   receive(attachment, OUTPUT_CHANNELS.stdout, context.json ? context.stderr : context.stdout);
@@ -53,7 +55,8 @@ export async function stayWithExec(
 
 function send(attachment: Attachment, source: InputSource): void {
   const channel = new ByteChannel({
-    ...{ channel: INPUT_CHANNEL, direction: 'out' },
+    channel: INPUT_CHANNEL,
+    direction: 'out',
     say: (message) => attachment.say(message),
     over: () => undefined,
   });
@@ -64,7 +67,8 @@ function send(attachment: Attachment, source: InputSource): void {
 
 function receive(attachment: Attachment, number: number, output: Output): void {
   const channel = new ByteChannel({
-    ...{ channel: number, direction: 'in' },
+    channel: number,
+    direction: 'in',
     say: (message) => attachment.say(message),
     over: () => attachment.dropChannel(number),
   });

@@ -140,7 +140,10 @@ class Session {
     const source = isTerminal ? withEscape(terminal.input('raw'), this.leave) : options.input;
     if (source === undefined) return undefined;
     const input = new TaskInput({
-      ...{ connection: context.connection, taskId, rank: options.ranks[0], source },
+      connection: context.connection,
+      taskId,
+      rank: options.ranks[0],
+      source,
       ...(isTerminal && { size: terminal.size() }),
       // What is typed into a terminal is for whoever runs there now.
       joins: options.joins === true || isTerminal,

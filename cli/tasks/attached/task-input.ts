@@ -32,7 +32,7 @@ export interface TaskInputOptions {
   readonly joins: boolean;
   /** Of the terminal, where the task runs in one. */
   readonly size?: TerminalSize | undefined;
-  /** What fills the screen is to be drawn anew: its program has done so for another terminal. */
+  /** What fills the screen is to be drawn again: its program has done so for another terminal. */
   readonly redraws?: boolean;
   /** The task cannot get what it should: why. */
   broken(why: string): void;
@@ -97,7 +97,9 @@ export class TaskInput {
     for (let waitMs = AGAIN_MIN_MS; !this.isClosed; waitMs = Math.min(2 * waitMs, AGAIN_MAX_MS)) {
       try {
         const attachment = await attach(connection, taskId, {
-          ...{ rank, input: true, size: redraws ? this.size && smaller(this.size) : this.size },
+          rank,
+          input: true,
+          size: redraws ? this.size && smaller(this.size) : this.size,
           heard: (state) => this.heard(state),
           lost: () => void this.attach(),
         });
@@ -132,7 +134,7 @@ export class TaskInput {
     if (state === 'open') this.open();
     else if (state === 'lost') {
       this.close();
-      broken('its agent was started anew while it read its input, of which a part is lost');
+      broken('its agent was started again while it read its input, of which a part is lost');
     } else if (!this.hasEnded && this.attachment?.attemptId === this.attemptId) source.pause();
   }
 
@@ -154,7 +156,9 @@ export class TaskInput {
     }
     this.attemptId = attachment.attemptId;
     const channel = new ByteChannel({
-      ...{ channel: INPUT_CHANNEL, direction: 'out', joins },
+      channel: INPUT_CHANNEL,
+      direction: 'out',
+      joins,
       say: (message) => this.attachment?.say(message),
       over: () => {
         if (!this.hasEnded) source.pause(); // the task reads no more

@@ -1,4 +1,4 @@
-/** Copies a file or folder of a task to this machine. A file gets its name only when it is whole. */
+/** Copies a file or directory of a task to this machine. A file gets its name only when it is whole. */
 import { createHash } from 'node:crypto';
 import { mkdir, realpath, rename, stat, writeFile } from 'node:fs/promises';
 import { basename, dirname, join, relative } from 'node:path';
@@ -49,8 +49,8 @@ export async function copyTo(
     if (entry.kind === 'other')
       return note(`${entry.path} is left out: it is no regular file of the task`);
     try {
-      await mkdir(entry.kind === 'folder' ? path : dirname(path), { recursive: true });
-      if (entry.kind === 'folder') return;
+      await mkdir(entry.kind === 'directory' ? path : dirname(path), { recursive: true });
+      if (entry.kind === 'directory') return;
       if (!(await copyFile(source, entry, path)))
         note(`${entry.path} was written to while it was copied`);
       copied.push({ path, bytes: entry.bytes });
@@ -72,7 +72,7 @@ async function copyFile({ ask, taskId }: Source, entry: Entry, target: string): 
     return piece;
   };
   const there = await stat(path).catch(() => undefined);
-  // The very file, in a folder that both see: to replace it would cut off a task that still writes it.
+  // The very file, in a directory that both see: to replace it would cut off a task that still writes it.
   // Some file systems know no time of birth.
   const isAsOld =
     entry.createdAtMs > 0

@@ -10,7 +10,7 @@ import {
   type TaskStreamHandlers,
   type TaskStreamOptions,
 } from '../stream.ts';
-import { openTaskFolder } from './task-folder.ts';
+import { openTaskDirectory } from './task-directory.ts';
 
 const LOOK_MS = 300;
 
@@ -35,7 +35,7 @@ export async function followOutputFiles(
   let offsets: Partial<Record<Stream, number>> = {};
   const readOn = async (attemptId: string) => {
     if (opened?.attemptId !== attemptId) {
-      opened = { attemptId, ask: await openTaskFolder(connection, taskId, options.rank) };
+      opened = { attemptId, ask: await openTaskDirectory(connection, taskId, options.rank) };
       if (request.output?.append !== true) offsets = {};
     }
     for (const stream of streams)

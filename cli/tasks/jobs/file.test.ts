@@ -7,12 +7,12 @@ import { idOfKey } from '../../../actors/framework/tasks/submit/identity.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import { FakeCluster } from '../../testing/fake-cluster.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'mesozoo-job-file-'));
-afterAll(() => rmSync(folder, { recursive: true }));
+const directory = mkdtempSync(join(tmpdir(), 'mesozoo-job-file-'));
+afterAll(() => rmSync(directory, { recursive: true }));
 const example = readFileSync(new URL('../../../examples/pipeline.yaml', import.meta.url), 'utf8');
 
 async function submit(content: string | Buffer, ...options: string[]) {
-  const path = join(folder, 'job.yaml');
+  const path = join(directory, 'job.yaml');
   writeFileSync(path, content);
   const cluster = new FakeCluster();
   cluster.answers['task.plan'] = () => ({ never: true, why: 'too few agents' });

@@ -64,11 +64,11 @@ test('ten thousand tasks, each before the one that it depends on, are put in ord
 });
 
 test('a byte order mark is no part of the file', () => {
-  const folder = mkdtempSync(join(tmpdir(), 'mesozoo-job-'));
-  const path = join(folder, 'job.json');
+  const directory = mkdtempSync(join(tmpdir(), 'mesozoo-job-'));
+  const path = join(directory, 'job.json');
   writeFileSync(path, `\ufeff${file([task('a')])}`);
   expect(readJob(path).tasks).toHaveLength(1);
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
 });
 
 test('the example is a job', () => {

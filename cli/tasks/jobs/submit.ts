@@ -16,7 +16,7 @@ export interface SubmittedTask {
   readonly state: TaskState;
 }
 
-export interface SubmitParts {
+export interface SubmitDeps {
   /** Who submits: the ids of keys are his own. */
   readonly owner?: string;
   submit(request: SubmitInput): Promise<TaskReplies['submit']>;
@@ -37,15 +37,15 @@ const PAUSE_MAX_MS = 5_000;
  * a key in the file is kept as it is. TOO_MANY_REQUESTS is waited out, however long it takes. After any other refusal
  * nothing more is sent; it rejects with that one when what was sent before is killed, and says how many tasks are left.
  */
-export function submitJob(job: Job, run: string, parts: SubmitParts): Promise<SubmittedTask[]> {
-  return new JobSubmission(job, run, parts).done;
+export function submitJob(job: Job, run: string, deps: SubmitDeps): Promise<SubmittedTask[]> {
+  return new JobSubmission(job, run, deps).done;
 }
 
 class JobSubmission {
   readonly done: Promise<SubmittedTask[]>;
   private readonly job: Job;
   private readonly run: string;
-  private readonly parts: SubmitParts;
+  private readonly deps: SubmitDeps;
   private readonly submitted = new Map<string, SubmittedTask>();
   /** Such a key may be that of another request: nobody depends on its task before the answer. */
   private readonly withOwnKey: ReadonlySet<string>;
@@ -62,10 +62,10 @@ class JobSubmission {
     reject(error: unknown): void;
   };
 
-  constructor(job: Job, run: string, parts: SubmitParts) {
+  constructor(job: Job, run: string, deps: SubmitDeps) {
     this.job = job;
     this.run = run;
-    this.parts = parts;
+    this.deps = deps;
     this.done = new Promise((resolve, reject) => {
       this.settle = { resolve, reject };
     });
@@ -82,7 +82,7 @@ class JobSubmission {
     while (!this.paused && this.refusal === undefined && this.outstanding < this.outstandingMax) {
       const task = this.line[this.next];
       if (task === undefined) break;
-      if (this.parts.signal?.aborted) {
+      if (this.deps.signal?.aborted) {
         this.refusal = {
           task,
           error: new MesozooError('BAD_ARGUMENT', 'interrupted before it was sent'),
@@ -103,13 +103,13 @@ class JobSubmission {
 
   private async send(task: JobTask, isAhead: boolean): Promise<void> {
     try {
-      const { taskId, state } = await this.parts.submit({
+      const { taskId, state } = await this.deps.submit({
         idempotencyKey: `${this.run}/${task.name}`,
         ...task.request,
         dependsOn: task.dependsOn.map(({ task: name, ...how }) => {
           const taskId =
             this.submitted.get(name)?.taskId ??
-            idOfKey(`${this.run}/${name}`, this.parts.owner ?? LOCAL_USER);
+            idOfKey(`${this.run}/${name}`, this.deps.owner ?? LOCAL_USER);
           return how.when === undefined ? taskId : { taskId, ...how };
         }),
       });
@@ -132,7 +132,7 @@ class JobSubmission {
 
   /** All that are refused at one time are one reason to wait. */
   private async slowDown(): Promise<void> {
-    const { pause = systemPause } = this.parts;
+    const { pause = systemPause } = this.deps;
     await pause(this.pauseMs);
     this.pauseMs = Math.min(PAUSE_MAX_MS, this.pauseMs * 2);
     this.outstandingMax = Math.max(1, Math.floor(this.outstandingMax / 2));
@@ -157,7 +157,7 @@ class JobSubmission {
 
   /** How many. Dependents first, which the end of another might start; one with its own key may be an earlier run's. */
   private async killSubmitted(): Promise<number> {
-    const { kill } = this.parts;
+    const { kill } = this.deps;
     const ids = this.job.tasks
       .filter(({ request }) => request.idempotencyKey === undefined)
       .flatMap(({ name }) => this.submitted.get(name)?.taskId ?? [])

@@ -5,16 +5,16 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { Surroundings } from '../../core/context.ts';
 import { callersWorld, exported, placeOf, type WorldOptions } from './callers-world.ts';
 
-let folder: string;
+let directory: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'mesozoo-world-'));
+  directory = mkdtempSync(join(tmpdir(), 'mesozoo-world-'));
 });
-afterEach(() => rmSync(folder, { recursive: true, force: true }));
+afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 function world(options: WorldOptions = {}, env: Record<string, string> = {}) {
   const surroundings = {
     env,
-    place: () => ({ folder: () => folder, umask: 0o22 }),
+    place: () => ({ directory: () => directory, umask: 0o22 }),
     onInterrupt: () => ({ stop: () => undefined }),
   };
   return callersWorld(surroundings as unknown as Surroundings, options);
@@ -25,15 +25,21 @@ test('a task starts where it was submitted; a mark is there until it has served'
   const caller = world({}, { A: '1' });
   const first = caller.of(request);
   const { cwdMark } = first as { cwdMark?: string };
-  expect(first).toEqual({ ...request, cwd: folder, cwdMark, umask: '022', sealedEnv: { A: '1' } });
-  expect(readdirSync(folder)).toEqual([cwdMark]);
+  expect(first).toEqual({
+    ...request,
+    cwd: directory,
+    cwdMark,
+    umask: '022',
+    sealedEnv: { A: '1' },
+  });
+  expect(readdirSync(directory)).toEqual([cwdMark]);
   expect(caller.of(request)).toEqual(first);
   caller.leave();
-  expect(readdirSync(folder)).toEqual([]);
+  expect(readdirSync(directory)).toEqual([]);
 });
 
 test('what cannot be marked is told by what it looks like', () => {
-  const elsewhere = { folder: () => '/proc', umask: 0o77 };
+  const elsewhere = { directory: () => '/proc', umask: 0o77 };
   const surroundings = { env: {}, place: () => elsewhere } as unknown as Surroundings;
   const caller = callersWorld(surroundings, {});
   expect(caller.of(request)).toMatchObject({
@@ -44,10 +50,10 @@ test('what cannot be marked is told by what it looks like', () => {
   caller.leave();
 });
 
-test('a folder that is named is taken as it is named', () => {
+test('a directory that is named is taken as it is named', () => {
   expect(world({ cwd: 'data' }).of(request)).toEqual({
     ...request,
-    cwd: join(folder, 'data'),
+    cwd: join(directory, 'data'),
     umask: '022',
   });
   expect(world({ cwd: false }).of(request)).toEqual({ ...request, umask: '022' });
@@ -57,12 +63,12 @@ test('a folder that is named is taken as it is named', () => {
 });
 
 test('files keep their places, and the task starts beside them', () => {
-  mkdirSync(join(folder, 'in'));
-  writeFileSync(join(folder, 'in/a.txt'), 'ü');
-  writeFileSync(join(folder, 'b.bin'), Buffer.from([0xff, 0]));
-  writeFileSync(join(folder, 'run.sh'), 'echo hi');
-  chmodSync(join(folder, 'run.sh'), 0o755);
-  const include = ['in/a.txt', './b.bin', join(folder, 'run.sh')];
+  mkdirSync(join(directory, 'in'));
+  writeFileSync(join(directory, 'in/a.txt'), 'ü');
+  writeFileSync(join(directory, 'b.bin'), Buffer.from([0xff, 0]));
+  writeFileSync(join(directory, 'run.sh'), 'echo hi');
+  chmodSync(join(directory, 'run.sh'), 0o755);
+  const include = ['in/a.txt', './b.bin', join(directory, 'run.sh')];
   expect(world({ include }).of(request)).toEqual({
     ...request,
     umask: '022',
@@ -77,16 +83,16 @@ test('files keep their places, and the task starts beside them', () => {
 describe('what cannot be sent', () => {
   test.each([
     ['none.txt', /none\.txt: there is no such file/],
-    ['.', /it is a folder: name its files/],
+    ['.', /it is a directory: name its files/],
   ])('%s', (path, message) => {
     expect(() => world({ include: [path] })).toThrow(message);
   });
 
   test('more than a message holds, and no mark is left', () => {
-    writeFileSync(join(folder, 'large'), Buffer.alloc(600_000));
+    writeFileSync(join(directory, 'large'), Buffer.alloc(600_000));
     expect(() => world({ include: ['large'] })).toThrow(/586 KiB; 512 KiB can be sent/);
     expect(() => world({}, { A: 'x'.repeat(600_000) }).of(request)).toThrow(/--export/);
-    expect(readdirSync(folder)).toEqual(['large']);
+    expect(readdirSync(directory)).toEqual(['large']);
   });
 });
 
@@ -113,18 +119,18 @@ test('another account has another home', () => {
   expect(caller.of({ ...request, user: 'John.Smith' })).toMatchObject({ sealedEnv: { A: '1' } });
 });
 
-test('the folder is called as the shell calls it, if that is the same one', () => {
+test('the directory is called as the shell calls it, if that is the same one', () => {
   const at = (PWD: string) =>
-    placeOf({ cwd: () => folder, env: { PWD }, umask: () => 0o22 } as unknown as NodeJS.Process);
-  expect(at(`${folder}/../${folder.slice(folder.lastIndexOf('/') + 1)}`).folder()).toContain(
-    '/../',
-  );
-  expect(at('/usr').folder()).toBe(folder);
+    placeOf({ cwd: () => directory, env: { PWD }, umask: () => 0o22 } as unknown as NodeJS.Process);
+  expect(
+    at(`${directory}/../${directory.slice(directory.lastIndexOf('/') + 1)}`).directory(),
+  ).toContain('/../');
+  expect(at('/usr').directory()).toBe(directory);
   const gone = {
     cwd: () => {
       throw new Error('ENOENT');
     },
     umask: () => 0o22,
   } as unknown as NodeJS.Process;
-  expect(() => placeOf(gone).folder()).toThrow(/is not there any more/);
+  expect(() => placeOf(gone).directory()).toThrow(/is not there any more/);
 });

@@ -1,4 +1,4 @@
-/** What a task has from where it was submitted, as with srun: folder, environment and umask; and small files. */
+/** What a task has from where it was submitted, as with srun: directory, environment and umask; and small files. */
 import { isUtf8 } from 'node:buffer';
 import { readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { basename, isAbsolute, join, normalize, resolve } from 'node:path';
@@ -14,7 +14,7 @@ import { exposedIn, secretsOf } from './secrets.ts';
 /** Where the command line was started. */
 export interface Place {
   /** Throws BAD_ARGUMENT where it is gone. */
-  folder(): string;
+  directory(): string;
   readonly umask: number;
 }
 
@@ -38,7 +38,7 @@ export interface CallersWorld {
   leave(): void;
 }
 
-/** Throws BAD_ARGUMENT for a file that cannot be sent along, or a folder that is gone. */
+/** Throws BAD_ARGUMENT for a file that cannot be sent along, or a directory that is gone. */
 export function callersWorld(surroundings: Surroundings, options: WorldOptions): CallersWorld {
   const place = surroundings.place?.();
   const files = options.include?.map((path) => fileAt(path, place));
@@ -51,9 +51,9 @@ export function callersWorld(surroundings: Surroundings, options: WorldOptions):
   const where = () => {
     if (typeof options.cwd === 'string') return { cwd: pathOf(options.cwd, place) };
     if (options.cwd === false || files !== undefined || place === undefined) return {};
-    const folder = place.folder();
-    mark ??= markIn(folder, surroundings);
-    return { cwd: folder, cwdMark: mark.name };
+    const directory = place.directory();
+    mark ??= markIn(directory, surroundings);
+    return { cwd: directory, cwdMark: mark.name };
   };
   return {
     of: (request, own) => {
@@ -64,7 +64,7 @@ export function callersWorld(surroundings: Surroundings, options: WorldOptions):
           `mesozoo: the value of ${exposed} stands in the task itself, where it is no secret: write '$${exposed}' in single quotes\n`,
         );
       const hasImage = request.image !== undefined;
-      // The command of an image expects the folder of the image.
+      // The command of an image expects the directory of the image.
       const isImages = hasImage && (request.command ?? request.argv ?? options.cwd) === undefined;
       const isElsewhere = isImages || request.cwd !== undefined || request.files !== undefined;
       const taken = hasImage ? forImage(env, options) : env;
@@ -78,7 +78,7 @@ export function callersWorld(surroundings: Surroundings, options: WorldOptions):
       };
       // Before the mark is made, which whoever gets an error would not remove.
       checkSize(whole);
-      // It starts where its files arrive, unless a folder is named.
+      // It starts where its files arrive, unless a directory is named.
       if (request.uris?.length && typeof options.cwd !== 'string') return whole;
       return isElsewhere ? whole : { ...where(), ...whole };
     },
@@ -87,42 +87,42 @@ export function callersWorld(surroundings: Surroundings, options: WorldOptions):
 }
 
 export function placeOf(process: NodeJS.Process): Place {
-  return { folder: () => folderOf(process), umask: process.umask() };
+  return { directory: () => directoryOf(process), umask: process.umask() };
 }
 
 /** By the name that the shell gives it: on other machines a link may lead elsewhere. */
-function folderOf(process: NodeJS.Process): string {
-  let folder: string;
+function directoryOf(process: NodeJS.Process): string {
+  let directory: string;
   try {
-    folder = process.cwd();
+    directory = process.cwd();
   } catch (cause) {
     throw new MesozooError(
       'BAD_ARGUMENT',
-      'the folder in which you are is not there any more: go to another, or name one with --cwd',
+      'the directory in which you are is not there any more: go to another, or name one with --cwd',
       { cause },
     );
   }
   const named = process.env.PWD;
   const isSame =
-    named !== undefined && isAbsolute(named) && identityOf(named) === identityOf(folder);
-  return isSame ? named : folder;
+    named !== undefined && isAbsolute(named) && identityOf(named) === identityOf(directory);
+  return isSame ? named : directory;
 }
 
-// ── The folder ──────────────────────────────────────────────────────────────────────────────────────────────
+// ── The directory ──────────────────────────────────────────────────────────────────────────────────────────────
 
 interface Mark {
   readonly name: string;
   remove(): void;
 }
 
-/** By it agents know this very folder. Where nobody can write, they compare what it looks like. */
-function markIn(folder: string, surroundings: Surroundings): Mark {
+/** By it agents know this very directory. Where nobody can write, they compare what it looks like. */
+function markIn(directory: string, surroundings: Surroundings): Mark {
   const name = `.mesozoo-${Buffer.from(entropy(16)).toString('hex')}`;
-  const path = join(folder, name);
+  const path = join(directory, name);
   try {
     writeFileSync(path, '', { flag: 'wx' });
   } catch {
-    const { ino, ctimeNs, mtimeNs } = statSync(folder, { bigint: true });
+    const { ino, ctimeNs, mtimeNs } = statSync(directory, { bigint: true });
     return { name: `${ino}:${ctimeNs}:${mtimeNs}`, remove: () => undefined };
   }
   const erase = () => rmSync(path, { force: true });
@@ -187,14 +187,14 @@ function withoutPerson(env: Readonly<Record<string, string>>): Record<string, st
 
 // ── Files ───────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** It keeps its place below the folder, so that a script finds it; one from elsewhere keeps its name. */
+/** It keeps its place below the directory, so that a script finds it; one from elsewhere keeps its name. */
 function fileAt(given: string, place: Place | undefined): File {
   const wrong = (what: string, cause?: unknown) =>
     new MesozooError('BAD_ARGUMENT', `--include ${given}: ${what}`, { cause });
   const source = pathOf(given, place);
   const found = statSync(source, { throwIfNoEntry: false });
   if (found === undefined) throw wrong('there is no such file');
-  if (found.isDirectory()) throw wrong('it is a folder: name its files');
+  if (found.isDirectory()) throw wrong('it is a directory: name its files');
   if (found.size > limits.submissionBytes)
     throw wrong(
       `it has ${kibibytes(found.size)}; ${kibibytes(limits.submissionBytes)} can be sent`,
@@ -215,7 +215,7 @@ function fileAt(given: string, place: Place | undefined): File {
 }
 
 function pathOf(given: string, place: Place | undefined): string {
-  return isAbsolute(given) ? normalize(given) : resolve(place?.folder() ?? '/', given);
+  return isAbsolute(given) ? normalize(given) : resolve(place?.directory() ?? '/', given);
 }
 
 function checkSize(request: Partial<SubmitInput>): void {

@@ -15,8 +15,8 @@ export interface ContainerOptions extends Omit<Container, 'mounts' | 'parameters
 export function addContainerOptions(command: Command): void {
   command
     .option('--image <name>', 'in a container of this image, without your variables (--export)')
-    .option('--sandbox', "it sees the machine's programs and your folder, and nothing else")
-    .option('--mount <path[:target][:ro]>', 'with either: one more folder or file', mounts)
+    .option('--sandbox', "it sees the machine's programs and your directory, and nothing else")
+    .option('--mount <path[:target][:ro]>', 'with either: one more directory or file', mounts)
     .option('--network <name>', 'with either: host or none; with an image also bridge (host)')
     .option('--publish <port[/udp]>', 'a port of the container, on $PORT0 of the agent', ports)
     .option('--entrypoint <program>', "instead of the image's")
@@ -28,8 +28,13 @@ export function addContainerOptions(command: Command): void {
 export function containerFields(options: ContainerOptions): ContainerRequest {
   const { image, sandbox, network, publish, entrypoint, pull, privileged } = options;
   const container = Object.entries({
-    ...{ network, publish, entrypoint, pull, privileged },
-    ...{ mounts: options.mount, parameters: options.docker },
+    network,
+    publish,
+    entrypoint,
+    pull,
+    privileged,
+    mounts: options.mount,
+    parameters: options.docker,
   }).filter(([, value]) => value !== undefined);
   return {
     ...(image !== undefined && { image }),

@@ -35,7 +35,7 @@ export function addResultOptions(command: Command, env: Surroundings['env']): vo
     .option('--append', 'to these files, instead of emptying them first')
     .option(
       '--makes <file>',
-      'a file or folder that it leaves for those that depend on it; may be repeated',
+      'a file or directory that it leaves for those that depend on it; may be repeated',
       list,
     )
     .option(
@@ -66,7 +66,9 @@ export function resultFields(
 function volumes(text: string, before: Volumes = []): Volumes {
   const [name = '', path, ...more] = text.split(':');
   if (/^[.~]|\//.test(name))
-    throw new InvalidArgumentError('Expected the name of a volume; for a folder there is --mount.');
+    throw new InvalidArgumentError(
+      'Expected the name of a volume; for a directory there is --mount.',
+    );
   if (more.length > 0) throw new InvalidArgumentError('Expected NAME or NAME:PATH.');
   return [...before, { name, ...(path !== undefined && { path }) }];
 }

@@ -4,12 +4,12 @@ import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { exposedIn, secretsOf } from './secrets.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'mesozoo-secrets-'));
-writeFileSync(join(folder, 'text'), 'two\nlines\n');
-writeFileSync(join(folder, 'binary'), Buffer.from([0xff, 1]));
-afterAll(() => rmSync(folder, { recursive: true }));
+const directory = mkdtempSync(join(tmpdir(), 'mesozoo-secrets-'));
+writeFileSync(join(directory, 'text'), 'two\nlines\n');
+writeFileSync(join(directory, 'binary'), Buffer.from([0xff, 1]));
+afterAll(() => rmSync(directory, { recursive: true }));
 const read = (...words: string[]) =>
-  secretsOf(words, { A: 'a=1', EMPTY: '' }, (file) => join(folder, file));
+  secretsOf(words, { A: 'a=1', EMPTY: '' }, (file) => join(directory, file));
 
 it('takes variables and files', () => {
   expect(read('A', 'EMPTY', 'B=@text')).toEqual({ A: 'a=1', EMPTY: '', B: 'two\nlines' });

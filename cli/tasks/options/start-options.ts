@@ -37,7 +37,7 @@ export async function constraintsOf(
   const agents = await allAgents(connection, [...on, ...notOn]);
   const isHost = (word: string) => agents.some(({ hostname }) => hostname === word);
   const idsOf = (word: string) => agentsMeant(agents, word).map(({ agentId }) => agentId);
-  // By its name where that will do: a host that is set up anew has another agent.
+  // By its name where that will do: a host that is set up again has another agent.
   const among = on.every(isHost)
     ? { attribute: 'hostname', in: [...on] }
     : { attribute: 'agentId', in: on.flatMap(idsOf) };

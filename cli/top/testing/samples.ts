@@ -106,8 +106,12 @@ export function sample(given: Partial<Sample> = {}): Sample {
     coordsAnswer: true,
     masters: [
       {
-        ...{ znode: '/mesos/a', id: 'master-1-7f281730', hostname: 'vm', port: 5050 },
-        ...{ version: '0.1.0', leads: true },
+        znode: '/mesos/a',
+        id: 'master-1-7f281730',
+        hostname: 'vm',
+        port: 5050,
+        version: '0.1.0',
+        leads: true,
       },
     ],
     tasks: tasks(3),

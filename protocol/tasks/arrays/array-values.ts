@@ -3,7 +3,7 @@
 const PLACEHOLDER = /\{(?:|\.|\/|\/\/|\/\.)\}/g;
 
 const baseOf = (path: string) => path.slice(path.lastIndexOf('/') + 1);
-const folderOf = (path: string) =>
+const directoryOf = (path: string) =>
   path.includes('/') ? path.slice(0, path.lastIndexOf('/') || 1) : '.';
 const withoutExtension = (path: string) => path.replace(/\.[^./]*$/, '');
 
@@ -11,7 +11,7 @@ const meanings: Readonly<Record<string, { variable: string; of(value: string): s
   '{}': { variable: 'MESOZOO_VALUE', of: (value) => value },
   '{.}': { variable: 'MESOZOO_VALUE_ROOT', of: withoutExtension },
   '{/}': { variable: 'MESOZOO_VALUE_BASE', of: baseOf },
-  '{//}': { variable: 'MESOZOO_VALUE_FOLDER', of: folderOf },
+  '{//}': { variable: 'MESOZOO_VALUE_DIRECTORY', of: directoryOf },
   '{/.}': { variable: 'MESOZOO_VALUE_STEM', of: (value) => withoutExtension(baseOf(value)) },
 };
 

@@ -31,7 +31,7 @@ export const containerRequestFields = {
     .boolean()
     .optional()
     .describe(
-      "It sees the machine's programs, its folder and its mounts, and no other files or processes (bubblewrap)",
+      "It sees the machine's programs, its directory and its mounts, and no other files or processes (bubblewrap)",
     ),
   container: z
     .strictObject({

@@ -56,7 +56,13 @@ export function patternValues({
   const job = index === undefined ? number : `${number}_${index}`;
   const hostname = hostnames[rank]!;
   return {
-    ...{ j: job, J: job, A: number, a: index ?? NO_INDEX, x: name, s: 'batch', t: rank },
+    j: job,
+    J: job,
+    A: number,
+    a: index ?? NO_INDEX,
+    x: name,
+    s: 'batch',
+    t: rank,
     N: hostname.split('.')[0]!,
     n: [...new Set(hostnames)].indexOf(hostname),
   };

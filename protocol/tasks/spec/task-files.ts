@@ -33,7 +33,7 @@ export const makesRequest = z
       .max(limits.pathBytes)
       .refine(
         (path) => isBelow(path.replace(/^\.\/|\/$/g, '')),
-        'a file or folder below the one in which the task starts, such as out/result.txt',
+        'a file or directory below the one in which the task starts, such as out/result.txt',
       )
       .refine(isPattern, PATTERNS_EXPECTED),
   )
@@ -53,11 +53,11 @@ export interface FileAccess {
 /** A task whose files another one gets. */
 export interface InputSource {
   readonly taskId: string;
-  /** Its folder below $MESOZOO_INPUTS. */
+  /** Its directory below $MESOZOO_INPUTS. */
   readonly name: string;
   /** Of the elements that have finished and are wanted: `1-5,9`. A task that is no array has the index 0. */
   readonly indices: string;
-  /** Each element has a folder of its own. */
+  /** Each element has a directory of its own. */
   readonly byIndex: boolean;
   readonly agents: readonly FileAccess[];
 }
@@ -72,7 +72,7 @@ export type Granted =
 export interface AttemptPlace {
   readonly attemptId: string;
   readonly user?: string | undefined;
-  readonly folder?: string | undefined;
+  readonly directory?: string | undefined;
   readonly output?: OutputFiles | undefined;
 }
 
@@ -102,7 +102,10 @@ export const fileRequest = z.discriminatedUnion('do', [
   // Over HTTP alone.
   z.strictObject({ do: z.literal('listMade'), grant, first: whole, last: whole }),
   z.strictObject({
-    ...{ do: z.literal('readMade'), grant, index: whole, ...piece },
+    do: z.literal('readMade'),
+    grant,
+    index: whole,
+    ...piece,
     sha256: z.string().regex(/^[0-9a-f]{64}$/),
   }),
 ]);
@@ -111,8 +114,8 @@ export type FileQuestion = WithoutGrant<z.input<typeof fileRequest>>;
 
 export interface FileEntry {
   readonly name: string;
-  /** `other` is not copied: a device, a pipe, a link to a folder or to what is not the task's. */
-  readonly kind: 'file' | 'folder' | 'other';
+  /** `other` is not copied: a device, a pipe, a link to a directory or to what is not the task's. */
+  readonly kind: 'file' | 'directory' | 'other';
   readonly bytes: number;
   readonly modifiedAtMs: number;
   /** These two tell whether it is the very file that another machine sees. */
@@ -136,7 +139,7 @@ export interface MadeSet {
   readonly index: number;
   /** Of its attempt: the latest one counts. */
   readonly stagedAtMs: number;
-  readonly folders: readonly string[];
+  readonly directories: readonly string[];
   readonly files: readonly MadeFile[];
 }
 export interface MadeFile {
@@ -149,7 +152,7 @@ export interface MadeFile {
 export interface FileReplies {
   /** Without a URL the agent has no HTTP port. */
   locate: { url?: string };
-  /** `entries`: of a folder, by name, behind `after`. */
+  /** `entries`: of a directory, by name, behind `after`. */
   list: { entry: FileEntry; entries: FileEntry[]; more: boolean };
   read: FilePiece;
   readOutput: FilePiece;

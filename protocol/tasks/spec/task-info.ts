@@ -38,14 +38,14 @@ export const variableName = z
 export const accountName = z
   .string()
   .regex(/^[^:\p{C}]{1,256}$/u, 'the name of an account: no ":" and no control characters');
-export const folder = z
+export const directory = z
   .string()
   .max(limits.pathBytes)
-  .regex(/^\/[^\0]*$/, 'the path of a folder, from "/" on');
-/** Of the file by which agents know a folder: no other one is ever looked for. */
-export const folderMarkForm = /^\.mesozoo-[0-9a-f]{32}$/;
+  .regex(/^\/[^\0]*$/, 'the path of a directory, from "/" on');
+/** Of the file by which agents know a directory: no other one is ever looked for. */
+export const directoryMarkForm = /^\.mesozoo-[0-9a-f]{32}$/;
 /** Inode, and when it and its content were last changed (st_ino, st_ctim, st_mtim, in nanoseconds). */
-export const folderPrintForm = /^\d+(:-?\d+){2}$/;
+export const directoryPrintForm = /^\d+(:-?\d+){2}$/;
 export const umask = z.string().regex(/^0?[0-7]{3}$/, 'three octal digits, for example 022');
 
 /** `%u` and `%%` in the path are for the agent to fill in (file-patterns.ts). */
@@ -133,7 +133,7 @@ export const taskInfo = z
         user: unlessEmpty(accountName),
         uris: commandUris.optional(),
         /** Ours: where it starts. Without it in its sandbox. */
-        working_directory: folder.optional(),
+        working_directory: directory.optional(),
         umask: umask.optional(),
         /** Ours: files that it writes to instead of those in its sandbox. */
         output: outputFiles.optional(),

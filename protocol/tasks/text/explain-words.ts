@@ -5,9 +5,9 @@ export type Explanation = Omit<ExplainReply, 'taskId' | 'state'>;
 
 const AGENTS_NAMED = 10;
 
-/** What there is to say beside `why`: its place in line, what would help, drained agents, its folder. */
+/** What there is to say beside `why`: its place in line, what would help, drained agents, its directory. */
 export function sentencesOf(reply: Explanation): readonly string[] {
-  const { ahead = 0, before = [], remedy, agentsDrained, folder } = reply;
+  const { ahead = 0, before = [], remedy, agentsDrained, directory } = reply;
   const sentences: string[] = [];
   if (before.length > 0) {
     const named = before.map(({ id, role }) => `${id} (${role})`);
@@ -16,8 +16,8 @@ export function sentencesOf(reply: Explanation): readonly string[] {
   if (remedy !== undefined) sentences.push(`What would let it run: ${remedy}.`);
   if (agentsDrained !== undefined)
     sentences.push(`Agents that are drained, and do not count: ${agentsDrained}.`);
-  if (folder !== undefined) {
-    const { path, agents } = folder;
+  if (directory !== undefined) {
+    const { path, agents } = directory;
     const named = someOf(agents.slice(0, AGENTS_NAMED), agents.length);
     sentences.push(`It starts in ${path}, which is on ${named}.`);
   }

@@ -39,7 +39,7 @@ export function prepareSandbox(spec: LaunchSpec, container: SandboxSpec, place: 
       readOnly ? '--ro-bind' : '--bind',
       resolve(work, source),
       // /bin is a link, and nothing is mounted on one.
-      target === spec.folder && SYSTEM.includes(target) ? source : resolve(work, target),
+      target === spec.directory && SYSTEM.includes(target) ? source : resolve(work, target),
     ])
     // What lies in another comes after it.
     .sort((a, b) => a[2]!.length - b[2]!.length);
@@ -54,21 +54,21 @@ export function prepareSandbox(spec: LaunchSpec, container: SandboxSpec, place: 
     ...(hostname === undefined ? [] : ['--hostname', hostname]),
     ...(spec.devices?.given ?? []).flatMap((path) => ['--dev-bind-try', path, devicePath(path)]),
     ...mounts.flat(),
-    ...['--chdir', spec.folder ?? work, '--'],
+    ...['--chdir', spec.directory ?? work, '--'],
     ...(typeof spec.input === 'object' ? inForeground() : []),
   ];
-  // The prelude may need the folder; without one it may be a mount, which is not there outside.
-  const folder = container.prelude.length > 0 ? spec.folder : undefined;
+  // The prelude may need the directory; without one it may be a mount, which is not there outside.
+  const directory = container.prelude.length > 0 ? spec.directory : undefined;
   const prelude = place.user === undefined ? place.prelude : [REACHING_SANDBOX, ...place.prelude];
   return {
     made: { identity: { kind: 'sandbox', sandbox: spec.sandbox, network } },
-    spec: withPrelude({ ...spec, folder, argv: behind(bubblewrap, spec.argv) }, prelude),
+    spec: withPrelude({ ...spec, directory, argv: behind(bubblewrap, spec.argv) }, prelude),
   };
 }
 
 /** A command that joins the sandbox whose outermost process is `pid`, and becomes that of `spec` there. */
 export function entering(pid: number, spec: LaunchSpec): LaunchSpec {
-  // As text: it runs with the task's account, which may not reach the folder where mesozoo is installed.
+  // As text: it runs with the task's account, which may not reach the directory where mesozoo is installed.
   const script = ['-e', readFileSync(join(import.meta.dirname, 'enter.pl'), 'utf8'), '--'];
   const dropped = DROPPED.map((name) => `-${name}`).join();
   const programs = [programPath('nsenter'), programPath('setpriv'), programPath('setsid')];
@@ -82,8 +82,11 @@ export function entering(pid: number, spec: LaunchSpec): LaunchSpec {
     ...programs,
   ];
   return {
-    ...{ ...spec, container: undefined, folder: undefined },
-    ...{ argv: behind(enter, spec.argv), env: { TMPDIR: '/tmp', ...spec.env } },
+    ...spec,
+    container: undefined,
+    directory: undefined,
+    argv: behind(enter, spec.argv),
+    env: { TMPDIR: '/tmp', ...spec.env },
   };
 }
 
@@ -128,7 +131,7 @@ function inForeground(): string[] {
 }
 
 function isOfSystem(path: string): boolean {
-  return SYSTEM.some((folder) => `${path}/`.startsWith(`${folder}/`));
+  return SYSTEM.some((directory) => `${path}/`.startsWith(`${directory}/`));
 }
 
 /** Signals go to all processes of a task. What stands before the command must not die of them: it tells the exit code. */

@@ -26,14 +26,14 @@ import type { User, UserAnswer } from '../processes/linux/users.ts';
 import { LinuxProcesses } from '../processes/processes.ts';
 import { findStarted, workDirectory } from '../processes/sandbox/runs.ts';
 import { commandOfSandbox, entering, prepareSandbox, whyNoSandbox } from './bubblewrap.ts';
-import { Container, type ContainerParts } from './docker/container.ts';
+import { Container, type ContainerDeps } from './docker/container.ts';
 import { prepareContainer } from './docker/docker.ts';
 import { Engine } from './docker/engine.ts';
 import { Exec } from './docker/exec.ts';
 import { Inventory } from './docker/inventory.ts';
 import { Notes } from './docker/notes.ts';
 import type { ListedMount } from './docker/rights.ts';
-import { findMounts, makingSources, withFolder } from './mounts.ts';
+import { findMounts, makingSources, withDirectory } from './mounts.ts';
 import type { Prepared } from './prepared.ts';
 
 const PING_MS = 5_000;
@@ -47,13 +47,13 @@ export interface ContainerOptions {
   /** Of Docker's engine, or `off`. */
   readonly dockerSocket: string;
   readonly containerMounts?: readonly ListedMount[];
-  /** See `ContainerParts`. */
+  /** See `ContainerDeps`. */
   readonly engineAwayMs?: number;
 }
 
 export class ContainedProcesses extends LinuxProcesses {
   private readonly sandboxesRoot: string;
-  private readonly docker: ContainerParts & { readonly listed: readonly ListedMount[] };
+  private readonly docker: ContainerDeps & { readonly listed: readonly ListedMount[] };
   private readonly closing = new AbortController();
   /** Both by sandbox. */
   private readonly preparing = new Map<string, AbortController>();
@@ -188,7 +188,7 @@ export class ContainedProcesses extends LinuxProcesses {
   ): Promise<Prepared> {
     const user = await this.otherAccount(spec.user);
     const work = workDirectory(join(this.sandboxesRoot, spec.sandbox));
-    const mounts = await findMounts(withFolder(container.mounts, spec.folder), user);
+    const mounts = await findMounts(withDirectory(container.mounts, spec.directory), user);
     const prelude = [...container.prelude, ...makingSources(mounts, work)];
     const place = { user, work, mounts, prelude, signal, notes: this.notesOf(spec.sandbox) };
     if (container.kind === 'sandbox') return prepareSandbox(spec, container, place);

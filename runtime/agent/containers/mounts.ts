@@ -49,9 +49,9 @@ export async function findMounts(
   });
 }
 
-/** With the folder in which the task starts, unless that is "/" or lies in one of them. */
-export function withFolder(mounts: readonly Mount[], folder = '/'): Mount[] {
-  const path = resolve(folder);
+/** With the directory in which the task starts, unless that is "/" or lies in one of them. */
+export function withDirectory(mounts: readonly Mount[], directory = '/'): Mount[] {
+  const path = resolve(directory);
   const covers = ({ target }: Mount) =>
     isAbsolute(target) && `${path}/`.startsWith(`${resolve(target)}/`);
   return path === '/' || mounts.some(covers)

@@ -1,12 +1,12 @@
-# Pins the sources of a container's mounts at FOLDER/0, FOLDER/1, …; without any it takes the pins away. Why: pins.ts.
+# Pins the sources of a container's mounts at DIRECTORY/0, DIRECTORY/1, …; without any it takes the pins away. Why: pins.ts.
 #
-#   perl pins.pl SOCKET SO_PEERCRED FOLDER [SOURCE EXPECTED ro|rw]...
+#   perl pins.pl SOCKET SO_PEERCRED DIRECTORY [SOURCE EXPECTED ro|rw]...
 #
-# EXPECTED is "owner:device:inode" as it was checked, or the folder in which the source must lie. What goes wrong is said on
+# EXPECTED is "owner:device:inode" as it was checked, or the directory in which the source must lie. What goes wrong is said on
 # stdout.
 use strict;
 
-my ($socket, $SO_PEERCRED, $folder, @sources) = @ARGV;
+my ($socket, $SO_PEERCRED, $directory, @sources) = @ARGV;
 my ($AF_UNIX, $SOCK_STREAM, $SOL_SOCKET, $O_PATH) = (1, 1, 1, 010000000);
 
 $ENV{PATH} = '/usr/sbin:/usr/bin:/sbin:/bin';
@@ -26,9 +26,9 @@ sub join_engine {
 }
 
 sub pin_all {
-  mkdir $folder =~ s{/[^/]+\z}{}r, 0700;
-  mkdir $folder, 0700 or die "$folder: $!\n";
-  for (my $number = 0; @sources; $number++) { pin("$folder/$number", splice @sources, 0, 3) }
+  mkdir $directory =~ s{/[^/]+\z}{}r, 0700;
+  mkdir $directory, 0700 or die "$directory: $!\n";
+  for (my $number = 0; @sources; $number++) { pin("$directory/$number", splice @sources, 0, 3) }
 }
 
 sub pin {
@@ -46,13 +46,13 @@ sub pin {
 }
 
 sub release {
-  opendir my $places, $folder or return;
-  for my $place (map { "$folder/$_" } grep { /^\d+$/ } readdir $places) {
+  opendir my $places, $directory or return;
+  for my $place (map { "$directory/$_" } grep { /^\d+$/ } readdir $places) {
     # Private first: else what is mounted below the source would be unmounted there too.
     system('mount', '--make-rprivate', $place) == 0 and system 'umount', '--lazy', $place;
     rmdir $place or unlink $place;
   }
-  rmdir $folder or die "$folder: $!\n";
+  rmdir $directory or die "$directory: $!\n";
 }
 
 sub open_path {

@@ -16,7 +16,7 @@ const ROOT = '/run/mesozoo-pins';
 const RELEASE_SECONDS = 30;
 
 export interface Pins {
-  readonly folder: string;
+  readonly directory: string;
   /** Those that the engine is given. */
   readonly mounts: readonly Mount[];
   /** The command that makes them, for the relay. */
@@ -31,29 +31,29 @@ export function planPins(
 ): Pins | undefined {
   const chosen = mounts.filter(({ isAgents }) => !isAgents);
   if (chosen.length === 0) return undefined;
-  const folder = join(ROOT, randomUUID());
+  const directory = join(ROOT, randomUUID());
   const sources = chosen.flatMap(({ source, print, readOnly }) => [
     resolve(work, source),
     isAbsolute(source) ? print! : work,
     readOnly ? 'ro' : 'rw',
   ]);
   return {
-    folder,
-    mounts: chosen.map((mount, at) => ({ ...mount, source: join(folder, String(at)) })),
-    argv: [...commandOf(socket, folder), ...sources],
+    directory,
+    mounts: chosen.map((mount, at) => ({ ...mount, source: join(directory, String(at)) })),
+    argv: [...commandOf(socket, directory), ...sources],
   };
 }
 
 /** Once the container has started, or never will; again does no harm. Gives what went wrong, if anything. */
-export async function releasePins(socket: string, folder: string): Promise<string | undefined> {
-  const argv = commandOf(socket, folder);
+export async function releasePins(socket: string, directory: string): Promise<string | undefined> {
+  const argv = commandOf(socket, directory);
   const { status, output } = await runProgram(argv, { timeoutSeconds: RELEASE_SECONDS });
   return status === 0 ? undefined : output;
 }
 
-function commandOf(socket: string, folder: string): string[] {
+function commandOf(socket: string, directory: string): string[] {
   const peerOption = kernelNumbers()
     .find((one) => one.startsWith('SO_PEERCRED='))!
     .split('=')[1]!;
-  return [programPath('perl'), join(import.meta.dirname, 'pins.pl'), socket, peerOption, folder];
+  return [programPath('perl'), join(import.meta.dirname, 'pins.pl'), socket, peerOption, directory];
 }

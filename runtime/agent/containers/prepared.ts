@@ -7,10 +7,10 @@ import type { FoundMount } from './mounts.ts';
 export interface Place {
   /** Undefined: the agent's own account. */
   readonly user: User | undefined;
-  /** The sandbox's own folder, which may not be there yet. */
+  /** The sandbox's own directory, which may not be there yet. */
   readonly work: string;
   readonly notes: Notes;
-  /** With the folder in which it starts. */
+  /** With the directory in which it starts. */
   readonly mounts: readonly FoundMount[];
   /** With the lines that make sources of mounts. */
   readonly prelude: readonly string[];

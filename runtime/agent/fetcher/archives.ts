@@ -48,7 +48,7 @@ async function extractTar(bytes: AsyncIterator<Uint8Array>, tree: Tree): Promise
   const leftOpen = { [Symbol.asyncIterator]: () => ({ next: () => bytes.next() }) };
   for await (const entry of entries(leftOpen, { strict: true })) {
     const { type, path, linkpath = '' } = entry;
-    if (type === 'Directory' || type === 'GNUDumpDir') tree.folder(path);
+    if (type === 'Directory' || type === 'GNUDumpDir') tree.directory(path);
     else if (type === 'SymbolicLink') tree.symbolicLink(path, linkpath);
     else if (type === 'Link') tree.hardLink(path, linkpath);
     else if (type === 'File' || type === 'OldFile' || type === 'ContiguousFile')
@@ -68,7 +68,7 @@ async function extractZip(fd: number, tree: Tree): Promise<void> {
     const name = yauzl.getFileNameLowLevel(flags, entry.fileNameRaw, entry.extraFields, false);
     const mode = entry.externalFileAttributes >>> 16;
     const bytes = zipContent(zip, entry);
-    if (name.endsWith('/')) tree.folder(name);
+    if (name.endsWith('/')) tree.directory(name);
     else if ((mode & S_IFMT) === S_IFLNK && entry.uncompressedSize <= limits.pathBytes)
       tree.symbolicLink(name, await text(bytes));
     else await tree.file(name, bytes, mode & 0o777 || undefined, entry.getLastModDate());

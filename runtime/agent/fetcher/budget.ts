@@ -9,12 +9,12 @@ export type Bytes = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
 /** Each method throws PAYLOAD_TOO_LARGE or DISK_FULL. */
 export class Budget {
-  private readonly folder: string;
+  private readonly directory: string;
   private leftBytes: number;
   private unseenBytes = LOOK_EACH_BYTES;
 
-  constructor(folder: string, bytesMax: number) {
-    this.folder = folder;
+  constructor(directory: string, bytesMax: number) {
+    this.directory = directory;
     this.leftBytes = bytesMax;
   }
 
@@ -23,7 +23,7 @@ export class Budget {
     if (bytes > this.leftBytes) throw new MesozooError('PAYLOAD_TOO_LARGE');
     if (this.unseenBytes + bytes < LOOK_EACH_BYTES) return;
     this.unseenBytes = 0;
-    if (bytes > diskRoom(this.folder).spareBytes)
+    if (bytes > diskRoom(this.directory).spareBytes)
       throw new MesozooError(
         'DISK_FULL',
         "the agent's disk has no room for it; make room there, or ask for the disk that it needs",

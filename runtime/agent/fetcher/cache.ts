@@ -30,7 +30,7 @@ interface Filling {
 }
 
 export class Cache {
-  private readonly folder: string;
+  private readonly directory: string;
   private readonly bytesMax: number;
   private readonly workers: Workers;
   /** Bytes by key, the least recently used first. */
@@ -38,13 +38,13 @@ export class Cache {
   private readonly fillings = new Map<string, Filling>();
   private bytes = 0;
 
-  /** Takes over what is whole in `folder`. */
-  constructor(folder: string, bytesMax: number, workers: Workers) {
-    this.folder = folder;
+  /** Takes over what is whole in `directory`. */
+  constructor(directory: string, bytesMax: number, workers: Workers) {
+    this.directory = directory;
     this.bytesMax = bytesMax;
     this.workers = workers;
-    const files = (existsSync(folder) ? readdirSync(folder) : [])
-      .map((name) => ({ name, found: statSync(join(folder, name)) }))
+    const files = (existsSync(directory) ? readdirSync(directory) : [])
+      .map((name) => ({ name, found: statSync(join(directory, name)) }))
       .sort((a, b) => a.found.mtimeMs - b.found.mtimeMs);
     for (const { name, found } of files)
       if (name.endsWith(UNFINISHED)) this.remove(name);
@@ -55,7 +55,7 @@ export class Cache {
   async open(download: Download, terms: Terms, signal: AbortSignal): Promise<number> {
     signal.throwIfAborted();
     const key = keyOf(download, terms);
-    const path = join(this.folder, key);
+    const path = join(this.directory, key);
     if (this.kept.has(key) && existsSync(path)) {
       this.keep(key, this.kept.get(key)!);
       utimesSync(path, new Date(), new Date());
@@ -100,17 +100,17 @@ export class Cache {
   }
 
   private fill(key: string, download: Download, terms: Terms): Filling {
-    const { folder } = this;
+    const { directory } = this;
     const control = new AbortController();
     const { signal } = control;
     const filling: Filling = { bytesMax: terms.bytesMax, control, waiting: new Set() };
-    const [draft, path] = [join(folder, randomUUID() + UNFINISHED), join(folder, key)];
-    mkdirSync(folder, { recursive: true, mode: 0o700 });
+    const [draft, path] = [join(directory, randomUUID() + UNFINISHED), join(directory, key)];
+    mkdirSync(directory, { recursive: true, mode: 0o700 });
     const descriptor = openSync(draft, 'wx', 0o600);
     const run = async () => {
       try {
         await this.workers.run(
-          { ...terms, folder, download },
+          { ...terms, directory, download },
           { descriptors: [descriptor], signal },
         );
         renameSync(draft, path);
@@ -140,7 +140,7 @@ export class Cache {
 
   private remove(key: string): void {
     this.forget(key);
-    rmSync(join(this.folder, key), { force: true });
+    rmSync(join(this.directory, key), { force: true });
   }
 
   private forget(key: string): void {

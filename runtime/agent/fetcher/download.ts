@@ -39,7 +39,7 @@ async function* fromFile(path: string, budget: Budget): AsyncGenerator<Uint8Arra
   await using file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
   const found = await file.stat();
   if (!found.isFile())
-    throw new MesozooError('NO_FILE', 'it is no regular file; of a folder make an archive');
+    throw new MesozooError('NO_FILE', 'it is no regular file; of a directory make an archive');
   budget.expect(found.size);
   yield* file.createReadStream();
 }

@@ -71,9 +71,9 @@ beforeAll(async () => {
 });
 beforeEach(() => {
   asked.length = 0;
-  for (const folder of [sandboxes, cache]) {
-    discard(folder);
-    mkdirSync(folder, { mode: 0o700 });
+  for (const directory of [sandboxes, cache]) {
+    discard(directory);
+    mkdirSync(directory, { mode: 0o700 });
   }
   start();
 });
@@ -85,8 +85,15 @@ afterAll(() => {
 
 function start(bounds: Partial<FetchBounds> = {}): void {
   fetcher = new Fetcher({
-    ...{ sandboxes, cache, discard, readZnode: async () => Buffer.from('text\n') },
-    ...{ cacheBytes: 8192, bytesMax: 8 * MIB, timeoutMs: 600_000, stallMs: 600_000, ...bounds },
+    sandboxes,
+    cache,
+    discard,
+    readZnode: async () => Buffer.from('text\n'),
+    cacheBytes: 8192,
+    bytesMax: 8 * MIB,
+    timeoutMs: 600_000,
+    stallMs: 600_000,
+    ...bounds,
   });
 }
 function fetch(uris: Uri[], more: Partial<Fetch> = {}, signal = new AbortController().signal) {

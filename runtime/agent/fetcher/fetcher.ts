@@ -90,7 +90,7 @@ export class Fetcher {
   }
 
   private async fill(
-    folder: string,
+    directory: string,
     uris: readonly Uri[],
     terms: Terms,
     signal: AbortSignal,
@@ -115,9 +115,9 @@ export class Fetcher {
           descriptors.push(await this.cache.open(item, terms, signal));
         } else items.push(item);
       }
-      await mkdir(folder, { mode: 0o700 });
-      if (terms.user !== undefined) await chown(folder, terms.user.uid, terms.user.gid);
-      await this.workers.run({ ...terms, folder, items }, { descriptors, signal, began });
+      await mkdir(directory, { mode: 0o700 });
+      if (terms.user !== undefined) await chown(directory, terms.user.uid, terms.user.gid);
+      await this.workers.run({ ...terms, directory, items }, { descriptors, signal, began });
     } catch (error) {
       // A damaged archive is not to be served again when its server has a good one.
       if (placing?.cached !== undefined && (error as MesozooError).code === 'NO_FILE')

@@ -28,8 +28,8 @@ export interface Terms {
   readonly stallMs: number;
 }
 
-/** Fills `folder`, or downloads to the first descriptor, whose file lies there. */
-export type Job = Terms & { readonly folder: string } & (
+/** Fills `directory`, or downloads to the first descriptor, whose file lies there. */
+export type Job = Terms & { readonly directory: string } & (
     | { readonly items: readonly Item[] }
     | { readonly download: Download }
   );

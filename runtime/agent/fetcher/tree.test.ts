@@ -28,7 +28,7 @@ afterEach(() => rmSync(around, { recursive: true }));
 it.each<[string, () => unknown]>([
   ['a file above', () => tree.file('a/../../x', content)],
   ['a path from the root', () => tree.file(join(around, 'x'), content)],
-  ['a folder above', () => tree.folder('../x')],
+  ['a directory above', () => tree.directory('../x')],
   ['a link to above', () => tree.symbolicLink('a/b', '../../x')],
   ['a link from the root', () => tree.symbolicLink('a', around)],
   ['a hard link to above', () => tree.hardLink('a', '../x')],
@@ -37,7 +37,7 @@ it.each<[string, () => unknown]>([
   expect(readdirSync(around)).toEqual(['in']);
 });
 
-it('judges a link by the folder in which it really lies', () => {
+it('judges a link by the directory in which it really lies', () => {
   tree.symbolicLink('here', '.');
   expect(() => tree.symbolicLink('here/up', '..')).toThrow('leads out');
   expect(() => tree.hardLink('again', 'here')).toThrow('hard link to no file');
@@ -45,10 +45,10 @@ it('judges a link by the folder in which it really lies', () => {
   expect(readlinkSync(join(around, 'in/back'))).toBe('.');
 });
 
-it('keeps links that stay inside, replaces files but no folders, and drops setuid', async () => {
+it('keeps links that stay inside, replaces files but no directories, and drops setuid', async () => {
   await tree.file('lib/a', [Buffer.from('old')]);
   tree.symbolicLink('bin/a', '../lib/a');
   expect(statSync(await tree.file('lib/a', content, 0o4700)).mode & 0o7777).toBe(0o700);
   expect(readFileSync(join(around, 'in/bin/a'), 'utf8')).toBe('x');
-  expect(() => tree.symbolicLink('bin', '.')).toThrow('both a file and a folder');
+  expect(() => tree.symbolicLink('bin', '.')).toThrow('both a file and a directory');
 });

@@ -1,6 +1,6 @@
 /**
- * The folder that a worker fills, whatever the format. It begins empty, no link that is made leads out of it, and no
- * folder is ever replaced: so no path below it leads out, through however many links. Synchronous, since a worker has
+ * The directory that a worker fills, whatever the format. It begins empty, no link that is made leads out of it, and no
+ * directory is ever replaced: so no path below it leads out, through however many links. Synchronous, since a worker has
  * nothing else to do, and a trip to another thread for each step costs more than the step.
  */
 import {
@@ -37,7 +37,7 @@ export class Tree {
   }
 
   /** Gives its name without links. It is always writable, or an agent without root could not remove it. */
-  folder(name: string): string {
+  directory(name: string): string {
     if (leadsOut(name)) throw outside(name);
     const parts = name.split('/');
     let real = '.';
@@ -52,7 +52,7 @@ export class Tree {
       if (found === undefined) {
         this.count();
         mkdirSync(path);
-      } else if (!found.isDirectory()) throw fileAndFolder(next);
+      } else if (!found.isDirectory()) throw fileAndDirectory(next);
       real = next;
     }
     return real;
@@ -73,7 +73,7 @@ export class Tree {
 
   symbolicLink(name: string, target: string): void {
     const real = this.freePlace(name);
-    // With ".." only at its beginning, where it passes real folders.
+    // With ".." only at its beginning, where it passes real directories.
     const plain = normalize(target);
     if (isAbsolute(plain) || leadsOut(join(dirname(real), plain)))
       throw outside(`the link ${name} -> ${target}`);
@@ -85,7 +85,7 @@ export class Tree {
     // So tar notes a file that it was given twice.
     if (existing === this.pathOf(name)) return;
     const path = this.pathOf(this.freePlace(name));
-    // A symbolic link would mean something else in another folder.
+    // A symbolic link would mean something else in another directory.
     if (!lstatSync(existing).isFile()) throw notExtracted(`${name} is a hard link to no file`);
     linkSync(existing, path);
   }
@@ -94,9 +94,9 @@ export class Tree {
   private freePlace(name: string): string {
     if (leadsOut(name)) throw outside(name);
     this.count();
-    const real = join(this.folder(dirname(name)), basename(name));
+    const real = join(this.directory(dirname(name)), basename(name));
     const found = lstatSync(this.pathOf(real), { throwIfNoEntry: false });
-    if (found?.isDirectory()) throw fileAndFolder(name);
+    if (found?.isDirectory()) throw fileAndDirectory(name);
     if (found !== undefined) unlinkSync(this.pathOf(real));
     return real;
   }
@@ -125,6 +125,6 @@ function outside(what: string): MesozooError {
   return notExtracted(`${what} leads out of the sandbox`);
 }
 
-function fileAndFolder(name: string): MesozooError {
-  return notExtracted(`${name} is both a file and a folder`);
+function fileAndDirectory(name: string): MesozooError {
+  return notExtracted(`${name} is both a file and a directory`);
 }

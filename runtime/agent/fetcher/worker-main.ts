@@ -23,8 +23,8 @@ process.once('message', (job: Job) =>
 );
 
 async function carryOut(job: Job): Promise<void> {
-  // The account may not be let through the folders above it, nor into that of the cache.
-  process.chdir(job.folder);
+  // The account may not be let through the directories above it, nor into that of the cache.
+  process.chdir(job.directory);
   if (job.user !== undefined) becomeUser(job.user);
   process.umask(0o022);
   const budget = new Budget('/proc/self/cwd', job.bytesMax);

@@ -55,7 +55,10 @@ async function work(job: Job, { descriptors, signal, began }: Run): Promise<void
   const passed = Object.entries(process.env).filter(([name]) => PASSED_ON.test(name));
   const [file, source] = programStart('fetcher');
   const child = fork(file, [source], {
-    ...{ cwd: '/', detached: true, execArgv: [], serialization: 'advanced' },
+    cwd: '/',
+    detached: true,
+    execArgv: [],
+    serialization: 'advanced',
     env: { ...Object.fromEntries(passed), NODE_USE_ENV_PROXY: '1', NODE_USE_SYSTEM_CA: '1' },
     stdio: ['ignore', 'ignore', 'ignore', 'ipc', ...descriptors],
   });

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import type { Logger } from '../../../actors/ports/actor.ts';
 import { listSandboxes, measureSandboxes } from '../processes/sandbox/kept-sandboxes.ts';
 import { findStarted, readEnd, workDirectory } from '../processes/sandbox/runs.ts';
-import { removeFolders } from './remove-folders.ts';
+import { removeDirectories } from './remove-directories.ts';
 
 const MIB = 1024 * 1024;
 const RESERVE_BYTES = 4 * MIB;
@@ -16,7 +16,7 @@ const FULL_BELOW_BYTES = MIB;
 /** Their names are arguments. */
 const MEASURED_MAX = 1000;
 
-/** From time to time: gives it up, or makes it where there is room. `data`: the agent's folder. Throws what the system says. */
+/** From time to time: gives it up, or makes it where there is room. `data`: the agent's directory. Throws what the system says. */
 export function adjustReserve(data: string): void {
   const [path, bytes] = [join(data, 'reserve'), freeBytes(data)];
   if (bytes < FULL_BELOW_BYTES) rmSync(path, { force: true });
@@ -41,7 +41,7 @@ export async function makeRoomToStart(data: string, sandboxes: string, log: Logg
   for (const sandbox of ended.sort((a, b) => bytesOf(b) - bytesOf(a))) {
     if (!isFull() || bytesOf(sandbox) < FULL_BELOW_BYTES) return;
     log.warn('the disk is full: the files of an ended attempt are removed', { sandbox });
-    await removeFolders([workDirectory(sandbox)], sandboxes);
+    await removeDirectories([workDirectory(sandbox)], sandboxes);
   }
 }
 

@@ -15,7 +15,7 @@ const KILLED = 137;
 export interface NvidiaOptions {
   /** A name on the PATH, or a path. */
   readonly nvidiaSmi: string;
-  /** The folder of the device nodes. */
+  /** The directory of the device nodes. */
   readonly gpuDevices: string;
   /** At most so many; where none is found, so many by their numbers. */
   readonly gpus?: number | undefined;
@@ -83,8 +83,8 @@ export class Nvidia {
 
   private async ask(query: string): Promise<Answer> {
     const { nvidiaSmi } = this.options;
-    const folders = nvidiaSmi.includes('/') ? ['.'] : (process.env.PATH ?? '').split(':');
-    const path = folders.map((folder) => resolve(folder, nvidiaSmi)).find(existsSync);
+    const directories = nvidiaSmi.includes('/') ? ['.'] : (process.env.PATH ?? '').split(':');
+    const path = directories.map((directory) => resolve(directory, nvidiaSmi)).find(existsSync);
     if (path === undefined) return { output: '', problem: `there is no ${nvidiaSmi}` };
     const seconds = this.patienceMs / 1000;
     // timeout(1) also ends what a script in its place has started.

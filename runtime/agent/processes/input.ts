@@ -77,7 +77,11 @@ function closedPipe(handlers: PipeHandlers): Pipe {
   const nothing = () => undefined;
   setImmediate(() => handlers.closed());
   return {
-    ...{ waitingBytes: 0, write: nothing, end: nothing, destroy: nothing },
-    ...{ pause: nothing, resume: nothing },
+    waitingBytes: 0,
+    write: nothing,
+    end: nothing,
+    destroy: nothing,
+    pause: nothing,
+    resume: nothing,
   };
 }

@@ -51,7 +51,7 @@ function inside(line: string, more: Partial<LaunchSpec> = {}) {
   return { command, heard, end, says };
 }
 
-it('a command has the folder of its task, three streams and an exit code', async () => {
+it('a command has the directory of its task, three streams and an exit code', async () => {
   const { command, heard, end } = inside('cat; pwd >/dev/stderr; exit 3');
   command.write(Buffer.from('a\0b'));
   command.end();
@@ -67,8 +67,8 @@ it('its end is told also where it has not read its input', async () => {
 
 it('it says why it cannot run', async () => {
   expect(await inside('', { argv: ['no-such'], input: undefined }).end).toEqual({ exitCode: 127 });
-  expect(await inside('', { folder: '/no/such' }).end).toEqual({
-    failure: expect.stringMatching(/folder/),
+  expect(await inside('', { directory: '/no/such' }).end).toEqual({
+    failure: expect.stringMatching(/directory/),
   });
   await endTask();
   expect(await inside('').end).toEqual({ failure: 'the task has ended' });

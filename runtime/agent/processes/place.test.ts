@@ -1,4 +1,4 @@
-/** Where a command begins: in a folder, with any environment, with files beside it, as any account. */
+/** Where a command begins: in a directory, with any environment, with files beside it, as any account. */
 
 import {
   chmodSync,
@@ -23,13 +23,13 @@ import { LinuxProcesses } from './processes.ts';
 const isRoot = process.getuid?.() === 0;
 const odd = { 'spring.profiles.active': 'a b', '-x': "it's", 'BASH_FUNC_f%%': '() { echo; }' };
 let root: string;
-let folder: string;
+let directory: string;
 let processes: LinuxProcesses;
 beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), 'mesozoo-place-'));
   chmodSync(root, 0o755);
-  folder = join(root, "the caller's $HOME");
-  mkdirSync(folder, { mode: 0o777 });
+  directory = join(root, "the caller's $HOME");
+  mkdirSync(directory, { mode: 0o777 });
   processes = new LinuxProcesses(join(root, 'sandboxes'), silentLog);
 });
 afterEach(() => {
@@ -55,13 +55,13 @@ describe.each([
 ] as const)('as %s', (_, user) => {
   const as = user === undefined ? {} : { user };
 
-  it('begins in its folder, which is called as it was called, and writes its output to its sandbox', async () => {
+  it('begins in its directory, which is called as it was called, and writes its output to its sandbox', async () => {
     const link = join(root, 'link');
-    symlinkSync(folder, link);
+    symlinkSync(directory, link);
     expect(
-      await run('pwd; /bin/pwd; echo $PWD; umask', { ...as, folder: link, umask: '027' }),
-    ).toBe(`${link}\n${folder}\n${link}\n0027\n`);
-    expect(readdirSync(folder)).toEqual([]);
+      await run('pwd; /bin/pwd; echo $PWD; umask', { ...as, directory: link, umask: '027' }),
+    ).toBe(`${link}\n${directory}\n${link}\n0027\n`);
+    expect(readdirSync(directory)).toEqual([]);
   });
 
   it('has variables of any name', async () => {
@@ -104,28 +104,28 @@ describe.each([
   });
 });
 
-it('a folder that is gone is named, and nothing is started', async () => {
-  expect(await run('echo no', { folder: join(root, 'gone') })).toBe(
-    `the folder ${root}/gone is not there, or may not be entered`,
+it('a directory that is gone is named, and nothing is started', async () => {
+  expect(await run('echo no', { directory: join(root, 'gone') })).toBe(
+    `the directory ${root}/gone is not there, or may not be entered`,
   );
   expect(processes.listSandboxes()).toEqual([]);
 });
 
-it('a folder is known by a mark in it, and has one print wherever it is seen', async () => {
+it('a directory is known by a mark in it, and has one print wherever it is seen', async () => {
   const look = (path: string, mark?: string) =>
     new Promise<string | undefined>((done) =>
-      processes.lookAtFolder({ path, mark }, ({ print }) => done(print)),
+      processes.lookAtDirectory({ path, mark }, ({ print }) => done(print)),
     );
   const mark = `.mesozoo-${'a'.repeat(32)}`;
-  expect(await look(folder, mark)).toBeUndefined();
-  writeFileSync(join(folder, mark), '');
-  const print = await look(folder, mark);
-  const { ino, ctimeNs, mtimeNs } = statSync(folder, { bigint: true });
+  expect(await look(directory, mark)).toBeUndefined();
+  writeFileSync(join(directory, mark), '');
+  const print = await look(directory, mark);
+  const { ino, ctimeNs, mtimeNs } = statSync(directory, { bigint: true });
   expect(print).toBe(`${ino}:${ctimeNs}:${mtimeNs}`);
-  expect(await look(folder)).toBe(print);
-  expect(await look(join(folder, mark))).toBeUndefined();
+  expect(await look(directory)).toBe(print);
+  expect(await look(join(directory, mark))).toBeUndefined();
   expect(await look(join(root, 'gone'))).toBeUndefined();
-  expect(readFileSync(join(folder, mark), 'utf8')).toBe('');
+  expect(readFileSync(join(directory, mark), 'utf8')).toBe('');
 });
 
 it.runIf(isRoot)('follows no link in a sandbox that an earlier launch has given away', async () => {

@@ -35,7 +35,7 @@ import { prepareTerminals, resizeTerminal } from './linux/terminal.ts';
 import { type User, type UserAnswer, Users } from './linux/users.ts';
 import { probe } from './probe.ts';
 import { writeFiles } from './sandbox/brought-files.ts';
-import { FolderLooks } from './sandbox/folder-looks.ts';
+import { DirectoryLooks } from './sandbox/directory-looks.ts';
 import { listSandboxes, measureSandboxes } from './sandbox/kept-sandboxes.ts';
 import { readOutputFile } from './sandbox/output-file.ts';
 import {
@@ -51,7 +51,7 @@ import {
   type Started,
   workDirectory,
 } from './sandbox/runs.ts';
-import { TemporaryFolders } from './sandbox/temporary.ts';
+import { TemporaryDirectories } from './sandbox/temporary.ts';
 import { Trash } from './sandbox/trash.ts';
 import { isOtherAccount, type Order, orderOf, type Place } from './wrapper/command.ts';
 import { prepareLauncher } from './wrapper/launcher.ts';
@@ -72,10 +72,10 @@ export class LinuxProcesses implements Processes {
   private readonly root: string;
   private readonly machine: Machine;
   readonly trash: Trash;
-  private readonly temporary: TemporaryFolders;
+  private readonly temporary: TemporaryDirectories;
   private readonly adopted: Adopted;
   protected readonly users = new Users();
-  private readonly folders = new FolderLooks();
+  private readonly directories = new DirectoryLooks();
   private readonly wrappers = new WrapperPool();
   /** By sandbox. */
   private readonly children = new Map<string, Child>();
@@ -91,7 +91,7 @@ export class LinuxProcesses implements Processes {
     makePassable(this.root);
     prepareLauncher();
     this.trash = new Trash(this.root, log);
-    this.temporary = new TemporaryFolders(this.root);
+    this.temporary = new TemporaryDirectories(this.root);
     this.adopted = new Adopted(this.machine.table, log);
     for (const name of cgroups?.survey() ?? []) this.clearIfOver(runOfGroup(this.root, name));
   }
@@ -210,7 +210,8 @@ export class LinuxProcesses implements Processes {
 
   readonly connect = connectTo;
 
-  readonly lookAtFolder: Processes['lookAtFolder'] = (...asked) => this.folders.look(...asked);
+  readonly lookAtDirectory: Processes['lookAtDirectory'] = (...asked) =>
+    this.directories.look(...asked);
 
   readonly listSandboxes = () => listSandboxes(this.root);
 
@@ -226,7 +227,7 @@ export class LinuxProcesses implements Processes {
     this.adopted.stop();
     for (const family of this.families.values()) family.close();
     this.wrappers.close();
-    this.folders.close();
+    this.directories.close();
   }
 
   // ── Launching ─────────────────────────────────────────────────────────────────────────────────────────────

@@ -168,7 +168,7 @@ export class Rotation implements OutputRotation {
     try {
       return lstatSync(path, { throwIfNoEntry: false })?.size ?? 0;
     } catch {
-      // The task has closed its folder.
+      // The task has closed its directory.
       return 0;
     }
   }
@@ -185,7 +185,9 @@ export class Rotation implements OutputRotation {
   private start(): ChildProcess {
     const { sandboxes, keepBytes, log } = this.options;
     const rotator = spawn(programPath('perl'), [join(import.meta.dirname, 'rotator.pl')], {
-      ...{ cwd: '/', detached: true, stdio: ['pipe', 'pipe', 'ignore'] },
+      cwd: '/',
+      detached: true,
+      stdio: ['pipe', 'pipe', 'ignore'],
       env: {
         SANDBOXES: sandboxes,
         CLAIM: `${sandboxes}.rotator`,

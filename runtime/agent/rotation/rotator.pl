@@ -1,7 +1,7 @@
 # Keeps the stdout and stderr of tasks bounded: what is old is cut out of the file as a hole, so the task writes on and
 # every byte keeps its offset (docs/decisions/0036). One for each agent, which it outlives while its tasks write.
 #
-# From the environment: SANDBOXES, their folder; KEEP_BYTES of each stream; FALLOCATE, the number of that system call;
+# From the environment: SANDBOXES, their directory; KEEP_BYTES of each stream; FALLOCATE, the number of that system call;
 # OPEN_FLAGS, O_NOFOLLOW and O_NONBLOCK; CLAIM, the path of a link that names the newest rotator.
 # Lines from the agent (rotation.ts) on standard input:
 #   watch SANDBOX BYTES               at first keep up to BYTES: whoever has submitted it may be about to read
@@ -121,7 +121,7 @@ sub hold_of {
   return $tick < $watch->{since} + $YOUNG_TICKS ? [0, $watch->{bytes}] : $holds{$sandbox}{$stream};
 }
 
-# The task owns the folder: what it may have put there instead of its output is left alone.
+# The task owns the directory: what it may have put there instead of its output is left alone.
 sub open_output {
   my ($sandbox, $stream, $mode) = @_;
   sysopen my $file, "$root/$sandbox/work/$stream", $mode + $ENV{OPEN_FLAGS} or return;

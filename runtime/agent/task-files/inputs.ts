@@ -19,7 +19,7 @@ import { type AskFiles, download, forEach } from './client.ts';
 import { fileError } from './failures.ts';
 
 const AT_ONCE = 4;
-/** Of the folder while it is filled: until then it is closed to the task's account, which could plant links. */
+/** Of the directory while it is filled: until then it is closed to the task's account, which could plant links. */
 export const UNFINISHED = '.part';
 
 export interface Fetching {
@@ -34,17 +34,17 @@ interface Found extends MadeSet {
 }
 
 /** By path: where the one file of this path lies, or that there are several. */
-type Claims = Map<string, { readonly file: string } | 'several' | 'folder'>;
+type Claims = Map<string, { readonly file: string } | 'several' | 'directory'>;
 
 /** Rejects with MesozooError, whose message names the dependency. */
-export async function fetchInputs(folder: string, fetching: Fetching): Promise<Inputs> {
+export async function fetchInputs(directory: string, fetching: Fetching): Promise<Inputs> {
   // Left by a crash right before the launch: nothing in it was synced, and it was open to the account.
-  await rm(folder, { recursive: true, force: true });
-  await fill(folder + UNFINISHED, fetching);
-  await rename(folder + UNFINISHED, folder);
+  await rm(directory, { recursive: true, force: true });
+  await fill(directory + UNFINISHED, fetching);
+  await rename(directory + UNFINISHED, directory);
   const { user } = fetching;
-  if (user !== undefined) await lchown(folder, user.uid, user.gid);
-  return inputsIn(folder);
+  if (user !== undefined) await lchown(directory, user.uid, user.gid);
+  return inputsIn(directory);
 }
 
 async function fill(draft: string, { sources, reach, user }: Fetching): Promise<void> {
@@ -52,8 +52,8 @@ async function fill(draft: string, { sources, reach, user }: Fetching): Promise<
   await mkdir(byTask, { recursive: true, mode: 0o700 });
   const claims: Claims = new Map();
   let room: number = limits.inputFilesPerTask;
-  const count = ({ files, folders }: MadeSet) => {
-    room -= files.length + folders.length;
+  const count = ({ files, directories }: MadeSet) => {
+    room -= files.length + directories.length;
     if (room < 0)
       throw new MesozooError(
         'NO_FILE',
@@ -74,8 +74,8 @@ async function fill(draft: string, { sources, reach, user }: Fetching): Promise<
       await lchown(join(draft, path), user.uid, user.gid);
 }
 
-function inputsIn(folder: string): Inputs {
-  return { byTask: join(folder, 'by-task'), merged: join(folder, 'merged') };
+function inputsIn(directory: string): Inputs {
+  return { byTask: join(directory, 'by-task'), merged: join(directory, 'merged') };
 }
 
 /** One for each index, or it throws: a reduce over most of its parts would be wrong without a sign. */
@@ -110,15 +110,15 @@ async function findSets(
   return [...found.values()];
 }
 
-async function fetchSet(set: Found, folder: string, claims: Claims): Promise<void> {
+async function fetchSet(set: Found, directory: string, claims: Claims): Promise<void> {
   const below = (path: string) => {
     if (!isBelow(path))
       throw new MesozooError('NO_FILE', `${path} is no path that a task can make`);
-    return join(folder, path);
+    return join(directory, path);
   };
-  for (const path of set.folders) {
+  for (const path of set.directories) {
     await mkdir(below(path), { recursive: true });
-    claims.set(path, (claims.get(path) ?? 'folder') === 'folder' ? 'folder' : 'several');
+    claims.set(path, (claims.get(path) ?? 'directory') === 'directory' ? 'directory' : 'several');
   }
   for (const made of set.files) {
     const file = below(made.path);
@@ -151,10 +151,10 @@ async function merge(claims: Claims, merged: string): Promise<void> {
     if (claim === 'several' || /^std(out|err)(\/|$)/.test(path)) continue;
     const place = join(merged, path);
     try {
-      await mkdir(claim === 'folder' ? place : dirname(place), { recursive: true });
-      if (claim !== 'folder') await link(claim.file, place);
+      await mkdir(claim === 'directory' ? place : dirname(place), { recursive: true });
+      if (claim !== 'directory') await link(claim.file, place);
     } catch (error) {
-      // The file of one has the name of another's folder.
+      // The file of one has the name of another's directory.
       if (!['EEXIST', 'ENOTDIR'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
     }
   }

@@ -68,12 +68,12 @@ export class MadeStore {
       const files: MadeFile[] = [];
       for (const [path, mode] of found.files)
         files.push({ path, mode, ...(await copy(path, draft, origin)) });
-      const set: MadeSet = { index, stagedAtMs, folders: [...found.folders], files };
+      const set: MadeSet = { index, stagedAtMs, directories: [...found.directories], files };
       await writeFile(join(draft, SET), JSON.stringify(set), { flush: true });
       await mkdir(dirname(place), { recursive: true });
       await rm(place, everything);
       await rename(draft, place);
-      for (const folder of [place, dirname(place), this.root]) await sync(folder);
+      for (const directory of [place, dirname(place), this.root]) await sync(directory);
     } catch (error) {
       await rm(draft, everything);
       throw fileError(error, 'its agent cannot keep what it has made');
@@ -94,7 +94,7 @@ export class MadeStore {
       const set = await this.setOf(submission, index);
       if (set === undefined) continue;
       sets.push(set);
-      count += set.files.length + set.folders.length;
+      count += set.files.length + set.directories.length;
     }
     return { sets, more: false };
   }
@@ -132,18 +132,18 @@ export class MadeStore {
 /** Files with their modes. */
 async function findAll(promised: readonly string[], { read, roots }: Origin) {
   const files = new Map<string, number>();
-  const folders = new Set<string>();
+  const directories = new Set<string>();
   const wrong = (words: string) => new MesozooError('NO_FILE', words);
   const take = async (match: string) => {
-    if (!isBelow(match)) throw wrong('it is not below the folder of the task');
+    if (!isBelow(match)) throw wrong('it is not below the directory of the task');
     for await (const { path, kind, mode } of walk(
       (...page) => read('list', roots, ...page),
       match,
     )) {
       if (kind === 'other') throw wrong(`${path} is no regular file of the task; pack it with tar`);
       if (kind === 'file') files.set(path, mode);
-      else folders.add(path);
-      if (files.size + folders.size > limits.madeFilesPerTask)
+      else directories.add(path);
+      if (files.size + directories.size > limits.madeFilesPerTask)
         throw wrong(`there are more than ${limits.madeFilesPerTask} files; pack them with tar`);
     }
   };
@@ -152,13 +152,13 @@ async function findAll(promised: readonly string[], { read, roots }: Origin) {
       const matches = await read('match', roots[0]!, normalize(pattern).replace(/\/$/, ''));
       if (matches.length === 0)
         throw wrong(
-          'there is no such file in the folder where it started; write it there, or correct --makes',
+          'there is no such file in the directory where it started; write it there, or correct --makes',
         );
       for (const match of matches) await take(match);
     } catch (error) {
       throw fileError(error, `it was to make ${pattern}`);
     }
-  return { files, folders };
+  return { files, directories };
 }
 
 async function copy(path: string, draft: string, { read, roots, signal }: Origin) {
@@ -185,8 +185,8 @@ async function copy(path: string, draft: string, { read, roots, signal }: Origin
 }
 
 async function sync(path: string): Promise<void> {
-  const folder = await open(path);
-  await folder.sync().finally(() => folder.close());
+  const directory = await open(path);
+  await directory.sync().finally(() => directory.close());
 }
 
 function ifMissing(error: NodeJS.ErrnoException): undefined {

@@ -91,7 +91,9 @@ class Reader {
     const [file, source] = programStart('file-reader');
     // Nothing of the agent's environment, which has its secrets.
     this.child = fork(file, [source, ...account], {
-      ...{ cwd: '/', env: {}, execArgv: [] },
+      cwd: '/',
+      env: {},
+      execArgv: [],
       serialization: 'advanced',
       stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
     });

@@ -19,11 +19,11 @@ import { MesozooError } from '../../../protocol/core/errors.ts';
 import { limits } from '../../../protocol/core/limits.ts';
 import type { FileEntry, FilePiece, FileReplies } from '../../../protocol/tasks/spec/task-files.ts';
 import { droppedBytes } from '../processes/sandbox/output-file.ts';
+import { directoryPrint, removeMark } from './directory-marks.ts';
 import { isFull } from './failures.ts';
-import { folderPrint, removeMark } from './folder-marks.ts';
 import { listSandbox, readSandbox } from './sandbox-reading.ts';
 
-/** The task's folder, if it has one, and its sandbox: a path is looked for in this order. */
+/** The task's directory, if it has one, and its sandbox: a path is looked for in this order. */
 type Roots = readonly string[];
 
 /** File systems refuse writes before their last block is gone. */
@@ -32,13 +32,13 @@ const PROBE_BYTES = 4096;
 
 /** Each rejects with NO_FILE, or with what the system says. */
 export const reading = {
-  folderPrint,
+  directoryPrint,
   removeMark,
 
   async list(roots: Roots, path: string, after = ''): Promise<FileReplies['list']> {
     const found = await find(roots, path);
     const entry = entryOf(basename(path), await stat(found));
-    if (entry.kind !== 'folder') return { entry, entries: [], more: false };
+    if (entry.kind !== 'directory') return { entry, entries: [], more: false };
     const names = (await readdir(found)).filter((name) => name > after).sort();
     const page = names.slice(0, limits.listPage);
     const entries = await Promise.all(page.map((name) => entryIn(roots, found, name)));
@@ -61,10 +61,10 @@ export const reading = {
   readSandbox,
 
   /** The path itself, where there is such a file; else those that its `*` and `?` stand for. */
-  async match(folder: string, path: string): Promise<string[]> {
-    if (await lstat(join(folder, path)).catch(() => false)) return [path];
+  async match(directory: string, path: string): Promise<string[]> {
+    if (await lstat(join(directory, path)).catch(() => false)) return [path];
     const found: string[] = [];
-    for await (const each of glob(path, { cwd: folder }))
+    for await (const each of glob(path, { cwd: directory }))
       if (found.push(each) > limits.madeFilesPerTask) break;
     return found;
   },
@@ -73,7 +73,7 @@ export const reading = {
   async probe(path: string, hasFailed: boolean): Promise<void> {
     await access(path, constants.W_OK);
     const found = await stat(path);
-    if (found.isDirectory()) throw new MesozooError('NO_FILE', 'it is a folder');
+    if (found.isDirectory()) throw new MesozooError('NO_FILE', 'it is a directory');
     const real = await realpath(path);
     if (real === '/dev/full') await writeFile(real, '\n');
     if (!found.isFile()) return;
@@ -113,7 +113,10 @@ async function find(roots: Roots, path: string): Promise<string> {
     });
     if (real === undefined) continue;
     if (await isInside(roots, real)) return real;
-    throw new MesozooError('NO_FILE', 'it lies outside of the folder and the sandbox of the task');
+    throw new MesozooError(
+      'NO_FILE',
+      'it lies outside of the directory and the sandbox of the task',
+    );
   }
   const isKept = await stat(roots[0]!).catch(() => false);
   throw new MesozooError(
@@ -127,12 +130,12 @@ async function isInside(roots: Roots, real: string): Promise<boolean> {
   return reals.some((root) => join(real, '/').startsWith(join(root, '/')));
 }
 
-async function entryIn(roots: Roots, folder: string, name: string): Promise<FileEntry> {
-  const path = join(folder, name);
+async function entryIn(roots: Roots, directory: string, name: string): Promise<FileEntry> {
+  const path = join(directory, name);
   try {
     const own = await lstat(path);
     if (!own.isSymbolicLink()) return entryOf(name, own);
-    // Links to folders may go round in circles.
+    // Links to directories may go round in circles.
     const target = await find(roots, path).then(
       (real) => stat(real),
       () => own,
@@ -147,5 +150,5 @@ function entryOf(name: string, found: Stats): FileEntry {
   const { mtimeMs: modifiedAtMs, birthtimeMs: createdAtMs, ino: inode } = found;
   const facts = { name, bytes: 0, modifiedAtMs, inode, createdAtMs, mode: found.mode & 0o777 };
   if (found.isFile()) return { ...facts, kind: 'file', bytes: found.size };
-  return { ...facts, kind: found.isDirectory() ? 'folder' : 'other' };
+  return { ...facts, kind: found.isDirectory() ? 'directory' : 'other' };
 }

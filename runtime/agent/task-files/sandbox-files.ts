@@ -6,9 +6,9 @@ import { limits } from '../../../protocol/core/limits.ts';
 import { workDirectory } from '../processes/sandbox/runs.ts';
 import type { Readers } from './readers.ts';
 
-/** `sandboxes`: their folder, from "/" on. */
+/** `sandboxes`: their directory, from "/" on. */
 export function sandboxFiles(sandboxes: string, readers: Readers, log: Logger): SandboxFiles {
-  const folderOf = (attemptId: string) => workDirectory(join(sandboxes, attemptId));
+  const directoryOf = (attemptId: string) => workDirectory(join(sandboxes, attemptId));
   let underWay = 0;
 
   async function bounded<Result>(work: () => Promise<Result>): Promise<Result | FileRefusal> {
@@ -25,12 +25,12 @@ export function sandboxFiles(sandboxes: string, readers: Readers, log: Logger): 
   }
 
   return {
-    folderOf,
+    directoryOf,
     list: ({ attemptId, user, path }, done) =>
-      void bounded(() => readers.as(user)('listSandbox', folderOf(attemptId), path)).then(done),
+      void bounded(() => readers.as(user)('listSandbox', directoryOf(attemptId), path)).then(done),
     read: ({ attemptId, user, path }, offset, length, done) =>
       void bounded(() =>
-        readers.as(user)('readSandbox', folderOf(attemptId), path, offset, length),
+        readers.as(user)('readSandbox', directoryOf(attemptId), path, offset, length),
       ).then(done),
   };
 }

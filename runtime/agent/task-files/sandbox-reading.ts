@@ -18,7 +18,7 @@ export function listSandbox(root: string, path: string) {
     if (!facts.isDirectory()) return [];
     const names: string[] = [];
     for await (const { name } of await opendir(held))
-      if (names.push(name) > limits.folderEntriesListed) return { refused: 'crowded' };
+      if (names.push(name) > limits.directoryEntriesListed) return { refused: 'crowded' };
     const [owners, groups] = await Promise.all([namesIn('/etc/passwd'), namesIn('/etc/group')]);
     const entries: SandboxEntry[] = [];
     for (const name of names.sort()) {
@@ -37,7 +37,7 @@ export function listSandbox(root: string, path: string) {
 
 export function readSandbox(root: string, path: string, from: number, length: number) {
   return within<SandboxPiece>(root, path, async (held, facts) => {
-    if (!facts.isFile()) return { refused: facts.isDirectory() ? 'folder' : 'special' };
+    if (!facts.isFile()) return { refused: facts.isDirectory() ? 'directory' : 'special' };
     const { size } = facts;
     const isOutput = path === 'stdout' || path === 'stderr';
     const file = await open(held);

@@ -20,7 +20,7 @@ import type { Visitors } from './visitors.ts';
 type Request = z.output<typeof fileRequest>;
 export type Way = 'nats' | 'direct';
 
-export interface ServerParts {
+export interface ServerDeps {
   readonly agentId: string;
   readonly seal: Seal;
   readonly store: MadeStore;
@@ -33,11 +33,11 @@ export interface ServerParts {
 }
 
 export class FileServer {
-  private readonly parts: ServerParts;
+  private readonly deps: ServerDeps;
   private underWay = 0;
 
-  constructor(parts: ServerParts) {
-    this.parts = parts;
+  constructor(deps: ServerDeps) {
+    this.deps = deps;
   }
 
   /** In the form of the request. Never rejects. */
@@ -65,18 +65,18 @@ export class FileServer {
   async answer(input: unknown, way: Way): Promise<object> {
     const { data: request, error } = fileRequest.safeParse(input);
     if (error !== undefined) throw problemOf(error, input);
-    const grant = this.parts.seal.verify(request.grant);
+    const grant = this.deps.seal.verify(request.grant);
     if (grant === undefined || grant.untilMs < Date.now())
       throw new MesozooError(
         'AUTH_FAILED',
         'the grant is not valid, or not any more: ask for a new one',
       );
-    if (grant.agentId !== this.parts.agentId)
+    if (grant.agentId !== this.deps.agentId)
       throw new MesozooError(
         'CONNECTION_LOST',
-        `agent ${this.parts.agentId} answers at its address`,
+        `agent ${this.deps.agentId} answers at its address`,
       );
-    if (request.do === 'locate') return { url: this.parts.url };
+    if (request.do === 'locate') return { url: this.deps.url };
     if (this.underWay >= limits.fileRequestsAtOnce) throw new MesozooError('TOO_MANY_REQUESTS');
     if ('length' in request)
       request.length = Math.min(
@@ -86,7 +86,7 @@ export class FileServer {
     this.underWay += 1;
     try {
       const visitor = grant.to === 'attempt' ? grant.visitor : undefined;
-      const why = visitor && (await this.parts.visitors.lostRight(visitor));
+      const why = visitor && (await this.deps.visitors.lostRight(visitor));
       if (why !== undefined) throw new MesozooError('NOT_ALLOWED', why);
       return await this.carryOut(request, grant, way);
     } finally {
@@ -95,7 +95,7 @@ export class FileServer {
   }
 
   private carryOut(request: Request, grant: Grant, way: Way): Promise<object> {
-    const { store, readers, rootsOf, nameOf } = this.parts;
+    const { store, readers, rootsOf, nameOf } = this.deps;
     if (grant.to === 'attempt') {
       const read = readers.as(grant.user);
       const roots = rootsOf(grant);

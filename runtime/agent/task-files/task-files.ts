@@ -1,9 +1,9 @@
-/** The port TaskFiles over this machine's disk, HTTP and NATS. Its folders in the agent's data: `made`, `inputs` and `cache`. */
+/** The port TaskFiles over this machine's disk, HTTP and NATS. Its directories in the agent's data: `made`, `inputs` and `cache`. */
 import { readdirSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { LOGIN_ANSWER_MS } from '../../../actors/agent/exec/visits.ts';
-import { type Asker, asker } from '../../../actors/client/asker.ts';
+import { type RequestClient, createRequestClient } from '../../../actors/client/request-client.ts';
 import type { HttpAnswer, Ports, Subscription } from '../../../actors/ports/actor.ts';
 import type { Ending, TaskFiles, Transfer } from '../../../actors/ports/task-files.ts';
 import type { Seal } from '../../../actors/shared/auth/seal.ts';
@@ -53,7 +53,7 @@ export interface TaskFilesOptions {
   readonly seal: Seal;
   /** Of the agent's HTTP port, as others reach it; undefined where it has none. */
   readonly url: string | undefined;
-  /** Their folder, from "/" on. */
+  /** Their directory, from "/" on. */
   readonly sandboxes: string;
   /** Takes a directory in there away at once. */
   readonly discard: (directory: string) => void;
@@ -73,7 +73,7 @@ export class LocalTaskFiles implements TaskFiles {
   private readonly options: TaskFilesOptions;
   private readonly inputs: string;
   private readonly store: MadeStore;
-  private readonly asker: Asker;
+  private readonly caller: RequestClient;
   private readonly readers = new Readers();
   private readonly account = ownAccount();
   private readonly transfers = new Set<AbortController>();
@@ -87,14 +87,18 @@ export class LocalTaskFiles implements TaskFiles {
     this.inputs = resolve(options.data, 'inputs');
     makePassable(this.inputs);
     this.store = new MadeStore(resolve(options.data, 'made'));
-    this.asker = asker(ports);
+    this.caller = createRequestClient(ports);
     const { sandboxes, discard, bounds } = options;
     this.sandboxes = sandboxFiles(sandboxes, this.readers, ports.log);
     this.rotation = new Rotation({ sandboxes, keepBytes: bounds.streamMib * MIB, log: ports.log });
     this.fetcher = new Fetcher({
-      ...{ sandboxes, discard, cache: resolve(options.data, 'cache') },
-      ...{ cacheBytes: bounds.fetchCacheMib * MIB, bytesMax: bounds.fetchMib * MIB },
-      ...{ timeoutMs: bounds.fetchSeconds * 1000, stallMs: bounds.fetchStallSeconds * 1000 },
+      sandboxes,
+      discard,
+      cache: resolve(options.data, 'cache'),
+      cacheBytes: bounds.fetchCacheMib * MIB,
+      bytesMax: bounds.fetchMib * MIB,
+      timeoutMs: bounds.fetchSeconds * 1000,
+      stallMs: bounds.fetchStallSeconds * 1000,
       readZnode: (path, signal) => this.readZnode(path, signal),
     });
   }
@@ -106,7 +110,7 @@ export class LocalTaskFiles implements TaskFiles {
     const url = this.options.url?.replace(/\/?$/, FILES_PATH);
     const visitors = new Visitors(
       (name) =>
-        this.asker.ask(subjects.agentAsks('login'), { name }, { deadlineMs: LOGIN_ANSWER_MS }),
+        this.caller.ask(subjects.agentAsks('login'), { name }, { deadlineMs: LOGIN_ANSWER_MS }),
       this.ports.log,
     );
     const server = new FileServer({
@@ -199,7 +203,7 @@ export class LocalTaskFiles implements TaskFiles {
     for (const transfer of this.transfers) transfer.abort();
     clearInterval(this.opened?.tidying);
     this.opened?.subscription.unsubscribe();
-    this.asker.close();
+    this.caller.close();
     this.readers.close();
     this.rotation.close();
   }
@@ -227,7 +231,7 @@ export class LocalTaskFiles implements TaskFiles {
   /** Without the agent's session and credentials: as any client could. */
   private async readZnode(path: string, signal: AbortSignal): Promise<Uint8Array> {
     const ask = async () => ({
-      znode: await this.asker.ask(this.options.subjects.znode('get'), { path }),
+      znode: await this.caller.ask(this.options.subjects.znode('get'), { path }),
     });
     const { znode } = await patiently<{ znode: { data?: Uint8Array } }>(
       ask,
@@ -270,7 +274,7 @@ export class LocalTaskFiles implements TaskFiles {
     const isJoined = machineOf(this.opened!.agentId) !== undefined;
     const subject = isJoined ? subjects.agentAsks('inputs') : subjects.task('inputs');
     for (let from: number | undefined = 0; from !== undefined; ) {
-      const ask = () => this.asker.ask(subject, { taskId, from });
+      const ask = () => this.caller.ask(subject, { taskId, from });
       const page: TaskReplies['inputs'] = await patiently(ask, Number.POSITIVE_INFINITY, signal);
       yield* page.sources;
       from = page.next;
@@ -282,7 +286,7 @@ export class LocalTaskFiles implements TaskFiles {
     let url: string | undefined;
     const once = async (request: object) => {
       if (agentId === this.opened!.agentId) return this.opened!.server.answer(request, 'direct');
-      url ??= ((await this.asker.ask(subject, { do: 'locate', grant })) as FileReplies['locate'])
+      url ??= ((await this.caller.ask(subject, { do: 'locate', grant })) as FileReplies['locate'])
         .url;
       if (url === undefined)
         throw new MesozooError('NO_FILE', `${who} has no HTTP port; start it with --http on`);
@@ -308,8 +312,8 @@ export class LocalTaskFiles implements TaskFiles {
       });
   }
 
-  private readonly rootsOf = ({ attemptId, folder }: AttemptPlace): readonly string[] => [
-    ...(folder === undefined ? [] : [folder]),
+  private readonly rootsOf = ({ attemptId, directory }: AttemptPlace): readonly string[] => [
+    ...(directory === undefined ? [] : [directory]),
     workDirectory(join(this.options.sandboxes, attemptId)),
   ];
 

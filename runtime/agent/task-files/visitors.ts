@@ -41,8 +41,10 @@ export class Visitors {
 
   private wordOn(name: string): Word {
     const word = this.words.get(name) ?? {
-      ...{ login: undefined, askedAtMs: Number.NEGATIVE_INFINITY },
-      ...{ asking: undefined, failedAtMs: Number.NEGATIVE_INFINITY },
+      login: undefined,
+      askedAtMs: Number.NEGATIVE_INFINITY,
+      asking: undefined,
+      failedAtMs: Number.NEGATIVE_INFINITY,
     };
     this.words.set(name, word);
     return word;

@@ -3,7 +3,7 @@ import type { FileEntry, FileReplies } from '../../../protocol/tasks/spec/task-f
 
 export type ListPage = (path: string, after?: string) => Promise<FileReplies['list']>;
 
-/** What is at `path`, and then what is in it, down to `depth`; a folder comes before its content. */
+/** What is at `path`, and then what is in it, down to `depth`; a directory comes before its content. */
 export async function* walk(
   list: ListPage,
   path: string,
@@ -16,7 +16,7 @@ export async function* walk(
       // Another machine says these names, and files are made by them.
       if (/^\.{0,2}$|\//.test(entry.name)) continue;
       const below = join(path, entry.name);
-      if (entry.kind === 'folder' && depth > 1) yield* walk(list, below, depth - 1);
+      if (entry.kind === 'directory' && depth > 1) yield* walk(list, below, depth - 1);
       else yield { ...entry, path: below };
     }
     if (!page.more) return;

@@ -12,7 +12,9 @@ export class Connections {
   private readonly countMax: number;
   /** Each in the order in which they came to it. */
   private readonly doing: Readonly<Record<Activity, Set<Cuttable>>> = {
-    ...{ arriving: new Set(), idle: new Set(), answering: new Set() },
+    arriving: new Set(),
+    idle: new Set(),
+    answering: new Set(),
   };
 
   constructor(countMax: number) {

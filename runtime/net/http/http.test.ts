@@ -40,7 +40,8 @@ it('a page has its type and length, and its path and query come decoded', async 
 
 it('without a bound for bodies none is read, and a header that comes twice has both values', async () => {
   const answer = await fetch(url('/'), {
-    ...{ method: 'POST', body: 'not read' },
+    method: 'POST',
+    body: 'not read',
     headers: [
       ['Accept', 'text/plain'],
       ['Accept', 'text/html'],
@@ -94,7 +95,9 @@ afterAll(() => bare.close());
 httpConformance('the port over Node', async () => {
   const address = { host: '127.0.0.1', port: await freePort() };
   return {
-    ...{ http: bare, address, connect: () => clientOf(address) },
+    http: bare,
+    address,
+    connect: () => clientOf(address),
     until: (holds) => expect.poll(holds, { timeout: 10_000, interval: 5 }).toBe(true),
   };
 });
@@ -105,7 +108,11 @@ function clientOf(address: { readonly host: string; readonly port: number }): Ht
   return {
     ask({ method, path, headers = {}, body }) {
       const answer: ClientAnswer = {
-        ...{ status: undefined, headers: {}, bytes: 0, text: '', isEnded: false },
+        status: undefined,
+        headers: {},
+        bytes: 0,
+        text: '',
+        isEnded: false,
       };
       const asking = request({ ...address, method, path, agent, headers }, (response) => {
         incoming = response;

@@ -16,9 +16,12 @@ const REQUESTS_A_TURN = 128;
 const serverOptions = {
   maxHeaderSize: HEADER_BYTES_MAX,
   // Frameworks take a closed connection for a failure, also one that they have not used yet; uploads last for hours.
-  ...{ keepAliveTimeout: 0, headersTimeout: 0, requestTimeout: 0 },
+  keepAliveTimeout: 0,
+  headersTimeout: 0,
+  requestTimeout: 0,
   // So the system has to find the clients whose machines are gone.
-  ...{ keepAlive: true, keepAliveInitialDelay: 60_000 },
+  keepAlive: true,
+  keepAliveInitialDelay: 60_000,
   requireHostHeader: false,
 };
 
@@ -200,7 +203,10 @@ function askedOf(request: IncomingMessage): Omit<HttpRequest, 'body'> | undefine
     const query = new Map<string, string>();
     for (const [name, value] of searchParams) if (!query.has(name)) query.set(name, value);
     return {
-      ...{ method, query, path: decodeURIComponent(pathname), connection: endsOf(request.socket) },
+      method,
+      query,
+      path: decodeURIComponent(pathname),
+      connection: endsOf(request.socket),
       headers: new Map(
         Object.entries(request.headersDistinct).map(([name, values = []]) => [
           name,

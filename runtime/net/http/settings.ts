@@ -19,7 +19,10 @@ export async function httpSettingsOf(config: Config): Promise<HttpSettings | und
   ];
   const url = 'url' in config && config.url;
   return {
-    ...{ host, port, anonymous, names: url ? [...httpNames, new URL(url).hostname] : httpNames },
+    host,
+    port,
+    anonymous,
+    names: url ? [...httpNames, new URL(url).hostname] : httpNames,
     credentials: credentials.length > 0 ? credentials : undefined,
     hostOfName: host === LOOPBACK ? await loopbackOf(config.hostname) : undefined,
   };

@@ -82,7 +82,11 @@ export class Authority {
   ): Promise<string> {
     const publicKey = webKeyOf(key);
     const certificate = await x509.X509CertificateGenerator.create({
-      ...{ subject, issuer: this.name, serialNumber, publicKey, ...VALIDITY },
+      subject,
+      issuer: this.name,
+      serialNumber,
+      publicKey,
+      ...VALIDITY,
       signingKey: webKeyOf(this.key),
       signingAlgorithm: ALGORITHM,
       extensions: [...extensions, await x509.SubjectKeyIdentifierExtension.create(publicKey)],

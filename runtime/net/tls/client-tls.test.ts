@@ -15,8 +15,8 @@ import { freePort } from '../../../tests/support/nats-server.ts';
 import { openTcp } from '../tcp.ts';
 import { openClientTls } from './client-tls.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'mesozoo-client-tls-'));
-const file = (name: string) => join(folder, name);
+const directory = mkdtempSync(join(tmpdir(), 'mesozoo-client-tls-'));
+const file = (name: string) => join(directory, name);
 let authority: Authority;
 let first: Keys;
 let second: Keys;
@@ -24,13 +24,13 @@ let client: Keys;
 let neighbour: Keys;
 
 beforeAll(() => {
-  authority = createAuthority(folder, 'authority');
+  authority = createAuthority(directory, 'authority');
   first = authority.sign('first', '/CN=localhost/O=first');
   second = authority.sign('second', '/CN=localhost/O=second');
   client = authority.sign('client', '/CN=client', { alternativeNames: 'IP:127.0.0.1' });
   neighbour = authority.sign('neighbour', '/CN=neighbour', { alternativeNames: 'IP:10.0.0.1' });
 });
-afterAll(() => rmSync(folder, { recursive: true }));
+afterAll(() => rmSync(directory, { recursive: true }));
 
 const closers: (() => void)[] = [];
 afterEach(() => {
@@ -49,10 +49,18 @@ async function open(more: Partial<SecureClientSettings>, tls: 'needed' | 'offere
   const store = (path: string) => ({ path, password: undefined, passwordPath: undefined });
   const ofClients = openClientTls(
     {
-      ...{ port: 1, isUnified: false, address: undefined, clientAuth: 'need' },
-      ...{ keyStore: store(file('store.pem')), trustStore: store(authority.certificate) },
-      ...{ protocols: [], cipherSuites: [], reloadsFiles: true, revocationsPath: undefined },
-      ...{ verifiesClientAddress: false, detectionTimeoutMs: 5_000 },
+      port: 1,
+      isUnified: false,
+      address: undefined,
+      clientAuth: 'need',
+      keyStore: store(file('store.pem')),
+      trustStore: store(authority.certificate),
+      protocols: [],
+      cipherSuites: [],
+      reloadsFiles: true,
+      revocationsPath: undefined,
+      verifiesClientAddress: false,
+      detectionTimeoutMs: 5_000,
       ...more,
     },
     log,
@@ -85,8 +93,13 @@ async function open(more: Partial<SecureClientSettings>, tls: 'needed' | 'offere
 async function enter(port: number, keys: Keys = client, more: ConnectionOptions = {}) {
   const own = readFileSync(keys.both);
   const socket = connect({
-    ...{ host: '127.0.0.1', port, servername: 'localhost', key: own, cert: own },
-    ...{ ca: readFileSync(authority.certificate), ...more },
+    host: '127.0.0.1',
+    port,
+    servername: 'localhost',
+    key: own,
+    cert: own,
+    ca: readFileSync(authority.certificate),
+    ...more,
   });
   closers.push(() => socket.destroy());
   const greeting = await new Promise<string>((resolve, reject) => {

@@ -36,7 +36,8 @@ export function openClientTls(settings: SecureClientSettings, log: Logger): Clie
     } catch (error) {
       const reason = (error as Error).message;
       log.error('changed files of TLS are refused: the former keys stay in use', {
-        ...{ changed, reason },
+        changed,
+        reason,
       });
       return;
     }

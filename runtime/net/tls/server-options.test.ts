@@ -12,38 +12,42 @@ import {
 import { openSslCipher } from './cipher-suites.ts';
 import { tlsFiles, tlsServerOptions } from './server-options.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'mesozoo-tls-options-'));
+const directory = mkdtempSync(join(tmpdir(), 'mesozoo-tls-options-'));
 let keys: Keys;
 let authority: string;
 let revocations: () => string;
 beforeAll(() => {
-  const made = createAuthority(folder, 'authority');
+  const made = createAuthority(directory, 'authority');
   authority = made.certificate;
   keys = made.sign('server', '/CN=localhost');
   revocations = () => made.revocations('revoked', [keys]);
 });
-afterAll(() => rmSync(folder, { recursive: true }));
+afterAll(() => rmSync(directory, { recursive: true }));
 
 function fileOf(name: string, content: string | Buffer): string {
-  const path = join(folder, name);
+  const path = join(directory, name);
   writeFileSync(path, content);
   return path;
 }
 
 const store = (path: string, password?: string, passwordPath?: string) => ({
-  ...{ path, password, passwordPath },
+  path,
+  password,
+  passwordPath,
 });
 
 const complete = (more: Partial<SecureClientSettings>): SecureClientSettings => ({
-  ...{
-    port: 2281,
-    isUnified: false,
-    address: undefined,
-    keyStore: store(keys.both),
-    trustStore: undefined,
-  },
-  ...{ clientAuth: 'need', protocols: [], cipherSuites: [] },
-  ...{ reloadsFiles: false, revocationsPath: undefined, verifiesClientAddress: false },
+  port: 2281,
+  isUnified: false,
+  address: undefined,
+  keyStore: store(keys.both),
+  trustStore: undefined,
+  clientAuth: 'need',
+  protocols: [],
+  cipherSuites: [],
+  reloadsFiles: false,
+  revocationsPath: undefined,
+  verifiesClientAddress: false,
   detectionTimeoutMs: 5_000,
   ...more,
 });
@@ -60,7 +64,7 @@ describe('the keys of the secure port', () => {
   it('trust what a PEM file or a store without keys names', () => {
     const { ca } = options({ trustStore: store(authority) });
     expect(ca).toHaveLength(1);
-    const trustStore = store(pkcs12TrustStore(folder, authority), storePassword);
+    const trustStore = store(pkcs12TrustStore(directory, authority), storePassword);
     expect(options({ trustStore }).ca).toEqual(ca);
   });
 
@@ -109,7 +113,7 @@ describe('the keys of the secure port', () => {
     ],
     [
       'a wrong password of what is trusted',
-      () => ({ trustStore: store(pkcs12TrustStore(folder, authority), 'wrong') }),
+      () => ({ trustStore: store(pkcs12TrustStore(directory, authority), 'wrong') }),
       /ssl\.trustStore\.location: .*is the password right\?/,
     ],
     [

@@ -6,12 +6,12 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type Authority, createAuthority } from '../../../tests/support/certificates.ts';
 import { subjectName } from './subject-name.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'mesozoo-subjects-'));
+const directory = mkdtempSync(join(tmpdir(), 'mesozoo-subjects-'));
 let authority: Authority;
 beforeAll(() => {
-  authority = createAuthority(folder, 'authority');
+  authority = createAuthority(directory, 'authority');
 });
-afterAll(() => rmSync(folder, { recursive: true }));
+afterAll(() => rmSync(directory, { recursive: true }));
 
 /** The right sides are what `X500Principal.getName()` of Java 17 has said to the same subjects. */
 describe('a subject is written as Java writes it', () => {

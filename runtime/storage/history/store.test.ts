@@ -30,9 +30,21 @@ function onDisk(): HistoryStore {
 
 function task(id: string, number: number, more: Partial<TaskRecord> = {}): TaskRecord {
   return {
-    ...{ id, number, epoch: 1, serial: number, endedAtMs: 10 * number, position: 0, array: '' },
-    ...{ name: `job-${id}`, queue: 'q', owner: 'ann', agentId: 'a1', body: '"ä"' },
-    ...{ state: 'TASK_FINISHED' as const, digest: '', keyUntilMs: 0 },
+    id,
+    number,
+    epoch: 1,
+    serial: number,
+    endedAtMs: 10 * number,
+    position: 0,
+    array: '',
+    name: `job-${id}`,
+    queue: 'q',
+    owner: 'ann',
+    agentId: 'a1',
+    body: '"ä"',
+    state: 'TASK_FINISHED' as const,
+    digest: '',
+    keyUntilMs: 0,
     ...more,
   };
 }
@@ -86,8 +98,16 @@ describe.each([
     const first = store.columns(undefined, 3);
     expect(first.map(({ id }) => id)).toEqual(['c_10', 'c_9', 'a']);
     expect(first[2]).toEqual({
-      ...{ id: 'a', number: 2, position: 0, array: '', name: 'job-a', queue: '7', owner: 'ann' },
-      ...{ state: 'TASK_FINISHED', agentId: 'a1', endedAtMs: 20 },
+      id: 'a',
+      number: 2,
+      position: 0,
+      array: '',
+      name: 'job-a',
+      queue: '7',
+      owner: 'ann',
+      state: 'TASK_FINISHED',
+      agentId: 'a1',
+      endedAtMs: 20,
     });
     expect(store.columns(first[2], 3).map(({ id }) => id)).toEqual(['c']);
   });

@@ -16,7 +16,9 @@ const halves = { weight: 1, priority: 0, guarantee: '50%' };
 function found(cpus: number, policy: 'capacity' | 'fcfs', looks = 8): readonly Violation[] {
   const { violations } = new World({ seed: 1 });
   const nodes = ['n1', 'n2'].map((name) => ({
-    ...{ name, attributes: {}, machine: { running: () => [] } },
+    name,
+    attributes: {},
+    machine: { running: () => [] },
     process: { isRunning: true, actor: { agentId: name } },
   })) as unknown as AgentNode[];
   const tree = new SchedulingTree(

@@ -172,7 +172,8 @@ export class SettledChecker {
     for (const [name, { guarantee, weight, priority }] of tree.roles)
       roles.set(name, {
         ...DEFAULT_SETTINGS,
-        ...{ weight, priority },
+        weight,
+        priority,
         ...(guarantee !== undefined && { guarantee: readBound(guarantee) }),
       });
     for (const { node } of tree.launches.values()) roles.obtain(node.role ?? DEFAULT_ROLE);

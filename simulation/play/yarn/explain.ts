@@ -55,7 +55,7 @@ function explainRefusal(recorded: Recorded, { act }: Step): Outcome {
 function inTheirManner(recorded: Recorded, step: Step): Outcome | undefined {
   const { then } = step;
   const tries: (readonly [Manner, Outcome])[] = [
-    // Begun anew, ours keeps no agent yet.
+    // Begun again, ours keeps no agent yet.
     [{}, BIG_PLACE],
     // Who is next among equals is not to be built on.
     [{ inFloats: true }, PASSED],

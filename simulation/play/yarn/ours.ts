@@ -261,7 +261,7 @@ export class Ours {
     }
   }
 
-  /** Where they are not the same, all are given anew: the order of their ages counts. */
+  /** Where they are not the same, all are given again: the order of their ages counts. */
   private adoptContainers(): void {
     const wanted = [...this.recorded.containers.values()];
     const textOf = ({ app, node, mem, cpus }: Container) => `${app} ${node} ${mem} ${cpus}`;

@@ -68,12 +68,19 @@ class ServiceProcess implements Actor {
     this.link = new NatsLink(this.ports, {
       cluster: CLUSTER,
       info: {
-        ...{ user: '', name: 'service', id: { value: 'service-web' }, failover_timeout: 86_400 },
+        user: '',
+        name: 'service',
+        id: { value: 'service-web' },
+        failover_timeout: 86_400,
         capabilities: [{ type: 'PARTITION_AWARE' }],
       },
     });
     this.keeper = new ServiceKeeper(this.link, {
-      ...{ clock, random, log, spec, records: new Map(registered) },
+      clock,
+      random,
+      log,
+      spec,
+      records: new Map(registered),
       registry: {
         register: (record) => void registered.set(record.id, record),
         withdraw: (id) => void registered.delete(id),

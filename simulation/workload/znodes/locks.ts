@@ -54,7 +54,10 @@ export class LocksWorkload implements Workload {
           name,
           (ports, run) =>
             new LockProgram(ports, {
-              ...{ claim, timeoutMs, readEveryMs, random: random.fork(`${name} ${run}`) },
+              claim,
+              timeoutMs,
+              readEveryMs,
+              random: random.fork(`${name} ${run}`),
               held: (program) => this.held(name, program),
               lost: () => this.lost(name),
               isIssuing: () => this.isIssuing,

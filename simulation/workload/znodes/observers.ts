@@ -29,7 +29,8 @@ export class ObserversWorkload implements Workload {
     this.options = options;
     this.wanted = observers.map((_, index) => members.length + index + 1);
     this.connection = new SimulatedConnection(world.server, new Life('operator'), {
-      ...{ node: 'operator', inbox: '_INBOX.operator' },
+      node: 'operator',
+      inbox: '_INBOX.operator',
     });
     this.askLater();
   }
@@ -70,8 +71,14 @@ export class ObserversWorkload implements Workload {
     this.asked += 1;
     const joining = this.wanted.map((id) => `server.${id}=h:2888:3888:observer;h${id}:2181`).join();
     const message = encodeMemberMessage({
-      ...{ type: 'reconfigAsked', from: this.wanted[0] as MemberId, request: `o${this.asked}` },
-      ...{ joining, leaving: null, newMembers: null, version: -1, after: 0 as Slot },
+      type: 'reconfigAsked',
+      from: this.wanted[0] as MemberId,
+      request: `o${this.asked}`,
+      joining,
+      leaving: null,
+      newMembers: null,
+      version: -1,
+      after: 0 as Slot,
       identities: [{ scheme: 'super', id: '' }],
     });
     const subject = subjectsOf(CLUSTER).quorumMember((leader + 1) as MemberId);

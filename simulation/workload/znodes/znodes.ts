@@ -70,7 +70,12 @@ export class ZnodeWorkload implements Workload {
       const name = `zookeeper${index + 1}`;
       return makeClientNode(world, name, (ports, run, life) => {
         const client = new ZookeeperClient(ports, {
-          ...{ name, run, replies, registers, outstandingMax, servers: options.servers },
+          name,
+          run,
+          replies,
+          registers,
+          outstandingMax,
+          servers: options.servers,
           dial: (server, handlers) => world.tcp.dial(name, life, server, handlers),
           history: this.history,
           random: random.fork(`${name} ${run}`),

@@ -70,7 +70,10 @@ export class ZookeeperClient implements Actor {
     this.options = options;
     const { servers, dial, random, replies } = options;
     this.connection = new ZookeeperConnection(ports, {
-      ...{ servers, dial, random, replies },
+      servers,
+      dial,
+      random,
+      replies,
       sessionName: () => this.sessionName,
       connected: (isNew) => {
         if (isNew) this.setUp();
@@ -211,7 +214,11 @@ export class ZookeeperClient implements Actor {
     const { history, name } = this.options;
     this.armed.delete(path);
     history.events.push({
-      ...{ client: name, session: this.sessionName, type: 'dataChanged', path, zxid: -1 },
+      client: name,
+      session: this.sessionName,
+      type: 'dataChanged',
+      path,
+      zxid: -1,
       at: history.nextPosition(name),
     });
   }
@@ -228,7 +235,12 @@ export class ZookeeperClient implements Actor {
     const { history, name: client } = this.options;
     const session = this.sessionName;
     const entry: HistoryEntry = {
-      ...{ client, session, operation, path, linearizable: false, watch: false },
+      client,
+      session,
+      operation,
+      path,
+      linearizable: false,
+      watch: false,
       ...(written !== undefined && { written }),
       ...more,
       invokedMs: this.ports.clock.monotonicMs(),

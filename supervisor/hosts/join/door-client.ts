@@ -31,7 +31,9 @@ export async function askDoor<Name extends DoorRequestName>(
 ): Promise<DoorReplies[Name]> {
   const where = hostAndPort(door.host, door.port);
   const socket = connect({
-    ...{ host: door.host, port: door.port, ...door.own },
+    host: door.host,
+    port: door.port,
+    ...door.own,
     // The key is compared below.
     rejectUnauthorized: false,
   });

@@ -67,10 +67,21 @@ export async function enrol(
     const { clusterId, id, name, coords, masters, account, standing } = reply;
     const isTrusted = 'secrets' in reply;
     const enrolment: Enrolment = {
-      ...{ id, name, address, publicKey, portOffset: options.portOffset, clusterKey: token.key },
-      ...{ servers: [...standing.servers], version: standing.version },
+      id,
+      name,
+      address,
+      publicKey,
+      portOffset: options.portOffset,
+      clusterKey: token.key,
+      servers: [...standing.servers],
+      version: standing.version,
       joined: {
-        ...{ invitation, clusterId, coords: [...coords], masters, account, options: options.kept },
+        invitation,
+        clusterId,
+        coords: [...coords],
+        masters,
+        account,
+        options: options.kept,
         configFile: isTrusted ? undefined : options.configFile,
       },
       ...(!isTrusted && { machineSecret: reply.machineSecret }),
@@ -103,7 +114,11 @@ async function knock(data: DataDirectory, token: InvitationToken, options: JoinO
   const request = (ownAddress: string) => {
     address = options.address ?? ownAddress;
     return {
-      ...{ version, secret: token.secret, publicKey, address, portOffset: options.portOffset },
+      version,
+      secret: token.secret,
+      publicKey,
+      address,
+      portOffset: options.portOffset,
       proof: sign(null, proofText(token.secret), key).toString('base64url'),
       name: options.name ?? nameFromHost(hostname()),
       portProblem,

@@ -33,7 +33,7 @@ import { type DoorReplies, type DoorRequest, NEWS_WAIT_MS, proofText } from './d
 import { localAccountOf, readEnrolment } from './enrolment.ts';
 import { standingOf } from './standing.ts';
 
-export interface ReceptionParts {
+export interface ReceptionDeps {
   readonly data: DataDirectory;
   readonly terminal: Terminal;
   readonly secrets: Secrets;
@@ -51,14 +51,14 @@ export class Reception {
   readonly authority: Authority;
   /** As a token has it. */
   readonly clusterKey: string;
-  private readonly parts: ReceptionParts;
+  private readonly deps: ReceptionDeps;
   private readonly files: InstallFiles;
   private door: { readonly host: string; readonly server: NetServer } | undefined;
 
-  constructor(parts: ReceptionParts) {
-    this.parts = parts;
-    this.files = new InstallFiles(parts.data.of('install'));
-    this.authority = new Authority(parts.secrets.system);
+  constructor(deps: ReceptionDeps) {
+    this.deps = deps;
+    this.files = new InstallFiles(deps.data.of('install'));
+    this.authority = new Authority(deps.secrets.system);
     this.clusterKey = fingerprintOf(this.authority.doorKey).toString('base64url');
   }
 
@@ -72,12 +72,14 @@ export class Reception {
       {
         key: authority.doorKey.export({ type: 'pkcs8', format: 'pem' }) as string,
         cert: await authority.issue({
-          ...{ name: 'door', publicKey: createPublicKey(authority.doorKey), serverAt: own.address },
+          name: 'door',
+          publicKey: createPublicKey(authority.doorKey),
+          serverAt: own.address,
         }),
         ca: await authority.certificate(),
       },
       this.handlers(),
-      (error) => this.parts.terminal.problem(error.stack ?? error.message),
+      (error) => this.deps.terminal.problem(error.stack ?? error.message),
     );
     const server = this.files.inFrontOf(secure, (id) => this.stateOfInvitation(id));
     await once(server.listen(port, host), 'listening').catch((cause: NodeJS.ErrnoException) => {
@@ -102,7 +104,7 @@ export class Reception {
     own: Server,
     host: string,
   ): Promise<MachineReplies['invite']> {
-    const { store, follow } = this.parts;
+    const { store, follow } = this.deps;
     const secret = randomBytes(16).toString('base64url');
     const port = portsOf(own).door;
     const token = tokenOf({ secret, key: this.clusterKey, host, port });
@@ -120,14 +122,14 @@ export class Reception {
   }
 
   private async stateOfInvitation(id: string) {
-    const invitation = this.parts.roster().invitations.find((each) => each.id === id);
+    const invitation = this.deps.roster().invitations.find((each) => each.id === id);
     const state = stateOf(invitation, Date.now());
     // This machine's clock may be ahead; the cluster's costs a write. One that is behind is caught by `join`.
-    return state === 'expired' ? stateOf(invitation, await this.parts.store.nowMs()) : state;
+    return state === 'expired' ? stateOf(invitation, await this.deps.store.nowMs()) : state;
   }
 
   private handlers(): DoorHandlers {
-    const { store, connection, follow, roster } = this.parts;
+    const { store, connection, follow, roster } = this.deps;
     return {
       join: (request, caller) => this.join(request, caller),
       standing: ({ known }, caller) => this.standing(known, caller),
@@ -149,7 +151,7 @@ export class Reception {
   }
 
   private async standing(known: string | undefined, caller: Caller) {
-    const { roster, whenChanged } = this.parts;
+    const { roster, whenChanged } = this.deps;
     const key = keyOf(caller);
     const over = AbortSignal.any([caller.gone, AbortSignal.timeout(NEWS_WAIT_MS)]);
     while (!over.aborted && standingOf(roster(), key).digest === known)
@@ -158,7 +160,7 @@ export class Reception {
   }
 
   private async join(request: DoorRequest<'join'>, caller: Caller): Promise<DoorReplies['join']> {
-    const { store, secrets, terminal, data, follow } = this.parts;
+    const { store, secrets, terminal, data, follow } = this.deps;
     const { secret, proof, version: theirs, ...applicant } = request;
     const publicKey = publicKeyFrom(applicant.publicKey);
     if (!verify(null, proofText(secret), publicKey, Buffer.from(proof, 'base64url')))
@@ -182,7 +184,11 @@ export class Reception {
     terminal.done('joined', `${name}, from ${caller.address}`);
     const serverAt = isTrusted ? address : undefined;
     return {
-      ...{ clusterId: data.openCluster(undefined).clusterId, id, name, coords, masters },
+      clusterId: data.openCluster(undefined).clusterId,
+      id,
+      name,
+      coords,
+      masters,
       account: localAccountOf(readEnrolment(data)),
       certificate: await this.authority.issue({ name: id, publicKey, serverAt }),
       authority: await this.authority.certificate(),

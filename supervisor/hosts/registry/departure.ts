@@ -40,7 +40,10 @@ export function viewOf(machine: Machine, all: readonly AgentEntry[]): MachineVie
   const agents = agentsOn(machine, all);
   const isAway = machine.agents > 0 && !agents.some(isPresent);
   return {
-    ...{ name, address, coords, masters },
+    name,
+    address,
+    coords,
+    masters,
     state: leaving !== undefined ? 'leaving' : isAway ? 'away' : 'up',
     agents: agents.map(({ agentId }) => agentId),
     tasks: agents.reduce((sum, { attempts }) => sum + attempts, 0),

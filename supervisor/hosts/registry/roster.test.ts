@@ -20,8 +20,15 @@ import {
 const HOUR_MS = limits.invitationMs;
 const keyOf = (word: string) => word.padEnd(43, '_');
 const machine = (name: string, coords: number[], masters: number): Machine => ({
-  ...{ id: `${name}-000000`, name, address: name, portOffset: 0, publicKey: keyOf(name) },
-  ...{ isTrusted: coords.length + masters > 0, coords, masters, agents: 1 },
+  id: `${name}-000000`,
+  name,
+  address: name,
+  portOffset: 0,
+  publicKey: keyOf(name),
+  isTrusted: coords.length + masters > 0,
+  coords,
+  masters,
+  agents: 1,
 });
 const first = machine('first', [1, 2, 3], 2);
 const rosterOf = (...machines: Machine[]) => rosterSchema.parse({ machines, coordsGiven: 3 });
@@ -32,8 +39,14 @@ const invited = (roster: Roster, id: string, kind = {}, nowMs = 0) =>
     nowMs,
   );
 const applicant = (key: string, invitation: string, more: Partial<Applicant> = {}): Applicant => ({
-  ...{ invitation, name: 'gpu', insistsOnName: false, random: 'abcdef' },
-  ...{ address: '10.0.0.2', portOffset: 0, publicKey: keyOf(key), ...more },
+  invitation,
+  name: 'gpu',
+  insistsOnName: false,
+  random: 'abcdef',
+  address: '10.0.0.2',
+  portOffset: 0,
+  publicKey: keyOf(key),
+  ...more,
 });
 
 describe('an invitation', () => {

@@ -120,7 +120,11 @@ export function withApplicant(roster: Roster, applicant: Applicant, nowMs: numbe
   const name = freeName(roster, applicant);
   const coordsGiven = roster.coordsGiven + (invitation.coord ? 1 : 0);
   const machine: Machine = {
-    ...{ id: `${name}-${applicant.random}`, name, address, portOffset, publicKey },
+    id: `${name}-${applicant.random}`,
+    name,
+    address,
+    portOffset,
+    publicKey,
     isTrusted,
     coords: invitation.coord ? [coordsGiven] : [],
     masters: invitation.master ? 1 : 0,

@@ -12,7 +12,8 @@ let disks: readonly CoordDisk[];
 beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), 'mesozoo-found-'));
   disks = [1, 2, 3].map((member) => ({
-    ...{ member: member as MemberId, data: join(root, `coord-${member}`) },
+    member: member as MemberId,
+    data: join(root, `coord-${member}`),
   }));
   // As fresh volumes are.
   for (const { data } of disks) mkdirSync(data);

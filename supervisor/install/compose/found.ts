@@ -34,7 +34,8 @@ export async function foundCluster(disks: readonly CoordDisk[]): Promise<string 
   if (disks.some(({ data }) => holdsData(join(data, 'state')))) return undefined;
   const members = disks.map(({ member }) => member);
   const order = orderAmong(disks, members) ?? {
-    ...{ clusterId: `c-${randomBytes(8).toString('hex')}`, members },
+    clusterId: `c-${randomBytes(8).toString('hex')}`,
+    members,
   };
   for (const { data } of disks) await writeOrder(join(data, 'state'), encodeFounding(order));
   return order.clusterId;

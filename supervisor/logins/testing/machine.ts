@@ -1,4 +1,4 @@
-/** A machine's files about its accounts, in a folder. */
+/** A machine's files about its accounts, in a directory. */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';

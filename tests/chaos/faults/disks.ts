@@ -19,7 +19,8 @@ async function wiped(cluster: ContainerCluster, victim: string): Promise<Harm> {
   await service.stop();
   await cluster.service('disks').run(`find /data/${victim} -mindepth 1 -delete`);
   return {
-    ...{ victims: [victim], lastsMs: DOWN_MS },
+    victims: [victim],
+    lastsMs: DOWN_MS,
     heal: () => service.start(),
     explains: exitsWith(exits.well),
   };
@@ -35,7 +36,8 @@ async function full(cluster: ContainerCluster): Promise<Harm> {
       .slice(before)
       .some(({ service: name, exitCode }) => name === SMALL_DISK && exitCode === exitDiskFull);
   return {
-    ...{ victims: [SMALL_DISK], lastsMs: FULL_MS },
+    victims: [SMALL_DISK],
+    lastsMs: FULL_MS,
     // Its log has some room laid out ahead.
     isFelt: hasDied,
     async heal() {

@@ -24,7 +24,8 @@ function cutOff(...directions: readonly Direction[]): Fault['strike'] {
     const service = cluster.service(victim);
     for (const direction of directions) await service.cutOff(direction);
     return {
-      ...{ victims: [victim], lastsMs: CUT_OFF_MS },
+      victims: [victim],
+      lastsMs: CUT_OFF_MS,
       async heal() {
         for (const direction of directions) await service.undoCutOff(direction);
       },

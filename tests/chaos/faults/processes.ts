@@ -16,7 +16,8 @@ async function stopped(
   const services = victims.map((name) => cluster.service(name));
   await Promise.all(services.map((service) => service.stop()));
   return {
-    ...{ victims, lastsMs: DOWN_MS },
+    victims,
+    lastsMs: DOWN_MS,
     heal: async () => void (await Promise.all(services.map((service) => service.start()))),
     explains: exitsWith(exitCode, exits.well),
   };
@@ -25,7 +26,8 @@ async function stopped(
 async function killed(cluster: ContainerCluster, victim: string): Promise<Harm> {
   await cluster.service(victim).kill();
   return {
-    ...{ victims: [victim], lastsMs: DOWN_MS },
+    victims: [victim],
+    lastsMs: DOWN_MS,
     heal: () => cluster.service(victim).start(),
     explains: exitsWith(exits.killed),
   };

@@ -4,15 +4,24 @@ import { type AgentLoss, checkRuns, type Run, readRuns } from './runs.ts';
 
 const finished = (more: object = {}) =>
   ({
-    ...{ taskId: 't', state: 'TASK_FINISHED', exitCode: 0, attempts: 1, endedAtMs: 2000 },
+    taskId: 't',
+    state: 'TASK_FINISHED',
+    exitCode: 0,
+    attempts: 1,
+    endedAtMs: 2000,
     ...more,
   }) as TaskView;
 const lost = finished({
-  ...{ state: 'TASK_LOST', exitCode: undefined, reason: 'REASON_AGENT_REMOVED' },
+  state: 'TASK_LOST',
+  exitCode: undefined,
+  reason: 'REASON_AGENT_REMOVED',
   attempt: { hostname: 'agent-1' },
 });
 const run = (attemptId = 't.1', atMs = 1000, taskId = 't'): Run => ({
-  ...{ taskId, attemptId, atMs, agent: 'agent-1' },
+  taskId,
+  attemptId,
+  atMs,
+  agent: 'agent-1',
 });
 const loss: AgentLoss = { agent: 'agent-1', state: 'TASK_LOST', backAtMs: 9000 };
 

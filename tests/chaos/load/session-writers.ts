@@ -4,7 +4,7 @@
  * counter never stands beyond what was asked for, nor before what was acknowledged.
  */
 
-import { type CoordSession, connect } from '../../../actors/client/promises.ts';
+import { type CoordSession, connect } from '../../../actors/client/async.ts';
 import type { Ports } from '../../../actors/ports/actor.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import { pause } from '../../cluster/harness.ts';
@@ -43,7 +43,10 @@ export class SessionWriters {
     const load = new SessionWriters(options);
     for (let index = 0; index < options.writers; index += 1) {
       const session = await connect(ports, {
-        ...{ cluster: 'mz', timeoutMs: SESSION_TIMEOUT_MS, reopen: true, deadlineMs: OPEN_MS },
+        cluster: 'mz',
+        timeoutMs: SESSION_TIMEOUT_MS,
+        reopen: true,
+        deadlineMs: OPEN_MS,
       });
       const path = `/session-${options.name}-${index}`;
       await session.request('create', { path, data: '0' });
@@ -87,7 +90,8 @@ export class SessionWriters {
         const { children } = await session.request('children', { path, limit: 1000 });
         if (children.length === 0) break;
         const operations = children.map((name) => ({
-          ...{ op: 'delete' as const, path: `${path}/${name}` },
+          op: 'delete' as const,
+          path: `${path}/${name}`,
         }));
         await session.request('multi', { operations });
       }

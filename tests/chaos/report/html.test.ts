@@ -5,9 +5,16 @@ import type { RunResult } from '../run.ts';
 import { reportOf } from './html.ts';
 
 const round: RoundResult = {
-  ...{ fault: 'coord-killed', victims: ['coord-2'], strikeMs: 2000, healedMs: 5500 },
-  ...{ withoutWriteMs: 610, withoutStartMs: 720, masterChanged: false },
-  ...{ acknowledgedWrites: 1234, acknowledgedTasks: 56, violations: [] },
+  fault: 'coord-killed',
+  victims: ['coord-2'],
+  strikeMs: 2000,
+  healedMs: 5500,
+  withoutWriteMs: 610,
+  withoutStartMs: 720,
+  masterChanged: false,
+  acknowledgedWrites: 1234,
+  acknowledgedTasks: 56,
+  violations: [],
 };
 
 function report(more: Partial<RunResult> = {}): string {

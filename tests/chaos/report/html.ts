@@ -80,8 +80,10 @@ function dataOf({ series, rounds, endedMs }: RunResult): ReportData {
     medianMs: seconds.map((second) => rounded(second.medianMs)),
     slowestMs: seconds.map((second) => rounded(second.slowestMs)),
     bands: rounds.map((round) => ({
-      ...{ fault: round.fault, victims: round.victims.join(', ') },
-      ...{ from: at(round.strikeMs), to: at(round.healedMs) },
+      fault: round.fault,
+      victims: round.victims.join(', '),
+      from: at(round.strikeMs),
+      to: at(round.healedMs),
       isWrong: round.violations.length > 0,
     })),
   };

@@ -10,7 +10,7 @@ import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
 import type { SearchReply } from '../../../protocol/tasks/task-search.ts';
 import { patient, type World } from './world.ts';
 
-const commandFolder = join(import.meta.dirname, '../../../cli');
+const commandDirectory = join(import.meta.dirname, '../../../cli');
 const soon = { timeout: 30_000 };
 
 const textOf = (page: Page, selector: string) =>
@@ -30,7 +30,7 @@ export function taskCases(world: () => World): void {
 
   /** A line that the page shows, as it is pasted into a shell; gives its stdout. */
   async function inShell(line: string): Promise<string> {
-    const PATH = [commandFolder, dirname(process.execPath), process.env.PATH].join(':');
+    const PATH = [commandDirectory, dirname(process.execPath), process.env.PATH].join(':');
     const env = { ...process.env, PATH, MESOZOO_NATS: world().cluster.natsUrl };
     return (await promisify(execFile)('sh', ['-c', line], { env })).stdout;
   }

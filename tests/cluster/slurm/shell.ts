@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect } from 'vitest';
-import { commandsFolder } from '../../../cli/slurm/call.ts';
+import { commandsDirectory } from '../../../cli/slurm/call.ts';
 import { startCluster, type TestCluster } from '../harness.ts';
 
 const FUNCTIONS = `set -e -o pipefail; exec 2>&1
@@ -14,7 +14,7 @@ is() { [ "$(sacct -nP -o State -j "$1")" = "$2" ]; }
 /** Less than a test has, so that what was printed until then is shown. */
 const SCRIPT_SECONDS = 280;
 
-/** For the tests of one file. Each script runs in a new folder, must end with 0, and gives the lines that it has printed. */
+/** For the tests of one file. Each script runs in a new directory, must end with 0, and gives the lines that it has printed. */
 export function shellOnCluster({
   cpusPerNode,
 }: {
@@ -23,7 +23,7 @@ export function shellOnCluster({
   let cluster: TestCluster;
   const shell = async (script: string) => {
     const cwd = mkdtempSync(join(cluster.directory, 'work-'));
-    const PATH = `${commandsFolder}:/usr/bin:/bin`;
+    const PATH = `${commandsDirectory}:/usr/bin:/bin`;
     const child = spawn(
       'timeout',
       ['-k5', String(SCRIPT_SECONDS), 'bash', '-c', FUNCTIONS + script],

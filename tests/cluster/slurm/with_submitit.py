@@ -29,7 +29,7 @@ class Resumed(submitit.helpers.Checkpointable):
         return self.starts
 
 
-executor = submitit.AutoExecutor(folder="logs/%j")
+executor = submitit.AutoExecutor(directory="logs/%j")
 assert executor.cluster == "slurm"
 executor.update_parameters(timeout_min=60, mem_gb=1, slurm_partition="main")
 

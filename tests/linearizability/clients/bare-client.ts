@@ -66,8 +66,13 @@ export class BareClient {
     const { version } = answer.stat as { version: number };
     this.intents.seen(path, version);
     operations.push({
-      ...{ kind: 'read', client: this.name, path, invokedMs, returnedMs: performance.now() },
-      ...{ data: String(answer.data), version },
+      kind: 'read',
+      client: this.name,
+      path,
+      invokedMs,
+      returnedMs: performance.now(),
+      data: String(answer.data),
+      version,
     });
   }
 

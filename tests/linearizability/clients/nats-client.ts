@@ -110,8 +110,13 @@ export class NatsClient {
       witness.shown(path, stat.version, watch);
       this.intents.seen(path, stat.version);
       operations.push({
-        ...{ kind: 'read', client: this.name, path, invokedMs, returnedMs: performance.now() },
-        ...{ data: Buffer.from(data ?? '').toString(), version: stat.version },
+        kind: 'read',
+        client: this.name,
+        path,
+        invokedMs,
+        returnedMs: performance.now(),
+        data: Buffer.from(data ?? '').toString(),
+        version: stat.version,
       });
     });
   }
@@ -129,8 +134,14 @@ export class NatsClient {
         this.intents.seen(path, outcome.version);
       }
       operations.push({
-        ...{ kind: 'set', client: this.name, path, invokedMs, returnedMs: performance.now() },
-        ...{ data, expected, outcome },
+        kind: 'set',
+        client: this.name,
+        path,
+        invokedMs,
+        returnedMs: performance.now(),
+        data,
+        expected,
+        outcome,
       });
     });
   }

@@ -110,8 +110,13 @@ export class TcpClient {
         const returnedMs = performance.now();
         const { version } = stat;
         operations.push({
-          ...{ kind: 'read', client: this.name, path, invokedMs, returnedMs },
-          ...{ data, version },
+          kind: 'read',
+          client: this.name,
+          path,
+          invokedMs,
+          returnedMs,
+          data,
+          version,
         });
       },
       ended: () => undefined,
@@ -138,8 +143,14 @@ export class TcpClient {
       },
       ended: () =>
         operations.push({
-          ...{ kind: 'set', client: this.name, path, invokedMs },
-          ...{ returnedMs: returnedMs ?? performance.now(), data, expected, outcome },
+          kind: 'set',
+          client: this.name,
+          path,
+          invokedMs,
+          returnedMs: returnedMs ?? performance.now(),
+          data,
+          expected,
+          outcome,
         }),
     };
   }

@@ -78,7 +78,10 @@ export function askDoor(
   };
   door(
     {
-      ...{ method, path: pathname, query: new Map(searchParams), body },
+      method,
+      path: pathname,
+      query: new Map(searchParams),
+      body,
       headers: new Map(Object.entries(headers).map(([name, value]) => [name.toLowerCase(), value])),
       upload: headers['Content-Type'] === 'application/recordio' ? upload : undefined,
       connection: {

@@ -19,14 +19,12 @@ const payload = {
     environment: { variables: [{ name: 'A', value: 'b' }] },
   },
   container: { type: 'MESOS', tty_info: { window_size: { rows: 1, columns: 1 } } },
-  ...{
-    signal: 15,
-    path: '/a',
-    offset: 0,
-    level: 1,
-    duration: { nanoseconds: 1 },
-    show_nested: true,
-  },
+  signal: 15,
+  path: '/a',
+  offset: 0,
+  level: 1,
+  duration: { nanoseconds: 1 },
+  show_nested: true,
 };
 const oddValues = [
   undefined,

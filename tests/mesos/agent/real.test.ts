@@ -66,7 +66,7 @@ test('a session is killed when its client leaves', async () => {
   expect(await statusOf('left')).toBe(9);
 });
 
-test('a nested container gets signals, and has a folder until it is removed', async () => {
+test('a nested container gets signals, and has a directory until it is removed', async () => {
   const command = { value: 'trap "exit 7" TERM; echo ready; while :; do sleep 0.1; done' };
   await about('LAUNCH_NESTED_CONTAINER', 'side', { command });
   await vi.waitUntil(

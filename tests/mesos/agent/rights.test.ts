@@ -23,7 +23,9 @@ const later = (done: () => void) => {
   way.cluster.world.clock.after(0, done);
 };
 const files = {
-  ...{ open: nothing, dropInputs: nothing, makeRoom: () => 0 },
+  open: nothing,
+  dropInputs: nothing,
+  makeRoom: () => 0,
   rotation: {
     started: nothing,
     ended: () => ({ stdoutBytes: 0, stderrBytes: 0 }),
@@ -31,7 +33,7 @@ const files = {
     read: nothing,
   },
   sandboxes: {
-    folderOf: (id) => `/sandboxes/${id}`,
+    directoryOf: (id) => `/sandboxes/${id}`,
     list: (_, done) => later(() => done([])),
     read: (_where, _offset, _length, done) =>
       later(() => done({ data: new Uint8Array(1), offset: 0, size: 1 })),
@@ -132,7 +134,9 @@ const ofAllUsers: Record<string, () => Request> = Object.fromEntries([
   ['GET_METRICS', () => call('GET_METRICS', {})],
 ]);
 const all = {
-  ...{ ...lists, ...ofOperators, ...ofAllUsers },
+  ...lists,
+  ...ofOperators,
+  ...ofAllUsers,
   ...Object.fromEntries(Object.entries(reaches).map(([name, [request]]) => [name, request])),
 };
 const showsHers = (text: string) => text.includes('hers') || text.includes(idOf(attemptId).value);

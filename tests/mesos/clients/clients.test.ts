@@ -135,9 +135,9 @@ describe('from npm', () => {
 });
 
 describe.skipIf(goMissing)('mesos-go', () => {
-  let folder: string;
+  let directory: string;
   beforeAll(async () => {
-    folder = await ensureMesosGo(quiet);
+    directory = await ensureMesosGo(quiet);
   });
 
   test.each([
@@ -147,7 +147,7 @@ describe.skipIf(goMissing)('mesos-go', () => {
   ])('msh $args', async ({ args, code, says }) => {
     // mesos-go follows a redirect with SUBSCRIBE only.
     const master = `127.0.0.1:${(await masters()).leader}`;
-    const msh = start(join(folder, 'msh'), [
+    const msh = start(join(directory, 'msh'), [
       '-master',
       master,
       '-user',
@@ -162,9 +162,9 @@ describe.skipIf(goMissing)('mesos-go', () => {
   test.each(['protobuf', 'json'])(
     'the example scheduler, in %s, has its executor fetched and run',
     async (codec) => {
-      const { output } = await start(join(folder, 'example-scheduler'), [
+      const { output } = await start(join(directory, 'example-scheduler'), [
         `-url=http://127.0.0.1:${(await masters()).leader}/api/v1/scheduler`,
-        ...[`-codec=${codec}`, `-user=${user}`, `-executor=${join(folder, 'example-executor')}`],
+        ...[`-codec=${codec}`, `-user=${user}`, `-executor=${join(directory, 'example-executor')}`],
         ...['-tasks=3', '-cpu=0.1', '-metrics.port=0', '-failoverTimeout=0s', '-verbose'],
       ]).ended;
       // It exits with 1 in any case.

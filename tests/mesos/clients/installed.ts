@@ -1,4 +1,4 @@
-/** Clients of Mesos from their registries, pinned by the files beside this one. Each function resolves with a folder. */
+/** Clients of Mesos from their registries, pinned by the files beside this one. Each function resolves with a directory. */
 import { execFile, spawnSync } from 'node:child_process';
 import { cpSync, existsSync, globSync, readFileSync, writeFileSync } from 'node:fs';
 import { userInfo } from 'node:os';
@@ -46,19 +46,22 @@ export function ensurePymesos(progress: Progress): Promise<string> {
   return ensureVirtualenv('pymesos', join(here, 'requirements.txt'), progress, python);
 }
 
-/** Runs the command in a copy of the folder `name`, unless that was done for the same `pins`. */
+/** Runs the command in a copy of the directory `name`, unless that was done for the same `pins`. */
 async function ensureBuilt(
   name: string,
   pins: string,
   [program, ...args]: string[],
   progress: Progress,
 ): Promise<string> {
-  const folder = resolve(here, '../../../node_modules/.cache', `mesos-${name}`);
-  const [wanted, built] = [readFileSync(join(here, name, pins), 'utf8'), join(folder, 'built.txt')];
-  if (existsSync(built) && readFileSync(built, 'utf8') === wanted) return folder;
-  progress(`Installing clients of Mesos with ${name} into ${folder}`);
-  cpSync(join(here, name), folder, { recursive: true });
-  await promisify(execFile)(program!, args, { cwd: folder });
+  const directory = resolve(here, '../../../node_modules/.cache', `mesos-${name}`);
+  const [wanted, built] = [
+    readFileSync(join(here, name, pins), 'utf8'),
+    join(directory, 'built.txt'),
+  ];
+  if (existsSync(built) && readFileSync(built, 'utf8') === wanted) return directory;
+  progress(`Installing clients of Mesos with ${name} into ${directory}`);
+  cpSync(join(here, name), directory, { recursive: true });
+  await promisify(execFile)(program!, args, { cwd: directory });
   writeFileSync(built, wanted);
-  return folder;
+  return directory;
 }

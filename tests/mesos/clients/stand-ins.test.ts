@@ -34,13 +34,16 @@ class Compose {
 
   constructor(id?: Json) {
     const framework_info = {
-      ...{ id, user: 'root', name: 'mc', hostname: '', webui_url: 'http://:10000', principal: '' },
-      ...{
-        role: 'mc',
-        failover_timeout: 5000,
-        checkpoint: true,
-        capabilities: [{ type: 'GPU_RESOURCES' }],
-      },
+      id,
+      user: 'root',
+      name: 'mc',
+      hostname: '',
+      webui_url: 'http://:10000',
+      principal: '',
+      role: 'mc',
+      failover_timeout: 5000,
+      checkpoint: true,
+      capabilities: [{ type: 'GPU_RESOURCES' }],
     };
     const onThisHost = {
       selector: { pseudoattribute_type: 'HOSTNAME' },
@@ -90,13 +93,11 @@ class Compose {
     const [{ id, agent_id }, ...others] = this.next('OFFERS', 2000).offers;
     const scalars = Object.entries({ cpus: 0.1, mem: 50, disk: 1000, gpus: 0 });
     const task = {
-      ...{
-        name: 'mc:shop:wéb',
-        task_id: { value: TASK_ID },
-        agent_id,
-        discovery,
-        labels: { labels },
-      },
+      name: 'mc:shop:wéb',
+      task_id: { value: TASK_ID },
+      agent_id,
+      discovery,
+      labels: { labels },
       command: { shell: true, value: 'sleep 3600', environment: {} },
       resources: [
         ...scalars.map(([name, value]) => ({ name, type: 'SCALAR', scalar: { value } })),

@@ -18,7 +18,7 @@ const names = command.args.length > 0 ? command.args : subjects;
 
 let failed = 0;
 for (const name of names) {
-  // npm runs scripts in the folder of package.json.
+  // npm runs scripts in the directory of package.json.
   const file = subjects.includes(name) ? fileOf(name) : resolve(process.env.INIT_CWD ?? '.', name);
   const { failures, onPurpose } = await play(file, real ? realStage : virtualStage).catch((error) =>
     command.error(`${name}: ${error.message}`, { exitCode: 2 }),

@@ -5,9 +5,16 @@ import { LOOK_MS, type Stage } from './stages.ts';
 
 export async function realStage(): Promise<Stage> {
   const cluster = await startCluster({
-    ...{ coords: 1, masters: 1, agents: 2, pages: true, taskPorts: '31000-32000' },
+    coords: 1,
+    masters: 1,
+    agents: 2,
+    pages: true,
+    taskPorts: '31000-32000',
     env: {
-      ...{ MESOZOO_CPUS: '2', MESOZOO_MEM: '1024', MESOZOO_DISK: '4096', MESOZOO_GPUS: '0' },
+      MESOZOO_CPUS: '2',
+      MESOZOO_MEM: '1024',
+      MESOZOO_DISK: '4096',
+      MESOZOO_GPUS: '0',
       MESOZOO_HOSTNAME: 'localhost',
     },
   });

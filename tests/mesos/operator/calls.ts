@@ -12,7 +12,9 @@ export function operated(options: VirtualOptions = {}) {
     cluster.ask({ path, body: { type, [type.toLowerCase()]: payload } });
   const get = (path: string): Json => cluster.ask({ path }).json;
   return {
-    ...{ cluster, call, get },
+    cluster,
+    call,
+    get,
     agent_id: { value: get('/slaves').slaves[0].id },
     read: (type: string): Json => call(type).json[type.toLowerCase()],
     /** A call that is not refused. */

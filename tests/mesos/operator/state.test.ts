@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest';
 import { Snapshot } from '../../../actors/master/api/http/views/snapshot.ts';
-import { localAsker } from '../../../actors/master/testing/local-alone.ts';
+import { localCaller } from '../../../actors/master/testing/local-alone.ts';
 import { limits } from '../../../protocol/core/limits.ts';
 import { decodeMessage, PROTOBUF_TYPE } from '../../../protocol/mesos/codec/codec.ts';
 import { fromJson } from '../../../protocol/mesos/codec/json-reader.ts';
@@ -61,7 +61,8 @@ test('an agent that falls silent leaves the state with its tasks, and comes back
   cluster.agents[0]!.process.pause();
   web.run(11_000);
   expect(get('/state')).toMatchObject({
-    ...{ slaves: [], unreachable_slaves: 1 },
+    slaves: [],
+    unreachable_slaves: 1,
     frameworks: [{ tasks: [], unreachable_tasks: [{ id: 'a' }] }, { id: 'tasks' }],
   });
   expect(get('/metrics/snapshot')).toMatchObject({
@@ -158,7 +159,7 @@ test('a snapshot shows tasks as they were at its first step', () => {
   const { cluster, agent_id } = operated();
   const web = new HttpFramework(cluster, 'web');
   web.accept(web.offers, launch(task('a', { agent_id }, { command: { value: 'sleep 2' } })));
-  const steps = Snapshot.take((cluster.leader.process.actor as Json).term.kernel, localAsker);
+  const steps = Snapshot.take((cluster.leader.process.actor as Json).term.kernel, localCaller);
   let step = steps.next();
   web.run(3_000);
   while (!step.done) step = steps.next();

@@ -14,7 +14,10 @@ test('a careless task runs, and its framework can read each event as it comes', 
   const { framework, offer } = subscribed({ id: { value: '.mc: wéb' }, hostname: '', labels: {} });
   const id = 'größe 1';
   const careless = task(id, offer, {
-    ...{ name: '/job:ps/task:0', slave_id: offer.agent_id, executor: null, labels: {} },
+    name: '/job:ps/task:0',
+    slave_id: offer.agent_id,
+    executor: null,
+    labels: {},
     command: { value: 'true', shell: 'true', environment: {}, uris: null },
     resources: [
       { name: 'cpus', type: 'SCALAR', scalar: { value: '0.5' }, role: '*' },
@@ -54,7 +57,8 @@ test('one without capabilities reserves in the old form, and is offered that', (
 test('an operation that does not fit is left out, and the others go on', () => {
   const { framework, offer } = subscribed();
   const reserve = (value: string, cpus: number, role = 'web') => ({
-    ...{ type: 'RESERVE', id: { value } },
+    type: 'RESERVE',
+    id: { value },
     reserve: { resources: scalars({ cpus }, { reservations: [{ type: 'DYNAMIC', role }] }) },
   });
   const operations = [
@@ -250,8 +254,11 @@ test('a reconciliation repeats the health that a custom executor has told', () =
   const executor = { executor_id, command: { value: 'sleep 1000' } };
   framework.accept([offer], launch(task('a', offer, { command: undefined, executor })));
   const status = {
-    ...{ task_id: { value: 'a' }, state: 'TASK_RUNNING', healthy: true },
-    ...{ source: 'SOURCE_EXECUTOR', uuid: 'zZsSDnA3Ts6XyWQ9YfG3Hw==' },
+    task_id: { value: 'a' },
+    state: 'TASK_RUNNING',
+    healthy: true,
+    source: 'SOURCE_EXECUTOR',
+    uuid: 'zZsSDnA3Ts6XyWQ9YfG3Hw==',
   };
   for (const call of [framework.bodyOf('SUBSCRIBE', {}), framework.bodyOf('UPDATE', { status })]) {
     cluster.ask({ path: '/api/v1/executor', body: { ...call, executor_id } }, cluster.agents[0]);

@@ -42,7 +42,11 @@ export abstract class Framework {
   constructor(cluster: VirtualCluster, name: string, info: object) {
     this.cluster = cluster;
     this.info = {
-      ...{ user: 'root', name, id: { value: name }, roles: [name], failover_timeout: 600 },
+      user: 'root',
+      name,
+      id: { value: name },
+      roles: [name],
+      failover_timeout: 600,
       ...capable('MULTI_ROLE', 'RESERVATION_REFINEMENT'),
       ...info,
     };
@@ -156,7 +160,9 @@ export class NatsFramework extends Framework {
   constructor(cluster: VirtualCluster, name: string, info: object = {}, offerConstraints?: Json) {
     super(cluster, name, info);
     new SimulatedProcess({
-      ...{ world: cluster.world, name, inboxPrefix: inboxPrefixes.client },
+      world: cluster.world,
+      name,
+      inboxPrefix: inboxPrefixes.client,
       create: (ports) => {
         this.link = new NatsLink(ports, { cluster: CLUSTER, info: this.info, offerConstraints });
         this.link.onEvent((event) => this.come.push(event));

@@ -39,7 +39,8 @@ function operationsOn(offer: Json, pick: Pick, name: () => string): Json[] {
   const command = { value: 'sleep 1', environment: { variables: [{ name: 'A', value: 'b' }] } };
   const one = () =>
     task(name(), offer, {
-      ...{ command, resources: scalars({ cpus: 0.1, mem: 32 }) },
+      command,
+      resources: scalars({ cpus: 0.1, mem: 32 }),
       ...pick([
         { labels, data: 'aGk=', kill_policy: { grace_period: time }, max_completion_time: time },
         { resources: pick([resources, volumes, [ports], offer.resources]) },

@@ -19,14 +19,16 @@ const text = (field: string, value: string): Counted => {
   return { field, count: content.length, content };
 };
 const list = (field: string, values: readonly string[]): Counted => ({
-  ...{ field, count: values.length },
+  field,
+  count: values.length,
   content: Buffer.concat(values.map((value) => new JuteWriter().string(value).bytes())),
 });
 const int = (value: number) => new JuteWriter().int(value).bytes();
 const long = (value: bigint) => new JuteWriter().long(value).bytes();
 const no = Buffer.from([0]);
 const acl: Counted = {
-  ...{ field: 'acl', count: 1 },
+  field: 'acl',
+  count: 1,
   content: new JuteWriter().int(31).string('world').string('anyone').bytes(),
 };
 const scheme: readonly Piece[] = [

@@ -75,6 +75,7 @@ const rowsOf = (server: string): readonly Row[] => [
 
 export const quotaRows: RowGroup = { group: 'quotas', rows: rowsOf('enforced') };
 export const plainQuotaRows: RowGroup = {
-  ...{ group: 'quotas by default', server: 'plain' },
+  group: 'quotas by default',
+  server: 'plain',
   rows: rowsOf('not enforced'),
 };

@@ -54,7 +54,9 @@ const rows: readonly Row[] = [
       await a.ask(create(x, { flags: ephemeral }));
       const { session, password, lastZxid } = a;
       await b.greet({
-        ...{ sessionId: session, password: Buffer.alloc(16, 7), lastZxidSeen: lastZxid },
+        sessionId: session,
+        password: Buffer.alloc(16, 7),
+        lastZxidSeen: lastZxid,
         readOnly: false,
       });
       await b.closes();
@@ -142,7 +144,9 @@ const rows: readonly Row[] = [
 
 function back(from: { session: bigint; password: Buffer; lastZxid: bigint }): Hello {
   return {
-    ...{ sessionId: from.session, password: from.password, lastZxidSeen: from.lastZxid },
+    sessionId: from.session,
+    password: from.password,
+    lastZxidSeen: from.lastZxid,
     readOnly: false,
   };
 }

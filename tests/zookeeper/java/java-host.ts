@@ -1,4 +1,4 @@
-/** The scenarios of this folder, compiled into a temporary directory and carried out by one Java process. */
+/** The scenarios of this directory, compiled into a temporary directory and carried out by one Java process. */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';

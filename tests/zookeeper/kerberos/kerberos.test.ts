@@ -33,7 +33,9 @@ describe.skipIf(missing !== undefined)('Kerberos', () => {
     realm = await startRealm();
     users = realm.keytab('alice', 'bob', 'root', OTHER);
     cluster = await startCluster({
-      ...{ coords: 1, masters: 1, agents: 0 },
+      coords: 1,
+      masters: 1,
+      agents: 0,
       zooCfg: zooCfg(
         realm.jaas('Server', SERVER, realm.keytab(SERVER)),
         ...['sessionRequireClientSASLAuth=true', `superUser.1=root@${REALM}`],
@@ -121,7 +123,7 @@ describe.skipIf(missing !== undefined)('Kerberos', () => {
     ['a keytab without its key', () => realm.keytab(OTHER), /No key table entry found for/],
     ['a file that is no keytab', () => realm.configPath, /Unsupported key table format/],
   ])('a member does not start with %s', (_what, keytab, message) => {
-    const path = join(realm.folder, 'zoo.cfg');
+    const path = join(realm.directory, 'zoo.cfg');
     writeFileSync(path, zooCfg(realm.jaas('Server', SERVER, keytab())));
     expect(() => readZooCfgFile(path)).toThrow(message);
   });

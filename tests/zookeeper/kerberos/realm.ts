@@ -10,7 +10,7 @@ import { freePort } from '../../support/nats-server.ts';
 export const REALM = 'EXAMPLE.COM';
 
 export interface Realm {
-  readonly folder: string;
+  readonly directory: string;
   /** The krb5.conf of its clients and services. */
   readonly configPath: string;
   /** A new file with the keys of principals, which are made if they are not there. */
@@ -21,10 +21,10 @@ export interface Realm {
 }
 
 export async function startRealm(): Promise<Realm> {
-  const folder = mkdtempSync(join(tmpdir(), 'mesozoo-kerberos-'));
+  const directory = mkdtempSync(join(tmpdir(), 'mesozoo-kerberos-'));
   const address = `127.0.0.1:${await freePort()}`;
   const file = (name: string, text: string) => {
-    const path = join(folder, name);
+    const path = join(directory, name);
     writeFileSync(path, text);
     return path;
   };
@@ -44,13 +44,13 @@ export async function startRealm(): Promise<Realm> {
     'kdc.conf',
     `[realms]
        ${REALM} = {
-         database_name = ${folder}/principal
-         key_stash_file = ${folder}/stash
+         database_name = ${directory}/principal
+         key_stash_file = ${directory}/stash
          kdc_listen = ${address}
          kdc_tcp_listen = ${address}
        }
      [logging]
-       default = FILE:${folder}/log`,
+       default = FILE:${directory}/log`,
   );
   const env = { ...process.env, KRB5_CONFIG: configPath, KRB5_KDC_PROFILE: profile };
   const run = (program: string, args: readonly string[], input = '') => {
@@ -63,7 +63,8 @@ export async function startRealm(): Promise<Realm> {
   };
   run('kdb5_util', ['create', '-s', '-r', REALM, '-P', 'of this test']);
   const kdc = spawn(which('krb5kdc') ?? 'krb5kdc', ['-n', '-r', REALM], {
-    ...{ env, stdio: ['ignore', 'ignore', 'pipe'] },
+    env,
+    stdio: ['ignore', 'ignore', 'pipe'],
   });
   // It says so once it listens.
   await Promise.race([
@@ -74,10 +75,11 @@ export async function startRealm(): Promise<Realm> {
   ]);
   let files = 0;
   return {
-    ...{ folder, configPath },
+    directory,
+    configPath,
     keytab(...principals) {
       files += 1;
-      const path = join(folder, `${files}.keytab`);
+      const path = join(directory, `${files}.keytab`);
       const lines = principals.flatMap((name) => [
         `addprinc -randkey ${name}`,
         `ktadd -norandkey -k ${path} ${name}`,
@@ -100,7 +102,7 @@ export async function startRealm(): Promise<Realm> {
       const ended = once(kdc, 'exit');
       kdc.kill();
       await ended;
-      rmSync(folder, { recursive: true, force: true });
+      rmSync(directory, { recursive: true, force: true });
     },
   };
 }

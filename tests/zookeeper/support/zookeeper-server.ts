@@ -88,7 +88,7 @@ function zooCfg(kind: ServerKind, directory: string, { host, port }: Address): s
   ].join('\n');
 }
 
-/** The one server stands in a file of its own, which the server writes anew at each change. */
+/** The one server stands in a file of its own, which the server writes again at each change. */
 async function writeEnsemble(directory: string, settings: string, { host, port }: Address) {
   const members = join(directory, 'members.cfg');
   const ports = `${await freePort()}:${await freePort()}`;

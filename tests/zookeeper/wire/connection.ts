@@ -180,8 +180,14 @@ export class WireConnection {
     const asked = this.#takeAsked(xid);
     const body = error === 0 ? asked?.request.read(reader) : undefined;
     return {
-      ...{ kind: 'reply', request: asked?.request, expectedXid: asked?.xid },
-      ...{ xid, zxid, error, body, bytesLeft: reader.left },
+      kind: 'reply',
+      request: asked?.request,
+      expectedXid: asked?.xid,
+      xid,
+      zxid,
+      error,
+      body,
+      bytesLeft: reader.left,
     };
   }
 

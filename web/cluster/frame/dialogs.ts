@@ -36,7 +36,11 @@ export function Dialog({ label, children }: { label: string; children: Content }
 }
 
 const keyNames: Readonly<Record<string, string>> = {
-  ...{ ArrowLeft: '←', ArrowRight: '→', ArrowUp: '↑', ArrowDown: '↓', ' ': 'Space' },
+  ArrowLeft: '←',
+  ArrowRight: '→',
+  ArrowUp: '↑',
+  ArrowDown: '↓',
+  ' ': 'Space',
 };
 
 export function Help(): VNode {

@@ -14,7 +14,7 @@ import { Task } from '../tasks/task/task.ts';
 export interface ViewRow {
   readonly name: string;
   readonly title: string;
-  /** Is mounted anew when the id in the address changes. */
+  /** Is mounted again when the id in the address changes. */
   readonly View: () => VNode;
 }
 

@@ -51,12 +51,10 @@ export function Now(): VNode {
   );
   useKeys(rowKeys);
   const troubles = troublesOf({
-    ...{
-      overview: overview.value,
-      roles: roles.value,
-      members: members.value,
-      failed: failed.value,
-    },
+    overview: overview.value,
+    roles: roles.value,
+    members: members.value,
+    failed: failed.value,
     named: knownLines(stuck.value).concat(knownLines(element.value)),
     nowMs: clusterNowMs(),
   });

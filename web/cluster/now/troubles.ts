@@ -82,11 +82,9 @@ function ofAgents(
     });
   if (unreachable > TOLD_MAX)
     troubles.push({
-      ...{
-        mark: 'fail',
-        title: `${count(unreachable)} agents are silent`,
-        text: 'So many at once: it may be the network.',
-      },
+      mark: 'fail',
+      title: `${count(unreachable)} agents are silent`,
+      text: 'So many at once: it may be the network.',
       action: ['See agents', hrefOf('agents', '', { state: 'unreachable' })],
     });
   for (const line of unusual) {
@@ -104,7 +102,9 @@ function ofAgents(
     .filter((one) => nowMs - one.heardAtMs < HOUR_MS)
     .slice(-TOLD_MAX))
     troubles.push({
-      ...{ mark: 'warn', title: `${agentNameOf(agentId)} was given up`, sinceMs: heardAtMs },
+      mark: 'warn',
+      title: `${agentNameOf(agentId)} was given up`,
+      sinceMs: heardAtMs,
       text: `Nothing was heard from ${hostname} after ${clock(heardAtMs)}. It serves again when it comes back.`,
       action: ['Its tasks', hrefOf('tasks', '', { q: `agent:${agentId}` })],
     });

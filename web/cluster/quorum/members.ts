@@ -34,7 +34,9 @@ async function load(): Promise<Members> {
   // Answers are gathered for a moment only: one that was late once is not called silent.
   const again = first.coords.length < listed.length ? await ask<Quorum>('cluster.quorum') : first;
   const members = listed.map(([, id, peer, address]) => ({
-    ...{ id: Number(id), address: address!, votes: !peer!.endsWith(':observer') },
+    id: Number(id),
+    address: address!,
+    votes: !peer!.endsWith(':observer'),
     said: [...again.coords, ...first.coords].find((coord) => coord.id === Number(id)),
   }));
   const voters = members.filter(({ votes }) => votes);

@@ -114,7 +114,8 @@ const about = (name: string, number: number) =>
 function inverseOf({ changes, policy }: Draft, now: RolesNow): Draft {
   return {
     changes: changes.map(({ role, setting }) => ({
-      ...{ role, setting },
+      role,
+      setting,
       text: textOf(
         now.roles.find((one) => one.role === role),
         setting,

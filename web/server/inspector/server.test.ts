@@ -14,23 +14,23 @@ import { type InspectionServer, serveInspection } from './server.ts';
 
 let world: World;
 let server: InspectionServer;
-let folder: string;
+let directory: string;
 const open: WebSocket[] = [];
 
 beforeEach(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'mesozoo-page-'));
-  writeFileSync(join(folder, 'index.html'), '<script type="module">start()</script><p>page</p>');
-  writeFileSync(join(folder, 'main.ts'), 'const answer: number = 42;\nexport { answer };\n');
-  mkdirSync(join(folder, 'testing'));
-  writeFileSync(join(folder, 'testing', 'secret.ts'), 'export {};');
-  writeFileSync(join(folder, 'notes.txt'), 'not served');
+  directory = mkdtempSync(join(tmpdir(), 'mesozoo-page-'));
+  writeFileSync(join(directory, 'index.html'), '<script type="module">start()</script><p>page</p>');
+  writeFileSync(join(directory, 'main.ts'), 'const answer: number = 42;\nexport { answer };\n');
+  mkdirSync(join(directory, 'testing'));
+  writeFileSync(join(directory, 'testing', 'secret.ts'), 'export {};');
+  writeFileSync(join(directory, 'notes.txt'), 'not served');
   world = new World();
   server = await serve();
 });
 afterEach(async () => {
   for (const socket of open.splice(0)) if (socket.readyState === socket.OPEN) socket.terminate();
   await server.close();
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
 });
 
 function serve(port = 0): Promise<InspectionServer> {
@@ -42,7 +42,7 @@ function serve(port = 0): Promise<InspectionServer> {
     version: '1.2.3',
     host: '127.0.0.1',
     port,
-    folder,
+    directory,
   });
 }
 
@@ -136,7 +136,7 @@ describe('the files', () => {
     const first = await get('/main.ts');
     const known = { 'if-none-match': String(first.headers.etag) };
     expect(await get('/main.ts', known)).toMatchObject({ status: 304, body: '' });
-    writeFileSync(join(folder, 'main.ts'), 'export const other = 1;\n');
+    writeFileSync(join(directory, 'main.ts'), 'export const other = 1;\n');
     expect(await get('/main.ts', known)).toMatchObject({ status: 200 });
   });
 

@@ -27,7 +27,7 @@ export interface InspectionServerOptions {
   /** 0: any that is free. */
   readonly port: number;
   /** Where the page's files lie; tests have their own. */
-  readonly folder?: string;
+  readonly directory?: string;
 }
 
 export interface InspectionServer {
@@ -45,7 +45,7 @@ const LISTENERS_MAX = 64;
 /** Throws BAD_ARGUMENT when the address cannot be listened on. */
 export async function serveInspection(options: InspectionServerOptions): Promise<InspectionServer> {
   const { host } = options;
-  const files = new PageFiles(options.folder);
+  const files = new PageFiles(options.directory);
   const live = new Live(options);
   const http = createServer((request, response) => void answer(request, response, files, host));
   const sockets = new WebSocketServer({ noServer: true, maxPayload: RECEIVED_BYTES_MAX });

@@ -112,7 +112,7 @@ function downloadHead(path: string) {
 function debug(context: AgentContext, _: HttpRequest, reply: HttpReply): void {
   const pairs = [...sandboxPaths(context)].map(([path, { attemptId }]) => [
     path,
-    context.ports.files!.sandboxes.folderOf(attemptId),
+    context.ports.files!.sandboxes.directoryOf(attemptId),
   ]);
   reply(json(Object.fromEntries(pairs)));
 }

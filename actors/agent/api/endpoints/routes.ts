@@ -33,7 +33,7 @@ function forOperators(route: Route, contextOf: ContextOf): Route {
   return {
     ...route,
     handle: (request, reply) =>
-      contextOf(request).asker.may('operate')
+      contextOf(request).caller.may('operate')
         ? route.handle(request, reply)
         : reply(textAnswer(403, 'Only operators change how much an agent logs')),
   };

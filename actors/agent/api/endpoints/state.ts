@@ -52,7 +52,13 @@ function oldFramework(
   const shown = (isLive: boolean) =>
     executors.filter((each) => each.isLive === isLive).map((each) => oldExecutor(context, each));
   return {
-    ...{ id: info.id.value, name, user, failover_timeout, checkpoint, hostname, principal },
+    id: info.id.value,
+    name,
+    user,
+    failover_timeout,
+    checkpoint,
+    hostname,
+    principal,
     ...(info.roles?.length
       ? { roles: info.roles.map(mesosRole) }
       : { role: mesosRole(info.role ?? '*') }),

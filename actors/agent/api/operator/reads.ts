@@ -1,6 +1,6 @@
 /** The calls about the agent as a whole. */
 import type { Mesos } from '../../../../protocol/mesos/messages.ts';
-import { demand } from '../../../shared/auth/asker.ts';
+import { demand } from '../../../shared/auth/caller.ts';
 import { emptyAnswer } from '../../../shared/http/answers.ts';
 import { systemMetrics } from '../../../shared/http/process.ts';
 import { versionInfo } from '../../../shared/http/version.ts';
@@ -34,7 +34,7 @@ export const readingCalls: CallHandlers = {
     get_logging_level: { level: ports.ownProcess?.verbosity() ?? 0 },
   })),
   SET_LOGGING_LEVEL: ({ context, reply }, call) => {
-    demand(context.asker, 'operate');
+    demand(context.caller, 'operate');
     const { level, duration } = call.set_logging_level!;
     context.ports.ownProcess?.setVerbosity(level, duration.nanoseconds / 1e6);
     reply(emptyAnswer(200));

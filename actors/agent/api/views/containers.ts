@@ -19,8 +19,11 @@ export function containersView(context: AgentContext, showsNested: boolean): Sho
   const outer = executorsOf(records).map((executor) => {
     const { info, containerId, own, tasks } = executor;
     return {
-      ...{ framework_id: info.framework_id, executor_id: info.executor_id },
-      ...{ executor_name: info.name ?? '', source: info.source ?? '', container_id: containerId },
+      framework_id: info.framework_id,
+      executor_id: info.executor_id,
+      executor_name: info.name ?? '',
+      source: info.source ?? '',
+      container_id: containerId,
       container_status: own ? statusOf(context, own) : { container_id: containerId },
       resource_statistics: statisticsOf(context, own ? [own] : tasks, resourcesOf(executor)),
     };

@@ -64,7 +64,11 @@ function executorOf(attemptId: AttemptId, members: readonly AttemptRecord[]): Sh
     resources: resourcesInForm(described?.resources ?? [], { allocatedTo: role }),
   } as Mesos<'ExecutorInfo'>;
   return {
-    ...{ framework, info, role, own, containerId: containerIdOf({ attemptId }) },
+    framework,
+    info,
+    role,
+    own,
+    containerId: containerIdOf({ attemptId }),
     tasks: members.filter((record) => record.program === undefined),
     isLive: members.some(({ end }) => end === undefined),
   };

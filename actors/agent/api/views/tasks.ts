@@ -48,8 +48,16 @@ function statusesOf(
     : updates;
   return all.map(({ state, reason, message, signal, details, checks, ...update }, index) =>
     statusInForm({
-      ...{ task_id: info.task_id, agent_id: info.agent_id, executor_id, container_status },
-      ...{ state, reason, message, signal, exit_code: update.exitCode, labels: details?.labels },
+      task_id: info.task_id,
+      agent_id: info.agent_id,
+      executor_id,
+      container_status,
+      state,
+      reason,
+      message,
+      signal,
+      exit_code: update.exitCode,
+      labels: details?.labels,
       ...(update.notExecuted && { not_executed: true }),
       source: 'SOURCE_EXECUTOR',
       timestamp: update.atMs / 1000,

@@ -41,8 +41,11 @@ it('a task that runs goes on, holds what it had, and is ended in its time', () =
     {
       kind: 'update',
       update: {
-        ...{ attemptId: 'runs.5f.1', taskId: 'runs', number: 1 },
-        ...{ state: 'TASK_RUNNING', atMs: clock.wallMs() },
+        attemptId: 'runs.5f.1',
+        taskId: 'runs',
+        number: 1,
+        state: 'TASK_RUNNING',
+        atMs: clock.wallMs(),
       },
     },
   ]);

@@ -52,7 +52,7 @@ export function readIdentity(
       `the agent's data belong to the cluster "${identity.cluster}", not "${cluster}": use another directory`,
     );
   if (machineOf(identity.agentId) === machine) return identity;
-  log.warn('the machine has joined anew: this becomes a new agent', { was: identity.agentId });
+  log.warn('the machine has joined again: this becomes a new agent', { was: identity.agentId });
   return undefined;
 }
 

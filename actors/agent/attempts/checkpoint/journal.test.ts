@@ -156,8 +156,8 @@ describe('what the journal says', () => {
           each.kind === 'update' ? { ...each, update: { ...each.update, number: ++number } } : each,
         );
         const once = replay(ordered);
-        const anew = replay([...once.attempts.values()].flatMap(recordsOf));
-        expect([...anew.attempts]).toEqual([...once.attempts]);
+        const rebuilt = replay([...once.attempts.values()].flatMap(recordsOf));
+        expect([...rebuilt.attempts]).toEqual([...once.attempts]);
       }),
     );
   });
@@ -196,7 +196,7 @@ describe('the journal', () => {
     expect(storage.done).toBe(1);
   });
 
-  it('is written anew when it has grown, and then not at once again', () => {
+  it('is written again when it has grown, and then not at once again', () => {
     const clock = new FakeClock();
     const storage = new FakeStorage(clock);
     const journal = open(storage);

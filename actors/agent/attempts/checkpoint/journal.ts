@@ -1,5 +1,5 @@
 /**
- * The journal: one file to which all that waits is appended once a turn, and which is written anew when most of it
+ * The journal: one file to which all that waits is appended once a turn, and which is written again when most of it
  * is no longer true. Whoever needs something to be on disk gives a function that is called when it is.
  */
 import { MesozooError } from '../../../../protocol/core/errors.ts';
@@ -16,7 +16,7 @@ import {
 const FILE = 'attempts.journal';
 
 export interface JournalOptions {
-  /** Written anew when larger than this and than four times what was left the last time. */
+  /** Written again when larger than this and than four times what was left the last time. */
   readonly compactBytes: number;
 }
 
@@ -93,7 +93,7 @@ export class Journal {
     return this.bytes > this.compactAtBytes;
   }
 
-  /** Writes the journal anew; `live` says everything that is true, what waits for `commit` included. */
+  /** Writes the journal again; `live` says everything that is true, what waits for `commit` included. */
   compact(live: Iterable<JournalRecord>): void {
     this.commit(true);
     const pieces = [...live].map((record) => frame(encodeRecord(record)));

@@ -129,7 +129,7 @@ export function replay(records: Iterable<JournalRecord>): Replayed {
   return { attempts, forgotten: [...forgotten] };
 }
 
-/** The records that say of an attempt what is true now: for a journal written anew. */
+/** The records that say of an attempt what is true now: for a journal written again. */
 export function recordsOf(attempt: CheckpointedAttempt): JournalRecord[] {
   const { attemptId, task, started, stopping, allowed, updates, lastUpdate } = attempt;
   const records: JournalRecord[] = [

@@ -2,7 +2,7 @@
  * The health check and the readiness check of one running attempt: what they find is told in status updates, and an
  * attempt that stays unhealthy is ended. Every update has all results, so the last one is all that a restart needs.
  */
-import { type HealthContext, healthMachine } from '../../../../machines/health.ts';
+import { type HealthContext, healthMachine } from '../../../../machines/agent/health.ts';
 import {
   type CheckResults,
   HEALTH_REASON,
@@ -21,7 +21,7 @@ import {
   type Finding,
   millisecondsOf,
   Prober,
-  type ProberParts,
+  type ProberDeps,
   withoutResult,
 } from './prober.ts';
 
@@ -32,8 +32,8 @@ const UPDATE_COST_MS = 5000;
 const UNACKNOWLEDGED_MAX = 4;
 const TELL_AGAIN_MS = 1000;
 
-export interface ChecksParts extends ProberParts {
-  readonly execution: ProberParts['execution'] & Pick<Execution, 'stop' | 'ageMsOf'>;
+export interface ChecksDeps extends ProberDeps {
+  readonly execution: ProberDeps['execution'] & Pick<Execution, 'stop' | 'ageMsOf'>;
   readonly updates: Pick<StatusUpdates, 'note' | 'last' | 'pending'>;
   readonly inspection?: Inspection | undefined;
 }
@@ -41,16 +41,16 @@ export interface ChecksParts extends ProberParts {
 /** Undefined for one that has none, or is being ended. */
 export function checksOf(
   attempt: Attempt,
-  parts: Omit<ChecksParts, 'execution'>,
+  deps: Omit<ChecksDeps, 'execution'>,
   execution: Execution,
 ): AttemptChecks | undefined {
   const { health_check, check } = attempt.task!.info;
   if ((health_check ?? check) === undefined || attempt.stopping !== undefined) return undefined;
-  return new AttemptChecks({ ...parts, execution }, attempt);
+  return new AttemptChecks({ ...deps, execution }, attempt);
 }
 
 export class AttemptChecks {
-  private readonly parts: ChecksParts;
+  private readonly deps: ChecksDeps;
   private readonly attempt: Attempt;
   private readonly probers: Prober[] = [];
   private readonly health: Lifecycle<typeof healthMachine> | undefined;
@@ -61,11 +61,11 @@ export class AttemptChecks {
   private telling: Timer | undefined;
 
   /** Begins at once, for an attempt that has just started or was found again. */
-  constructor(parts: ChecksParts, attempt: Attempt) {
-    this.parts = parts;
+  constructor(deps: ChecksDeps, attempt: Attempt) {
+    this.deps = deps;
     this.attempt = attempt;
     const { health_check: health, check } = attempt.task!.info;
-    const told = parts.updates.last(attempt.attemptId)?.checks;
+    const told = deps.updates.last(attempt.attemptId)?.checks;
     if (health !== undefined) {
       this.health = this.chartOf(health, told?.failures);
       this.probe(health, (finding) => this.healthFound(finding));
@@ -100,7 +100,9 @@ export class AttemptChecks {
     const value = failures === 0 ? 'healthy' : 'unhealthy';
     return new Lifecycle(healthMachine, {
       id: `health.${this.attempt.attemptId}`,
-      ...{ clock: this.parts.clock, inspection: this.parts.inspection, input },
+      clock: this.deps.clock,
+      inspection: this.deps.inspection,
+      input,
       ...(failures !== undefined && {
         snapshot: healthMachine.resolveState({ value, context: input }),
       }),
@@ -108,11 +110,11 @@ export class AttemptChecks {
   }
 
   private probe(check: Check, found: (finding: Finding) => void): void {
-    const { parts, attempt } = this;
-    const prober = new Prober(parts, attempt, check, (finding) => {
-      parts.log.debug('check made', { attemptId: attempt.attemptId, found: finding.words });
+    const { deps, attempt } = this;
+    const prober = new Prober(deps, attempt, check, (finding) => {
+      deps.log.debug('check made', { attemptId: attempt.attemptId, found: finding.words });
       // A task that has just ended answers no check: its own end is what will be told.
-      if (hasPassed(finding.status) || parts.execution.usageOf(attempt) !== undefined)
+      if (hasPassed(finding.status) || deps.execution.usageOf(attempt) !== undefined)
         found(finding);
     });
     this.probers.push(prober);
@@ -121,12 +123,12 @@ export class AttemptChecks {
 
   /** Of a time that counts from the start of the attempt. */
   private leftMsOf(seconds: number): number {
-    const ageMs = Math.max(0, this.parts.execution.ageMsOf(this.attempt));
+    const ageMs = Math.max(0, this.deps.execution.ageMsOf(this.attempt));
     return millisecondsOf(seconds - ageMs / 1000);
   }
 
   private healthFound({ status, words }: Finding): void {
-    const { attempt, parts } = this;
+    const { attempt, deps } = this;
     this.health!.offer({ type: hasPassed(status) ? 'PASSED' : 'FAILED' });
     const { failures } = this.results;
     const times = failures === 1 ? 'once' : `${failures} times in a row`;
@@ -134,14 +136,14 @@ export class AttemptChecks {
     this.problems.health = failures ? message : undefined;
     this.tell();
     if (!this.health!.matches('failed')) return;
-    parts.log.info('unhealthy attempt is killed', { attemptId: attempt.attemptId, failures });
+    deps.log.info('unhealthy attempt is killed', { attemptId: attempt.attemptId, failures });
     const advice = 'If the task is only slow, raise --health-grace or --health-timeout';
     const verdict = {
       state: 'TASK_KILLED',
       reason: HEALTH_REASON,
       message: `${message}. ${advice}`,
     } as const;
-    parts.execution.stop(attempt, 'failed', killGraceMsOf(attempt), verdict);
+    deps.execution.stop(attempt, 'failed', killGraceMsOf(attempt), verdict);
   }
 
   private readinessFound({ status, words }: Finding): void {
@@ -152,7 +154,7 @@ export class AttemptChecks {
 
   /** What is so now, if it is new: at once, or as soon as the bounds let it. */
   private tell(): void {
-    const { updates, clock } = this.parts;
+    const { updates, clock } = this.deps;
     const { attemptId } = this.attempt;
     const checks = this.results;
     const told = updates.last(attemptId)?.checks ?? {};

@@ -20,7 +20,7 @@ export interface Finding {
   readonly words: string;
 }
 
-export interface ProberParts {
+export interface ProberDeps {
   readonly clock: Clock;
   readonly log: Logger;
   readonly processes: Pick<Processes, 'probe'>;
@@ -30,7 +30,7 @@ export interface ProberParts {
 type Done = (result: Finding | LaunchFailure) => void;
 
 export class Prober {
-  private readonly parts: ProberParts;
+  private readonly deps: ProberDeps;
   private readonly attempt: Attempt;
   private readonly check: Check;
   private readonly found: (finding: Finding) => void;
@@ -39,15 +39,15 @@ export class Prober {
   private lastFailure: string | undefined;
 
   /** `found` is not called for a check that could not be made: that is not the task's fault. */
-  constructor(parts: ProberParts, attempt: Attempt, check: Check, found: Prober['found']) {
-    this.parts = parts;
+  constructor(deps: ProberDeps, attempt: Attempt, check: Check, found: Prober['found']) {
+    this.deps = deps;
     this.attempt = attempt;
     this.check = check;
     this.found = found;
   }
 
   startAfter(delayMs: number): void {
-    this.timer = this.parts.clock.after(delayMs, () => this.run());
+    this.timer = this.deps.clock.after(delayMs, () => this.run());
   }
 
   stop(): void {
@@ -57,7 +57,7 @@ export class Prober {
   }
 
   private run(): void {
-    const { clock } = this.parts;
+    const { clock } = this.deps;
     const { type, timeout_seconds: seconds } = this.check;
     const done: Done = (result) => {
       if (this.running === running) this.finish(result);
@@ -80,7 +80,7 @@ export class Prober {
     this.startAfter(Math.max(INTERVAL_MIN_MS, millisecondsOf(this.check.interval_seconds)));
     const failure = 'failure' in result ? result.failure : undefined;
     if (failure !== undefined && failure !== this.lastFailure)
-      this.parts.log.warn('check could not be made', {
+      this.deps.log.warn('check could not be made', {
         attemptId: this.attempt.attemptId,
         failure,
       });
@@ -96,7 +96,7 @@ export class Prober {
       env: Object.fromEntries(variables.map(({ name, value = '' }) => [name, value])),
       isSilent: true,
     };
-    const command = this.parts.execution.runInside(this.attempt, spec, {
+    const command = this.deps.execution.runInside(this.attempt, spec, {
       output: () => undefined,
       drained: () => undefined,
       ended: (end) =>
@@ -114,7 +114,7 @@ export class Prober {
   }
 
   private connect(done: Done): { cancel(): void } {
-    const { execution, processes, clock } = this.parts;
+    const { execution, processes, clock } = this.deps;
     const { type } = this.check;
     const http = type === 'HTTP' ? this.check.http : undefined;
     const { port, protocol } = http ?? this.check.tcp!;

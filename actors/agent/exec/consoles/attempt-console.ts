@@ -16,7 +16,7 @@ const PIECES_PER_LOOK = 4;
 /** The first reader gets so much of what was shown before he came: the prompt, or all that a quick command has said. */
 const BACKLOG_BYTES = 4096;
 
-export interface AttemptConsoleParts {
+export interface AttemptConsoleDeps {
   readonly clock: Clock;
   readonly processes: Pick<Processes, 'openInput'>;
   readonly attempts: Attempts;
@@ -25,26 +25,26 @@ export interface AttemptConsoleParts {
 
 export class AttemptConsole extends Console {
   readonly streams: Console['streams'];
-  private readonly parts: AttemptConsoleParts;
+  private readonly deps: AttemptConsoleDeps;
   private readonly attemptId: AttemptId;
   private readonly offsets = new Map<Reader, number>();
   private backlogBytes = BACKLOG_BYTES;
   private keyboard: Pipe | undefined;
   private timer: Timer | undefined;
 
-  constructor(parts: AttemptConsoleParts, attemptId: AttemptId, hasTerminal: boolean) {
+  constructor(deps: AttemptConsoleDeps, attemptId: AttemptId, hasTerminal: boolean) {
     super();
-    this.parts = parts;
+    this.deps = deps;
     this.attemptId = attemptId;
     this.streams = hasTerminal ? 'terminal' : 'none';
   }
 
   get input(): Console['input'] {
-    if (this.parts.attempts.running(this.attemptId) === undefined) return IDLE_PIPE;
+    if (this.deps.attempts.running(this.attemptId) === undefined) return IDLE_PIPE;
     const drained = () => this.writer?.drained();
     const nothing = () => undefined;
     const handlers = { data: nothing, ended: nothing, drained, closed: drained };
-    this.keyboard ??= this.parts.processes.openInput(this.attemptId, handlers);
+    this.keyboard ??= this.deps.processes.openInput(this.attemptId, handlers);
     return this.keyboard ?? IDLE_PIPE;
   }
 
@@ -68,18 +68,18 @@ export class AttemptConsole extends Console {
         reader.ended();
       }
     if ([...this.offsets.keys()].some((reader) => !reader.isFull()))
-      this.timer = this.parts.clock.after(LOOK_MS, () => this.flow());
+      this.timer = this.deps.clock.after(LOOK_MS, () => this.flow());
   }
 
   resize(size: TerminalSize): void {
-    const { attempts } = this.parts;
+    const { attempts } = this.deps;
     const attempt = attempts.running(this.attemptId);
     if (attempt !== undefined) attempts.execution.resize(attempt, size);
   }
 
   /** One that has not started cannot handle a signal, and is killed by any. */
   signal(signal: TaskSignal): void {
-    const { attempts } = this.parts;
+    const { attempts } = this.deps;
     const attempt = attempts.running(this.attemptId);
     if (attempt !== undefined) attempts.execution.passOn(attempt, signal);
     else if (attempts.isLive(this.attemptId)) attempts.kill(this.attemptId, 0);
@@ -91,7 +91,7 @@ export class AttemptConsole extends Console {
   }
 
   private size(): number {
-    return this.parts.output.sizeOf(this.attemptId, 'stdout') ?? 0;
+    return this.deps.output.sizeOf(this.attemptId, 'stdout') ?? 0;
   }
 
   /** Says whether the reader has all that there is. */
@@ -99,7 +99,7 @@ export class AttemptConsole extends Console {
     for (let count = 0; count < PIECES_PER_LOOK && !reader.isFull(); count++) {
       const from = this.offsets.get(reader)!;
       if (from >= size) return true;
-      const { data, offset } = this.parts.output.read(
+      const { data, offset } = this.deps.output.read(
         this.attemptId,
         'stdout',
         from,

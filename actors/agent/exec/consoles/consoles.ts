@@ -10,11 +10,11 @@ import type { ContainerId } from '../../../../protocol/tasks/spec/container-info
 import { containerIdOf } from '../../../shared/scheduler/container-status.ts';
 import type { AttemptRecord, Chronicle } from '../../attempts/chronicle.ts';
 import type { Execs } from '../execs.ts';
-import { AttemptConsole, type AttemptConsoleParts } from './attempt-console.ts';
+import { AttemptConsole, type AttemptConsoleDeps } from './attempt-console.ts';
 import { CommandConsole } from './command-console.ts';
 import type { Console, ConsoleEnd } from './console.ts';
 
-// The folder of a nested container is made and removed from inside, so with the task's rights and in its view.
+// The directory of a nested container is made and removed from inside, so with the task's rights and in its view.
 const ENTER =
   'MESOS_SANDBOX=$MESOZOO_SANDBOX/$0 && mkdir -p "$MESOS_SANDBOX" && cd "$MESOS_SANDBOX" && exec "$@"';
 const REMOVE = 'cd "$MESOZOO_SANDBOX" && rm -rf "$0"';
@@ -25,7 +25,7 @@ export interface NestedCommand {
   readonly terminal: TerminalSize | undefined;
   /** If it names one, it has to be that of the task. */
   readonly user: string | undefined;
-  /** It has streams, and starts where the task does. Any other has a folder, with its `stdout` and `stderr`. */
+  /** It has streams, and starts where the task does. Any other has a directory, with its `stdout` and `stderr`. */
   readonly isSession: boolean;
 }
 
@@ -34,10 +34,10 @@ interface Nested {
   readonly attemptId: AttemptId;
   readonly console: Console;
   /** Below the sandbox of the attempt. */
-  readonly folder: string | undefined;
+  readonly directory: string | undefined;
 }
 
-export interface ConsolesParts extends AttemptConsoleParts {
+export interface ConsolesDeps extends AttemptConsoleDeps {
   readonly chronicle: Chronicle;
   readonly execs: Execs;
   readonly ownAccount: string | undefined;
@@ -49,15 +49,15 @@ export function nameOf({ parent, value }: ContainerId): string {
 }
 
 export class Consoles {
-  private readonly parts: ConsolesParts;
+  private readonly deps: ConsolesDeps;
   /** Of live attempts, from the first question on. */
   private readonly own = new Map<AttemptId, Console>();
   private readonly nested = new Map<string, Nested>();
   /** Names of nested ones, in the order of their ends. */
   private readonly over = new Set<string>();
 
-  constructor(parts: ConsolesParts) {
-    this.parts = parts;
+  constructor(deps: ConsolesDeps) {
+    this.deps = deps;
   }
 
   /** Also one that has ended lately. */
@@ -68,7 +68,7 @@ export class Consoles {
     const { attemptId, info, end } = record;
     const console =
       this.own.get(attemptId) ??
-      new AttemptConsole(this.parts, attemptId, info.container?.tty_info !== undefined);
+      new AttemptConsole(this.deps, attemptId, info.container?.tty_info !== undefined);
     if (end === undefined) this.own.set(attemptId, console);
     else console.finish(end);
     return console;
@@ -88,7 +88,7 @@ export class Consoles {
    * the task's, and TOO_MANY_REQUESTS.
    */
   launch(id: Required<ContainerId>, command: NestedCommand): Console | undefined {
-    const { attempts, execs, ownAccount } = this.parts;
+    const { attempts, execs, ownAccount } = this.deps;
     const above = this.nested.get(nameOf(id.parent));
     const attemptId = this.attemptOf(id.parent);
     const attempt = attemptId && attempts.running(attemptId);
@@ -100,16 +100,16 @@ export class Consoles {
         `A nested container runs as its task does ('${account}'): leave 'command.user' out`,
       );
     const { env, terminal, isSession } = command;
-    const folder = isSession
+    const directory = isSession
       ? undefined
-      : `${above?.folder ? `${above.folder}/` : ''}containers/${id.value}`;
+      : `${above?.directory ? `${above.directory}/` : ''}containers/${id.value}`;
     const isSilent = !isSession && terminal === undefined;
     const script = isSilent ? `${ENTER} >>stdout 2>>stderr` : ENTER;
-    const argv = folder ? ['/bin/sh', '-c', script, folder, ...command.argv] : command.argv;
+    const argv = directory ? ['/bin/sh', '-c', script, directory, ...command.argv] : command.argv;
     const console = new CommandConsole(execs, attempt, { argv, env, terminal, isSilent });
     const name = nameOf(id);
     this.over.delete(name);
-    this.nested.set(name, { id, attemptId: attempt.attemptId, console, folder });
+    this.nested.set(name, { id, attemptId: attempt.attemptId, console, directory });
     const tie = above?.console.whenEnded(() => console.signal('SIGKILL'));
     console.whenEnded(() => {
       tie?.cancel();
@@ -119,13 +119,13 @@ export class Consoles {
     return console;
   }
 
-  /** The end and the folder of a nested one that is over. `done` may be called inside the call. Throws TOO_MANY_REQUESTS. */
+  /** The end and the directory of a nested one that is over. `done` may be called inside the call. Throws TOO_MANY_REQUESTS. */
   remove(id: ContainerId, done: () => void): void {
-    const { attempts, execs } = this.parts;
+    const { attempts, execs } = this.deps;
     const nested = this.nested.get(nameOf(id));
     const attempt = nested && attempts.running(nested.attemptId);
-    if (attempt && nested.folder) {
-      const argv = ['/bin/sh', '-c', REMOVE, nested.folder];
+    if (attempt && nested.directory) {
+      const argv = ['/bin/sh', '-c', REMOVE, nested.directory];
       new CommandConsole(execs, attempt, { argv, env: {}, isSilent: true }).whenEnded(done);
     } else done();
     this.forget(nameOf(id));
@@ -143,7 +143,7 @@ export class Consoles {
 
   private recordOf(id: ContainerId): AttemptRecord | undefined {
     const name = nameOf(id);
-    return this.parts.chronicle
+    return this.deps.chronicle
       .all()
       .findLast((record) => !record.membership?.isCustom && nameOf(containerIdOf(record)) === name);
   }

@@ -66,7 +66,12 @@ function started(hasHttp = true) {
     return answered;
   };
   return {
-    ...{ world, env, events, launch, call, cut: () => cut() },
+    world,
+    env,
+    events,
+    launch,
+    call,
+    cut: () => cut(),
     subscribe: (subscribe = {}) => call({ type: 'SUBSCRIBE', subscribe }),
     update: (...said: Parameters<typeof statusOf>) =>
       call({ type: 'UPDATE', update: { status: statusOf(...said) } }),
@@ -160,7 +165,7 @@ test('it may use the memory that it ever had with its tasks, and no more', () =>
   subscribe();
   launch('b.1');
   update('b.1', 'TASK_FINISHED');
-  // The second start reads a journal that was written anew.
+  // The second start reads a journal that was written again.
   world.restart();
   world.restart();
   for (const [memMiB, reason] of [[192], [193, 'REASON_CONTAINER_LIMITATION_MEMORY']] as const) {

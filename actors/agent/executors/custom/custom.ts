@@ -11,11 +11,11 @@ import { type Attempt, isLive } from '../../attempts/attempt.ts';
 import type { Verdict } from '../../attempts/checkpoint/records.ts';
 import type { Status } from '../../attempts/status-updates.ts';
 import type { LastingExecutor } from '../contract.ts';
-import type { Answers, Caller, ExecutorService } from './door.ts';
-import { Program, type ProgramParts } from './program.ts';
+import type { Answers, ExecutorCredentials, ExecutorService } from './door.ts';
+import { Program, type ProgramDeps } from './program.ts';
 import { endOfTasksAfter } from './translation.ts';
 
-export interface CustomParts extends ProgramParts {
+export interface CustomDeps extends ProgramDeps {
   /** Tokens are made of it, so they hold after a restart. */
   readonly secret: string;
   readonly subscribed: () => void;
@@ -29,21 +29,21 @@ interface CustomHandle {
 }
 
 export class CustomExecutors implements ExecutorService {
-  private readonly parts: CustomParts;
+  private readonly deps: CustomDeps;
   private readonly programs = new Map<AttemptId, Program>();
 
-  constructor(parts: CustomParts) {
-    this.parts = parts;
+  constructor(deps: CustomDeps) {
+    this.deps = deps;
   }
 
   /** For their tasks. What these use counts as their executor's. */
   readonly executor: LastingExecutor<CustomHandle> = {
     instant: false,
     launch: ({ attemptId, membership }, started) =>
-      void this.parts.clock.after(0, () => started({ executor: membership!.executor, attemptId })),
+      void this.deps.clock.after(0, () => started({ executor: membership!.executor, attemptId })),
     find: () => undefined,
     watch: (attemptId, { executor }, ended) => {
-      const { attempts, clock } = this.parts;
+      const { attempts, clock } = this.deps;
       const tell = (status: Status) => ended({ kind: 'vanished' }, status);
       const program = this.programs.get(executor);
       if (program !== undefined) program.add(attempts.get(attemptId)!, tell);
@@ -51,36 +51,35 @@ export class CustomExecutors implements ExecutorService {
     },
     signal: ({ executor, attemptId }) => {
       // There is no way to pass on any other signal.
-      if (this.parts.attempts.get(attemptId)?.stopping)
-        this.programs.get(executor)?.kill(attemptId);
+      if (this.deps.attempts.get(attemptId)?.stopping) this.programs.get(executor)?.kill(attemptId);
     },
     resize: () => undefined,
     usage: () => undefined,
   };
 
-  receive(call: ExecutorCall, caller: Caller, { open, taken }: Answers): void {
+  receive(call: ExecutorCall, caller: ExecutorCredentials, { open, taken }: Answers): void {
     const program = this.provenBy(caller, this.namedBy(call));
     if (call.type === 'SUBSCRIBE') {
       program.subscribe(call.subscribe, open);
-      this.parts.subscribed();
+      this.deps.subscribed();
     } else if (program.isNew)
       throw new MesozooError('NOT_SUBSCRIBED', 'the executor is not subscribed: SUBSCRIBE first');
     else if (call.type === 'UPDATE') {
       program.update(call.update.status);
-      this.parts.journal.whenSaved(taken);
+      this.deps.journal.whenSaved(taken);
     } else {
-      this.parts.message(program.attempt.attemptId, call.message.data);
+      this.deps.message(program.attempt.attemptId, call.message.data);
       taken();
     }
   }
 
   tokenOf(attemptId: AttemptId): string {
-    return createHmac('sha256', this.parts.secret).update(`executor ${attemptId}`).digest('hex');
+    return createHmac('sha256', this.deps.secret).update(`executor ${attemptId}`).digest('hex');
   }
 
   admitted(attempt: Attempt): void {
     if (attempt.task?.program !== undefined && isLive(attempt))
-      this.programs.set(attempt.attemptId, new Program(this.parts, attempt));
+      this.programs.set(attempt.attemptId, new Program(this.deps, attempt));
   }
 
   /** Its process was started, or found. */
@@ -119,9 +118,9 @@ export class CustomExecutors implements ExecutorService {
 
   /** Undefined while the executor lives, or its order is still to come. */
   endOfTasks(executor: AttemptId): Verdict | undefined {
-    const last = this.parts.updates.last(executor);
+    const last = this.deps.updates.last(executor);
     if (last !== undefined && isFinal(last.state)) return endOfTasksAfter(last);
-    return this.parts.attempts.wasForgotten(executor) ? endOfTasksAfter(undefined) : undefined;
+    return this.deps.attempts.wasForgotten(executor) ? endOfTasksAfter(undefined) : undefined;
   }
 
   /** One that was given up may still be there beside its successor: the proof tells them apart. */
@@ -138,7 +137,10 @@ export class CustomExecutors implements ExecutorService {
     );
   }
 
-  private provenBy({ token, connection, isBelieved }: Caller, named: readonly Program[]): Program {
+  private provenBy(
+    { token, connection, isBelieved }: ExecutorCredentials,
+    named: readonly Program[],
+  ): Program {
     if (token === undefined && isBelieved && named.length === 1) return named[0]!;
     const proven = named.find((one) =>
       token === undefined ? connection && one.isPeerOf(connection) : this.hasToken(one, token),

@@ -12,7 +12,7 @@ export interface EventStream {
 export type OpenStream = (gone: () => void) => EventStream;
 
 /** Who calls. It proves that it is the executor by its token, or else by being one of the executor's processes. */
-export interface Caller {
+export interface ExecutorCredentials {
   /** MESOS_EXECUTOR_AUTHENTICATION_TOKEN. Most libraries send none. */
   readonly token: string | undefined;
   readonly connection: TcpEnds | undefined;
@@ -29,5 +29,5 @@ export interface Answers {
 
 export interface ExecutorService {
   /** Throws NO_FRAMEWORK, NO_EXECUTOR, AUTH_FAILED, UNAVAILABLE, NOT_SUBSCRIBED, TOO_MANY_REQUESTS; nothing has changed then. */
-  receive(call: ExecutorCall, caller: Caller, answers: Answers): void;
+  receive(call: ExecutorCall, caller: ExecutorCredentials, answers: Answers): void;
 }

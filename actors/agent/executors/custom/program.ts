@@ -1,5 +1,5 @@
 /** One custom executor: its chart, its subscription, and the tasks that it runs. */
-import { executorMachine } from '../../../../machines/executor.ts';
+import { executorMachine } from '../../../../machines/agent/executor.ts';
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { AttemptId } from '../../../../protocol/core/ids.ts';
 import type {
@@ -22,7 +22,7 @@ import type { Status, StatusUpdates } from '../../attempts/status-updates.ts';
 import type { EventStream, OpenStream } from './door.ts';
 import { neverReceived, statusOf } from './translation.ts';
 
-export interface ProgramParts {
+export interface ProgramDeps {
   readonly clock: Clock;
   readonly inspection?: Inspection | undefined;
   readonly journal: Journal;
@@ -50,15 +50,15 @@ const UUIDS_REMEMBERED = 1024;
 export class Program {
   readonly attempt: Attempt;
   readonly lifecycle: Lifecycle<typeof executorMachine>;
-  private readonly parts: ProgramParts;
+  private readonly deps: ProgramDeps;
   private readonly tasks = new Map<AttemptId, Task>();
   private readonly uuids: string[] = [];
   private readonly connections = new WeakMap<TcpEnds, boolean>();
   private stream: EventStream | undefined;
 
-  constructor(parts: ProgramParts, attempt: Attempt) {
-    const { clock, inspection, registrationTimeoutMs } = parts;
-    this.parts = parts;
+  constructor(deps: ProgramDeps, attempt: Attempt) {
+    const { clock, inspection, registrationTimeoutMs } = deps;
+    this.deps = deps;
     this.attempt = attempt;
     const late = `within ${registrationTimeoutMs / 1000} s: look at its stderr`;
     const machine = executorMachine.provide({
@@ -86,7 +86,7 @@ export class Program {
     if (this.attempt.started !== undefined && !this.connections.has(connection))
       this.connections.set(
         connection,
-        this.parts.attempts.execution.isPeerOf(this.attempt, connection),
+        this.deps.attempts.execution.isPeerOf(this.attempt, connection),
       );
     return this.connections.get(connection) === true;
   }
@@ -107,7 +107,7 @@ export class Program {
       const { attemptId, stopping } = task.attempt;
       task.isKillSent = false;
       // Of one that was given up the updates are forgotten.
-      const hasSpoken = this.parts.updates.last(attemptId) ?? stopping?.cause === 'givenUp';
+      const hasSpoken = this.deps.updates.last(attemptId) ?? stopping?.cause === 'givenUp';
       if (!hasSpoken && !known.has(idOf(task))) this.end(task, neverReceived);
       else if (stopping?.saved) this.kill(attemptId);
     }
@@ -133,7 +133,7 @@ export class Program {
     this.tasks.set(attempt.attemptId, task);
     this.fitToTasks();
     if (delivery === 'saving')
-      this.parts.journal.whenSaved(() => {
+      this.deps.journal.whenSaved(() => {
         task.delivery = 'due';
         this.give(task);
       });
@@ -149,7 +149,7 @@ export class Program {
     if (task === undefined || task.isKillSent) return;
     task.isKillSent = true;
     if (task.delivery !== 'given') {
-      this.parts.clock.after(0, () => this.end(task, statusOfNeverStarted(task.attempt)));
+      this.deps.clock.after(0, () => this.end(task, statusOfNeverStarted(task.attempt)));
       return;
     }
     const grace_period = { nanoseconds: Math.round((task.attempt.stopping?.graceMs ?? 0) * 1e6) };
@@ -163,10 +163,10 @@ export class Program {
     const { attemptId, resources, allowed: before = NOTHING } = attempt;
     const ofTasks = Array.from(this.tasks.values(), (task) => task.attempt.resources);
     const { cpus, mem, disk } = ofTasks.reduce(addResources, resources);
-    this.parts.attempts.execution.weigh(attempt, cpus);
+    this.deps.attempts.execution.weigh(attempt, cpus);
     if (ofTasks.length === 0 || (mem <= before.mem && disk <= before.disk)) return;
     attempt.allowed = { mem: Math.max(mem, before.mem), disk: Math.max(disk, before.disk) };
-    this.parts.journal.add({ kind: 'allowed', attemptId, allowed: attempt.allowed });
+    this.deps.journal.add({ kind: 'allowed', attemptId, allowed: attempt.allowed });
   }
 
   /** From time to time. */
@@ -197,7 +197,7 @@ export class Program {
     });
     this.stream = stream;
     const { task, attemptId } = this.attempt;
-    const agent_info = this.parts.agentInfo;
+    const agent_info = this.deps.agentInfo;
     const subscribed = {
       ...task!.program!,
       agent_info,
@@ -222,14 +222,14 @@ export class Program {
 
   /** False: too many wait. One of a task that is over is acknowledged too, or it would come for ever. */
   private take(said: ExecutorStatus): boolean {
-    const { updates, journal } = this.parts;
+    const { updates, journal } = this.deps;
     const { task_id, uuid } = said;
     const task = [...this.tasks.values()].find(
       (one) => one.delivery === 'given' && idOf(one) === task_id.value,
     );
     if (task !== undefined && !this.uuids.includes(uuid)) {
       const { attemptId, stopping } = task.attempt;
-      const status = { ...statusOf(said), ...this.parts.attempts.execution.placeOf(this.attempt) };
+      const status = { ...statusOf(said), ...this.deps.attempts.execution.placeOf(this.attempt) };
       if (isFinal(status.state)) this.end(task, status);
       else if (updates.pending(attemptId).length >= UPDATES_WAITING_MAX) return false;
       else if (stopping?.cause !== 'givenUp') updates.note(attemptId, status);
@@ -247,8 +247,7 @@ export class Program {
 
   private fail(reason: TaskReason, message: string): void {
     const verdict = { state: 'TASK_FAILED', reason, message } as const;
-    if (isLive(this.attempt))
-      this.parts.attempts.execution.stop(this.attempt, 'failed', 0, verdict);
+    if (isLive(this.attempt)) this.deps.attempts.execution.stop(this.attempt, 'failed', 0, verdict);
   }
 }
 

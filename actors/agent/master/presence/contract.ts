@@ -14,7 +14,7 @@ export interface AgentPresence {
   close(done: () => void): void;
 }
 
-export interface PresenceParts extends Ports {
+export interface PresenceDeps extends Ports {
   readonly options: AgentOptions;
   readonly timing: AgentTiming;
   readonly registration: Registration;

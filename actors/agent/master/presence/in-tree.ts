@@ -14,7 +14,7 @@ import { SLOW_BEAT_MS } from '../../../core/beat.ts';
 import type { Ports, Subscription } from '../../../ports/actor.ts';
 import { AgentZnode } from '../../../shared/scheduler/agent-znode.ts';
 import { hearLeaders } from './announcements.ts';
-import type { AgentPresence, PresenceParts, SeenMaster } from './contract.ts';
+import type { AgentPresence, PresenceDeps, SeenMaster } from './contract.ts';
 
 /** Where a test puts a quorum of its own. */
 export type OpenCoordClient = (ports: Ports, options: CoordClientOptions) => CoordClient;
@@ -25,18 +25,18 @@ const QUIET_PING_MS = 2 * SLOW_BEAT_MS;
 const openSession: OpenCoordClient = (ports, options) => new SessionClient(ports, options);
 
 export class TreePresence implements AgentPresence {
-  private readonly parts: PresenceParts;
+  private readonly deps: PresenceDeps;
   private readonly client: CoordClient;
   private readonly znode: AgentZnode;
   private leaderWatch: LeaderWatch | undefined;
   private announcements: Subscription | undefined;
 
-  constructor(parts: PresenceParts, openClient = openSession) {
-    const { options, timing, registration, attempts } = parts;
+  constructor(deps: PresenceDeps, openClient = openSession) {
+    const { options, timing, registration, attempts } = deps;
     const { cluster, digest, hostname, attributes, total } = options;
-    this.parts = parts;
+    this.deps = deps;
     const maySkipBeats = timing.sessionTimeoutMs >= 3 * QUIET_PING_MS;
-    this.client = openClient(parts, {
+    this.client = openClient(deps, {
       cluster,
       timeoutMs: timing.sessionTimeoutMs,
       ...(maySkipBeats && { timing: { quietPingIntervalMs: QUIET_PING_MS } }),
@@ -44,9 +44,11 @@ export class TreePresence implements AgentPresence {
       reopen: true,
     });
     this.znode = new AgentZnode(
-      { ...parts, client: this.client },
+      { ...deps, client: this.client },
       {
-        ...{ agentId: registration.agentId, digest, intervalMs: timing.znodeIntervalMs },
+        agentId: registration.agentId,
+        digest,
+        intervalMs: timing.znodeIntervalMs,
         describe: () => {
           const state = registration.lifecycle.state();
           return { hostname, state, attributes, total, available: attempts.available };
@@ -61,10 +63,10 @@ export class TreePresence implements AgentPresence {
       const master = leader && masterOf(leader);
       if (leader === undefined || master !== undefined) leaderSeen(master);
       else
-        this.parts.log.warn('the leading candidate is not a master of ours', { path: leader.path });
+        this.deps.log.warn('the leading candidate is not a master of ours', { path: leader.path });
     });
-    const subject = subjectsOf(this.parts.options.cluster).whoLeads();
-    this.announcements = hearLeaders(this.parts, subject, leaderSeen);
+    const subject = subjectsOf(this.deps.options.cluster).whoLeads();
+    this.announcements = hearLeaders(this.deps, subject, leaderSeen);
     this.client.open();
     this.znode.start();
   }

@@ -5,12 +5,12 @@
 import { isInbox, subjectsOf } from '../../../../protocol/nats/subjects.ts';
 import type { Subscription, Timer, Transport } from '../../../ports/actor.ts';
 import { hearLeaders } from './announcements.ts';
-import type { AgentPresence, PresenceParts, SeenMaster } from './contract.ts';
+import type { AgentPresence, PresenceDeps, SeenMaster } from './contract.ts';
 
 const SEEK_MS = 1_000;
 
 export class MachinePresence implements AgentPresence {
-  private readonly parts: PresenceParts;
+  private readonly deps: PresenceDeps;
   private readonly machine: string;
   private readonly inbox: string;
   /** None before the start, and after the end. */
@@ -18,16 +18,16 @@ export class MachinePresence implements AgentPresence {
   private seeking: Timer | undefined;
   private telling: Timer | undefined;
 
-  constructor(parts: PresenceParts, machine: string) {
-    this.parts = parts;
+  constructor(deps: PresenceDeps, machine: string) {
+    this.deps = deps;
     this.machine = machine;
-    this.inbox = `${parts.transport.inbox}.leader`;
+    this.inbox = `${deps.transport.inbox}.leader`;
   }
 
   start(leaderSeen: (master: SeenMaster) => void): void {
-    const { transport, options } = this.parts;
+    const { transport, options } = this.deps;
     this.subscriptions = [subjectsOf(options.cluster).whoLeads(), this.inbox].map((subject) =>
-      hearLeaders(this.parts, subject, leaderSeen),
+      hearLeaders(this.deps, subject, leaderSeen),
     );
     // A leader may have spoken meanwhile.
     transport.onConnection((connected) => connected && this.seek());
@@ -35,7 +35,7 @@ export class MachinePresence implements AgentPresence {
   }
 
   changed(): void {
-    const { clock, timing, registration, attempts } = this.parts;
+    const { clock, timing, registration, attempts } = this.deps;
     if (this.subscriptions.length === 0) return;
     this.seekLater();
     this.telling ??= clock.after(timing.znodeIntervalMs, () => {
@@ -50,11 +50,11 @@ export class MachinePresence implements AgentPresence {
     this.subscriptions = [];
     this.seeking?.cancel();
     this.telling?.cancel();
-    this.parts.clock.after(0, done);
+    this.deps.clock.after(0, done);
   }
 
   private seek(): void {
-    const { transport, options } = this.parts;
+    const { transport, options } = this.deps;
     if (this.subscriptions.length === 0) return;
     const subject = subjectsOf(options.cluster).seekLeader(this.machine);
     transport.publish(subject, new Uint8Array(0), { reply: this.inbox });
@@ -62,7 +62,7 @@ export class MachinePresence implements AgentPresence {
   }
 
   private seekLater(): void {
-    const { clock, registration } = this.parts;
+    const { clock, registration } = this.deps;
     const isRegistered = () => registration.lifecycle.matches('registered');
     if (isRegistered()) return;
     this.seeking ??= clock.after(SEEK_MS, () => {

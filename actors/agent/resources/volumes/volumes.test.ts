@@ -38,14 +38,14 @@ test('who fills a volume beyond its size is ended; who comes to tidy it up is no
   expect(runWithVolume('b.1')?.state).toBe('TASK_RUNNING');
 });
 
-test('a folder that cannot be made fails the launch', () => {
+test('a directory that cannot be made fails the launch', () => {
   expect(started('ENOSPC').runWithVolume('a.1')).toMatchObject({
     state: 'TASK_FAILED',
     message: expect.stringContaining('ENOSPC'),
   });
 });
 
-test('a restart removes shared folders that nobody has; a volume goes on order, when nothing runs in it', () => {
+test('a restart removes shared directories that nobody has; a volume goes on order, when nothing runs in it', () => {
   const { world, bytes, runWithVolume } = started();
   runWithVolume('a.1');
   world.restart();

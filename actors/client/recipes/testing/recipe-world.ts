@@ -6,9 +6,9 @@ import type { Actor } from '../../../ports/actor.ts';
 import type { CoordClientOptions } from '../../contract.ts';
 import { SessionClient } from '../../session/session-client.ts';
 import type { Claim } from '../lock.ts';
-import type { RecipeParts } from '../parts.ts';
+import type { RecipeDeps } from '../parts.ts';
 
-export class Program implements Actor, RecipeParts {
+export class Program implements Actor, RecipeDeps {
   readonly client: SessionClient;
   readonly clock: HostedPorts['clock'];
   readonly random: HostedPorts['random'];
@@ -55,12 +55,12 @@ export function recipeWorld(seed = 1) {
     });
   };
   /** Names under a path, in order; asked by a client of its own. */
-  const asker = cluster.client();
+  const caller = cluster.client();
   const children = (path: string): string[] =>
-    (asker.insist('mz.znode.children', { path }).children as string[] | undefined) ?? [];
+    (caller.insist('mz.znode.children', { path }).children as string[] | undefined) ?? [];
   const write = (name: 'create' | 'set' | 'delete', body: Record<string, unknown>) =>
-    asker.insist(`mz.znode.${name}`, body);
-  const read = (path: string) => asker.insist('mz.znode.get', { path });
+    caller.insist(`mz.znode.${name}`, body);
+  const read = (path: string) => caller.insist('mz.znode.get', { path });
   return { cluster, open, children, write, read };
 }
 
@@ -76,8 +76,8 @@ export class Watchman {
     this.mayEnter = mayEnter;
   }
 
-  enter(parts: RecipeParts, name: string, claim: Claim) {
-    const contender = claim(parts, {
+  enter(deps: RecipeDeps, name: string, claim: Claim) {
+    const contender = claim(deps, {
       held: ({ token }) => {
         if (!this.mayEnter(name, this.inside))
           throw new Error(`${name} was let in beside ${[...this.inside].join()}`);

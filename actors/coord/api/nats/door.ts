@@ -67,7 +67,9 @@ export class NatsDoor implements Door {
       sessions: this.sessions,
     });
     this.offering = new Offering({
-      ...{ ports, subjects, withdrawAfterMs },
+      ports,
+      subjects,
+      withdrawAfterMs,
       znodeRequest: (name, delivery) =>
         this.receive(name, delivery, (request, value) =>
           this.takeZnodeRequest(name, request, value, undefined),

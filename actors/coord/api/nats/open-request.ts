@@ -24,7 +24,7 @@ export class OpenRequest {
   /** The count of open requests that this one is in. */
   counted: { open: number } | undefined;
   private readonly transport: Transport;
-  private readonly askers: { readonly reply: string; readonly form: Form }[] = [];
+  private readonly callers: { readonly reply: string; readonly form: Form }[] = [];
 
   constructor(transport: Transport, name: string, deadlineAtMs: number) {
     this.transport = transport;
@@ -33,13 +33,13 @@ export class OpenRequest {
   }
 
   /** Who gets the answer. A repeat of a request that is open joins it. */
-  addAsker(reply: string | undefined, form: Form): void {
-    if (reply !== undefined && isInbox(reply)) this.askers.push({ reply, form });
+  addCaller(reply: string | undefined, form: Form): void {
+    if (reply !== undefined && isInbox(reply)) this.callers.push({ reply, form });
   }
 
-  /** The other request will answer this one's asker as well. */
+  /** The other request will answer this one's caller as well. */
   handTo(other: OpenRequest): void {
-    other.askers.push(...this.askers.splice(0));
+    other.callers.push(...this.callers.splice(0));
     this.end();
   }
 
@@ -87,7 +87,7 @@ export class OpenRequest {
   private settle(send: (reply: string, form: Form) => void): void {
     if (this.isAnswered) return;
     this.end();
-    for (const { reply, form } of this.askers) send(reply, form);
+    for (const { reply, form } of this.callers) send(reply, form);
   }
 
   private end(): void {
@@ -145,7 +145,7 @@ export class OpenRequests {
 
   begin(name: string, delivery: Delivery, form: Form, nowMs: number): OpenRequest {
     const request = new OpenRequest(this.transport, name, nowMs + limits.requestDeadlineMs);
-    request.addAsker(delivery.reply, form);
+    request.addCaller(delivery.reply, form);
     return request;
   }
 

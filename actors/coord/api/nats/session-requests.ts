@@ -45,7 +45,7 @@ export class SessionRequests {
     if (body.eventsTo !== undefined && !isInbox(body.eventsTo)) {
       throw new MesozooError(
         'BAD_REQUEST',
-        'the field "eventsTo" must be an inbox of the asker, for example _INBOX.abc',
+        'the field "eventsTo" must be an inbox of the caller, for example _INBOX.abc',
       );
     }
     if ((body.sessionId === undefined) !== (body.password === undefined)) {

@@ -102,7 +102,7 @@ export class SessionTable {
     }
   }
 
-  /** The state has jumped, and with it over what their watches would have told: they begin anew. */
+  /** The state has jumped, and with it over what their watches would have told: they begin again. */
   moveAll(error: MesozooError): void {
     for (const [id, session] of this.held) {
       this.publish(session, { event: 'moved', sessionId: id });

@@ -195,7 +195,8 @@ export class Gateway implements Door {
     if (http === undefined) return;
     const host = address ?? this.options.host;
     const pages: HttpPages = {
-      ...{ commandUrl, metricsUrl },
+      commandUrl,
+      metricsUrl,
       report: () => this.report(),
       reset: (what) => (what === 'statistics' ? this.resetStatistics() : this.resetConnections()),
     };
@@ -275,8 +276,17 @@ export class Gateway implements Door {
   report(): ServerReport {
     const { quorum, facts, process, settings, host, port, clock } = this.options;
     return serverReport({
-      ...{ gateway: this, member: quorum.member, facts: facts(), process, settings, host, port },
-      ...{ clock, state: quorum.state(), isServing: this.isServing(), startedMs: this.startedMs },
+      gateway: this,
+      member: quorum.member,
+      facts: facts(),
+      process,
+      settings,
+      host,
+      port,
+      clock,
+      state: quorum.state(),
+      isServing: this.isServing(),
+      startedMs: this.startedMs,
     });
   }
 

@@ -97,8 +97,15 @@ describe('a member that leaves', () => {
 });
 
 const throttle: ConnectionThrottleSettings = {
-  ...{ tokensMax: 2, fillTimeMs: 100, fillCount: 1, freezeMs: undefined },
-  ...{ dropIncrease: 0.5, dropDecrease: 0.25, decreaseRatio: 0, openWeight: 1, renewWeight: 1 },
+  tokensMax: 2,
+  fillTimeMs: 100,
+  fillCount: 1,
+  freezeMs: undefined,
+  dropIncrease: 0.5,
+  dropDecrease: 0.25,
+  decreaseRatio: 0,
+  openWeight: 1,
+  renewWeight: 1,
 };
 
 describe('new sessions take tokens', () => {
@@ -153,7 +160,7 @@ describe('new sessions take tokens', () => {
 });
 
 describe('requests without an answer', () => {
-  it('are counted anew once a turn at most', () => {
+  it('are counted again once a turn at most', () => {
     let counts = 0;
     const gate = new RequestGate(2, () => {
       counts += 1;

@@ -9,7 +9,7 @@ import { fetchMissing } from './fetching.ts';
 import { entriesBetween } from './log-view.ts';
 import { heldValue } from './values.ts';
 
-/** One answer, in chunks; the asker then asks again. Bounds what is sent to one that has gone meanwhile. */
+/** One answer, in chunks; the caller then asks again. Bounds what is sent to one that has gone meanwhile. */
 const ANSWER_MESSAGES_MAX = 4;
 /** Answers above this go over the connection for bulk. */
 const BULK_BYTES = 64 * 1024;

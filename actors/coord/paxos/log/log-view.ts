@@ -28,8 +28,11 @@ export interface LogView {
 
 export function emptyLog(forgottenUpTo: Slot): LogView {
   return {
-    ...{ entries: new Map(), forgottenUpTo, lastSlot: forgottenUpTo },
-    ...{ memoryBytes: 0, leftUpTo: forgottenUpTo },
+    entries: new Map(),
+    forgottenUpTo,
+    lastSlot: forgottenUpTo,
+    memoryBytes: 0,
+    leftUpTo: forgottenUpTo,
   };
 }
 

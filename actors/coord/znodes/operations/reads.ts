@@ -15,7 +15,7 @@ import { type Acl, allows, withoutHashes } from './acl.ts';
 
 /** At and below one child: bounds what a page of children costs. */
 const COMPARED_MAX = 17;
-/** Different ACLs in one page: long ones, for each znode anew, would hold a member up for seconds. */
+/** Different ACLs in one page: long ones, for each znode again, would hold a member up for seconds. */
 const JUDGED_MAX = 1000;
 
 /** `how`: a copy of its data, or a view that is of use until the tree changes. */

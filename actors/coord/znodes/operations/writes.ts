@@ -124,7 +124,7 @@ function deleteNode(context: Context, operation: Delete): OperationResult {
   if (!allows(parent.acl, permissions.delete, context.identities)) return failure('NO_AUTH');
   const node = context.tree.find(path);
   if (node === undefined) return failure('NO_NODE');
-  // It is empty while no master runs, and the root is everybody's: who made it anew would say where the masters are.
+  // It is empty while no master runs, and the root is everybody's: who made it again would say where the masters are.
   if (path === treePaths.masters && !allows(node.acl, permissions.delete, context.identities))
     return failure('NO_AUTH');
   if (operation.version !== ANY_VERSION && operation.version !== node.version)

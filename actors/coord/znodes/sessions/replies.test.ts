@@ -104,7 +104,7 @@ describe('replies', () => {
     expect(fresh(replies).sum).toEqual(replies.sum);
   });
 
-  test('begin anew after being cleared', () => {
+  test('begin again after being cleared', () => {
     const replies = fill(1, 20);
     replies.clear();
     expect(replies.count).toBe(0);

@@ -169,7 +169,7 @@ describe('attaching', () => {
     expect(codeOf(session.attach(2, 100))).toBe('session');
   });
 
-  test('begins the numbers anew where the holder gives them', () => {
+  test('begins the numbers again where the holder gives them', () => {
     const driver = new Driver();
     const session = driver.open();
     session.write(create('/a'));
@@ -339,7 +339,7 @@ describe('the session of a member', () => {
       body,
     });
 
-  test('is made, and begins anew with each new tag', () => {
+  test('is made, and begins again with each new tag', () => {
     const driver = new Driver();
     expect(member(driver, 5, 1, 10).result).toMatchObject({ kind: 'session', incarnation: 1 });
     expect(codeOf(write(driver, 1, 1, create('/a')))).toBe('created');

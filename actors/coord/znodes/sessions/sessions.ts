@@ -149,7 +149,7 @@ export class Sessions {
     this.wait(session);
   }
 
-  /** A new incarnation. Where the holder numbers the writes, they begin anew. */
+  /** A new incarnation. Where the holder numbers the writes, they begin again. */
   attach(session: Session, tag: number, holder: MemberId, timeoutMs: number): void {
     this.changing(session);
     session.incarnation = (session.incarnation + 1) as SessionIncarnation;

@@ -10,7 +10,7 @@ export class ChildNames {
   private changes: Map<string, boolean> | undefined = undefined;
 
   /**
-   * `all` tells them in any order, for when they must be sorted anew. Legal names have no surrogates, so JavaScript's
+   * `all` tells them in any order, for when they must be sorted again. Legal names have no surrogates, so JavaScript's
    * order of strings is that of their UTF-8. The result is never written to.
    */
   inOrder(all: () => string[]): readonly string[] {
@@ -24,7 +24,7 @@ export class ChildNames {
     if (this.sorted === undefined) return;
     this.changes ??= new Map();
     this.changes.set(name, there);
-    // Nobody has asked for long: sorting anew is as good, and needs no memory until then.
+    // Nobody has asked for long: sorting again is as good, and needs no memory until then.
     if (this.changes.size > 16 + this.sorted.length / 4) {
       this.sorted = undefined;
       this.changes = undefined;

@@ -112,7 +112,7 @@ function finalize(value: number): number {
   return (mixed ^ (mixed >>> 16)) | 0;
 }
 
-/** The one hasher of this thread: `apply` is synchronous, and each use begins anew. */
+/** The one hasher of this thread: `apply` is synchronous, and each use begins again. */
 export const hasher = new Hasher();
 
 /** A sum of hashes, each half modulo 2^32. */

@@ -313,8 +313,20 @@ export class Znode implements NodeRecord {
     const { path, data, acl, czxid, mzxid, pzxid, ctimeMs, mtimeMs } = this;
     const { version, aversion, creates, owner, container, ttlMs } = this;
     return {
-      ...{ path, data, acl, czxid, mzxid, pzxid, ctimeMs, mtimeMs },
-      ...{ version, aversion, creates, owner, container, ttlMs },
+      path,
+      data,
+      acl,
+      czxid,
+      mzxid,
+      pzxid,
+      ctimeMs,
+      mtimeMs,
+      version,
+      aversion,
+      creates,
+      owner,
+      container,
+      ttlMs,
     };
   }
 

@@ -1,4 +1,4 @@
-/** Helpers of this folder's tests: a state, a session in it, and operations applied one slot each. */
+/** Helpers of this directory's tests: a state, a session in it, and operations applied one slot each. */
 import type {
   MemberId,
   SessionId,

@@ -8,7 +8,7 @@ import type { Arrays } from '../model/arrays.ts';
 import type { TaskLife } from '../model/life.ts';
 import type { Task } from '../model/task.ts';
 
-export interface ChangeParts {
+export interface ChangeDeps {
   readonly clock: Clock;
   readonly life: TaskLife;
   readonly arrays: Arrays;
@@ -16,7 +16,7 @@ export interface ChangeParts {
 
 /** Of an array, all elements that do not run. Throws TASK_ENDED and BAD_REQUEST; nothing is changed then. */
 export function changeTask(
-  { clock, life, arrays }: ChangeParts,
+  { clock, life, arrays }: ChangeDeps,
   task: Task,
   changes: TaskChanges,
 ): Task {

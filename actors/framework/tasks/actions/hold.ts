@@ -5,19 +5,19 @@ import type { Arrays } from '../model/arrays.ts';
 import type { TaskLife } from '../model/life.ts';
 import type { Task } from '../model/task.ts';
 
-export interface HoldParts {
+export interface HoldDeps {
   readonly clock: Clock;
   readonly life: TaskLife;
   readonly arrays: Arrays;
 }
 
 /** Again: changes nothing. Throws TASK_ENDED, and BAD_REQUEST for one that runs. */
-export function holdTask(parts: HoldParts, task: Task, isHeld: boolean): Task {
-  const { clock, life, arrays } = parts;
+export function holdTask(deps: HoldDeps, task: Task, isHeld: boolean): Task {
+  const { clock, life, arrays } = deps;
   const { chart, array, id } = task;
   if (chart.isFinal) throw new MesozooError('TASK_ENDED', `task ${id} has ended as ${chart.state}`);
   if (array !== undefined) {
-    arrays.hold(task, isHeld, (element) => holdTask(parts, element, isHeld));
+    arrays.hold(task, isHeld, (element) => holdTask(deps, element, isHeld));
     return task;
   }
   if (chart.context.held === isHeld) return task;

@@ -1,5 +1,5 @@
 /**
- * Runs a task that has ended once more: as a new task of the same owner, with the same request, in the same folder and with all that it
+ * Runs a task that has ended once more: as a new task of the same owner, with the same request, in the same directory and with all that it
  * brought along. Of an array only the elements that did not finish.
  *
  * The first retry of a task is its successor, whose id follows from the task's own. So nothing is written to what has
@@ -19,7 +19,7 @@ import {
 import { finalTaskStates, isFinal } from '../../../../protocol/tasks/task-states.ts';
 import { treePaths } from '../../../../protocol/znodes/paths.ts';
 import type { CoordClient } from '../../../client/contract.ts';
-import type { Asker } from '../../../shared/auth/asker.ts';
+import type { Caller } from '../../../shared/auth/caller.ts';
 import { findTask } from '../api/explain.ts';
 import { pageOf } from '../api/list.ts';
 import { actOnEach, type Many, type Target } from '../api/many.ts';
@@ -32,9 +32,9 @@ import { lacksContent, type SealedBrought } from '../submit/brought.ts';
 import { idOfKey } from '../submit/identity.ts';
 import type { Submission } from '../submit/submit.ts';
 
-export interface RetryParts {
+export interface RetryDeps {
   readonly book: TaskBook;
-  readonly asker: Asker;
+  readonly caller: Caller;
   readonly client: Pick<CoordClient, 'request'>;
   /** Throws MesozooError. */
   readonly submit: (submission: Submission) => TaskReplies['submit'];
@@ -52,24 +52,24 @@ type Contents = ReadonlyMap<Task, SealedBrought | undefined>;
 
 /** Refuses with BAD_REQUEST what has not ended, what has nothing left to run, and what would fail for a dependency. */
 export function retryTask(
-  parts: RetryParts,
+  deps: RetryDeps,
   task: Task,
   wanted: Wanted,
   respond: (reply: TaskReplies['retry']) => void,
 ): void {
-  openTo(parts.asker, task);
-  withContents(parts, [task], (contents) => respond(submitAgain(parts, task, wanted, contents)));
+  openTo(deps.caller, task);
+  withContents(deps, [task], (contents) => respond(submitAgain(deps, task, wanted, contents)));
 }
 
 /** The oldest first, so that each finds the successors of its dependencies. Throws BAD_REQUEST for too many. */
 export function retryMany(
-  parts: RetryParts,
+  deps: RetryDeps,
   request: Many,
   respond: (reply: TaskReplies['many']) => void,
 ): void {
-  const { book, asker } = parts;
+  const { book, caller } = deps;
   const { array, dryRun, idempotencyKey } = request;
-  if (array !== undefined) openTo(asker, findTask(book, array));
+  if (array !== undefined) openTo(caller, findTask(book, array));
   const states =
     request.states?.filter(isFinal) ?? finalTaskStates.filter((state) => state !== 'TASK_FINISHED');
   const limit = limits.retriesPerRequest;
@@ -80,7 +80,7 @@ export function retryMany(
       .flatMap(({ id }) => book.find(id as TaskId) ?? [])
       .filter((task) => isYetToRunAgain(book, task, request));
     retryEach(
-      parts,
+      deps,
       request,
       tasks.map((task) => ({ task, count: 1 })),
       respond,
@@ -88,7 +88,7 @@ export function retryMany(
   } else if (dryRun || offered === 0) respond({ count: offered, taskIds: [] });
   else {
     const elements = first.map(({ id }) => id.slice(array.length + 1)).join(',');
-    retryTask(parts, findTask(book, array), { elements, idempotencyKey }, ({ taskId }) =>
+    retryTask(deps, findTask(book, array), { elements, idempotencyKey }, ({ taskId }) =>
       respond({ count: offered, taskIds: [taskId] }),
     );
   }
@@ -110,24 +110,24 @@ export function isYetToRunAgain(book: TaskBook, task: Task, request: Wanted): bo
 }
 
 export function retryEach(
-  parts: RetryParts,
+  deps: RetryDeps,
   request: Many,
   targets: readonly RetryTarget[],
   respond: (reply: TaskReplies['many']) => void,
 ): void {
   if (request.dryRun) {
-    respond(actOnEach(targets, ({ task }) => openTo(parts.asker, task).id));
+    respond(actOnEach(targets, ({ task }) => openTo(deps.caller, task).id));
     return;
   }
   const { idempotencyKey: key } = request;
   const again = ({ task, elements }: RetryTarget, contents: Contents) => {
-    openTo(parts.asker, task);
+    openTo(deps.caller, task);
     // Some elements of several arrays become several tasks, which cannot share a key.
     const ownKey = key && elements !== undefined ? `${key}/${task.order}` : key;
-    return submitAgain(parts, task, { elements, idempotencyKey: key, ownKey }, contents).taskId;
+    return submitAgain(deps, task, { elements, idempotencyKey: key, ownKey }, contents).taskId;
   };
   withContents(
-    parts,
+    deps,
     targets.map(({ task }) => task),
     (contents) => respond(actOnEach(targets, (target) => again(target, contents))),
   );
@@ -135,7 +135,7 @@ export function retryEach(
 
 /** Of an ended task only its znode has environment and files. */
 function withContents(
-  { client, refuse }: RetryParts,
+  { client, refuse }: RetryDeps,
   tasks: readonly Task[],
   goOn: (contents: Contents) => void,
 ): void {
@@ -164,7 +164,7 @@ function withContents(
 }
 
 function submitAgain(
-  { book, submit }: RetryParts,
+  { book, submit }: RetryDeps,
   task: Task,
   wanted: Wanted,
   contents: Contents,
@@ -182,14 +182,18 @@ function submitAgain(
   return submit({
     owner: task.owner,
     request: {
-      ...{ ...request, held: undefined, beginAtMs: undefined, deadlineAtMs: undefined, array },
+      ...request,
+      held: undefined,
+      beginAtMs: undefined,
+      deadlineAtMs: undefined,
+      array,
       dependsOn: dependenciesAgain(book, task, array),
       labels: { ...request.labels, retryOf: id, retryKey: idempotencyKey ?? '' },
       idempotencyKey: isWhole && successor === undefined ? successorKey(task) : ownKey,
     },
     made: madeBefore(task),
     brought: contents.get(task),
-    folderAgents: submittedAs(task).folderAgents,
+    directoryAgents: submittedAs(task).directoryAgents,
   });
 }
 

@@ -5,60 +5,60 @@ import type { TaskId } from '../../../../protocol/core/ids.ts';
 import { containerConstraints } from '../../../../protocol/tasks/spec/container-request.ts';
 import type { ExplainReply } from '../../../../protocol/tasks/task-api.ts';
 import type { Clock } from '../../../ports/actor.ts';
-import type { Asker } from '../../../shared/auth/asker.ts';
+import type { Caller } from '../../../shared/auth/caller.ts';
 import type { Scheduler } from '../../sdk/scheduler.ts';
 import { arrayViewOf } from '../model/arrays.ts';
 import type { TaskBook } from '../model/book.ts';
 import { checksInWords } from '../model/checks.ts';
 import { tellDependencies } from '../model/dependencies.ts';
 import { submittedAs, type Task } from '../model/task.ts';
-import { missingFolder } from '../submit/translation.ts';
+import { missingDirectory } from '../submit/translation.ts';
 import { mayLookInto } from './rights.ts';
 
-export interface ExplainParts {
+export interface ExplainDeps {
   readonly book: TaskBook;
   readonly scheduler: Scheduler;
   readonly clock: Clock;
-  readonly asker: Asker;
+  readonly caller: Caller;
   /** Those ahead of it are not counted. */
   readonly withoutPlace?: boolean;
 }
 type Explanation = Omit<ExplainReply, 'taskId' | 'state'>;
 
 export function explainTask(
-  parts: ExplainParts,
+  deps: ExplainDeps,
   task: Task,
   respond: (reply: ExplainReply) => void,
 ): void {
   if (task.array !== undefined && !task.chart.isFinal && task.chart.state !== 'TASK_BLOCKED') {
-    explainArray(parts, task, respond);
+    explainArray(deps, task, respond);
     return;
   }
-  const known = explanationOf(parts, task);
+  const known = explanationOf(deps, task);
   const { chart } = task;
-  const { folderAgents } = submittedAs(task);
+  const { directoryAgents } = submittedAs(task);
   const path = task.request.cwd ?? '';
-  const isToStart = folderAgents !== undefined && !chart.isFinal && !chart.isActive;
-  const folder = isToStart ? { path, agents: folderAgents } : undefined;
-  const isOpen = mayLookInto(parts.asker, task);
-  const common = { taskId: task.id, state: chart.state, ...(isOpen && folder && { folder }) };
+  const isToStart = directoryAgents !== undefined && !chart.isFinal && !chart.isActive;
+  const directory = isToStart ? { path, agents: directoryAgents } : undefined;
+  const isOpen = mayLookInto(deps.caller, task);
+  const common = { taskId: task.id, state: chart.state, ...(isOpen && directory && { directory }) };
   const of =
     task.chart.value === 'queued'
-      ? { requestId: task.id, withoutPlace: parts.withoutPlace }
+      ? { requestId: task.id, withoutPlace: deps.withoutPlace }
       : task.chart.isActive
         ? { taskId: { value: task.attempt!.attemptId } }
         : undefined;
   if (of === undefined) respond({ ...common, ...known });
   else
-    parts.scheduler.explain(of, (result) =>
+    deps.scheduler.explain(of, (result) =>
       respond({
         ...common,
         ...known,
         ...(result.ok && (isOpen ? result.reply : withoutPath(result.reply, path))),
-        ...(folder &&
+        ...(directory &&
           result.ok &&
-          isNowhere(missingFolder(path), result.reply) && {
-            why: `no agent that is there has the folder ${isOpen ? `${path}, ` : ''}in which it was submitted`,
+          isNowhere(missingDirectory(path), result.reply) && {
+            why: `no agent that is there has the directory ${isOpen ? `${path}, ` : ''}in which it was submitted`,
           }),
         ...(result.ok && withoutExecutor(task, result.reply)),
       }),
@@ -67,7 +67,7 @@ export function explainTask(
 
 /** Where its elements stand, and why the next one waits. */
 function explainArray(
-  parts: ExplainParts,
+  deps: ExplainDeps,
   array: Task,
   respond: (reply: ExplainReply) => void,
 ): void {
@@ -83,15 +83,15 @@ function explainArray(
     });
   else if (next === undefined) respond({ ...common, why: numbers, waitingFor: 'end' });
   else
-    explainTask(parts, next, ({ taskId, state, why, ...reply }) =>
+    explainTask(deps, next, ({ taskId, state, why, ...reply }) =>
       respond({ ...reply, ...common, why: `${numbers}; of the next one: ${why}` }),
     );
 }
 
-/** The master quotes the reason that it was given for the constraint of the folder. */
+/** The master quotes the reason that it was given for the constraint of the directory. */
 function withoutPath(reply: Partial<ExplainReply>, path: string): Partial<ExplainReply> {
   const plain = (words: string) =>
-    words.replaceAll(missingFolder(path), 'it does not have its folder');
+    words.replaceAll(missingDirectory(path), 'it does not have its directory');
   const { why, ruledOut, agents } = reply;
   return {
     ...reply,
@@ -116,18 +116,18 @@ function isNowhere(because: string, { ruledOut = [], agentsSeen }: Partial<Expla
   return lacking !== undefined && lacking.agents === agentsSeen;
 }
 
-function explanationOf(parts: ExplainParts, task: Task): Explanation {
+function explanationOf(deps: ExplainDeps, task: Task): Explanation {
   const { attempt } = task;
-  const isOpen = mayLookInto(parts.asker, task);
+  const isOpen = mayLookInto(deps.caller, task);
   const where =
     attempt && `attempt ${task.attempts} on agent ${attempt.agentId} (${attempt.hostname})`;
   switch (task.chart.value) {
     case 'blocked':
-      return explainBlocked(parts, task);
+      return explainBlocked(deps, task);
     case 'scheduled': {
       const seconds = Math.max(
         0,
-        Math.ceil((task.request.beginAtMs! - parts.clock.wallMs()) / 1000),
+        Math.ceil((task.request.beginAtMs! - deps.clock.wallMs()) / 1000),
       );
       const left =
         seconds < 120
@@ -144,7 +144,7 @@ function explanationOf(parts: ExplainParts, task: Task): Explanation {
     case 'queued':
       return { why: 'it waits for its turn', waitingFor: 'turn' };
     case 'retrying': {
-      const seconds = Math.max(0, Math.ceil(((task.retryAtMs ?? 0) - parts.clock.wallMs()) / 1000));
+      const seconds = Math.max(0, Math.ceil(((task.retryAtMs ?? 0) - deps.clock.wallMs()) / 1000));
       const why = `attempt ${task.attempts} of ${task.request.retry.attempts} did not finish; the next is due in ${seconds} s`;
       return { why, waitingFor: 'retry' };
     }
@@ -174,7 +174,7 @@ function explanationOf(parts: ExplainParts, task: Task): Explanation {
   }
 }
 
-function explainBlocked({ book }: ExplainParts, { request }: Task): Explanation {
+function explainBlocked({ book }: ExplainDeps, { request }: Task): Explanation {
   const { why, dependencies } = tellDependencies(book, request);
   return { why, waitingFor: 'dependencies', dependencies };
 }

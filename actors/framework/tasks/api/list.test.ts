@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { TaskId } from '../../../../protocol/core/ids.ts';
 import { taskRequests } from '../../../../protocol/tasks/task-api.ts';
 import { submitRequest } from '../../../../protocol/tasks/task-request.ts';
-import { localAsker } from '../../../master/testing/local-alone.ts';
+import { localCaller } from '../../../master/testing/local-alone.ts';
 import { TaskBook } from '../model/book.ts';
 import { newTaskChart } from '../model/chart.ts';
 import { listTasks } from './list.ts';
@@ -33,7 +33,7 @@ function pages(book: TaskBook, filter: object): string[] {
     const { tasks, more } = listTasks(
       book,
       taskRequests.list.parse({ ...filter, after }),
-      localAsker,
+      localCaller,
     );
     found.push(tasks.map(({ taskId }) => taskId).join(''));
     after = tasks.at(-1)?.taskId;
@@ -59,7 +59,7 @@ test('a page equals the beginning of the whole list, sorted', () => {
   const ids = Array.from({ length: 500 }, (_, index) => `t${(index * 7919) % 500}`);
   const book = bookOf(...ids);
   const firstOf = (order: string) =>
-    listTasks(book, taskRequests.list.parse({ order, limit: 40 }), localAsker).tasks.map(
+    listTasks(book, taskRequests.list.parse({ order, limit: 40 }), localCaller).tasks.map(
       (t) => t.taskId,
     );
   expect(firstOf('id')).toEqual([...ids].sort().slice(0, 40));
@@ -70,7 +70,7 @@ test('a page equals the beginning of the whole list, sorted', () => {
 test('a page after a task that is gone goes on by id, and is refused by submission', () => {
   const book = bookOf('a', 'c');
   const list = (order: string) =>
-    listTasks(book, taskRequests.list.parse({ order, after: 'b' }), localAsker).tasks.map(
+    listTasks(book, taskRequests.list.parse({ order, after: 'b' }), localCaller).tasks.map(
       (t) => t.taskId,
     );
   expect(list('id')).toEqual(['c']);

@@ -7,7 +7,7 @@ import { limits } from '../../../../protocol/core/limits.ts';
 import type { TaskReplies, taskRequests } from '../../../../protocol/tasks/task-api.ts';
 import { isFinal } from '../../../../protocol/tasks/task-states.ts';
 import { comparisons, type HistoryQuery, type Place } from '../../../ports/history-store.ts';
-import type { Asker } from '../../../shared/auth/asker.ts';
+import type { Caller } from '../../../shared/auth/caller.ts';
 import type { TaskBook } from '../model/book.ts';
 import { columnsOf, matcherOf } from './filter.ts';
 import { viewFor } from './rights.ts';
@@ -19,7 +19,7 @@ type Comparison = (a: Place, b: Place) => number;
 const PAGE_BYTES = limits.natsPayloadBytes / 2;
 
 /** Throws NO_HISTORY, and NO_TASK where the page should begin after a task whose place is not known any more. */
-export function listTasks(book: TaskBook, filter: Filter, asker: Asker): TaskReplies['list'] {
+export function listTasks(book: TaskBook, filter: Filter, caller: Caller): TaskReplies['list'] {
   const page = pageOf(book, { ...filter, after: placeAfter(book, filter) });
   const tasks: TaskReplies['list']['tasks'] = [];
   let bytes = 0;
@@ -27,7 +27,7 @@ export function listTasks(book: TaskBook, filter: Filter, asker: Asker): TaskRep
     const task = book.find(id as TaskId);
     // The history is just forgetting it.
     if (task === undefined) continue;
-    const view = viewFor(asker, task);
+    const view = viewFor(caller, task);
     bytes += JSON.stringify(view).length;
     if (tasks.length > 0 && bytes > PAGE_BYTES) return { tasks, more: true };
     tasks.push(view);
@@ -68,7 +68,7 @@ function placeAfter(book: TaskBook, { after, order }: Filter): Place | undefined
   if (last === undefined)
     throw new MesozooError(
       'NO_TASK',
-      `after: there is no task ${after} any more; begin anew, or list in the order of ids`,
+      `after: there is no task ${after} any more; begin again, or list in the order of ids`,
     );
   return columnsOf(last);
 }

@@ -3,8 +3,8 @@
 import type { z } from 'zod';
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { TaskReplies, taskRequests } from '../../../../protocol/tasks/task-api.ts';
-import type { Asker } from '../../../shared/auth/asker.ts';
-import { type ChangeParts, changeTask } from '../actions/change.ts';
+import type { Caller } from '../../../shared/auth/caller.ts';
+import { type ChangeDeps, changeTask } from '../actions/change.ts';
 import { holdTask } from '../actions/hold.ts';
 import { killTask } from '../actions/kill.ts';
 import { toBeMade } from '../model/arrays.ts';
@@ -28,26 +28,26 @@ export interface Target {
   readonly isOnlyRest?: boolean;
 }
 
-export interface SteeringParts extends ChangeParts {
+export interface SteeringDeps extends ChangeDeps {
   readonly book: TaskBook;
-  readonly asker: Asker;
+  readonly caller: Caller;
   /** Once what has changed so far is decided; never, if the leadership ends first. */
   afterwards(effect: () => void): void;
 }
 
 /** Of those that have not ended; an array counts as one, unless its elements are asked for. Throws NO_TASK, NOT_ALLOWED. */
 export function steerMany(
-  parts: SteeringParts,
+  deps: SteeringDeps,
   request: Many,
   respond: (reply: TaskReplies['many']) => void,
 ): void {
-  const { book, asker } = parts;
+  const { book, caller } = deps;
   const matches = matcherOf({ ...request, order: 'id', limit: 0 });
   const tasks = [...book.all()].filter((task) => !task.chart.isFinal && matches(columnsOf(task)));
   // The newest first: what is killed has not failed for its dependency a moment before.
   if (request.do === 'kill') tasks.reverse();
   const array =
-    request.array === undefined ? undefined : openTo(asker, findTask(book, request.array));
+    request.array === undefined ? undefined : openTo(caller, findTask(book, request.array));
   // Elements that are no tasks yet wait too, and would take the places of those that are killed.
   const isRestMeant =
     request.do === 'kill' &&
@@ -58,24 +58,24 @@ export function steerMany(
       state: array.chart.isActive ? 'TASK_QUEUED' : array.chart.state,
     });
   const rest = isRestMeant ? toBeMade(array.array!) : 0;
-  if (rest > 0 && request.dryRun !== true) parts.arrays.stop(array!, () => undefined);
+  if (rest > 0 && request.dryRun !== true) deps.arrays.stop(array!, () => undefined);
   const targets = tasks.map((task) => ({ task, count: 1 }));
-  steerEach(parts, request, targets, (reply) => respond({ ...reply, count: reply.count + rest }));
+  steerEach(deps, request, targets, (reply) => respond({ ...reply, count: reply.count + rest }));
 }
 
 /** Over several turns, where they are many. */
 export function steerEach(
-  parts: SteeringParts,
+  deps: SteeringDeps,
   request: Many,
   targets: Target[],
   respond: (reply: TaskReplies['many']) => void,
 ): void {
   const act = ({ task, isOnlyRest }: Target) => {
-    openTo(parts.asker, task);
+    openTo(deps.caller, task);
     if (request.dryRun) return task.id;
     // It may have ended since it was chosen, some turns ago.
-    if (isOnlyRest && !task.chart.isFinal) parts.arrays.stop(task, () => undefined);
-    else steer(parts, task, request);
+    if (isOnlyRest && !task.chart.isFinal) deps.arrays.stop(task, () => undefined);
+    else steer(deps, task, request);
     return task.id;
   };
   const goOn = (before?: TaskReplies['many']) => {
@@ -83,28 +83,30 @@ export function steerEach(
     const reply = actOnEach(next, act, before);
     if (targets.length === 0) respond(reply);
     else
-      parts.afterwards(() => {
+      deps.afterwards(() => {
         goOn(reply);
         // An input of our own, so that there is a next turn.
-        parts.clock.after(0, () => undefined);
+        deps.clock.after(0, () => undefined);
       });
   };
   goOn();
 }
 
 /** "All" are a user's own, unless he names others; a name is everybody's own, an operator's too. */
-export function meantBy(asker: Asker, request: Many): Many {
+export function meantBy(caller: Caller, request: Many): Many {
   const { owner, array, numbers, search, queue, name } = request;
   const mayBeOthers =
     (owner ?? array ?? numbers ?? search) !== undefined ||
-    (queue === undefined ? name === undefined && asker.may('operate') : asker.may('manage', queue));
-  return mayBeOthers ? request : { ...request, owner: asker.name };
+    (queue === undefined
+      ? name === undefined && caller.may('operate')
+      : caller.may('manage', queue));
+  return mayBeOthers ? request : { ...request, owner: caller.name };
 }
 
-function steer(parts: ChangeParts, task: Task, request: Many): Task {
-  if (request.do === 'kill') return killTask(parts, task, request.graceSeconds);
-  if (request.do === 'change') return changeTask(parts, task, request.changes!);
-  return holdTask(parts, task, request.do === 'hold');
+function steer(deps: ChangeDeps, task: Task, request: Many): Task {
+  if (request.do === 'kill') return killTask(deps, task, request.graceSeconds);
+  if (request.do === 'change') return changeTask(deps, task, request.changes!);
+  return holdTask(deps, task, request.do === 'hold');
 }
 
 /** What `act` refuses (a task that runs cannot be held) is left out, and said to be. */

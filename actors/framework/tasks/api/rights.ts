@@ -10,46 +10,46 @@ import {
   type TaskChanges,
   type TaskRequest,
 } from '../../../../protocol/tasks/task-request.ts';
-import { type Asker, demand, demandToManage, mayManage } from '../../../shared/auth/asker.ts';
-import type { BundledParts } from '../../../shared/scheduler/bundled.ts';
+import { type Caller, demand, demandToManage, mayManage } from '../../../shared/auth/caller.ts';
+import type { BundledDeps } from '../../../shared/scheduler/bundled.ts';
 import type { TaskBook } from '../model/book.ts';
 import { type Task, viewOf } from '../model/task.ts';
 
 type Owned = Pick<Task, 'owner' | 'request'>;
 
 /** Whether he may see what it runs and writes, and steer it. */
-export function mayLookInto(asker: Asker, { owner, request }: Owned): boolean {
-  return mayManage(asker, owner, request.queue);
+export function mayLookInto(caller: Caller, { owner, request }: Owned): boolean {
+  return mayManage(caller, owner, request.queue);
 }
 
 /** The task, if he may. Throws NOT_ALLOWED. */
-export function openTo(asker: Asker, task: Task): Task {
-  if (asker.name !== task.owner)
-    demandToManage(asker, task.owner, task.request.queue, `task ${task.id}`);
+export function openTo(caller: Caller, task: Task): Task {
+  if (caller.name !== task.owner)
+    demandToManage(caller, task.owner, task.request.queue, `task ${task.id}`);
   return task;
 }
 
 /**
- * The task, if he may run commands in it, type into it and read its folder. That is done with its owner's account, so
+ * The task, if he may run commands in it, type into it and read its directory. That is done with its owner's account, so
  * to manage its role is not enough. Throws NOT_ALLOWED.
  */
-export function enteredBy(asker: Asker, task: Task): Task {
-  if (asker.name === task.owner || asker.may('operate')) return task;
+export function enteredBy(caller: Caller, task: Task): Task {
+  if (caller.name === task.owner || caller.may('operate')) return task;
   throw new MesozooError(
     'NOT_ALLOWED',
-    `task ${task.id} belongs to ${task.owner}: only its owner and operators reach inside it and its folder`,
+    `task ${task.id} belongs to ${task.owner}: only its owner and operators reach inside it and its directory`,
   );
 }
 
 /** By the rights that its owner has now, whoever asks for it: a schedule, or a manager who retries. Throws NOT_ALLOWED. */
 export function checkSubmission(
-  { askerOf, accountOf }: Pick<BundledParts, 'askerOf' | 'accountOf'>,
+  { callerOf, accountOf }: Pick<BundledDeps, 'callerOf' | 'accountOf'>,
   book: TaskBook,
   { owner, request }: Owned,
 ): void {
   if (owner === LOCAL_USER) return;
-  const asker = askerOf(owner);
-  demand(asker, 'submit', request.queue);
+  const caller = callerOf(owner);
+  demand(caller, 'submit', request.queue);
   const account = accountOf(owner)!;
   if ((request.user ?? account) !== account && !isRoot(account))
     throw new MesozooError(
@@ -61,24 +61,35 @@ export function checkSubmission(
     const maker = book.find(taskId as TaskId);
     if (maker?.request.makes === undefined) continue;
     const what = `dependsOn: task ${taskId} would hand its files over, and`;
-    demandToManage(asker, maker.owner, maker.request.queue, what);
+    demandToManage(caller, maker.owner, maker.request.queue, what);
   }
 }
 
 /** Into another queue only for who may submit there, or manages it. Throws NOT_ALLOWED. */
-export function checkMove(asker: Asker, { queue }: TaskChanges = {}): void {
-  if (queue !== undefined && !asker.may('manage', queue)) demand(asker, 'submit', queue);
+export function checkMove(caller: Caller, { queue }: TaskChanges = {}): void {
+  if (queue !== undefined && !caller.may('manage', queue)) demand(caller, 'submit', queue);
 }
 
 /** Messages go too: they quote commands, paths and output. */
-export function viewFor(asker: Asker, task: Task): TaskView {
+export function viewFor(caller: Caller, task: Task): TaskView {
   const view = viewOf(task);
-  if (mayLookInto(asker, task)) return view;
+  if (mayLookInto(caller, task)) return view;
   const { taskId, number, owner, name, state, submittedAtMs, endedAtMs } = view;
   const { reason, exitCode, signal, attempts, array, held } = view;
   return {
-    ...{ taskId, number, owner, name, state, submittedAtMs, endedAtMs },
-    ...{ reason, exitCode, signal, attempts, array, held },
+    taskId,
+    number,
+    owner,
+    name,
+    state,
+    submittedAtMs,
+    endedAtMs,
+    reason,
+    exitCode,
+    signal,
+    attempts,
+    array,
+    held,
     withheld: true,
     request: whatItHolds(view.request),
     attempt: view.attempt && withoutMessages(view.attempt),
@@ -93,9 +104,23 @@ export function whatItHolds(request: TaskRequest): TaskRequest {
   const { dependsOn, beginAtMs, deadlineAtMs, held, singleton, retry, requeue } = request;
   const { timeoutSeconds, killGraceSeconds, volumes, array } = request;
   return {
-    ...{ name, queue, priority, resources, constraints, placement, exclusive, gang },
-    ...{ dependsOn, beginAtMs, deadlineAtMs, held, singleton, retry, requeue },
-    ...{ timeoutSeconds, killGraceSeconds },
+    name,
+    queue,
+    priority,
+    resources,
+    constraints,
+    placement,
+    exclusive,
+    gang,
+    dependsOn,
+    beginAtMs,
+    deadlineAtMs,
+    held,
+    singleton,
+    retry,
+    requeue,
+    timeoutSeconds,
+    killGraceSeconds,
     volumes: volumes?.map((volume) => ({ name: volume.name })),
     array: array && { indices: array.indices ?? `1-${array.values!.length}`, atOnce: array.atOnce },
     env: {},

@@ -12,13 +12,13 @@ import {
   taskRequests,
 } from '../../../../protocol/tasks/task-api.ts';
 import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
-import type { Asker } from '../../../shared/auth/asker.ts';
-import { demand } from '../../../shared/auth/asker.ts';
+import type { Caller } from '../../../shared/auth/caller.ts';
+import { demand } from '../../../shared/auth/caller.ts';
 import type { Route } from '../../../shared/scheduler/bundled.ts';
 import { changeTask } from '../actions/change.ts';
 import { holdTask } from '../actions/hold.ts';
 import { killTask, requeueTask } from '../actions/kill.ts';
-import { type RetryParts, retryMany, retryTask } from '../actions/retry.ts';
+import { type RetryDeps, retryMany, retryTask } from '../actions/retry.ts';
 import { signalTask } from '../actions/signal.ts';
 import { accessTo, inputsOf, requireRunsThere } from '../files/files.ts';
 import type { Task } from '../model/task.ts';
@@ -26,7 +26,7 @@ import { retryFound, steerFound } from '../search/deeds.ts';
 import type { Found } from '../search/scan.ts';
 import type { Search } from '../search/words.ts';
 import type { Unpacked } from '../submit/brought.ts';
-import { checkFound } from '../submit/folders.ts';
+import { checkFound } from '../submit/directories.ts';
 import { freshId, idOfKey } from '../submit/identity.ts';
 import { planTask } from '../submit/plan.ts';
 import { unpackWithSecrets } from '../submit/secrets.ts';
@@ -41,13 +41,16 @@ import { checkMove, checkSubmission, enteredBy, openTo, viewFor } from './rights
 type Request<Name extends TaskRequestName> = z.output<(typeof taskRequests)[Name]>;
 
 export function routesOf(framework: TasksFramework, subjects: Subjects): readonly Route[] {
-  const { book, life, keeper, output, scheduler, folders, parts, archive, health } = framework;
-  const { clock, random } = parts.ports;
+  const { book, life, keeper, output, scheduler, directories, deps, archive, health } = framework;
+  const { clock, random } = deps.ports;
   const holding = { clock, life, arrays: framework.arrays };
   /** The master is in this process, and answers at once. */
-  const whyNever = (wanted: Pick<Task, 'request' | 'owner'>, folderAgents?: readonly AgentId[]) => {
+  const whyNever = (
+    wanted: Pick<Task, 'request' | 'owner'>,
+    directoryAgents?: readonly AgentId[],
+  ) => {
     let why: string | undefined;
-    scheduler.explain({ request: whenAndWhere(wanted, folderAgents) }, (result) => {
+    scheduler.explain({ request: whenAndWhere(wanted, directoryAgents) }, (result) => {
       if (result.ok && result.reply.never === true) why = result.reply.why;
     });
     return why;
@@ -59,7 +62,7 @@ export function routesOf(framework: TasksFramework, subjects: Subjects): readonl
       request: Request<Name>,
       respond: ((value: TaskReplies[Name]) => void) & { readonly form: 'json' | 'msgpack' },
       refuse: (error: MesozooError) => void,
-      asker: Asker,
+      caller: Caller,
     ) => void,
     refused?: Route['refused'],
     more?: Partial<Route>,
@@ -75,7 +78,7 @@ export function routesOf(framework: TasksFramework, subjects: Subjects): readonl
     ...more,
   });
   const submit = (submission: Submission) => {
-    const { owner, request, folderAgents } = submission;
+    const { owner, request, directoryAgents } = submission;
     const past = health.recordOfKey(request.idempotencyKey, owner);
     if (past !== undefined) {
       checkRepeat(past, submission);
@@ -83,36 +86,42 @@ export function routesOf(framework: TasksFramework, subjects: Subjects): readonl
     }
     const { id, chart } = submitTask(
       {
-        ...{ clock, random, book, life },
-        checkVolumes: parts.checkVolumes,
-        whyNever: (wanted) => whyNever({ request: wanted, owner }, folderAgents),
+        clock,
+        random,
+        book,
+        life,
+        checkVolumes: deps.checkVolumes,
+        whyNever: (wanted) => whyNever({ request: wanted, owner }, directoryAgents),
       },
       submission,
     );
     return { taskId: id, state: chart.state };
   };
-  const retrying = (asker: Asker, refuse: (error: MesozooError) => void): RetryParts => ({
-    ...{ book, client: parts.client, asker, refuse },
+  const retrying = (caller: Caller, refuse: (error: MesozooError) => void): RetryDeps => ({
+    book,
+    client: deps.client,
+    caller,
+    refuse,
     submit: (submission) => {
-      checkSubmission(parts, book, submission);
+      checkSubmission(deps, book, submission);
       return submit(submission);
     },
   });
   const granting = {
     clock,
-    seal: parts.seal,
+    seal: deps.seal,
     subjects,
-    accountOf: parts.accountOf,
-    passwordMarkOf: parts.passwordMarkOf,
+    accountOf: deps.accountOf,
+    passwordMarkOf: deps.passwordMarkOf,
   };
   const refuseWhenFull = () => {
-    if (parts.backlog() >= limits.operationsWaiting)
+    if (deps.backlog() >= limits.operationsWaiting)
       throw new MesozooError('TOO_MANY_REQUESTS', 'too many changes wait for the quorum');
     keeper.count('submissions');
   };
   /** Throws NO_TASK, NOT_ALLOWED. */
-  const inside = (asker: Asker, taskId: string) => enteredBy(asker, findTask(book, taskId));
-  const own = (asker: Asker, taskId: string) => openTo(asker, findTask(book, taskId));
+  const inside = (caller: Caller, taskId: string) => enteredBy(caller, findTask(book, taskId));
+  const own = (caller: Caller, taskId: string) => openTo(caller, findTask(book, taskId));
   const stateOf = ({ id, chart }: Task) => ({ taskId: id, state: chart.state });
   return [
     route(
@@ -120,95 +129,95 @@ export function routesOf(framework: TasksFramework, subjects: Subjects): readonl
       'Submits a task; answered when the tree has it.',
       (given, respond, refuse, { name: owner }) => {
         const request = given as TaskRequest;
-        checkSubmission(parts, book, { request, owner });
+        checkSubmission(deps, book, { request, owner });
         refuseWhenFull();
-        const goOn = (folderAgents?: readonly AgentId[], asked?: number, problem?: string) => {
-          checkFound(request.cwd, folderAgents, asked, problem);
+        const goOn = (directoryAgents?: readonly AgentId[], asked?: number, problem?: string) => {
+          checkFound(request.cwd, directoryAgents, asked, problem);
           const take = (unpacked: Unpacked) =>
-            respond(submit({ ...unpacked, owner, folderAgents }));
-          unpackWithSecrets(parts, { request, owner }, take, refuse);
+            respond(submit({ ...unpacked, owner, directoryAgents }));
+          unpackWithSecrets(deps, { request, owner }, take, refuse);
         };
         const { idempotencyKey: key } = request;
-        // A repeat need not find the folder again, which may be gone by now.
+        // A repeat need not find the directory again, which may be gone by now.
         if (key !== undefined && (book.get(idOfKey(key, owner)) ?? health.recordOfKey(key, owner)))
           goOn();
-        else folders.whoHas({ request, owner }, goOn, refuse);
+        else directories.whoHas({ request, owner }, goOn, refuse);
       },
-      (input, error, asker) => tellRefusal(framework, input, error, asker.name),
+      (input, error, caller) => tellRefusal(framework, input, error, caller.name),
       largeRequests,
     ),
-    route('get', 'One task.', ({ taskId }, respond, _, asker) =>
-      respond(viewFor(asker, findTask(book, taskId))),
+    route('get', 'One task.', ({ taskId }, respond, _, caller) =>
+      respond(viewFor(caller, findTask(book, taskId))),
     ),
-    route('list', 'Tasks in pages, by filter.', (filter, respond, _, asker) => {
+    route('list', 'Tasks in pages, by filter.', (filter, respond, _, caller) => {
       const warnings = health.warnings();
-      respond({ ...listTasks(book, filter, asker), ...(warnings.length > 0 && { warnings }) });
+      respond({ ...listTasks(book, filter, caller), ...(warnings.length > 0 && { warnings }) });
     }),
-    route('search', 'Tasks by words, counted and sorted.', (request, respond, refuse, asker) => {
+    route('search', 'Tasks by words, counted and sorted.', (request, respond, refuse, caller) => {
       const warnings = health.warnings();
       const tell = (reply: TaskReplies['search']) =>
         respond({ ...reply, ...(warnings.length > 0 && { warnings }) });
-      framework.searches.answer(request, asker, tell, refuse);
+      framework.searches.answer(request, caller, tell, refuse);
     }),
     route('usage', 'What ended tasks have used.', (wanted, respond) =>
       respond(archive.accounts.usage(book.ended(), wanted)),
     ),
-    route('history', 'The copies of the history.', ({ acceptLoss }, respond, _, asker) => {
+    route('history', 'The copies of the history.', ({ acceptLoss }, respond, _, caller) => {
       if (acceptLoss) {
-        demand(asker, 'operate');
+        demand(caller, 'operate');
         archive.acceptLoss();
       }
       respond(health.view());
     }),
-    route('kill', 'Kills a task.', ({ taskId, graceSeconds, elements }, respond, _, asker) => {
-      const task = own(asker, taskId);
+    route('kill', 'Kills a task.', ({ taskId, graceSeconds, elements }, respond, _, caller) => {
+      const task = own(caller, taskId);
       const kill = (one: Task) => void killTask({ clock, life }, one, graceSeconds);
       if (elements === undefined) kill(task);
       else framework.arrays.stopSome(task, elements, kill);
       respond(stateOf(task));
     }),
-    route('retry', 'Runs an ended task again.', (request, respond, refuse, asker) => {
+    route('retry', 'Runs an ended task again.', (request, respond, refuse, caller) => {
       refuseWhenFull();
-      retryTask(retrying(asker, refuse), findTask(book, request.taskId), request, respond);
+      retryTask(retrying(caller, refuse), findTask(book, request.taskId), request, respond);
     }),
-    route('many', 'The same with many tasks.', (given, respond, refuse, asker) => {
-      const request = meantBy(asker, given);
-      checkMove(asker, request.changes);
-      const steering = { ...holding, book, afterwards: parts.afterwards, asker };
+    route('many', 'The same with many tasks.', (given, respond, refuse, caller) => {
+      const request = meantBy(caller, given);
+      checkMove(caller, request.changes);
+      const steering = { ...holding, book, afterwards: deps.afterwards, caller };
       const isRetry = request.do === 'retry';
       if (isRetry) refuseWhenFull();
       if (request.search !== undefined) {
         const act = (found: Found, search: Search) =>
           isRetry
-            ? retryFound(retrying(asker, refuse), request, found, search, respond)
+            ? retryFound(retrying(caller, refuse), request, found, search, respond)
             : steerFound(steering, request, found, respond);
-        framework.searches.act(request.search, asker.name, act, refuse);
-      } else if (isRetry) retryMany(retrying(asker, refuse), request, respond);
+        framework.searches.act(request.search, caller.name, act, refuse);
+      } else if (isRetry) retryMany(retrying(caller, refuse), request, respond);
       else steerMany(steering, request, respond);
     }),
-    route('hold', 'Holds a task.', ({ taskId }, respond, _, asker) =>
-      respond(stateOf(holdTask(holding, own(asker, taskId), true))),
+    route('hold', 'Holds a task.', ({ taskId }, respond, _, caller) =>
+      respond(stateOf(holdTask(holding, own(caller, taskId), true))),
     ),
-    route('release', 'Releases a held task.', ({ taskId }, respond, _, asker) =>
-      respond(stateOf(holdTask(holding, own(asker, taskId), false))),
+    route('release', 'Releases a held task.', ({ taskId }, respond, _, caller) =>
+      respond(stateOf(holdTask(holding, own(caller, taskId), false))),
     ),
-    route('change', 'Changes a task that waits.', ({ taskId, changes }, respond, _, asker) => {
-      checkMove(asker, changes);
-      respond(stateOf(changeTask(holding, own(asker, taskId), changes)));
+    route('change', 'Changes a task that waits.', ({ taskId, changes }, respond, _, caller) => {
+      checkMove(caller, changes);
+      respond(stateOf(changeTask(holding, own(caller, taskId), changes)));
     }),
-    route('requeue', 'A running task starts again.', ({ taskId }, respond, _, asker) =>
-      respond(stateOf(requeueTask(holding, own(asker, taskId)))),
+    route('requeue', 'A running task starts again.', ({ taskId }, respond, _, caller) =>
+      respond(stateOf(requeueTask(holding, own(caller, taskId)))),
     ),
-    route('signal', 'Signals a running task.', (request, respond, refuse, asker) =>
-      signalTask(scheduler, own(asker, request.taskId), request, respond, refuse),
+    route('signal', 'Signals a running task.', (request, respond, refuse, caller) =>
+      signalTask(scheduler, own(caller, request.taskId), request, respond, refuse),
     ),
-    route('explain', 'Why a task is where it is.', ({ taskId }, respond, _, asker) =>
-      explainTask({ book, scheduler, clock, asker }, findTask(book, taskId), respond),
+    route('explain', 'Why a task is where it is.', ({ taskId }, respond, _, caller) =>
+      explainTask({ book, scheduler, clock, caller }, findTask(book, taskId), respond),
     ),
     route(
       'wait',
       'Answered when tasks have ended.',
-      (request, respond, refuse, asker) => framework.waits.add(request, asker, respond, refuse),
+      (request, respond, refuse, caller) => framework.waits.add(request, caller, respond, refuse),
       undefined,
       { bytesMax: limits.submissionBytes, drained: () => framework.waits.dismiss() },
     ),
@@ -217,52 +226,58 @@ export function routesOf(framework: TasksFramework, subjects: Subjects): readonl
       'What would become of a request.',
       (given, respond, refuse, { name: owner }) => {
         const wanted = { request: given as TaskRequest, owner };
-        checkSubmission(parts, book, wanted);
-        if (given.volumes !== undefined) parts.checkVolumes(given.volumes, owner);
-        const plan = (folderAgents?: readonly AgentId[]) =>
-          planTask({ book, scheduler, clock }, wanted, respond, folderAgents);
-        folders.whoHas(wanted, plan, refuse);
+        checkSubmission(deps, book, wanted);
+        if (given.volumes !== undefined) deps.checkVolumes(given.volumes, owner);
+        const plan = (directoryAgents?: readonly AgentId[]) =>
+          planTask({ book, scheduler, clock }, wanted, respond, directoryAgents);
+        directories.whoHas(wanted, plan, refuse);
       },
       undefined,
       largeRequests,
     ),
-    route('output', 'A piece of what a task has written.', (request, respond, refuse, asker) =>
-      output.read(own(asker, request.taskId), request, respond as never, refuse),
+    route('output', 'A piece of what a task has written.', (request, respond, refuse, caller) =>
+      output.read(own(caller, request.taskId), request, respond as never, refuse),
     ),
     route(
       'attach',
       'Where the agent of a running task hears a client.',
-      ({ taskId, rank }, respond, refuse, asker) =>
-        output.attach(inside(asker, taskId), { rank, visitor: asker.name }, respond, refuse),
+      ({ taskId, rank }, respond, refuse, caller) =>
+        output.attach(inside(caller, taskId), { rank, visitor: caller.name }, respond, refuse),
     ),
     route(
       'exec',
       'A command inside a running task.',
-      ({ taskId, ...what }, respond, refuse, asker) =>
-        output.exec(inside(asker, taskId), { ...what, visitor: asker.name }, respond, refuse),
+      ({ taskId, ...what }, respond, refuse, caller) =>
+        output.exec(inside(caller, taskId), { ...what, visitor: caller.name }, respond, refuse),
     ),
-    route('files', 'A grant for the files of a task.', ({ taskId, rank }, respond, _, asker) =>
-      respond(accessTo(granting, inside(asker, taskId), rank, asker.name)),
+    route('files', 'A grant for the files of a task.', ({ taskId, rank }, respond, _, caller) =>
+      respond(accessTo(granting, inside(caller, taskId), rank, caller.name)),
     ),
-    route('inputs', 'Who has the files that a task gets.', ({ taskId, from }, respond, _, asker) =>
-      respond(inputsOf(granting, book, own(asker, taskId), from)),
+    route('inputs', 'Who has the files that a task gets.', ({ taskId, from }, respond, _, caller) =>
+      respond(inputsOf(granting, book, own(caller, taskId), from)),
     ),
     route(
       'inputs',
       'The same for the agent of a joined machine, of a task that it is to start.',
-      ({ taskId, from }, respond, _, asker) =>
-        respond(inputsOf(granting, book, own(asker, taskId), from)),
+      ({ taskId, from }, respond, _, caller) =>
+        respond(inputsOf(granting, book, own(caller, taskId), from)),
       undefined,
       {
-        ...{ name: 'inputs-of-machine', subject: subjects.agentAsks('inputs') },
+        name: 'inputs-of-machine',
+        subject: subjects.agentAsks('inputs'),
         admit: ({ taskId }, reply) => requireRunsThere(book, taskId, reply),
       },
     ),
     route(
       'follow',
       'Lease on the live output of a task.',
-      ({ taskId, rank }, respond, refuse, asker) =>
-        output.follow(own(asker, taskId), { rank, follower: asker.name }, respond as never, refuse),
+      ({ taskId, rank }, respond, refuse, caller) =>
+        output.follow(
+          own(caller, taskId),
+          { rank, follower: caller.name },
+          respond as never,
+          refuse,
+        ),
     ),
   ];
 }
@@ -285,8 +300,8 @@ function tellRefusal(
   error: MesozooError,
   owner: string,
 ): void {
-  const { book, parts } = framework;
-  const { clock, random } = parts.ports;
+  const { book, deps } = framework;
+  const { clock, random } = deps.ports;
   const named = taskRequests.submit.shape.name.safeParse(input.name);
   const name = named.success ? named.data : 'refused';
   const { idempotencyKey } = input;
@@ -309,7 +324,7 @@ function tellRefusal(
 
 function logRefusal(framework: TasksFramework, name: string): NonNullable<Route['refused']> {
   return (_, error) =>
-    framework.parts.ports.log.info('request without a reply subject refused', {
+    framework.deps.ports.log.info('request without a reply subject refused', {
       name,
       error: error.message,
     });

@@ -8,17 +8,17 @@ import {
   type CronRequestName,
   cronRequests,
 } from '../../../../protocol/tasks/cron-api.ts';
-import type { Asker } from '../../../shared/auth/asker.ts';
+import type { Caller } from '../../../shared/auth/caller.ts';
 import type { Route } from '../../../shared/scheduler/bundled.ts';
 import { checkSubmission } from '../api/rights.ts';
 import type { Unpacked } from '../submit/brought.ts';
-import { checkFound } from '../submit/folders.ts';
+import { checkFound } from '../submit/directories.ts';
 import { unpackWithSecrets } from '../submit/secrets.ts';
 import { checkSize } from '../submit/size.ts';
 import type { TasksFramework } from '../tasks-framework.ts';
 
 export function routesOfSchedules(
-  { schedules, folders, parts, book }: TasksFramework,
+  { schedules, directories, deps, book }: TasksFramework,
   subjects: Subjects,
 ): readonly Route[] {
   const route = <Name extends CronRequestName>(
@@ -27,7 +27,7 @@ export function routesOfSchedules(
       request: z.output<(typeof cronRequests)[Name]>,
       respond: (value: CronReplies[Name]) => void,
       refuse: (error: MesozooError) => void,
-      asker: Asker,
+      caller: Caller,
     ) => void,
   ): Route => ({
     service: 'mesozoo-cron',
@@ -39,32 +39,32 @@ export function routesOfSchedules(
     handle: handle as Route['handle'],
   });
   return [
-    route('add', (request, respond, refuse, asker) => {
-      const wanted = { request: request.task, owner: asker.name };
-      checkSubmission(parts, book, wanted);
-      folders.whoHas(
+    route('add', (request, respond, refuse, caller) => {
+      const wanted = { request: request.task, owner: caller.name };
+      checkSubmission(deps, book, wanted);
+      directories.whoHas(
         wanted,
-        (folderAgents, ...search) => {
-          checkFound(request.task.cwd, folderAgents, ...search);
+        (directoryAgents, ...search) => {
+          checkFound(request.task.cwd, directoryAgents, ...search);
           const add = (unpacked: Unpacked) => {
-            checkSize({ ...wanted, ...unpacked, folderAgents });
-            respond(schedules.add(request, { ...unpacked, folderAgents }, asker));
+            checkSize({ ...wanted, ...unpacked, directoryAgents });
+            respond(schedules.add(request, { ...unpacked, directoryAgents }, caller));
           };
-          unpackWithSecrets(parts, wanted, add, refuse);
+          unpackWithSecrets(deps, wanted, add, refuse);
         },
         refuse,
       );
     }),
-    route('get', ({ name }, respond, _, asker) => respond(schedules.get(name, asker))),
-    route('list', ({ after = '', limit }, respond, _, asker) =>
-      respond(schedules.list(after, limit, asker)),
+    route('get', ({ name }, respond, _, caller) => respond(schedules.get(name, caller))),
+    route('list', ({ after = '', limit }, respond, _, caller) =>
+      respond(schedules.list(after, limit, caller)),
     ),
-    route('remove', ({ name }, respond, _, asker) => respond(schedules.remove(name, asker))),
-    route('pause', ({ name }, respond, _, asker) =>
-      respond(schedules.setPaused(name, true, asker)),
+    route('remove', ({ name }, respond, _, caller) => respond(schedules.remove(name, caller))),
+    route('pause', ({ name }, respond, _, caller) =>
+      respond(schedules.setPaused(name, true, caller)),
     ),
-    route('resume', ({ name }, respond, _, asker) =>
-      respond(schedules.setPaused(name, false, asker)),
+    route('resume', ({ name }, respond, _, caller) =>
+      respond(schedules.setPaused(name, false, caller)),
     ),
   ];
 }

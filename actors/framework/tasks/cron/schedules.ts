@@ -12,9 +12,9 @@ import type {
   ScheduleRequest,
   ScheduleView,
 } from '../../../../protocol/tasks/cron-api.ts';
-import type { TreeReaderParts } from '../../../client/tree-reader.ts';
-import type { Asker } from '../../../shared/auth/asker.ts';
-import { demandToManage } from '../../../shared/auth/asker.ts';
+import type { TreeReaderDeps } from '../../../client/tree-reader.ts';
+import type { Caller } from '../../../shared/auth/caller.ts';
+import { demandToManage } from '../../../shared/auth/caller.ts';
 import { mayLookInto, whatItHolds } from '../api/rights.ts';
 import type { TaskBook } from '../model/book.ts';
 import type { Task } from '../model/task.ts';
@@ -24,7 +24,7 @@ import type { Submission } from '../submit/submit.ts';
 import { Calendar } from './calendar.ts';
 import { type Definition, type Schedule, ScheduleStore } from './store.ts';
 
-export interface SchedulesParts extends TreeReaderParts {
+export interface SchedulesDeps extends TreeReaderDeps {
   readonly book: TaskBook;
   /** Throws MesozooError. */
   readonly submit: (submission: Submission) => Task;
@@ -38,18 +38,18 @@ const PAGE_BYTES = limits.natsPayloadBytes / 2;
 
 export class Schedules {
   readonly store: ScheduleStore;
-  private readonly parts: SchedulesParts;
+  private readonly deps: SchedulesDeps;
 
-  constructor(parts: SchedulesParts) {
-    this.parts = parts;
-    this.store = new ScheduleStore(parts);
+  constructor(deps: SchedulesDeps) {
+    this.deps = deps;
+    this.store = new ScheduleStore(deps);
   }
 
   /** Schedules and tasks are read: the tasks may know more. */
   recovered(): void {
     for (const schedule of this.store.byName.values()) {
       const { nextAtMs } = schedule.progress;
-      const unnoted = this.parts.book.get(idOfKey(keyOfNextRun(schedule), ownerOf(schedule)));
+      const unnoted = this.deps.book.get(idOfKey(keyOfNextRun(schedule), ownerOf(schedule)));
       if (unnoted !== undefined) this.noteRun(schedule, nextAtMs ?? unnoted.submittedAtMs, unnoted);
       const last = this.lastTask(schedule);
       if (last?.chart.isFinal) this.ended(last);
@@ -57,10 +57,14 @@ export class Schedules {
   }
 
   /** The same again changes nothing. Throws BAD_REQUEST, SCHEDULE_EXISTS, TOO_MANY_SCHEDULES. */
-  add(request: ScheduleRequest, submission: Definition['submission'], asker: Asker): ScheduleView {
+  add(
+    request: ScheduleRequest,
+    submission: Definition['submission'],
+    caller: Caller,
+  ): ScheduleView {
     const { task, name: given = task.name, replace, ...when } = request;
-    const name = ownedName(given, asker.name);
-    const definition = { ...when, submission, addedAtMs: this.parts.clock.wallMs() };
+    const name = ownedName(given, caller.name);
+    const definition = { ...when, submission, addedAtMs: this.deps.clock.wallMs() };
     const calendar = new Calendar(when.schedule, when.timeZone);
     const before = this.store.byName.get(name);
     const progress = before?.progress ?? { paused: false, runs: 0 };
@@ -72,7 +76,7 @@ export class Schedules {
         `the schedule ${JSON.stringify(when.schedule)} never comes: name a day that the calendar has; the fields are minute, hour, day, month and weekday`,
       );
     if (before !== undefined && !replace) {
-      if (isSameDefinition(before.definition, definition)) return this.viewOf(before, asker);
+      if (isSameDefinition(before.definition, definition)) return this.viewOf(before, caller);
       throw new MesozooError(
         'SCHEDULE_EXISTS',
         `there is another schedule called ${given}: give this one another --name, or say --replace`,
@@ -85,41 +89,41 @@ export class Schedules {
       );
     this.store.put(schedule);
     if (!progress.paused) this.store.update(schedule, { nextAtMs });
-    return this.viewOf(schedule, asker);
+    return this.viewOf(schedule, caller);
   }
 
   /** Throws NO_SCHEDULE, as `remove` and `setPaused` do, which throw NOT_ALLOWED too. */
-  get(id: string, asker: Asker): ScheduleView {
-    return this.viewOf(this.find(id, asker), asker);
+  get(id: string, caller: Caller): ScheduleView {
+    return this.viewOf(this.find(id, caller), caller);
   }
 
-  remove(id: string, asker: Asker): ScheduleView {
-    const schedule = this.findToSteer(id, asker);
+  remove(id: string, caller: Caller): ScheduleView {
+    const schedule = this.findToSteer(id, caller);
     this.store.remove(schedule.name);
-    return this.viewOf(schedule, asker);
+    return this.viewOf(schedule, caller);
   }
 
   /** What was due in a pause is not made up. */
-  setPaused(id: string, paused: boolean, asker: Asker): ScheduleView {
-    const schedule = this.findToSteer(id, asker);
+  setPaused(id: string, paused: boolean, caller: Caller): ScheduleView {
+    const schedule = this.findToSteer(id, caller);
     if (schedule.progress.paused !== paused)
       this.store.update(schedule, {
         paused,
         nextAtMs: paused ? undefined : this.nextFromNow(schedule),
       });
-    return this.viewOf(schedule, asker);
+    return this.viewOf(schedule, caller);
   }
 
   /** In the order of their ids; a page ends early where it would not fit a message. */
-  list(after: string, limit: number, asker: Asker): CronReplies['list'] {
+  list(after: string, limit: number, caller: Caller): CronReplies['list'] {
     const ids = [...this.store.byName.values()]
-      .map((one) => idOf(one, asker))
+      .map((one) => idOf(one, caller))
       .filter((id) => id > after)
       .sort();
     const schedules: ScheduleView[] = [];
     let bytes = 0;
     for (const id of ids.slice(0, limit)) {
-      const view = this.get(id, asker);
+      const view = this.get(id, caller);
       bytes += Buffer.byteLength(JSON.stringify(view));
       if (schedules.length > 0 && bytes > PAGE_BYTES) break;
       schedules.push(view);
@@ -128,7 +132,7 @@ export class Schedules {
   }
 
   tick(): void {
-    const nowMs = this.parts.clock.wallMs();
+    const nowMs = this.deps.clock.wallMs();
     const dueAt = ({ progress }: Schedule) => progress.nextAtMs ?? Number.POSITIVE_INFINITY;
     const due = [...this.store.byName.values()].filter((schedule) => dueAt(schedule) <= nowMs);
     for (const schedule of due.sort((a, b) => dueAt(a) - dueAt(b)).slice(0, RUNS_PER_TICK))
@@ -146,7 +150,7 @@ export class Schedules {
   private run(schedule: Schedule, dueAtMs: number, nowMs: number): void {
     const { missed, overlap } = schedule.definition;
     const skip = (why: string, untilMs = nowMs) => {
-      this.parts.log.info('run of a schedule skipped', { name: schedule.name, why });
+      this.deps.log.info('run of a schedule skipped', { name: schedule.name, why });
       const nextAtMs = schedule.calendar.after(untilMs);
       this.store.update(schedule, { nextAtMs, lastSkipped: { dueAtMs, why } });
     };
@@ -158,7 +162,7 @@ export class Schedules {
       skip(`the run before, ${last.id}, was still ${last.chart.state}`);
     else
       try {
-        this.noteRun(schedule, dueAtMs, this.parts.submit(nextRunOf(schedule, dueAtMs)));
+        this.noteRun(schedule, dueAtMs, this.deps.submit(nextRunOf(schedule, dueAtMs)));
       } catch (error) {
         if (!(error instanceof MesozooError)) throw error;
         skip(error.message);
@@ -176,34 +180,34 @@ export class Schedules {
 
   /** The clock of this leader may be behind that of the one that made the last run. */
   private nextFromNow({ calendar, progress }: Schedule): number | undefined {
-    return calendar.after(Math.max(this.parts.clock.wallMs(), progress.lastRun?.dueAtMs ?? 0));
+    return calendar.after(Math.max(this.deps.clock.wallMs(), progress.lastRun?.dueAtMs ?? 0));
   }
 
   private lastTask({ progress: { lastRun } }: Schedule): Task | undefined {
-    return lastRun && this.parts.book.get(lastRun.taskId as TaskId);
+    return lastRun && this.deps.book.get(lastRun.taskId as TaskId);
   }
 
-  private find(id: string, asker: Asker): Schedule {
-    const schedule = this.store.byName.get(keptName(id, asker.name));
+  private find(id: string, caller: Caller): Schedule {
+    const schedule = this.store.byName.get(keptName(id, caller.name));
     if (schedule === undefined) throw new MesozooError('NO_SCHEDULE', `there is no schedule ${id}`);
     return schedule;
   }
 
-  private findToSteer(id: string, asker: Asker): Schedule {
-    const schedule = this.find(id, asker);
+  private findToSteer(id: string, caller: Caller): Schedule {
+    const schedule = this.find(id, caller);
     const { queue } = schedule.definition.submission.request;
-    demandToManage(asker, ownerOf(schedule), queue, `the schedule ${id}`);
+    demandToManage(caller, ownerOf(schedule), queue, `the schedule ${id}`);
     return schedule;
   }
 
-  private viewOf(schedule: Schedule, asker: Asker): ScheduleView {
+  private viewOf(schedule: Schedule, caller: Caller): ScheduleView {
     const { definition, progress } = schedule;
     const { name, owner } = readOwnedName(schedule.name);
     const { submission, ...when } = definition;
     const { request, brought } = submission;
     const { lastRun } = progress;
     const view = {
-      id: idOf(schedule, asker),
+      id: idOf(schedule, caller),
       name,
       owner,
       ...when,
@@ -213,7 +217,7 @@ export class Schedules {
         state: this.lastTask(schedule)?.chart.state ?? lastRun.state,
       },
     };
-    if (!mayLookInto(asker, { owner, request }))
+    if (!mayLookInto(caller, { owner, request }))
       return { ...view, lastSkipped: undefined, withheld: true, task: whatItHolds(request) };
     return {
       ...view,
@@ -227,9 +231,9 @@ function ownerOf({ name }: Schedule): string {
   return readOwnedName(name).owner;
 }
 
-function idOf(schedule: Schedule, asker: Asker): string {
+function idOf(schedule: Schedule, caller: Caller): string {
   const { name, owner } = readOwnedName(schedule.name);
-  return ownedName(name, owner, asker.name);
+  return ownedName(name, owner, caller.name);
 }
 
 function keyOfNextRun({ name, definition, progress }: Schedule): string {

@@ -2,7 +2,7 @@
 import type { ScheduleView } from '../../../../protocol/tasks/cron-api.ts';
 import type { AclEntry } from '../../../../protocol/znodes/operations.ts';
 import { treePaths } from '../../../../protocol/znodes/paths.ts';
-import { TreeReader, type TreeReaderParts } from '../../../client/tree-reader.ts';
+import { TreeReader, type TreeReaderDeps } from '../../../client/tree-reader.ts';
 import type { Write, WriteGroup } from '../../../shared/scheduler/bundled.ts';
 import type { Submission } from '../submit/submit.ts';
 import { Calendar } from './calendar.ts';
@@ -29,7 +29,7 @@ export interface Schedule {
 }
 
 export class ScheduleStore {
-  private readonly parts: TreeReaderParts;
+  private readonly deps: TreeReaderDeps;
   private readonly reader: TreeReader;
   private readonly schedules = new Map<string, Schedule>();
   /** What the tree has, or is about to have; undefined where it could not be read. */
@@ -37,9 +37,9 @@ export class ScheduleStore {
   private readonly dirty = new Set<string>();
   private hasRoot = false;
 
-  constructor(parts: TreeReaderParts) {
-    this.parts = parts;
-    this.reader = new TreeReader(parts);
+  constructor(deps: TreeReaderDeps) {
+    this.deps = deps;
+    this.reader = new TreeReader(deps);
   }
 
   get byName(): ReadonlyMap<string, Schedule> {
@@ -119,7 +119,7 @@ export class ScheduleStore {
       const calendar = new Calendar(definition.schedule, definition.timeZone);
       this.schedules.set(name, { name, definition, calendar, progress });
     } catch (error) {
-      this.parts.log.error('schedule is not readable', { name, error: String(error) });
+      this.deps.log.error('schedule is not readable', { name, error: String(error) });
     }
     this.written.set(name, this.schedules.get(name)?.definition);
   }

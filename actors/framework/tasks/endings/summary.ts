@@ -9,7 +9,16 @@ export function summaryOf(view: TaskView): TaskSummary {
   const { taskId, number, name, state, attempts, endedAtMs, exitCode, signal, reason, array } =
     view;
   return {
-    ...{ taskId, number, name, state, attempts, endedAtMs, exitCode, signal, reason, array },
+    taskId,
+    number,
+    name,
+    state,
+    attempts,
+    endedAtMs,
+    exitCode,
+    signal,
+    reason,
+    array,
     message: view.message?.slice(0, MESSAGE_CHARACTERS_MAX),
   };
 }

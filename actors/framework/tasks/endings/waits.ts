@@ -7,14 +7,14 @@ import type { taskRequests } from '../../../../protocol/tasks/task-api.ts';
 import type { TaskSummary, WaitReply } from '../../../../protocol/tasks/task-endings.ts';
 import { isFinal, type TaskState } from '../../../../protocol/tasks/task-states.ts';
 import type { Clock } from '../../../ports/actor.ts';
-import type { Asker } from '../../../shared/auth/asker.ts';
+import type { Caller } from '../../../shared/auth/caller.ts';
 import { viewFor } from '../api/rights.ts';
 import type { TaskBook } from '../model/book.ts';
 import type { Task } from '../model/task.ts';
 import { summaryOf } from './summary.ts';
 
 interface Wait {
-  readonly asker: Asker;
+  readonly caller: Caller;
   /** As they were last seen: one that has ended may leave the book before the others end. */
   readonly tasks: Map<string, TaskSummary>;
   /** Ends that are still to come. */
@@ -42,13 +42,13 @@ export class Waits {
   /** Answers once, at once or later. Throws NO_TASK, TOO_MANY_REQUESTS. */
   add(
     { taskIds, any, timeoutSeconds }: z.output<typeof taskRequests.wait>,
-    asker: Asker,
+    caller: Caller,
     respond: Wait['respond'],
     refuse: Wait['refuse'],
   ): void {
     const tasks = new Map<string, TaskSummary>();
     for (const id of taskIds) {
-      const summary = this.look(id, asker);
+      const summary = this.look(id, caller);
       if (summary === undefined) throw new MesozooError('NO_TASK', `there is no task ${id}`);
       tasks.set(id, summary);
     }
@@ -61,7 +61,7 @@ export class Waits {
     if (this.waits.size >= limits.waits || this.awaited + tasks.size > limits.tasksLive)
       throw new MesozooError('TOO_MANY_REQUESTS', 'too many wait for tasks: ask again later');
     const untilMs = this.clock.monotonicMs() + timeoutSeconds * 1000;
-    const wait = { asker, tasks, missing, untilMs, respond, refuse };
+    const wait = { caller, tasks, missing, untilMs, respond, refuse };
     this.waits.add(wait);
     this.awaited += tasks.size;
     for (const { taskId } of open) {
@@ -72,16 +72,16 @@ export class Waits {
 
   /** Of any task. */
   ended(task: Task): void {
-    if (this.byTask.has(task.id)) this.tell(task.id, (asker) => summaryOf(viewFor(asker, task)));
+    if (this.byTask.has(task.id)) this.tell(task.id, (caller) => summaryOf(viewFor(caller, task)));
   }
 
   /** Before old tasks leave the book. */
   tick(): void {
     for (const id of this.unmade) {
       const [wait] = this.byTask.get(id) ?? [];
-      const summary = wait && this.look(id, wait.asker);
+      const summary = wait && this.look(id, wait.caller);
       if (summary === undefined || summary.attempts > 0) this.unmade.delete(id);
-      else if (isFinal(summary.state)) this.tell(id, (asker) => this.look(id, asker)!);
+      else if (isFinal(summary.state)) this.tell(id, (caller) => this.look(id, caller)!);
     }
     const nowMs = this.clock.monotonicMs();
     for (const wait of this.waits) if (wait.untilMs <= nowMs) this.answer(wait);
@@ -95,11 +95,11 @@ export class Waits {
     }
   }
 
-  private tell(taskId: string, summaryFor: (asker: Asker) => TaskSummary): void {
+  private tell(taskId: string, summaryFor: (caller: Caller) => TaskSummary): void {
     const waits = this.byTask.get(taskId) ?? [];
     this.byTask.delete(taskId);
     for (const wait of waits) {
-      wait.tasks.set(taskId, summaryFor(wait.asker));
+      wait.tasks.set(taskId, summaryFor(wait.caller));
       if (--wait.missing === 0) this.answer(wait);
     }
   }
@@ -107,7 +107,7 @@ export class Waits {
   private answer(wait: Wait): void {
     this.forget(wait);
     const tasks = [...wait.tasks.values()].map((seen) =>
-      isFinal(seen.state) ? seen : (this.look(seen.taskId, wait.asker) ?? seen),
+      isFinal(seen.state) ? seen : (this.look(seen.taskId, wait.caller) ?? seen),
     );
     wait.respond({ ended: wait.missing === 0, tasks });
   }
@@ -121,9 +121,9 @@ export class Waits {
     }
   }
 
-  private look(taskId: string, asker: Asker): TaskSummary | undefined {
+  private look(taskId: string, caller: Caller): TaskSummary | undefined {
     const task = this.book.findIfReadable(taskId as TaskId);
-    return task === undefined ? this.lookAtArray(taskId) : summaryOf(viewFor(asker, task));
+    return task === undefined ? this.lookAtArray(taskId) : summaryOf(viewFor(caller, task));
   }
 
   /** Of an element that is no task, its array knows enough. */

@@ -21,24 +21,24 @@ import {
 } from '../../../../protocol/tasks/task-request.ts';
 import type { Clock } from '../../../ports/actor.ts';
 import type { Seal } from '../../../shared/auth/seal.ts';
-import type { BundledParts } from '../../../shared/scheduler/bundled.ts';
+import type { BundledDeps } from '../../../shared/scheduler/bundled.ts';
 import type { TaskBook } from '../model/book.ts';
 import { submittedAs, type Task } from '../model/task.ts';
 import { fileNameOf, outputFilesOf, type Run } from './file-names.ts';
 import type { MadeByArray } from './makers.ts';
 
-export interface GrantParts {
+export interface GrantDeps {
   readonly clock: Clock;
   readonly seal: Seal;
   readonly subjects: Subjects;
-  readonly accountOf: BundledParts['accountOf'];
-  readonly passwordMarkOf: BundledParts['passwordMarkOf'];
+  readonly accountOf: BundledDeps['accountOf'];
+  readonly passwordMarkOf: BundledDeps['passwordMarkOf'];
 }
 
 const PAGE_BYTES = 256 * 1024;
 
-/** For the user `name`, who wants to read its folder. Throws NO_OUTPUT and BAD_REQUEST. */
-export function accessTo(parts: GrantParts, task: Task, rank: number, name: string): FileAccess {
+/** For the user `name`, who wants to read its directory. Throws NO_OUTPUT and BAD_REQUEST. */
+export function accessTo(deps: GrantDeps, task: Task, rank: number, name: string): FileAccess {
   const { id, request, attempt, order: number } = task;
   if (task.array !== undefined)
     throw new MesozooError(
@@ -50,14 +50,17 @@ export function accessTo(parts: GrantParts, task: Task, rank: number, name: stri
   const part = (attempt.parts ?? [attempt])[rank];
   if (part === undefined)
     throw new MesozooError('BAD_REQUEST', `rank: task ${id} has no part ${rank}`);
-  const user = request.user ?? parts.accountOf(task.owner);
+  const user = request.user ?? deps.accountOf(task.owner);
   const visitor = {
     name,
     asOperator: name !== task.owner,
-    passwordMark: parts.passwordMarkOf(name),
+    passwordMark: deps.passwordMarkOf(name),
   };
-  return access(parts, [part.agentId, part.hostname], {
-    ...{ to: 'attempt', attemptId: part.attemptId, user, folder: request.cwd },
+  return access(deps, [part.agentId, part.hostname], {
+    to: 'attempt',
+    attemptId: part.attemptId,
+    user,
+    directory: request.cwd,
     output: outputFilesOf({ number, request, attempt, rank }),
     ...(name !== LOCAL_USER && { visitor }),
   });
@@ -100,7 +103,7 @@ export function suppliersOf(book: TaskBook, { request, element }: Task): readonl
 
 /** One page, for the agent that is to start the task. Throws NO_HISTORY and NO_FILE. */
 export function inputsOf(
-  parts: GrantParts,
+  deps: GrantDeps,
   book: TaskBook,
   task: Task,
   from: number,
@@ -129,7 +132,7 @@ export function inputsOf(
       name: byName.get(request.name)!.length === 1 ? request.name : id,
       indices: indices.toString(),
       byIndex: array !== undefined,
-      agents: keepersOf(book, maker, indices).map((agent) => access(parts, agent, granted)),
+      agents: keepersOf(book, maker, indices).map((agent) => access(deps, agent, granted)),
     };
     bytes += JSON.stringify(source).length;
     if (bytes > PAGE_BYTES && sources.length > 0)
@@ -181,7 +184,7 @@ function keepersOf(book: TaskBook, maker: Task, indices: IndexSet): readonly Age
 }
 
 function access(
-  { clock, seal, subjects }: GrantParts,
+  { clock, seal, subjects }: GrantDeps,
   [agentId, hostname]: Agent,
   granted: Granted,
 ): FileAccess {

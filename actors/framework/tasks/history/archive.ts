@@ -4,7 +4,7 @@
  */
 import { treePaths } from '../../../../protocol/znodes/paths.ts';
 import { TreeReader } from '../../../client/tree-reader.ts';
-import type { BundledParts, WriteGroup } from '../../../shared/scheduler/bundled.ts';
+import type { BundledDeps, WriteGroup } from '../../../shared/scheduler/bundled.ts';
 import type { MetricsKeeper } from '../metrics.ts';
 import type { TaskBook } from '../model/book.ts';
 import { decodeTaskNode, removalOf, type Task } from '../model/task.ts';
@@ -20,8 +20,8 @@ const PAUSE_MS = 1_000;
 /** A copy that needs longer is not waited for again until it has caught up. */
 const COPY_PATIENCE_MS = 10_000;
 
-export interface ArchiveParts {
-  readonly bundled: BundledParts;
+export interface ArchiveDeps {
+  readonly bundled: BundledDeps;
   readonly book: TaskBook;
   readonly copy: HistoryCopy;
   readonly retention: Retention;
@@ -40,7 +40,7 @@ export class Archive {
   readonly accounts = new Accounts();
   /** Tasks that have left the tree without a record, in this leadership. */
   dropped = 0;
-  private readonly parts: ArchiveParts;
+  private readonly deps: ArchiveDeps;
   private batch: Batch | undefined;
   private reader: TreeReader | undefined;
   private serial: number;
@@ -50,19 +50,19 @@ export class Archive {
   private haveMarksChanged = false;
   private isDropDue = false;
 
-  constructor(parts: ArchiveParts) {
-    this.parts = parts;
-    this.serial = reachOf(parts.copy.own(), parts.bundled.epoch);
+  constructor(deps: ArchiveDeps) {
+    this.deps = deps;
+    this.serial = reachOf(deps.copy.own(), deps.bundled.epoch);
   }
 
   tick(): void {
-    this.isDropDue = this.parts.copy.problem !== undefined;
+    this.isDropDue = this.deps.copy.problem !== undefined;
     if (this.batch === undefined && this.nowMs >= this.nextAtMs) this.begin();
   }
 
   /** What the leader's copy lacks is no longer missed. */
   acceptLoss(): void {
-    const own = this.parts.copy.own();
+    const own = this.deps.copy.own();
     this.accounts.marks = this.accounts.marks.map((mark) => {
       const upTo = Math.min(mark.upTo, reachOf(own, mark.epoch));
       return { ...mark, upTo, keysUpTo: Math.min(mark.keysUpTo, upTo) };
@@ -85,11 +85,11 @@ export class Archive {
   }
 
   private get nowMs(): number {
-    return this.parts.bundled.ports.clock.monotonicMs();
+    return this.deps.bundled.ports.clock.monotonicMs();
   }
 
   private begin(): void {
-    const { book, retention, bundled } = this.parts;
+    const { book, retention, bundled } = this.deps;
     const { tasks, more } = dueTasks(book, retention, bundled.ports.clock.wallMs());
     this.nextAtMs = this.nowMs + PAUSE_MS;
     if (tasks.length === 0) return;
@@ -104,7 +104,7 @@ export class Archive {
     tasks: readonly Task[],
     done: (found: ReadonlyMap<Task, SealedBrought | undefined>) => void,
   ): void {
-    const { client, ports } = this.parts.bundled;
+    const { client, ports } = this.deps.bundled;
     const reader = new TreeReader({ client, ...ports });
     const found = new Map<Task, SealedBrought | undefined>();
     const read = (task: Task) =>
@@ -123,7 +123,7 @@ export class Archive {
   }
 
   private save(batch: Batch, brought: ReadonlyMap<Task, SealedBrought | undefined>): void {
-    const { copy, bundled } = this.parts;
+    const { copy, bundled } = this.deps;
     const { epoch } = bundled;
     const nowMs = bundled.ports.clock.wallMs();
     const keptMs = copy.bounds.timeMs;
@@ -145,14 +145,14 @@ export class Archive {
   }
 
   private isCopied({ mark, atMs }: NonNullable<Batch['saved']>): boolean {
-    const { copy } = this.parts;
+    const { copy } = this.deps;
     if (this.nowMs - atMs > COPY_PATIENCE_MS) return true;
     const reaches = copy.others().map((other) => reachOf(other, mark.epoch));
     return copy.isSettled && reaches.every((upTo) => upTo >= mark.upTo || upTo < this.last.upTo);
   }
 
   private finish(batch: Batch, mark: OwedMark): WriteGroup {
-    const wallMs = this.parts.bundled.ports.clock.wallMs();
+    const wallMs = this.deps.bundled.ports.clock.wallMs();
     const others = this.accounts.marks.filter(
       ({ epoch, untilMs }) => epoch !== mark.epoch && untilMs > wallMs,
     );
@@ -160,7 +160,7 @@ export class Archive {
     this.last = mark;
     this.batch = undefined;
     // Meanwhile one may have been dropped, or named as a dependency.
-    const { book } = this.parts;
+    const { book } = this.deps;
     const group = this.remove(
       batch.tasks.filter((task) => book.get(task.id) === task && mayLeave(task)),
     );
@@ -170,7 +170,7 @@ export class Archive {
 
   /** The history cannot be written: before the tree overflows, the oldest go without it, unless a key must hold. */
   private drop(): WriteGroup[] {
-    const { book, retention, bundled } = this.parts;
+    const { book, retention, bundled } = this.deps;
     const bound = { timeMs: Number.POSITIVE_INFINITY, count: retention.countMax };
     const { tasks, more } = dueTasks(book, bound, 0, hasLastingKey);
     this.isDropDue = more;
@@ -182,7 +182,7 @@ export class Archive {
   }
 
   private remove(tasks: readonly Task[]): WriteGroup {
-    const { book, metrics, bundled } = this.parts;
+    const { book, metrics, bundled } = this.deps;
     for (const task of tasks) {
       book.remove(task);
       metrics.removed(task);

@@ -46,8 +46,15 @@ const key = z.object({
   keyUntilMs: number,
 });
 const task = key.extend({
-  ...{ number, position: number, endedAtMs: number },
-  ...{ array: text, name: text, queue: text, owner: text, agentId: text, body: text },
+  number,
+  position: number,
+  endedAtMs: number,
+  array: text,
+  name: text,
+  queue: text,
+  owner: text,
+  agentId: text,
+  body: text,
 });
 const message = z.discriminatedUnion('type', [
   z.object({

@@ -3,7 +3,7 @@ import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { HistoryView } from '../../../../protocol/tasks/history-api.ts';
 import type { KeyRecord } from '../../../ports/history-store.ts';
 import { idOfKey } from '../submit/identity.ts';
-import type { Archive, ArchiveParts } from './archive.ts';
+import type { Archive, ArchiveDeps } from './archive.ts';
 import { type CopyState, reachOf } from './copy.ts';
 import { isLasting } from './records.ts';
 
@@ -11,12 +11,12 @@ const LOG_MS = 60_000;
 const REMEDY = 'start the master that has it, or go on without it: mesozoo history --accept-loss';
 
 export class HistoryHealth {
-  private readonly parts: ArchiveParts;
+  private readonly deps: ArchiveDeps;
   private readonly archive: Archive;
   private logAtMs = 0;
 
-  constructor(parts: ArchiveParts, archive: Archive) {
-    this.parts = parts;
+  constructor(deps: ArchiveDeps, archive: Archive) {
+    this.deps = deps;
     this.archive = archive;
   }
 
@@ -25,7 +25,7 @@ export class HistoryHealth {
    * known of a lasting key, or it could not be kept: UNAVAILABLE while the history is being fetched, else NO_HISTORY.
    */
   recordOfKey(key: string | undefined, owner: string): KeyRecord | undefined {
-    const { copy, book, retention } = this.parts;
+    const { copy, book, retention } = this.deps;
     if (key === undefined || book.get(idOfKey(key, owner)) !== undefined) return undefined;
     try {
       const record = copy.store.get(idOfKey(key, owner));
@@ -54,7 +54,7 @@ export class HistoryHealth {
 
   /** A loss stands in the log too, again and again. */
   tick(): void {
-    const { clock, log } = this.parts.bundled.ports;
+    const { clock, log } = this.deps.bundled.ports;
     if (clock.monotonicMs() < this.logAtMs) return;
     this.logAtMs = clock.monotonicMs() + LOG_MS;
     const warnings = this.warnings();
@@ -62,7 +62,7 @@ export class HistoryHealth {
   }
 
   warnings(): string[] {
-    const { copy } = this.parts;
+    const { copy } = this.deps;
     const { dropped } = this.archive;
     const own = copy.own();
     const warnings = [own, ...copy.others()].filter(({ problem }) => problem).map(problemOf);
@@ -77,7 +77,7 @@ export class HistoryHealth {
   }
 
   view(): HistoryView {
-    const { copy, book } = this.parts;
+    const { copy, book } = this.deps;
     return {
       keptMs: copy.bounds.timeMs,
       bytesMax: copy.bounds.bytesMax,
@@ -91,13 +91,13 @@ export class HistoryHealth {
   }
 
   private isComing(owed: 'upTo' | 'keysUpTo'): boolean {
-    const { copy } = this.parts;
+    const { copy } = this.deps;
     return copy.problem === undefined && this.missing([copy.own(), ...copy.others()], owed) === 0;
   }
 
   /** How many records none of the copies has. */
   private missing(copies: readonly CopyState[], owed: 'upTo' | 'keysUpTo'): number {
-    const wallMs = this.parts.bundled.ports.clock.wallMs();
+    const wallMs = this.deps.bundled.ports.clock.wallMs();
     let count = 0;
     for (const mark of this.archive.accounts.marks) {
       const reach = Math.max(...copies.map((one) => reachOf(one, mark.epoch)));

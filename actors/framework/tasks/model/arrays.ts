@@ -80,23 +80,23 @@ export interface Element {
   readonly position: number;
 }
 
-export interface ArraysParts {
+export interface ArraysDeps {
   readonly clock: Clock;
   readonly book: TaskBook;
   readonly life: TaskLife;
 }
 
 export class Arrays {
-  private readonly parts: ArraysParts;
+  private readonly deps: ArraysDeps;
 
-  constructor(parts: ArraysParts) {
-    this.parts = parts;
+  constructor(deps: ArraysDeps) {
+    this.deps = deps;
   }
 
   /** Its elements may run. Also for one that was read from the tree, when its elements are in the book. */
   goOn(array: Task): void {
     this.feed(array);
-    this.parts.life.elementsEnded(array);
+    this.deps.life.elementsEnded(array);
     this.endIfDone(array);
   }
 
@@ -134,7 +134,7 @@ export class Arrays {
         cpuSeconds: (progress.used?.cpuSeconds ?? 0) + spentBy(task).cpuSeconds,
         memMiB: Math.max(progress.used?.memMiB ?? 0, task.attempt.used.memMiB ?? 0) || undefined,
       };
-    this.parts.book.changed(array, array.chart.state);
+    this.deps.book.changed(array, array.chart.state);
     this.goOn(array);
   }
 
@@ -152,7 +152,7 @@ export class Arrays {
     const progress = array.array!;
     progress.held = isHeld;
     for (const element of [...progress.live.values()]) if (!element.chart.isActive) each(element);
-    this.parts.book.changed(array, array.chart.state);
+    this.deps.book.changed(array, array.chart.state);
     if (!isHeld) this.goOn(array);
   }
 
@@ -171,13 +171,13 @@ export class Arrays {
       if (isWanted(position)) unfinished.add(position);
     for (const element of [...progress.live.values()])
       if (isWanted(element.element!.position)) kill(element);
-    this.parts.book.changed(array, array.chart.state);
+    this.deps.book.changed(array, array.chart.state);
     this.goOn(array);
   }
 
   /** Makes elements as long as they could be of use. */
   private feed(array: Task): void {
-    const { book } = this.parts;
+    const { book } = this.deps;
     const progress = array.array!;
     const { live, elements } = progress;
     const atOnce = array.request.array!.atOnce ?? Number.POSITIVE_INFINITY;
@@ -202,7 +202,7 @@ export class Arrays {
   }
 
   private make(array: Task, position: number, index: number): void {
-    const { life, clock } = this.parts;
+    const { life, clock } = this.deps;
     const request = requestOf(array, position);
     const element: Task = {
       id: `${array.id}_${index}` as TaskId,
@@ -222,7 +222,7 @@ export class Arrays {
   }
 
   private run(array: Task): void {
-    const { life, clock } = this.parts;
+    const { life, clock } = this.deps;
     const fact: Fact = { atMs: clock.wallMs() };
     if (array.chart.value !== 'queued') return;
     life.send(array, 'LAUNCHED', fact);
@@ -230,7 +230,7 @@ export class Arrays {
   }
 
   private endIfDone(array: Task): void {
-    const { life, clock } = this.parts;
+    const { life, clock } = this.deps;
     const { next, live, unfinished, elements } = array.array!;
     const { count } = elements;
     if (live.size > 0 || next < count || !isUnderWay(array)) return;

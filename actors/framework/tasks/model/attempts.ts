@@ -25,7 +25,7 @@ import { keepTry } from './tries.ts';
 
 const RECONCILED_A_STEP = 1000;
 
-export interface AttemptsParts {
+export interface AttemptsDeps {
   readonly clock: Clock;
   readonly book: TaskBook;
   readonly life: TaskLife;
@@ -50,24 +50,24 @@ interface Seat {
 type Answers = ReadonlyMap<Offer, TaskInfoInput[]>;
 
 export class Attempts {
-  private readonly parts: AttemptsParts;
+  private readonly deps: AttemptsDeps;
   private readonly gangs: Parts;
   private readonly work: SlicedWork;
   /** Of the task whose launch is being noted. */
   private launching: { readonly answers: Answers; readonly seats: readonly Seat[] } | undefined;
 
-  constructor(parts: AttemptsParts) {
-    this.parts = parts;
-    this.work = new SlicedWork(parts.clock);
+  constructor(deps: AttemptsDeps) {
+    this.deps = deps;
+    this.work = new SlicedWork(deps.clock);
     this.gangs = new Parts({
-      ...parts,
+      ...deps,
       started: (task, _, atMs) => this.noteStart(task, atMs),
     });
   }
 
   /** Each offer answers requests of ours; what answers a gang comes together. */
   launch(offers: readonly Offer[]): void {
-    const { book, scheduler, met, launched } = this.parts;
+    const { book, scheduler, met, launched } = this.deps;
     const seats = new Map<string, Seat[]>();
     for (const offer of offers)
       for (const { id, resources, rank } of offer.requests ?? []) {
@@ -98,7 +98,7 @@ export class Attempts {
     assert(launching !== undefined, `task ${task.id} is launched out of an offer`);
     const { answers, seats } = launching;
     const attempt = task.attempt!;
-    const inputs = suppliersOf(this.parts.book, task).length > 0;
+    const inputs = suppliersOf(this.deps.book, task).length > 0;
     // As they were offered: some may be reserved.
     for (const [rank, { offer, resources }] of seats.entries())
       answers.get(offer)!.push({ ...whatRuns(task, attempt, offer, rank, inputs), resources });
@@ -112,12 +112,12 @@ export class Attempts {
 
   update(status: TaskStatus): void {
     const attemptId = status.task_id.value as AttemptId;
-    const task = this.parts.book.get(attemptId.slice(0, attemptId.indexOf('.')) as TaskId);
+    const task = this.deps.book.get(attemptId.slice(0, attemptId.indexOf('.')) as TaskId);
     const attempt = task?.chart.isActive ? task.attempt : undefined;
     const part = attempt?.parts?.find((one) => one.attemptId === attemptId);
     const checked = part ?? (attempt?.attemptId === attemptId ? attempt : undefined);
     if (checked !== undefined && noteChecks(task!, checked, status))
-      this.parts.life.checked(task!, status.state, factOf(status));
+      this.deps.life.checked(task!, status.state, factOf(status));
     // The clock was set while it ran: its start is told by the same clock as its end.
     const wallSeconds = status.used?.wallSeconds;
     if (wallSeconds !== undefined && checked !== undefined)
@@ -125,8 +125,8 @@ export class Attempts {
     if (part !== undefined) this.gangs.take(task!, attempt as Gang, part, status);
     else if (attempt?.attemptId === attemptId) this.take(task!, attempt, status);
     // A killed attempt of a task that was decided without it, say: it is of no interest any more.
-    else if (isLive(status)) this.parts.scheduler.kill(status.task_id, { graceSeconds: 0 });
-    this.parts.scheduler.acknowledge(status);
+    else if (isLive(status)) this.deps.scheduler.kill(status.task_id, { graceSeconds: 0 });
+    this.deps.scheduler.acknowledge(status);
   }
 
   /** Those that a former leadership has noted: whether the master has them too, it says itself. */
@@ -146,13 +146,13 @@ export class Attempts {
         if (chart.isActive && attempt !== undefined)
           for (const part of attempt.parts?.filter(isLive) ?? [attempt])
             ids.push({ value: part.attemptId });
-      if (ids.length > 0) this.parts.scheduler.reconcile(ids);
+      if (ids.length > 0) this.deps.scheduler.reconcile(ids);
       yield;
     }
   }
 
   private begin(task: Task, seats: readonly Seat[]): void {
-    const { clock, metrics, life } = this.parts;
+    const { clock, metrics, life } = this.deps;
     const atMs = clock.wallMs();
     keepTry(task);
     task.attempts += 1;
@@ -180,11 +180,11 @@ export class Attempts {
     metrics.allocated(task, task.attempt.resources);
     metrics.count('launches');
     life.send(task, 'LAUNCHED', { atMs });
-    this.parts.book.writeLast(task);
+    this.deps.book.writeLast(task);
   }
 
   private take(task: Task, attempt: Attempt, status: TaskStatus): void {
-    const { life, book } = this.parts;
+    const { life, book } = this.deps;
     const { state, reason } = status;
     const fact = factOf(status);
     const { atMs, exitCode, signal } = fact;
@@ -222,11 +222,11 @@ export class Attempts {
     // Refused attempts do not count: they were given back. So were drained ones, of which the first counted.
     const isFirst = task.chart.context.attemptsLeft === task.request.retry.attempts - 1;
     if (isFirst && !task.history.some((entry) => entry.state === 'TASK_RUNNING'))
-      this.parts.metrics.taskStarted(task, atMs);
+      this.deps.metrics.taskStarted(task, atMs);
   }
 
   private kill(task: Task, { attemptId }: Attempt): void {
     const graceSeconds = killGraceMsOf(task) / 1000;
-    this.parts.scheduler.kill({ value: attemptId }, { graceSeconds });
+    this.deps.scheduler.kill({ value: attemptId }, { graceSeconds });
   }
 }

@@ -1,6 +1,6 @@
-/** The chart of machines/task.ts, run for very many tasks. */
+/** The chart of machines/scheduling/task.ts, run for very many tasks. */
 import type { EventFromLogic } from 'xstate';
-import { taskMachine } from '../../../../machines/task.ts';
+import { taskMachine } from '../../../../machines/scheduling/task.ts';
 import { assert } from '../../../../protocol/core/errors.ts';
 import { type TaskState, taskStates } from '../../../../protocol/tasks/task-states.ts';
 import { type ChartSnapshot, SharedChart } from '../../../core/shared-chart.ts';

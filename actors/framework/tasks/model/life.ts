@@ -3,7 +3,7 @@
  * to be written and told.
  */
 
-import { taskMachine } from '../../../../machines/task.ts';
+import { taskMachine } from '../../../../machines/scheduling/task.ts';
 import type { TaskEvent } from '../../../../protocol/tasks/task-api.ts';
 import {
   dependenciesOf,
@@ -38,7 +38,7 @@ export interface Fact {
   readonly signal?: string;
 }
 
-export interface LifeParts {
+export interface LifeDeps {
   readonly clock: Clock;
   readonly book: TaskBook;
   readonly metrics: MetricsKeeper;
@@ -56,7 +56,7 @@ export interface LifeParts {
 }
 
 export class TaskLife {
-  private readonly parts: LifeParts;
+  private readonly deps: LifeDeps;
   /** Monotonic time at which each retry is due. */
   private readonly retries = new Alarms<Task>();
   /** By wall time, as people have named them. */
@@ -69,13 +69,13 @@ export class TaskLife {
   private telling = false;
   private shown: ShownGroup<Task> | undefined;
 
-  constructor(parts: LifeParts) {
-    this.parts = parts;
+  constructor(deps: LifeDeps) {
+    this.deps = deps;
   }
 
   /** The book has all tasks that were there before: from now on they can be inspected. */
   recovered(): void {
-    const { inspection, book } = this.parts;
+    const { inspection, book } = this.deps;
     if (inspection === undefined) return;
     const shown = new ShownGroup<Task>(inspection, {
       kind: 'task',
@@ -109,9 +109,9 @@ export class TaskLife {
     if (event === 'AGENT_LOST') task.losses = (task.losses ?? 0) + 1;
     if (next.state !== before.state || task.history.length === 0) {
       this.note(task, this.withCause(task, before, fact));
-      this.parts.metrics.stateChanged(task, before.state);
+      this.deps.metrics.stateChanged(task, before.state);
     }
-    this.parts.book.changed(task, before.state);
+    this.deps.book.changed(task, before.state);
     this.shown?.changed(task, event);
     if (next.value !== 'blocked') this.unpin(task);
     for (const action of actions) this.carryOut(action, task, event);
@@ -120,9 +120,9 @@ export class TaskLife {
 
   /** A new task, whose dependencies are known: goes into the book and, when nothing holds it up, into the line. */
   accept(task: Task, fact: Fact): void {
-    this.parts.book.addNew(task);
+    this.deps.book.addNew(task);
     this.shown?.began(task);
-    this.parts.metrics.added(task);
+    this.deps.metrics.added(task);
     this.watchTimes(task);
     this.wait(task, fact);
     if (task.history.length === 0) this.note(task, fact);
@@ -130,7 +130,7 @@ export class TaskLife {
 
   /** A task read from the tree: takes up what its state implies. */
   resume(task: Task, unreadable: ReadonlySet<string>): void {
-    const { clock, book } = this.parts;
+    const { clock, book } = this.deps;
     const atMs = clock.wallMs();
     const { value } = task.chart;
     this.watchTimes(task);
@@ -149,7 +149,7 @@ export class TaskLife {
 
   /** A task that has not ended gets another request. */
   change(task: Task, request: TaskRequest): void {
-    const { metrics, book, clock, joinLine } = this.parts;
+    const { metrics, book, clock, joinLine } = this.deps;
     const before = task.request.queue;
     task.request = request;
     metrics.moved(task, before);
@@ -172,7 +172,7 @@ export class TaskLife {
 
   /** Its checks have found something new. Where its state changes too, the event of that tells both. */
   checked(task: Task, told: TaskState, fact: Fact): void {
-    this.parts.book.changed(task, task.chart.state);
+    this.deps.book.changed(task, task.chart.state);
     if (told === task.chart.state && told === 'TASK_RUNNING')
       this.tell(task, fact, task.attempt?.attemptId);
   }
@@ -180,13 +180,13 @@ export class TaskLife {
   /** The task is to be killed already: sooner now. */
   shortenKill(task: Task, graceMs: number): void {
     task.attempt!.killGraceMs = graceMs;
-    this.parts.book.changed(task, task.chart.state);
-    this.parts.orderKill(task);
+    this.deps.book.changed(task, task.chart.state);
+    this.deps.orderKill(task);
   }
 
   /** Does what is due. */
   tick(): void {
-    const { clock } = this.parts;
+    const { clock } = this.deps;
     const atMs = clock.wallMs();
     this.deadlines.ring(atMs, (task) => {
       if (!task.chart.context.killRequested)
@@ -207,18 +207,18 @@ export class TaskLife {
   /** An agent says that it has killed the attempt; why that was ordered is known here. */
   private withCause({ chart, request }: Task, before: TaskChart, fact: Fact): Fact {
     if (before.value === 'requeueing') return { atMs: fact.atMs, reason: 'REASON_REQUEUED' };
-    const isLate = (request.deadlineAtMs ?? Number.POSITIVE_INFINITY) <= this.parts.clock.wallMs();
+    const isLate = (request.deadlineAtMs ?? Number.POSITIVE_INFINITY) <= this.deps.clock.wallMs();
     return chart.value === 'killed' && isLate ? { ...fact, ...PAST_DEADLINE } : fact;
   }
 
   private carryOut(action: TaskAction, task: Task, event?: TaskEventType): void {
-    const { parts } = this;
+    const { deps } = this;
     switch (action) {
       case 'joinLine':
-        parts.joinLine(task);
+        deps.joinLine(task);
         return;
       case 'leaveLine':
-        parts.leaveLine(task);
+        deps.leaveLine(task);
         return;
       case 'scheduleRetry':
         this.scheduleRetry(
@@ -231,14 +231,14 @@ export class TaskLife {
         task.retryAtMs = undefined;
         return;
       case 'orderLaunch':
-        parts.orderLaunch(task);
+        deps.orderLaunch(task);
         return;
       case 'orderKill':
-        parts.orderKill(task);
+        deps.orderKill(task);
         return;
       case 'freeResources':
         // An array has no attempt: its elements have.
-        if (task.attempt !== undefined) parts.metrics.freed(task, task.attempt.resources);
+        if (task.attempt !== undefined) deps.metrics.freed(task, task.attempt.resources);
         return;
       case 'concludeTask':
         this.conclude(task);
@@ -249,16 +249,16 @@ export class TaskLife {
   }
 
   private scheduleRetry(task: Task, delayMs: number): void {
-    task.retryAtMs = this.parts.clock.wallMs() + delayMs;
-    this.retries.set(task, this.parts.clock.monotonicMs() + delayMs);
+    task.retryAtMs = this.deps.clock.wallMs() + delayMs;
+    this.retries.set(task, this.deps.clock.monotonicMs() + delayMs);
   }
 
   private conclude(task: Task): void {
-    this.parts.metrics.concluded(task);
+    this.deps.metrics.concluded(task);
     this.watchTimes(task);
-    if (task.element !== undefined) this.parts.elementEnded(task);
-    if (task.array !== undefined) this.parts.arrayEnded(task);
-    this.parts.concluded(task);
+    if (task.element !== undefined) this.deps.elementEnded(task);
+    if (task.array !== undefined) this.deps.arrayEnded(task);
+    this.deps.concluded(task);
     if (task.dependents !== undefined) this.concluded.push(task);
   }
 
@@ -280,12 +280,12 @@ export class TaskLife {
     const verdict = condition.verdict();
     if (verdict === 'open') return false;
     if (verdict === 'never') this.fail(task, condition.whyNever());
-    else if (--task.openDependencies === 0) this.unblock(task, { atMs: this.parts.clock.wallMs() });
+    else if (--task.openDependencies === 0) this.unblock(task, { atMs: this.deps.clock.wallMs() });
     return true;
   }
 
   private wait(task: Task, fact: Fact): void {
-    const conditions = conditionsOf(this.parts.book, task.request);
+    const conditions = conditionsOf(this.deps.book, task.request);
     const never = conditions.find((condition) => condition.verdict() === 'never');
     if (never !== undefined) {
       this.fail(task, never.whyNever());
@@ -308,7 +308,7 @@ export class TaskLife {
   }
 
   private fail(task: Task, message: string): void {
-    const atMs = this.parts.clock.wallMs();
+    const atMs = this.deps.clock.wallMs();
     this.send(task, 'DEPENDENCY_FAILED', { atMs, reason: 'REASON_DEPENDENCY_FAILED', message });
   }
 
@@ -364,7 +364,7 @@ export class TaskLife {
       signal: fact.signal,
       used: task.chart.isFinal ? task.attempt?.used : undefined,
     };
-    this.parts.tell(event, task.owner);
+    this.deps.tell(event, task.owner);
   }
 }
 

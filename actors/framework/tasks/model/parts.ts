@@ -33,7 +33,7 @@ export interface Breach {
 
 export type Gang = Attempt & { readonly parts: readonly Part[] };
 
-export interface PartsParts {
+export interface PartsDeps {
   readonly book: TaskBook;
   readonly life: TaskLife;
   readonly scheduler: Scheduler;
@@ -42,10 +42,10 @@ export interface PartsParts {
 }
 
 export class Parts {
-  private readonly parts: PartsParts;
+  private readonly deps: PartsDeps;
 
-  constructor(parts: PartsParts) {
-    this.parts = parts;
+  constructor(deps: PartsDeps) {
+    this.deps = deps;
   }
 
   take(task: Task, gang: Gang, part: Part, status: TaskStatus): void {
@@ -99,7 +99,7 @@ export class Parts {
 
   /** What the states of the parts are together. */
   private settle(task: Task, gang: Gang, status: TaskStatus): void {
-    const { life, book, started } = this.parts;
+    const { life, book, started } = this.deps;
     const { parts, breach } = gang;
     const before = task.chart.state;
     const fact = factOf(status);
@@ -118,7 +118,7 @@ export class Parts {
     else book.changed(task, before);
   }
 
-  private noteStart(task: Task, gang: Gang, started: PartsParts['started']): void {
+  private noteStart(task: Task, gang: Gang, started: PartsDeps['started']): void {
     if (gang.startedAtMs !== undefined || !hasStarted(gang)) return;
     const atMs = Math.max(...gang.parts.map(({ startedAtMs }) => startedAtMs!));
     gang.startedAtMs = atMs;
@@ -127,7 +127,7 @@ export class Parts {
 
   private kill(task: Task, { attemptId }: Part): void {
     const graceSeconds = killGraceMsOf(task) / 1000;
-    this.parts.scheduler.kill({ value: attemptId }, { graceSeconds });
+    this.deps.scheduler.kill({ value: attemptId }, { graceSeconds });
   }
 }
 

@@ -50,8 +50,8 @@ export interface Task {
   /** Where it was changed while it waited: a repeated submission is compared with what it was. */
   changed?: { readonly from: TaskRequest; readonly changes: TaskChanges };
   brought?: SealedBrought;
-  /** Those that are known to have the folder in which it starts; undefined where any agent will do. */
-  folderAgents?: readonly AgentId[];
+  /** Those that are known to have the directory in which it starts; undefined where any agent will do. */
+  directoryAgents?: readonly AgentId[];
   chart: TaskChart;
   attempts: number;
   /** Attempts that went with their machines, and did not count. */
@@ -92,7 +92,7 @@ export interface TaskNode {
   readonly element?: { readonly array: TaskId; readonly position: number };
   readonly brought?: SealedBrought;
   /** When it was submitted: a new leader finds further ones itself. */
-  readonly folderAgents?: readonly AgentId[];
+  readonly directoryAgents?: readonly AgentId[];
 }
 
 /** Data of `/mesozoo/tasks/<bucket>/<id>/state`: rewritten. */
@@ -131,10 +131,11 @@ function encodeTaskNode(task: Task): Uint8Array {
 }
 
 export function nodeOf(task: Task): TaskNode {
-  const { order, submittedAtMs, element, brought, folderAgents } = task;
+  const { order, submittedAtMs, element, brought, directoryAgents } = task;
   const request = task.changed?.from ?? task.request;
   const owner = task.owner === LOCAL_USER ? undefined : task.owner;
-  if (element === undefined) return { order, submittedAtMs, request, owner, brought, folderAgents };
+  if (element === undefined)
+    return { order, submittedAtMs, request, owner, brought, directoryAgents };
   const { array, position } = element;
   return { order, submittedAtMs, element: { array: array.id, position } };
 }
@@ -194,7 +195,7 @@ export function recoveredTask(
   kept: TaskStateNode,
   array: Task | undefined,
 ): Task {
-  const { order, submittedAtMs, element, brought, folderAgents } = node;
+  const { order, submittedAtMs, element, brought, directoryAgents } = node;
   const request = array === undefined ? node.request! : requestOf(array, element!.position);
   const { value, attemptsLeft, killRequested, held = false } = kept.chart;
   return {
@@ -207,7 +208,7 @@ export function recoveredTask(
     array: request.array && new ArrayProgress(request, kept.array),
     element: array && { array, position: element!.position },
     brought,
-    folderAgents,
+    directoryAgents,
     chart: taskChart.restore({ value, context: { attemptsLeft, killRequested, held } }),
     attempts: kept.attempts,
     losses: kept.losses,
@@ -262,7 +263,7 @@ export function addHistory(task: Task, entry: HistoryEntry): void {
   if (task.history.length > limits.taskHistory) task.history.splice(1, 1);
 }
 
-/** An element has folder, environment and files of its array, which are kept once. */
+/** An element has directory, environment and files of its array, which are kept once. */
 export function submittedAs(task: Task): Task {
   return task.element?.array ?? task;
 }

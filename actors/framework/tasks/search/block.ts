@@ -101,7 +101,7 @@ export class Texts {
   }
 }
 
-/** Rows that come, change and go. Only a block in which something has changed is made anew. */
+/** Rows that come, change and go. Only a block in which something has changed is made again. */
 export class Blocks {
   private readonly rows: (Columns | undefined)[] = [];
   private readonly made: ((() => Block) | undefined)[] = [];

@@ -4,15 +4,15 @@ import type { Steps } from '../../../../protocol/mesos/codec/long-messages.ts';
 import type { TaskReplies } from '../../../../protocol/tasks/task-api.ts';
 import { isFinal } from '../../../../protocol/tasks/task-states.ts';
 import type { Columns } from '../../../ports/history-store.ts';
-import { type Asker, mayManage } from '../../../shared/auth/asker.ts';
+import { type Caller, mayManage } from '../../../shared/auth/caller.ts';
 import {
   checkRetryCount,
   isYetToRunAgain,
-  type RetryParts,
+  type RetryDeps,
   type RetryTarget,
   retryEach,
 } from '../actions/retry.ts';
-import { type Many, type SteeringParts, steerEach, type Target } from '../api/many.ts';
+import { type Many, type SteeringDeps, steerEach, type Target } from '../api/many.ts';
 import { arrayViewOf } from '../model/arrays.ts';
 import type { TaskBook } from '../model/book.ts';
 import type { Task } from '../model/task.ts';
@@ -22,14 +22,14 @@ import type { Search } from './words.ts';
 type Respond = (reply: TaskReplies['many']) => void;
 
 export function* steerFound(
-  parts: SteeringParts,
+  deps: SteeringDeps,
   request: Many,
   found: Found,
   respond: Respond,
 ): Steps<void> {
-  const { book, asker } = parts;
+  const { book, caller } = deps;
   const targets: Target[] = [];
-  const others = new OthersTasks(asker);
+  const others = new OthersTasks(caller);
   const targetsOf = (task: Task) => {
     if (task.array !== undefined)
       return targetsIn(book, task, found.elements.get(task.id)!, request.do);
@@ -43,7 +43,7 @@ export function* steerFound(
   });
   // The newest first: what is killed has not failed for its dependency a moment before.
   if (request.do === 'kill') targets.sort((a, b) => b.task.order - a.task.order);
-  steerEach(parts, request, targets, (reply) => respond(others.addedTo(reply)));
+  steerEach(deps, request, targets, (reply) => respond(others.addedTo(reply)));
 }
 
 /** The array itself where all its elements are meant that the deed is for: then it holds for those to come as well. */
@@ -77,16 +77,16 @@ function makesSense(deed: Many['do'], { chart }: Task): boolean {
 
 /** What has finished runs again only where `state:` names it. Throws BAD_REQUEST for too many. */
 export function* retryFound(
-  parts: RetryParts,
+  deps: RetryDeps,
   request: Many,
   { lines, elements }: Found,
   { states }: Search,
   respond: Respond,
 ): Steps<void> {
-  const { book, asker } = parts;
+  const { book, caller } = deps;
   const isMeant = ({ state }: Columns) =>
     isFinal(state) && (state !== 'TASK_FINISHED' || states !== undefined);
-  const others = new OthersTasks(asker);
+  const others = new OthersTasks(caller);
   /** Without `ended` the task as a whole: of an array also the elements that were killed before they were made. */
   const meant: { line: Columns; ended?: readonly Columns[] }[] = [];
   yield* lines.each((line) => {
@@ -112,21 +112,21 @@ export function* retryFound(
       });
     yield;
   }
-  retryEach(parts, request, targets, (reply) => respond(others.addedTo(reply)));
+  retryEach(deps, request, targets, (reply) => respond(others.addedTo(reply)));
 }
 
-/** Counts those that the asker may not steer: an error for each of a hundred thousand would hold the master for a second. */
+/** Counts those that the caller may not steer: an error for each of a hundred thousand would hold the master for a second. */
 class OthersTasks {
-  private readonly asker: Asker;
+  private readonly caller: Caller;
   private leftOut: TaskReplies['many']['leftOut'];
 
-  constructor(asker: Asker) {
-    this.asker = asker;
+  constructor(caller: Caller) {
+    this.caller = caller;
   }
 
   /** Whether it is one of them. */
   takes({ owner, queue }: Columns, count: number): boolean {
-    if (mayManage(this.asker, owner, queue)) return false;
+    if (mayManage(this.caller, owner, queue)) return false;
     this.leftOut ??= { count: 0, why: `only ${owner}, managers of ${queue} and operators may` };
     this.leftOut.count += count;
     return true;

@@ -3,7 +3,7 @@ import { agentNameOf } from '../../../../protocol/agents/agent-ids.ts';
 import type { TaskId } from '../../../../protocol/core/ids.ts';
 import type { TaskLine } from '../../../../protocol/tasks/task-search.ts';
 import { howItEnded } from '../../../../protocol/tasks/text/end-words.ts';
-import { type ExplainParts, explainTask } from '../api/explain.ts';
+import { type ExplainDeps, explainTask } from '../api/explain.ts';
 import { columnsOf } from '../api/filter.ts';
 import { mayLookInto } from '../api/rights.ts';
 import { arrayViewOf } from '../model/arrays.ts';
@@ -15,18 +15,23 @@ const KINDS_EXPLAINED_MAX = 32;
 
 /** For one answer: those that ask for the same wait for the same reason, which is looked for once. */
 export class Lines {
-  private readonly parts: ExplainParts;
+  private readonly deps: ExplainDeps;
   private readonly reasons = new Map<string, string>();
 
-  constructor(parts: ExplainParts) {
-    this.parts = { ...parts, withoutPlace: true };
+  constructor(deps: ExplainDeps) {
+    this.deps = { ...deps, withoutPlace: true };
   }
 
   /** `found`: of an array, how many of its elements the list has. */
   lineOf(task: Task, found: number): TaskLine {
     const { id, number, name, owner, queue, state } = columnsOf(task);
     return {
-      ...{ taskId: id, number, name, owner, role: queue, state },
+      taskId: id,
+      number,
+      name,
+      owner,
+      role: queue,
+      state,
       what: task.array === undefined ? this.whatItDoes(task) : this.whyNextWaits(task),
       resources: task.request.resources,
       submittedAtMs: task.submittedAtMs,
@@ -41,9 +46,13 @@ export class Lines {
     const { chart, attempt, id, order, request } = task;
     if (chart.isFinal)
       return howItEnded({
-        ...{ ...task, taskId: id, number: order, name: request.name },
-        ...{ state: chart.state, array: undefined },
-        message: mayLookInto(this.parts.asker, task) ? task.message : undefined,
+        ...task,
+        taskId: id,
+        number: order,
+        name: request.name,
+        state: chart.state,
+        array: undefined,
+        message: mayLookInto(this.deps.caller, task) ? task.message : undefined,
       });
     if (chart.value === 'queued') return this.whyQueued(task);
     if (chart.isActive && chart.value !== 'unreachable')
@@ -67,7 +76,7 @@ export class Lines {
 
   private whyQueued(task: Task): string {
     const { reasons } = this;
-    const wanted = whenAndWhere(task, submittedAs(task).folderAgents);
+    const wanted = whenAndWhere(task, submittedAs(task).directoryAgents);
     const isByName = wanted.constraints?.some((one) => 'unique' in one || 'atMost' in one);
     const kind = JSON.stringify([task.owner, { ...wanted, kind: isByName && wanted.kind }]);
     if (!reasons.has(kind) && reasons.size < KINDS_EXPLAINED_MAX) reasons.set(kind, this.why(task));
@@ -77,11 +86,11 @@ export class Lines {
   /** The master is in this process, and answers at once. */
   private why(task: Task): string {
     let why = '';
-    explainTask(this.parts, task, (reply) => {
+    explainTask(this.deps, task, (reply) => {
       why = reply.why;
       // People know tasks by name; `explain` names no more than a few.
       for (const { taskId } of reply.dependencies?.filter((one) => why.includes(one.taskId)) ?? [])
-        why = why.replace(taskId, this.parts.book.get(taskId as TaskId)?.request.name ?? taskId);
+        why = why.replace(taskId, this.deps.book.get(taskId as TaskId)?.request.name ?? taskId);
     });
     return why;
   }

@@ -17,14 +17,16 @@ function finish<Result>(steps: Steps<Result>): { result: Result; count: number }
 const all = Array.from({ length: 20_000 }, (_, index): Columns => {
   const scattered = (index * 7919) % 20_000;
   return {
-    ...{
-      id: `t${index}`,
-      number: (index * 13) % 20_000,
-      position: 0,
-      array: '',
-      name: `n${scattered % 900}`,
-    },
-    ...{ queue: 'q', owner: 'ada', agentId: '', state: 'TASK_FINISHED', endedAtMs: scattered },
+    id: `t${index}`,
+    number: (index * 13) % 20_000,
+    position: 0,
+    array: '',
+    name: `n${scattered % 900}`,
+    queue: 'q',
+    owner: 'ada',
+    agentId: '',
+    state: 'TASK_FINISHED',
+    endedAtMs: scattered,
   };
 });
 

@@ -12,7 +12,7 @@ import type { Task } from '../model/task.ts';
 import { Blocks } from './block.ts';
 
 const READ_AT_ONCE = 500;
-/** The history forgets and fetches without telling: where its count differs, it is read anew so often. */
+/** The history forgets and fetches without telling: where its count differs, it is read again so often. */
 const TRUSTED_MS = 60_000;
 /** Of such a reading, with each search: none of them waits for all of it. */
 const READS_A_SEARCH = 12;

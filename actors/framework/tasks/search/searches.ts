@@ -8,8 +8,8 @@ import type { Steps } from '../../../../protocol/mesos/codec/long-messages.ts';
 import type { SearchReply, SearchRequest } from '../../../../protocol/tasks/task-search.ts';
 import { SlicedWork } from '../../../core/sliced-work.ts';
 import type { Random, Timer } from '../../../ports/actor.ts';
-import type { Asker } from '../../../shared/auth/asker.ts';
-import type { ExplainParts } from '../api/explain.ts';
+import type { Caller } from '../../../shared/auth/caller.ts';
+import type { ExplainDeps } from '../api/explain.ts';
 import { freshId } from '../submit/identity.ts';
 import { Lines } from './lines.ts';
 import { SearchList } from './list.ts';
@@ -37,7 +37,7 @@ interface KeptList {
 export class Searches {
   private readonly past: PastColumns;
   private readonly present: PresentColumns;
-  private readonly parts: Omit<ExplainParts, 'asker'> & { readonly random: Random };
+  private readonly deps: Omit<ExplainDeps, 'caller'> & { readonly random: Random };
   private readonly work: SlicedWork;
   /** By id; the one that was used last is last. */
   private readonly lists = new Map<string, KeptList>();
@@ -45,8 +45,8 @@ export class Searches {
   private begun = 0;
   private release: Timer | undefined;
 
-  constructor(parts: Searches['parts']) {
-    this.parts = parts;
+  constructor(parts: Searches['deps']) {
+    this.deps = parts;
     this.past = new PastColumns(parts.book, parts.clock);
     this.present = new PresentColumns(parts.book);
     this.work = new SlicedWork(parts.clock);
@@ -55,11 +55,15 @@ export class Searches {
   /** Throws BAD_REQUEST for a wrong word, and TOO_MANY_REQUESTS; refuses with NO_HISTORY. */
   answer(
     request: SearchRequest,
-    asker: Asker,
+    caller: Caller,
     respond: (reply: SearchReply) => void,
     refuse: Refuse,
   ): void {
-    this.run(this.replyTo(request, this.read(request.search, asker.name), asker), respond, refuse);
+    this.run(
+      this.replyTo(request, this.read(request.search, caller.name), caller),
+      respond,
+      refuse,
+    );
   }
 
   /** Does something with the tasks that these words of `me` mean. Throws and refuses as `answer` does. */
@@ -83,7 +87,7 @@ export class Searches {
   }
 
   private read(words: string, me: string): Search {
-    return readSearch(words, { me, nowMs: this.parts.clock.wallMs() });
+    return readSearch(words, { me, nowMs: this.deps.clock.wallMs() });
   }
 
   private run<Result>(steps: Steps<Result>, done: (result: Result) => void, refuse: Refuse): void {
@@ -94,7 +98,7 @@ export class Searches {
       this.underWay -= 1;
     });
     this.release?.cancel();
-    this.release = this.parts.clock.after(KEPT_MS, () => {
+    this.release = this.deps.clock.after(KEPT_MS, () => {
       this.lists.clear();
       this.past.forget();
       this.present.forget();
@@ -110,18 +114,18 @@ export class Searches {
     }
   }
 
-  private *replyTo(request: SearchRequest, search: Search, asker: Asker): Steps<SearchReply> {
+  private *replyTo(request: SearchRequest, search: Search, caller: Caller): Steps<SearchReply> {
     if (request.limit === 0) {
       const { counts, count, lines, waiting } = yield* this.scan(search);
       const waitingByRole = request.byRole ? withThoseBelow(waiting) : undefined;
       return { counts, found: count, lineCount: lines.length, lines: [], waitingByRole };
     }
-    const [listId, { list, tally }] = yield* this.listFor(request, search, asker.name);
+    const [listId, { list, tally }] = yield* this.listFor(request, search, caller.name);
     const { ids, lineCount } = yield* list.window(request);
-    const maker = new Lines({ ...this.parts, asker });
+    const maker = new Lines({ ...this.deps, caller });
     const lines: SearchReply['lines'][number][] = [];
     for (const taskId of ids) {
-      const task = this.parts.book.find(taskId as TaskId);
+      const task = this.deps.book.find(taskId as TaskId);
       lines.push(
         task ? maker.lineOf(task, list.elementCount(taskId)) : { taskId, forgotten: true },
       );
@@ -131,7 +135,7 @@ export class Searches {
   }
 
   private *listFor(request: SearchRequest, search: Search, me: string): Steps<[string, KeptList]> {
-    const { clock, random } = this.parts;
+    const { clock, random } = this.deps;
     const { listId = '', sort, reverse, renew } = request;
     const question = JSON.stringify([me, search.words, sort, reverse]);
     const kept = this.lists.get(listId);

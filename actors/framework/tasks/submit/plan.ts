@@ -7,7 +7,7 @@ import { checkDependencies, tellDependencies } from '../model/dependencies.ts';
 import type { Task } from '../model/task.ts';
 import { whenAndWhere } from './translation.ts';
 
-export interface PlanParts {
+export interface PlanDeps {
   readonly clock: Clock;
   readonly book: TaskBook;
   readonly scheduler: Scheduler;
@@ -15,14 +15,14 @@ export interface PlanParts {
 
 /** Throws NO_DEPENDENCY. */
 export function planTask(
-  { book, scheduler, clock }: PlanParts,
+  { book, scheduler, clock }: PlanDeps,
   { request, owner }: Pick<Task, 'request' | 'owner'>,
   respond: (reply: PlanReply) => void,
-  folderAgents?: readonly AgentId[],
+  directoryAgents?: readonly AgentId[],
 ): void {
   checkDependencies(book, request);
   const { dependencies, open, whyNever } = tellDependencies(book, request);
-  scheduler.explain({ request: whenAndWhere({ request, owner }, folderAgents) }, (result) => {
+  scheduler.explain({ request: whenAndWhere({ request, owner }, directoryAgents) }, (result) => {
     if (!result.ok) throw result.error;
     const { would_run_on: place, why = 'it would wait for its turn', ...rest } = result.reply;
     const blocked = { runsNow: false, waitingFor: 'dependencies', dependencies } as const;

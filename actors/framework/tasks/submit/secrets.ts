@@ -6,7 +6,7 @@ import {
   SECRET_RECOGNISED_LENGTH,
 } from '../../../../protocol/tasks/spec/task-secrets.ts';
 import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
-import type { BundledParts } from '../../../shared/scheduler/bundled.ts';
+import type { BundledDeps } from '../../../shared/scheduler/bundled.ts';
 import { type SealedBrought, type Unpacked, unpack } from './brought.ts';
 
 /**
@@ -14,7 +14,7 @@ import { type SealedBrought, type Unpacked, unpack } from './brought.ts';
  * it throws is for `refuse`. Throws BAD_REQUEST, PAYLOAD_TOO_LARGE, TOO_MANY_REQUESTS.
  */
 export function unpackWithSecrets(
-  { seal, secrets: keeper, ports }: BundledParts,
+  { seal, secrets: keeper, ports }: BundledDeps,
   { request: given, owner }: { readonly request: TaskRequest; readonly owner: string },
   goOn: (unpacked: Unpacked) => void,
   refuse: (error: MesozooError) => void,

@@ -4,7 +4,7 @@ import { limits } from '../../../../protocol/core/limits.ts';
 import { type SubmitInput, submitRequest } from '../../../../protocol/tasks/task-request.ts';
 import type { TaskBook } from '../model/book.ts';
 import { idOfKey, isSameRequest } from './identity.ts';
-import { type SubmitParts, submitTask } from './submit.ts';
+import { type SubmitDeps, submitTask } from './submit.ts';
 
 const request = (more: Partial<SubmitInput> = {}) =>
   submitRequest.parse({ name: 'n', command: 'true', ...more });
@@ -16,7 +16,7 @@ test('a master that is full refuses a new task, but still finds an old one', () 
     get: (id: string) => (id === old.id ? old : undefined),
   } as unknown as TaskBook;
   const random = { next: () => 0.5, bytes: () => new Uint8Array() };
-  const parts = { book, random } as unknown as SubmitParts;
+  const parts = { book, random } as unknown as SubmitDeps;
   expect(() => submitTask(parts, { owner: 'local', request: request() })).toThrow(
     /200000 tasks wait or run/,
   );

@@ -5,7 +5,7 @@ import type { AgentId } from '../../../../protocol/core/ids.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
 import { dependenciesOf, type TaskRequest } from '../../../../protocol/tasks/task-request.ts';
 import type { Clock, Random } from '../../../ports/actor.ts';
-import type { BundledParts } from '../../../shared/scheduler/bundled.ts';
+import type { BundledDeps } from '../../../shared/scheduler/bundled.ts';
 import { checkTimes } from '../actions/change.ts';
 import type { MadeByArray } from '../files/makers.ts';
 import { ArrayProgress } from '../model/arrays.ts';
@@ -18,13 +18,13 @@ import type { Unpacked } from './brought.ts';
 import { digestOf, taskIdOf } from './identity.ts';
 import { checkSize } from './size.ts';
 
-export interface SubmitParts {
+export interface SubmitDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly book: TaskBook;
   readonly life: TaskLife;
   /** Throws where one is missing. Without it such a task fails at its launch. */
-  readonly checkVolumes?: BundledParts['checkVolumes'];
+  readonly checkVolumes?: BundledDeps['checkVolumes'];
   /** Why the agents could not run a gang if nothing else ran; undefined where they could, as far as is known. */
   readonly whyNever: (request: TaskRequest) => string | undefined;
 }
@@ -33,8 +33,8 @@ export interface Submission extends Unpacked {
   readonly owner: string;
   /** Of the retry of an array. */
   readonly made?: MadeByArray | undefined;
-  /** Those that have the folder of its mark; undefined where any agent will do. */
-  readonly folderAgents?: readonly AgentId[] | undefined;
+  /** Those that have the directory of its mark; undefined where any agent will do. */
+  readonly directoryAgents?: readonly AgentId[] | undefined;
 }
 
 /**
@@ -43,10 +43,10 @@ export interface Submission extends Unpacked {
  * TOO_MANY_REQUESTS; nothing is changed then.
  */
 export function submitTask(
-  parts: SubmitParts,
-  { owner, request, brought, folderAgents, made }: Submission,
+  deps: SubmitDeps,
+  { owner, request, brought, directoryAgents, made }: Submission,
 ): Task {
-  const { book, clock, random, life } = parts;
+  const { book, clock, random, life } = deps;
   const id = taskIdOf({ request, owner }, random, (candidate) => book.get(candidate) !== undefined);
   const before = book.get(id);
   if (before !== undefined) {
@@ -56,15 +56,15 @@ export function submitTask(
   // A task can only depend on tasks that exist, so the only circle is a key's own derived id.
   if (dependenciesOf(request).some(({ taskId }) => taskId === id))
     throw new MesozooError('DEPENDENCY_CYCLE', `the task ${id} would depend on itself`);
-  checkSize({ owner, request, brought, folderAgents, made });
+  checkSize({ owner, request, brought, directoryAgents, made });
   checkDependencies(book, request);
-  if (request.volumes !== undefined) parts.checkVolumes?.(request.volumes, owner);
+  if (request.volumes !== undefined) deps.checkVolumes?.(request.volumes, owner);
   if (book.liveCount >= limits.tasksLive)
     throw new MesozooError(
       'TOO_MANY_REQUESTS',
       `${limits.tasksLive} tasks wait or run: send again when some have ended`,
     );
-  const whyNever = request.gang && parts.whyNever(request);
+  const whyNever = request.gang && deps.whyNever(request);
   if (whyNever !== undefined) throw new MesozooError('GANG_TOO_LARGE', `gang: ${whyNever}`);
   const atMs = clock.wallMs();
   checkTimes(request, atMs);
@@ -75,7 +75,7 @@ export function submitTask(
     submittedAtMs: atMs,
     request,
     brought,
-    folderAgents,
+    directoryAgents,
     // Of an array each element is tried so often.
     chart: request.array ? newTaskChart(1) : newTaskChart(request.retry.attempts, request.held),
     array: request.array && new ArrayProgress(request),

@@ -16,7 +16,7 @@ import {
 } from '../../../../protocol/tasks/spec/container-request.ts';
 import { UNLIMITED } from '../../../../protocol/tasks/spec/task-limits.ts';
 import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
-import { MISSING_FOLDER } from '../../../shared/scheduler/bundled.ts';
+import { MISSING_DIRECTORY } from '../../../shared/scheduler/bundled.ts';
 import type { RequestInput, TaskInfoInput } from '../../sdk/scheduler.ts';
 import { taskInfo } from '../../sdk/task-info.ts';
 import { outputFilesOf } from '../files/file-names.ts';
@@ -46,9 +46,19 @@ export function whatRuns(
     makes: promisedBy(task, run),
     inputs,
     volumes: task.request.volumes,
-    ...{ stdin, terminal, image, sandbox, container },
+    stdin,
+    terminal,
+    image,
+    sandbox,
+    container,
     timeoutWarning: task.request.timeoutWarning,
-    ...{ id: attemptId, name, on: offer, resources, command, argv, user },
+    id: attemptId,
+    name,
+    on: offer,
+    resources,
+    command,
+    argv,
+    user,
     limits: limitsOf(task.request),
     healthCheck: task.request.healthCheck,
     readinessCheck: task.request.readinessCheck,
@@ -58,7 +68,12 @@ export function whatRuns(
       ...(task.attempts > 1 && { MESOZOO_RESTARTS: String(task.attempts - 1) }),
       ...(isGang(attempt) && variablesOf(attempt, rank)),
     },
-    ...{ killGraceSeconds, timeoutSeconds, cwd, umask, sealed, secretsId },
+    killGraceSeconds,
+    timeoutSeconds,
+    cwd,
+    umask,
+    sealed,
+    secretsId,
   });
 }
 
@@ -67,19 +82,19 @@ function limitsOf({ resources, limits }: TaskRequest): TaskRequest['limits'] {
   return resources.mem === undefined ? { ...limits, mem: limits?.mem ?? UNLIMITED } : limits;
 }
 
-/** `folderAgents`: the only ones that have the folder in which it starts. */
+/** `directoryAgents`: the only ones that have the directory in which it starts. */
 export function whenAndWhere(
   { request, owner }: Pick<Task, 'request' | 'owner'>,
-  folderAgents?: readonly AgentId[],
+  directoryAgents?: readonly AgentId[],
 ): RequestInput {
   const { resources, queue, priority, placement, name, gang, singleton, cwd = '' } = request;
   const constraints = [...containerConstraints(request), ...request.constraints];
   if (singleton) constraints.push({ attribute: EVERYWHERE, unique: true });
-  if (folderAgents !== undefined)
+  if (directoryAgents !== undefined)
     constraints.push({
       attribute: 'agentId',
-      in: [...folderAgents],
-      because: missingFolder(cwd),
+      in: [...directoryAgents],
+      because: missingDirectory(cwd),
     });
   // What is booked is never above a limit.
   const { cpus: cpusMax = UNLIMITED, mem: memMax = UNLIMITED } = request.limits ?? {};
@@ -105,8 +120,8 @@ export function whenAndWhere(
 }
 
 /** Said of an agent. */
-export function missingFolder(path: string): string {
-  return `${MISSING_FOLDER} ${path}`;
+export function missingDirectory(path: string): string {
+  return `${MISSING_DIRECTORY} ${path}`;
 }
 
 /** By which a part finds the others: hosts by rank, one for each part, also where several share one. */

@@ -1,6 +1,6 @@
 /** What the parts of a master's HTTP door get, and what they give. */
 import type { HttpReply, Ports } from '../../../ports/actor.ts';
-import type { Asker } from '../../../shared/auth/asker.ts';
+import type { Caller } from '../../../shared/auth/caller.ts';
 import type { RoutedRequest } from '../../../shared/http/routes.ts';
 import type { Term } from '../../leadership/term.ts';
 import type { MasterOptions } from '../../options.ts';
@@ -20,7 +20,7 @@ export interface LeaderContext extends MasterContext {
 }
 
 export interface AskedContext extends LeaderContext {
-  readonly asker: Asker;
+  readonly caller: Caller;
 }
 
 /** Paths that only the leader answers; other masters redirect there. */
@@ -35,7 +35,7 @@ export interface OpenedPart {
    * An answer leaves when all that was changed before it is decided (writes.ts), and is 503 if the leadership ends
    * first. A stream begins and writes at once, so its events go through `writes.afterwards`; it ends with the leadership.
    */
-  handle(request: RoutedRequest, reply: HttpReply, asker: Asker): void;
+  handle(request: RoutedRequest, reply: HttpReply, caller: Caller): void;
   /** The leadership is over: for timers. */
   end?(): void;
 }

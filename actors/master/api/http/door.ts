@@ -24,7 +24,7 @@ import { TermDoor } from './term-door.ts';
 
 const leaderParts: readonly LeaderPart[] = [schedulerApi, operatorPart];
 
-export interface HttpDoorParts extends MasterContext {
+export interface HttpDoorDeps extends MasterContext {
   readonly http: Http;
   readonly settings: HttpSettings;
   readonly metrics: () => Iterable<MetricFamily>;
@@ -40,12 +40,14 @@ export class HttpDoor {
   private leader: MasterAddress | undefined;
   private isLeaving = false;
 
-  constructor({ http, settings, metrics, ...context }: HttpDoorParts) {
+  constructor({ http, settings, metrics, ...context }: HttpDoorDeps) {
     this.context = context;
     this.lobby = new Lobby(context.ports.clock);
     const routes: Route[] = [
       {
-        ...{ path: '/redirect', isExact: true, isOpen: true },
+        path: '/redirect',
+        isExact: true,
+        isOpen: true,
         handle: (request, reply) => reply(this.redirect(request, '')),
       },
       ...ownRoutes(context, (owner) => this.logins.isOperator(owner)),
@@ -58,12 +60,18 @@ export class HttpDoor {
     const logins = new MasterLogins(context.ports.clock, context.options.digest);
     this.logins = logins;
     this.server = serveHttp({
-      ...{ kind: 'master', http, settings, hostname, log },
-      ...{ routes, logins, metrics },
+      kind: 'master',
+      http,
+      settings,
+      hostname,
+      log,
+      routes,
+      logins,
+      metrics,
     });
   }
 
-  /** For each session anew. */
+  /** For each session again. */
   followLeader(client: CoordClient): void {
     this.forgetLeader();
     this.logins.follow(client);

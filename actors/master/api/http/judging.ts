@@ -1,7 +1,7 @@
 /** What changes something at the HTTP door is judged, and stands in the audit, as over NATS. */
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { HttpAnswer, HttpRequest } from '../../../ports/actor.ts';
-import type { Asker } from '../../../shared/auth/asker.ts';
+import type { Caller } from '../../../shared/auth/caller.ts';
 import { textAnswer } from '../../../shared/http/answers.ts';
 import type { Audit, Deed } from '../../auth/audit.ts';
 
@@ -13,17 +13,17 @@ export function placeOf({ connection }: HttpRequest): string {
 /** `change` throws NOT_ALLOWED before it changes anything: that is 403. Other errors go on. */
 export function audited(
   audit: Pick<Audit, 'note'>,
-  asker: Asker,
+  caller: Caller,
   deed: Deed,
   change: () => HttpAnswer,
 ): HttpAnswer {
   try {
     const answer = change();
-    if (answer.status < 300) audit.note(asker, deed);
+    if (answer.status < 300) audit.note(caller, deed);
     return answer;
   } catch (error) {
     if (!(error instanceof MesozooError) || error.code !== 'NOT_ALLOWED') throw error;
-    audit.note(asker, { ...deed, refused: error.message });
+    audit.note(caller, { ...deed, refused: error.message });
     return textAnswer(403, error.message);
   }
 }

@@ -10,7 +10,8 @@ const users = { ada: { nonce: 'new' }, gone: { nonce: '', isRemoved: true } };
 function setUp() {
   const timers = new Set<() => void>();
   const clock: Clock = {
-    ...{ monotonicMs: () => 0, wallMs: () => 0 },
+    monotonicMs: () => 0,
+    wallMs: () => 0,
     after(_, run) {
       timers.add(run);
       return { cancel: () => void timers.delete(run) };

@@ -22,7 +22,7 @@ export class MasterLogins implements HttpLogins {
     this.digest = digest;
   }
 
-  /** For each session anew. */
+  /** For each session again. */
   follow(client: CoordClient): void {
     this.stop();
     this.following = followUsers(client, (users) => {

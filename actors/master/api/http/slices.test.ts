@@ -22,7 +22,8 @@ function sliced() {
   }
   const answered = vi.fn();
   return {
-    ...{ due, results: () => answered.mock.calls.flat() },
+    due,
+    results: () => answered.mock.calls.flat(),
     ask: (key: string, steps = 100) => slices.make(key, work(steps), answered, answered),
     turn() {
       const beganMs = nowMs;

@@ -31,11 +31,15 @@ export class TermDoor {
       reply(textAnswer(403, `${request.owner} is no user of this cluster any more`));
       return;
     }
-    const asker = people.askerOf(request.owner, placeOf(request));
+    const caller = people.callerOf(request.owner, placeOf(request));
     const opened = this.parts.get(part) ?? part.open(this.context);
     this.parts.set(part, opened);
     this.unanswered.add(reply);
-    handleOrRefuse((...asked) => opened.handle(...asked, asker), request, this.behindWrites(reply));
+    handleOrRefuse(
+      (...asked) => opened.handle(...asked, caller),
+      request,
+      this.behindWrites(reply),
+    );
   }
 
   /** Everything that it has taken is answered. */

@@ -23,22 +23,22 @@ import {
 import type { Kernel } from '../../leadership/kernel.ts';
 
 type Search = z.output<typeof overviewRequests.search>;
-type Parts = Pick<Kernel, 'agents' | 'agentKeeper' | 'clock'>;
+type Deps = Pick<Kernel, 'agents' | 'agentKeeper' | 'clock'>;
 
 /** Lines are shared for so long for each agent: however many look at a large cluster, it costs a few hundredths of the time. */
 const SHARED_MS_PER_AGENT = 0.2;
 
 export class AgentLines {
-  private readonly parts: Parts;
+  private readonly deps: Deps;
   private last: { readonly untilMs: number; readonly lines: readonly AgentLine[] } | undefined;
 
-  constructor(parts: Parts) {
-    this.parts = parts;
+  constructor(deps: Deps) {
+    this.deps = deps;
   }
 
   /** By name, `agent-2` before `agent-10`. */
   all(): readonly AgentLine[] {
-    const { clock, agentKeeper } = this.parts;
+    const { clock, agentKeeper } = this.deps;
     const nowMs = clock.monotonicMs();
     if (this.last !== undefined && nowMs < this.last.untilMs) return this.last.lines;
     const lines = [...agentKeeper.ids()]
@@ -60,17 +60,18 @@ export class AgentLines {
     const found = named.filter(({ state }) => states?.includes(state) ?? true);
     if (sort !== 'name') found.sort((a, b) => weightOf(b, sort) - weightOf(a, sort));
     return {
-      ...{ counts: countsOf(named), found: found.length },
+      counts: countsOf(named),
+      found: found.length,
       agents: found.slice(offset, offset + limit),
     };
   }
 
   private one(id: AgentId): readonly AgentLine[] {
-    return this.parts.agentKeeper.ids().has(id) ? [this.lineOf(id)] : [];
+    return this.deps.agentKeeper.ids().has(id) ? [this.lineOf(id)] : [];
   }
 
   private lineOf(id: AgentId): AgentLine {
-    const { agents, agentKeeper, clock } = this.parts;
+    const { agents, agentKeeper, clock } = this.deps;
     const agent = agents.get(id);
     const { total, available, ...entry } = agentKeeper.entry(id, agent);
     const whole = total === undefined ? {} : quantitiesOf(total);

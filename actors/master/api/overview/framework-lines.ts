@@ -13,7 +13,7 @@ import type { Framework } from '../../frameworks/framework.ts';
 import type { Kernel } from '../../leadership/kernel.ts';
 import { taskIdOf } from '../relay/stats.ts';
 
-type Parts = Pick<Kernel, 'frameworks' | 'ledger' | 'clock'>;
+type Deps = Pick<Kernel, 'frameworks' | 'ledger' | 'clock'>;
 
 /** Names and lists that a framework has chosen are cut, so that a page of them fits a message. */
 const NAME_CHARACTERS = 200;
@@ -21,29 +21,33 @@ const ROLES_TOLD = 8;
 
 /** Throws NO_FRAMEWORK. */
 export function listFrameworks(
-  parts: Parts,
+  deps: Deps,
   { frameworkId, after = '', limit }: z.output<typeof overviewRequests.frameworks>,
 ): OverviewReplies['frameworks'] {
   if (frameworkId !== undefined) {
-    const one = parts.frameworks.get(frameworkId as FrameworkId);
+    const one = deps.frameworks.get(frameworkId as FrameworkId);
     if (one === undefined)
       throw new MesozooError('NO_FRAMEWORK', `there is no framework "${frameworkId}"`);
-    return { frameworks: [lineOf(parts, one)], more: false, details: detailsOf(parts, one, limit) };
+    return { frameworks: [lineOf(deps, one)], more: false, details: detailsOf(deps, one, limit) };
   }
-  const found = [...parts.frameworks.all()]
+  const found = [...deps.frameworks.all()]
     .filter(({ id }) => id > after)
     .sort((a, b) => (a.id < b.id ? -1 : 1));
   return {
-    frameworks: found.slice(0, limit).map((framework) => lineOf(parts, framework)),
+    frameworks: found.slice(0, limit).map((framework) => lineOf(deps, framework)),
     more: found.length > limit,
   };
 }
 
-export function lineOf({ ledger }: Parts, framework: Framework): FrameworkLine {
+export function lineOf({ ledger }: Deps, framework: Framework): FrameworkLine {
   const { id, info, isBundled, subscribedAtMs, launches, endedLaunches } = framework;
   return {
-    ...{ frameworkId: id, name: info.name.slice(0, NAME_CHARACTERS), owner: framework.owner },
-    ...{ state: framework.lifecycle.state(), isBundled, subscribedAtMs },
+    frameworkId: id,
+    name: info.name.slice(0, NAME_CHARACTERS),
+    owner: framework.owner,
+    state: framework.lifecycle.state(),
+    isBundled,
+    subscribedAtMs,
     roles: framework.roles.slice(0, ROLES_TOLD),
     tasks: launches.size - endedLaunches,
     requests: framework.requests.size,
@@ -52,7 +56,7 @@ export function lineOf({ ledger }: Parts, framework: Framework): FrameworkLine {
   };
 }
 
-function detailsOf({ clock }: Parts, framework: Framework, limit: number): FrameworkDetails {
+function detailsOf({ clock }: Deps, framework: Framework, limit: number): FrameworkDetails {
   const offers = framework.offers.values().map(({ id, agentId, role, holdings, madeAtMs }) => {
     const sum = tally();
     for (const { quantities } of holdings) add(sum, quantities);
@@ -63,8 +67,12 @@ function detailsOf({ clock }: Parts, framework: Framework, limit: number): Frame
     .values()
     .filter(({ chart }) => chart.isActive)
     .map((launch) => ({
-      ...{ taskId: taskIdOf(launch), attemptId: launch.attemptId, state: launch.chart.state! },
-      ...{ agentId: launch.agentId, role: launch.role, sinceMs: launch.stagedAtMs },
+      taskId: taskIdOf(launch),
+      attemptId: launch.attemptId,
+      state: launch.chart.state!,
+      agentId: launch.agentId,
+      role: launch.role,
+      sinceMs: launch.stagedAtMs,
       name: launch.info.name.slice(0, NAME_CHARACTERS),
       resources: amountsOf(quantitiesOf(launch.resources)),
     }));

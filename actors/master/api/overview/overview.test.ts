@@ -19,7 +19,9 @@ function withAgents(count: number) {
   cluster.run(1_000);
   const ask = <Reply>(name: string, request: object = {}) => cluster.ask(name, request) as Reply;
   return {
-    ...{ cluster, agents, ask },
+    cluster,
+    agents,
+    ask,
     overview: () => ask<Overview>('cluster.overview'),
     found: (request: object) =>
       ask<OverviewReplies['search']>('cluster.search', request).agents.map((one) => one.agentId),
@@ -87,17 +89,16 @@ test('agents are found by words and state, in any part of the list', () => {
   expect(found({ search: 'A-1 .host' })).toEqual(['a-1', 'a-10', 'a-11']);
   expect(found({ agentId: 'nobody' })).toEqual([]);
   expect(ask('cluster.search', { states: ['drained'] })).toMatchObject({
-    ...{ found: 1, counts: { active: 10, drained: 1 } },
+    found: 1,
+    counts: { active: 10, drained: 1 },
   });
 });
 
 test('a framework is shown with the offers that it has not answered', () => {
   const { cluster } = withFramework();
   expect(cluster.ask('cluster.frameworks', { limit: 1 })).toMatchObject({
-    ...{
-      more: true,
-      frameworks: [{ frameworkId: 'fw', roles: ['db'], offers: 1, owner: 'local' }],
-    },
+    more: true,
+    frameworks: [{ frameworkId: 'fw', roles: ['db'], offers: 1, owner: 'local' }],
   });
   expect(cluster.ask('cluster.frameworks', { frameworkId: 'fw' })).toMatchObject({
     details: { tasks: [], offers: [{ agentId: 'a1', role: 'db', resources: { cpus: 4 } }] },
@@ -112,7 +113,10 @@ describe('changes of roles', () => {
     world.ask('policy.set', { policy: 'drf' });
     for (const queue of ['a', 'b/c'])
       world.cluster.submit({
-        ...{ name: 'many', queue, resources: { cpus: 1, mem: 1 }, array: { indices: '1-1000' } },
+        name: 'many',
+        queue,
+        resources: { cpus: 1, mem: 1 },
+        array: { indices: '1-1000' },
       });
     world.cluster.run(1_000);
     const settled = (changes: object) => {

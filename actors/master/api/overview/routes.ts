@@ -52,7 +52,8 @@ function overviewOf(kernel: Kernel, agents: AgentLines, tasks: BundledFramework)
     vanished: [...chronicle.vanished.values()]
       .filter(({ id }) => operators.maintenance.get(id) === undefined)
       .map(({ id, info, heardAtMs }) => ({
-        ...{ agentId: id, hostname: info?.hostname ?? '' },
+        agentId: id,
+        hostname: info?.hostname ?? '',
         heardAtMs: Math.round(clock.wallMs() - clock.monotonicMs() + heardAtMs),
       })),
     stuck:

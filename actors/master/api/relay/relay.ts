@@ -17,7 +17,7 @@ import type { Orders } from '../../agents/orders.ts';
 import type { Framework } from '../../frameworks/framework.ts';
 import { attemptsOf } from '../../launches/launch.ts';
 
-export interface RelayParts {
+export interface RelayDeps {
   readonly clock: Clock;
   readonly agents: Agents;
   readonly orders: Orders;
@@ -50,14 +50,14 @@ interface Pending {
 }
 
 export class OutputRelay {
-  private readonly parts: RelayParts;
+  private readonly deps: RelayDeps;
   private readonly pending = new Map<string, Pending>();
   /** How many of them each framework waits for. */
   private readonly waitingFor = new Map<Framework, number>();
   private lastId = 0;
 
-  constructor(parts: RelayParts) {
-    this.parts = parts;
+  constructor(deps: RelayDeps) {
+    this.deps = deps;
   }
 
   /** Throws NO_OUTPUT when there is nobody to ask. */
@@ -68,7 +68,7 @@ export class OutputRelay {
       else respond(outputReply(message, respond.form));
     });
     const { stream, offset, length } = asked;
-    this.parts.orders.send(agentId, {
+    this.deps.orders.send(agentId, {
       type: 'readOutput',
       requestId,
       attemptId,
@@ -100,15 +100,10 @@ export class OutputRelay {
       respond(reply);
     });
     for (const owner of listeners)
-      this.parts.machines.allowOutput(
-        agentId,
-        subjectsOf(this.parts.cluster, owner),
-        topic,
-        leaseMs,
-      );
+      this.deps.machines.allowOutput(agentId, subjectsOf(this.deps.cluster, owner), topic, leaseMs);
     // After the launch, where that waits for its decision.
-    this.parts.afterwards(() =>
-      this.parts.orders.send(agentId, {
+    this.deps.afterwards(() =>
+      this.deps.orders.send(agentId, {
         type: 'follow',
         requestId,
         attemptId,
@@ -129,11 +124,11 @@ export class OutputRelay {
         return;
       }
       const reply: CallReplies['ATTACH'] = {
-        subject: this.parts.subjects.taskAt(agentId, message.token),
+        subject: this.deps.subjects.taskAt(agentId, message.token),
       };
       respond(reply);
     });
-    this.parts.orders.send(agentId, {
+    this.deps.orders.send(agentId, {
       type: 'attach',
       requestId,
       attemptId,
@@ -154,7 +149,7 @@ export class OutputRelay {
       if (message.type === 'signalled' && message.found) respond({});
       else refuse(notRunning());
     });
-    this.parts.orders.send(agentId, { type: 'signal', requestId, attemptId, signal, to });
+    this.deps.orders.send(agentId, { type: 'signal', requestId, attemptId, signal, to });
   }
 
   /** Refuses with NOT_RUNNING, LAUNCH_FAILED, or TIMEOUT where the agent is silent. */
@@ -164,12 +159,12 @@ export class OutputRelay {
     const launch = framework.launches.get(task_id.value);
     if (launch === undefined) throw notRunning();
     const { attemptId, agentId } = launch;
-    if (this.parts.agents.get(agentId)?.standing !== 'active')
+    if (this.deps.agents.get(agentId)?.standing !== 'active')
       throw new MesozooError('UNAVAILABLE', `agent ${agentId}, which runs the task, is not heard`);
     const whole = asked.stream ? undefined : { stdin, timeoutMs: timeoutSeconds * 1000 };
     const answered: Pending['answered'] = (message) => {
       const { token, result, failure } = message.type === 'executed' ? message : {};
-      if (token !== undefined) respond({ subject: this.parts.subjects.taskAt(agentId, token) });
+      if (token !== undefined) respond({ subject: this.deps.subjects.taskAt(agentId, token) });
       else if (result !== undefined) respond(result);
       else
         refuse(failure === undefined ? notRunning() : new MesozooError('LAUNCH_FAILED', failure));
@@ -178,8 +173,12 @@ export class OutputRelay {
     const silent: Refuse = ({ message }) => refuse(new MesozooError('TIMEOUT', message));
     const requestId = this.expect(framework, agentId, silent, answered, whole?.timeoutMs);
     const argv = asked.argv ?? ['/bin/sh', '-c', asked.command!];
-    this.parts.orders.send(agentId, {
-      ...{ type: 'exec', requestId, attemptId, argv, env },
+    this.deps.orders.send(agentId, {
+      type: 'exec',
+      requestId,
+      attemptId,
+      argv,
+      env,
       ...this.visitorOf(framework, asked),
       ...(terminal && { terminal }),
       ...(whole && { whole }),
@@ -190,7 +189,7 @@ export class OutputRelay {
   private visitorOf(framework: Framework, asked: Attach | Exec) {
     const name = (framework.isBundled && asked.visitor) || framework.owner;
     if (name === LOCAL_USER) return {};
-    return { visitor: { name, passwordMark: this.parts.passwordMarkOf(name) } };
+    return { visitor: { name, passwordMark: this.deps.passwordMarkOf(name) } };
   }
 
   answered(message: OutputRead | Following | Attached | Signalled | Executed): void {
@@ -202,7 +201,7 @@ export class OutputRelay {
   }
 
   tick(): void {
-    const nowMs = this.parts.clock.monotonicMs();
+    const nowMs = this.deps.clock.monotonicMs();
     for (const [id, pending] of this.pending) {
       if (pending.deadlineMs > nowMs) continue;
       this.settled(id, pending);
@@ -231,7 +230,7 @@ export class OutputRelay {
         'NO_OUTPUT',
         `no task ${taskId} is known: if its end was acknowledged, name its agent in "agent_id"`,
       );
-    const standing = this.parts.agents.get(agentId)?.standing;
+    const standing = this.deps.agents.get(agentId)?.standing;
     if (standing !== 'active')
       throw new MesozooError(
         'NO_OUTPUT',
@@ -260,7 +259,7 @@ export class OutputRelay {
       throw new MesozooError('TOO_MANY_REQUESTS', 'too many questions about output wait');
     this.waitingFor.set(framework, waiting + 1);
     const id = String(++this.lastId);
-    const deadlineMs = this.parts.clock.monotonicMs() + this.parts.timeoutMs + takesMs;
+    const deadlineMs = this.deps.clock.monotonicMs() + this.deps.timeoutMs + takesMs;
     this.pending.set(id, { framework, agentId, deadlineMs, answered, refuse });
     return id;
   }

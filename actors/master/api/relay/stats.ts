@@ -28,13 +28,18 @@ export function taskIdOf({ framework, attemptId, info }: Launch): string {
 function rowOf(launch: Launch, agent: Agent): TaskStats {
   const { attemptId, agentId, info, framework, resources, checks } = launch;
   const row = {
-    ...{ taskId: taskIdOf(launch), attemptId, name: info.name, frameworkId: framework.id, agentId },
+    taskId: taskIdOf(launch),
+    attemptId,
+    name: info.name,
+    frameworkId: framework.id,
+    agentId,
     booked: { cpus: resources.cpus, memMiB: resources.mem },
   };
   if (agent.standing !== 'active' || launch.measured === undefined) return row;
   const { attemptId: _, ...used } = launch.measured;
   return {
-    ...{ ...row, used },
+    ...row,
+    used,
     ...(checks?.failures !== undefined && { healthy: checks.failures === 0 }),
     ...(checks?.readiness && { ready: hasPassed(checks.readiness) }),
   };

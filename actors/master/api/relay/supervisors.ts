@@ -14,14 +14,14 @@ import type { Route } from '../../../shared/scheduler/bundled.ts';
 
 const deadlinesMs = { invite: limits.inviteDeadlineMs, list: 4_000, leave: 4_000 } as const;
 
-type Parts = Pick<Ports, 'clock' | 'random' | 'transport'> & { readonly subjects: Subjects };
+type Deps = Pick<Ports, 'clock' | 'random' | 'transport'> & { readonly subjects: Subjects };
 
 export class Supervisors {
-  private readonly parts: Parts;
+  private readonly deps: Deps;
   private requests: Requests | undefined;
 
-  constructor(parts: Parts) {
-    this.parts = parts;
+  constructor(deps: Deps) {
+    this.deps = deps;
   }
 
   routes(): readonly Route[] {
@@ -29,7 +29,7 @@ export class Supervisors {
       service: 'mesozoo-cluster',
       bytesMax: limits.taskRequestBytes,
       name: `machine-${name}`,
-      subject: this.parts.subjects.machine(name),
+      subject: this.deps.subjects.machine(name),
       description: descriptionOf(`machine.${name}`),
       schema: machineRequests[name],
       isForOperators: name !== 'list',
@@ -49,9 +49,9 @@ export class Supervisors {
     request: { readonly address?: string },
     done: (outcome: Outcome) => void,
   ): void {
-    this.requests ??= new Requests(this.parts);
+    this.requests ??= new Requests(this.deps);
     // Which machine has an address, only they know.
-    const subject = this.parts.subjects.supervisors(request.address === undefined ? 'any' : 'all');
+    const subject = this.deps.subjects.supervisors(request.address === undefined ? 'any' : 'all');
     this.requests.ask(subject, encode({ name, request }, 'msgpack'), deadlinesMs[name], done);
   }
 }

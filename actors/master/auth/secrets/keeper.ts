@@ -9,7 +9,7 @@ import type { Seal } from '../../../shared/auth/seal.ts';
 import type { SecretKeeping, SecretsInUse } from '../../../shared/scheduler/bundled.ts';
 import type { SecretSet, SecretsCopy } from './copy.ts';
 
-export interface KeeperParts {
+export interface KeeperDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
@@ -41,7 +41,7 @@ const SWEEP_MS = 3_600_000;
 const FIRST_SWEEP_MS = 60_000;
 
 export class SecretKeeper implements SecretKeeping {
-  private readonly parts: KeeperParts;
+  private readonly deps: KeeperDeps;
   private readonly spreading = new Map<string, Spreading>();
   /** Those that all masters have had under this leadership. */
   private readonly spread = new Set<string>();
@@ -51,9 +51,9 @@ export class SecretKeeper implements SecretKeeping {
   private inUse: SecretsInUse | undefined;
   private sweeping: Timer | undefined;
 
-  constructor(parts: KeeperParts) {
-    this.parts = parts;
-    parts.copy.onKept = (id, masterId) => {
+  constructor(deps: KeeperDeps) {
+    this.deps = deps;
+    deps.copy.onKept = (id, masterId) => {
       this.spreading.get(id)?.keptBy.add(masterId);
       this.settle(id);
     };
@@ -66,7 +66,7 @@ export class SecretKeeper implements SecretKeeping {
   }
 
   keep(owner: string, variables: Readonly<Record<string, string>>, done: Done): void {
-    const { clock, random, seal, copy } = this.parts;
+    const { clock, random, seal, copy } = this.deps;
     const sorted = Object.entries(variables).sort(([a], [b]) => (a < b ? -1 : 1));
     // With the owner, or anybody could try guesses against the ids of others.
     const id = seal.nameOf(JSON.stringify([owner, sorted]));
@@ -88,7 +88,7 @@ export class SecretKeeper implements SecretKeeping {
    * After that it goes without them, and its agent refuses it.
    */
   withValues(info: TaskInfo): TaskInfo | undefined {
-    const { clock, copy } = this.parts;
+    const { clock, copy } = this.deps;
     const id = info.command?.secrets_id;
     if (id === undefined) return info;
     const set = copy.get(id);
@@ -100,14 +100,14 @@ export class SecretKeeper implements SecretKeeping {
   }
 
   end(): void {
-    this.parts.copy.onKept = undefined;
+    this.deps.copy.onKept = undefined;
     this.sweeping?.cancel();
     for (const { timer } of this.spreading.values()) timer.cancel();
     this.spreading.clear();
   }
 
   private spreadNow(set: SecretSet, done: Done): void {
-    const { clock, client, copy, log } = this.parts;
+    const { clock, client, copy, log } = this.deps;
     const { id } = set;
     const timer = clock.after(PATIENCE_MS, () => {
       log.warn('not every master has the secrets of a task yet', { have: spreading.keptBy.size });
@@ -159,21 +159,21 @@ export class SecretKeeper implements SecretKeeping {
   }
 
   private compare(): void {
-    const nowMs = this.parts.clock.monotonicMs();
+    const nowMs = this.deps.clock.monotonicMs();
     if (nowMs - this.comparedAtMs < COMPARE_AGAIN_MS) return;
     this.comparedAtMs = nowMs;
-    this.parts.copy.compare();
+    this.deps.copy.compare();
   }
 
   private touch(set: SecretSet): void {
-    const usedAtMs = this.parts.clock.wallMs();
+    const usedAtMs = this.deps.clock.wallMs();
     if (usedAtMs - set.usedAtMs >= SWEEP_MS)
-      this.parts.copy.put({ ...set, usedAtMs }, () => undefined);
+      this.deps.copy.put({ ...set, usedAtMs }, () => undefined);
   }
 
   /** What only the history names goes, the older half of it at once. Throws TOO_MANY_REQUESTS. */
   private makeRoom(bytes: number): void {
-    const { copy } = this.parts;
+    const { copy } = this.deps;
     const isFull = () =>
       copy.size.sets >= limits.secretSets || copy.size.bytes + bytes > limits.secretSetsBytes;
     if (!isFull()) return;
@@ -188,7 +188,7 @@ export class SecretKeeper implements SecretKeeping {
 
   /** Only a leader removes, which has read the tree: no time that the cluster was down takes the secrets of a schedule. */
   private sweepAfter(delayMs: number): void {
-    const { clock, copy } = this.parts;
+    const { clock, copy } = this.deps;
     this.sweeping = clock.after(delayMs, () => {
       this.sweepAfter(SWEEP_MS);
       for (const [id, sinceMs] of this.missing)
@@ -204,7 +204,7 @@ export class SecretKeeper implements SecretKeeping {
 
   /** The oldest first. */
   private unused(used: ReadonlySet<string>): SecretSet[] {
-    return this.parts.copy
+    return this.deps.copy
       .all()
       .filter(({ id }) => !used.has(id) && !this.spreading.has(id))
       .sort((a, b) => a.usedAtMs - b.usedAtMs);
@@ -212,6 +212,6 @@ export class SecretKeeper implements SecretKeeping {
 
   private drop(sets: readonly SecretSet[]): void {
     for (const { id } of sets) this.spread.delete(id);
-    if (sets.length > 0) this.parts.copy.drop(sets.map(({ id }) => id));
+    if (sets.length > 0) this.deps.copy.drop(sets.map(({ id }) => id));
   }
 }

@@ -16,7 +16,7 @@ import type { OperationStatuses } from './operation-statuses.ts';
 import { invalid, lost, ofGroup, refuseTasks } from './refusals.ts';
 import { carryOutReserving, misfitAmong, type Reserving, tasksOf } from './reserving.ts';
 
-export interface AcceptingParts {
+export interface AcceptingDeps {
   readonly clock: Clock;
   readonly ledger: Ledger;
   readonly offers: Offers;
@@ -47,38 +47,38 @@ export interface Acceptance extends Pick<AcceptCall['accept'], 'filters'> {
 const NOT_OPEN = 'not all are open offers of this framework, each once, of one agent and role';
 
 export class Accepting {
-  private readonly parts: AcceptingParts;
+  private readonly deps: AcceptingDeps;
 
-  constructor(parts: AcceptingParts) {
-    this.parts = parts;
+  constructor(deps: AcceptingDeps) {
+    this.deps = deps;
   }
 
   /** Throws BAD_REQUEST, and then nothing has changed. */
   accept(framework: Framework, acceptance: Acceptance): void {
     const ids = acceptance.offer_ids.map(({ value }) => value);
-    const offers = this.parts.offers.find(framework, ids);
+    const offers = this.deps.offers.find(framework, ids);
     if ('kind' in offers) this.refuseAll(framework, acceptance, offers);
-    else this.parts.lending.whileWhole(offers, () => this.use(offers, acceptance));
+    else this.deps.lending.whileWhole(offers, () => this.use(offers, acceptance));
   }
 
   decline(framework: Framework, ids: readonly string[], seconds?: number): void {
     for (const id of ids) {
-      const offer = this.parts.offers.get(framework, id);
+      const offer = this.deps.offers.get(framework, id);
       if (offer !== undefined) this.giveBack(offer, seconds);
     }
   }
 
   private use(offers: readonly Offer[], acceptance: Acceptance): void {
     const { operations = [], filters, dropsMisfits } = acceptance;
-    const misfit = dropsMisfits ? undefined : misfitAmong(this.parts, offers, operations);
+    const misfit = dropsMisfits ? undefined : misfitAmong(this.deps, offers, operations);
     if (misfit !== undefined) throw notValid(misfit.field, misfit.problem);
-    const offer = this.parts.offers.unite(offers);
+    const offer = this.deps.offers.unite(offers);
     for (const operation of operations) this.carryOut(offer, operation);
     this.giveBack(offer, filters?.refuse_seconds);
   }
 
   private carryOut(offer: Offer, operation: Operation | Malformed): void {
-    const { launching, operations, clock } = this.parts;
+    const { launching, operations, clock } = this.deps;
     switch (operation.type) {
       case 'LAUNCH':
         for (const info of operation.launch.task_infos) launching.launch(offer, [info]);
@@ -99,11 +99,11 @@ export class Accepting {
   }
 
   private reserve(offer: Offer, operation: Reserving): void {
-    const { operations } = this.parts;
-    const misfit = misfitAmong(this.parts, [offer], [operation]);
+    const { operations } = this.deps;
+    const misfit = misfitAmong(this.deps, [offer], [operation]);
     const problem = misfit?.problem ?? operations.problemOf(offer.framework, operation);
     if (problem === undefined)
-      operations.finished(offer, operation.id, carryOutReserving(this.parts, offer, operation));
+      operations.finished(offer, operation.id, carryOutReserving(this.deps, offer, operation));
     else operations.failed(offer.framework, operation.id, problem, misfit?.cause);
   }
 
@@ -117,24 +117,23 @@ export class Accepting {
       throw notValid('accept.offer_ids', NOT_OPEN);
     const message = `accept.offer_ids: ${NOT_OPEN}: one was used or rescinded`;
     for (const operation of operations)
-      if ('id' in operation)
-        this.parts.operations.failed(framework, operation.id, message, problem);
+      if ('id' in operation) this.deps.operations.failed(framework, operation.id, message, problem);
     const refusal = lost('REASON_INVALID_OFFERS', message, problem);
-    refuseTasks(framework, tasks, refusal, this.parts.clock.wallMs());
+    refuseTasks(framework, tasks, refusal, this.deps.clock.wallMs());
     // Those that are good are used up all the same.
     for (const { value } of offer_ids) {
-      const offer = this.parts.offers.get(framework, value);
-      if (offer !== undefined) this.parts.offers.close(offer);
+      const offer = this.deps.offers.get(framework, value);
+      if (offer !== undefined) this.deps.offers.close(offer);
     }
   }
 
   private giveBack(offer: Offer, seconds = -1): void {
     const { framework, agentId, role } = offer;
     const resources = resourcesOf(offer);
-    this.parts.offers.close(offer);
+    this.deps.offers.close(offer);
     // What answers a request may be in any role: only in its own it is offered more than it asks for.
     if (framework.isBundled || !framework.roles.includes(role)) return;
-    const { refuseSeconds, refuseSecondsMax } = this.parts.settings;
+    const { refuseSeconds, refuseSecondsMax } = this.deps.settings;
     const wanted = seconds >= 0 ? Math.min(seconds, refuseSecondsMax) : refuseSeconds;
     framework.filters.refuse(role, agentId, resources, wanted);
   }

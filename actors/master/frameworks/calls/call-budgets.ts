@@ -61,14 +61,14 @@ export class CallBudgets {
   }
 
   /** Throws TOO_MANY_REQUESTS. */
-  admitAsker(reply: string | undefined): void {
+  admitCaller(reply: string | undefined): void {
     // Mostly there is nobody.
     if (this.refused.size === 0 || reply === undefined) return;
-    const asker = inboxOf(reply);
-    const refusal = this.refused.get(asker);
+    const caller = inboxOf(reply);
+    const refusal = this.refused.get(caller);
     if (refusal === undefined) return;
     if (refusal.untilMs > this.clock.monotonicMs()) throw refusal.error;
-    this.refused.delete(asker);
+    this.refused.delete(caller);
   }
 
   /** `call` has not been checked yet. Throws TOO_MANY_REQUESTS. */
@@ -106,9 +106,9 @@ export class CallBudgets {
     if (things > 1) this.budgetOf(framework).spend(things - 1);
   }
 
-  private refuse(asker: string, error: MesozooError): void {
+  private refuse(caller: string, error: MesozooError): void {
     if (this.refused.size >= REFUSED_MAX) this.refused.clear();
-    this.refused.set(asker, { untilMs: this.clock.monotonicMs() + REFUSED_MS, error });
+    this.refused.set(caller, { untilMs: this.clock.monotonicMs() + REFUSED_MS, error });
   }
 
   /** Whoever only says that he is a framework has no part in what that one may call. */

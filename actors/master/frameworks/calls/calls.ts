@@ -13,7 +13,7 @@ import type {
 import { fromMesos } from '../../../../protocol/resources/entries.ts';
 import { graceOf } from '../../../../protocol/tasks/spec/task-info.ts';
 import type { Clock } from '../../../ports/actor.ts';
-import { demand } from '../../../shared/auth/asker.ts';
+import { demand } from '../../../shared/auth/caller.ts';
 import type { Respond } from '../../../shared/scheduler/bundled.ts';
 import type { OutputRelay } from '../../api/relay/relay.ts';
 import type { People } from '../../auth/people.ts';
@@ -36,7 +36,7 @@ import type { OperationStatuses } from './operation-statuses.ts';
 import type { Reconciling } from './reconciling.ts';
 import { tasksOf } from './reserving.ts';
 
-export interface CallsParts {
+export interface CallsDeps {
   readonly clock: Clock;
   readonly allocator: Allocator;
   readonly frameworks: Frameworks;
@@ -67,12 +67,12 @@ export type ChangingCall =
 type CallOf<Type extends ChangingCall['type']> = Extract<ChangingCall, { type: Type }>;
 
 export class Calls {
-  private readonly parts: CallsParts;
+  private readonly deps: CallsDeps;
   /** Of the last request: those from elsewhere stand behind all that came before them. */
   private lastOrder = 0;
 
-  constructor(parts: CallsParts) {
-    this.parts = parts;
+  constructor(deps: CallsDeps) {
+    this.deps = deps;
   }
 
   /** Throws MesozooError for what is refused; answers once. */
@@ -82,7 +82,7 @@ export class Calls {
     respond: Respond,
     refuse: (error: MesozooError) => void,
   ): void {
-    const { relay, explain, pauses } = this.parts;
+    const { relay, explain, pauses } = this.deps;
     switch (call.type) {
       case 'READ_OUTPUT':
         relay.output(framework, call.read_output, respond, refuse);
@@ -120,7 +120,7 @@ export class Calls {
 
   /** Everything that a framework has launched ends, and nobody waits for it. */
   killAll(framework: Framework): void {
-    const { life, clock } = this.parts;
+    const { life, clock } = this.deps;
     const executors = [...framework.executors.values()].flatMap((some) => [...some.values()]);
     for (const launch of [...framework.launches.values(), ...executors]) {
       launch.pending.length = 0;
@@ -135,7 +135,7 @@ export class Calls {
 
   /** Throws MesozooError for what is refused. */
   change(framework: Framework, call: ChangingCall): void {
-    const { accepting, reconciling, frameworks, pauses, offerTimes, budgets } = this.parts;
+    const { accepting, reconciling, frameworks, pauses, offerTimes, budgets } = this.deps;
     if (!framework.isBundled) budgets.charge(framework, thingsIn(framework, call));
     framework.activity.called(call);
     if (call.type === 'ACCEPT' || call.type === 'DECLINE') offerTimes.answered(framework);
@@ -151,10 +151,10 @@ export class Calls {
         );
         break;
       case 'ACCEPT_INVERSE_OFFERS':
-        this.parts.inverseOffers.answer(framework, call.accept_inverse_offers, 'ACCEPT');
+        this.deps.inverseOffers.answer(framework, call.accept_inverse_offers, 'ACCEPT');
         break;
       case 'DECLINE_INVERSE_OFFERS':
-        this.parts.inverseOffers.answer(framework, call.decline_inverse_offers, 'DECLINE');
+        this.deps.inverseOffers.answer(framework, call.decline_inverse_offers, 'DECLINE');
         break;
       case 'REVIVE': {
         const revived = rolesNamed(framework, 'revive', call.revive?.roles);
@@ -162,7 +162,7 @@ export class Calls {
         framework.filters.clear(revived);
         const left = [...framework.suppressed].filter((role) => !revived.includes(role));
         frameworks.suppress(framework, left);
-        this.parts.allocator.refusedNothing(framework.id);
+        this.deps.allocator.refusedNothing(framework.id);
         break;
       }
       case 'SUPPRESS': {
@@ -177,10 +177,10 @@ export class Calls {
         this.kill(framework, call);
         break;
       case 'SHUTDOWN':
-        this.parts.executors.shutDown(framework, call.shutdown);
+        this.deps.executors.shutDown(framework, call.shutdown);
         break;
       case 'MESSAGE':
-        this.parts.executors.messageTo(framework, call.message);
+        this.deps.executors.messageTo(framework, call.message);
         break;
       case 'ACKNOWLEDGE':
         this.acknowledge(framework, call);
@@ -189,7 +189,7 @@ export class Calls {
         reconciling.tasks(framework, call.reconcile.tasks);
         break;
       case 'ACKNOWLEDGE_OPERATION_STATUS':
-        this.parts.operations.acknowledge(framework, call.acknowledge_operation_status);
+        this.deps.operations.acknowledge(framework, call.acknowledge_operation_status);
         break;
       case 'RECONCILE_OPERATIONS':
         reconciling.operations(framework, call.reconcile_operations.operations);
@@ -199,7 +199,7 @@ export class Calls {
         pauses.asked(framework);
         break;
       case 'TEARDOWN':
-        this.parts.frameworks.tearDown(framework);
+        this.deps.frameworks.tearDown(framework);
         break;
       default:
         call satisfies never;
@@ -207,10 +207,10 @@ export class Calls {
   }
 
   private kill(framework: Framework, { kill }: CallOf<'KILL'>): void {
-    const { clock, life } = this.parts;
+    const { clock, life } = this.deps;
     const launch = framework.launches.get(kill.task_id.value);
     if (launch === undefined || launch.chart.region !== 'active') {
-      this.parts.reconciling.task(framework, kill);
+      this.deps.reconciling.task(framework, kill);
       return;
     }
     // It would have ended anyway, and now it ends because it is to.
@@ -227,19 +227,19 @@ export class Calls {
   private acknowledge(framework: Framework, { acknowledge }: CallOf<'ACKNOWLEDGE'>): void {
     const launch = framework.launches.get(acknowledge.task_id.value);
     // A repeat of one that was counted changes nothing.
-    if (launch === undefined || !this.parts.statuses.acknowledge(launch, acknowledge.uuid)) return;
-    this.parts.life.acknowledged(launch);
+    if (launch === undefined || !this.deps.statuses.acknowledge(launch, acknowledge.uuid)) return;
+    this.deps.life.acknowledged(launch);
   }
 
   private request(framework: Framework, { request }: CallOf<'REQUEST'>): void {
-    const { allocator } = this.parts;
+    const { allocator } = this.deps;
     const { requests = [], withdraw = [] } = request;
     if (!framework.isBundled && requests.some(({ gang }) => gang !== undefined))
       throw new MesozooError(
         'BAD_REQUEST',
         'gang: only of task requests (mz.task.submit); a framework keeps the offers that it gets until they are enough',
       );
-    const owner = this.parts.people.inNameOf(framework.owner);
+    const owner = this.deps.people.inNameOf(framework.owner);
     for (const wanted of requests)
       if (wanted.id !== undefined) demand(owner, 'submit', roleOf(wanted));
     const newOnes = requests.filter(
@@ -259,7 +259,7 @@ export class Calls {
       const order = framework.isBundled ? (wanted.order ?? 0) : this.lastOrder + 1;
       this.lastOrder = Math.max(this.lastOrder, order);
       const waiting = waitingOf(
-        this.parts,
+        this.deps,
         framework,
         requestId,
         this.atVolumes(framework, wanted),
@@ -278,7 +278,7 @@ export class Calls {
         'TOO_MANY_REQUESTS',
         `${limits.requestsPerFramework} requests of this framework may wait at one time`,
       );
-    if (this.parts.allocator.waitingCount + newOnes > limits.requestsWaiting)
+    if (this.deps.allocator.waitingCount + newOnes > limits.requestsWaiting)
       throw new MesozooError(
         'TOO_MANY_REQUESTS',
         `${limits.requestsWaiting} requests of all frameworks may wait at one time: send again later`,
@@ -287,7 +287,7 @@ export class Calls {
 
   private atVolumes(framework: Framework, wanted: ResourcesRequest): ResourcesRequest {
     if (wanted.volumes === undefined) return wanted;
-    const more = this.parts.volumes.constraintsFor(
+    const more = this.deps.volumes.constraintsFor(
       wanted.volumes,
       framework.isBundled ? userOf(framework, wanted) : framework.owner,
     );
@@ -297,7 +297,7 @@ export class Calls {
   private asIfWaiting(framework: Framework, wanted: ResourcesRequest): WaitingRequest {
     // Submitted tasks have no blank in their ids, and other requests have a slash.
     return waitingOf(
-      this.parts,
+      this.deps,
       framework,
       'not made' as RequestId,
       this.atVolumes(framework, wanted),
@@ -307,7 +307,7 @@ export class Calls {
 }
 
 function waitingOf(
-  { accountOf }: CallsParts,
+  { accountOf }: CallsDeps,
   framework: Framework,
   requestId: RequestId,
   wanted: ResourcesRequest,

@@ -25,7 +25,7 @@ import { entriesLeftOf, type Offer } from '../offers/offers.ts';
 import { invalid, lost, ofGroup, type Refusal, refuseTasks } from './refusals.ts';
 import { keyOf, usedOf } from './reserving.ts';
 
-export interface LaunchingParts {
+export interface LaunchingDeps {
   readonly clock: Clock;
   readonly agents: Agents;
   readonly ledger: Ledger;
@@ -43,11 +43,11 @@ const TOO_MUCH = invalid('it uses more than was offered, or than is left of the 
 type Plan = Pick<Launch, 'attemptId' | 'info' | 'executor' | 'membership'>;
 
 export class Launching {
-  private readonly parts: LaunchingParts;
+  private readonly deps: LaunchingDeps;
   private count = 0;
 
-  constructor(parts: LaunchingParts) {
-    this.parts = parts;
+  constructor(deps: LaunchingDeps) {
+    this.deps = deps;
   }
 
   /** One task, or those of a group: all with their executor, or nothing. */
@@ -55,7 +55,7 @@ export class Launching {
     const plans = this.plan(offer, inputs, group);
     const refusal = 'state' in plans ? plans : this.makeAll(offer, plans);
     if (refusal === undefined) return;
-    const atMs = this.parts.clock.wallMs();
+    const atMs = this.deps.clock.wallMs();
     refuseTasks(offer.framework, inputs, group ? ofGroup(refusal) : refusal, atMs);
   }
 
@@ -101,7 +101,9 @@ export class Launching {
     const executorId = executor.executor_id.value;
     const attemptId = running?.attemptId ?? this.newAttemptId(framework, executorId);
     const membership = {
-      ...{ executor: attemptId, executorId, isCustom: executor.type === 'CUSTOM' },
+      executor: attemptId,
+      executorId,
+      isCustom: executor.type === 'CUSTOM',
       ...(isGroup && { group: tasks.map((task) => task.attemptId) }),
     };
     const members = tasks.map((task) => ({ ...task, membership }));
@@ -110,7 +112,7 @@ export class Launching {
   }
 
   private newAttemptId(framework: Framework, taskId: string): AttemptId {
-    const attemptId = attemptIdOf(framework, taskId, this.parts.clock.wallMs(), ++this.count);
+    const attemptId = attemptIdOf(framework, taskId, this.deps.clock.wallMs(), ++this.count);
     if (attemptId === undefined)
       throw new TypeError(`the task id ${taskId} is none of a bundled framework`);
     return attemptId;
@@ -139,9 +141,9 @@ export class Launching {
       return invalid(`it is larger than ${LAUNCH_BYTES_MAX} bytes`);
     }
     for (const launch of made) {
-      this.parts.launches.add(launch);
-      this.parts.agents.assign(launch.agentId, launch.attemptId, launch);
-      this.parts.orderLaunch(launch);
+      this.deps.launches.add(launch);
+      this.deps.agents.assign(launch.agentId, launch.attemptId, launch);
+      this.deps.orderLaunch(launch);
     }
     return undefined;
   }
@@ -164,7 +166,7 @@ export class Launching {
     const problem =
       (framework.isBundled ? undefined : problemOfSeals(info)) ??
       problemOfWhatRuns(plan) ??
-      this.parts.volumes.problemOf(agentId, info, owner);
+      this.deps.volumes.problemOf(agentId, info, owner);
     if (problem !== undefined) return invalid(problem);
     if (!framework.isBundled && !this.hasRoom(offer, info)) return TOO_MUCH;
     // A task request that names only a limit may be booked with more.
@@ -204,7 +206,7 @@ export class Launching {
       user: first.user,
       kind: first.kind,
       priority: first.priority,
-      stagedAtMs: this.parts.clock.wallMs(),
+      stagedAtMs: this.deps.clock.wallMs(),
       chart: newLaunchChart(),
       updateNumber: 0,
       statuses: 0,
@@ -236,7 +238,7 @@ export class Launching {
     for (const [key, resources] of usedOf(info.resources)) {
       // Who needs nothing, as many an executor, takes that of anything.
       const whole = [...holdings].find(({ books }) => keyOf(books) === key) ?? [...holdings][0];
-      const part = whole && this.parts.ledger.part(whole, resources);
+      const part = whole && this.deps.ledger.part(whole, resources);
       if (part === undefined) {
         this.putBack(offer, taken);
         return [];
@@ -251,7 +253,7 @@ export class Launching {
     for (const holding of taken) {
       const whole = [...holdings].find(({ books }) => books === holding.books);
       if (framework.isBundled || whole === undefined) holdings.add(holding);
-      else this.parts.ledger.join(whole, holding);
+      else this.deps.ledger.join(whole, holding);
     }
   }
 }
@@ -259,7 +261,7 @@ export class Launching {
 /** What a bundled framework was offered for this task. */
 function answerTo({ requests, answers, holdings }: Offer, attemptId: AttemptId): Holding {
   const taskId: string = taskOfAttempt(attemptId);
-  // Parts of a gang may share an agent, and have the same there.
+  // Deps of a gang may share an agent, and have the same there.
   const index = requests.findIndex(
     ({ requestId }, at) => requestId === taskId && holdings.has(answers[at]!),
   );

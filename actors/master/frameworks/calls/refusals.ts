@@ -38,7 +38,10 @@ export function refuseTasks(
     const [task_id, agent_id] = [idIn(task, 'task_id'), idIn(task, 'agent_id')];
     if (task_id === undefined) continue;
     const status: TaskStatus = {
-      ...{ task_id, source: 'SOURCE_MASTER', timestamp: atMs / 1000, ...refusal },
+      task_id,
+      source: 'SOURCE_MASTER',
+      timestamp: atMs / 1000,
+      ...refusal,
       ...(agent_id && { agent_id }),
     };
     framework.tell({ type: 'UPDATE', update: { status } }, cause);

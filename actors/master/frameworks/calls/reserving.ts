@@ -38,7 +38,7 @@ import { reservingProblem } from './rights.ts';
 const COMMON = '';
 type Room = Map<string, Resources>;
 
-interface Parts {
+interface Deps {
   readonly ledger: Ledger;
   readonly volumes: Volumes;
   readonly people: Pick<People, 'inNameOf'>;
@@ -67,7 +67,7 @@ export function tasksOf(operation: Operation | Malformed): readonly unknown[] {
 
 /** Goes through the operations in their order, and changes nothing: the first that would not fit. */
 export function misfitAmong(
-  { ledger, volumes, people }: Parts,
+  { ledger, volumes, people }: Deps,
   offers: readonly Offer[],
   operations: readonly (Operation | Malformed)[],
 ): (Misfit & { readonly field: string }) | undefined {
@@ -207,7 +207,7 @@ export function volumeCheck(volumes: Volumes, agentId: AgentId): Check {
 
 /** One that fits the offer as it is now. Returns what it has made. */
 export function carryOutReserving(
-  { ledger, volumes }: Parts,
+  { ledger, volumes }: Deps,
   { holdings, agentId, framework, role }: Offer,
   operation: Reserving,
 ): readonly MesosResource[] {

@@ -2,12 +2,12 @@
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import { type FrameworkInfo, rolesOf } from '../../../../protocol/frameworks/framework-info.ts';
 import type { Reservation } from '../../../../protocol/resources/entries.ts';
-import { type Asker, demand, demandToManage } from '../../../shared/auth/asker.ts';
+import { type Caller, demand, demandToManage } from '../../../shared/auth/caller.ts';
 import type { Framework } from '../framework.ts';
 
 /** Not even an operator speaks for another's: it would run his commands under that one's account. Throws NOT_ALLOWED. */
-export function checkOwner(asker: Asker, { id, owner }: Framework): void {
-  if (asker.name === owner) return;
+export function checkOwner(caller: Caller, { id, owner }: Framework): void {
+  if (caller.name === owner) return;
   throw new MesozooError(
     'NOT_ALLOWED',
     `the framework ${id} belongs to ${owner}: subscribe without an id to get one of your own`,
@@ -15,19 +15,19 @@ export function checkOwner(asker: Asker, { id, owner }: Framework): void {
 }
 
 /** Throws NOT_ALLOWED. */
-export function checkDescription(asker: Asker, info: FrameworkInfo): void {
-  for (const role of rolesOf(info)) demand(asker, 'submit', role);
+export function checkDescription(caller: Caller, info: FrameworkInfo): void {
+  for (const role of rolesOf(info)) demand(caller, 'submit', role);
 }
 
 /** Who manages all its roles may end it. Throws NOT_ALLOWED. */
-export function checkTeardown(asker: Asker, { id, owner, roles }: Framework): void {
-  if (asker.name !== owner && roles.length === 0) demand(asker, 'manage');
-  for (const role of roles) demandToManage(asker, owner, role, `the framework ${id}`);
+export function checkTeardown(caller: Caller, { id, owner, roles }: Framework): void {
+  if (caller.name !== owner && roles.length === 0) demand(caller, 'manage');
+  for (const role of roles) demandToManage(caller, owner, role, `the framework ${id}`);
 }
 
 /** In words; undefined while its owner may submit wherever it takes offers or waits. */
 export function lostRight(
-  owner: Asker,
+  owner: Caller,
   { roles, requests, offers }: Framework,
 ): string | undefined {
   if (owner.may('submit')) return undefined;
@@ -41,7 +41,7 @@ export function lostRight(
  * of one that is there.
  */
 export function reservingProblem(
-  owner: Asker,
+  owner: Caller,
   { role, principal = owner.name }: Reservation,
   isUndone: boolean,
   volumeOwner = owner.name,

@@ -26,18 +26,18 @@ export interface InverseAnswer {
   readonly filters?: Filters | undefined;
 }
 
-type Parts = Pick<Kernel, 'clock' | 'epoch' | 'agents' | 'offers' | 'schedule'>;
+type Deps = Pick<Kernel, 'clock' | 'epoch' | 'agents' | 'offers' | 'schedule'>;
 
 export class InverseOffers {
-  private readonly parts: Parts;
+  private readonly deps: Deps;
   private readonly settings: Pick<OfferSettings, 'refuseSeconds'>;
   /** By framework and agent. */
   private readonly questions = new Map<string, Question>();
   private made = 0;
   private lookAtMs = 0;
 
-  constructor(parts: Parts, settings: InverseOffers['settings']) {
-    this.parts = parts;
+  constructor(deps: Deps, settings: InverseOffers['settings']) {
+    this.deps = deps;
     this.settings = settings;
   }
 
@@ -48,8 +48,8 @@ export class InverseOffers {
     const seconds = said >= 0 ? said : this.settings.refuseSeconds;
     for (const question of this.questions.values()) {
       if (question.framework !== framework || !ids.has(question.id) || question.againAtMs) continue;
-      question.againAtMs = this.parts.clock.monotonicMs() + seconds * 1000;
-      this.parts.schedule.answered(question.agentId, framework.id, status);
+      question.againAtMs = this.deps.clock.monotonicMs() + seconds * 1000;
+      this.deps.schedule.answered(question.agentId, framework.id, status);
     }
   }
 
@@ -65,7 +65,7 @@ export class InverseOffers {
   }
 
   tick(): void {
-    const { clock, schedule, agents, offers } = this.parts;
+    const { clock, schedule, agents, offers } = this.deps;
     const nowMs = clock.monotonicMs();
     if (nowMs < this.lookAtMs) return;
     this.lookAtMs = nowMs + LOOK_INTERVAL_MS;
@@ -82,9 +82,9 @@ export class InverseOffers {
   private ask(framework: Framework, agentId: AgentId): void {
     const key = `${framework.id}/${agentId}`;
     if (framework.isBundled || this.questions.has(key)) return;
-    const unavailability = this.parts.schedule.unavailabilityOf(agentId);
+    const unavailability = this.deps.schedule.unavailabilityOf(agentId);
     if (unavailability === undefined || !framework.lifecycle.matches('subscribed')) return;
-    const id = `${this.parts.epoch}-I${++this.made}`;
+    const id = `${this.deps.epoch}-I${++this.made}`;
     this.questions.set(key, { id, framework, stream: framework.stream!, agentId });
     const offer: InverseOffer = {
       id: { value: id },

@@ -44,7 +44,7 @@ export interface Offer {
 /** Of one event: cut well below a message, whatever characters they are. */
 const CHARACTERS_PER_EVENT = 128 * 1024;
 
-export interface OffersParts {
+export interface OffersDeps {
   readonly clock: Clock;
   readonly epoch: Epoch;
   readonly agents: Agents;
@@ -55,13 +55,13 @@ export interface OffersParts {
 }
 
 export class Offers {
-  private readonly parts: OffersParts;
+  private readonly deps: OffersDeps;
   private readonly offers = new Map<string, Offer>();
   private readonly byAgent = new Map<AgentId, Set<Offer>>();
   private made = 0;
 
-  constructor(parts: OffersParts) {
-    this.parts = parts;
+  constructor(deps: OffersDeps) {
+    this.deps = deps;
   }
 
   /** What the allocator has decided: an offer for each framework, agent and role, and one for each free room. */
@@ -152,7 +152,7 @@ export class Offers {
     if (ofAgent?.delete(offer) && ofAgent.size === 0) this.byAgent.delete(offer.agentId);
     offer.framework.offers.delete(offer);
     offer.framework.lent.delete(offer);
-    for (const holding of offer.holdings) this.parts.ledger.give(holding);
+    for (const holding of offer.holdings) this.deps.ledger.give(holding);
     offer.holdings.clear();
   }
 
@@ -176,7 +176,7 @@ export class Offers {
       const into = byBooks.get(holding.books);
       if (into === undefined) byBooks.set(holding.books, holding);
       else {
-        this.parts.ledger.join(into, holding);
+        this.deps.ledger.join(into, holding);
         holdings.delete(holding);
       }
     }
@@ -187,7 +187,7 @@ export class Offers {
     this.close(offer);
     for (const request of offer.requests) {
       offer.framework.requests.set(request.requestId, request);
-      this.parts.allocator.requestWaits(request);
+      this.deps.allocator.requestWaits(request);
     }
     offer.framework.tell({ type: 'RESCIND', rescind: { offer_id: { value: offer.id } } });
   }
@@ -205,7 +205,7 @@ export class Offers {
   /** The framework is told of its new subscription instead: all offers of the old one are void. */
   closeAll(framework: Framework): void {
     for (const offer of [...framework.offers]) {
-      if (this.parts.planted.has('offer-not-returned')) offer.holdings.clear();
+      if (this.deps.planted.has('offer-not-returned')) offer.holdings.clear();
       this.close(offer);
     }
   }
@@ -228,14 +228,14 @@ export class Offers {
     this.made += 1;
     const { books, account } = holdings[0]!;
     const offer: Offer = {
-      id: `${this.parts.epoch}-O${this.made}`,
+      id: `${this.deps.epoch}-O${this.made}`,
       framework,
       agentId: books.agentId,
       role: account.role.name,
       holdings: new Set(holdings),
       answers: holdings,
       requests,
-      madeAtMs: this.parts.clock.monotonicMs(),
+      madeAtMs: this.deps.clock.monotonicMs(),
       unreserved: unreservedAmong(holdings)?.resources ?? NOTHING,
       wasLent: false,
     };
@@ -246,8 +246,8 @@ export class Offers {
   }
 
   messageOf(offer: Offer): OfferMessage {
-    const { info }: Agent = this.parts.agents.get(offer.agentId)!;
-    const unavailability = this.parts.schedule.unavailabilityOf(offer.agentId);
+    const { info }: Agent = this.deps.agents.get(offer.agentId)!;
+    const unavailability = this.deps.schedule.unavailabilityOf(offer.agentId);
     const executors = offer.framework.executors.get(offer.agentId);
     return {
       id: { value: offer.id },

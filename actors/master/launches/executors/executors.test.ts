@@ -8,8 +8,12 @@ const named = { agent_id: { value: 'a1' }, executor_id: { value: 'e' } };
 const usual = { type: 'DEFAULT', executor_id: named.executor_id, resources: cpus(0.5) };
 const custom = { ...usual, type: 'CUSTOM', command: { value: './executor' } };
 const task = (name: string, more: object = {}) => ({
-  ...{ name, task_id: { value: name }, agent_id: named.agent_id },
-  ...{ resources: cpus(1), command: { value: 'true' }, ...more },
+  name,
+  task_id: { value: name },
+  agent_id: named.agent_id,
+  resources: cpus(1),
+  command: { value: 'true' },
+  ...more,
 });
 const group = (tasks: object[], executor: object = usual) => ({
   type: 'LAUNCH_GROUP',

@@ -18,7 +18,7 @@ import type { LaunchBook } from '../book.ts';
 import type { Launch } from '../launch.ts';
 import type { LaunchLife } from '../life.ts';
 
-export interface ExecutorsParts {
+export interface ExecutorsDeps {
   readonly clock: Clock;
   readonly launches: LaunchBook;
   readonly life: LaunchLife;
@@ -47,10 +47,10 @@ type OrderFields = Partial<Extract<OrderBody, { type: 'launch' }>>;
 export class Executors {
   /** Default executors without a task, and whether their time is over. */
   private readonly idle = new WeakMap<Launch, { isOver: boolean }>();
-  private readonly parts: ExecutorsParts;
+  private readonly deps: ExecutorsDeps;
 
-  constructor(parts: ExecutorsParts) {
-    this.parts = parts;
+  constructor(deps: ExecutorsDeps) {
+    this.deps = deps;
   }
 
   /** As in Mesos, nothing happens for one that is not known. */
@@ -63,14 +63,14 @@ export class Executors {
     const launch = find(framework, message);
     if (launch?.executor?.type !== 'CUSTOM') return;
     const { agentId, attemptId } = launch;
-    const { afterwards, orders } = this.parts;
+    const { afterwards, orders } = this.deps;
     framework.activity.validCalls.add('MESSAGE');
     // Behind the launches that were asked for before it.
     afterwards(() => orders.send(agentId, { type: 'message', attemptId, data: message.data }));
   }
 
   messageFrom({ agentId, attemptId, data }: AgentMessages['message']): void {
-    const launch = this.parts.launches.get(attemptId);
+    const launch = this.deps.launches.get(attemptId);
     if (launch?.executor === undefined || launch.agentId !== agentId) return;
     const { agent_id, task_id: executor_id } = launch.info;
     launch.framework.tell({ type: 'MESSAGE', message: { agent_id, executor_id, data } });
@@ -82,7 +82,7 @@ export class Executors {
     const ties = this.tiesOf(launch);
     if (framework.isBundled) return role === DEFAULT_ROLE ? ties : { ...ties, origin: { role } };
     const above =
-      membership?.isCustom === false ? this.parts.launches.get(membership.executor) : undefined;
+      membership?.isCustom === false ? this.deps.launches.get(membership.executor) : undefined;
     // Each order has them, so what can be large is left out.
     const executor = above?.executor && {
       ...above.executor,
@@ -95,21 +95,21 @@ export class Executors {
 
   private tiesOf(launch: Launch): OrderFields | undefined {
     const { membership, executor, framework } = launch;
-    const volumes = this.parts.volumes.usedBy(launch);
+    const volumes = this.deps.volumes.usedBy(launch);
     if (executor !== undefined) {
       const framework_info = { ...framework.info, id: { value: framework.id } };
       return { volumes, program: { executor_info: executor, framework_info } };
     }
     if (membership === undefined) return volumes.length > 0 ? { volumes } : undefined;
     // A default executor has no sandbox in which its tasks could find them.
-    const shared = membership.isCustom ? undefined : this.parts.launches.get(membership.executor);
-    if (shared !== undefined) volumes.push(...this.parts.volumes.usedBy(shared));
+    const shared = membership.isCustom ? undefined : this.deps.launches.get(membership.executor);
+    if (shared !== undefined) volumes.push(...this.deps.volumes.usedBy(shared));
     return { volumes, membership };
   }
 
   /** Once a turn, before its writes: what follows from the changes of executors and their tasks. */
   settle(): void {
-    const { unsettled } = this.parts.launches;
+    const { unsettled } = this.deps.launches;
     for (const launch of unsettled) {
       unsettled.delete(launch);
       const { membership, chart } = launch;
@@ -119,7 +119,7 @@ export class Executors {
   }
 
   private taskEnded(launch: Launch, { executor, group = [], isCustom }: Membership): void {
-    const { launches } = this.parts;
+    const { launches } = this.deps;
     const isBroken = isCustom
       ? neverGiven.includes(launch.pending.at(-1)?.reason)
       : launch.chart.region === 'ended' && launch.chart.state !== 'TASK_FINISHED';
@@ -135,7 +135,7 @@ export class Executors {
     if (tasks.length > 0) this.idle.delete(launch);
     if (chart.isActive && tasks.length === 0) {
       if (this.lingers(launch)) return;
-      const { life, clock } = this.parts;
+      const { life, clock } = this.deps;
       life.send(launch, 'ATTEMPT_FINISHED', { atMs: clock.wallMs(), exitCode: 0 });
     } else if (!chart.isActive || chart.context.killRequested)
       for (const task of tasks) {
@@ -150,19 +150,19 @@ export class Executors {
     if (known !== undefined) return !known.isOver;
     const time = { isOver: false };
     this.idle.set(launch, time);
-    this.parts.clock.after(LINGER_MS, () => {
+    this.deps.clock.after(LINGER_MS, () => {
       time.isOver = true;
-      this.parts.launches.unsettled.add(launch);
+      this.deps.launches.unsettled.add(launch);
     });
     return true;
   }
 
   private activeTasksOf(executor: AttemptId): readonly Launch[] {
-    return [...this.parts.launches.tasksOf(executor)].filter(({ chart }) => chart.isActive);
+    return [...this.deps.launches.tasksOf(executor)].filter(({ chart }) => chart.isActive);
   }
 
   private kill(launch: Launch | undefined): void {
-    const { life, clock } = this.parts;
+    const { life, clock } = this.deps;
     if (launch === undefined || !launch.chart.isActive || launch.chart.context.killRequested)
       return;
     life.send(launch, 'KILL_REQUESTED', { atMs: clock.wallMs(), reason: 'REASON_TASK_KILLED' });

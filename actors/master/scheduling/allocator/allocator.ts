@@ -365,7 +365,7 @@ export class Allocator implements LedgerListener {
     return true;
   }
 
-  /** Parts of a gang are not looked for there. */
+  /** Deps of a gang are not looked for there. */
   private findReserved({ shape, line }: Group): AgentBooks | undefined {
     if (shape.gang !== ALONE || shape.isExclusive) return undefined;
     return this.reserved.find(

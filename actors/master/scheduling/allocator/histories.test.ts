@@ -116,8 +116,11 @@ class World {
       `t${this.count++}`,
       { cpus: 1 + (b % 3) },
       {
-        ...{ role, constraints, kind: `kind${(a + b) % kinds.length}` },
-        ...{ user: b % 2 === 0 ? 'u' : 'v', priority: a % 2 },
+        role,
+        constraints,
+        kind: `kind${(a + b) % kinds.length}`,
+        user: b % 2 === 0 ? 'u' : 'v',
+        priority: a % 2,
         ...(constraints.length === 0 && a > 3 && { gang: { parts: a - 2, perAgent: 1 + (b % 2) } }),
       },
     );

@@ -16,7 +16,7 @@ import type { Taker } from './contract.ts';
 import type { Headroom } from './headroom.ts';
 import type { IsWorthOffering } from './least-offer.ts';
 
-export interface TakerParts {
+export interface TakerDeps {
   readonly openings: Openings;
   readonly roles: Roles;
   readonly headroom: Headroom;
@@ -42,7 +42,7 @@ export class TakerLine {
     account: Account,
     taker: Taker,
     turn: Turn,
-    { openings, roles, headroom, isKept, isWorthOffering }: TakerParts,
+    { openings, roles, headroom, isKept, isWorthOffering }: TakerDeps,
   ) {
     this.account = account;
     this.taker = taker;

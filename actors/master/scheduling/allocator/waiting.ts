@@ -9,7 +9,7 @@ import type { WaitingRequest } from './contract.ts';
 import { Group, RequestLine, RequestTurn } from './request-line.ts';
 import { keyOf, Shape } from './shape.ts';
 
-export interface WaitingParts {
+export interface WaitingDeps {
   readonly ledger: Ledger;
   readonly places: Places;
   readonly isKept: (books: AgentBooks) => boolean;
@@ -23,11 +23,11 @@ export interface WaitingParts {
 export class Waiting {
   readonly lines = new Map<string, RequestLine>();
   readonly shapes = new Map<string, Shape>();
-  private readonly parts: WaitingParts;
+  private readonly deps: WaitingDeps;
   private readonly turns = new Map<RequestId, RequestTurn>();
 
-  constructor(parts: WaitingParts) {
-    this.parts = parts;
+  constructor(deps: WaitingDeps) {
+    this.deps = deps;
   }
 
   get size(): number {
@@ -61,16 +61,16 @@ export class Waiting {
     }
     line.groups.delete(group.key);
     shape.groups.delete(group);
-    this.parts.groupGone(group);
+    this.deps.groupGone(group);
     this.count(group, -1);
     if (shape.groups.size === 0) {
       this.shapes.delete(shape.key);
-      this.parts.places.end(shape.search);
+      this.deps.places.end(shape.search);
     }
     if (line.groups.size > 0) return;
     this.lines.delete(lineKey(request.frameworkId, request.role));
-    this.parts.lineGone(line);
-    this.parts.ledger.leave(line.account);
+    this.deps.lineGone(line);
+    this.deps.ledger.leave(line.account);
   }
 
   /** In a role and below, for each where somebody does. Costs what there are of lines and groups. */
@@ -94,7 +94,7 @@ export class Waiting {
     const key = lineKey(frameworkId, role);
     let line = this.lines.get(key);
     if (line === undefined) {
-      const { ledger, policy } = this.parts;
+      const { ledger, policy } = this.deps;
       line = new RequestLine(ledger.enter(frameworkId, role), policy());
       this.lines.set(key, line);
     }
@@ -105,7 +105,7 @@ export class Waiting {
     const key = keyOf(request);
     let shape = this.shapes.get(key);
     if (shape === undefined) {
-      const { places, ledger, isKept } = this.parts;
+      const { places, ledger, isKept } = this.deps;
       shape = new Shape(request, places, ledger, isKept);
       this.shapes.set(key, shape);
     }
@@ -127,7 +127,7 @@ export class Waiting {
   private count({ line, user }: Group, change: 1 | -1): void {
     const { role } = line.account;
     for (const above of role.path) above.countWaiting(user, change);
-    this.parts.rolesMove(role);
+    this.deps.rolesMove(role);
   }
 }
 

@@ -1,5 +1,5 @@
 /**
- * The ledger against a slow and obvious account: a list of who holds what, added up anew after every step of a random
+ * The ledger against a slow and obvious account: a list of who holds what, added up again after every step of a random
  * history in which agents come, go and come back smaller, holdings are taken, cut, joined and given back, and some of it is
  * reserved.
  */
@@ -64,7 +64,9 @@ class Histories {
     this.ledger.listener = {
       opened: (books) => this.opened.add(books),
       closed: (books) => this.opened.delete(books),
-      ...{ located: nothing, grew: nothing, gave: nothing },
+      located: nothing,
+      grew: nothing,
+      gave: nothing,
     };
   }
 

@@ -135,7 +135,7 @@ export class Ledger {
     return true;
   }
 
-  /** `change` changes what is reserved there, of what nobody holds. All books are opened anew, since it is rare. */
+  /** `change` changes what is reserved there, of what nobody holds. All books are opened again, since it is rare. */
   rearrange(agentId: AgentId, change: () => void): void {
     const books = this.books.get(agentId);
     const whole = books?.agent && books.known;

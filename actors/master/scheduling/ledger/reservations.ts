@@ -29,7 +29,7 @@ import type { WriteGroup } from '../../../shared/scheduler/bundled.ts';
 import { TreeRecords } from '../../leadership/tree-records.ts';
 
 const volume = z.object({
-  /** Of its folder. One that is made again under the same name has another, and so is empty. */
+  /** Of its directory. One that is made again under the same name has another, and so is empty. */
   id: z.string(),
   /** Of those that people have made with its owner: protocol/auth/owned-names.ts. */
   name: z.string(),
@@ -55,7 +55,7 @@ export class Reservations {
   private readonly volumes = new Map<AgentId, readonly Volume[]>();
   /** Those that people have made. */
   private readonly byName = new Map<string, Volume>();
-  /** Ids of destroyed volumes, until their agent says that the folder is gone. */
+  /** Ids of destroyed volumes, until their agent says that the directory is gone. */
   readonly destroyed = new Map<AgentId, readonly string[]>();
   private readonly records = new TreeRecords<AgentId>(treePaths.reservations);
 
@@ -124,7 +124,7 @@ export class Reservations {
     this.keep(agentId);
   }
 
-  folderRemoved(agentId: AgentId, id: string): void {
+  directoryRemoved(agentId: AgentId, id: string): void {
     const left = this.destroyed.get(agentId)?.filter((one) => one !== id);
     if (left === undefined) return;
     this.setDestroyed(agentId, left);

@@ -10,9 +10,9 @@ import {
 } from '../../../../protocol/resources/quantities.ts';
 import type { Held, Role } from '../roles/role.ts';
 import type { Roles } from '../roles/roles.ts';
-import { byPriority, type Policy, type PolicyParts, rounded } from './contract.ts';
+import { byPriority, type Policy, type PolicyDeps, rounded } from './contract.ts';
 
-export function capacity({ roles }: PolicyParts): Policy {
+export function capacity({ roles }: PolicyDeps): Policy {
   /** 1: all of the guarantee. */
   const useOf = (role: Role, held: Held) =>
     held.measured(roles.version, () => rounded(partOf(held.quantities, comparedOf(roles, role))));

@@ -43,7 +43,7 @@ export interface Policy {
 
 export { type PolicyName, policyNames };
 
-export interface PolicyParts {
+export interface PolicyDeps {
   readonly roles: Roles;
   /** Only first come, first served can be. */
   readonly isStrict: boolean;

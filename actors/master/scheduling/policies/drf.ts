@@ -6,9 +6,9 @@
 import { dominantShare, type Quantities } from '../../../../protocol/resources/quantities.ts';
 import type { Bound, Held, Role } from '../roles/role.ts';
 import type { Roles } from '../roles/roles.ts';
-import { byPriority, type Policy, type PolicyParts, rounded } from './contract.ts';
+import { byPriority, type Policy, type PolicyDeps, rounded } from './contract.ts';
 
-export function drf({ roles }: PolicyParts): Policy {
+export function drf({ roles }: PolicyDeps): Policy {
   const shareOf = (held: Held, weight = 1) =>
     held.measured(roles.version, () =>
       rounded(dominantShare(held.quantities, roles.whole) / weight),

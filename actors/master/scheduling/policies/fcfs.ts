@@ -1,7 +1,7 @@
 /** First come, first served: in the order of submission; within a line a greater priority goes first. */
-import { byPriority, type Policy, type PolicyParts } from './contract.ts';
+import { byPriority, type Policy, type PolicyDeps } from './contract.ts';
 
-export function fcfs({ isStrict }: PolicyParts): Policy {
+export function fcfs({ isStrict }: PolicyDeps): Policy {
   return {
     name: 'fcfs',
     isStrict,

@@ -1,11 +1,11 @@
 /** The policies there are, by the names under which they are chosen. */
 import { capacity } from './capacity.ts';
-import type { Policy, PolicyName, PolicyParts } from './contract.ts';
+import type { Policy, PolicyDeps, PolicyName } from './contract.ts';
 import { drf } from './drf.ts';
 import { fcfs } from './fcfs.ts';
 import { lrf } from './lrf.ts';
 
-export const policies: Readonly<Record<PolicyName, (parts: PolicyParts) => Policy>> = {
+export const policies: Readonly<Record<PolicyName, (deps: PolicyDeps) => Policy>> = {
   fcfs,
   lrf,
   capacity,

@@ -39,7 +39,7 @@ export class Held {
   /** How often something was given. */
   times = 0;
   private measure = 0;
-  /** Of the roles for which it was worked out; -1: it is to be worked out anew. */
+  /** Of the roles for which it was worked out; -1: it is to be worked out again. */
   private version = -1;
 
   change(by: FullQuantities, sign: 1 | -1): void {

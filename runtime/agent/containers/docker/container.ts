@@ -35,7 +35,7 @@ const KILLED = 137;
 const UNSEEN = 255;
 const units = kernelUnits();
 
-export interface ContainerParts {
+export interface ContainerDeps {
   readonly engine: Engine;
   readonly inventory: Inventory;
   readonly log: Logger;
@@ -56,7 +56,7 @@ export class Container {
   /** When the engine has started it, or never will. */
   readonly begun: Promise<void>;
   readonly id: string;
-  private readonly parts: ContainerParts;
+  private readonly deps: ContainerDeps;
   private readonly relay: Relay;
   private weighing = Promise.resolve();
   private readonly notes: Notes;
@@ -69,13 +69,13 @@ export class Container {
   private endingSignal: TaskSignal | undefined;
   private readonly used = { cpuSeconds: 0, memBytesMax: 0 };
 
-  constructor(parts: ContainerParts, id: string, notes: Notes, relay: Relay) {
+  constructor(deps: ContainerDeps, id: string, notes: Notes, relay: Relay) {
     this.relay = relay;
-    this.parts = parts;
+    this.deps = deps;
     this.id = id;
     this.notes = notes;
     this.made = notes.read('made');
-    parts.inventory.keep(id);
+    deps.inventory.keep(id);
     this.begun = this.awaitStart();
     this.ended = relay.ended.then((end) => this.conclude(end));
   }
@@ -92,20 +92,20 @@ export class Container {
 
   weigh(cpus: number): void {
     const body = { CpuShares: cpuSharesOf(cpus) };
-    const update = () => this.parts.engine.ask(`POST /containers/${this.id}/update`, { body });
+    const update = () => this.deps.engine.ask(`POST /containers/${this.id}/update`, { body });
     // In order, and only the last of those that have waited.
     const weighing: Promise<void> = this.weighing
       .then(() => (this.weighing === weighing ? update() : undefined))
       .catch(({ message: why }: Error) => {
         if (this.hasRelay)
-          this.parts.log.warn('a container keeps its former cpu shares', { id: this.id, why });
+          this.deps.log.warn('a container keeps its former cpu shares', { id: this.id, why });
       });
     this.weighing = weighing;
   }
 
   resize({ rows, columns }: TerminalSize): void {
     const route = `POST /containers/${this.id}/resize?h=${rows}&w=${columns}`;
-    this.parts.engine.ask(route).catch(() => undefined); // it has ended
+    this.deps.engine.ask(route).catch(() => undefined); // it has ended
   }
 
   members(): readonly ProcessStat[] {
@@ -125,9 +125,9 @@ export class Container {
     while (this.hasRelay && !this.notes.has('started')) await this.wait(START_LOOK_MS);
     this.firstPid = this.notes.read('started')?.pid ?? 0;
     this.list = listOfMembers(this.id, this.firstPid);
-    const folder = this.made?.pins;
-    const why = folder && (await releasePins(this.parts.engine.socket, folder).catch(String));
-    if (why) this.parts.log.warn('sources of a container stay mounted', { folder, why });
+    const directory = this.made?.pins;
+    const why = directory && (await releasePins(this.deps.engine.socket, directory).catch(String));
+    if (why) this.deps.log.warn('sources of a container stay mounted', { directory, why });
   }
 
   // ── Signals ───────────────────────────────────────────────────────────────────────────────────────────────
@@ -136,7 +136,7 @@ export class Container {
   private async deliver(signal: TaskSignal, to: SignalTarget | undefined): Promise<boolean> {
     const members = membersIn(this.list);
     if (this.list === undefined || !members.every(maySignal))
-      return this.parts.engine.ask(`POST /containers/${this.id}/kill?signal=${signal}`).then(
+      return this.deps.engine.ask(`POST /containers/${this.id}/kill?signal=${signal}`).then(
         () => true,
         ({ status }) => status !== undefined,
       );
@@ -177,9 +177,9 @@ export class Container {
     try {
       this.notes.write('end', end);
     } catch (error) {
-      this.parts.log.warn('the end of a container could not be noted', { why: String(error) });
+      this.deps.log.warn('the end of a container could not be noted', { why: String(error) });
     }
-    await this.parts.inventory.remove(this.id);
+    await this.deps.inventory.remove(this.id);
     return end;
   }
 
@@ -193,8 +193,8 @@ export class Container {
   private async awaitEnd(ofRelay: ProcessEnd): Promise<ProcessEnd> {
     let logged: string | undefined;
     const failed = ({ message: why }: Error): undefined => {
-      if (why !== logged && !this.parts.closed.aborted)
-        this.parts.log.warn('the end of a container is not known yet', { id: this.id, why });
+      if (why !== logged && !this.deps.closed.aborted)
+        this.deps.log.warn('the end of a container is not known yet', { id: this.id, why });
       logged = why;
     };
     for (let seenAtMs = performance.now(); ; await this.wait(ENGINE_LOOK_MS)) {
@@ -203,14 +203,14 @@ export class Container {
       if (membersIn(this.list).length > 0) seenAtMs = performance.now();
       else if (this.endingSignal !== undefined && this.list !== undefined)
         return { kind: 'signalled', signal: this.endingSignal, ...this.used };
-      else if (performance.now() - seenAtMs > this.parts.engineAwayMs)
+      else if (performance.now() - seenAtMs > this.deps.engineAwayMs)
         return lost("Docker's engine is away, and with it the exit status: start the engine");
     }
   }
 
   /** Undefined: to be asked again. Rejects where the engine is away. */
   private async askForEnd(ofRelay: ProcessEnd): Promise<ProcessEnd | undefined> {
-    const { engine, log, closed } = this.parts;
+    const { engine, log, closed } = this.deps;
     const state = (await engine.find<Inspected>(`GET /containers/${this.id}/json`))?.State;
     if (state === undefined) return lost('somebody else has removed its container');
     if (state.Running) {
@@ -241,7 +241,7 @@ export class Container {
     if (OOMKilled || ExitCode !== KILLED || this.endingSignal !== undefined) return OOMKilled;
     const until = (Date.now() + LATE_EVENT_MS) / 1000;
     const wanted = filters({ container: [this.id], event: ['oom'] });
-    const events = await this.parts.engine.stream(`GET /events?since=1&until=${until}&${wanted}`);
+    const events = await this.deps.engine.stream(`GET /events?since=1&until=${until}&${wanted}`);
     return (await text(events)) !== '';
   }
 
@@ -256,7 +256,7 @@ export class Container {
   /** For ever once the agent has stopped: the next one goes on. */
   private wait(delayMs: number): Promise<void> {
     return pause(delayMs).then(() =>
-      this.parts.closed.aborted ? new Promise(() => undefined) : undefined,
+      this.deps.closed.aborted ? new Promise(() => undefined) : undefined,
     );
   }
 }

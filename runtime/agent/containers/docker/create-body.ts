@@ -21,7 +21,7 @@ export interface Found {
   readonly mounts: readonly Mount[];
   /** Further ones, whose sources are pins (pins.ts). */
   readonly pinned: readonly Mount[];
-  /** The sandbox's own folder, on the machine. */
+  /** The sandbox's own directory, on the machine. */
   readonly work: string;
   readonly labels: Readonly<Record<string, string>>;
 }
@@ -40,16 +40,19 @@ export function createBody(spec: LaunchSpec, container: ImageSpec, found: Found)
     ...(entrypoint !== undefined && { Entrypoint: [entrypoint] }),
     Env: environmentOf({ ...parameters.pairs('env'), ...spec.env }, found),
     User: parameters.last('user') ?? (user && `${user.uid}:${user.gid}`),
-    WorkingDir: parameters.last('workdir') ?? spec.folder ?? (ofImage || SANDBOX),
+    WorkingDir: parameters.last('workdir') ?? spec.directory ?? (ofImage || SANDBOX),
     Hostname: parameters.last('hostname') ?? container.hostname,
     Labels: { ...parameters.pairs('label'), ...found.labels, 'mesozoo.attempt': spec.sandbox },
-    ...{ Tty: typeof spec.input === 'object', OpenStdin: hasInput },
+    Tty: typeof spec.input === 'object',
+    OpenStdin: hasInput,
     StdinOnce: spec.input === 'stream',
     ExposedPorts: Object.fromEntries(Object.keys(ports).map((port) => [port, {}])),
     NetworkingConfig: parameters.networkingConfig(container.network),
     HostConfig: {
       ...parameters.hostConfig(),
-      ...{ NetworkMode: container.network, PortBindings: ports, Privileged: privileged },
+      NetworkMode: container.network,
+      PortBindings: ports,
+      Privileged: privileged,
       GroupAdd: [...(user?.groups.map(String) ?? []), ...parameters.all('group-add')],
       // Else a setuid program in the image would make its account root, over all that is mounted.
       SecurityOpt: [
@@ -70,7 +73,9 @@ function environmentOf(env: LaunchSpec['env'], { image, account }: Found): strin
     ...defaults,
     ...pairsOf(image.Config?.Env ?? []),
     ...env,
-    ...{ MESOZOO_SANDBOX: SANDBOX, MESOS_SANDBOX: SANDBOX, MESOS_DIRECTORY: SANDBOX },
+    MESOZOO_SANDBOX: SANDBOX,
+    MESOS_SANDBOX: SANDBOX,
+    MESOS_DIRECTORY: SANDBOX,
   }).map((pair) => pair.join('='));
 }
 
@@ -95,15 +100,19 @@ function mountsOf(
     Target: resolve(SANDBOX, target),
     ReadOnly: readOnly,
   });
-  const folders = mounts
+  const directories = mounts
     .filter(({ source }) => isAbsolute(source))
     .map((mount) => ({
-      ...{ Type: 'bind', Source: mount.source, ...place(mount) },
+      Type: 'bind',
+      Source: mount.source,
+      ...place(mount),
       // Engines before 25 leave what is mounted below it writable.
       BindOptions: { NonRecursive: mount.readOnly },
     }));
   const volumes = engineVolumes.map((volume) => ({
-    ...{ Type: 'volume', Source: volume.name, ...place(volume) },
+    Type: 'volume',
+    Source: volume.name,
+    ...place(volume),
     VolumeOptions: {
       DriverConfig: {
         Name: volume.driver ?? parameters.last('volume-driver'),
@@ -115,7 +124,7 @@ function mountsOf(
     Binds: [{ source: '.', target: '.', readOnly: false }, ...inSandbox, ...pinned].map(
       (one) => `${resolve(work, one.source)}:${place(one).Target}:${one.readOnly ? 'ro' : 'rw'}`,
     ),
-    Mounts: [...folders, ...volumes],
+    Mounts: [...directories, ...volumes],
   };
 }
 
@@ -153,7 +162,8 @@ function limitsOf({ bounds, limits = {} }: LaunchSpec, parameters: Parameters) {
     as: limits.addressSpaceMiB && limits.addressSpaceMiB * MIB,
   };
   return {
-    ...{ Memory: memBytes, PidsLimit: processesMax },
+    Memory: memBytes,
+    PidsLimit: processesMax,
     MemorySwap: memBytes && (parameters.bytes('memory-swap') ?? memBytes),
     // The kernel takes no less of either, and no more shares.
     CpuShares: cpus && cpuSharesOf(cpus),

@@ -8,14 +8,14 @@ import { programPath } from '../../processes/linux/programs.ts';
 import { asAccount } from '../mounts.ts';
 import { planPins } from '../pins.ts';
 import type { Place, Prepared } from '../prepared.ts';
-import type { ContainerParts } from './container.ts';
+import type { ContainerDeps } from './container.ts';
 import { createBody } from './create-body.ts';
 import { ensureImage } from './images.ts';
 import { isOperator, type ListedMount, refusalOf } from './rights.ts';
 
 /** Rejects with LAUNCH_FAILED. */
 export async function prepareContainer(
-  { engine, inventory, listed }: ContainerParts & { readonly listed: readonly ListedMount[] },
+  { engine, inventory, listed }: ContainerDeps & { readonly listed: readonly ListedMount[] },
   spec: LaunchSpec,
   container: ImageSpec,
   place: Place,
@@ -41,7 +41,11 @@ export async function prepareContainer(
     );
   const { labels } = inventory;
   const body = createBody(spec, container, {
-    ...{ image, account, work, labels, pinned: pins?.mounts ?? [] },
+    image,
+    account,
+    work,
+    labels,
+    pinned: pins?.mounts ?? [],
     mounts: pins === undefined ? mounts : mounts.filter(({ isAgents }) => isAgents),
   });
   const id = await inventory.create(spec.sandbox, body);
@@ -49,12 +53,17 @@ export async function prepareContainer(
   return {
     made: {
       identity: { kind: 'image', sandbox: spec.sandbox, id, network, published },
-      ...{ hasInit: body.HostConfig.Init, memBytes: body.HostConfig.Memory, pins: pins?.folder },
+      hasInit: body.HostConfig.Init,
+      memBytes: body.HostConfig.Memory,
+      pins: pins?.directory,
     },
     spec: {
       ...spec,
       // These are the container's.
-      ...{ bounds: undefined, devices: undefined, limits: undefined, folder: undefined },
+      bounds: undefined,
+      devices: undefined,
+      limits: undefined,
+      directory: undefined,
       argv: [...relay, id, ...rest],
       env: { PATH: '/usr/bin:/bin' },
       keepsAccount: true,
@@ -67,10 +76,10 @@ function inputOf({ input }: LaunchSpec): string {
 }
 
 /** As relay.pl takes it. The container's output passes through it, and so reaches the files that it has opened. */
-function preludeOf({ folder }: LaunchSpec, { prelude, user }: Place): readonly string[] {
+function preludeOf({ directory }: LaunchSpec, { prelude, user }: Place): readonly string[] {
   if (prelude.length === 0) return [];
   const script = [
-    ...(folder === undefined ? [] : [`cd -- ${quoted(folder)} || exit 1`]),
+    ...(directory === undefined ? [] : [`cd -- ${quoted(directory)} || exit 1`]),
     ...prelude,
     'echo >&5; cat <&4 >&2 & exec 4<&-; cat; exec <&-; wait',
   ];

@@ -86,8 +86,13 @@ export class Engine {
     const { body, signal, silenceMs = SILENCE_MS } = call;
     const headers = { 'Content-Type': 'application/json', ...call.headers };
     const sent = request({
-      ...{ socketPath: this.socket, agent: false, timeout: silenceMs },
-      ...{ method, path, headers, signal },
+      socketPath: this.socket,
+      agent: false,
+      timeout: silenceMs,
+      method,
+      path,
+      headers,
+      signal,
     });
     sent.on('timeout', () => sent.destroy(new Error(`silent for ${silenceMs / 1000} s`)));
     sent.on('error', (error) => failed(this.away(error)));

@@ -96,13 +96,13 @@ export class Exec implements InsideCommand {
     if (this.container === undefined) return { failure: 'the task has ended' };
     const Tty = typeof input === 'object';
     const body = {
-      ...{ Cmd: argv, Env: Object.entries(env).map((pair) => pair.join('=')), Tty },
-      ...{
-        AttachStdin: input !== undefined,
-        AttachStdout: true,
-        AttachStderr: true,
-        DetachKeys: DETACH_KEYS,
-      },
+      Cmd: argv,
+      Env: Object.entries(env).map((pair) => pair.join('=')),
+      Tty,
+      AttachStdin: input !== undefined,
+      AttachStdout: true,
+      AttachStderr: true,
+      DetachKeys: DETACH_KEYS,
     };
     const route = `POST /containers/${this.container}/exec`;
     this.id = (await this.engine.ask<{ Id: string }>(route, { body })).Id;

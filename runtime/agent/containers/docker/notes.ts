@@ -15,7 +15,7 @@ export interface Made {
   readonly identity: ContainerIdentity;
   /** The engine's small first process stands before the command. */
   readonly hasInit?: boolean;
-  /** The folder of its pins (pins.ts). */
+  /** The directory of its pins (pins.ts). */
   readonly pins?: string | undefined;
   readonly memBytes?: number | undefined;
 }

@@ -13,7 +13,7 @@ const FOR_ALL: readonly ParameterKey[] = [
   ...(['net-alias', 'network-alias', 'volume', 'shm-size', 'cpus'] as const),
 ];
 
-/** A folder that every account may mount, with all below it. */
+/** A directory that every account may mount, with all below it. */
 export interface ListedMount {
   readonly path: string;
   readonly readOnly: boolean;
@@ -33,7 +33,7 @@ export function refusalOf(
   if (isOperator(uid)) return undefined;
   const advice = "is for operators: leave it out, or run it as the agent's own account";
   if (privileged) return `a privileged container ${advice}`;
-  // They have no owner, and their options can name any folder.
+  // They have no owner, and their options can name any directory.
   if (engineVolumes.length > 0) return `a volume of Docker ${advice}`;
   const parameter = parameters.find(({ key, value }) =>
     key === 'volume-driver' ? !/^(local)?$/.test(value) : !FOR_ALL.includes(key),

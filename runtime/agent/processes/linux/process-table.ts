@@ -12,7 +12,7 @@ export class ProcessTable {
   private readonly sandboxes = new Map<number, string | undefined>();
   private staleAtMs = 0;
 
-  /** The next question looks anew. */
+  /** The next question looks again. */
   forget(): void {
     this.staleAtMs = 0;
   }

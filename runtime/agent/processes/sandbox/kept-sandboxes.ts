@@ -24,7 +24,7 @@ export function measureSandboxes(
     const lines = [...output.matchAll(/^(\d+)\s+(.+)$/gm)];
     measured(new Map(lines.map(([, kibibytes, name]) => [name!, Number(kibibytes) * 1024])));
   };
-  void runProgram(['du', '-skx', '--', ...names], { folder: root }).then(({ output }) =>
+  void runProgram(['du', '-skx', '--', ...names], { directory: root }).then(({ output }) =>
     tell(output),
   );
 }

@@ -2,7 +2,7 @@
 import { hash } from 'node:crypto';
 import { lstatSync, realpathSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { removeFolders } from '../../host/remove-folders.ts';
+import { removeDirectories } from '../../host/remove-directories.ts';
 import { suffixOf } from './runs.ts';
 
 /** Programs make sockets there, whose paths have 107 bytes at most; Chromium adds 46, Python 32. */
@@ -14,7 +14,7 @@ export interface Temporary {
   readonly link?: string;
 }
 
-export class TemporaryFolders {
+export class TemporaryDirectories {
   private readonly isOpenToOthers: boolean;
   private readonly salt: bigint;
 
@@ -37,7 +37,7 @@ export class TemporaryFolders {
     const left = [this.of(run, false).directory, this.outside(run)].filter((path) =>
       lstatSync(path, { throwIfNoEntry: false }),
     );
-    if (left.length > 0) void removeFolders(left);
+    if (left.length > 0) void removeDirectories(left);
   }
 
   private outside(run: string): string {

@@ -5,7 +5,7 @@
 import { readdirSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Logger } from '../../../../actors/ports/actor.ts';
-import { removeFolders } from '../../host/remove-folders.ts';
+import { removeDirectories } from '../../host/remove-directories.ts';
 
 export const TRASH_PREFIX = '.removed-';
 /** Their names are arguments. */
@@ -46,7 +46,7 @@ export class Trash {
     const names = this.waiting.splice(0, AT_ONCE_MAX);
     this.isEmptying = names.length > 0;
     if (!this.isEmptying) return;
-    void removeFolders(names, this.root).then((why) => {
+    void removeDirectories(names, this.root).then((why) => {
       if (why !== undefined) this.log.warn('sandbox could not be removed', { why });
       this.empty();
     });

@@ -1,4 +1,4 @@
-/** The command as the wrapper is told it: if asked for, in another folder, with another umask, as another user. */
+/** The command as the wrapper is told it: if asked for, in another directory, with another umask, as another user. */
 import type { LaunchSpec } from '../../../../actors/ports/processes.ts';
 import { assert, MesozooError } from '../../../../protocol/core/errors.ts';
 import type { GroupOrder } from '../../cgroups/cgroups.ts';
@@ -40,7 +40,7 @@ export function orderOf(spec: LaunchSpec, place: Place, user: User | undefined):
   const environment = environmentOf(spec, place);
   const made = entrances === undefined ? temporary : undefined;
   const fields = [
-    ...[run, work, spec.folder ?? work, spec.umask ?? ''],
+    ...[run, work, spec.directory ?? work, spec.umask ?? ''],
     isOtherAccount(user) ? [user.uid, user.gid, ...user.groups].join(' ') : '',
     spec.keepsAccount ? 'keeps' : '',
     typeof spec.input === 'object' ? 'terminal' : '',
@@ -77,14 +77,14 @@ export function isOtherAccount(user: User | undefined): user is User {
 }
 
 /** Says to the task where it is; where it names no home, its sandbox is one. */
-function environmentOf({ env, folder }: LaunchSpec, { work, temporary }: Place) {
+function environmentOf({ env, directory }: LaunchSpec, { work, temporary }: Place) {
   const environment = new Map([['HOME', work]]);
   if (temporary !== undefined) environment.set('TMPDIR', temporary.link ?? temporary.directory);
   for (const name of Object.keys(env)) environment.set(name, env[name]!);
   return environment
     .set('MESOZOO_SANDBOX', work)
     .set('MESOS_SANDBOX', work)
-    .set('PWD', folder ?? work);
+    .set('PWD', directory ?? work);
 }
 
 function limitsOf({ limits }: LaunchSpec): string {

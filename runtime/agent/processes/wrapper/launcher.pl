@@ -7,7 +7,7 @@
 #   stream.sh RUN                       a wrapper inside that shell
 #   terminal.sh RUN ROWS COLUMNS UID    the same, with a new terminal
 #   inside STREAMS [ROWS COLUMNS UID]   a wrapper for one command inside a task (inside.pl)
-#   program SECONDS FOLDER ARGV...      it answers with both outputs, then NUL and the status
+#   program SECONDS DIRECTORY ARGV...      it answers with both outputs, then NUL and the status
 use strict;
 our (%NUMBER, $HERE, $agent);
 
@@ -74,8 +74,8 @@ sub open_terminal {
 }
 
 sub run_program {
-  my ($path, $seconds, $folder, @argv) = @_;
-  chdir $folder or die "$folder: $!\n";
+  my ($path, $seconds, $directory, @argv) = @_;
+  chdir $directory or die "$directory: $!\n";
   my $pid = fork // die "no process could be made: $!\n";
   if ($pid == 0) {
     open STDOUT, '>&', $agent;

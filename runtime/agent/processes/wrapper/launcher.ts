@@ -45,10 +45,10 @@ export async function forkAs(what: readonly string[]): Promise<Socket> {
  */
 export async function runProgram(
   argv: readonly string[],
-  { folder = '/', timeoutSeconds = 0 } = {},
+  { directory = '/', timeoutSeconds = 0 } = {},
 ): Promise<{ readonly status: number; readonly output: string }> {
   try {
-    const socket = await forkAs(['program', String(timeoutSeconds), folder, ...argv]);
+    const socket = await forkAs(['program', String(timeoutSeconds), directory, ...argv]);
     let heard = '';
     for await (const text of socket.setEncoding('utf8'))
       heard = (heard + text).slice(-OUTPUT_CHARACTERS_MAX);
@@ -85,7 +85,9 @@ async function fork(): Promise<Socket> {
 async function startLauncher(): Promise<Launcher> {
   const script = join(import.meta.dirname, 'wrapper.pl');
   const child = spawn(programPath('perl'), [script, 'launcher', bootId(), ...kernelNumbers()], {
-    ...{ cwd: '/', env: {}, detached: true },
+    cwd: '/',
+    env: {},
+    detached: true,
     stdio: ['ignore', 'ignore', 'ignore', 'pipe'],
   });
   child.unref();

@@ -17,7 +17,7 @@ command -p mkfifo -m 600 "$run/input" "$run/input-end" 2>&3 || exit 125
   command -p cat <"$run/input" &
 } | {
   command -p chmod a+r /proc/self/fd/0 # for a command of another user
-  # A writer besides the agent, which may be started anew: else the command would read an end that is none.
+  # A writer besides the agent, which may be started again: else the command would read an end that is none.
   exec 6>"$run/input"
   (
     exec 3>&-

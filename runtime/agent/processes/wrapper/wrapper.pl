@@ -66,7 +66,7 @@ sub read_message {
 
 sub read_order {
   my %order;
-  ( @order{qw(run work folder umask owner keeps_account terminal limits tmp tmp_link)},
+  ( @order{qw(run work directory umask owner keeps_account terminal limits tmp tmp_link)},
     @order{qw(parents parent_settings group settings entrances)},
     my $count, my @rest
   ) = read_message() or return;
@@ -138,7 +138,7 @@ sub remove_temporary {
   # The variables of the command are not for what runs as the agent.
   local %ENV = (PATH => '/usr/bin:/bin');
   open STDERR, '>', '/dev/null';
-  # As ../remove-folders.ts.
+  # As ../remove-directories.ts.
   my @remove = (qw(rm -rf --one-file-system --), $directory);
   return if system(@remove) == 0 or $> == 0;
   system qw(chmod -Rf u+rwX --), $directory;
@@ -151,7 +151,7 @@ sub become_command {
   syscall $NUMBER{setsid};
   take_terminal() if $order->{terminal};
   my $uid = $order->{owner} && !$order->{keeps_account} ? take_groups(split ' ', $order->{owner}) : undef;
-  enter_folder($order, $uid);
+  enter_directory($order, $uid);
   umask oct $order->{umask} if length $order->{umask};
   my $started = join ' ', $$, start_time(), $wrapper, $boot;
   set_limit(split /:/) for split /,/, $order->{limits};
@@ -188,12 +188,12 @@ sub set_uids {
   syscall($NUMBER{setresuid}, @_) == 0 or die "its account could not be taken: $!\n";
 }
 
-# With the rights of its account, unless it is its sandbox: that may lie below a closed folder.
-sub enter_folder {
+# With the rights of its account, unless it is its sandbox: that may lie below a closed directory.
+sub enter_directory {
   my ($order, $uid) = @_;
-  my $as_owner = defined $uid && $order->{folder} ne $order->{work};
+  my $as_owner = defined $uid && $order->{directory} ne $order->{work};
   set_uids(-1, $uid, -1) if $as_owner;
-  chdir $order->{folder} or die "the folder $order->{folder} is not there, or may not be entered\n";
+  chdir $order->{directory} or die "the directory $order->{directory} is not there, or may not be entered\n";
   set_uids(-1, 0, -1) if $as_owner;
 }
 

@@ -48,7 +48,7 @@ it('the next command has the same wrapper, and nothing of the one before', async
   const look = 'echo $PPID "$SECRET"; umask; ulimit -n; ls /proc/self/fd';
   const { output } = await run(look);
   await run('echo other', { env: { SECRET: 'x' }, umask: '077', limits: { openFiles: 20 } });
-  await expect(run('true', { folder: '/no\nended 0' })).rejects.toThrow('/no\nended 0 is not');
+  await expect(run('true', { directory: '/no\nended 0' })).rejects.toThrow('/no\nended 0 is not');
   expect((await run(look)).output).toBe(output);
 });
 

@@ -5,16 +5,23 @@ import { commandOf, natsRequestOf, shortened } from '../same-as.ts';
 import { furtherFields, mainFields, placeOf, requestOf, textsOf } from './form.ts';
 
 const filled = {
-  ...{ command: "echo 'a b'", name: 'n', queue: 'team/a', image: 'debian:12', cwd: '/tmp' },
-  ...{ 'resources.cpus': '0.5', 'resources.mem': '1.5g', 'resources.gpus': '2' },
-  ...{ 'resources.disk': '100', timeoutSeconds: '2h', array: '1-9%2', 'retry.attempts': '3' },
-  ...{
-    priority: '-4',
-    dependsOn: 'a b',
-    constraints: 'rack=r1,r2 ssd',
-    env: 'A=1=2\nB=',
-    held: 'yes',
-  },
+  command: "echo 'a b'",
+  name: 'n',
+  queue: 'team/a',
+  image: 'debian:12',
+  cwd: '/tmp',
+  'resources.cpus': '0.5',
+  'resources.mem': '1.5g',
+  'resources.gpus': '2',
+  'resources.disk': '100',
+  timeoutSeconds: '2h',
+  array: '1-9%2',
+  'retry.attempts': '3',
+  priority: '-4',
+  dependsOn: 'a b',
+  constraints: 'rack=r1,r2 ssd',
+  env: 'A=1=2\nB=',
+  held: 'yes',
 };
 
 test('every field comes to a request that the master takes, and back', () => {

@@ -61,10 +61,12 @@ export const mainFields: readonly Field[] = [
 
 export const furtherFields: readonly Field[] = [
   { path: 'image', label: 'Image', hint: 'Of a container: debian:12', ...asText },
-  { path: 'cwd', label: 'Folder', hint: 'On the agent; else an empty one', ...asText },
+  { path: 'cwd', label: 'Directory', hint: 'On the agent; else an empty one', ...asText },
   { path: 'resources.disk', label: 'Disk', hint: '10g', ...asSize },
   {
-    ...{ path: 'array', label: 'Array', hint: '1-500, or 1-500%20 for 20 at a time' },
+    path: 'array',
+    label: 'Array',
+    hint: '1-500, or 1-500%20 for 20 at a time',
     read: (text) => {
       const [, indices, atOnce] = /^([^%]+)(?:%(\d+))?$/.exec(text) ?? [];
       return indices && { indices, ...(atOnce !== undefined && { atOnce: Number(atOnce) }) };
@@ -76,13 +78,17 @@ export const furtherFields: readonly Field[] = [
   { path: 'retry.attempts', label: 'Tries', hint: 'At most; else 1', ...asNumber },
   { path: 'priority', label: 'Priority', hint: 'Greater goes first in its role', ...asNumber },
   {
-    ...{ path: 'dependsOn', label: 'Depends on', hint: 'Ids of tasks that must have finished' },
+    path: 'dependsOn',
+    label: 'Depends on',
+    hint: 'Ids of tasks that must have finished',
     read: (text) => text.split(/[\s,]+/).filter((id) => id !== ''),
     write: (all: readonly unknown[]) =>
       all.every((one) => typeof one === 'string') ? all.join(' ') : undefined,
   },
   {
-    ...{ path: 'constraints', label: 'Where', hint: 'Rules on agents: rack=r1 host~web.* ssd' },
+    path: 'constraints',
+    label: 'Where',
+    hint: 'Rules on agents: rack=r1 host~web.* ssd',
     read: (text) => allOf(text.split(/\s+/), constraintIn),
     expected: RULE_EXPECTED,
     write: (all: NonNullable<SubmitInput['constraints']>) => {
@@ -109,12 +115,10 @@ export const furtherFields: readonly Field[] = [
     },
   },
   {
-    ...{
-      path: 'held',
-      label: 'Hold it',
-      hint: 'It does not start until it is released',
-      kind: 'tick',
-    },
+    path: 'held',
+    label: 'Hold it',
+    hint: 'It does not start until it is released',
+    kind: 'tick',
     read: () => true,
     write: (isHeld: boolean) => (isHeld ? 'yes' : ''),
   },

@@ -1,4 +1,4 @@
-/** The folder of a task's last try, from its agent: listed, shown and saved. */
+/** The directory of a task's last try, from its agent: listed, shown and saved. */
 import type { VNode } from 'preact';
 import { useMemo, useRef, useState } from 'preact/hooks';
 import type {
@@ -38,7 +38,7 @@ const imageTypes = new Map([
   ['svg', 'image/svg+xml'],
 ]);
 
-export interface Folder {
+export interface Directory {
   list(path: string): Promise<FileReplies['list']>;
   reader(path: string): Read;
   /** That fetches this file. */
@@ -46,7 +46,7 @@ export interface Folder {
 }
 
 /** Anew for each try. */
-export function useFolder({ taskId, attempts }: TaskView, rank: number): Folder {
+export function useDirectory({ taskId, attempts }: TaskView, rank: number): Directory {
   return useMemo(() => {
     let granted: { access: FileAccess; atMs: number } | undefined;
     const askAgent = async <Reply>(question: FileQuestion) => {
@@ -72,36 +72,36 @@ function hrefWith(changes: Record<string, string>): string {
   return hrefOf(view, id, { ...query, ...changes });
 }
 
-export function Files({ task, folder }: { task: TaskView; folder: Folder }): VNode {
-  const { folder: path = '', rank } = address.value.query;
+export function Files({ task, directory }: { task: TaskView; directory: Directory }): VNode {
+  const { directory: path = '', rank } = address.value.query;
   const [limit, setLimit] = useState(ENTRIES_AT_FIRST);
   const isOver = isFinal(task.state);
   const asked = useLoaded(
     JSON.stringify([path, task.attempts, rank, isOver]),
-    () => folder.list(path).then((reply) => ({ ...reply, path })),
+    () => directory.list(path).then((reply) => ({ ...reply, path })),
     { everyMs: isOver ? 0 : LIST_MS },
   );
   const { entries = [], more, path: listed = '' } = asked.value ?? {};
   const rowOf = ({ name, kind, bytes, modifiedAtMs }: FileEntry) => {
     const whole = listed === '' ? name : `${listed}/${name}`;
-    const href = hrefWith(kind === 'folder' ? { folder: whole } : { file: whole });
+    const href = hrefWith(kind === 'directory' ? { directory: whole } : { file: whole });
     return html`<tr key=${whole}>
-      <td class="file-name">${kind === 'other' ? name : html`<a class="link" href=${href}>${name}${kind === 'folder' && '/'}</a>`}</td>
+      <td class="file-name">${kind === 'other' ? name : html`<a class="link" href=${href}>${name}${kind === 'directory' && '/'}</a>`}</td>
       <td class="right">${kind === 'file' && byteCount(bytes)}</td>
       <td class="right"><${Clock} atMs=${modifiedAtMs} /></td>
       <td class="right">${
         kind === 'file' &&
-        html`<${Save} class="link" name=${name} read=${folder.reader(whole)} command=${folder.command(whole)} />`
+        html`<${Save} class="link" name=${name} read=${directory.reader(whole)} command=${directory.command(whole)} />`
       }</td>
     </tr>`;
   };
-  const up = html`<a class="link" href=${hrefWith({ folder: path.split('/').slice(0, -1).join('/') })}>Up</a>`;
+  const up = html`<a class="link" href=${hrefWith({ directory: path.split('/').slice(0, -1).join('/') })}>Up</a>`;
   const note = path || (task.request.cwd ?? `of try ${task.attempts}`);
   return html`<${Panel} title="Files" note=${note} side=${path && up} asked=${asked} class="files">
-    ${asked.value && entries.length === 0 && html`<p class="pad small">This folder is empty.</p>`}
+    ${asked.value && entries.length === 0 && html`<p class="pad small">This directory is empty.</p>`}
     ${
       entries.length > 0 &&
-      html`<div class="file-list" role="region" aria-label="Files of this folder" tabindex="0"><table>
+      html`<div class="file-list" role="region" aria-label="Files of this directory" tabindex="0"><table>
         <thead class="unseen"><tr><th>Name</th><th>Size</th><th>Changed</th><th>Download</th></tr></thead>
         <tbody>${entries.slice(0, limit).map(rowOf)}</tbody>
       </table></div>`
@@ -117,10 +117,10 @@ export function Files({ task, folder }: { task: TaskView; folder: Folder }): VNo
   <//>`;
 }
 
-export function ShownFile({ folder, path }: { folder: Folder; path: string }): VNode {
-  const read = folder.reader(path);
+export function ShownFile({ directory, path }: { directory: Directory; path: string }): VNode {
+  const read = directory.reader(path);
   const asked = useLoaded(path, () => contentOf(path, read), { everyMs: 0 });
-  const side = html`<${Save} class="button" name=${path.split('/').at(-1)} read=${read} command=${folder.command(path)} />
+  const side = html`<${Save} class="button" name=${path.split('/').at(-1)} read=${read} command=${directory.command(path)} />
     <a class="button" href=${hrefWith({ file: '' })}>Close</a>`;
   const bringIntoSight = useRef((element: HTMLElement | null) =>
     element?.scrollIntoView({ block: 'nearest' }),

@@ -17,7 +17,7 @@ import { asSentence, Why } from '../explanation.ts';
 import { StateMark, titleOf, Verb } from '../states.ts';
 import { Change } from './change.ts';
 import { Deeds } from './deeds.ts';
-import { Files, ShownFile, useFolder } from './files.ts';
+import { Files, ShownFile, useDirectory } from './files.ts';
 import { numberIn, Output } from './output.ts';
 import { Dependencies, Elements, SameAs, Tries, Use } from './panels.ts';
 
@@ -60,7 +60,7 @@ function Found({ task, explanation }: Known): VNode {
   const { array, attempt, request, owner } = task;
   const { query } = address.value;
   const rank = numberIn(query.rank, 0, (request.gang?.parts ?? 1) - 1) ?? 0;
-  const folder = useFolder(task, rank);
+  const directory = useDirectory(task, rank);
   const denied =
     task.withheld && `Only its owner ${owner}, managers of ${request.queue} and operators`;
   const hasRun = array === undefined && attempt !== undefined;
@@ -82,7 +82,7 @@ function Found({ task, explanation }: Known): VNode {
         }
         <${End} task=${task} />
         ${array && html`<${Elements} task=${task} />`}
-        ${isOpen && query.file && html`<${ShownFile} key=${query.file} folder=${folder} path=${query.file} />`}
+        ${isOpen && query.file && html`<${ShownFile} key=${query.file} directory=${directory} path=${query.file} />`}
         ${isOpen && html`<${Output} task=${task} rank=${rank} />`}
         ${
           !isOpen &&
@@ -100,7 +100,7 @@ function Found({ task, explanation }: Known): VNode {
         ${hasRun && html`<${Tries} task=${task} />`}
         <${Use} task=${task} />
         ${request.dependsOn.length > 0 && html`<${Dependencies} task=${task} />`}
-        ${isOpen && html`<${Files} task=${task} folder=${folder} />`}
+        ${isOpen && html`<${Files} task=${task} directory=${directory} />`}
         ${denied === undefined && html`<${SameAs} task=${task} />`}
       </div>
     </div>`;

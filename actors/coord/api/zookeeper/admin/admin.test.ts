@@ -54,13 +54,20 @@ describe('the admin commands', () => {
     });
     expect(bodyOf('zabstate')).toMatchObject({ voting: false, zabstate: '' });
     expect(bodyOf('zabstate', { ...leadingReport, zxid: 0x100000002n })).toMatchObject({
-      ...{ myid: 2, is_leader: true, client_address: '127.0.0.1:2182', voting: true },
+      myid: 2,
+      is_leader: true,
+      client_address: '127.0.0.1:2182',
+      voting: true,
       quorum_address: { one: '127.0.0.1:2888', all_ports: [2888] },
-      ...{ last_zxid: '0x100000002', zab_epoch: 1, zab_counter: 2, zabstate: 'broadcast' },
+      last_zxid: '0x100000002',
+      zab_epoch: 1,
+      zab_counter: 2,
+      zabstate: 'broadcast',
     });
     const lastSnapshot = { zxid: 31, savedAtMs: 1_795_621_577_900 };
     expect(bodyOf('lsnp', { ...recordedReport, lastSnapshot })).toMatchObject({
-      ...{ zxid: '1f', timestamp: 1_795_621_577 },
+      zxid: '1f',
+      timestamp: 1_795_621_577,
     });
     expect(bodyOf('monitor')).toMatchObject({ znode_count: 7, server_state: 'standalone' });
     expect(bodyOf('monitor')).toMatchObject({ cnt_readlatency: 8, p50_readlatency: 1.5 });
@@ -94,7 +101,9 @@ describe('over HTTP', () => {
     answerHttp(
       { method, path },
       {
-        ...{ commandUrl: '/commands', metricsUrl: '/metrics', report: () => recordedReport },
+        commandUrl: '/commands',
+        metricsUrl: '/metrics',
+        report: () => recordedReport,
         reset: () => expect.unreachable('nothing is to be counted anew'),
         ...more,
       },
@@ -124,7 +133,8 @@ describe('over HTTP', () => {
     expect(ask('/').status).toBe(404);
     expect(ask('/commandsx').status).toBe(404);
     expect(ask('/commands/ruok', 'POST')).toMatchObject({
-      ...{ status: 405, headers: { allow: 'GET, HEAD' } },
+      status: 405,
+      headers: { allow: 'GET, HEAD' },
     });
     expect(ask('/commands/ruok', 'GET', { commandUrl: undefined }).status).toBe(404);
     expect(ask('/metrics', 'GET', { commandUrl: undefined }).status).toBe(200);

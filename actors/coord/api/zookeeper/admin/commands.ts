@@ -109,7 +109,8 @@ const commands: readonly AdminCommand[] = [
   { names: ['observers', 'obsr'], body: observersBody },
   {
     names: ['restore', 'rest'],
-    ...{ isAlways: true, isRefused: true },
+    isAlways: true,
+    isRefused: true,
     body: notServed(
       'restore is not served: the members agree about every change, and none takes another tree by itself',
     ),
@@ -118,7 +119,8 @@ const commands: readonly AdminCommand[] = [
   { names: ['server_stats', 'srvr'], body: statistics },
   {
     names: ['snapshot', 'snap'],
-    ...{ isAlways: true, isRefused: true },
+    isAlways: true,
+    isRefused: true,
     body: notServed('snapshot is not served: the members take their own, each at its time'),
   },
   { names: ['stat_reset', 'srst'], resets: 'statistics', body: () => ({}) },

@@ -1,6 +1,6 @@
 /**
  * What a member answers over HTTP: the admin commands below their URL (`/commands`), and `/metrics` for Prometheus.
- * As ZooKeeper's AdminServer and PrometheusMetricsProvider do, both only read; `crst` and `srst` begin counts anew.
+ * As ZooKeeper's AdminServer and PrometheusMetricsProvider do, both only read; `crst` and `srst` begin counts again.
  */
 import type { HttpAnswer, HttpRequest } from '../../../../ports/actor.ts';
 import { PROMETHEUS_CONTENT_TYPE } from '../../../../shared/prometheus.ts';
@@ -58,7 +58,9 @@ export function answerHttp(
 }
 
 const text = (status: number, body: string): TextAnswer => ({
-  ...{ status, contentType: TEXT, body: `${body}\n` },
+  status,
+  contentType: TEXT,
+  body: `${body}\n`,
 });
 
 /** The rest of the path; undefined when it is another one. */

@@ -18,7 +18,9 @@ function single({ name, value, kind }: MonitorValue): MetricFamily[] {
 
 function summary({ name, count, sum, quantiles }: SummaryReport): MetricFamily {
   return {
-    ...{ name, kind: 'summary', help: name },
+    name,
+    kind: 'summary',
+    help: name,
     samples: [
       ...quantiles.map(({ quantile, value }) => ({
         value,

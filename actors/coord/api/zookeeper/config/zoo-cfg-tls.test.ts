@@ -10,12 +10,18 @@ describe('TLS in a zoo.cfg', () => {
   it('needs a port and a key store, and has ZooKeeper’s defaults', () => {
     expect(parseZooCfg('ssl.keyStore.location=/k.pem').settings.secure).toBeUndefined();
     expect(secureOf('ssl.keyStore.password=p')).toEqual({
-      ...{ port: 2281, isUnified: false, address: undefined },
+      port: 2281,
+      isUnified: false,
+      address: undefined,
       keyStore: { path: '/k.pem', password: 'p', passwordPath: undefined },
       trustStore: undefined,
       clientAuth: 'need',
-      ...{ protocols: [], cipherSuites: [], detectionTimeoutMs: 5_000 },
-      ...{ reloadsFiles: false, revocationsPath: undefined, verifiesClientAddress: false },
+      protocols: [],
+      cipherSuites: [],
+      detectionTimeoutMs: 5_000,
+      reloadsFiles: false,
+      revocationsPath: undefined,
+      verifiesClientAddress: false,
     });
   });
 
@@ -26,7 +32,9 @@ describe('TLS in a zoo.cfg', () => {
         ...['ssl.crl.location=/r.crl', 'ssl.ocsp=false', 'ssl.handshakeDetectionTimeoutMillis=9'],
       ),
     ).toMatchObject({
-      ...{ clientAuth: 'want', reloadsFiles: true, revocationsPath: '/r.crl' },
+      clientAuth: 'want',
+      reloadsFiles: true,
+      revocationsPath: '/r.crl',
       detectionTimeoutMs: 9,
     });
   });

@@ -36,7 +36,9 @@ export function secureOf(values: Values): SecureClientSettings | undefined {
     clientAuth: (clientAuth?.toLowerCase() as typeof clientAuth) ?? 'need',
     protocols: protocolsOf(values),
     cipherSuites: values.list('ssl.ciphersuites') ?? [],
-    ...{ reloadsFiles, detectionTimeoutMs, ...checks },
+    reloadsFiles,
+    detectionTimeoutMs,
+    ...checks,
   };
 }
 

@@ -112,9 +112,15 @@ describe('a zoo.cfg', () => {
     const throttle = (text: string) => parseZooCfg(text).settings.connectionThrottle;
     expect(throttle('connection_throttle_fill_time=9')).toBeUndefined();
     expect(throttle('connection_throttle_tokens=5\nconnection_throttle_fill_count=2')).toEqual({
-      ...{ tokensMax: 5, fillTimeMs: 1, fillCount: 2, freezeMs: undefined },
-      ...{ dropIncrease: 0.02, dropDecrease: 0.002, decreaseRatio: 0 },
-      ...{ openWeight: 1, renewWeight: 1 },
+      tokensMax: 5,
+      fillTimeMs: 1,
+      fillCount: 2,
+      freezeMs: undefined,
+      dropIncrease: 0.02,
+      dropDecrease: 0.002,
+      decreaseRatio: 0,
+      openWeight: 1,
+      renewWeight: 1,
     });
     expect(
       throttle('connection_throttle_tokens=5\nconnection_throttle_weight_enabled=true'),
@@ -145,8 +151,11 @@ describe('a zoo.cfg', () => {
     const kerberos = (text: string) =>
       parseZooCfg(`java.security.auth.login.config=/jaas.conf\n${text}`).settings.sasl?.kerberos;
     expect(kerberos('')).toEqual({
-      ...{ configPath: undefined, needsDefaultRealm: false, rules: defaultRules },
-      ...{ removesHost: false, removesRealm: false },
+      configPath: undefined,
+      needsDefaultRealm: false,
+      rules: defaultRules,
+      removesHost: false,
+      removesRealm: false,
     });
     expect(
       kerberos(
@@ -155,8 +164,11 @@ describe('a zoo.cfg', () => {
          security.auth_to_local=RULE:[1:$1] \\\n DEFAULT`,
       ),
     ).toMatchObject({
-      ...{ configPath: '/krb5.conf', needsDefaultRealm: true, removesHost: true },
-      ...{ removesRealm: true, rules: { length: 2 } },
+      configPath: '/krb5.conf',
+      needsDefaultRealm: true,
+      removesHost: true,
+      removesRealm: true,
+      rules: { length: 2 },
     });
   });
 

@@ -54,7 +54,9 @@ export function parseZooCfg(text: string): ZooCfg {
       servers.set(server.id, server);
       if (server.role === 'observer')
         ignored.push({
-          ...{ key: `observer in ${key}`, line: property.line, kind: 'useless' },
+          key: `observer in ${key}`,
+          line: property.line,
+          kind: 'useless',
           why: 'all coords of the start are members, until reconfig makes one an observer',
         });
     } else if (isUsed(key) || superUserKey.test(key)) {

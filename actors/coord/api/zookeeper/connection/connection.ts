@@ -207,7 +207,12 @@ export class ClientConnection implements TcpHandlers {
     const { quorum, settings, random, log, admits, tcp } = options;
     this.state = 'opening';
     const greeting = new Greeting({
-      ...{ quorum, settings, random, log, admits, out: this.out },
+      quorum,
+      settings,
+      random,
+      log,
+      admits,
+      out: this.out,
       isOver: () => this.state !== 'opening',
       greeted: (greeted) => this.greeted(greeted),
       written: (isWelcome) => {

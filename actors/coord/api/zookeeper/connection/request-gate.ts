@@ -1,6 +1,6 @@
 /**
  * Bounds the requests that a member has taken and not answered. What was answered since the last count is not known:
- * the requests are counted anew, once a turn at most, where the bound seems to be met.
+ * the requests are counted again, once a turn at most, where the bound seems to be met.
  */
 export class RequestGate {
   private readonly max: number;

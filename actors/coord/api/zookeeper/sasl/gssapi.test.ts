@@ -111,11 +111,17 @@ describe('GSSAPI', () => {
 
 describe('in a connection', () => {
   const sasl = {
-    ...{ configPath: '', section: 'Server', superPassword: undefined, superUsers: ['root'] },
+    configPath: '',
+    section: 'Server',
+    superPassword: undefined,
+    superUsers: ['root'],
     allowsFailed: false,
     kerberos: {
-      ...{ configPath: undefined, needsDefaultRealm: false, rules: defaultRules },
-      ...{ removesHost: false, removesRealm: true },
+      configPath: undefined,
+      needsDefaultRealm: false,
+      rules: defaultRules,
+      removesHost: false,
+      removesRealm: true,
     },
   };
 

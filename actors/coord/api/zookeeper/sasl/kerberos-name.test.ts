@@ -9,7 +9,8 @@ const known = (
   identityOfPrincipal(
     principal,
     {
-      ...{ configPath: undefined, needsDefaultRealm: false },
+      configPath: undefined,
+      needsDefaultRealm: false,
       rules: rules === undefined ? defaultRules : parseNameRules(rules),
       removesHost: removes === 'host' || removes === 'both',
       removesRealm: removes === 'realm' || removes === 'both',

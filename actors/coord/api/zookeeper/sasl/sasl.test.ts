@@ -10,8 +10,13 @@ import { defaultRules } from './kerberos-name.ts';
 
 /** RFC 2831, section 4. */
 const example: DigestFacts = {
-  ...{ user: 'chris', password: 'secret', realm: 'elwood.innosoft.com', authzid: undefined },
-  ...{ nonce: 'OA6MG9tEQGm2hh', cnonce: 'OA6MHXh6VqTrRk', uri: 'imap/elwood.innosoft.com' },
+  user: 'chris',
+  password: 'secret',
+  realm: 'elwood.innosoft.com',
+  authzid: undefined,
+  nonce: 'OA6MG9tEQGm2hh',
+  cnonce: 'OA6MHXh6VqTrRk',
+  uri: 'imap/elwood.innosoft.com',
 };
 
 describe('directives', () => {
@@ -46,13 +51,21 @@ describe('DIGEST-MD5', () => {
         ['chris', 'secret'],
         ['jürgen', 'geheim'],
       ]),
-      ...{ nonce: example.nonce, protocol: 'imap', realm: example.realm },
+      nonce: example.nonce,
+      protocol: 'imap',
+      realm: example.realm,
     });
   const response = (changes: Readonly<Record<string, string | undefined>> = {}) => {
     const fields = {
-      ...{ username: '"chris"', realm: `"${example.realm}"`, nonce: `"${example.nonce}"` },
-      ...{ nc: '00000001', cnonce: `"${example.cnonce}"`, 'digest-uri': `"${example.uri}"` },
-      ...{ response: digestMd5(example, 'AUTHENTICATE'), qop: 'auth', charset: 'utf-8' },
+      username: '"chris"',
+      realm: `"${example.realm}"`,
+      nonce: `"${example.nonce}"`,
+      nc: '00000001',
+      cnonce: `"${example.cnonce}"`,
+      'digest-uri': `"${example.uri}"`,
+      response: digestMd5(example, 'AUTHENTICATE'),
+      qop: 'auth',
+      charset: 'utf-8',
       ...changes,
     };
     const given = Object.entries(fields).filter(([, value]) => value !== undefined);
@@ -72,7 +85,8 @@ describe('DIGEST-MD5', () => {
       'realm="elwood.innosoft.com",nonce="OA6MG9tEQGm2hh",charset=utf-8,algorithm=md5-sess',
     );
     expect(one.evaluate(response())).toEqual({
-      ...{ kind: 'proven', user: 'chris' },
+      kind: 'proven',
+      user: 'chris',
       token: Buffer.from('rspauth=ea40f60335c427b5527b84dbabcdfffd'),
     });
     expect(one.evaluate(response())).toMatchObject({ kind: 'refused' });
@@ -83,7 +97,10 @@ describe('DIGEST-MD5', () => {
       const facts = { ...example, user: 'jürgen', password: 'geheim', authzid: 'jürgen' };
       const digest = digestMd5(facts, 'AUTHENTICATE');
       const text = response({
-        ...{ charset, username: '"jürgen"', authzid: '"jürgen"', response: digest },
+        charset,
+        username: '"jürgen"',
+        authzid: '"jürgen"',
+        response: digest,
       }).toString();
       const bytes = Buffer.from(text, charset === undefined ? 'latin1' : 'utf8');
       expect(challenged().evaluate(bytes)).toMatchObject({ kind: 'proven', user: 'jürgen' });
@@ -160,7 +177,8 @@ describe('a JAAS file', () => {
     const text = `Server { com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true
       ${options}; x.DigestLoginModule required user_bob="b" keyTab="other"; };`;
     expect(jaasLogin(text, 'Server')).toEqual({
-      ...{ kind: 'kerberos', keytab: '/etc/zoo.keytab' },
+      kind: 'kerberos',
+      keytab: '/etc/zoo.keytab',
       principal: 'zookeeper/host@EXAMPLE.COM',
     });
   });
@@ -169,11 +187,17 @@ describe('a JAAS file', () => {
 describe('in a connection', () => {
   const users = new Map([['bob', 'secret']]);
   const sasl = {
-    ...{ configPath: '', section: 'Server', superPassword: undefined, superUsers: [] },
+    configPath: '',
+    section: 'Server',
+    superPassword: undefined,
+    superUsers: [],
     allowsFailed: false,
     kerberos: {
-      ...{ configPath: undefined, needsDefaultRealm: false, rules: defaultRules },
-      ...{ removesHost: false, removesRealm: false },
+      configPath: undefined,
+      needsDefaultRealm: false,
+      rules: defaultRules,
+      removesHost: false,
+      removesRealm: false,
     },
   };
   const token = (bytes: Uint8Array) => request(9, opcodes.sasl, (out) => out.buffer(bytes));
@@ -201,7 +225,12 @@ describe('in a connection', () => {
     const directives = parseDirectives(challenge.subarray(20).toString());
     const [nonce, realm] = [directives?.get('nonce') ?? '', directives?.get('realm') ?? ''];
     const facts = {
-      ...{ user: 'bob', password, realm, nonce, cnonce: 'c', authzid: undefined },
+      user: 'bob',
+      password,
+      realm,
+      nonce,
+      cnonce: 'c',
+      authzid: undefined,
       uri: `zookeeper/${realm}`,
     };
     const digest = digestMd5(facts, 'AUTHENTICATE');

@@ -67,7 +67,9 @@ export function serverReport(options: ReportOptions): ServerReport {
   // Until the members have told each other, only the own port is known.
   const addressOf = (id: MemberId) =>
     memberAddress(state, id) ?? {
-      ...{ address: host, clientPort: id === member ? port : 0, quorum: undefined },
+      address: host,
+      clientPort: id === member ? port : 0,
+      quorum: undefined,
     };
   // What there may be a hundred thousand of is gathered for those who look at it: most want to know that all is well.
   const sessions = once(() => sessionsOf(state, nowMs));

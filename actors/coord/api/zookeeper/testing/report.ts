@@ -95,7 +95,11 @@ export const recordedReport: ServerReport = {
   metrics: [{ name: 'commit_count', value: 4, kind: 'counter' }],
   summaries: [
     {
-      ...{ name: 'readlatency', count: 8, sum: 12, min: 0, max: 6 },
+      name: 'readlatency',
+      count: 8,
+      sum: 12,
+      min: 0,
+      max: 6,
       quantiles: [
         { quantile: 0.5, value: 1.5 },
         { quantile: 0.999, value: 6 },

@@ -19,7 +19,7 @@ import type { GatewaySettings } from '../config/settings.ts';
 import type { JuteReader } from './jute.ts';
 import { createFlags, opcodes } from './opcodes.ts';
 
-export interface Asker {
+export interface Caller {
   readonly identities: readonly Identity[];
   readonly settings: GatewaySettings;
   /** Those that there are. */
@@ -66,12 +66,12 @@ function isOfMulti(type: number): boolean {
 }
 
 /** Throws MARSHALLING_ERROR, BAD_REQUEST, INVALID_ACL, UNIMPLEMENTED. */
-export function readWrite(type: number, reader: JuteReader, asker: Asker): ReadWrite {
-  if (type === opcodes.multi) return readMulti(reader, asker);
-  return { operation: readOne(type, reader, asker), types: single };
+export function readWrite(type: number, reader: JuteReader, caller: Caller): ReadWrite {
+  if (type === opcodes.multi) return readMulti(reader, caller);
+  return { operation: readOne(type, reader, caller), types: single };
 }
 
-function readMulti(reader: JuteReader, asker: Asker): ReadWrite {
+function readMulti(reader: JuteReader, caller: Caller): ReadWrite {
   const operations: ZnodeOperation[] = [];
   const types: number[] = [];
   let refused: Refused | undefined;
@@ -84,7 +84,7 @@ function readMulti(reader: JuteReader, asker: Asker): ReadWrite {
       throw new MesozooError('MARSHALLING_ERROR', `a multi has no operation of type ${type}`);
     types.push(type);
     try {
-      const operation = readOne(type, reader, asker);
+      const operation = readOne(type, reader, caller);
       if (refused === undefined) operations.push(operation);
     } catch (error) {
       if (!(error instanceof MesozooError) || error.code === 'MARSHALLING_ERROR') throw error;
@@ -113,20 +113,20 @@ export function wholeResult(
 }
 
 /** Reads the whole operation before it refuses it. */
-function readOne(type: number, reader: JuteReader, asker: Asker): ZnodeOperation {
+function readOne(type: number, reader: JuteReader, caller: Caller): ZnodeOperation {
   switch (type) {
     case opcodes.create:
     case opcodes.create2:
     case opcodes.createContainer:
     case opcodes.createTtl:
-      return readCreate(type, reader, asker);
+      return readCreate(type, reader, caller);
     case opcodes.delete:
       return { kind: 'delete', path: reader.text(), version: reader.int() };
     case opcodes.setData: {
-      const path = reader.path(asker.paths, '');
+      const path = reader.path(caller.paths, '');
       const data = reader.buffer();
       const version = reader.int();
-      return asker.settings.enforceQuota
+      return caller.settings.enforceQuota
         ? { kind: 'set', path, data, version, enforceQuota: true }
         : { kind: 'set', path, data, version };
     }
@@ -136,14 +136,14 @@ function readOne(type: number, reader: JuteReader, asker: Asker): ZnodeOperation
       const path = reader.string();
       const entries = reader.acl();
       const aversion = reader.int();
-      return { kind: 'setAcl', path, acl: withoutAuth(entries, asker.identities), aversion };
+      return { kind: 'setAcl', path, acl: withoutAuth(entries, caller.identities), aversion };
     }
     default:
       throw new MesozooError('UNIMPLEMENTED', `there is no write of type ${type}`);
   }
 }
 
-function readCreate(type: number, reader: JuteReader, asker: Asker): ZnodeOperation {
+function readCreate(type: number, reader: JuteReader, caller: Caller): ZnodeOperation {
   const path = reader.text();
   const data = reader.buffer();
   const entries = reader.acl();
@@ -160,7 +160,7 @@ function readCreate(type: number, reader: JuteReader, asker: Asker): ZnodeOperat
   const isTtl = flags === createFlags.ttl || flags === createFlags.sequentialTtl;
   if (flags < createFlags.persistent || flags > createFlags.sequentialTtl)
     throw new MesozooError('BAD_REQUEST', `there is no kind of znode with the flags ${flags}`);
-  if (isTtl && !asker.settings.extendedTypesEnabled)
+  if (isTtl && !caller.settings.extendedTypesEnabled)
     throw new MesozooError('UNIMPLEMENTED', 'extendedTypesEnabled is false');
   if (isTtl && (ttlMs === undefined || ttlMs < 1 || ttlMs > TTL_MS_MAX))
     throw new MesozooError('BAD_REQUEST', `a time to live is 1 to ${TTL_MS_MAX} ms`);
@@ -168,7 +168,7 @@ function readCreate(type: number, reader: JuteReader, asker: Asker): ZnodeOperat
     kind: 'create',
     path,
     data,
-    acl: withoutAuth(entries, asker.identities),
+    acl: withoutAuth(entries, caller.identities),
     ephemeral:
       !isContainer &&
       (flags === createFlags.ephemeral || flags === createFlags.ephemeralSequential),
@@ -177,7 +177,7 @@ function readCreate(type: number, reader: JuteReader, asker: Asker): ZnodeOperat
       flags === createFlags.ephemeralSequential ||
       flags === createFlags.sequentialTtl,
   };
-  if (asker.settings.enforceQuota) create.enforceQuota = true;
+  if (caller.settings.enforceQuota) create.enforceQuota = true;
   if (isContainer) create.container = true;
   if (ttlMs !== undefined) create.ttlMs = ttlMs;
   return create;
@@ -186,7 +186,7 @@ function readCreate(type: number, reader: JuteReader, asker: Asker): ZnodeOperat
 /** As EphemeralType.TTL bounds it. */
 const TTL_MS_MAX = 0xff_ffff_ffff;
 
-/** The scheme `auth` stands for everything that the asker has proven; an address is not a proof. */
+/** The scheme `auth` stands for everything that the caller has proven; an address is not a proof. */
 function withoutAuth(
   entries: readonly AclEntry[],
   identities: readonly Identity[],

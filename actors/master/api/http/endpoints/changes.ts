@@ -4,7 +4,7 @@ import { excerpt, parseJson } from '../../../../../protocol/mesos/codec/json-syn
 import { writeJson } from '../../../../../protocol/mesos/codec/json-writer.ts';
 import type { Mesos, MessageName } from '../../../../../protocol/mesos/messages.ts';
 import type { HttpAnswer } from '../../../../ports/actor.ts';
-import type { Asker } from '../../../../shared/auth/asker.ts';
+import type { Caller } from '../../../../shared/auth/caller.ts';
 import { jsonAnswer, writtenJsonAnswer } from '../../../../shared/http/answers.ts';
 import type { RoutedRequest } from '../../../../shared/http/routes.ts';
 import type { Kernel } from '../../../leadership/kernel.ts';
@@ -20,7 +20,7 @@ import { createVolumes, destroyVolumes, reserve, unreserve } from '../operator/r
 import { removeQuota, setQuota, updateWeights } from '../operator/roles.ts';
 import { quotaView, weightsView } from '../views/roles.ts';
 
-type Endpoint = (kernel: Kernel, request: RoutedRequest, asker: Asker) => HttpAnswer;
+type Endpoint = (kernel: Kernel, request: RoutedRequest, caller: Caller) => HttpAnswer;
 
 /** By path and method. GET only shows. */
 export const changes: Readonly<Record<string, Readonly<Record<string, Endpoint>>>> = {
@@ -30,7 +30,7 @@ export const changes: Readonly<Record<string, Readonly<Record<string, Endpoint>>
   },
   '/quota': { GET: showing('quota.QuotaStatus', quotaView), POST: postQuota, DELETE: deleteQuota },
   '/teardown': {
-    POST: (kernel, request, asker) => tearDown(kernel, fieldOf(request, 'frameworkId'), asker),
+    POST: (kernel, request, caller) => tearDown(kernel, fieldOf(request, 'frameworkId'), caller),
   },
   '/reserve': {
     POST: (kernel, request) => reserve(kernel, callOf(request, 'resources'), request.principal),

@@ -59,7 +59,9 @@ export function oldFrameworkSummary({ framework, usage }: ShownFramework) {
     capabilities: info.capabilities?.map(({ type = 'UNKNOWN' }) => type) ?? [],
     hostname: info.hostname ?? '',
     webui_url: info.webui_url ?? '',
-    ...{ active, connected, recovered },
+    active,
+    connected,
+    recovered,
   };
 }
 

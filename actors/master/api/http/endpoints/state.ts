@@ -18,8 +18,8 @@ import {
 export type Query = Readonly<Record<string, string | undefined>>;
 
 export function* state(context: AskedContext): Steps<Long> {
-  const { term, options, startedAtMs, asker } = context;
-  const snapshot = yield* Snapshot.withUsage(term.kernel, asker);
+  const { term, options, startedAtMs, caller } = context;
+  const snapshot = yield* Snapshot.withUsage(term.kernel, caller);
   const { agents, awaited, unreachable, frameworks, completed } = snapshot;
   const { id, pid, port, hostname } = masterInfoView(options);
   const { maintenance } = term.kernel.operators;
@@ -28,7 +28,9 @@ export function* state(context: AskedContext): Steps<Long> {
     ...versionInfo,
     start_time: startedAtMs / 1000,
     elected_time: term.sinceMs / 1000,
-    ...{ id, pid, hostname },
+    id,
+    pid,
+    hostname,
     capabilities: MASTER_CAPABILITIES,
     activated_slaves: active.length,
     deactivated_slaves: agents.length - active.length,
@@ -45,8 +47,8 @@ export function* state(context: AskedContext): Steps<Long> {
   });
 }
 
-export function* slaves({ term, asker }: AskedContext, { slave_id }: Query): Steps<Long> {
-  const snapshot = yield* Snapshot.withUsage(term.kernel, asker);
+export function* slaves({ term, caller }: AskedContext, { slave_id }: Query): Steps<Long> {
+  const snapshot = yield* Snapshot.withUsage(term.kernel, caller);
   const isMeant = ({ id }: { id: string }) => id === (slave_id ?? id);
   const [agents, awaited] = [snapshot.agents.filter(isMeant), snapshot.awaited.filter(isMeant)];
   return new Long({
@@ -55,8 +57,8 @@ export function* slaves({ term, asker }: AskedContext, { slave_id }: Query): Ste
   });
 }
 
-export function* frameworks({ term, asker }: AskedContext, { framework_id }: Query): Steps<Long> {
-  const snapshot = yield* Snapshot.withUsage(term.kernel, asker);
+export function* frameworks({ term, caller }: AskedContext, { framework_id }: Query): Steps<Long> {
+  const snapshot = yield* Snapshot.withUsage(term.kernel, caller);
   const isMeant = ({ framework: { id } }: ShownFramework) => id === (framework_id ?? id);
   return new Long({
     frameworks: snapshot.frameworks.values().filter(isMeant).map(oldFramework),
@@ -88,8 +90,8 @@ class Summaries {
   }
 }
 
-export function* stateSummary({ term, options, asker }: AskedContext): Steps<Long> {
-  const snapshot = yield* Snapshot.withUsage(term.kernel, asker);
+export function* stateSummary({ term, options, caller }: AskedContext): Steps<Long> {
+  const snapshot = yield* Snapshot.withUsage(term.kernel, caller);
   const [ofAgents, ofFrameworks] = [new Summaries(), new Summaries()];
   for (const shown of snapshot.frameworks)
     for (const { launch, state } of shown.allTasks()) {

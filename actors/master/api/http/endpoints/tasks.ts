@@ -10,11 +10,11 @@ import type { Query } from './state.ts';
 const USUAL_LIMIT = 100;
 const TASKS_A_STEP = 1024;
 
-export function* tasks({ term, asker }: AskedContext, query: Query): Steps<Long> {
+export function* tasks({ term, caller }: AskedContext, query: Query): Steps<Long> {
   const { framework_id, task_id } = query;
   const found: ShownTask[] = [];
   let seen = 0;
-  for (const shown of (yield* Snapshot.take(term.kernel, asker)).allFrameworks()) {
+  for (const shown of (yield* Snapshot.take(term.kernel, caller)).allFrameworks()) {
     if (framework_id !== undefined && shown.framework.id !== framework_id) continue;
     for (const task of shown.allTasks()) {
       if (seen++ % TASKS_A_STEP === 0) yield;

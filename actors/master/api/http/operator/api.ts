@@ -5,8 +5,8 @@ import { Long, type Steps, writeLong } from '../../../../../protocol/mesos/codec
 import { shapeOf } from '../../../../../protocol/mesos/codec/shapes.ts';
 import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
 import type { HttpAnswer, HttpReply } from '../../../../ports/actor.ts';
-import type { Asker } from '../../../../shared/auth/asker.ts';
-import { demand } from '../../../../shared/auth/asker.ts';
+import type { Caller } from '../../../../shared/auth/caller.ts';
+import { demand } from '../../../../shared/auth/caller.ts';
 import { emptyAnswer, statusAnswer, textAnswer } from '../../../../shared/http/answers.ts';
 import {
   acceptedType,
@@ -65,12 +65,12 @@ type Call = Required<Mesos<'master.Call'>>;
 type Read = Extract<Call['type'], `GET_${string}`>;
 type Reads = {
   readonly [Type in Read]: (
-    asker: Asker,
+    caller: Caller,
   ) => Mesos<'master.Response'>[Lowercase<Type>] | Steps<Long>;
 };
 type Others = Record<
   Exclude<Call['type'], Read | 'SUBSCRIBE'>,
-  (call: Call, principal: string | undefined, asker: Asker) => HttpAnswer
+  (call: Call, principal: string | undefined, caller: Caller) => HttpAnswer
 >;
 
 /** Of the others. Whose framework it is decides about TEARDOWN; the rest is for operators. */
@@ -91,7 +91,7 @@ export class OperatorApi {
     this.others = othersOf(context);
   }
 
-  handle(request: RoutedRequest, reply: HttpReply, asker: Asker): void {
+  handle(request: RoutedRequest, reply: HttpReply, caller: Caller): void {
     const call = readCall('master.Call', request, reply);
     if (call === undefined) return;
     const problem = problemOf(call);
@@ -102,36 +102,36 @@ export class OperatorApi {
     const mediaType = acceptedType(request, reply);
     if (mediaType === undefined) return;
     const type = call.type!;
-    if (type === 'SUBSCRIBE') this.events.subscribe(mediaType, reply, asker);
-    else if (isRead(type)) this.read(type, mediaType, reply, asker);
-    else reply(this.change(type, call as Call, request.principal, asker));
+    if (type === 'SUBSCRIBE') this.events.subscribe(mediaType, reply, caller);
+    else if (isRead(type)) this.read(type, mediaType, reply, caller);
+    else reply(this.change(type, call as Call, request.principal, caller));
   }
 
   private change(
     type: keyof Others,
     call: Call,
     principal: string | undefined,
-    asker: Asker,
+    caller: Caller,
   ): HttpAnswer {
-    const carryOut = () => this.others[type](call, principal, asker);
+    const carryOut = () => this.others[type](call, principal, caller);
     if (CHANGE_NOTHING.includes(type)) return carryOut();
     const target = JSON.stringify(call[type.toLowerCase() as keyof Call]) ?? '';
     const deed = { what: `mesos.${type}`, target, isFrequent: type === 'TEARDOWN' };
-    return audited(this.audit, asker, deed, () => {
-      if (type !== 'TEARDOWN') demand(asker, 'operate');
+    return audited(this.audit, caller, deed, () => {
+      if (type !== 'TEARDOWN') demand(caller, 'operate');
       return carryOut();
     });
   }
 
-  private read(type: Read, mediaType: MediaType, reply: HttpReply, asker: Asker): void {
-    const [field, found] = [type.toLowerCase(), this.reads[type](asker)];
+  private read(type: Read, mediaType: MediaType, reply: HttpReply, caller: Caller): void {
+    const [field, found] = [type.toLowerCase(), this.reads[type](caller)];
     function* write(steps: Steps<Long>): Steps<HttpAnswer> {
       const message = new Long({ type, [field]: yield* steps });
       const body = yield* writeLong(message, 'master.Response', mediaType);
       return { status: 200, contentType: mediaType, body };
     }
     if (found !== undefined && 'next' in found)
-      this.slices.make(`${type} ${mediaType} ${sightOf(asker)}`, write(found), reply, reply);
+      this.slices.make(`${type} ${mediaType} ${sightOf(caller)}`, write(found), reply, reply);
     else reply(messageAnswer('master.Response', { type, [field]: found }, mediaType));
   }
 }
@@ -165,12 +165,12 @@ function readsOf(context: LeaderContext): Reads {
     *GET_METRICS() {
       return new Long({ metrics: (yield* metricsView(context)).map(pair) });
     },
-    GET_STATE: (asker) => ofSnapshot(kernel, asker, stateView),
-    GET_AGENTS: (asker) => ofSnapshot(kernel, asker, agentsView),
-    GET_FRAMEWORKS: (asker) => ofSnapshot(kernel, asker, frameworksView),
-    GET_EXECUTORS: (asker) => ofSnapshot(kernel, asker, executorsView),
-    GET_OPERATIONS: (asker) => ofSnapshot(kernel, asker, operationsView),
-    GET_TASKS: (asker) => ofSnapshot(kernel, asker, tasksView),
+    GET_STATE: (caller) => ofSnapshot(kernel, caller, stateView),
+    GET_AGENTS: (caller) => ofSnapshot(kernel, caller, agentsView),
+    GET_FRAMEWORKS: (caller) => ofSnapshot(kernel, caller, frameworksView),
+    GET_EXECUTORS: (caller) => ofSnapshot(kernel, caller, executorsView),
+    GET_OPERATIONS: (caller) => ofSnapshot(kernel, caller, operationsView),
+    GET_TASKS: (caller) => ofSnapshot(kernel, caller, tasksView),
     GET_ROLES: () => rolesView(kernel, roleMessage),
     GET_WEIGHTS: () => {
       const weight_infos = weightsView(kernel);
@@ -210,6 +210,6 @@ function othersOf({ term: { kernel }, ports }: LeaderContext): Others {
     DEACTIVATE_AGENT: (call) => deactivateAgent(kernel, call.deactivate_agent),
     REACTIVATE_AGENT: (call) => reactivateAgent(kernel, call.reactivate_agent),
     MARK_AGENT_GONE: (call) => markAgentGone(kernel, call.mark_agent_gone),
-    TEARDOWN: (call, _, asker) => tearDown(kernel, call.teardown.framework_id.value, asker),
+    TEARDOWN: (call, _, caller) => tearDown(kernel, call.teardown.framework_id.value, caller),
   };
 }

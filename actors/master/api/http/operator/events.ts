@@ -9,7 +9,7 @@ import {
 } from '../../../../../protocol/mesos/codec/long-messages.ts';
 import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
 import type { HttpReply, Timer } from '../../../../ports/actor.ts';
-import type { Asker } from '../../../../shared/auth/asker.ts';
+import type { Caller } from '../../../../shared/auth/caller.ts';
 import { encodeRecord, openRecords, type RecordStream } from '../../../../shared/http/records.ts';
 import type { Launch } from '../../../launches/launch.ts';
 import type { Kernel } from '../../../leadership/kernel.ts';
@@ -30,13 +30,13 @@ type Stream = RecordStream<'master.Event'>;
 
 /** SUBSCRIBED, and the events between its moment and the time when it was written. */
 interface Beginning {
-  readonly asker: Asker;
+  readonly caller: Caller;
   readonly mediaType: MediaType;
   readonly records: Uint8Array[];
 }
 
 interface Subscriber {
-  readonly asker: Asker;
+  readonly caller: Caller;
   readonly mediaType: MediaType;
   /** Once all of its beginning is decided. */
   stream?: Stream;
@@ -55,11 +55,11 @@ export class OperatorEvents {
     this.slices = slices;
   }
 
-  subscribe(mediaType: MediaType, reply: HttpReply, asker: Asker): void {
-    const admit = (beginning: Beginning) => this.admit({ ...beginning, asker }, reply);
+  subscribe(mediaType: MediaType, reply: HttpReply, caller: Caller): void {
+    const admit = (beginning: Beginning) => this.admit({ ...beginning, caller }, reply);
     this.slices.make(
-      `SUBSCRIBE ${mediaType} ${sightOf(asker)}`,
-      this.begin(mediaType, asker),
+      `SUBSCRIBE ${mediaType} ${sightOf(caller)}`,
+      this.begin(mediaType, caller),
       admit,
       reply,
     );
@@ -69,11 +69,11 @@ export class OperatorEvents {
     for (const { heartbeat } of this.subscribers) heartbeat?.cancel();
   }
 
-  private *begin(mediaType: MediaType, asker: Asker): Steps<Beginning> {
-    const beginning: Beginning = { asker, mediaType, records: [] };
+  private *begin(mediaType: MediaType, caller: Caller): Steps<Beginning> {
+    const beginning: Beginning = { caller, mediaType, records: [] };
     this.beginnings.add(beginning);
     this.listen();
-    const get_state = yield* ofSnapshot(this.kernel, asker, stateView);
+    const get_state = yield* ofSnapshot(this.kernel, caller, stateView);
     const subscribed = new Long({ get_state, heartbeat_interval_seconds: HEARTBEAT_SECONDS });
     const event = new Long({ type: 'SUBSCRIBED', subscribed });
     const record = yield* longRecord(yield* writeLong(event, 'master.Event', mediaType));
@@ -85,8 +85,8 @@ export class OperatorEvents {
     return beginning;
   }
 
-  private admit({ asker, mediaType, records }: Beginning, reply: HttpReply): void {
-    const subscriber: Subscriber = { asker, mediaType };
+  private admit({ caller, mediaType, records }: Beginning, reply: HttpReply): void {
+    const subscriber: Subscriber = { caller, mediaType };
     this.subscribers = [...this.subscribers, subscriber];
     this.listen();
     this.kernel.writes.afterwards(() => {
@@ -96,8 +96,8 @@ export class OperatorEvents {
       this.beat(subscriber);
       // As in Mesos the oldest makes room: it may be one whose machine has long gone. A user pushes out nobody else's.
       if (this.subscribers.length <= limits.operatorStreams) return;
-      const own = this.subscribers.find((one) => one.asker.name === asker.name) ?? subscriber;
-      this.drop(asker.may('operate') ? this.subscribers[0]! : own);
+      const own = this.subscribers.find((one) => one.caller.name === caller.name) ?? subscriber;
+      this.drop(caller.may('operate') ? this.subscribers[0]! : own);
     });
   }
 
@@ -125,10 +125,10 @@ export class OperatorEvents {
 
   private tell(news: News): void {
     const { kernel } = this;
-    for (const one of this.subscribers) if (!kernel.people.has(one.asker.name)) this.drop(one);
+    for (const one of this.subscribers) if (!kernel.people.has(one.caller.name)) this.drop(one);
     const written = new Map<string, Uint8Array | undefined>();
-    const recordFor = ({ asker, mediaType }: Subscriber | Beginning) => {
-      const isOpen = !('launch' in news) || mayLookInto(asker, news.launch);
+    const recordFor = ({ caller, mediaType }: Subscriber | Beginning) => {
+      const isOpen = !('launch' in news) || mayLookInto(caller, news.launch);
       const key = `${mediaType} ${isOpen}`;
       if (!written.has(key)) {
         const event = eventOf(kernel, news, isOpen);

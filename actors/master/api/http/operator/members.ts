@@ -1,7 +1,7 @@
 /** Takes agents and frameworks out of use. Each function throws BAD_REQUEST with Mesos' text. */
 import type { AgentId, FrameworkId } from '../../../../../protocol/core/ids.ts';
 import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
-import type { Asker } from '../../../../shared/auth/asker.ts';
+import type { Caller } from '../../../../shared/auth/caller.ts';
 import { emptyAnswer, textAnswer } from '../../../../shared/http/answers.ts';
 import { checkTeardown } from '../../../frameworks/calls/rights.ts';
 import type { Kernel } from '../../../leadership/kernel.ts';
@@ -45,13 +45,13 @@ export function markAgentGone({ agents, operators, agentKeeper }: Kernel, call: 
   return emptyAnswer(200);
 }
 
-export function tearDown({ frameworks }: Kernel, id: string, asker: Asker) {
+export function tearDown({ frameworks }: Kernel, id: string, caller: Caller) {
   const framework = frameworks.get(id as FrameworkId);
   if (framework === undefined || framework.isTornDown)
     refuse('No framework found with specified ID');
   if (framework.isBundled)
     refuse(`Framework ${id} belongs to the cluster itself: end its tasks with 'mesozoo kill'`);
-  checkTeardown(asker, framework);
+  checkTeardown(caller, framework);
   frameworks.tearDown(framework);
   return emptyAnswer(200);
 }

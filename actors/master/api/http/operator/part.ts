@@ -1,6 +1,6 @@
 /** All that the leader answers to operators: v1 and the old endpoints, which make their long answers in turn. */
 
-import { demand } from '../../../../shared/auth/asker.ts';
+import { demand } from '../../../../shared/auth/caller.ts';
 import { methodNotAllowed } from '../../../../shared/http/answers.ts';
 import type { RoutedRequest } from '../../../../shared/http/routes.ts';
 import type { Deed } from '../../../auth/audit.ts';
@@ -22,21 +22,21 @@ export const operatorPart: LeaderPart = {
     const slices = new Slices(kernel.clock, () => kernel.chronicle.counts.add('answers shared'));
     const api = new OperatorApi(context, slices);
     return {
-      handle(request, reply, asker) {
+      handle(request, reply, caller) {
         const { route, method } = request;
         const methods = changes[route];
         const endpoint = methods?.[method];
         if (route in reads)
-          readerOf({ ...context, asker }, slices, sightOf(asker))(reads[route]!, request, reply);
-        else if (methods === undefined) api.handle(request, reply, asker);
+          readerOf({ ...context, caller }, slices, sightOf(caller))(reads[route]!, request, reply);
+        else if (methods === undefined) api.handle(request, reply, caller);
         else if (endpoint === undefined) reply(methodNotAllowed(Object.keys(methods), method));
-        else if (method === 'GET') reply(endpoint(kernel, request, asker));
+        else if (method === 'GET') reply(endpoint(kernel, request, caller));
         else
           reply(
-            audited(kernel.audit, asker, deedOf(request), () => {
+            audited(kernel.audit, caller, deedOf(request), () => {
               // Whose framework it is decides there.
-              if (route !== '/teardown') demand(asker, 'operate');
-              return endpoint(kernel, request, asker);
+              if (route !== '/teardown') demand(caller, 'operate');
+              return endpoint(kernel, request, caller);
             }),
           );
       },

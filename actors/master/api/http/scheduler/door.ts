@@ -22,7 +22,7 @@ const STREAM_ID = 'mesos-stream-id';
 export const schedulerApi: LeaderPart = {
   paths: ['/api/v1/scheduler'],
   open: (context) => ({
-    handle: (request, reply, asker) => receive({ ...context, asker }, request, reply),
+    handle: (request, reply, caller) => receive({ ...context, caller }, request, reply),
   }),
 };
 
@@ -56,7 +56,7 @@ function subscribe(
     reply(textAnswer(400, "Subscribe calls should not include the 'Mesos-Stream-Id' header"));
     return;
   }
-  const { asker } = context;
+  const { caller } = context;
   const { frameworks, budgets, audit } = context.term.kernel;
   const stream = new SchedulerStream(context, reply, mediaType);
   try {
@@ -64,18 +64,18 @@ function subscribe(
     const description = readDescription(subscription, request.principal);
     const { framework_info: info } = description;
     const known = info.id && frameworks.get(info.id.value as FrameworkId);
-    if (known && !known.isTornDown && !known.isBundled) checkOwner(asker, known);
+    if (known && !known.isTornDown && !known.isBundled) checkOwner(caller, known);
     const problem = known && !known.isTornDown && principalProblem(known.info, info);
     // The stream tells how it goes on: SUBSCRIBED, or an ERROR where another one comes first.
     const nothing = () => undefined;
-    const told = ({ id }: Framework) => audit.note(asker, deedOf('SUBSCRIBE', id));
+    const told = ({ id }: Framework) => audit.note(caller, deedOf('SUBSCRIBE', id));
     if (problem) throw new MesozooError('NOT_ALLOWED', problem);
-    frameworks.subscribe(description, asker, (its) => stream.of(its), undefined, told, nothing);
+    frameworks.subscribe(description, caller, (its) => stream.of(its), undefined, told, nothing);
   } catch (error) {
     if (!(error instanceof MesozooError)) throw error;
     if (error.code === 'NOT_ALLOWED') {
       const deed = deedOf('SUBSCRIBE', subscription.framework_info.id?.value ?? '');
-      audit.note(asker, { ...deed, refused: error.message });
+      audit.note(caller, { ...deed, refused: error.message });
     }
     // After an ERROR frameworks give up.
     if (error.code === 'TOO_MANY_REQUESTS') reply(textAnswer(503, error.message));
@@ -86,7 +86,7 @@ function subscribe(
 
 /** Of the caller; or why the call is nobody's. */
 function streamOf(
-  { term, asker }: AskedContext,
+  { term, caller }: AskedContext,
   call: Call,
   { headers, principal }: RoutedRequest,
 ): SchedulerStream | HttpAnswer {
@@ -94,9 +94,9 @@ function streamOf(
   if (framework === undefined || framework.isTornDown)
     return textAnswer(400, 'Framework cannot be found');
   const { stream, info } = framework;
-  if (framework.owner !== asker.name) {
+  if (framework.owner !== caller.name) {
     const refused = `Framework ${framework.id} belongs to ${framework.owner}`;
-    term.kernel.audit.note(asker, { ...deedOf(call.type!, framework.id), refused });
+    term.kernel.audit.note(caller, { ...deedOf(call.type!, framework.id), refused });
     return textAnswer(403, refused);
   }
   if (principal !== undefined && principal !== info.principal)
@@ -130,7 +130,7 @@ function answer(context: AskedContext, call: Call, request: RoutedRequest): Http
     return textAnswer(error.code === 'NOT_ALLOWED' ? 403 : 400, error.message);
   }
   if (AUDITED_CALLS.includes(call.type!))
-    kernel.audit.note(context.asker, deedOf(call.type!, framework.id));
+    kernel.audit.note(context.caller, deedOf(call.type!, framework.id));
   return emptyAnswer(call.type === 'UPDATE_FRAMEWORK' ? 200 : 202);
 }
 

@@ -3,7 +3,7 @@ import { resourcesText } from '../../../../../protocol/mesos/resource-forms.ts';
 import { type MesosResource, reservationOf } from '../../../../../protocol/resources/entries.ts';
 import type { Reserving } from '../../../frameworks/calls/reserving.ts';
 
-interface Caller {
+interface ReservingFramework {
   /** What it makes must bear this name. */
   readonly principal?: string | undefined;
   /** Of the offer. */
@@ -14,14 +14,18 @@ interface Caller {
 export function reservingProblem(
   type: Reserving['type'],
   entries: readonly MesosResource[],
-  caller: Caller,
+  caller: ReservingFramework,
 ): string | undefined {
   const problemOf = type === 'CREATE' || type === 'DESTROY' ? volumeProblem : reservationProblem;
   const isMade = type === 'CREATE' || type === 'RESERVE';
   return entries.map((entry) => problemOf(entry, isMade, caller)).find(Boolean);
 }
 
-function reservationProblem(entry: MesosResource, isMade: boolean, { principal, role }: Caller) {
+function reservationProblem(
+  entry: MesosResource,
+  isMade: boolean,
+  { principal, role }: ReservingFramework,
+) {
   const text = resourcesText([entry], role);
   if (!entry.reservation && entry.reservations?.[0]?.type !== 'DYNAMIC')
     return `Resource ${text.replace('(DYNAMIC', '(STATIC')} is not dynamically reserved`;
@@ -36,7 +40,11 @@ function reservationProblem(entry: MesosResource, isMade: boolean, { principal, 
     : `A reserve operation was attempted by authenticated principal '${principal}', which does not match a reserved resource in the request with principal '${named}'`;
 }
 
-function volumeProblem(entry: MesosResource, isMade: boolean, { principal, role }: Caller) {
+function volumeProblem(
+  entry: MesosResource,
+  isMade: boolean,
+  { principal, role }: ReservingFramework,
+) {
   if (!entry.disk)
     return `Not a persistent volume: Resource ${resourcesText([entry], role)} does not have DiskInfo`;
   const named = entry.disk.persistence.principal;

@@ -7,7 +7,7 @@ import type { AgentInfo } from '../../../../../protocol/agents/orders.ts';
 import type { AgentId } from '../../../../../protocol/core/ids.ts';
 import type { Offer as OfferMessage } from '../../../../../protocol/frameworks/framework-api.ts';
 import type { Steps } from '../../../../../protocol/mesos/codec/long-messages.ts';
-import type { Asker } from '../../../../shared/auth/asker.ts';
+import type { Caller } from '../../../../shared/auth/caller.ts';
 import type { Agent } from '../../../agents/agents.ts';
 import type { Framework } from '../../../frameworks/framework.ts';
 import type { Launch } from '../../../launches/launch.ts';
@@ -32,15 +32,15 @@ export class ShownFramework {
   readonly usage = new Usage();
   /** Tasks and executors. */
   readonly launches: readonly Launch[];
-  private readonly asker: Asker;
+  private readonly caller: Caller;
 
-  constructor(framework: Framework, asker: Asker) {
+  constructor(framework: Framework, caller: Caller) {
     this.framework = framework;
-    this.asker = asker;
+    this.caller = caller;
     const { completed } = framework.activity;
-    this.completed = asker.may('manage')
+    this.completed = caller.may('manage')
       ? completed.slice()
-      : completed.map((task) => taskFor(asker, task));
+      : completed.map((task) => taskFor(caller, task));
     const launches = [...framework.launches.values()];
     for (const ofAgent of framework.executors.values()) launches.push(...ofAgent.values());
     this.launches = launches;
@@ -50,10 +50,10 @@ export class ShownFramework {
     let count = 0;
     for (const launch of this.launches) {
       if (++count % LAUNCHES_A_STEP === 0) yield;
-      const task = taskFor(this.asker, changed.get(launch) ?? shownOf(launch));
+      const task = taskFor(this.caller, changed.get(launch) ?? shownOf(launch));
       const isReached = task.state !== 'TASK_UNREACHABLE';
       if (launch.executor === undefined) (isReached ? this.tasks : this.unreachable).push(task);
-      else if (isReached) this.executors.push(executorFor(this.asker, launch));
+      else if (isReached) this.executors.push(executorFor(this.caller, launch));
     }
   }
 
@@ -72,9 +72,9 @@ export class Snapshot {
   readonly completed: ShownFramework[] = [];
   private readonly byAgent = new Map<AgentId, Usage>();
 
-  /** Its moment is that of the first step. It has what `asker` may see. */
-  static *take(kernel: Kernel, asker: Asker): Steps<Snapshot> {
-    const [snapshot, changed] = [new Snapshot(kernel, asker), new Map<Launch, ShownTask>()];
+  /** Its moment is that of the first step. It has what `caller` may see. */
+  static *take(kernel: Kernel, caller: Caller): Steps<Snapshot> {
+    const [snapshot, changed] = [new Snapshot(kernel, caller), new Map<Launch, ShownTask>()];
     kernel.chronicle.moments.add(changed);
     for (const shown of snapshot.frameworks) {
       yield;
@@ -85,11 +85,11 @@ export class Snapshot {
   }
 
   /** With offers, and sums of resources. */
-  static *withUsage(kernel: Kernel, asker: Asker): Steps<Snapshot> {
-    return yield* (yield* Snapshot.take(kernel, asker)).addUp();
+  static *withUsage(kernel: Kernel, caller: Caller): Steps<Snapshot> {
+    return yield* (yield* Snapshot.take(kernel, caller)).addUp();
   }
 
-  private constructor(kernel: Kernel, asker: Asker) {
+  private constructor(kernel: Kernel, caller: Caller) {
     this.kernel = kernel;
     for (const agent of kernel.agents.all())
       if (isRegistered(agent)) this.agents.push(agent);
@@ -99,7 +99,7 @@ export class Snapshot {
     for (const framework of all)
       if (framework.registeredAtMs !== undefined)
         (framework.isTornDown ? this.completed : this.frameworks).push(
-          new ShownFramework(framework, asker),
+          new ShownFramework(framework, caller),
         );
   }
 

@@ -1,7 +1,7 @@
 /** The long answers of the operator's API. */
 import { Long, type Steps } from '../../../../../protocol/mesos/codec/long-messages.ts';
 import { portsFirst } from '../../../../../protocol/mesos/resource-forms.ts';
-import type { Asker } from '../../../../shared/auth/asker.ts';
+import type { Caller } from '../../../../shared/auth/caller.ts';
 import type { Kernel } from '../../../leadership/kernel.ts';
 import { agentInfoView, agentView } from './agents.ts';
 import { frameworkView } from './frameworks.ts';
@@ -12,10 +12,10 @@ import { executorView, taskView } from './tasks.ts';
 /** The snapshot is taken in the first step. */
 export function* ofSnapshot(
   kernel: Kernel,
-  asker: Asker,
+  caller: Caller,
   view: (snapshot: Snapshot) => Long,
 ): Steps<Long> {
-  return view(yield* Snapshot.withUsage(kernel, asker));
+  return view(yield* Snapshot.withUsage(kernel, caller));
 }
 
 export function stateView(snapshot: Snapshot): Long {

@@ -1,5 +1,5 @@
 /**
- * Sessions for programs that await: a thin façade over SessionClient. Requests without a session: asker.ts. Promises are
+ * Sessions for programs that await: a thin façade over SessionClient. Requests without a session: caller.ts. Promises are
  * allowed under `actors/` in such façades alone.
  */
 import { MesozooError } from '../../protocol/core/errors.ts';

@@ -1,13 +1,13 @@
-/** The port VolumeFolders on a local disk: one folder for each volume, below one that only the agent can write. */
+/** The port VolumeDirectories on a local disk: one directory for each volume, below one that only the agent can write. */
 import { chownSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import type { VolumeFolders } from '../../../actors/ports/volume-folders.ts';
+import type { VolumeDirectories } from '../../../actors/ports/volume-directories.ts';
 import { type User, Users } from '../processes/linux/users.ts';
 import { measureSandboxes } from '../processes/sandbox/kept-sandboxes.ts';
 import { makePassable } from './passable.ts';
-import { removeFolders } from './remove-folders.ts';
+import { removeDirectories } from './remove-directories.ts';
 
-export function openVolumeFolders(directory: string): VolumeFolders {
+export function openVolumeDirectories(directory: string): VolumeDirectories {
   const root = resolve(directory);
   const users = new Users();
   return {
@@ -16,7 +16,7 @@ export function openVolumeFolders(directory: string): VolumeFolders {
     make(ids, account, done) {
       const makeFor = (user?: User) => {
         try {
-          for (const id of ids) if (!existsSync(join(root, id))) makeFolder(root, id, user);
+          for (const id of ids) if (!existsSync(join(root, id))) makeDirectory(root, id, user);
           setImmediate(done);
         } catch (error) {
           setImmediate(done, (error as Error).message);
@@ -29,12 +29,12 @@ export function openVolumeFolders(directory: string): VolumeFolders {
         );
     },
     measure: (ids, done) => measureSandboxes(root, ids, done),
-    remove: (id, done) => void removeFolders([join(root, id)]).then(done),
+    remove: (id, done) => void removeDirectories([join(root, id)]).then(done),
   };
 }
 
 /** It gets its name only with its owner: a crash in between must not leave it closed to its task for good. */
-function makeFolder(root: string, id: string, user: User | undefined): void {
+function makeDirectory(root: string, id: string, user: User | undefined): void {
   const draft = join(root, '.new');
   makePassable(root);
   rmSync(draft, { recursive: true, force: true });

@@ -18,7 +18,7 @@ const PROBE_MS = 2_000;
 const FIRST_PATIENCE_MS = 3_000;
 
 /** Rejects as `mz.task.files` does; questions reject with NO_FILE, and with NO_AGENT when it stays away. */
-export async function openTaskFolder(
+export async function openTaskDirectory(
   connection: Connection,
   taskId: string,
   rank = 0,

@@ -1,9 +1,9 @@
-/** The file by which agents know the folder in which a task was submitted. */
+/** The file by which agents know the directory in which a task was submitted. */
 import { lstat, stat, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 
-/** That of protocol/tasks/spec/task-info.ts; undefined where the folder, or the file `mark` in it, is not there or not to be seen. */
-export async function folderPrint(path: string, mark?: string): Promise<string | undefined> {
+/** That of protocol/tasks/spec/task-info.ts; undefined where the directory, or the file `mark` in it, is not there or not to be seen. */
+export async function directoryPrint(path: string, mark?: string): Promise<string | undefined> {
   try {
     if (mark !== undefined) await lstat(join(path, mark));
     const found = await stat(path, { bigint: true });

@@ -1,5 +1,5 @@
-/** The port through which an agent keeps the folders of volumes: runtime/agent/host/volume-folders.ts. Callbacks come once, never inside the call. */
-export interface VolumeFolders {
+/** The port through which an agent keeps the directories of volumes: runtime/agent/host/volume-directories.ts. Callbacks come once, never inside the call. */
+export interface VolumeDirectories {
   /** From "/" on, whether it is there or not. */
   pathOf(id: string): string;
   list(): readonly string[];
@@ -12,15 +12,15 @@ export interface VolumeFolders {
 }
 
 /** `input`: lets a call in through the actor's mailbox. */
-export function hostedVolumeFolders(
-  folders: VolumeFolders,
+export function hostedVolumeDirectories(
+  directories: VolumeDirectories,
   input: (call: () => void) => void,
-): VolumeFolders {
+): VolumeDirectories {
   return {
-    pathOf: (id) => folders.pathOf(id),
-    list: () => folders.list(),
-    make: (ids, account, done) => folders.make(ids, account, (why) => input(() => done(why))),
-    measure: (ids, done) => folders.measure(ids, (bytes) => input(() => done(bytes))),
-    remove: (id, done) => folders.remove(id, (why) => input(() => done(why))),
+    pathOf: (id) => directories.pathOf(id),
+    list: () => directories.list(),
+    make: (ids, account, done) => directories.make(ids, account, (why) => input(() => done(why))),
+    measure: (ids, done) => directories.measure(ids, (bytes) => input(() => done(bytes))),
+    remove: (id, done) => directories.remove(id, (why) => input(() => done(why))),
   };
 }

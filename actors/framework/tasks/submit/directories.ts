@@ -1,42 +1,42 @@
 /**
- * Tasks that start in one certain folder, and the agents that have it. These are found by the mark that the submitter has
+ * Tasks that start in one certain directory, and the agents that have it. These are found by the mark that the submitter has
  * left there, before the task is accepted, and stand in its znode: a new leader knows them. The mark is gone soon. Agents
- * that come later are compared with those that are known to have the folder (master/requests/folders.ts).
+ * that come later are compared with those that are known to have the directory (master/requests/directories.ts).
  */
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { AgentId } from '../../../../protocol/core/ids.ts';
 import type { Clock } from '../../../ports/actor.ts';
-import type { FolderFound, FolderSearch } from '../../../shared/scheduler/bundled.ts';
+import type { DirectoryFound, DirectorySearch } from '../../../shared/scheduler/bundled.ts';
 import { submittedAs, type Task } from '../model/task.ts';
 
-export interface FoldersParts {
+export interface DirectoriesDeps {
   readonly clock: Clock;
-  readonly search: FolderSearch;
-  /** With whose rights agents look for an owner's folder; undefined: with their own. */
+  readonly search: DirectorySearch;
+  /** With whose rights agents look for an owner's directory; undefined: with their own. */
   readonly accountOf: (owner: string) => string | undefined;
-  /** More agents have the folder of this waiting task. */
+  /** More agents have the directory of this waiting task. */
   readonly spread: (task: Task) => void;
 }
 
-/** Many tasks may come from one folder, with one mark. */
+/** Many tasks may come from one directory, with one mark. */
 const REMEMBERED_MS = 60_000;
 /** Between two looks at what has come since. */
 const AGAIN_MS = 5_000;
-/** At each look: the folders of those that wait longest. */
-const FOLDERS_PER_LOOK = 16;
+/** At each look: the directories of those that wait longest. */
+const DIRECTORIES_PER_LOOK = 16;
 
-export class TaskFolders {
-  private readonly parts: FoldersParts;
+export class TaskDirectories {
+  private readonly deps: DirectoriesDeps;
   private readonly known = new Map<string, { agents: readonly AgentId[]; usedMs: number }>();
-  private readonly asked = new Map<string, FolderFound[]>();
+  private readonly asked = new Map<string, DirectoryFound[]>();
   private lookedMs = 0;
 
-  constructor(parts: FoldersParts) {
-    this.parts = parts;
+  constructor(deps: DirectoriesDeps) {
+    this.deps = deps;
   }
 
   /**
-   * `found` is called at once without agents where any will do, else with those that have the folder, at once or later, and
+   * `found` is called at once without agents where any will do, else with those that have the directory, at once or later, and
    * with how many were asked; then an error that it throws is for `refuse`.
    */
   whoHas(
@@ -48,7 +48,7 @@ export class TaskFolders {
       found();
       return;
     }
-    const nowMs = this.parts.clock.monotonicMs();
+    const nowMs = this.deps.clock.monotonicMs();
     const key = `${owner} ${cwdMark} ${cwd}`;
     const before = this.known.get(key);
     if (before !== undefined) {
@@ -56,7 +56,7 @@ export class TaskFolders {
       found(before.agents);
       return;
     }
-    const tell: FolderFound = (...answer) => {
+    const tell: DirectoryFound = (...answer) => {
       try {
         found(...answer);
       } catch (error) {
@@ -71,8 +71,8 @@ export class TaskFolders {
     }
     const all = [tell];
     this.asked.set(key, all);
-    const folder = { path: cwd, account: this.parts.accountOf(owner) };
-    this.parts.search.find(folder, cwdMark, (agents, asked, problem) => {
+    const directory = { path: cwd, account: this.deps.accountOf(owner) };
+    this.deps.search.find(directory, cwdMark, (agents, asked, problem) => {
       this.asked.delete(key);
       if (agents.length > 0) this.known.set(key, { agents, usedMs: nowMs });
       for (const each of all) each(agents, asked, problem);
@@ -81,37 +81,37 @@ export class TaskFolders {
 
   /** `inLine`: tasks that wait for an agent. */
   tick(inLine: Iterable<Task>): void {
-    const nowMs = this.parts.clock.monotonicMs();
+    const nowMs = this.deps.clock.monotonicMs();
     if (nowMs - this.lookedMs < AGAIN_MS) return;
     this.lookedMs = nowMs;
     for (const [key, { usedMs }] of this.known)
       if (nowMs - usedMs > REMEMBERED_MS) this.known.delete(key);
-    const folders = new Map<string, Task[]>();
+    const directories = new Map<string, Task[]>();
     for (const task of inLine) {
-      const { folderAgents } = submittedAs(task);
-      if (folderAgents === undefined) continue;
-      const key = JSON.stringify([task.owner, task.request.cwd, folderAgents]);
-      const same = folders.get(key);
+      const { directoryAgents } = submittedAs(task);
+      if (directoryAgents === undefined) continue;
+      const key = JSON.stringify([task.owner, task.request.cwd, directoryAgents]);
+      const same = directories.get(key);
       if (same !== undefined) same.push(task);
-      else if (folders.size < FOLDERS_PER_LOOK) folders.set(key, [task]);
+      else if (directories.size < DIRECTORIES_PER_LOOK) directories.set(key, [task]);
     }
-    for (const tasks of folders.values()) this.lookForMore(tasks);
+    for (const tasks of directories.values()) this.lookForMore(tasks);
   }
 
   private lookForMore(tasks: readonly Task[]): void {
-    const { owner, request, folderAgents: known = [] } = submittedAs(tasks[0]!);
-    const folder = { path: request.cwd!, account: this.parts.accountOf(owner) };
-    this.parts.search.findMore(folder, known, (more) => {
+    const { owner, request, directoryAgents: known = [] } = submittedAs(tasks[0]!);
+    const directory = { path: request.cwd!, account: this.deps.accountOf(owner) };
+    this.deps.search.findMore(directory, known, (more) => {
       if (more.length === 0) return;
       for (const task of tasks) {
-        submittedAs(task).folderAgents = [...known, ...more];
-        this.parts.spread(task);
+        submittedAs(task).directoryAgents = [...known, ...more];
+        this.deps.spread(task);
       }
     });
   }
 }
 
-/** Throws NO_FOLDER; UNAVAILABLE where there was nobody to ask, so that clients try again. */
+/** Throws NO_DIRECTORY; UNAVAILABLE where there was nobody to ask, so that clients try again. */
 export function checkFound(
   path: string | undefined,
   agents?: readonly AgentId[],
@@ -122,15 +122,15 @@ export function checkFound(
   if (asked === 0)
     throw new MesozooError(
       'UNAVAILABLE',
-      `no agent is there yet that could have the folder ${path}`,
+      `no agent is there yet that could have the directory ${path}`,
     );
   if (problem !== undefined)
     throw new MesozooError(
-      'NO_FOLDER',
-      `no agent can enter the folder ${path} for you: ${problem}`,
+      'NO_DIRECTORY',
+      `no agent can enter the directory ${path} for you: ${problem}`,
     );
   throw new MesozooError(
-    'NO_FOLDER',
-    `no agent has the folder ${path}: --include FILE sends along what is needed, --cwd DIR names a folder that agents have, --no-cwd does without`,
+    'NO_DIRECTORY',
+    `no agent has the directory ${path}: --include FILE sends along what is needed, --cwd DIR names a directory that agents have, --no-cwd does without`,
   );
 }

@@ -8,14 +8,14 @@ import { limits } from '../../protocol/core/limits.ts';
 import type { Ports } from '../ports/actor.ts';
 import { type Outcome, Requests } from './requests.ts';
 
-export interface Asker {
+export interface RequestClient {
   /** Rejects with MesozooError: the other side's own, UNAVAILABLE when nobody listens, TIMEOUT. */
   ask(subject: string, request: object, options?: { deadlineMs?: number }): Promise<Answered>;
   close(): void;
 }
 export type Answered = Record<string, unknown>;
 
-export function asker(ports: Ports, form: Form = 'msgpack'): Asker {
+export function createRequestClient(ports: Ports, form: Form = 'msgpack'): RequestClient {
   const requests = new Requests(ports);
   return {
     ask: (subject, request, options = {}) =>

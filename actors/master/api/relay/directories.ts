@@ -1,18 +1,22 @@
 /**
- * Finds out which agents have one certain folder, and not another one of the same name: one in which a mark lies, or one
+ * Finds out which agents have one certain directory, and not another one of the same name: one in which a mark lies, or one
  * that looks as it does on an agent that is known to have it. Inode and times are the same wherever a file system is
  * mounted; on another one they are not, even where one machine is a copy of the other, since the mark has changed them.
  */
 
 import type { AgentMessages } from '../../../../protocol/agents/orders.ts';
 import type { AgentId } from '../../../../protocol/core/ids.ts';
-import { folderMarkForm } from '../../../../protocol/tasks/spec/task-info.ts';
+import { directoryMarkForm } from '../../../../protocol/tasks/spec/task-info.ts';
 import type { Clock } from '../../../ports/actor.ts';
-import type { Folder, FolderFound, FolderSearch } from '../../../shared/scheduler/bundled.ts';
+import type {
+  Directory,
+  DirectoryFound,
+  DirectorySearch,
+} from '../../../shared/scheduler/bundled.ts';
 import type { Agents } from '../../agents/agents.ts';
 import type { Orders } from '../../agents/orders.ts';
 
-export interface FoldersParts {
+export interface DirectoriesDeps {
   readonly clock: Clock;
   readonly agents: Agents;
   readonly orders: Orders;
@@ -21,7 +25,7 @@ export interface FoldersParts {
 }
 
 interface Look {
-  readonly folder: Folder;
+  readonly directory: Directory;
   readonly mark?: string | undefined;
   readonly begunMs: number;
   readonly patienceMs: number;
@@ -42,7 +46,7 @@ const SOON_MS = 500;
 /** Shorter than clients wait for an answer. */
 const PATIENCE_MS = 4_000;
 const COMPARED_WITH = 3;
-/** Whoever submits from a folder does it again: one agent then answers for all that had it a moment ago. */
+/** Whoever submits from a directory does it again: one agent then answers for all that had it a moment ago. */
 const RECENT_MS = 60_000;
 
 type Prints = ReadonlyMap<AgentId, string>;
@@ -54,36 +58,36 @@ interface Recent {
   readonly atMs: number;
 }
 
-export class Folders implements FolderSearch {
-  private readonly parts: FoldersParts;
+export class Directories implements DirectorySearch {
+  private readonly deps: DirectoriesDeps;
   private readonly looks = new Map<string, Look>();
   /** By `keyOf`. */
   private readonly recent = new Map<string, Recent>();
   private lastId = 0;
 
-  constructor(parts: FoldersParts) {
-    this.parts = parts;
+  constructor(deps: DirectoriesDeps) {
+    this.deps = deps;
   }
 
-  find(folder: Folder, mark: string, found: FolderFound): void {
-    const { agents } = this.parts;
-    const before = this.recent.get(keyOf(folder));
+  find(directory: Directory, mark: string, found: DirectoryFound): void {
+    const { agents } = this.deps;
+    const before = this.recent.get(keyOf(directory));
     const active = [...agents.all()].filter(({ standing }) => standing === 'active').length;
     const first = before?.asked === active && before.agents.find((id) => agents.isActive(id));
     if (!first) {
-      this.findAll(folder, mark, found);
+      this.findAll(directory, mark, found);
       return;
     }
     this.look(
       {
-        folder,
+        directory,
         mark: fileOf(mark),
         patienceMs: SOON_MS,
         asksAll: false,
         hasFound: () => false,
         done: ({ prints }) => {
           if (having(mark, prints).length > 0) found(before.agents, before.asked);
-          else this.findAll(folder, mark, found);
+          else this.findAll(directory, mark, found);
         },
       },
       [first],
@@ -91,18 +95,18 @@ export class Folders implements FolderSearch {
   }
 
   findMore(
-    folder: Folder,
+    directory: Directory,
     known: readonly AgentId[],
     found: (agents: readonly AgentId[]) => void,
   ): void {
-    const { agents } = this.parts;
+    const { agents } = this.deps;
     const having = new Set(known);
     const others = [...agents.all()].filter(({ id }) => agents.isActive(id) && !having.has(id));
     const some = known.filter((id) => agents.isActive(id)).slice(0, COMPARED_WITH);
     if (others.length === 0 || some.length === 0) return;
     this.look(
       {
-        folder,
+        directory,
         patienceMs: PATIENCE_MS,
         asksAll: false,
         hasFound: () => false,
@@ -117,7 +121,7 @@ export class Folders implements FolderSearch {
     );
   }
 
-  answered({ agentId, requestId, print, problem }: AgentMessages['folderSeen']): void {
+  answered({ agentId, requestId, print, problem }: AgentMessages['directorySeen']): void {
     const look = this.looks.get(requestId);
     if (look === undefined || !look.open.delete(agentId)) return;
     if (print !== undefined) look.prints.set(agentId, print);
@@ -126,7 +130,7 @@ export class Folders implements FolderSearch {
   }
 
   tick(): void {
-    const nowMs = this.parts.clock.monotonicMs();
+    const nowMs = this.deps.clock.monotonicMs();
     for (const [key, { atMs }] of this.recent)
       if (nowMs - atMs > RECENT_MS) this.recent.delete(key);
     for (const [id, look] of this.looks) {
@@ -139,18 +143,18 @@ export class Folders implements FolderSearch {
     this.looks.clear();
   }
 
-  private findAll(folder: Folder, mark: string, found: FolderFound): void {
+  private findAll(directory: Directory, mark: string, found: DirectoryFound): void {
     this.look({
-      folder,
+      directory,
       mark: fileOf(mark),
       patienceMs: PATIENCE_MS,
       asksAll: true,
       hasFound: (prints) => having(mark, prints).length > 0,
       done: ({ prints, asked, open, problem }) => {
         const agents = having(mark, prints);
-        const atMs = this.parts.clock.monotonicMs();
+        const atMs = this.deps.clock.monotonicMs();
         if (agents.length > 0 && open.size === 0)
-          this.recent.set(keyOf(folder), { agents, asked: asked.size, atMs });
+          this.recent.set(keyOf(directory), { agents, asked: asked.size, atMs });
         found(agents, asked.size, problem);
       },
     });
@@ -160,7 +164,7 @@ export class Folders implements FolderSearch {
     what: Omit<Look, 'begunMs' | 'asked' | 'open' | 'prints'>,
     whom?: readonly AgentId[],
   ): void {
-    const { clock } = this.parts;
+    const { clock } = this.deps;
     const id = String(++this.lastId);
     const look: Look = {
       ...what,
@@ -176,27 +180,27 @@ export class Folders implements FolderSearch {
   }
 
   private askAll(id: string, look: Look): void {
-    for (const agent of this.parts.agents.all())
+    for (const agent of this.deps.agents.all())
       if (agent.standing === 'active' && !look.asked.has(agent.id)) this.ask(id, look, agent.id);
   }
 
   private ask(requestId: string, look: Look, agentId: AgentId): void {
     look.asked.add(agentId);
     look.open.add(agentId);
-    const { folder, mark } = look;
-    this.parts.orders.send(agentId, {
-      type: 'lookAtFolder',
+    const { directory, mark } = look;
+    this.deps.orders.send(agentId, {
+      type: 'lookAtDirectory',
       requestId,
-      path: folder.path,
-      ...(folder.account !== undefined && { account: folder.account }),
+      path: directory.path,
+      ...(directory.account !== undefined && { account: directory.account }),
       ...(mark !== undefined && { mark }),
     });
   }
 
   private settle(id: string, look: Look): void {
     if (!this.looks.has(id)) return;
-    const agoMs = this.parts.clock.monotonicMs() - look.begunMs;
-    const isComplete = look.open.size === 0 && (!look.asksAll || this.parts.isSettled());
+    const agoMs = this.deps.clock.monotonicMs() - look.begunMs;
+    const isComplete = look.open.size === 0 && (!look.asksAll || this.deps.isSettled());
     const isEnough = look.hasFound(look.prints) && (look.open.size === 0 || agoMs >= SOON_MS);
     if (!isComplete && !isEnough && agoMs < look.patienceMs) return;
     this.looks.delete(id);
@@ -204,15 +208,15 @@ export class Folders implements FolderSearch {
   }
 }
 
-function keyOf({ path, account = '' }: Folder): string {
+function keyOf({ path, account = '' }: Directory): string {
   return `${account}:${path}`;
 }
 
 function fileOf(mark: string): string | undefined {
-  return folderMarkForm.test(mark) ? mark : undefined;
+  return directoryMarkForm.test(mark) ? mark : undefined;
 }
 
-/** Where nobody could leave a file, the mark is what the folder looks like. */
+/** Where nobody could leave a file, the mark is what the directory looks like. */
 function having(mark: string, prints: Prints): AgentId[] {
   const isFile = fileOf(mark) !== undefined;
   return [...prints].filter(([, print]) => isFile || print === mark).map(([agentId]) => agentId);

@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
-import { recipesOf } from './promises.ts';
+import { recipesOf } from './async.ts';
 import { recipeWorld } from './testing/recipe-world.ts';
 
 describe('the façade', () => {

@@ -1,4 +1,4 @@
-/** Tasks that start in the folder from which they were submitted: they go only where that very folder is. */
+/** Tasks that start in the directory from which they were submitted: they go only where that very directory is. */
 import { beforeEach, expect, test } from 'vitest';
 import { unpack } from '../../protocol/core/codec.ts';
 import { treePaths } from '../../protocol/znodes/paths.ts';
@@ -19,12 +19,12 @@ beforeEach(() => {
 
 function agent(id: string, print?: string, hasMark = true): FakeAgent {
   const made = cluster.agent(id, master);
-  if (print !== undefined) made.folders.set(cwd, print);
-  if (print !== undefined && hasMark) made.folders.set(`${cwd}/${cwdMark}`, print);
+  if (print !== undefined) made.directories.set(cwd, print);
+  if (print !== undefined && hasMark) made.directories.set(`${cwd}/${cwdMark}`, print);
   return made;
 }
 
-test('it goes to the agent that sees the mark, and not to a folder of the same name', () => {
+test('it goes to the agent that sees the mark, and not to a directory of the same name', () => {
   agent('a1');
   agent('a2', '1:2:3', false);
   agent('a3', '1:2:3');
@@ -41,8 +41,10 @@ test('where no agent has it the answer says what to do', () => {
   agent('a1', '1:2:3', false);
   cluster.run(4_000);
   const error = cluster.refusal('task.submit', request);
-  expect(error).toMatchObject({ code: 'NO_FOLDER', definite: true });
-  expect(error.message).toMatch(/no agent has the folder \/home\/me\/project: .*--include.*--cwd/);
+  expect(error).toMatchObject({ code: 'NO_DIRECTORY', definite: true });
+  expect(error.message).toMatch(
+    /no agent has the directory \/home\/me\/project: .*--include.*--cwd/,
+  );
 });
 
 test('a plan says which agents lack it, and without any agent one is waited for', () => {
@@ -53,7 +55,7 @@ test('a plan says which agents lack it, and without any agent one is waited for'
   expect(cluster.ask('task.plan', request)).toMatchObject({
     runsNow: false,
     why: expect.stringContaining('--no-cwd does without'),
-    agents: [{ agentId: 'a1', lacks: [`not allowed: it does not have the folder ${cwd}`] }],
+    agents: [{ agentId: 'a1', lacks: [`not allowed: it does not have the directory ${cwd}`] }],
   });
 });
 
@@ -62,16 +64,16 @@ test('one agent answers for those that had it a moment ago', () => {
   cluster.run(4_000);
   let looks = 0;
   cluster.world.ports('spy').transport.subscribe('mz.agent.to.*', ({ payload }) => {
-    if ((unpack(payload) as { type: string }).type === 'lookAtFolder') looks += 1;
+    if ((unpack(payload) as { type: string }).type === 'lookAtDirectory') looks += 1;
   });
   cluster.submit(request);
   expect(looks).toBe(3);
   const other = `.mesozoo-${'1'.repeat(32)}`;
-  for (const each of all) each.folders.set(`${cwd}/${other}`, '1:2:4');
+  for (const each of all) each.directories.set(`${cwd}/${other}`, '1:2:4');
   const id = cluster.submit({ ...request, cwdMark: other, resources: { cpus: 9 } });
   expect(looks).toBe(4);
   expect(cluster.ask('task.explain', { taskId: id })).toMatchObject({
-    folder: { agents: ['a1', 'a2', 'a3'] },
+    directory: { agents: ['a1', 'a2', 'a3'] },
   });
 });
 
@@ -103,22 +105,22 @@ test('one that waits goes to an agent that came later, also under the next leade
   agent('a2', '9:9:9', false);
   cluster.run(20_000);
   expect(cluster.ask('task.explain', { taskId: id })).toMatchObject({
-    folder: { path: cwd, agents: ['a1'] },
+    directory: { path: cwd, agents: ['a1'] },
   });
   const next = cluster.failOver(master);
   master = next;
-  // The mark has long gone, and something has changed in the folder.
-  first.folders.clear();
-  first.folders.set(cwd, '1:5:5');
+  // The mark has long gone, and something has changed in the directory.
+  first.directories.clear();
+  first.directories.set(cwd, '1:5:5');
   const late = cluster.agent('a3', next, { cpus: 8 });
   cluster.run(10_000);
   expect(cluster.get(id).state).toBe('TASK_QUEUED');
   expect(cluster.ask('task.explain', { taskId: id })).toMatchObject({
     ruledOut: expect.arrayContaining([
-      { reason: `not allowed: it does not have the folder ${cwd}`, agents: 2 },
+      { reason: `not allowed: it does not have the directory ${cwd}`, agents: 2 },
     ]),
   });
-  late.folders.set(cwd, '1:5:5');
+  late.directories.set(cwd, '1:5:5');
   cluster.run(10_000);
   expect(cluster.get(id).attempt?.agentId).toBe('a3');
   expect(cluster.crashes).toEqual([]);
@@ -129,7 +131,7 @@ test('one that is held stays so when a further agent is found', () => {
   cluster.run(100);
   const id = cluster.submit({ ...request, resources: { cpus: 8 } });
   cluster.ask('task.hold', { taskId: id });
-  cluster.agent('a2', master, { cpus: 8 }).folders.set(cwd, '1:2:3');
+  cluster.agent('a2', master, { cpus: 8 }).directories.set(cwd, '1:2:3');
   cluster.run(10_000);
   expect(cluster.get(id).state).toBe('TASK_BLOCKED');
   cluster.ask('task.release', { taskId: id });
@@ -137,7 +139,7 @@ test('one that is held stays so when a further agent is found', () => {
   expect(cluster.get(id).attempt?.agentId).toBe('a2');
 });
 
-test('an array has its folder and environment once for all elements', () => {
+test('an array has its directory and environment once for all elements', () => {
   const runner = agent('a1', '1:2:3');
   agent('a2');
   cluster.run(100);
@@ -158,7 +160,11 @@ test('what it brings along is nowhere to be read, and an idempotency key finds i
   const runner = agent('a1', '1:2:3');
   cluster.run(100);
   const brings = (TOKEN: string, more = {}) => ({
-    ...{ command: 'true', name: 'n', idempotencyKey: 'k', umask: '022', ...more },
+    command: 'true',
+    name: 'n',
+    idempotencyKey: 'k',
+    umask: '022',
+    ...more,
     sealedEnv: { TOKEN, 'a.b': '1' },
     files: [{ path: 'run.sh', data: 'echo hunter3' }],
   });

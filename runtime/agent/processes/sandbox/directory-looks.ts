@@ -1,10 +1,10 @@
-/** Looks whether a folder is on this machine, and which one it is: for a user with his rights. */
+/** Looks whether a directory is on this machine, and which one it is: for a user with his rights. */
 import type { Processes } from '../../../../actors/ports/processes.ts';
-import { folderPrint, removeMark } from '../../task-files/folder-marks.ts';
+import { directoryPrint, removeMark } from '../../task-files/directory-marks.ts';
 import { Readers } from '../../task-files/readers.ts';
 
-type Look = Parameters<Processes['lookAtFolder']>[0];
-type Seen = Parameters<Processes['lookAtFolder']>[1];
+type Look = Parameters<Processes['lookAtDirectory']>[0];
+type Seen = Parameters<Processes['lookAtDirectory']>[1];
 
 /**
  * A remote file system may never answer, and each question that waits for one holds one of Node's four threads: the others
@@ -15,7 +15,7 @@ const WAITING_MAX = 1000;
 /** Its owner removes the mark as soon as it has served; this is for one that was killed before. */
 const MARK_KEPT_MS = 600_000;
 
-export class FolderLooks {
+export class DirectoryLooks {
   private readonly readers = new Readers();
   private readonly waiting: (() => void)[] = [];
   private under = 0;
@@ -51,11 +51,11 @@ export class FolderLooks {
   /** Rejects where the agent cannot become the account. */
   private async printOf({ path, mark, account }: Look): Promise<string | undefined> {
     const read = (await this.readers.otherUser(account)) && this.readers.as(account);
-    const print = await (read ? read('folderPrint', path, mark) : folderPrint(path, mark));
+    const print = await (read ? read('directoryPrint', path, mark) : directoryPrint(path, mark));
     if (print === undefined || mark === undefined) return print;
     const remove = async () => {
       // Mostly it has gone, and that is not worth a process.
-      if ((await folderPrint(path, mark)) === undefined) return;
+      if ((await directoryPrint(path, mark)) === undefined) return;
       await (read ? read('removeMark', path, mark) : removeMark(path, mark));
     };
     // One that stays does no harm: it is an empty file, and its name is never used again.

@@ -6,15 +6,15 @@ import type { z } from 'zod';
 import type { MesozooError } from '../../../protocol/core/errors.ts';
 import type { Zxid } from '../../../protocol/core/ids.ts';
 import type { Ports } from '../../ports/actor.ts';
+import type { CoordSession } from '../async.ts';
 import type { Answer, ElectionOptions } from '../contract.ts';
-import type { CoordSession } from '../promises.ts';
 import { Barrier, DoubleBarrier, type DoubleBarrierOptions } from './barrier.ts';
 import { CachedTree, type CachedTreeOptions, type CacheEvent } from './cached-tree.ts';
 import { candidateAt } from './candidacy.ts';
 import { Counter } from './counter.ts';
 import { joinGroup, watchGroup } from './group.ts';
 import { type Claim, lockAt, readLockAt, writeLockAt } from './lock.ts';
-import type { RecipeParts } from './parts.ts';
+import type { RecipeDeps } from './parts.ts';
 import type { PresenceHandlers } from './presence.ts';
 import { Queue } from './queue.ts';
 import { leaseOf } from './semaphore.ts';
@@ -48,8 +48,8 @@ export function recipesOf(
 ) {
   const { clock, random, log } = ports;
   const { client } = session;
-  const parts: RecipeParts = { client, clock, random, log };
-  const acquirable = (claim: Claim) => acquirableOf(parts, claim);
+  const deps: RecipeDeps = { client, clock, random, log };
+  const acquirable = (claim: Claim) => acquirableOf(deps, claim);
   return {
     lock: (path: string, data?: string) => acquirable(lockAt(path, data)),
     readLock: (path: string, data?: string) => acquirable(readLockAt(path, data)),
@@ -59,14 +59,14 @@ export function recipesOf(
     election: (options: ElectionOptions, data?: string | Uint8Array) =>
       acquirable(candidateAt(options, data)),
     counter: (path: string) => {
-      const counter = new Counter(parts, path);
+      const counter = new Counter(deps, path);
       return {
         get: () => answered<number>((done) => counter.get(done)),
         add: (delta: number) => answered<number>((done) => counter.add(delta, done)),
       };
     },
     barrier: (path: string) => {
-      const barrier = new Barrier(parts, path);
+      const barrier = new Barrier(deps, path);
       return {
         raise: () => settled((done) => barrier.raise(done)),
         lift: () => new Promise<void>((resolve) => barrier.lift(resolve)),
@@ -75,14 +75,14 @@ export function recipesOf(
       };
     },
     doubleBarrier: (options: DoubleBarrierOptions) => {
-      const barrier = new DoubleBarrier(parts, options);
+      const barrier = new DoubleBarrier(deps, options);
       return {
         enter: () => settled((done) => barrier.enter(done)),
         leave: () => settled((done) => barrier.leave(done)),
       };
     },
     queue: (path: string) => {
-      const queue = new Queue(parts, path);
+      const queue = new Queue(deps, path);
       return {
         put: (data: string | Uint8Array, options: { readonly priority?: number } = {}) =>
           settled((done) => queue.put(data, done, options.priority)),
@@ -94,7 +94,7 @@ export function recipesOf(
       join: (
         member: { readonly name: string; readonly data?: string | Uint8Array },
         handlers?: PresenceHandlers,
-      ) => joinGroup(parts, path, member, handlers),
+      ) => joinGroup(deps, path, member, handlers),
       watch: (handler: (members: ReadonlyMap<string, Uint8Array>) => void) =>
         watchGroup(client, path, handler),
     }),
@@ -110,11 +110,11 @@ export function recipesOf(
         });
       }),
     register: (service: string, instance: ServiceInstance, handlers?: PresenceHandlers) =>
-      new Registration(parts, service, instance, handlers),
+      new Registration(deps, service, instance, handlers),
     discover: (service: string, handler: (instances: readonly ServiceInstance[]) => void) =>
       discover(client, service, handler),
     config: <Schema extends z.ZodType>(path: string, schema: Schema) => {
-      const config = new SharedConfig(parts, path, schema);
+      const config = new SharedConfig(deps, path, schema);
       return {
         watch: (handlers: ConfigHandlers<z.output<Schema>>) => config.watch(handlers),
         set: (value: z.input<Schema>, options: { readonly version?: number } = {}) =>
@@ -124,13 +124,13 @@ export function recipesOf(
   };
 }
 
-function acquirableOf(parts: RecipeParts, claim: Claim): Acquirable {
+function acquirableOf(deps: RecipeDeps, claim: Claim): Acquirable {
   return {
-    acquire: ({ signal } = {}) => acquire(parts, claim, signal),
+    acquire: ({ signal } = {}) => acquire(deps, claim, signal),
     tryAcquire: (waitMs) => {
       const giveUp = new AbortController();
-      const timer = parts.clock.after(waitMs, () => giveUp.abort(giveUp));
-      return acquire(parts, claim, giveUp.signal)
+      const timer = deps.clock.after(waitMs, () => giveUp.abort(giveUp));
+      return acquire(deps, claim, giveUp.signal)
         .catch((error) => {
           if (error !== giveUp) throw error;
           return undefined;
@@ -140,7 +140,7 @@ function acquirableOf(parts: RecipeParts, claim: Claim): Acquirable {
   };
 }
 
-function acquire(parts: RecipeParts, claim: Claim, signal?: AbortSignal): Promise<Hold> {
+function acquire(deps: RecipeDeps, claim: Claim, signal?: AbortSignal): Promise<Hold> {
   return new Promise((resolve, reject) => {
     if (signal?.aborted) {
       reject(signal.reason);
@@ -152,7 +152,7 @@ function acquire(parts: RecipeParts, claim: Claim, signal?: AbortSignal): Promis
       entered.leave();
       reject(signal?.reason);
     };
-    const entered = claim(parts, {
+    const entered = claim(deps, {
       held: ({ path, token }) => {
         signal?.removeEventListener('abort', giveUp);
         resolve({

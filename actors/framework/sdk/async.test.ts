@@ -4,7 +4,7 @@ import type { Offer, TaskStatus } from '../../../protocol/frameworks/framework-a
 import { VirtualWorld } from '../../client/testing/virtual-world.ts';
 import { FakeMaster } from '../testing/fake-master.ts';
 import { byAgent } from './agent-offers.ts';
-import { Framework } from './promises.ts';
+import { Framework } from './async.ts';
 import { taskInfo } from './task-info.ts';
 
 let world: VirtualWorld;

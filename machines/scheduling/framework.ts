@@ -16,7 +16,7 @@ export const frameworkMachine = setup({
       /** A new leader has found it in the tree. */
       | { type: 'RECOVERED' }
       | { type: 'SUBSCRIBED' }
-      /** It has described itself anew. */
+      /** It has described itself again. */
       | { type: 'UPDATED'; failoverTimeoutMs: number }
       | { type: 'SUPPRESSED' }
       | { type: 'REVIVED' }
@@ -93,7 +93,7 @@ export const frameworkMachine = setup({
       on: { SUBSCRIBE_RECEIVED: { target: 'failingOver', actions: 'noteFailoverTimeout' } },
       after: { failoverTimeout: 'tornDown' },
     },
-    /** Another instance, or the same one anew, subscribes under the same id; an older one is told that it was failed over. */
+    /** Another instance, or the same one again, subscribes under the same id; an older one is told that it was failed over. */
     failingOver: {
       entry: 'recordFramework',
       on: {

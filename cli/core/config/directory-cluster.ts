@@ -1,4 +1,4 @@
-/** The cluster that `npm start` keeps going in a folder: with `--port-offset` it is not at the usual address. */
+/** The cluster that `npm start` keeps going in a directory: with `--port-offset` it is not at the usual address. */
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ProcessesRecord } from '../../../supervisor/config/data-directory.ts';
@@ -7,16 +7,16 @@ import type { ProcessesRecord } from '../../../supervisor/config/data-directory.
 export const USUAL_DATA = '.mesozoo';
 
 /** Undefined where none runs at other ports. Read without the record's schema, which would slow every command. */
-export async function movedClusterIn(folder: string): Promise<string | undefined> {
-  const { supervisor, natsUrl, portOffset } = ownRecordIn(folder) ?? {};
+export async function movedClusterIn(directory: string): Promise<string | undefined> {
+  const { supervisor, natsUrl, portOffset } = ownRecordIn(directory) ?? {};
   if (!portOffset || supervisor === undefined || typeof natsUrl !== 'string') return undefined;
   const { isAlive } = await import('../../../supervisor/children/process-identity.ts');
   return isAlive(supervisor) ? natsUrl : undefined;
 }
 
-/** In a folder that others may write, theirs must not lead a command and its environment to their server. */
-function ownRecordIn(folder: string): Partial<ProcessesRecord> | undefined {
-  const file = join(folder, USUAL_DATA, 'processes.json');
+/** In a directory that others may write, theirs must not lead a command and its environment to their server. */
+function ownRecordIn(directory: string): Partial<ProcessesRecord> | undefined {
+  const file = join(directory, USUAL_DATA, 'processes.json');
   try {
     if (statSync(file).uid !== process.getuid?.()) return undefined;
     return JSON.parse(readFileSync(file, 'utf8'));

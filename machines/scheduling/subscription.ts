@@ -1,5 +1,5 @@
 /**
- * A framework's subscription, as the framework lives through it: subscribed anew whenever the leading master changes,
+ * A framework's subscription, as the framework lives through it: subscribed again whenever the leading master changes,
  * the connection breaks or an event is lost, until the framework is over for good.
  *
  * Calls, events and heartbeats do not pass through here; that one was lost does.

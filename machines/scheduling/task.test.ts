@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from 'vitest';
 import { type SnapshotFrom, transition } from 'xstate';
-import { taskStates } from '../protocol/tasks/task-states.ts';
+import { taskStates } from '../../protocol/tasks/task-states.ts';
 import { taskMachine } from './task.ts';
 
 const waiting = ['blocked', 'scheduled', 'held', 'queued', 'retrying'];

@@ -1,7 +1,7 @@
 /**
  * A launched task as the leading master holds it for its framework: from the accepted offer until the framework has
  * acknowledged how it ended. In Mesos' words: what the master and the agents know of a task. A framework may try again
- * with another launch; that is its business (the bundled framework `tasks` has machines/task.ts for it).
+ * with another launch; that is its business (the bundled framework `tasks` has machines/scheduling/task.ts for it).
  */
 import { assign, setup } from 'xstate';
 

@@ -1,6 +1,6 @@
 /**
  * An agent towards the masters, in Mesos' states: it recovers what it ran, looks for the leader, registers with it,
- * and registers anew whenever the leader has changed or fallen silent. Tasks run on in every state, unless a stop is to end them.
+ * and registers again whenever the leader has changed or fallen silent. Tasks run on in every state, unless a stop is to end them.
  */
 import { setup } from 'xstate';
 

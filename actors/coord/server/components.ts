@@ -19,7 +19,7 @@ import type { SessionReports } from '../sessions/session-reports.ts';
 import type { WaitingPings } from '../sessions/waiting-pings.ts';
 import type { Tempo } from './tempo.ts';
 
-export interface Parts {
+export interface Components {
   readonly chart: CoordinatorLifecycle;
   readonly paxos: Paxos;
   readonly log: CoordLog;
