@@ -1,16 +1,33 @@
 import { defineConfig } from 'vitest/config';
 
+const exclude = ['**/node_modules/**', '.mesozoo/**'];
+const slow = '**/*.slow.test.ts';
+const integration = '**/*.integration.test.ts';
+
+/** A test file's name selects its tier. CONTRIBUTING.md says which tests belong in each. */
 export default defineConfig({
   test: {
-    include: ['**/*.test.ts'],
-    exclude: ['node_modules/**', '.mesozoo/**'],
-    // Times are shown in the user's zone; the tests that spell them out name this one.
-    // Their clients connect without credentials, whatever accounts the machine has.
+    // Commands print local times, so tests fix the time zone. Test clients connect without
+    // credentials, whatever accounts the host has.
     env: { TZ: 'UTC', MESOZOO_ANONYMOUS: 'on' },
     setupFiles: ['tests/support/property-seed.ts'],
-    // Against hanging, not against a slow machine.
+    // These timeouts catch hangs. They are generous, so that a slow host does not fail a test.
     expect: { poll: { timeout: 30_000 } },
     testTimeout: 60_000,
     hookTimeout: 60_000,
+    projects: [
+      {
+        extends: true,
+        test: {
+          name: 'quick',
+          include: ['**/*.test.ts'],
+          exclude: [...exclude, slow, integration],
+          // Sharing a process, and the code that V8 has compiled, more than halves the run time.
+          isolate: false,
+        },
+      },
+      { extends: true, test: { name: 'slow', include: [slow], exclude, testTimeout: 1_200_000 } },
+      { extends: true, test: { name: 'integration', include: [integration], exclude } },
+    ],
   },
 });

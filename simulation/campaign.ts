@@ -5,7 +5,7 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
-import type { PlantedBug } from '../actors/core/planted.ts';
+import type { InjectedBug } from '../actors/core/injected-bugs.ts';
 import { type ProfileName, profileOfSeed } from './faults/profiles.ts';
 import type { RunOptions, RunResult } from './run.ts';
 
@@ -14,7 +14,7 @@ export interface CampaignOptions {
   readonly seeds: number;
   /** Without it the seed picks. */
   readonly profile?: ProfileName;
-  readonly planted?: PlantedBug;
+  readonly injectedBugs?: InjectedBug;
   readonly jobs?: number;
   /** Ends the campaign when it says true. */
   readonly onResult?: (result: RunResult) => boolean | undefined;
@@ -37,7 +37,7 @@ export async function campaign(options: CampaignOptions): Promise<CampaignResult
     return {
       seed,
       profile: options.profile ?? profileOfSeed(seed),
-      ...(options.planted !== undefined && { planted: options.planted }),
+      ...(options.injectedBugs !== undefined && { injectedBugs: options.injectedBugs }),
     };
   };
   const jobs = Math.min(options.jobs ?? availableParallelism(), options.seeds);

@@ -5,8 +5,8 @@
  * `rot` is asked for.
  */
 
-import { draftInMemory } from '../actors/core/memory-draft.ts';
-import type { Saved, Storage, StorageFailure } from '../actors/ports/actor.ts';
+import { createInMemoryAtomicFile } from '../actors/core/in-memory-atomic-file.ts';
+import type { SaveCallback, Storage, StorageFailure } from '../actors/ports/actor.ts';
 import { assert, MesozooError } from '../protocol/core/errors.ts';
 import type { Life } from './life.ts';
 import type { SeededRandom } from './random.ts';
@@ -75,7 +75,7 @@ export class SimulatedDisk {
       this.pump();
     };
     const through =
-      (saved: Saved): Saved =>
+      (saved: SaveCallback): SaveCallback =>
       (failure) =>
         life.input(() => saved(failure));
     const storage: Storage = {
@@ -99,15 +99,15 @@ export class SimulatedDisk {
           content: new Uint8Array(content),
           saved: through(saved),
         }),
-      draft: (name) => {
+      createAtomic: (name) => {
         checkName(name);
-        return draftInMemory(storage, name, (taken) => {
+        return createInMemoryAtomicFile(storage, name, (taken) => {
           const tookUs = this.random.between(...this.settings.syncUs);
           this.scheduler.after(tookUs, () => through(taken)(this.broken));
         });
       },
-      truncate: (name, bytes, doubtfulFrom) => {
-        if (life.mayCall()) this.truncate(name, bytes, doubtfulFrom);
+      truncate: (name, bytes, rewriteFrom) => {
+        if (life.mayCall()) this.truncate(name, bytes, rewriteFrom);
       },
       remove: (name, saved) => issue({ kind: 'remove', name, saved: through(saved) }),
       rename: (from, to, saved) => issue({ kind: 'rename', from, to, saved: through(saved) }),
@@ -165,7 +165,7 @@ export class SimulatedDisk {
     return file.content.slice(Math.min(offset, file.length), end);
   }
 
-  private truncate(name: string, bytes: number, doubtfulFrom = bytes): void {
+  private truncate(name: string, bytes: number, rewriteFrom = bytes): void {
     const file = this.files.get(name);
     if (file === undefined || bytes > file.length)
       throw new MesozooError('DISK_FAILED', `cannot cut ${name} to ${bytes} bytes`);
@@ -174,7 +174,7 @@ export class SimulatedDisk {
     file.replaced = [];
     if (file.cacheOnly === undefined) return;
     const { from, to } = file.cacheOnly;
-    const isWrittenAgain = doubtfulFrom <= from;
+    const isWrittenAgain = rewriteFrom <= from;
     file.cacheOnly =
       isWrittenAgain || from >= bytes ? undefined : { from, to: Math.min(to, bytes) };
   }

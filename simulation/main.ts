@@ -3,7 +3,7 @@
  * Exits with 1 when something was found.
  */
 import { parseArgs } from 'node:util';
-import type { PlantedBug } from '../actors/core/planted.ts';
+import type { InjectedBug } from '../actors/core/injected-bugs.ts';
 import { campaign } from './campaign.ts';
 import { type ProfileName, profileOfSeed, profiles } from './faults/profiles.ts';
 import { type RunResult, run } from './run.ts';
@@ -14,7 +14,7 @@ const HELP = `npm run simulate -- [options]
   --seeds N         runs N seeds, on all processors
   --from M          the first of them (1)
   --profile NAME    ${Object.keys(profiles).join(', ')}; without it the seed picks
-  --planted NAME    plants a bug (actors/core/planted.ts), to see whether it is found
+  --inject-bug NAME injects a bug (actors/core/injected-bugs.ts), to see whether it is found
   --quiet           only the outcome of --seed
   --jobs N          processes for --seeds
 
@@ -30,7 +30,7 @@ const { values } = parseArgs({
     seeds: { type: 'string' },
     from: { type: 'string', default: '1' },
     profile: { type: 'string' },
-    planted: { type: 'string' },
+    injectedBugs: { type: 'string' },
     jobs: { type: 'string' },
     quiet: { type: 'boolean', default: false },
     help: { type: 'boolean', short: 'h', default: false },
@@ -55,12 +55,13 @@ if (values.profile !== undefined && !(values.profile in profiles))
   wrong(`there is no profile ${values.profile}`);
 const chosen = {
   ...(values.profile !== undefined && { profile: values.profile as ProfileName }),
-  ...(values.planted !== undefined && { planted: values.planted as PlantedBug }),
+  ...(values.injectedBugs !== undefined && { injectedBugs: values.injectedBugs as InjectedBug }),
 };
 
 function commandOf(result: RunResult): string {
-  const planted = values.planted === undefined ? '' : ` --planted ${values.planted}`;
-  return `npm run simulate -- --seed ${result.seed} --profile ${result.profile}${planted}`;
+  const injectedBugs =
+    values.injectedBugs === undefined ? '' : ` --inject-bug ${values.injectedBugs}`;
+  return `npm run simulate -- --seed ${result.seed} --profile ${result.profile}${injectedBugs}`;
 }
 
 function printViolations(result: RunResult): void {

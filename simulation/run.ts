@@ -2,7 +2,7 @@
  * One seed: builds the world, lets faults happen under load, puts everything right, waits for the good end that must
  * then come, and asks every checker.
  */
-import { NO_PLANTED_BUGS, type PlantedBug } from '../actors/core/planted.ts';
+import { type InjectedBug, NO_INJECTED_BUGS } from '../actors/core/injected-bugs.ts';
 import { decode } from '../protocol/core/codec.ts';
 import { Truth } from './checkers/truth.ts';
 import { SessionOrderChecker } from './checkers/znodes/session-order.ts';
@@ -26,7 +26,7 @@ import { World } from './world.ts';
 export interface RunOptions {
   readonly seed: number;
   readonly profile: ProfileName;
-  readonly planted?: PlantedBug;
+  readonly injectedBugs?: InjectedBug;
   /** Gets the trace line by line. */
   readonly print?: (line: string) => void;
 }
@@ -78,8 +78,10 @@ class Simulation {
     });
     const { world } = this;
     const random = world.random.fork('run');
-    const planted =
-      options.planted === undefined ? NO_PLANTED_BUGS : new Set<PlantedBug>([options.planted]);
+    const injectedBugs =
+      options.injectedBugs === undefined
+        ? NO_INJECTED_BUGS
+        : new Set<InjectedBug>([options.injectedBugs]);
     this.truth = new Truth(world.violations);
     const sessionOrder = new SessionOrderChecker(world.violations);
     this.truth.onSlot((slot) => sessionOrder.slot(slot));
@@ -103,7 +105,7 @@ class Simulation {
         bounds,
         member: index + 1,
         members,
-        planted,
+        injectedBugs,
         isObserver: index >= members,
         hasGateway: zookeeperClients > 0,
       }),
@@ -125,7 +127,7 @@ class Simulation {
     const scheduling =
       profile.taskClients === 0
         ? undefined
-        : new TaskWorkload({ world, truth: this.truth, profile, hours, planted });
+        : new TaskWorkload({ world, truth: this.truth, profile, hours, injectedBugs });
     if (scheduling !== undefined) this.workloads.push(scheduling);
     const framework =
       scheduling === undefined || profile.framework !== true

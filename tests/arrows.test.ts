@@ -1,10 +1,10 @@
-/** Guards the import arrows, the banned globals, the planted bugs and the subjects: names file and line. */
+/** Guards the import arrows, the banned globals, the injected bugs and the subjects: names file and line. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
 import { allRules, cyclesOf, type SourceFile } from './arrows.ts';
-import { plantedBugNames } from './planted-names.ts';
+import { injectedBugNames } from './injected-bug-names.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const directories = [
@@ -46,7 +46,7 @@ test('no file of the tree breaks a rule', () => {
 });
 
 describe('the rules see', () => {
-  const planted = plantedBugNames()[0]!;
+  const injectedBugs = injectedBugNames()[0]!;
   test.each([
     [
       'machines/x.ts',
@@ -89,9 +89,9 @@ describe('the rules see', () => {
     ['cli/x.ts', "import { a } from '../web/store.ts';", 'nobody imports web'],
     ['web/view/x.ts', "import { a } from '../server/server.ts';", 'nobody imports web'],
     ['web/chart/x.ts', 'const box = document.body;', 'uses the browser'],
-    ['runtime/x.ts', `const bug = '${planted}';`, 'names the planted bug'],
-    ['cli/x.ts', 'start({ planted: bugs });', 'passes planted bugs'],
-    ['actors/coord/main.ts', 'start({ planted: bugs });', 'passes planted bugs'],
+    ['runtime/x.ts', `const bug = '${injectedBugs}';`, 'names the injected bug'],
+    ['cli/x.ts', 'start({ injectedBugs: bugs });', 'passes injected bugs'],
+    ['actors/coord/main.ts', 'start({ injectedBugs: bugs });', 'passes injected bugs'],
     ['runtime/x.ts', "publish('mz.task.submit', bytes);", 'subject of its own'],
     // biome-ignore lint/suspicious/noTemplateCurlyInString: the text of a program
     ['actors/x.ts', 'publish(`${cluster}.task.submit`, bytes);', 'subject of its own'],
@@ -119,10 +119,10 @@ describe('the rules allow', () => {
     ['actors/master/x.ts', "import { a } from '../client/session-client.ts';"],
     ['actors/master/x.ts', "import { createHash } from 'node:crypto';"],
     ['actors/master/x.ts', "// the Date of it: Date.now()\nconst text = 'await Promise.all(';"],
-    ['actors/client/async.ts', 'export async function f() { await g(); }'],
+    ['actors/client/session/async.ts', 'export async function f() { await g(); }'],
     ['actors/master/x.ts', 'clock.setTimeout(1); const attached = { async: true };'],
     ['actors/coord/x.test.ts', "import { World } from '../../simulation/world.ts';"],
-    ['simulation/x.ts', `const bug = '${plantedBugNames()[0]}';`],
+    ['simulation/x.ts', `const bug = '${injectedBugNames()[0]}';`],
     ['web/chart/x.ts', "import { a } from '../model/history.ts';"],
     ['web/view/x.ts', 'const box = document.body;'],
     ['web/server/x.ts', "import { a } from '../../runtime/clock.ts';"],

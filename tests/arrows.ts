@@ -2,7 +2,7 @@
  * The rules of who may import what, and which globals stay out of where: each rule reads one file's text, or that of all
  * files, and names the lines that break it. `arrows.test.ts` runs them over the tree.
  */
-import { plantedBugNames } from './planted-names.ts';
+import { injectedBugNames } from './injected-bug-names.ts';
 
 export interface SourceFile {
   /** From the root of the repository, with `/`. */
@@ -36,7 +36,7 @@ const isMain = (path: string) => /^actors\/[a-z]+\/main\.ts$/.test(path);
 const isPromises = (path: string) =>
   [
     'actors/client/request-client.ts',
-    'actors/client/async.ts',
+    'actors/client/session/async.ts',
     'actors/client/recipes/async.ts',
     'actors/framework/sdk/async.ts',
   ].includes(path);
@@ -97,7 +97,8 @@ const importRules: readonly {
   {
     says: 'nobody but simulation and tests imports simulation',
     allows: (from, to) =>
-      !to.startsWith('simulation/') || ['simulation', 'tests', 'bench'].includes(directoryOf(from)!),
+      !to.startsWith('simulation/') ||
+      ['simulation', 'tests', 'bench'].includes(directoryOf(from)!),
   },
   {
     says: 'web runs in a browser and imports only web, protocol, preact, htm, elkjs and @preact/signals',
@@ -233,19 +234,21 @@ export const checkBrowserGlobals: Rule = (file) => {
   ]);
 };
 
-// ── Planted bugs and subjects ───────────────────────────────────────────────────────────────────────────────
+// ── Injected bugs and subjects ───────────────────────────────────────────────────────────────────────────────
 
-export const checkPlanted: Rule = (file) => {
+export const checkInjectedBugs: Rule = (file) => {
   const directory = directoryOf(file.path)!;
   if (directory === 'simulation' || isTestOrTool(file.path)) return [];
   const code = withoutComments(file.text);
   if (directory === 'actors')
-    return isMain(file.path) ? search(file, code, [['passes planted bugs', /\bplanted\b/gi]]) : [];
-  const names = plantedBugNames().map(
-    (name) => [`names the planted bug ${name}`, new RegExp(`['"\`]${name}['"\`]`, 'g')] as const,
+    return isMain(file.path)
+      ? search(file, code, [['passes injected bugs', /\binjectedBugs\b/gi]])
+      : [];
+  const names = injectedBugNames().map(
+    (name) => [`names the injected bug ${name}`, new RegExp(`['"\`]${name}['"\`]`, 'g')] as const,
   );
   const passes = ['runtime', 'cli', 'machines', 'protocol'].includes(directory)
-    ? ([['passes planted bugs', /\bplanted\b/gi]] as const)
+    ? ([['passes injected bugs', /\binjectedBugs\b/gi]] as const)
     : [];
   return search(file, code, [...names, ...passes]);
 };
@@ -269,7 +272,7 @@ export const allRules: readonly Rule[] = [
   checkGlobals,
   checkSimulationGlobals,
   checkBrowserGlobals,
-  checkPlanted,
+  checkInjectedBugs,
   checkSubjects,
 ];
 

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { setImmediate } from 'node:timers/promises';
 import { afterAll, describe, expect, test } from 'vitest';
 import { z } from 'zod';
-import { type Recipes, recipesOf } from '../actors/client/recipes/async.ts';
+import { createRecipes, type Recipes } from '../actors/client/recipes/async.ts';
 import { recipeWorld } from '../actors/client/recipes/testing/recipe-world.ts';
 import * as door from '../runtime/framework.ts';
 
@@ -20,7 +20,7 @@ const AsyncFunction = (async () => undefined).constructor as new (
 describe('docs/guides/recipes.md', () => {
   const { cluster, open } = recipeWorld();
   const program = open('guide');
-  const recipes = recipesOf(program, program);
+  const recipes = createRecipes(program, program);
 
   test('has an output for each piece', () => {
     expect(pieces).toHaveLength(guide.match(/```js\n/g)!.length);

@@ -3,4 +3,4 @@
 mesozoo_cli=${mesozoo_cli%/*/*/*}
 mesozoo_node=$mesozoo_cli/../node_modules/node/bin/node
 [ -x "$mesozoo_node" ] || exec "$mesozoo_cli/mesozoo" slurm "${0##*/}" "$@"
-exec "$mesozoo_node" "$mesozoo_cli/quick.cjs" slurm "${0##*/}" "$@"
+exec "$mesozoo_node" "$mesozoo_cli/launcher/run-cli.cjs" slurm "${0##*/}" "$@"

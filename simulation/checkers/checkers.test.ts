@@ -1,6 +1,6 @@
 /**
- * Checkers that no planted bug makes fail are shown a history with the flaw that they are for; each also passes the
- * same history without it. The others: simulation/planted.test.ts.
+ * Checkers that no injected bug makes fail are shown a history with the flaw that they are for; each also passes the
+ * same history without it. The others: simulation/injected-bugs.slow.test.ts.
  */
 import { describe, expect, test } from 'vitest';
 import type { VirtualProcess } from '../processes/processes.ts';

@@ -4,7 +4,7 @@
  * messages between masters and agents as they are delivered.
  */
 
-import type { AgentMessage, MasterOrder } from '../../protocol/agents/orders.ts';
+import type { AgentMessage, MasterMessage } from '../../protocol/agents/messages.ts';
 import { decode } from '../../protocol/core/codec.ts';
 import { subjectsOf } from '../../protocol/nats/subjects.ts';
 import type { VirtualProcess } from '../processes/processes.ts';
@@ -58,7 +58,7 @@ export class EpochChecker {
   /** Every message as it reaches a process. */
   delivered(to: string, subject: string, payload: Uint8Array): void {
     if (!subject.startsWith(this.toAgents)) return;
-    const order = decode(payload).value as unknown as MasterOrder;
+    const order = decode(payload).value as unknown as MasterMessage;
     if (order.epoch < (this.accepted.get(to) ?? 0)) this.expectRefusal(to, order);
     if (order.type !== 'launch') return;
     const { attemptId } = order;
@@ -68,7 +68,7 @@ export class EpochChecker {
     if (order.epoch >= (this.accepted.get(to) ?? 0)) known.valid = true;
   }
 
-  private expectRefusal(agent: string, order: MasterOrder): void {
+  private expectRefusal(agent: string, order: MasterMessage): void {
     const run = this.options.runOf(agent);
     if (run === undefined) return;
     const before = this.refusalsOf(agent);

@@ -1,11 +1,11 @@
 /**
  * The checkers of what frameworks launch and are told, shown a history with each flaw that they are for, and the same
- * one without it. Some of the flaws are planted as bugs as well (simulation/planted.test.ts).
+ * one without it. Some of the flaws are injected as bugs as well (simulation/injected-bugs.slow.test.ts).
  */
 import { describe, expect, test } from 'vitest';
 import { encodeEntry } from '../../actors/coord/znodes/codec/entry-codec.ts';
 import { encodeOperation } from '../../actors/coord/znodes/codec/operation-codec.ts';
-import type { LaunchNode } from '../../actors/master/launches/launch.ts';
+import type { LaunchNode } from '../../actors/master/model/launch.ts';
 import type { TaskStatus } from '../../protocol/frameworks/framework-api.ts';
 import {
   NOTHING,

@@ -2,9 +2,10 @@
  * What the tree says about launched tasks of all frameworks, read from the entries as they are applied: together they
  * are never given more of an agent than it has; one that has ended stays so; none comes back once it is gone.
  */
-import { launchChart } from '../../actors/master/launches/chart.ts';
-import type { LaunchNode } from '../../actors/master/launches/launch.ts';
-import { PENDING_MAX } from '../../actors/master/launches/statuses.ts';
+
+import { PENDING_MAX } from '../../actors/master/launches/status-sender.ts';
+import type { LaunchNode } from '../../actors/master/model/launch.ts';
+import { launchChart } from '../../actors/master/model/launch-chart.ts';
 import type { TaskStatus } from '../../protocol/frameworks/framework-api.ts';
 import type { Resources } from '../../protocol/resources/resources.ts';
 import type { ZnodeOperation } from '../../protocol/znodes/operations.ts';

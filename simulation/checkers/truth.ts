@@ -3,7 +3,7 @@
  * compares with. Each slot is taken over from the member that applied it first; whoever applies it later, a restarted
  * member too, must have the same value and the same tree.
  */
-import type { Applied } from '../../actors/coord/znodes/contract.ts';
+import type { Applied } from '../../actors/coord/znodes/model/contract.ts';
 import type { TreeEvent } from '../../protocol/znodes/operations.ts';
 import { Hash64 } from '../hash.ts';
 import type { Violations } from '../violations.ts';

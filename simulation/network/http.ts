@@ -5,17 +5,17 @@
 import type {
   Http,
   HttpAddress,
-  HttpAnswer,
   HttpHead,
   HttpReply,
   HttpRequest,
+  HttpResponse,
   HttpStreamHandlers,
   HttpUpload,
   HttpUploadHandlers,
   TcpConnection,
   TcpHandlers,
 } from '../../actors/ports/actor.ts';
-import { piecesOf } from '../../actors/shared/http/answers.ts';
+import { getBodyChunks } from '../../actors/shared/http/responses.ts';
 import { pack, unpack } from '../../protocol/core/codec.ts';
 import { assert } from '../../protocol/core/errors.ts';
 import type { Life } from '../life.ts';
@@ -254,8 +254,8 @@ class ClientOfServer implements TcpHandlers {
         },
       };
     };
-    const whole = (answer: HttpAnswer) => {
-      const bytes = Buffer.concat(piecesOf(answer));
+    const whole = (answer: HttpResponse) => {
+      const bytes = Buffer.concat(getBodyChunks(answer));
       begin({ ...answer, headers: { ...answer.headers, 'content-length': `${bytes.length}` } });
       send({ kind: 'data', bytes });
       send({ kind: 'end' });

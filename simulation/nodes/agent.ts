@@ -1,6 +1,6 @@
 /** An agent with its machine: what runs there outlives the agent, but not the machine. */
 import { AgentActor } from '../../actors/agent/agent.ts';
-import type { PlantedBugs } from '../../actors/core/planted.ts';
+import type { InjectedBugs } from '../../actors/core/injected-bugs.ts';
 import { inboxPrefixes } from '../../protocol/nats/subjects.ts';
 import type { Resources } from '../../protocol/resources/resources.ts';
 import { SimulatedDisk } from '../disk.ts';
@@ -13,7 +13,7 @@ export interface AgentNodeOptions {
   readonly world: World;
   readonly number: number;
   readonly total: Resources;
-  readonly planted: PlantedBugs;
+  readonly injectedBugs: InjectedBugs;
   readonly onStart: (process: VirtualProcess) => void;
   readonly onEnd: (process: VirtualProcess) => void;
 }
@@ -24,7 +24,7 @@ export interface AgentNode extends ClusterNode<AgentActor> {
 }
 
 export function makeAgentNode(options: AgentNodeOptions): AgentNode {
-  const { world, number, total, planted, onStart, onEnd } = options;
+  const { world, number, total, injectedBugs, onStart, onEnd } = options;
   const name = `agent${number}`;
   const disk = new SimulatedDisk(world.scheduler, world.random.fork(`disk ${name}`));
   const machine = new MachineProcesses({
@@ -59,7 +59,7 @@ export function makeAgentNode(options: AgentNodeOptions): AgentNode {
           attributes,
           version: 'simulated',
           digest: SYSTEM_DIGEST,
-          planted,
+          injectedBugs,
         }),
     }),
   };

@@ -1,8 +1,9 @@
 /** A member of the quorum with its disk. */
 
 import { generousSettings } from '../../actors/coord/api/zookeeper/config/settings.ts';
-import { CoordActor, type CoordBounds } from '../../actors/coord/server/coord.ts';
-import type { PlantedBugs } from '../../actors/core/planted.ts';
+import { CoordActor } from '../../actors/coord/server/coord.ts';
+import type { CoordLimits } from '../../actors/coord/server/options.ts';
+import type { InjectedBugs } from '../../actors/core/injected-bugs.ts';
 import type { MemberId } from '../../protocol/core/ids.ts';
 import { inboxPrefixes } from '../../protocol/nats/subjects.ts';
 import type { Truth } from '../checkers/truth.ts';
@@ -23,7 +24,7 @@ export interface CoordNode extends ClusterNode<CoordActor> {
 export interface CoordNodeOptions {
   readonly world: World;
   /** Small ones let snapshots, sealed segments and forgotten entries come within seconds. */
-  readonly bounds: Partial<CoordBounds>;
+  readonly bounds: Partial<CoordLimits>;
   readonly truth: Truth;
   readonly member: number;
   readonly members: number;
@@ -31,7 +32,7 @@ export interface CoordNodeOptions {
   readonly isObserver: boolean;
   /** Whether clients of ZooKeeper connect. */
   readonly hasGateway: boolean;
-  readonly planted: PlantedBugs;
+  readonly injectedBugs: InjectedBugs;
 }
 
 /** The port is one for all: each member is a machine of its own. */
@@ -52,7 +53,7 @@ export const simulatedGateway = {
 };
 
 export function makeCoordNode(options: CoordNodeOptions): CoordNode {
-  const { world, truth, planted } = options;
+  const { world, truth, injectedBugs } = options;
   const member = options.member as MemberId;
   const members = Array.from({ length: options.members }, (_, index) => (index + 1) as MemberId);
   const name = `coord${member}`;
@@ -78,8 +79,8 @@ export function makeCoordNode(options: CoordNodeOptions): CoordNode {
           cluster: CLUSTER,
           member,
           systemDigest: SYSTEM_DIGEST,
-          planted,
-          bounds: options.bounds,
+          injectedBugs,
+          limits: options.bounds,
           ...(options.hasGateway && { zookeeper: simulatedGateway }),
           observe: { applied: (slot) => truth.applied(name, slot) },
           ...(!node.wiped &&

@@ -1,6 +1,6 @@
 /** A master. */
 
-import type { PlantedBugs } from '../../actors/core/planted.ts';
+import type { InjectedBugs } from '../../actors/core/injected-bugs.ts';
 import { bundledTasks } from '../../actors/framework/tasks/tasks-framework.ts';
 import { MasterActor } from '../../actors/master/master.ts';
 import { policyNames } from '../../protocol/cluster/role-api.ts';
@@ -13,7 +13,7 @@ import { CLUSTER, type ClusterNode, clockErrorOf, SYSTEM_DIGEST } from './node.t
 export function makeMasterNode(
   world: World,
   number: number,
-  planted: PlantedBugs,
+  injectedBugs: InjectedBugs,
 ): ClusterNode<MasterActor> {
   const name = `master${number}`;
   return {
@@ -39,7 +39,7 @@ export function makeMasterNode(
           ],
           // Often enough for a run of a few seconds.
           timing: { readAheadMs: 2_500 },
-          planted,
+          injectedBugs,
         }),
     }),
   };

@@ -130,12 +130,12 @@ export class MachineProcesses {
         if (life.mayCall()) soon(() => done({ refused: 'ECONNREFUSED' }));
         return { cancel: () => undefined };
       },
-      runInside: (_spec, handlers) => {
+      execInTask: (_spec, handlers) => {
         // A virtual machine has no programs beside its scripts.
         if (life.mayCall()) soon(() => handlers.ended({ exitCode: 127 }));
         return { ...closedPipe, resize: () => undefined, signal: () => undefined };
       },
-      lookAtDirectory: ({ path, mark }, seen) => {
+      probeDirectory: ({ path, mark }, seen) => {
         const print = this.directories.get(mark === undefined ? path : `${path}/${mark}`);
         soon(() => seen({ print }));
       },

@@ -3,7 +3,7 @@
  * again until it is told that something was done.
  */
 
-import { type Outcome, Requests } from '../../actors/client/requests.ts';
+import { type Outcome, RequestMultiplexer } from '../../actors/client/request-multiplexer.ts';
 import type { Actor, Ports } from '../../actors/ports/actor.ts';
 import { policyNames } from '../../protocol/cluster/role-api.ts';
 import { encode } from '../../protocol/core/codec.ts';
@@ -40,7 +40,7 @@ const passing: ReadonlySet<string> = new Set([
 export class OperatorClient implements Actor {
   private readonly ports: Ports;
   private readonly options: OperatorClientOptions;
-  private requests: Requests | undefined;
+  private requests: RequestMultiplexer | undefined;
   private issuing = true;
   private isLooking = false;
   word: LeadersWord | undefined;
@@ -51,7 +51,7 @@ export class OperatorClient implements Actor {
   }
 
   start(): void {
-    this.requests = new Requests(this.ports);
+    this.requests = new RequestMultiplexer(this.ports);
     for (const order of this.options.records.open) this.send(order);
     this.next();
   }
@@ -164,7 +164,7 @@ export class OperatorClient implements Actor {
 
   private request(name: string, request: object, handler: (outcome: Outcome) => void): void {
     const { cluster } = this.options;
-    this.requests?.ask(`${cluster}.${name}`, encode(request, 'json'), ANSWER_MS, handler);
+    this.requests?.request(`${cluster}.${name}`, encode(request, 'json'), ANSWER_MS, handler);
   }
 }
 

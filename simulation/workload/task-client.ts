@@ -4,7 +4,7 @@
  * lost, and now and then without need.
  */
 
-import { type Outcome, Requests } from '../../actors/client/requests.ts';
+import { type Outcome, RequestMultiplexer } from '../../actors/client/request-multiplexer.ts';
 import type { Actor, Ports } from '../../actors/ports/actor.ts';
 import { decode, encode } from '../../protocol/core/codec.ts';
 import { type Subjects, subjectsOf } from '../../protocol/nats/subjects.ts';
@@ -51,7 +51,7 @@ export class TaskClient implements Actor {
   private readonly ports: Ports;
   private readonly options: TaskClientOptions;
   private readonly subjects: Subjects;
-  private requests: Requests | undefined;
+  private requests: RequestMultiplexer | undefined;
   private issuing = true;
   private counter = 0;
   private readonly mine: TaskRecord[] = [];
@@ -67,7 +67,7 @@ export class TaskClient implements Actor {
   }
 
   start(): void {
-    this.requests = new Requests(this.ports);
+    this.requests = new RequestMultiplexer(this.ports);
     this.ports.transport.subscribe(this.subjects.taskEvents('*'), (delivery) => {
       const event = decode(delivery.payload).value as unknown as TaskEvent;
       if (isFinal(event.state))
@@ -215,7 +215,7 @@ export class TaskClient implements Actor {
     done: (value: Record<string, unknown>) => void,
   ): void {
     this.asking.add(record);
-    this.requests?.ask(
+    this.requests?.request(
       this.subjects.task(name),
       encode(request, this.options.random.chance(0.5) ? 'json' : 'msgpack'),
       ANSWER_MS,

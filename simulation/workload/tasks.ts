@@ -1,5 +1,5 @@
 /** Masters, agents and the users of the scheduler, and the checkers of what becomes of their tasks. */
-import type { PlantedBugs } from '../../actors/core/planted.ts';
+import type { InjectedBugs } from '../../actors/core/injected-bugs.ts';
 import type { Resources } from '../../protocol/resources/resources.ts';
 import { isFinal } from '../../protocol/tasks/task-states.ts';
 import { EpochChecker } from '../checkers/epochs.ts';
@@ -37,7 +37,7 @@ export interface TaskWorkloadOptions {
   readonly truth: Truth;
   readonly profile: Profile;
   readonly hours: Hours;
-  readonly planted: PlantedBugs;
+  readonly injectedBugs: InjectedBugs;
 }
 
 export class TaskWorkload implements Workload {
@@ -57,7 +57,7 @@ export class TaskWorkload implements Workload {
   private endedAtMs: number | undefined;
 
   constructor(options: TaskWorkloadOptions) {
-    const { world, truth, profile, hours, planted } = options;
+    const { world, truth, profile, hours, injectedBugs } = options;
     this.world = world;
     const { violations } = world;
     this.tree = new TaskTruth(violations, AGENT);
@@ -82,7 +82,7 @@ export class TaskWorkload implements Workload {
     world.server.onDelivered = (to, { subject, payload }) => epochs.delivered(to, subject, payload);
     const numbers = (count: number) => Array.from({ length: count }, (_, index) => index + 1);
     const masters = numbers(profile.masters).map((number) =>
-      makeMasterNode(world, number, planted),
+      makeMasterNode(world, number, injectedBugs),
     );
     const agents = numbers(profile.agents).map(
       (number): AgentNode =>
@@ -90,7 +90,7 @@ export class TaskWorkload implements Workload {
           world,
           number,
           total: AGENT,
-          planted,
+          injectedBugs,
           onStart: (process) => {
             this.processes.started(process);
             epochs.started(process);

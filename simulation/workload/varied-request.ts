@@ -1,5 +1,5 @@
 /** What the users of a day ask for beside plain tasks: all sizes, long ones, priorities, and where they are to run. */
-import type { Constraint } from '../../protocol/frameworks/constraints.ts';
+import type { Constraint } from '../../protocol/resources/constraints.ts';
 import type { SubmitInput } from '../../protocol/tasks/task-request.ts';
 import type { SeededRandom } from '../random.ts';
 import { taskEnvironment } from './task-client.ts';

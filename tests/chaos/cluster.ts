@@ -146,9 +146,11 @@ export class ContainerCluster {
     return service;
   }
 
-  /** Everything that stays: without the founder, which ends, and the container that looks after the disks. */
+  /** Everything that stays: without the bootstrap, which ends, and the container that looks after the disks. */
   all(): readonly Service[] {
-    return [...this.services.values()].filter(({ name }) => name !== 'disks' && name !== 'founder');
+    return [...this.services.values()].filter(
+      ({ name }) => name !== 'disks' && name !== 'bootstrap',
+    );
   }
 
   /** A bare client with the client's credentials, which reconnects for ever. */

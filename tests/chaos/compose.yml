@@ -13,7 +13,7 @@ services:
     network_mode: none
     healthcheck: { disable: true }
     depends_on:
-      founder: { condition: service_completed_successfully }
+      bootstrap: { condition: service_completed_successfully }
     volumes:
       - coord-1:/data/coord-1
       - coord-2:/data/coord-2

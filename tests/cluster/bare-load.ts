@@ -2,7 +2,7 @@
  * Requests without a session, over NATS, one after another in several lanes: whichever member the queue gives one to
  * answers it. Nobody asks again, so whatever is no answer is noted.
  */
-import { type Outcome, Requests } from '../../actors/client/requests.ts';
+import { type Outcome, RequestMultiplexer } from '../../actors/client/request-multiplexer.ts';
 import { encode } from '../../protocol/core/codec.ts';
 import { subjectsOf } from '../../protocol/nats/subjects.ts';
 import type { ZnodeRequestName } from '../../protocol/znodes/znode-api.ts';
@@ -26,12 +26,12 @@ export class BareLoad {
   readonly wrong: string[] = [];
   answered = 0;
   private readonly parent: string;
-  private readonly requests: Requests;
+  private readonly requests: RequestMultiplexer;
   private readonly close: () => Promise<void>;
   private lanes: readonly Promise<void>[] = [];
   private running = true;
 
-  private constructor(parent: string, requests: Requests, close: () => Promise<void>) {
+  private constructor(parent: string, requests: RequestMultiplexer, close: () => Promise<void>) {
     this.parent = parent;
     this.requests = requests;
     this.close = close;
@@ -45,7 +45,11 @@ export class BareLoad {
       name: 'bare load',
       log,
     });
-    const requests = new Requests({ clock: systemClock, random: systemRandom, transport });
+    const requests = new RequestMultiplexer({
+      clock: systemClock,
+      random: systemRandom,
+      transport,
+    });
     const load = new BareLoad(parent, requests, close);
     load.lanes = Array.from({ length: lanes }, (_, lane) => load.work(lane));
     return load;
@@ -71,7 +75,7 @@ export class BareLoad {
   private async ask(name: ZnodeRequestName, body: object): Promise<void> {
     const subject = subjectsOf('mz').znode(name);
     const outcome = await new Promise<Outcome>((resolve) => {
-      this.requests.ask(subject, encode(body, 'json'), DEADLINE_MS, resolve);
+      this.requests.request(subject, encode(body, 'json'), DEADLINE_MS, resolve);
     });
     if (outcome.kind === 'reply') this.answered += 1;
     else {

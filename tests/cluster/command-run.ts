@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach } from 'vitest';
 import { pause } from './harness.ts';
 
-const entry = join(import.meta.dirname, '../../cli/mesozoo.mjs');
+const entry = join(import.meta.dirname, '../../cli/launcher/mesozoo.mjs');
 /** Root has another one. */
 export const PROMPT = /[$#] $/;
 const runs: Run[] = [];

@@ -13,14 +13,14 @@ import { assert } from '../../protocol/core/errors.ts';
 import { createLogger } from '../../runtime/basics/log.ts';
 import { type Connection, connectCluster } from '../../runtime/nats/client-connection.ts';
 import { connectTransport } from '../../runtime/nats/nats.ts';
-import type { PartDeath } from '../../supervisor/children/part.ts';
-import { Cluster } from '../../supervisor/cluster.ts';
+import type { ChildExit } from '../../supervisor/children/child.ts';
+import { Cluster } from '../../supervisor/cluster/cluster.ts';
+import { ClusterObserver, type ObservedState } from '../../supervisor/cluster/observer.ts';
 import { DataDirectory } from '../../supervisor/config/data-directory.ts';
+import { listHttpPorts } from '../../supervisor/config/http-ports.ts';
 import { firstPorts, type MemberPorts } from '../../supervisor/config/member-ports.ts';
-import { pagePorts } from '../../supervisor/config/page-ports.ts';
 import { readZooCfgFile } from '../../supervisor/config/zoo-cfg-file.ts';
-import { Logins } from '../../supervisor/logins/logins.ts';
-import { type ClusterSight, ClusterSighting } from '../../supervisor/nats/cluster-sight.ts';
+import { LoginManager } from '../../supervisor/logins/login-manager.ts';
 import { ensureNatsServer } from '../../supervisor/nats/nats-server.ts';
 import { openTreeSession } from '../../supervisor/nats/tree-session.ts';
 import { accepts, freePort, freePortOffset } from '../support/nats-server.ts';
@@ -43,15 +43,15 @@ export interface TestCluster {
   /** Where clients of ZooKeeper find each coord. */
   readonly zookeeperAddresses: readonly { readonly host: string; readonly port: number }[];
   /** Of masters and agents, where they were asked for. */
-  readonly pagePorts: Cluster['pagePorts'];
+  readonly pagePorts: Cluster['httpPorts'];
   /** Where monitors find each coord. */
   readonly adminUrls: readonly string[];
   readonly memberPorts: readonly MemberPorts[];
-  readonly deaths: readonly PartDeath[];
+  readonly deaths: readonly ChildExit[];
   /** Of each coord, in the order of the members, between it and nats-server; none unless asked for. */
   readonly relays: readonly Relay[];
   /** Has a leading coord, a leading master and all its agents. */
-  untilWell(): Promise<ClusterSight>;
+  untilWell(): Promise<ObservedState>;
   /** `coord-2` */
   leadingCoord(): Promise<string>;
   leadingMaster(): Promise<string>;
@@ -103,7 +103,7 @@ export async function startCluster(
   const { secure, metrics, admin, client } = zooCfg?.ports ?? firstPorts;
   const pages =
     size.pages === true
-      ? [...pagePorts('master', masters, 0), ...pagePorts('agent', agents, 0)]
+      ? [...listHttpPorts('master', masters, 0), ...listHttpPorts('agent', agents, 0)]
       : [];
   const firsts = [client, secure, admin, metrics, ...pages].filter((port) => port !== undefined);
   const portOffset = await freePortOffset(coords, firsts);
@@ -111,7 +111,7 @@ export async function startCluster(
   const relays = await Promise.all(
     Array.from({ length: size.relays === true ? coords : 0 }, () => Relay.start(natsPort)),
   );
-  const deaths: PartDeath[] = [];
+  const deaths: ChildExit[] = [];
   const parts = () =>
     new Cluster(
       {
@@ -125,7 +125,7 @@ export async function startCluster(
         record: data.openCluster(coords),
         nats: { server },
         ...(zooCfg !== undefined && { zooCfg }),
-        ...(relays.length > 0 && { natsUrlOfCoord: (member) => relays[member - 1]!.natsUrl }),
+        ...(relays.length > 0 && { getCoordNatsUrl: (member) => relays[member - 1]!.natsUrl }),
         env: {
           // Nobody could take over from a single master. Benchmarks measure what users get.
           ...(process.env.VITEST && masters === 1 && agents > 0 && patientMasters),
@@ -134,16 +134,16 @@ export async function startCluster(
           MESOZOO_HTTP: size.pages === true ? 'on' : 'off',
         },
       },
-      { died: (death) => deaths.push(death), changed: () => undefined },
+      { onExit: (death) => deaths.push(death), onChange: () => undefined },
     );
   let cluster = parts();
   const logins = size.people
-    ? new Logins({
+    ? new LoginManager({
         data,
         cluster,
         secrets,
         anonymous: 'on',
-        terminal: createTerminal((text) => process.stderr.write(text), false),
+        reporter: createTerminal((text) => process.stderr.write(text), false),
       })
     : undefined;
   await logins?.open();
@@ -161,7 +161,7 @@ export async function startCluster(
     name: 'test',
     log: createLogger({ level: 'silent', fields: {} }),
   });
-  const sight = new ClusterSighting(sighting.transport, 'mz');
+  const sight = new ClusterObserver(sighting.transport, 'mz');
   const tree = logins && openTreeSession(sighting.transport, secrets.system);
   if (tree !== undefined) logins?.follow(tree);
   const clients: NatsConnection[] = [];
@@ -169,16 +169,16 @@ export async function startCluster(
 
   const untilWell = async () => {
     for (;;) {
-      const seen = await sight.look();
-      cluster.markBegun(sight.coordsSeen);
+      const seen = await sight.observe();
+      cluster.markInitialized(sight.seenCoords);
       const active = seen.agents.filter(({ state }) => state === 'active').length;
       if (seen.leadingCoord && seen.leadingMaster && active >= agents) return seen;
       await pause(50);
     }
   };
-  const whenSeen = async (name: (seen: ClusterSight) => string | undefined) => {
+  const whenSeen = async (name: (seen: ObservedState) => string | undefined) => {
     for (;;) {
-      const found = name(await sight.look());
+      const found = name(await sight.observe());
       if (found !== undefined) return found;
       await pause(50);
     }
@@ -200,8 +200,8 @@ export async function startCluster(
   const untilWhole = async () => {
     await untilWell();
     const members = Array.from({ length: coords }, (_, index) => index + 1);
-    while (!(await sight.doServe(members))) await pause(50);
-    cluster.markBegun(sight.coordsSeen);
+    while (!(await sight.areServing(members))) await pause(50);
+    cluster.markInitialized(sight.seenCoords);
     for (const port of pages) while (!(await accepts(port + portOffset))) await pause(50);
   };
   await untilWhole();
@@ -209,7 +209,7 @@ export async function startCluster(
     natsUrl: cluster.natsUrl,
     directory,
     memberPorts: cluster.memberPorts,
-    pagePorts: cluster.pagePorts,
+    pagePorts: cluster.httpPorts,
     zookeeperAddresses: cluster.memberPorts.map(({ client: port }) => ({
       host: '127.0.0.1',
       port,
@@ -223,11 +223,11 @@ export async function startCluster(
     leadingMaster: () =>
       whenSeen(({ leadingMaster }) => leadingMaster?.id.split('-').slice(0, 2).join('-')),
     coordStates,
-    signal: (part, signal) => cluster.part(part).signal(signal),
-    kill: (part) => cluster.part(part).kill(),
-    start: (part) => cluster.part(part).start(),
+    signal: (part, signal) => cluster.child(part).signal(signal),
+    kill: (part) => cluster.child(part).kill(),
+    start: (part) => cluster.child(part).start(),
     configureNats: (...what) => cluster.configureNats(...what),
-    pidOf: (part) => cluster.part(part).running?.pid,
+    pidOf: (part) => cluster.child(part).identity?.pid,
     async client() {
       const client = await connect({
         servers: cluster.natsUrl,

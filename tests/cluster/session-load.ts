@@ -3,7 +3,7 @@
  * each creates one child after another and reads back what it has created. Whatever goes wrong beyond the end of a
  * connection, after which the same is asked again, is noted.
  */
-import { type CoordSession, connect } from '../../actors/client/async.ts';
+import { type CoordSession, connect } from '../../actors/client/session/async.ts';
 import { systemClock } from '../../runtime/basics/clock.ts';
 import { createLogger } from '../../runtime/basics/log.ts';
 import { systemRandom } from '../../runtime/basics/random.ts';

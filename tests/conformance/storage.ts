@@ -140,7 +140,7 @@ export function storageConformance(name: string, create: () => Promise<StorageUn
       const pieces = ['a'.repeat(5000), '', 'b'.repeat(3192), 'end'];
       const answers: (StorageFailure | undefined)[] = [];
       storage.append('file', [text('old')], () => undefined);
-      const draft = storage.draft('file');
+      const draft = storage.createAtomic('file');
       for (const piece of pieces) draft.append([text(piece)], (failure) => answers.push(failure));
       expect(answers).toEqual([]);
       await until(settle, () => answers.length === pieces.length);
@@ -158,10 +158,10 @@ export function storageConformance(name: string, create: () => Promise<StorageUn
       const answers: string[] = [];
       for (let index = 0; index < 20; index++) storage.replace('log', text('x'), () => undefined);
       storage.replace('log', text('x'), () => answers.push('log'));
-      storage.draft('empty').finish(() => answers.push('empty'));
+      storage.createAtomic('empty').finish(() => answers.push('empty'));
       await until(settle, () => answers.length === 2);
       storage.rename('missing', 'log', () => undefined);
-      storage.draft('late').finish((failure) => answers.push(`${failure?.code}`));
+      storage.createAtomic('late').finish((failure) => answers.push(`${failure?.code}`));
       await until(settle, () => answers.length === 3);
       expect(answers).toEqual(['log', 'empty', 'DISK_FAILED']);
       expect(storage.list().map(({ name }) => name)).toEqual(['empty', 'log']);
@@ -169,7 +169,7 @@ export function storageConformance(name: string, create: () => Promise<StorageUn
 
     it('keeps two drafts of one name apart, and nothing of one that is abandoned', async () => {
       const { storage, settle, reopen } = await create();
-      const [first, second] = [storage.draft('file'), storage.draft('file')];
+      const [first, second] = [storage.createAtomic('file'), storage.createAtomic('file')];
       let isSaved = false;
       first.append([text('1'.repeat(9000))], () => undefined);
       second.append([text('2'.repeat(5000))], () => undefined);

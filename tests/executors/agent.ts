@@ -1,11 +1,13 @@
 /** As much of an agent as its executors need, over real processes. */
 
 import { join } from 'node:path';
-import type { Handle, LastingExecutor, Launched } from '../../actors/agent/executors/contract.ts';
+import type { LastingExecutor, Launched } from '../../actors/agent/executors/contract.ts';
 import { processExecutor } from '../../actors/agent/executors/process.ts';
-import { type OrderedTask, readTask } from '../../actors/agent/launch/task-process.ts';
+import { readTask } from '../../actors/agent/launch/launch-spec.ts';
+import type { Handle } from '../../actors/agent/model/attempt.ts';
+import type { OrderedTask } from '../../actors/agent/model/task.ts';
 import { type TaskDescription, taskInfo } from '../../actors/framework/sdk/task-info.ts';
-import type { InsideEnd, InsideSpec } from '../../actors/ports/inside.ts';
+import type { ExecExit, ExecSpec } from '../../actors/ports/exec.ts';
 import type { ProcessEnd } from '../../actors/ports/processes.ts';
 import { Seal } from '../../actors/shared/auth/seal.ts';
 import { silentLog } from '../../actors/testing/silent-log.ts';
@@ -90,10 +92,10 @@ export class TestAgent {
     return { ...end, stdout: this.output(task), stderr: this.output(task, 'stderr') };
   }
 
-  inside({ task, handle }: Running, line: string, more: Partial<InsideSpec> = {}) {
+  inside({ task, handle }: Running, line: string, more: Partial<ExecSpec> = {}) {
     const output = { stdout: '', stderr: '' };
-    const { promise: ended, resolve } = Promise.withResolvers<InsideEnd>();
-    const command = this.executor.runInside!(
+    const { promise: ended, resolve } = Promise.withResolvers<ExecExit>();
+    const command = this.executor.execInTask!(
       task,
       handle,
       { argv: ['sh', '-c', line], env: {}, ...more },

@@ -2,7 +2,8 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { type OrderedTask, readTask } from '../../actors/agent/launch/task-process.ts';
+import { readTask } from '../../actors/agent/launch/launch-spec.ts';
+import type { OrderedTask } from '../../actors/agent/model/task.ts';
 import { Seal } from '../../actors/shared/auth/seal.ts';
 import type { AttemptId } from '../../protocol/core/ids.ts';
 import { fromJson } from '../../protocol/mesos/codec/json-reader.ts';

@@ -120,11 +120,11 @@ export const casesOfLimits: Cases = {
       assert(!seen.has(end.output));
       seen.add(end.output);
     }
-    assert.equal((await rig.run(take(40), { bounds: { cpus: 1 } })).exitCode, 0);
+    assert.equal((await rig.run(take(40), { cgroupLimits: { cpus: 1 } })).exitCode, 0);
   },
 
   async 'with too little memory to start it is told so'(rig) {
-    const { reason } = await rig.run(take(1), { bounds: { cpus: 1, memMiBMax: 0.001 } }).then(
+    const { reason } = await rig.run(take(1), { cgroupLimits: { cpus: 1, memMiBMax: 0.001 } }).then(
       ({ limitation }) => ({ ...limitation }),
       (failure) => failure,
     );
@@ -133,14 +133,14 @@ export const casesOfLimits: Cases = {
 
   async 'it has no more processes than it may'(rig) {
     const forks = 'for n in 1 2 3 4 5 6 7 8; do sleep 600 & echo $n; done';
-    const end = await rig.run(forks, { bounds: { cpus: 1, processesMax: 4 } });
+    const end = await rig.run(forks, { cgroupLimits: { cpus: 1, processesMax: 4 } });
     assert.equal(end.output, '1\n2\n3\n');
     assert.match(end.limitation?.message ?? '', /Process limit reached: limit 4/);
   },
 
   async 'it weighs as its cpus, and is held to its quota'(rig) {
     const task = await rig.start('while [ -e stdout ]; do :; done', {
-      bounds: { cpus: 0.02, cpusMax: 0.05 },
+      cgroupLimits: { cpus: 0.02, cpusMax: 0.05 },
     });
     const read = (...files: string[]) =>
       groupsOf(rig, task.sandbox)

@@ -2,7 +2,7 @@
  * `node run-cases.ts [PATTERN]`, for another account or another kernel: prints what an agent can do here, and runs the
  * cases that this allows. The first that fails ends it.
  */
-import { attributesOf, lineOf } from '../../actors/agent/resources/abilities.ts';
+import { attributesOf, lineOf } from '../../actors/agent/model/capabilities.ts';
 import { casesOfEnds, casesOfLimits } from './cases.ts';
 import { Rig } from './rig.ts';
 

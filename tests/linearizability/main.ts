@@ -1,4 +1,4 @@
-/** `npm run histories`: the long form of tests/cluster/histories.test.ts. Ends with 1 when something was wrong. */
+/** `npm run histories`: the long form of tests/cluster/histories.integration.test.ts. Ends with 1 when something was wrong. */
 import { parseArgs } from 'node:util';
 import { startCluster } from '../cluster/harness.ts';
 import { runHistories } from './run/run.ts';

@@ -3,9 +3,10 @@
  * can do: simulation/processes/script.ts. An exception in an actor is thrown by whatever lets time pass.
  */
 
-import { AgentActor, type AgentPorts } from '../../actors/agent/agent.ts';
-import type { AgentOptions } from '../../actors/agent/options.ts';
-import { NO_PLANTED_BUGS } from '../../actors/core/planted.ts';
+import { AgentActor } from '../../actors/agent/agent.ts';
+import type { AgentOptions } from '../../actors/agent/model/options.ts';
+import type { AgentPorts } from '../../actors/agent/model/ports.ts';
+import { NO_INJECTED_BUGS } from '../../actors/core/injected-bugs.ts';
 import { bundledTasks } from '../../actors/framework/tasks/tasks-framework.ts';
 import { MasterActor, type MasterOptions } from '../../actors/master/master.ts';
 import { decode, encode } from '../../protocol/core/codec.ts';
@@ -22,7 +23,7 @@ import { CLUSTER, SYSTEM_DIGEST } from '../../simulation/nodes/node.ts';
 import { SimulatedProcess } from '../../simulation/process.ts';
 import { MachineProcesses } from '../../simulation/processes/processes.ts';
 import { World } from '../../simulation/world.ts';
-import { pagePort } from '../../supervisor/config/page-ports.ts';
+import { getHttpPort } from '../../supervisor/config/http-ports.ts';
 import { Answer, completed, type Json, type Request } from './answer.ts';
 
 export interface VirtualOptions {
@@ -67,7 +68,7 @@ export class VirtualCluster {
       world,
       bounds: {},
       truth: new Truth(world.violations),
-      planted: NO_PLANTED_BUGS,
+      injectedBugs: NO_INJECTED_BUGS,
       member: 1,
       members: 1,
       isObserver: false,
@@ -144,7 +145,7 @@ export class VirtualCluster {
   }
 
   private master(number: number, options: Partial<MasterOptions>): Server<MasterActor> {
-    const [name, port] = [`master-${number}`, pagePort('master', number, 0)];
+    const [name, port] = [`master-${number}`, getHttpPort('master', number, 0)];
     const process = new SimulatedProcess<MasterActor>({
       world: this.world,
       name,
@@ -169,7 +170,7 @@ export class VirtualCluster {
   }
 
   private agent(number: number, options: Partial<AgentOptions>) {
-    const [name, port] = [`agent-${number}`, pagePort('agent', number, 0)];
+    const [name, port] = [`agent-${number}`, getHttpPort('agent', number, 0)];
     const { scheduler, trace } = this.world;
     const random = this.world.random.fork(name);
     const machine = new MachineProcesses({ machine: name, scheduler, random, trace });

@@ -4,7 +4,7 @@ import { shapeOf } from '../../protocol/mesos/codec/shapes.ts';
 import type { Json, Request } from '../mesos/answer.ts';
 import { machines, reserved, schedule, volume } from '../mesos/operator/calls.ts';
 import { group, launch, task } from '../mesos/scheduler/frameworks.ts';
-import { MESSAGE, People, SECRET, thingsOfAda } from './people.ts';
+import { MESSAGE, People, SECRET, thingsOfAda } from './multi-user-cluster.ts';
 
 type Rule = 'open' | 'everybody' | 'owner' | 'operators';
 type Row = readonly [name: string, rule: Rule, request: Request];

@@ -1,8 +1,10 @@
 /** Every request at the master's door on NATS, by one who has no business with it, and by one who is nobody. */
+
 import { describe, expect, test, vi } from 'vitest';
+import { type EndpointName, masterEndpoints } from '../../protocol/nats/endpoints.ts';
 import { SimulatedConnection } from '../../simulation/network/connection.ts';
 import { CLUSTER } from '../../simulation/nodes/node.ts';
-import { MESSAGE, People, request, SECRET, thingsOfAda } from './people.ts';
+import { MESSAGE, People, request, SECRET, thingsOfAda } from './multi-user-cluster.ts';
 
 /** Who is refused with NOT_ALLOWED, and who is not. ada is the owner of all that is asked about. */
 const rules = {
@@ -67,8 +69,8 @@ const rows: readonly Row[] = [
   ['task.change', 'owner', { taskId: waiting, changes: { priority: 1 } }],
   ['task.change', 'operators', { taskId: waiting, changes: { queue: 'lab2' } }],
   ['task.retry', 'owner', { taskId: failed }],
-  ['task.many', 'owner', { do: 'retry', array }],
-  ['task.many', 'owner', { do: 'kill', array }],
+  ['task.bulk', 'owner', { do: 'retry', array }],
+  ['task.bulk', 'owner', { do: 'kill', array }],
   ['task.requeue', 'owner', { taskId: running }],
   ['task.kill', 'owner', { taskId: running }],
   ['cron.add', 'submitters', { schedule: '@yearly', task: request({ name: 'nightly' }) }],
@@ -117,6 +119,22 @@ const forNoUser = ['agent.ask.inputs', 'agent.ask.login'];
 
 test('every route of the master has a rule', () => {
   expect(new Set([...rows.map(([name]) => name), ...forNoUser])).toEqual(new Set(routes));
+});
+
+test("each endpoint's declared permission matches the rule that is tested here", () => {
+  const declared = (name: string) => {
+    const { permission } = masterEndpoints[name as EndpointName];
+    return typeof permission === 'function' ? 'object' : permission;
+  };
+  const unconditional = { user: 'everybody', operator: 'operators' } as const;
+  for (const name of forNoUser) expect(declared(name), name).toBe('agent');
+  for (const name of new Set(rows.map(([name]) => name))) {
+    const tested = new Set(rows.filter((row) => row[0] === name).map(([, rule]) => rule));
+    const permission = declared(name);
+    if (permission === 'user' || permission === 'operator')
+      expect([...tested], name).toEqual([unconditional[permission]]);
+    else expect([...tested], name).not.toEqual(['everybody']);
+  }
 });
 
 test('what is withheld is there for its owner, and nowhere in the tree for others', () => {

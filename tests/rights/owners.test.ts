@@ -7,7 +7,7 @@ import { CLUSTER } from '../../simulation/nodes/node.ts';
 import type { Json } from '../mesos/answer.ts';
 import { failOver, launch, scalars, task } from '../mesos/scheduler/frameworks.ts';
 import { VirtualCluster } from '../mesos/virtual-cluster.ts';
-import { People, request, SECRET } from './people.ts';
+import { People, request, SECRET } from './multi-user-cluster.ts';
 
 /** Subjects and payloads of what is published there from now on. */
 function heard({ cluster }: People, pattern: string): [string, Json][] {
@@ -99,19 +99,19 @@ test('"all" are one\'s own; those of others are left out, and a retry stays its 
   const [ofAda, ofEve] = ['ada', 'eve'].map((who) => people.submit(who)) as [string, string];
   for (const filter of [{ owner: 'ada' }, { search: 'owner:ada' }, { numbers: [1] }])
     for (const dryRun of [true, false])
-      expect(people.do('eve', 'task.many', { do: 'kill', ...filter, dryRun })).toMatchObject({
+      expect(people.do('eve', 'task.bulk', { do: 'kill', ...filter, dryRun })).toMatchObject({
         count: 0,
         leftOut: { count: 1 },
       });
-  expect(people.do('eve', 'task.many', { do: 'kill' })).toEqual({ count: 1, taskIds: [ofEve] });
+  expect(people.do('eve', 'task.bulk', { do: 'kill' })).toEqual({ count: 1, taskIds: [ofEve] });
   expect(JSON.stringify(people.do('local', 'user.audit', { who: 'eve' }).entries)).toMatch(
     /leftOut\W+1/,
   );
-  expect(people.do('mia', 'task.many', { do: 'kill' }).count).toBe(0);
+  expect(people.do('mia', 'task.bulk', { do: 'kill' }).count).toBe(0);
   people.cluster.run(5_000);
-  expect(people.do('mia', 'task.many', { do: 'kill', queue: 'lab' }).taskIds).toEqual([ofAda]);
+  expect(people.do('mia', 'task.bulk', { do: 'kill', queue: 'lab' }).taskIds).toEqual([ofAda]);
   people.cluster.run(5_000);
-  expect(people.do('eve', 'task.many', { do: 'retry', owner: 'ada' }).count).toBe(0);
+  expect(people.do('eve', 'task.bulk', { do: 'retry', owner: 'ada' }).count).toBe(0);
   const again = people.do('mia', 'task.retry', { taskId: ofAda });
   expect(people.do('mia', 'task.get', { taskId: again.taskId }).owner).toBe('ada');
   people.do('local', 'user.remove', { name: 'eve' });

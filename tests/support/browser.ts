@@ -1,7 +1,7 @@
 /** A browser without a window, for what only a browser can show: one that the machine has, else Debian's Chromium. */
 import { existsSync } from 'node:fs';
 import puppeteer, { type Browser } from 'puppeteer-core';
-import { asAdministrator, succeeds, which } from '../../supervisor/nats/nats-server.ts';
+import { getRootRunner, succeeds, which } from '../../supervisor/nats/nats-server.ts';
 
 const programs = ['chromium', 'chromium-browser', 'google-chrome', 'google-chrome-stable'];
 const macProgram = '/Applications/Google Chrome.app/Contents/MacOS/Google Chrome';
@@ -19,7 +19,7 @@ export async function ensureBrowser(progress: (what: string) => void): Promise<s
   const present = findBrowser();
   if (present !== undefined) return present;
   const apt = which('apt-get');
-  const administrator = apt === undefined ? undefined : asAdministrator();
+  const administrator = apt === undefined ? undefined : getRootRunner();
   if (apt !== undefined && administrator !== undefined) {
     progress('Installing chromium (apt-get install chromium)');
     const install = () =>

@@ -4,9 +4,9 @@ import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import { fileURLToPath } from 'node:url';
-import { ports } from '../../supervisor/cluster.ts';
-import { BLOCKED_PORTS } from '../../supervisor/config/page-ports.ts';
-import { ensureNatsServer, natsServerCommand } from '../../supervisor/nats/nats-server.ts';
+import { ports } from '../../supervisor/cluster/cluster.ts';
+import { BLOCKED_PORTS } from '../../supervisor/config/http-ports.ts';
+import { buildNatsServerCommand, ensureNatsServer } from '../../supervisor/nats/nats-server.ts';
 
 const PORTS_APART = 10;
 const OFFSETS = 1000;
@@ -101,7 +101,7 @@ async function launch(port: number, anonymous: boolean): Promise<ChildProcess> {
   };
   const config = fileURLToPath(new URL('../../infra/nats.conf', import.meta.url));
   const run = { port, name: `test-${port}`, variables: Object.keys(env) };
-  const [program, ...args] = natsServerCommand(server, config, run);
+  const [program, ...args] = buildNatsServerCommand(server, config, run);
   const child = spawn(program as string, args, {
     env: { ...process.env, ...env },
     stdio: 'ignore',

@@ -1,5 +1,5 @@
 /** What only tests need, from the packages of Debian. */
-import { asAdministrator, succeeds, which } from '../../supervisor/nats/nats-server.ts';
+import { getRootRunner, succeeds, which } from '../../supervisor/nats/nats-server.ts';
 
 /** False where there is no apt-get, or no right to use it, or nothing came of it. */
 export async function installPackages(
@@ -8,7 +8,7 @@ export async function installPackages(
   progress: (what: string) => void,
 ): Promise<boolean> {
   const apt = which('apt-get');
-  const administrator = apt === undefined ? undefined : asAdministrator();
+  const administrator = apt === undefined ? undefined : getRootRunner();
   if (apt === undefined || administrator === undefined) return false;
   progress(`Installing ${packages.join(', ')} (apt-get install)`);
   const install = () =>

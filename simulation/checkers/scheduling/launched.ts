@@ -2,7 +2,7 @@
  * Of each launch, at the slot that decides it: its role and those above stay within their bounds, it does not come near to
  * others of its name that want to be apart, and no agent gets anything that an operator has taken out of use.
  */
-import { DEFAULT_ROLE } from '../../../protocol/cluster/role-names.ts';
+import { DEFAULT_ROLE } from '../../../protocol/resources/role-names.ts';
 import type { Violations } from '../../violations.ts';
 import { neighbours, type Places } from './places.ts';
 import { passedBound } from './roles.ts';

@@ -1,6 +1,6 @@
-/** Leaders that go by something else than operators were told: no bug is planted for them. */
+/** Leaders that go by something else than operators were told: no bug is injected for them. */
 import { expect, test } from 'vitest';
-import type { AgentEntry } from '../../../protocol/agents/agent-api.ts';
+import type { AgentEntry } from '../../../protocol/cluster/agent-api.ts';
 import type { RoleView } from '../../../protocol/cluster/role-api.ts';
 import type { OrderName } from '../../workload/operator-records.ts';
 import { World } from '../../world.ts';

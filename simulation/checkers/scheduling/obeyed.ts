@@ -1,7 +1,7 @@
 /**
  * What an operator was told was done is in the tree by then and stays there, and whoever leads in the end goes by it.
  */
-import type { AgentReplies } from '../../../protocol/agents/agent-api.ts';
+import type { AgentReplies } from '../../../protocol/cluster/agent-api.ts';
 import type { PolicyReplies, RoleReplies } from '../../../protocol/cluster/role-api.ts';
 import type { Violations } from '../../violations.ts';
 import type { OperatorOrder } from '../../workload/operator-records.ts';

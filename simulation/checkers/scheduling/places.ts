@@ -1,7 +1,7 @@
 /** The agents as a checker sees them: from outside, with what the tree says of them. */
 import { attributeOf } from '../../../actors/master/scheduling/placement/constraints.ts';
 import type { AgentId } from '../../../protocol/core/ids.ts';
-import type { Constraint } from '../../../protocol/frameworks/constraints.ts';
+import type { Constraint } from '../../../protocol/resources/constraints.ts';
 import {
   addResources,
   isNegative,

@@ -1,7 +1,5 @@
 /** What roles hold, and by which bound one is held back: added up from the tree, launch by launch. */
 
-import { readBound } from '../../../protocol/cluster/role-bounds.ts';
-import { DEFAULT_ROLE } from '../../../protocol/cluster/role-names.ts';
 import {
   add,
   type Quantities,
@@ -10,6 +8,8 @@ import {
   tally,
 } from '../../../protocol/resources/quantities.ts';
 import type { ResourceRequest, Resources } from '../../../protocol/resources/resources.ts';
+import { DEFAULT_ROLE } from '../../../protocol/resources/role-names.ts';
+import { readBound } from '../../../protocol/resources/role-quota.ts';
 import type { SchedulingTree } from './tree.ts';
 
 /** `a/b` lies in `a`: from above. */

@@ -1,6 +1,6 @@
-/** A role that waits in vain for its guarantee: for that no bug is planted, since it takes many seeds to come to it. */
+/** A role that waits in vain for its guarantee: for that no bug is injected, since it takes many seeds to come to it. */
 import { expect, test } from 'vitest';
-import type { LaunchNode } from '../../../actors/master/launches/launch.ts';
+import type { LaunchNode } from '../../../actors/master/model/launch.ts';
 import { submitRequest } from '../../../protocol/tasks/task-request.ts';
 import type { AgentNode } from '../../nodes/agent.ts';
 import type { Violation } from '../../violations.ts';

@@ -7,8 +7,6 @@ import { Constraints } from '../../../actors/master/scheduling/placement/constra
 import { partOf } from '../../../actors/master/scheduling/policies/capacity.ts';
 import { DEFAULT_SETTINGS, type Role } from '../../../actors/master/scheduling/roles/role.ts';
 import { Roles } from '../../../actors/master/scheduling/roles/roles.ts';
-import { readBound } from '../../../protocol/cluster/role-bounds.ts';
-import { DEFAULT_ROLE } from '../../../protocol/cluster/role-names.ts';
 import {
   add,
   type Quantities,
@@ -17,6 +15,8 @@ import {
   type Tally,
 } from '../../../protocol/resources/quantities.ts';
 import { addResources, fits, type Resources } from '../../../protocol/resources/resources.ts';
+import { DEFAULT_ROLE } from '../../../protocol/resources/role-names.ts';
+import { readBound } from '../../../protocol/resources/role-quota.ts';
 import { WALL_START_MS } from '../../clock.ts';
 import type { AgentNode } from '../../nodes/agent.ts';
 import type { CheckerName, Violations } from '../../violations.ts';

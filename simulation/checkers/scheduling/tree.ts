@@ -2,8 +2,8 @@
  * What the tree says about scheduling, read from the entries as they are applied: settings of operators, what is launched
  * and has not ended, and which tasks wait.
  */
-import type { LaunchNode } from '../../../actors/master/launches/launch.ts';
-import type { MaintenanceRecord } from '../../../actors/master/operators/maintenance.ts';
+import type { LaunchNode } from '../../../actors/master/model/launch.ts';
+import type { MaintenanceRecord } from '../../../actors/master/state/maintenance.ts';
 import type { PolicySetting, RoleSettingsView } from '../../../protocol/cluster/role-api.ts';
 import type { ResourceRequest } from '../../../protocol/resources/resources.ts';
 import type { TaskRequest } from '../../../protocol/tasks/task-request.ts';

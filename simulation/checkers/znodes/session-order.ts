@@ -2,7 +2,7 @@
  * Writes of a session are applied in the order of their numbers: none skipped, none twice. Looks at what was applied,
  * slot by slot, and keeps its own account of every session.
  */
-import type { Applied } from '../../../actors/coord/znodes/contract.ts';
+import type { Applied } from '../../../actors/coord/znodes/model/contract.ts';
 import type { ErrorCode } from '../../../protocol/core/errors.ts';
 import type { Violations } from '../../violations.ts';
 import type { AppliedSlot } from '../truth.ts';

@@ -4,9 +4,9 @@
  * rest.
  */
 import { Allocator } from '../../../actors/master/scheduling/allocator/allocator.ts';
-import type { Placement } from '../../../actors/master/scheduling/allocator/contract.ts';
 import { whoGivesBack } from '../../../actors/master/scheduling/allocator/preemption.ts';
 import { type Holding, Ledger } from '../../../actors/master/scheduling/ledger/ledger.ts';
+import type { Placement } from '../../../actors/master/scheduling/placement/request.ts';
 import { policies } from '../../../actors/master/scheduling/policies/policies.ts';
 import { DEFAULT_SETTINGS } from '../../../actors/master/scheduling/roles/role.ts';
 import { Roles } from '../../../actors/master/scheduling/roles/roles.ts';

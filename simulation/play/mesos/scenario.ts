@@ -1,6 +1,6 @@
 /** The form in which it is written down whom a Mesos master offers its next free agent. */
 import { z } from 'zod';
-import { roleProblem } from '../../../protocol/cluster/role-names.ts';
+import { roleProblem } from '../../../protocol/resources/role-names.ts';
 
 /** Amounts by the name of the resource, mem and disk in MB. */
 const amounts = z.record(z.string(), z.number().min(0));

@@ -3,9 +3,9 @@
  * and says what it does.
  */
 import { Allocator } from '../../../actors/master/scheduling/allocator/allocator.ts';
-import type { Placement } from '../../../actors/master/scheduling/allocator/contract.ts';
 import { whoGivesBack } from '../../../actors/master/scheduling/allocator/preemption.ts';
 import { type Holding, Ledger } from '../../../actors/master/scheduling/ledger/ledger.ts';
+import type { Placement } from '../../../actors/master/scheduling/placement/request.ts';
 import { partOf } from '../../../actors/master/scheduling/policies/capacity.ts';
 import { policies } from '../../../actors/master/scheduling/policies/policies.ts';
 import { type Account, DEFAULT_SETTINGS } from '../../../actors/master/scheduling/roles/role.ts';

@@ -8,7 +8,7 @@ import { NatsLink } from '../../../actors/framework/sdk/nats-link.ts';
 import { Scheduler, type TaskInfoInput } from '../../../actors/framework/sdk/scheduler.ts';
 import type { Actor, Ports } from '../../../actors/ports/actor.ts';
 import type { Offer, TaskStatus } from '../../../protocol/frameworks/framework-api.ts';
-import { fromMesos, toMesos } from '../../../protocol/resources/entries.ts';
+import { fromMesos, toMesos } from '../../../protocol/resources/mesos-resources.ts';
 import {
   contains,
   countPorts,

@@ -4,10 +4,10 @@
  * and get answers of a member that is cut off together with them.
  */
 
-import { candidateAt } from '../../../actors/client/recipes/candidacy.ts';
-import type { Entered } from '../../../actors/client/recipes/contender.ts';
-import { type Claim, lockAt } from '../../../actors/client/recipes/lock.ts';
-import { leaseOf } from '../../../actors/client/recipes/semaphore.ts';
+import type { ContenderHandle } from '../../../actors/client/recipes/contender.ts';
+import { createElection } from '../../../actors/client/recipes/election.ts';
+import { type ContenderFactory, createLock } from '../../../actors/client/recipes/lock.ts';
+import { createSemaphore } from '../../../actors/client/recipes/semaphore.ts';
 import { SessionClient } from '../../../actors/client/session/session-client.ts';
 import type { Actor, Ports } from '../../../actors/ports/actor.ts';
 import { CLUSTER, type ClusterNode, makeClientNode } from '../../nodes/node.ts';
@@ -19,10 +19,10 @@ const PATH = '/locks/one';
 const LOOK_MS = 100;
 
 /** All of them admit one at a time. */
-const claims: readonly Claim[] = [
-  lockAt(PATH),
-  leaseOf(PATH, 1),
-  candidateAt({ parent: PATH, prefix: 'candidate_' }),
+const claims: readonly ContenderFactory[] = [
+  createLock(PATH),
+  createSemaphore(PATH, 1),
+  createElection({ parent: PATH, prefix: 'candidate_' }),
 ];
 
 export interface LocksOptions {
@@ -112,7 +112,7 @@ export class LocksWorkload implements Workload {
 }
 
 interface LockProgramOptions {
-  readonly claim: Claim;
+  readonly claim: ContenderFactory;
   readonly timeoutMs: number;
   readonly readEveryMs: number | undefined;
   readonly random: SeededRandom;
@@ -162,10 +162,10 @@ class LockProgram implements Actor {
       isOver = true;
       lost();
     };
-    const entered: Entered = claim(
+    const entered: ContenderHandle = claim(
       { client: this.client, ...this.ports },
       {
-        held: () => {
+        onAcquired: () => {
           held(this);
           // Mostly long enough to be cut off meanwhile, and to be succeeded.
           const holdMs = random.chance(0.3) ? random.between(10, 500) : 5 * timeoutMs;
@@ -181,7 +181,7 @@ class LockProgram implements Actor {
           };
           look();
         },
-        lost: () => {
+        onLost: () => {
           over();
           this.enterLater();
         },

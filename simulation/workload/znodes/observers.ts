@@ -1,5 +1,5 @@
 /** The operator, who has the coords without a vote named as observers, and sees that they are. */
-import { encodeMemberMessage } from '../../../actors/coord/peers/member-messages.ts';
+import { encodePeerMessage } from '../../../actors/coord/peers/peer-messages.ts';
 import type { MemberId, Slot } from '../../../protocol/core/ids.ts';
 import { subjectsOf } from '../../../protocol/nats/subjects.ts';
 import { Life } from '../../life.ts';
@@ -70,8 +70,8 @@ export class ObserversWorkload implements Workload {
     if (leader === -1) return;
     this.asked += 1;
     const joining = this.wanted.map((id) => `server.${id}=h:2888:3888:observer;h${id}:2181`).join();
-    const message = encodeMemberMessage({
-      type: 'reconfigAsked',
+    const message = encodePeerMessage({
+      type: 'reconfigRequest',
       from: this.wanted[0] as MemberId,
       request: `o${this.asked}`,
       joining,

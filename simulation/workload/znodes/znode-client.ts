@@ -4,7 +4,7 @@
  * sequential nodes, ephemerals, reads of each kind, and watches.
  */
 
-import type { Answer } from '../../../actors/client/contract.ts';
+import type { Result } from '../../../actors/client/contract.ts';
 import { SessionClient } from '../../../actors/client/session/session-client.ts';
 import type { Actor, Ports } from '../../../actors/ports/actor.ts';
 import type {
@@ -299,7 +299,7 @@ export class ZnodeClient implements Actor {
     written: string | undefined,
     name: Name,
     request: ZnodeRequest<Name>,
-    then: (answer: Answer<unknown>) => void = () => undefined,
+    then: (answer: Result<unknown>) => void = () => undefined,
     more: Partial<Pick<HistoryEntry, 'linearizable' | 'watch' | 'versionExpected'>> = {},
   ): void {
     const { history, name: client } = this.options;
@@ -328,7 +328,7 @@ export class ZnodeClient implements Actor {
         entry.outcome = answer.error.definite ? 'failed' : 'unknown';
         entry.error = answer.error.code;
       }
-      then(answer as Answer<unknown>);
+      then(answer as Result<unknown>);
     });
   }
 

@@ -10,7 +10,7 @@ import {
 } from '../../../actors/coord/api/zookeeper/testing/frames.ts';
 import { JuteReader, type JuteWriter } from '../../../actors/coord/api/zookeeper/wire/jute.ts';
 import { opcodes } from '../../../actors/coord/api/zookeeper/wire/opcodes.ts';
-import { Span } from '../../../actors/coord/codec/span.ts';
+import { ByteView } from '../../../actors/coord/codec/byte-view.ts';
 import type { Actor, Ports, TcpConnection, TcpHandlers } from '../../../actors/ports/actor.ts';
 import type { ReplyOrderChecker } from '../../checkers/znodes/reply-order.ts';
 import type { SeededRandom } from '../../random.ts';
@@ -267,7 +267,7 @@ export class ZookeeperClient implements Actor {
     }
     entry.outcome = 'ok';
     entry.zxid = reply.zxid;
-    const reader = new JuteReader(new Span(reply.body));
+    const reader = new JuteReader(new ByteView(reply.body));
     if (entry.operation === 'create') {
       entry.createdPath = reader.string();
       return;

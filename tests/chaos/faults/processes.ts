@@ -5,7 +5,7 @@ import { exits, exitsWith, type Fault, type Harm } from './fault.ts';
 const DOWN_MS = 3000;
 /** Longer than an election and than a master's session. */
 const PAUSED_MS = 6000;
-/** Until an agent that is not heard is unreachable, and then removed (actors/master/options.ts), and some more. */
+/** Until an agent that is not heard is unreachable, and then removed (actors/master/config/options.ts), and some more. */
 const AGENT_PAUSED_MS = 10_000 + 30_000 + 4000;
 
 async function stopped(

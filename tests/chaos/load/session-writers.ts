@@ -4,7 +4,7 @@
  * counter never stands beyond what was asked for, nor before what was acknowledged.
  */
 
-import { type CoordSession, connect } from '../../../actors/client/async.ts';
+import { type CoordSession, connect } from '../../../actors/client/session/async.ts';
 import type { Ports } from '../../../actors/ports/actor.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import { pause } from '../../cluster/harness.ts';

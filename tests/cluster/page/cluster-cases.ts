@@ -1,7 +1,7 @@
 /** The views of the cluster, used as a person would. */
 import { expect, onTestFinished, test } from 'vitest';
 import { pageLink } from '../../../cli/format/page-link.ts';
-import type { AgentReplies } from '../../../protocol/agents/agent-api.ts';
+import type { AgentReplies } from '../../../protocol/cluster/agent-api.ts';
 import { patient, type World } from './world.ts';
 
 export function clusterCases(world: () => World): void {

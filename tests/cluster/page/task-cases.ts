@@ -23,7 +23,7 @@ export function taskCases(world: () => World): void {
     const small = { resources: { cpus: 0.1 }, ...request };
     const { taskId } = await ask<{ taskId: string }>('task.submit', small);
     onTestFinished(
-      async () => void (await ask('task.many', { do: 'kill', search: `id:${taskId}` })),
+      async () => void (await ask('task.bulk', { do: 'kill', search: `id:${taskId}` })),
     );
     return taskId;
   }
@@ -44,7 +44,7 @@ export function taskCases(world: () => World): void {
       patient,
       async () => {
         const { ask, open } = world();
-        onTestFinished(async () => void (await ask('task.many', { do: 'kill', queue: 'long' })));
+        onTestFinished(async () => void (await ask('task.bulk', { do: 'kill', queue: 'long' })));
         const names = Array.from({ length: 400 }, (_, index) => `row-${1000 + index}`);
         await Promise.all(
           names.map((name) =>

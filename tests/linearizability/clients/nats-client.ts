@@ -1,6 +1,6 @@
 /** A client with our own session over NATS: sets, conditional sets and reads that ask to be linearizable. */
 
-import type { Answer } from '../../../actors/client/contract.ts';
+import type { Result } from '../../../actors/client/contract.ts';
 import { SessionClient } from '../../../actors/client/session/session-client.ts';
 import type {
   ZnodeReplies,
@@ -148,7 +148,7 @@ export class NatsClient {
 
   /** Undefined: it has certainly not happened. */
   private outcomeOf(
-    answer: Answer<ZnodeReplies['set']>,
+    answer: Result<ZnodeReplies['set']>,
     expected: number,
   ): Write['outcome'] | undefined {
     if (answer.ok) return { kind: 'ok', version: answer.value.stat.version };
@@ -159,7 +159,7 @@ export class NatsClient {
   }
 
   /** The session has gone before it was sent; nothing else has a reason here. */
-  private refused(what: string, { error }: Extract<Answer<unknown>, { ok: false }>): void {
+  private refused(what: string, { error }: Extract<Result<unknown>, { ok: false }>): void {
     if (error.code === 'SESSION_EXPIRED') this.record.count('NATS writes not sent');
     else this.record.violation(`${this.name}: ${what} was answered with ${error.code}`);
   }
@@ -167,7 +167,7 @@ export class NatsClient {
   private ask<Name extends ZnodeRequestName>(
     name: Name,
     request: ZnodeRequest<Name>,
-    answered: (answer: Answer<ZnodeReplies[Name]>, witness: SessionWitness) => void,
+    answered: (answer: Result<ZnodeReplies[Name]>, witness: SessionWitness) => void,
   ): Promise<void> {
     const { witness } = this;
     const least = witness.zxid;

@@ -2,7 +2,7 @@
  * What one session may rely on beside linearizability: time does not go back in its replies, it hears of a change that
  * it watches for before it is shown the change, and the numbers of its sequential nodes rise.
  */
-import { counterOf } from '../../../actors/client/recipes/line.ts';
+import { parseSequence } from '../../../actors/client/recipes/wait-queue.ts';
 import type { RunRecord } from '../run/record.ts';
 
 export class SessionWitness {
@@ -55,7 +55,7 @@ export class SessionWitness {
 
   sequentialCreated(path: string): void {
     this.record.sequentialCreated(this.client, path);
-    const number = counterOf(path.slice(-10)) ?? Number.NaN;
+    const number = parseSequence(path.slice(-10)) ?? Number.NaN;
     if (!(number > this.lastNumber))
       this.record.violation(`${this.client}: was given ${path} after number ${this.lastNumber}`);
     this.lastNumber = number;

@@ -10,7 +10,7 @@ const WRONG = 'callback();';
 registerHooks({
   load(url, context, nextLoad) {
     const loaded = nextLoad(url, context);
-    if (!url.endsWith('/actors/coord/replication/confirmations.ts')) return loaded;
+    if (!url.endsWith('/actors/coord/replication/read-index.ts')) return loaded;
     const source = String(loaded.source);
     if (!source.includes(RIGHT)) throw new Error(`${url} has no "${RIGHT}" to be replaced`);
     return { ...loaded, source: source.replace(RIGHT, WRONG) };

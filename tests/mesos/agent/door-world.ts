@@ -1,6 +1,6 @@
 /** An agent with fake processes, asked at its HTTP door. It runs `plain.1`, and `terminal.1` in a terminal. */
 
-import type { AgentOptions } from '../../../actors/agent/options.ts';
+import type { AgentOptions } from '../../../actors/agent/model/options.ts';
 import { AgentWorld } from '../../../actors/agent/testing/world.ts';
 import type {
   Http,
@@ -9,15 +9,15 @@ import type {
   HttpStreamHandlers,
   HttpUploadHandlers,
 } from '../../../actors/ports/actor.ts';
-import { piecesOf } from '../../../actors/shared/http/answers.ts';
-import { containerIdOf } from '../../../actors/shared/scheduler/container-status.ts';
+import { getBodyChunks } from '../../../actors/shared/http/responses.ts';
+import { deriveContainerId } from '../../../actors/shared/scheduler/container-status.ts';
 import { assert } from '../../../protocol/core/errors.ts';
 import type { AttemptId } from '../../../protocol/core/ids.ts';
 import { Answer, completed, type Request } from '../answer.ts';
 
 type Door = Parameters<Http['listen']>[1];
 
-export const idOf = (attemptId: string) => containerIdOf({ attemptId: attemptId as AttemptId });
+export const idOf = (attemptId: string) => deriveContainerId({ attemptId: attemptId as AttemptId });
 
 /** With what the network would do in the test's hands. */
 class Asked extends Answer {
@@ -108,7 +108,7 @@ function replyTo(asked: Asked): HttpReply {
   const end = () => Object.assign(asked, { isEnded: true });
   const reply: HttpReply = (answer) => {
     begin(answer);
-    piecesOf(answer).forEach(write);
+    getBodyChunks(answer).forEach(write);
     end();
   };
   reply.stream = (head, handlers) => {

@@ -4,14 +4,14 @@ import { containerCalls } from '../../../actors/agent/api/operator/containers.ts
 import { fileCalls } from '../../../actors/agent/api/operator/files.ts';
 import { readingCalls } from '../../../actors/agent/api/operator/reads.ts';
 import type { TaskFiles } from '../../../actors/ports/task-files.ts';
-import { passwordOf } from '../../../actors/shared/auth/user-password.ts';
-import { WholeWay } from '../../../actors/testing/whole-way.ts';
+import { derivePassword } from '../../../actors/shared/auth/user-password.ts';
+import { EndToEndCluster } from '../../../actors/testing/end-to-end-cluster.ts';
 import { pack } from '../../../protocol/core/codec.ts';
 import { completed, type Request } from '../answer.ts';
 import { attachInput, call, typed } from './calls.ts';
 import { askDoor, idOf } from './door-world.ts';
 
-let way: WholeWay;
+let way: EndToEndCluster;
 let passwords: Record<string, string>;
 let attemptId: string;
 /** Of sandboxes. */
@@ -25,7 +25,7 @@ const later = (done: () => void) => {
 const files = {
   open: nothing,
   dropInputs: nothing,
-  makeRoom: () => 0,
+  reclaimDisk: () => 0,
   rotation: {
     started: nothing,
     ended: () => ({ stdoutBytes: 0, stderrBytes: 0 }),
@@ -33,7 +33,7 @@ const files = {
     read: nothing,
   },
   sandboxes: {
-    directoryOf: (id) => `/sandboxes/${id}`,
+    getDirectory: (id) => `/sandboxes/${id}`,
     list: (_, done) => later(() => done([])),
     read: (_where, _offset, _length, done) =>
       later(() => done({ data: new Uint8Array(1), offset: 0, size: 1 })),
@@ -42,11 +42,11 @@ const files = {
 
 function start(more: object = {}): void {
   const http = { host: '0.0.0.0', port: 5051, anonymous: 'none' as const, ...more };
-  way = new WholeWay({ machine: 'far', account: { name: 'root', uid: 0 }, http }, files);
+  way = new EndToEndCluster({ machine: 'far', account: { name: 'root', uid: 0 }, http }, files);
   const { cluster, framework } = way;
   framework.scheduler.suppress();
   way.accept([]);
-  passwords = { local: passwordOf('system:secret', 'local', '') };
+  passwords = { local: derivePassword('system:secret', 'local', '') };
   for (const name of ['ada', 'bob', 'olga'])
     passwords[name] = cluster.ask('user.add', { name }).password as string;
   cluster.ask('user.grant', { to: 'bob', right: 'manage', role: 'lab' });
@@ -236,7 +236,7 @@ describe('with users', () => {
 
   test('open streams stay while no leader answers', () => {
     const stream = ask('olga', call('ATTACH_CONTAINER_OUTPUT', container()));
-    way.cluster.world.meddle = ({ subject }) => (subject.includes('.ask.') ? 'lose' : 'deliver');
+    way.cluster.world.intercept = ({ subject }) => (subject.includes('.ask.') ? 'lose' : 'deliver');
     way.run(10_000);
     expect(stream.isClosed).toBe(false);
   });
@@ -251,7 +251,7 @@ describe('with users', () => {
   });
 
   test('without a leader its last word holds for a minute', () => {
-    way.cluster.world.meddle = ({ subject }) => (subject.includes('.ask.') ? 'lose' : 'deliver');
+    way.cluster.world.intercept = ({ subject }) => (subject.includes('.ask.') ? 'lose' : 'deliver');
     const statuses = () => {
       const answers = ['ada', 'olga'].map((who) => ask(who, { path: '/state' }));
       way.run(3000);

@@ -1,0 +1,131 @@
+/**
+ * Runs a program from the bundle that scripts/bundle.ts builds (decision 27).
+ *
+ * An installed package ships its bundles in dist/. A clone caches them in node_modules/.cache and
+ * rebuilds one when a source file has changed. The sources run directly if the bundler is missing,
+ * if the cache is not writable, or if MESOZOO_FROM_SOURCES=1.
+ */
+const { accessSync, constants, existsSync, mkdirSync, readFileSync, statSync } = require('node:fs');
+const { join, relative } = require('node:path');
+const { runWithCodeCache } = require('./code-cache.cjs');
+
+const root = join(__dirname, '../..');
+const shipped = join(root, 'dist');
+const cache = join(root, 'node_modules', '.cache', 'mesozoo');
+/** Name of the command line's chunked bundle. */
+const COMMANDS = 'commands';
+
+/** Runs a short-lived command. Loads only the chunks that it needs, with V8's cached code. */
+function runCommand(source, args) {
+  const file = findBundle(COMMANDS);
+  // The cache holds the functions that the first run called, so each command has its own.
+  const isHelp = args.includes('--help') || args.includes('-h');
+  const command = isHelp ? 'help' : /^[a-z]{0,20}/.exec(args[0] ?? '')[0];
+  if (file === undefined) runSources(source);
+  else runWithCodeCache(file, (name) => join(cache, COMMANDS, `${name}.${command}.compiled`));
+}
+
+/** Runs a long-lived program from a single file, so that a later upgrade cannot affect it. */
+function runProgram(source) {
+  const file = findBundle(relative(root, source));
+  if (file === undefined) {
+    runSources(source);
+    return;
+  }
+  mapStackTraces(file);
+  require(file);
+}
+
+function runSources(source) {
+  require('node:module').enableCompileCache(join(cache, 'compiled'));
+  void import(source);
+}
+
+/** Maps `actors/coord/main.ts` to `actors-coord-main`. */
+function toDirectoryName(program) {
+  return program.replace(/\.ts$/, '').replaceAll('/', '-');
+}
+
+/** Returns the entry file of an up-to-date bundle, or undefined if none can be built. */
+function findBundle(program) {
+  if (process.env.MESOZOO_FROM_SOURCES === '1') return undefined;
+  const name = toDirectoryName(program);
+  // A package has no lock file. dist/ is no test for a package: a clone has it during `npm pack`.
+  if (!existsSync(join(root, 'package-lock.json')))
+    return readEntry(join(shipped, name), () => true);
+  const findCached = () => readEntry(join(cache, name), isUnchanged);
+  return findCached() ?? (buildBundle(program) ? findCached() : undefined);
+}
+
+function readEntry(directory, isCurrent) {
+  try {
+    const { entry, inputs } = JSON.parse(readFileSync(join(directory, 'manifest.json'), 'utf8'));
+    return inputs.every(isCurrent) ? join(directory, entry) : undefined;
+  } catch {
+    // The bundle was never built, or one of its sources has been removed.
+    return undefined;
+  }
+}
+
+function isUnchanged([path, mtimeMs]) {
+  return statSync(`${root}/${path}`).mtimeMs === mtimeMs;
+}
+
+/** Builds in a child process, so that the bundler does not stay in this process's memory. */
+function buildBundle(program) {
+  if (!existsSync(join(root, 'node_modules', 'rolldown'))) return false;
+  try {
+    mkdirSync(cache, { recursive: true });
+    accessSync(cache, constants.W_OK);
+  } catch {
+    return false;
+  }
+  const { status } = require('node:child_process').spawnSync(
+    process.execPath,
+    [join(root, 'scripts/bundle-main.mjs'), cache, program],
+    { stdio: ['ignore', 'ignore', 'inherit'], env: { ...process.env, NODE_OPTIONS: '' } },
+  );
+  return status === 0;
+}
+
+/**
+ * Makes stack traces name source files and lines. The line table is loaded for a trace and can be
+ * garbage-collected afterwards. `node --enable-source-maps` would block the master for 0.3 s at its
+ * first trace, and keep 60 MB from then on.
+ */
+function mapStackTraces(file) {
+  const position = new RegExp(`${RegExp.escape(file)}:(\\d+):(\\d+)`, 'g');
+  const format = Error.prepareStackTrace;
+  let cached;
+  const toSource = (inBundle, line, column) => {
+    const table = cached?.deref() ?? readLineTable(file);
+    cached = new WeakRef(table);
+    const index = findRow(table, Number(line), Number(column));
+    const source = table.sources[table.source[index]];
+    return source === undefined ? inBundle : `${join(root, source)}:${table.sourceLine[index]}`;
+  };
+  Error.prepareStackTrace = (error, frames) => format(error, frames).replace(position, toSource);
+}
+
+function readLineTable(file) {
+  try {
+    return JSON.parse(readFileSync(`${file}.lines`, 'utf8'));
+  } catch {
+    // An upgrade has removed the table. The trace still has function names.
+    return { sources: [], line: [], column: [], source: [] };
+  }
+}
+
+/** Returns the index of the last row at or before the position, or -1. */
+function findRow(table, line, column) {
+  let [low, high] = [0, table.line.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    const isAfter = (table.line[middle] - line || table.column[middle] - column) > 0;
+    if (isAfter) high = middle;
+    else low = middle + 1;
+  }
+  return low - 1;
+}
+
+module.exports = { COMMANDS, runCommand, runProgram, toDirectoryName };

@@ -1,0 +1,59 @@
+#!/usr/bin/env node
+/**
+ * Entry point for any Node from 20 on: installs the dependencies, then runs run-cli.cjs on Node 24.
+ * `mesozoo run FILE ARGUMENTS` runs another TypeScript file in the same way.
+ */
+import { spawn } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { join, relative, resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
+
+const major = Number.parseInt(process.versions.node, 10);
+if (major < 20) {
+  console.error(
+    `mesozoo needs Node 20 or later to start; this is Node ${process.versions.node}. See https://nodejs.org.`,
+  );
+  process.exit(1);
+}
+const { compileCache, ensureInstalled, isPackage, root, runsOnRequiredNode } = await import(
+  './install.mjs'
+);
+
+const argv = process.argv.slice(2);
+// Benchmarks and test campaigns import development dependencies.
+const dev = argv[0] === 'run' && /^(bench|tests)\//.test(relative(root, argv[1] ?? ''));
+const node = await ensureInstalled({ dev });
+const command = join(root, 'cli/launcher/run-cli.cjs');
+
+if (argv[0] === 'run') runFile(argv[1], argv.slice(2));
+else if (!runsOnRequiredNode()) runNode([command, ...argv]);
+else await import(pathToFileURL(command).href);
+
+function runFile(file, args) {
+  const hooks = isPackage
+    ? ['--import', pathToFileURL(join(root, 'cli/launcher/register.mjs')).href]
+    : [];
+  if (file !== undefined && existsSync(resolve(file)))
+    return runNode([...hooks, resolve(file), ...args]);
+  console.error(
+    file === undefined || file.startsWith('-')
+      ? 'usage: mesozoo run FILE [ARGUMENTS]\n\nRuns a TypeScript file of the repository, for example a framework:\n  mesozoo run examples/hello-framework.ts'
+      : `mesozoo: cannot run ${file}: no such file`,
+  );
+  process.exit(file === '--help' || file === '-h' ? 0 : 2);
+}
+
+function runNode(args) {
+  const child = spawn(node, args, {
+    stdio: 'inherit',
+    env: { ...process.env, NODE_COMPILE_CACHE: compileCache },
+  });
+  // The terminal sends Ctrl-C to the child too, but a signal to this process must be forwarded.
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'])
+    process.on(signal, () => child.kill(signal));
+  child.on('exit', (code, signal) => {
+    if (signal === null) process.exit(code ?? 1);
+    process.removeAllListeners(signal);
+    process.kill(process.pid, signal);
+  });
+}

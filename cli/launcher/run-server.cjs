@@ -1,0 +1,8 @@
+/**
+ * `node run-server.cjs SOURCE ARGUMENTS` behaves like `node SOURCE ARGUMENTS`, but runs the bundle
+ * of that program. runtime/process/programs.ts lists the programs.
+ */
+const { runProgram } = require('./bundle-loader.cjs');
+
+process.argv.splice(1, 1);
+runProgram(process.argv[1]);

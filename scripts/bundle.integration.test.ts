@@ -1,0 +1,154 @@
+import { spawn, spawnSync } from 'node:child_process';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { programStart } from '../runtime/process/programs.ts';
+import { bundleProgram, makeRequiresLazy } from './bundle.ts';
+
+const root = fileURLToPath(new URL('../', import.meta.url));
+/** The test bundle is built inside node_modules, so that its external packages resolve. */
+const cache = fileURLToPath(new URL('../node_modules/.cache/', import.meta.url));
+let directory: string;
+beforeAll(async () => {
+  mkdirSync(cache, { recursive: true });
+  directory = mkdtempSync(join(cache, 'mesozoo-test-'));
+  await bundleProgram(directory, 'commands');
+});
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
+
+function readManifest(): { entry: string; inputs: [string, number][] } {
+  return JSON.parse(readFileSync(join(directory, 'commands', 'manifest.json'), 'utf8'));
+}
+
+/** Runs the bundled command line. The last line of stderr lists the files that it loaded. */
+function run(...args: string[]): Promise<{ code: number | null; stdout: string; stderr: string }> {
+  const start = join(directory, 'start.cjs');
+  writeFileSync(
+    start,
+    `process.on('exit', () => console.error('loaded', Object.keys(require.cache).join()));\nrequire('../cli/commands/${readManifest().entry}');`,
+  );
+  const child = spawn(process.execPath, [start, ...args], { stdio: ['ignore', 'pipe', 'pipe'] });
+  let stdout = '';
+  let stderr = '';
+  child.stdout.on('data', (data: Buffer) => {
+    stdout += data.toString();
+  });
+  child.stderr.on('data', (data: Buffer) => {
+    stderr += data.toString();
+  });
+  return new Promise((resolve) => child.on('close', (code) => resolve({ code, stdout, stderr })));
+}
+
+describe('the bundle', () => {
+  test('runs the command line and finds files relative to its sources', async () => {
+    const { version } = JSON.parse(
+      readFileSync(new URL('../package.json', import.meta.url), 'utf8'),
+    ) as { version: string };
+    expect(await run('--version')).toMatchObject({ code: 0, stdout: `${version}\n` });
+    const help = await run('--help');
+    for (const command of ['up', 'submit', 'inspect', 'zk'])
+      expect(help.stdout).toMatch(new RegExp(`^ +${command} `, 'm'));
+  });
+
+  test.each([['ps'], ['submit', 'true']])('%s does not load the schemas', async (...args) => {
+    const result = await run('--nats', 'nats://127.0.0.1:1', ...args);
+    expect(result.stderr).toMatch(/^mesozoo: No cluster answers/);
+    expect(result.code).toBe(3);
+    expect(result.stderr).toMatch(/^loaded .*main-.*\.cjs/m);
+    expect(result.stderr).not.toMatch(/zod|job-|nacl/);
+  });
+
+  test('lists its inputs in the manifest', () => {
+    const paths = readManifest().inputs.map(([path]) => path);
+    expect(paths).toContain('cli/main.ts');
+    expect(paths).toContain('package-lock.json');
+  });
+
+  test('contains no absolute path of the build host', () => {
+    for (const name of readdirSync(join(directory, 'commands')))
+      expect(readFileSync(join(directory, 'commands', name), 'utf8'), name).not.toContain(root);
+  });
+});
+
+describe('the code cache', () => {
+  /** Runs a bundle of two chunks that require each other, and returns its output. */
+  function runCached(cacheName: string, exitCode = 0): string {
+    const entry = join(directory, 'one.cjs');
+    writeFileSync(
+      entry,
+      `exports.word = 'hi'; console.log(require('./two.cjs').say()); process.exitCode = +process.argv[1];`,
+    );
+    writeFileSync(join(directory, 'two.cjs'), `exports.say = () => require('./one.cjs').word;`);
+    const program = `require('${root}cli/launcher/code-cache.cjs').runWithCodeCache('${entry}', (name) => '${directory}/${cacheName}/' + name)`;
+    const result = spawnSync(process.execPath, ['-e', program, `${exitCode}`], {
+      encoding: 'utf8',
+    });
+    expect(result.status).toBe(exitCode);
+    return result.stdout + result.stderr;
+  }
+
+  test('is written after the first successful run and then reused', () => {
+    runCached('kept', 1);
+    expect(existsSync(join(directory, 'kept'))).toBe(false);
+    runCached('kept');
+    const { ino } = statSync(join(directory, 'kept', 'two.cjs'));
+    expect(runCached('kept')).toBe('hi\n');
+    expect(statSync(join(directory, 'kept', 'two.cjs')).ino).toBe(ino);
+  });
+
+  test('is replaced when V8 rejects it', () => {
+    mkdirSync(join(directory, 'foreign'));
+    writeFileSync(join(directory, 'foreign', 'one.cjs'), '');
+    expect(runCached('foreign')).toBe('hi\n');
+    expect(statSync(join(directory, 'foreign', 'one.cjs')).size).toBeGreaterThan(0);
+  });
+
+  test('is optional when it cannot be written', () =>
+    expect(runCached('one.cjs/no-directory')).toBe('hi\n'));
+});
+
+describe('a server', () => {
+  /** Starts a coord without options and returns the stack of its configuration error. */
+  function captureStack(env: object): string {
+    const { stderr, status } = spawnSync(process.execPath, programStart('coord'), {
+      env: { ...env },
+      encoding: 'utf8',
+    });
+    expect(status, stderr).toBe(64);
+    return JSON.parse(stderr).error.stack;
+  }
+
+  test('reports the same files and lines from its bundle as from its sources', () => {
+    const positions = (stack: string) => stack.match(/\/\w[\w/.-]+\.ts:\d+/g);
+    const [bundled, plain] = [captureStack({}), captureStack({ MESOZOO_FROM_SOURCES: '1' })];
+    expect(bundled).toContain('modules/cjs/');
+    expect(plain).toContain('modules/esm/');
+    expect(positions(bundled)).toContainEqual(
+      expect.stringContaining(`${root}runtime/process/config.ts:`),
+    );
+    expect(positions(bundled)).toEqual(positions(plain));
+    expect(bundled).toMatch(/^MesozooError: .*\n +at readConfig /);
+  }, 60_000);
+});
+
+test.each([
+  ['const a = require("a");\na.b(a.c);', '(a()).b((a()).c);'],
+  ['let a = require("a");\na = r.toESM(a, 1);\nnew a.default();', 'new (a()).default();'],
+  ['const a = require("a");\nx.a.b; $a.b;', 'x.a.b; $a.b;'],
+  ['const a = require("a");\n[...a.b()];', '[...(a()).b()]'],
+  ['const a = require("a");\na.b(a);', 'const a = require("a");'],
+  ['exports.a = require("a");', 'get: () => require("a")'],
+  ['const { b } = require("a");', 'const { b } = require("a");'],
+])('%s is required when it is used', (code, expected) => {
+  expect(makeRequiresLazy(code)).toContain(expected);
+});

@@ -1,0 +1,89 @@
+/** Runs the steps of scripts/test.mjs as child processes and adds up their results. */
+import { spawn } from 'node:child_process';
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, relative } from 'node:path';
+import { compileCache, root } from '../cli/launcher/install.mjs';
+
+const SLOWEST_FILES_SHOWN = 10;
+
+const environment = {
+  ...process.env,
+  // Tools start with "env node", so our Node comes first. Debian installs nats-server in /usr/sbin.
+  PATH: `${root}/node_modules/.bin:${process.env.PATH}:/usr/local/sbin:/usr/sbin:${root}/.mesozoo/bin`,
+  NODE_COMPILE_CACHE: compileCache,
+};
+
+export class TestRun {
+  #startedMs = Date.now();
+  #reports = mkdtempSync(join(tmpdir(), 'mesozoo-test-'));
+  #totals = { passed: 0, failed: 0, skipped: 0 };
+  /** Repeated at the end, because the output before it has thousands of lines. */
+  #failures = [];
+  #files = [];
+
+  /** Runs a command that counts as one test. */
+  async step(title, ...command) {
+    this.#totals[(await this.#spawn(title, command)) ? 'passed' : 'failed'] += 1;
+  }
+
+  /** Runs Vitest and counts its tests. With `niceness` 19 it gets only otherwise idle cpu time. */
+  async vitest(title, args, niceness = 0) {
+    const path = join(this.#reports, `${title.replace(/\W+/g, '-')}.json`);
+    const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${path}`];
+    const command = ['nice', '-n', String(niceness), 'vitest', 'run', ...args, ...reporters];
+    const succeeded = await this.#spawn(title, command);
+    const report = existsSync(path) ? JSON.parse(readFileSync(path, 'utf8')) : {};
+    this.#totals.passed += report.numPassedTests ?? 0;
+    this.#totals.skipped += report.numPendingTests ?? 0;
+    // A file that fails to load has no tests to count, but must fail the run.
+    this.#totals.failed += Math.max(report.numFailedTests ?? 0, succeeded ? 0 : 1);
+    for (const { name, startTime, endTime, message, assertionResults } of report.testResults ??
+      []) {
+      const file = relative(root, name);
+      this.#files.push({ file, seconds: (endTime - startTime) / 1000 });
+      if (message) this.#failures.push(`  ${file}\n    ${message.slice(0, 500)}`);
+      for (const { status, fullName, failureMessages } of assertionResults)
+        if (status === 'failed')
+          this.#failures.push(`  ${file}: ${fullName}\n    ${failureMessages[0]?.slice(0, 500)}`);
+    }
+  }
+
+  /** Prints the summary, whose last line is "N passed, N failed". Returns the exit code. */
+  finish() {
+    rmSync(this.#reports, { recursive: true, force: true });
+    const totals = this.#totals;
+    if (process.env.CI && totals.skipped > 0) {
+      totals.failed += 1;
+      this.#failures.push('FAILED: tests were skipped, which CI does not allow. Some need root.');
+    }
+    console.log('\nSlowest test files:');
+    const slowest = this.#files.sort((a, b) => b.seconds - a.seconds).slice(0, SLOWEST_FILES_SHOWN);
+    for (const { file, seconds } of slowest)
+      console.log(`${seconds.toFixed(1).padStart(7)} s  ${file}`);
+    for (const failure of this.#failures) console.log(failure);
+    console.log(
+      `\nAll steps took ${((Date.now() - this.#startedMs) / 60_000).toFixed(1)} minutes.`,
+    );
+    const skipped = totals.skipped === 0 ? '' : `, ${totals.skipped} skipped`;
+    console.log(`${totals.passed} passed, ${totals.failed} failed${skipped}`);
+    return totals.failed === 0 && totals.passed > 0 ? 0 : 1;
+  }
+
+  async #spawn(title, [program, ...args]) {
+    console.log(`\n── ${title}`);
+    const startedMs = Date.now();
+    const child = spawn(program, args, { cwd: root, stdio: 'inherit', env: environment });
+    const status = await new Promise((resolve) => {
+      child.on('error', (error) => {
+        console.log(error.message);
+        resolve(1);
+      });
+      child.on('close', resolve);
+    });
+    const seconds = ((Date.now() - startedMs) / 1000).toFixed(1);
+    console.log(`${status === 0 ? 'ok' : 'FAILED'}: ${title} (${seconds} s)`);
+    if (status !== 0) this.#failures.push(`FAILED: ${title}`);
+    return status === 0;
+  }
+}

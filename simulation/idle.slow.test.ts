@@ -1,0 +1,217 @@
+/** A cluster in which nothing happens (decision 53): what it still does, and that faults find it no worse prepared. */
+import { afterEach, describe, expect, test, vi } from 'vitest';
+import { leaseRemainingMs } from '../actors/client/session/lease.ts';
+import { SessionClient } from '../actors/client/session/session-client.ts';
+import { CLUSTER, Cluster, type Member, subjects } from '../actors/coord/testing/cluster.ts';
+import type { HostedPorts } from '../actors/core/host.ts';
+import type { Actor } from '../actors/ports/actor.ts';
+import { taskBuckets } from '../protocol/znodes/paths.ts';
+import { SimulatedClock } from './clock.ts';
+import { makeAgentNode } from './nodes/agent.ts';
+import { makeMasterNode } from './nodes/master.ts';
+import * as nodes from './nodes/node.ts';
+import { SimulatedProcess } from './process.ts';
+
+const SEEDS = Array.from({ length: Number(process.env.IDLE_SEEDS ?? 12) }, (_, index) => index + 1);
+
+afterEach(() => vi.restoreAllMocks());
+
+/** At some moment of a lull. */
+function comeToRest(cluster: Cluster): void {
+  cluster.run(5000 + cluster.world.random.fork('rest').between(0, 1000));
+}
+
+/** As `npm start` makes it: on one machine, so with one wall clock. */
+function startAll(seed: number) {
+  vi.spyOn(nodes, 'clockErrorOf').mockReturnValue({ rate: 1, wallOffsetMs: 0 });
+  const cluster = new Cluster({ seed, systemDigest: nodes.SYSTEM_DIGEST }).ready();
+  const masters = [1, 2].map((number) => makeMasterNode(cluster.world, number, new Set()).process);
+  const agent = makeAgentNode({
+    world: cluster.world,
+    number: 1,
+    injectedBugs: new Set(),
+    total: { cpus: 2, mem: 4096, disk: 4096, gpus: 0, ports: [[31000, 31009]] },
+    onStart: () => undefined,
+    onEnd: () => undefined,
+  });
+  for (const process of [...masters, agent.process]) process.start();
+  const client = cluster.client();
+  const leading = () =>
+    masters.find((one) => one.isRunning && one.actor?.state() === 'elected.leading.serving');
+  cluster.until('a master leads', () => leading() !== undefined);
+  const runTask = () => {
+    const { taskId } = client.requestWithRetry(subjects.task('submit'), {
+      name: 'one',
+      command: 'true',
+    });
+    const stateOf = () => client.requestWithRetry(subjects.task('get'), { taskId }).state;
+    cluster.until('a task has run', () => stateOf() === 'TASK_FINISHED');
+  };
+  runTask();
+  comeToRest(cluster);
+  return { cluster, leading, runTask };
+}
+
+class Sleeper implements Actor {
+  readonly client: SessionClient;
+  private readonly ports: HostedPorts;
+
+  constructor(ports: HostedPorts, timeoutMs: number) {
+    this.ports = ports;
+    this.client = new SessionClient(ports, { cluster: CLUSTER, timeoutMs, reopen: false });
+  }
+
+  /** A lock that it had would be held still. */
+  get isCertain(): boolean {
+    return this.certainMs > 0;
+  }
+
+  get certainMs(): number {
+    return leaseRemainingMs(this.client, this.ports.clock);
+  }
+
+  start(): void {
+    this.client.open();
+  }
+
+  endTurn(): void {
+    // Nothing is gathered.
+  }
+
+  stop(done: () => void): void {
+    done();
+  }
+}
+
+/** A quorum with one client, which asks for nothing: with the shortest session on the beat, or with a master's on the slow one. */
+function startSleeper(seed: number, timeoutMs = seed % 2 === 0 ? 2000 : 2400) {
+  const cluster = new Cluster({ seed }).ready();
+  const { world } = cluster;
+  const process = new SimulatedProcess<Sleeper>({
+    world,
+    name: 'sleeper',
+    inboxPrefix: '_INBOX',
+    clockError: nodes.clockErrorOf(world, 'sleeper'),
+    create: (ports) => new Sleeper(ports, timeoutMs),
+  });
+  process.start();
+  comeToRest(cluster);
+  const sleeper = process.actor!;
+  return { cluster, sleeper, holder: cluster.member(sleeper.client.member!) };
+}
+
+/** Most messages where both masters' sessions are held by followers. */
+test.each([1, 2, 3])('an idle cluster says little and seldom wakes, seed %i', (seed) => {
+  let timers = 0;
+  const { after } = SimulatedClock.prototype;
+  vi.spyOn(SimulatedClock.prototype, 'after').mockImplementation(function (
+    this: SimulatedClock,
+    delayMs,
+    handler,
+  ) {
+    return after.call(this, delayMs, () => {
+      timers += 1;
+      handler();
+    });
+  });
+  const { cluster } = startAll(seed);
+  const messages = vi.spyOn(cluster.world.server, 'arrived');
+  timers = 0;
+  cluster.run(60_000);
+  expect(messages.mock.calls.length / 60).toBeLessThan(16);
+  expect(timers / 60).toBeLessThan(10);
+});
+
+describe('in a lull', () => {
+  test('the leader does not go through the system tree again and again', () => {
+    const { cluster } = startSleeper(1);
+    const looks = vi.spyOn(cluster.leader()!.process.actor!.tree(), 'exists');
+    cluster.run(10_000);
+    expect(looks.mock.calls.length).toBeLessThan(taskBuckets.length);
+  });
+
+  test.each(SEEDS)('the first write after the leader is killed is quick, seed %i', (seed) => {
+    const { cluster } = startSleeper(seed);
+    const client = cluster.client();
+    cluster.leader()!.process.crash('process');
+    const killedMs = cluster.world.nowMs;
+    // Until NATS has seen its connection end.
+    cluster.run(5);
+    expect(client.request(subjects.znode('create'), { path: '/a' }).error).toBeUndefined();
+    expect(cluster.world.nowMs - killedMs).toBeLessThan(200);
+  });
+
+  test.each(SEEDS.slice(0, 4))('a master that is killed is replaced in time, seed %i', (seed) => {
+    const { cluster, leading, runTask } = startAll(seed);
+    leading()!.crash('process');
+    const killedMs = cluster.world.nowMs;
+    cluster.until('the other one leads', () => leading() !== undefined);
+    runTask();
+    expect(cluster.world.nowMs - killedMs).toBeLessThan(2800);
+  });
+
+  test.each(SEEDS)(
+    'its agents find the next master in time though a coord died too, seed %i',
+    (seed) => {
+      const { cluster, leading, runTask } = startAll(seed);
+      const followers = cluster.members.filter((member) => member !== cluster.leader());
+      followers[seed % 2]!.process.crash('process');
+      leading()!.crash('process');
+      const killedMs = cluster.world.nowMs;
+      cluster.until('the other one leads', () => leading() !== undefined);
+      runTask();
+      expect(cluster.world.nowMs - killedMs).toBeLessThan(2800);
+    },
+  );
+
+  test.each(['process', 'machine'] as const)(
+    'nearly every short lock outlasts the death of the leading %s',
+    (death) => {
+      const lost = SEEDS.filter((seed) => {
+        const { cluster, sleeper } = startSleeper(seed);
+        cluster.leader()!.process.crash(death);
+        cluster.world.runForMs(4000, () => !sleeper.isCertain);
+        return !sleeper.isCertain;
+      });
+      expect(lost.length).toBeLessThanOrEqual(death === 'process' ? 0 : SEEDS.length / 10);
+    },
+  );
+
+  test('the first ping after it is confirmed at once, so that the time for an election is left', () => {
+    for (const seed of SEEDS) {
+      const { cluster, sleeper } = startSleeper(seed, 2400);
+      cluster.client().request(subjects.znode('create'), { path: '/a' });
+      let leastMs = Number.POSITIVE_INFINITY;
+      cluster.world.runForMs(3000, () => {
+        leastMs = Math.min(leastMs, sleeper.certainMs);
+        return false;
+      });
+      expect(leastMs, `seed ${seed}`).toBeGreaterThan(1050);
+    }
+  });
+
+  const cuts: Record<string, (cluster: Cluster, holder: string, other: string) => void> = {
+    'is cut off': ({ world }, holder, other) => {
+      world.server.block(holder, other);
+      world.server.block(other, holder);
+    },
+    'is not heard': ({ world }, holder, other) => world.server.block(holder, other),
+    'hears nothing': ({ world }, holder, other) => world.server.block(other, holder),
+  };
+  test.each(Object.keys(cuts))('who is with a coord that %s lets go in time', (cut) => {
+    for (const seed of SEEDS) {
+      const { cluster, sleeper, holder } = startSleeper(seed);
+      const session = sleeper.client.session!;
+      const others = cluster.members.filter((member) => member !== holder);
+      for (const { process } of others) {
+        cuts[cut]!(cluster, holder.process.name, process.name);
+        cluster.world.server.block('sleeper', process.name);
+      }
+      const isGoneAt = ({ process }: Member) =>
+        process.actor!.tree().session(session) === undefined;
+      cluster.until('it is no longer certain', () => !sleeper.isCertain);
+      cluster.run(100);
+      expect(others.some(isGoneAt), `seed ${seed}`).toBe(false);
+    }
+  });
+});

@@ -1,0 +1,10 @@
+/** The quick tier's short form of seeds.slow.test.ts: one seed of three profiles. */
+import { expect, test } from 'vitest';
+import { run } from './run.ts';
+
+test.each(['quorum', 'cluster', 'frameworks'] as const)(
+  '%s: no invariant is violated',
+  (profile) => {
+    expect(run({ seed: 101, profile }).violations).toEqual([]);
+  },
+);

@@ -1,0 +1,149 @@
+/** `uris`, much output and the disk of a sandbox on a real cluster, typed as a user types them. */
+import { execFile } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { once } from 'node:events';
+import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { createServer, type ServerResponse } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { DataDirectory } from '../../supervisor/config/data-directory.ts';
+import { startCluster, type TestCluster } from './harness.ts';
+
+const MIB = 1024 * 1024;
+const program = resolve(import.meta.dirname, '../../cli/launcher/mesozoo.mjs');
+const directory = mkdtempSync(join(tmpdir(), 'mesozoo-files-'));
+const server = createServer();
+let cluster: TestCluster;
+let url: string;
+
+beforeAll(async () => {
+  const env = { MESOZOO_STREAM_MIB: '1', no_proxy: '*' };
+  cluster = await startCluster({ coords: 1, masters: 1, agents: 1, env });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/data`;
+}, 120_000);
+afterAll(async () => {
+  server.close().closeAllConnections();
+  await cluster.stop();
+  rmSync(directory, { recursive: true, force: true });
+});
+
+function type(line: string): Promise<{ exitCode: unknown; output: string; errors: string }> {
+  const { PATH, HOME = '/' } = process.env;
+  const script = `mesozoo() { "${process.execPath}" "${program}" "$@"; }; exec </dev/null; ${line}`;
+  const options = {
+    cwd: directory,
+    env: { PATH, HOME, MESOZOO_NATS: cluster.natsUrl },
+    maxBuffer: 8 * MIB,
+  };
+  return new Promise((done) => {
+    execFile('/bin/sh', ['-ec', script], options, (error, output, errors) =>
+      done({ exitCode: error?.code ?? 0, output, errors }),
+    );
+  });
+}
+async function outputOf(line: string): Promise<string> {
+  const { exitCode, output, errors } = await type(line);
+  expect(exitCode, errors).toBe(0);
+  return output.trim();
+}
+const until = (holds: () => boolean) => vi.waitUntil(holds, { timeout: 150_000 });
+const inSandboxes = (path = '') => join(cluster.directory, 'agent-1/sandboxes', path);
+const sandboxOf = (taskId: string) =>
+  readdirSync(inSandboxes()).find((name) => name.startsWith(taskId));
+const hasNoDraft = () => !readdirSync(inSandboxes()).some((name) => name.startsWith('.removed-'));
+const nextRequest = async () => (await once(server, 'request'))[1] as ServerResponse;
+
+async function fetching(settings: string) {
+  const [response, reply] = await Promise.all([
+    nextRequest(),
+    outputOf(`mesozoo submit -d --json --uri ${url}${settings} -- cat data`),
+  ]);
+  response.write('half');
+  const { taskId, number } = JSON.parse(reply);
+  return { taskId, number, closed: once(response, 'close') };
+}
+
+describe('the files of a task', { timeout: 180_000 }, () => {
+  it('come from files and znodes, but from none that a client may not read', async () => {
+    await outputOf(`printf '#!/bin/sh\\ncat config' >tool; mesozoo zk create /config open`);
+    expect(
+      await outputOf(
+        'mesozoo submit --uri tool,as=bin/run,executable --uri znode:/config -- bin/run',
+      ),
+    ).toBe('open');
+    const system = `system:${new DataDirectory(cluster.directory).secrets().system}`;
+    const id = `system:${createHash('sha1').update(system).digest('base64')}`;
+    const znode = { path: '/closed', acl: [{ permissions: 31, scheme: 'digest', id }] };
+    await (await cluster.client()).request('mz.znode.create', JSON.stringify(znode), {
+      timeout: 60_000,
+    });
+    const closed = await type('mesozoo submit --uri znode:/closed -- true');
+    expect(closed.errors).toMatch(/failed: .*cannot be fetched: only what everybody may read/);
+  });
+
+  it('are fetched no further when it is killed', async () => {
+    const { taskId, closed } = await fetching(',cache');
+    await outputOf(`mesozoo kill ${taskId}`);
+    await closed;
+    expect((await type(`mesozoo wait --json ${taskId}`)).output).toContain('TASK_KILLED');
+    await until(() => readdirSync(join(cluster.directory, 'agent-1/cache')).length === 0);
+    expect(sandboxOf(taskId)).toBeUndefined();
+  });
+
+  it('are fetched again when its agent is killed', async () => {
+    const { number, closed } = await fetching('');
+    await cluster.kill('agent-1');
+    await closed;
+    server.on('request', (_, response) => response.end('whole'));
+    cluster.start('agent-1');
+    expect(await outputOf(`mesozoo wait ${number} >&2; mesozoo logs ${number}`)).toBe('whole');
+    await until(hasNoDraft);
+  });
+
+  it('may not outgrow its disk', async () => {
+    const command = 'head -c 3000000 /dev/zero | tee mine >$MESOZOO_SANDBOX/big; sleep 600';
+    const { output } = await type(`mesozoo submit --json --disk 1 -- '${command}'`);
+    expect(JSON.parse(output)).toMatchObject({
+      state: 'TASK_FAILED',
+      reason: 'REASON_CONTAINER_LIMITATION_DISK',
+    });
+  });
+});
+
+describe('much output', { timeout: 180_000 }, () => {
+  it('reaches a waiting submit whole, however slow that is', async () => {
+    // It begins when its first line has been read.
+    const command = 'echo; until [ -e heard ]; do sleep 0.05; done; seq 2000000';
+    const reader = '{ read _; touch heard; sleep 3; cksum; }';
+    expect(await outputOf(`mesozoo submit -- '${command}' | ${reader}`)).toBe(
+      await outputOf('seq 2000000 | cksum'),
+    );
+  });
+
+  it('is bounded, also while the agent is away, and logs says what is gone', async () => {
+    const command = 'until [ -e go ]; do sleep 0.05; done; yes 1234567 | head -c 1G; echo end';
+    const { taskId } = JSON.parse(
+      await outputOf(`mesozoo submit -d --json -m 256 -- '${command}'`),
+    );
+    await outputOf(
+      `until mesozoo ps --state running --json | grep -q ${taskId}; do sleep 0.1; done`,
+    );
+    await cluster.kill('agent-1');
+    await outputOf('touch go');
+    await until(() => {
+      const { size, blocks } = statSync(inSandboxes(`${sandboxOf(taskId)}/work/stdout`));
+      return size > 1024 * MIB && blocks * 512 < 2 * MIB;
+    });
+    cluster.start('agent-1');
+    await outputOf(`mesozoo wait ${taskId}`);
+    const { output, errors } = await type(`mesozoo logs --try 1 ${taskId}`);
+    const gaps = [...errors.matchAll(/(\d+) bytes of the stdout .* were dropped/g)];
+    expect(gaps.reduce((sum, gap) => sum + Number(gap[1]), output.length)).toBe(1024 * MIB + 4);
+    expect(output.length).toBeGreaterThanOrEqual(MIB);
+    expect(output.replaceAll('1234567\n', '')).toBe('end\n');
+    expect((await type(`mesozoo cp ${taskId}:stdout copy`)).errors).toContain('were dropped');
+  });
+});

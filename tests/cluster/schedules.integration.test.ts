@@ -1,0 +1,95 @@
+/** `cron`, `wait` and `--notify` as a user types them, while the leading master is killed. */
+import { execFile } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { json } from 'node:stream/consumers';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { startCluster, type TestCluster } from './harness.ts';
+
+const root = resolve(import.meta.dirname, '../..');
+const directory = mkdtempSync(join(tmpdir(), 'mesozoo-schedules-'));
+const patiently = { timeout: 90_000, interval: 250 };
+let cluster: TestCluster;
+
+beforeAll(async () => {
+  cluster = await startCluster({ coords: 1, masters: 2, agents: 1 });
+}, 120_000);
+afterAll(async () => {
+  await cluster.stop();
+  rmSync(directory, { recursive: true, force: true });
+});
+
+function mesozoo(...args: string[]): Promise<{ exitCode: unknown; output: string }> {
+  const env = { ...process.env, MESOZOO_NATS: cluster.natsUrl, TZ: 'Asia/Tokyo', WHO: 'ann' };
+  return new Promise((done) => {
+    execFile(
+      process.execPath,
+      [join(root, 'cli/launcher/mesozoo.mjs'), ...args],
+      { cwd: directory, env },
+      (error, stdout, stderr) => done({ exitCode: error?.code ?? 0, output: stdout + stderr }),
+    ).stdin?.end();
+  });
+}
+
+it('a job in YAML runs, and its elements are waited for', async () => {
+  expect(await mesozoo('submit', '-f', join(root, 'examples/pipeline.yaml'))).toMatchObject({
+    exitCode: 0,
+  });
+  const { output } = await mesozoo('wait', 'check_[1-2]', 'ti*');
+  expect(output.match(/(?<=^\d+(?:_\d+)? )\w+(?= finished)/gm)).toEqual(['check', 'check', 'tidy']);
+}, 120_000);
+
+it('no time runs twice, and an end is told, though the leader is killed', async () => {
+  const heard: unknown[] = [];
+  const hook = createServer(async (request, response) => {
+    heard.push(await json(request));
+    response.end();
+  }).listen(0, '127.0.0.1');
+  onTestFinished(() => void hook.close());
+  await once(hook, 'listening');
+  const url = `http://127.0.0.1:${(hook.address() as AddressInfo).port}/secret`;
+  writeFileSync(join(directory, 'ticks'), '');
+  const ticks = () => readFileSync(join(directory, 'ticks'), 'utf8').split('\n').slice(0, -1);
+
+  const added = await mesozoo(
+    'cron',
+    'add',
+    '* * * * * *',
+    '-n',
+    'tick',
+    '--',
+    'echo $WHO $MESOZOO_DUE_AT >>ticks',
+  );
+  expect(added.output).toContain('Asia/Tokyo');
+  await mesozoo(
+    'submit',
+    '-d',
+    '-n',
+    'long',
+    '--notify',
+    url,
+    '--',
+    'until [ -e go ]; do sleep 0.2; done; exit 3',
+  );
+  const waiting = mesozoo('wait', 'long');
+  expect(await mesozoo('wait', '--timeout', '2', 'long')).toMatchObject({ exitCode: 124 });
+  await expect.poll(() => ticks()[0], patiently).toMatch(/^ann \d{4}-/);
+
+  await cluster.kill(await cluster.leadingMaster());
+  const before = ticks().length;
+  writeFileSync(join(directory, 'go'), '');
+  expect(await waiting).toMatchObject({ exitCode: 3 });
+  await expect.poll(() => heard[0], patiently).toMatchObject({ name: 'long', exitCode: 3 });
+  await expect.poll(() => ticks().length, patiently).toBeGreaterThan(before + 2);
+  await mesozoo('cron', 'pause', 'tick');
+  expect((await mesozoo('cron', 'ls')).output).toMatch(/^tick .* paused /m);
+  const all = ticks();
+  expect(all).toEqual([...new Set(all)]);
+  await expect
+    .poll(async () => (await mesozoo('explain', 'long')).output, patiently)
+    .toContain('Notification: delivered');
+}, 240_000);
