@@ -12,3 +12,9 @@ test.each([
   if (other !== undefined) comparisons.add(other, figure, 100);
   expect(tableOf(comparisons.all, 'ours')[1]).toEqual(row);
 });
+
+test('reports the median and the range of all rounds', () => {
+  const comparisons = new Comparisons();
+  for (const value of [300, 100, 200]) comparisons.add('ours', { what: 'set', unit: '/s' }, value);
+  expect(tableOf(comparisons.all, 'ours')[1]?.[1]).toBe('200 /s (100 to 300)');
+});

@@ -80,13 +80,19 @@ export function tableOf(all: readonly Comparison[], ours: string): string[][] {
 }
 
 export function printComparisons(all: readonly Comparison[], ours: string): void {
-  console.log(`\n${cpus().length} cores (${cpus()[0]?.model.trim()}); medians of the rounds\n`);
+  console.log(
+    `\n${cpus().length} cores (${cpus()[0]?.model.trim()}); median (range) of all rounds\n`,
+  );
   printTable(tableOf(all, ours));
 }
 
 function cell(values: readonly number[] | undefined, unit: string): string {
   if (values === undefined) return '';
-  const value = median(values);
+  const range = `${formatNumber(Math.min(...values))} to ${formatNumber(Math.max(...values))}`;
+  return `${`${formatNumber(median(values))} ${unit}`.trimEnd()}${values.length > 1 ? ` (${range})` : ''}`;
+}
+
+function formatNumber(value: number): string {
   const digits = value >= 100 || Number.isInteger(value) ? 0 : value >= 10 ? 1 : 2;
-  return `${value.toLocaleString('en-US', { maximumFractionDigits: digits })} ${unit}`.trimEnd();
+  return value.toLocaleString('en-US', { maximumFractionDigits: digits });
 }

@@ -50,7 +50,7 @@ async function write(server: Server, path: string, watch: Watch): Promise<void> 
   while (watch.going) {
     try {
       connection ??= await openConnection(server, REPLY_WAIT_MS);
-      if ((await connection.ask(request, REPLY_WAIT_MS)) === 0) {
+      if ((await connection.request(request, REPLY_WAIT_MS)) === 0) {
         const now = performance.now();
         watch.longest = Math.max(watch.longest, now - watch.last);
         watch.last = now;
@@ -70,7 +70,7 @@ async function create(servers: readonly Server[], path: string): Promise<void> {
   const [server] = servers;
   if (server === undefined) throw new Error('no servers');
   const connection = await openConnection(server);
-  const error = await connection.ask(createTemplate(path, Buffer.alloc(0)));
+  const error = await connection.request(createTemplate(path, Buffer.alloc(0)));
   connection.close();
   if (error !== 0 && error !== NODE_EXISTS) throw new Error(`${path} not created: error ${error}`);
 }

@@ -1,12 +1,11 @@
 /**
- * `npm run bench:coord -- --against zookeeper`: three coords and three servers of ZooKeeper in turn, under the same load
- * in ZooKeeper's protocol, everything on the one machine and with every write on the disk. `--against DIRECTORY` takes
- * the coords of another checkout: what a change gives.
+ * `npm run bench:coord -- --against zookeeper` runs the same loads, in ZooKeeper's protocol, against
+ * three coords and three ZooKeeper servers. All run on this host and sync every write.
+ * `--against DIRECTORY` compares with the coords of another checkout instead.
  *
- * Both run all the time, are warmed up with each load, and are then measured one after the other, load by load: what
- * else the machine does, and how it feels, is the same for both. Each load begins when both are at rest: what
- * either puts off until then is counted for neither. On a shared host `--stolen-percent-max 8` runs a load again, for
- * either side, when the host has taken more than that of the processors meanwhile.
+ * Both ensembles run throughout. They are warmed up, and then measured in turn, load by load, so that
+ * changes in the host's speed affect both. A load starts when both are idle, so work that a server
+ * defers until then (a snapshot) is charged to neither.
  */
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -16,23 +15,21 @@ import { isLoadName, loads } from './load/loads.ts';
 import { startedElsewhere, startOurs } from './rivals/ours.ts';
 import type { Rival } from './rivals/rival.ts';
 import { startZookeeper } from './rivals/zookeeper.ts';
-import { measureFailover, measureLoad, measureMemory, untilAtRest, warmUp } from './round.ts';
+import { measureFailover, measureLoad, measureMemory, waitUntilIdle, warmUp } from './round.ts';
 
 const values = readOptions({
   against: { type: 'string' },
   servers: { type: 'string' },
   rounds: { type: 'string', default: '3' },
-  seconds: { type: 'string', default: '8' },
-  'warm-up': { type: 'string', default: '20' },
+  seconds: { type: 'string', default: '5' },
+  'warm-up': { type: 'string', default: '5' },
   loads: { type: 'string', default: Object.keys(loads).join(',') },
-  'stolen-percent-max': { type: 'string', default: '100' },
   'no-failover': { type: 'boolean', default: false },
   json: { type: 'boolean', default: false },
 });
 const rounds = Number(values.rounds);
 const seconds = Number(values.seconds);
 const warmUpSeconds = Number(values['warm-up']);
-const stolenPercentMax = Number(values['stolen-percent-max']);
 const names = values.loads.split(',').filter((name) => name !== '');
 const chosen = names.filter(isLoadName);
 const servers = values.servers?.split(',').map((address) => {
@@ -41,12 +38,11 @@ const servers = values.servers?.split(',').map((address) => {
 });
 const wellFormed =
   [rounds, seconds, warmUpSeconds].every((count) => Number.isInteger(count) && count >= 1) &&
-  stolenPercentMax >= 0 &&
   chosen.length === names.length &&
   (servers ?? []).every(({ host, port }) => host !== '' && port >= 1 && port <= 65_535);
 if (!wellFormed) {
   console.error(
-    `usage: npm run bench:coord -- [--against zookeeper|DIRECTORY] [--servers host:port,…] [--rounds N] [--seconds N] [--warm-up SECONDS] [--stolen-percent-max N] [--no-failover] [--json] [--loads ${Object.keys(loads).join(',')}]`,
+    `usage: npm run bench:coord -- [--against zookeeper|DIRECTORY] [--servers host:port,…] [--rounds N] [--seconds N] [--warm-up SECONDS] [--no-failover] [--json] [--loads ${Object.keys(loads).join(',')}]`,
   );
   process.exit(2);
 }
@@ -73,13 +69,10 @@ try {
   for (let round = 1; round <= rounds; round++) {
     const progress = `round ${round} of ${rounds}`;
     for (const name of chosen)
-      for (const rival of rivals)
-        await measureLoad(rival, name, {
-          ...optionsFor(rival, progress),
-          first: round,
-          stolenPercentMax,
-          untilAtRest: () => untilAtRest(rivals),
-        });
+      for (const rival of rivals) {
+        await waitUntilIdle(rivals);
+        await measureLoad(rival, name, round, optionsFor(rival, progress));
+      }
   }
   for (const rival of rivals) measureMemory(rival, optionsFor(rival, ''));
   for (let round = 1; round <= rounds && !values['no-failover']; round++)

@@ -53,10 +53,12 @@ export class LoadConnection {
   private awaitedXid = 1;
   private replied: Replied = () => undefined;
   private more: (() => Template) | undefined;
-  private number = 0;
   private drained: (() => void) | undefined;
   /** Why it can do no more; undefined while it can. */
   broken: Error | undefined;
+  onBroken: ((error: Error) => void) | undefined;
+  /** Whether requests that are ready together are sent with a single socket write. */
+  isBatching = true;
 
   private readonly socket: Socket;
   private readonly where: string;
@@ -88,7 +90,7 @@ export class LoadConnection {
   }
 
   /** One request alone: its error code. Rejects when the connection breaks or the reply takes too long. */
-  async ask(template: Template, waitMs = 10_000): Promise<number> {
+  async request(template: Template, waitMs = 10_000): Promise<number> {
     let code: number | undefined;
     let timer: NodeJS.Timeout | undefined;
     this.start(
@@ -149,19 +151,21 @@ export class LoadConnection {
     const batch = Buffer.allocUnsafe(size);
     const now = performance.now();
     let at = 0;
-    for (const { bytes, lastDigitAt } of templates) {
+    for (const { bytes, number } of templates) {
       batch.set(bytes, at);
       batch.writeInt32BE(this.nextXid, at + XID_AT);
-      if (lastDigitAt !== undefined) writeNumber(batch, at + lastDigitAt, this.number++);
+      if (number !== undefined) writeNumber(batch, at + number.lastDigitAt, number.next());
       this.sentAt[this.nextXid % this.sentAt.length] = now;
       this.nextXid += 1;
+      if (!this.isBatching) this.socket.write(batch.subarray(at, at + bytes.length));
       at += bytes.length;
     }
-    this.socket.write(batch);
+    if (this.isBatching) this.socket.write(batch);
   }
 
   private break(why: string): void {
     this.broken ??= new Error(`${this.where}: ${why}`);
+    this.onBroken?.(this.broken);
     this.socket.destroy();
     this.settle();
   }

@@ -10,11 +10,11 @@ const BODY_AT = 12;
 const REPLY_HEADER_BYTES = 16;
 const PASSWORD_BYTES = 16;
 
-/** A request whose xid, and with `numberedAt` the digits of its path, are filled in for each send. */
+/** A prebuilt request. The xid, and the number in the path if it has one, are set for each send. */
 export interface Template {
   readonly bytes: Buffer;
-  /** Where the last of the digits that tell one path from the next stands; undefined when the path stays. */
-  readonly lastDigitAt?: number;
+  /** Offset of the path's last digit, and the source of the numbers to write there. */
+  readonly number?: { readonly lastDigitAt: number; next(): number };
 }
 
 export function connectFrame(timeoutMs: number): Buffer {
@@ -40,11 +40,15 @@ export function createTemplate(path: string, data: Buffer): Template {
   return { bytes: request(operation.create, text(path), sized(data), ...acl, int32(0)) };
 }
 
-/** Creates `${prefix}0000000000` and on: the digits are what `writeNumber` replaces. */
-export function numberedCreateTemplate(prefix: string, data: Buffer): Template {
+/** Builds a request whose path is `prefix` and ten digits, which `next` supplies for each send. */
+export function numbered(
+  prefix: string,
+  build: (path: string) => Template,
+  next: () => number,
+): Template {
   const path = `${prefix}${'0'.repeat(NUMBER_DIGITS)}`;
-  const { bytes } = createTemplate(path, data);
-  return { bytes, lastDigitAt: BODY_AT + 4 + Buffer.byteLength(path) - 1 };
+  const lastDigitAt = BODY_AT + 4 + Buffer.byteLength(path) - 1;
+  return { bytes: build(path).bytes, number: { lastDigitAt, next } };
 }
 
 const NUMBER_DIGITS = 10;

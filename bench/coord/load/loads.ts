@@ -1,84 +1,55 @@
-/** The loads of the comparison: what every connection sends, and how much of it at once. */
-import {
-  createTemplate,
-  getTemplate,
-  numberedCreateTemplate,
-  setTemplate,
-  type Template,
-} from './frames.ts';
+/** The loads that `bench:coord` runs against each ensemble. */
 
 export interface Load {
   readonly title: string;
+  /**
+   * The load generator. It shares the cpus with the servers, so its cost limits the faster side most.
+   *
+   * - `batched`: prebuilt frames, and one socket write for all requests that are ready.
+   * - `unbatched`: the same frames, but one socket write for each request.
+   * - `java`: the asynchronous API of ZooKeeper's own client.
+   */
+  readonly client: 'batched' | 'unbatched' | 'java';
   readonly connections: number;
+  /** Requests that each connection keeps in flight. */
   readonly outstanding: number;
   readonly valueBytes: number;
-  /** What one connection sends, request after request. `under` is a znode of this run alone, which holds `ZNODE_COUNT` more. */
-  requests(under: string, connection: number, value: Buffer): () => Template;
+  /** Number of existing znodes, from which each request picks one at random. */
+  readonly paths: number;
+  /** `create` adds a new znode with each request. `mixed` is nine gets to one set. */
+  readonly operation: 'get' | 'set' | 'mixed' | 'create';
 }
 
-export const ZNODE_COUNT = 64;
-const many = { connections: 12, outstanding: 64, valueBytes: 128 };
-const alone = { connections: 1, outstanding: 1, valueBytes: 128 };
+const random = {
+  client: 'batched',
+  connections: 12,
+  outstanding: 64,
+  valueBytes: 128,
+  paths: 100_000,
+} as const;
+const hot = { ...random, paths: 64 } as const;
+const single = { ...random, connections: 1, outstanding: 1 } as const;
+const unbatched = { ...random, client: 'unbatched' } as const;
+const java = { ...random, client: 'java' } as const;
 
 export const loads = {
-  set: { title: 'set', ...many, requests: sets },
-  create: { title: 'create', ...many, requests: creates },
-  get: { title: 'get', ...many, requests: gets },
-  mixed: { title: '90 % get, 10 % set', ...many, requests: mixed },
-  'one-set': { title: 'one set at a time', ...alone, requests: sets },
-  'one-get': { title: 'one get at a time', ...alone, requests: gets },
-  'set-1k': { title: 'set of 1 KB', ...many, valueBytes: 1024, requests: sets },
+  set: { ...random, operation: 'set', title: 'set' },
+  get: { ...random, operation: 'get', title: 'get' },
+  mixed: { ...random, operation: 'mixed', title: '90 % get, 10 % set' },
+  'hot-set': { ...hot, operation: 'set', title: 'set, 64 hot paths' },
+  'hot-get': { ...hot, operation: 'get', title: 'get, 64 hot paths' },
+  'unbatched-set': { ...unbatched, operation: 'set', title: 'set, a write per request' },
+  'unbatched-get': { ...unbatched, operation: 'get', title: 'get, a write per request' },
+  'java-set': { ...java, operation: 'set', title: 'set, Java client' },
+  'java-get': { ...java, operation: 'get', title: 'get, Java client' },
+  'one-set': { ...single, operation: 'set', title: 'one set at a time' },
+  'one-get': { ...single, operation: 'get', title: 'one get at a time' },
+  'set-1k': { ...random, valueBytes: 1024, operation: 'set', title: 'set of 1 KB' },
+  create: { ...hot, operation: 'create', title: 'create' },
 } as const satisfies Record<string, Load>;
 
 export type LoadName = keyof typeof loads;
 
 export function isLoadName(name: string): name is LoadName {
   return Object.hasOwn(loads, name);
-}
-
-/** What has to be there before the load begins. */
-export function preparation(under: string, value: Buffer): readonly Template[] {
-  return [
-    createTemplate(under, Buffer.alloc(0)),
-    ...Array.from({ length: ZNODE_COUNT }, (_, index) =>
-      createTemplate(`${under}/${index}`, value),
-    ),
-  ];
-}
-
-function sets(under: string, connection: number, value: Buffer): () => Template {
-  return inTurn(
-    paths(under).map((path) => setTemplate(path, value)),
-    connection,
-  );
-}
-
-function gets(under: string, connection: number): () => Template {
-  return inTurn(paths(under).map(getTemplate), connection);
-}
-
-/** Every connection makes names of its own. */
-function creates(under: string, connection: number, value: Buffer): () => Template {
-  const template = numberedCreateTemplate(`${under}/c${connection}-`, value);
-  return () => template;
-}
-
-function mixed(under: string, connection: number, value: Buffer): () => Template {
-  const get = gets(under, connection);
-  const set = sets(under, connection, value);
-  let sent = connection;
-  return () => (sent++ % 10 === 0 ? set() : get());
-}
-
-function paths(under: string): string[] {
-  return Array.from({ length: ZNODE_COUNT }, (_, index) => `${under}/${index}`);
-}
-
-function inTurn(templates: readonly Template[], from: number): () => Template {
-  let next = from;
-  return () => {
-    const template = templates[next++ % templates.length];
-    if (template === undefined) throw new Error('a load without requests');
-    return template;
-  };
 }

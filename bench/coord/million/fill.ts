@@ -1,11 +1,6 @@
 /** Fills a tree with many small znodes: a thousand to a parent, as services keep their members or queues their items. */
 import { type LoadConnection, openConnection, type Server } from '../load/connection.ts';
-import {
-  createTemplate,
-  numberedCreateTemplate,
-  setTemplate,
-  type Template,
-} from '../load/frames.ts';
+import { createTemplate, numbered, setTemplate, type Template } from '../load/frames.ts';
 
 const CONNECTIONS = 12;
 const OUTSTANDING = 64;
@@ -33,11 +28,16 @@ export async function fill(servers: readonly Server[], znodes: number): Promise<
     first.close();
   }
   const startedAt = performance.now();
-  await load(servers, znodes, (connection) =>
-    parentsOf(connection, znodes).map((parent) =>
-      numberedCreateTemplate(`${parent}/member-`, value),
-    ),
-  );
+  await load(servers, znodes, (connection) => {
+    let sent = 0;
+    return parentsOf(connection, znodes).map((parent) =>
+      numbered(
+        `${parent}/member-`,
+        (path) => createTemplate(path, value),
+        () => sent++,
+      ),
+    );
+  });
   return znodes / ((performance.now() - startedAt) / 1000);
 }
 
@@ -105,7 +105,7 @@ async function load(
 }
 
 async function once(connection: LoadConnection, template: Template): Promise<void> {
-  const error = await connection.ask(template);
+  const error = await connection.request(template);
   if (error !== 0) throw new Error(`a request was answered with the error ${error}`);
 }
 

@@ -190,7 +190,7 @@ async function tried(
     return undefined;
   }
   try {
-    return await connection.ask(template);
+    return await connection.request(template);
   } finally {
     connection.close();
   }

@@ -6,14 +6,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { freePort } from '../../../tests/support/nats-server.ts';
 import { untilLed } from '../four-letters.ts';
+import { ZOOKEEPER_JAR } from '../load/java-client.ts';
 import { type Rival, ZOOKEEPER } from './rival.ts';
 
-const JAR = '/usr/share/java/zookeeper.jar';
 const MAIN = 'org.apache.zookeeper.server.quorum.QuorumPeerMain';
 
 export async function startZookeeper(): Promise<Rival> {
-  if (!existsSync(JAR))
-    throw new Error(`ZooKeeper is not installed (no ${JAR}): apt-get install zookeeper`);
+  if (!existsSync(ZOOKEEPER_JAR))
+    throw new Error(`ZooKeeper is not installed (no ${ZOOKEEPER_JAR}): apt-get install zookeeper`);
   const directory = mkdtempSync(join(tmpdir(), 'bench-zookeeper-'));
   const members = [];
   for (const id of [1, 2, 3])
@@ -62,7 +62,9 @@ export async function startZookeeper(): Promise<Rival> {
 }
 
 function startServer(home: string): ChildProcess {
-  return spawn('java', ['-cp', `${home}:${JAR}`, MAIN, join(home, 'zoo.cfg')], { stdio: 'ignore' });
+  return spawn('java', ['-cp', `${home}:${ZOOKEEPER_JAR}`, MAIN, join(home, 'zoo.cfg')], {
+    stdio: 'ignore',
+  });
 }
 
 async function end(child: ChildProcess): Promise<void> {

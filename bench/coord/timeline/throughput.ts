@@ -1,8 +1,8 @@
 /** A load that goes on whatever happens to the servers, counted in short steps of time. */
 import { pause } from '../../../tests/cluster/harness.ts';
 import { type LoadConnection, openConnection, type Server } from '../load/connection.ts';
-import { createTemplate } from '../load/frames.ts';
-import { loads, preparation } from '../load/loads.ts';
+import { loads } from '../load/loads.ts';
+import { createZnodes, generateRequests } from '../load/requests.ts';
 
 export const STEP_MS = 200;
 const CONNECTIONS = 12;
@@ -15,7 +15,6 @@ const SILENCE_MS = 3000;
 export class Throughput {
   readonly steps: number[];
   private readonly servers: readonly Server[];
-  private readonly under = `/timeline-${process.pid}-${Date.now()}`;
   private startMs = 0;
   private going = true;
 
@@ -26,27 +25,12 @@ export class Throughput {
 
   /** Resolves when the time is over. */
   async run(): Promise<void> {
-    await this.prepare();
+    await createZnodes(this.servers, loads.set);
     this.startMs = performance.now();
     const clients = Array.from({ length: CONNECTIONS }, (_, index) => this.client(index));
     await pause(this.steps.length * STEP_MS);
     this.going = false;
     await Promise.all(clients);
-  }
-
-  private async prepare(): Promise<void> {
-    const connection = await openConnection(this.server(0));
-    for (const request of preparation(this.under, VALUE)) {
-      const error = await connection.ask(request);
-      if (error !== 0) throw new Error(`what the load needs could not be created: error ${error}`);
-    }
-    connection.close();
-    // Each server has heard of the new znodes before a write of its own is answered.
-    for (let index = 1; index < this.servers.length; index++) {
-      const other = await openConnection(this.server(index));
-      await other.ask(createTemplate(`${this.under}-${index}`, VALUE));
-      other.close();
-    }
   }
 
   private server(index: number): Server {
@@ -71,7 +55,7 @@ export class Throughput {
   /** Until the connection is lost, or silent, or the time is over. */
   private async use(connection: LoadConnection, index: number): Promise<void> {
     let heardMs = performance.now();
-    const next = loads.set.requests(this.under, index, VALUE);
+    const next = generateRequests(loads.set, index);
     connection.start(loads.set.outstanding, next, (nowMs, _latencyMs, error) => {
       heardMs = nowMs;
       const step = Math.floor((nowMs - this.startMs) / STEP_MS);
@@ -84,5 +68,3 @@ export class Throughput {
     }
   }
 }
-
-const VALUE = Buffer.alloc(loads.set.valueBytes, 'x');

@@ -10,6 +10,18 @@ export interface Tally {
   readonly errors: number;
 }
 
+export interface LoadResult extends Tally {
+  /** Cpu time that the servers and the load generator used during the measurement. */
+  readonly serverCpuMs: number;
+  readonly clientCpuMs: number;
+}
+
+export interface DriveOptions {
+  readonly seconds: number;
+  /** Returns the cpu time that the servers have used so far. */
+  readServerCpuMs(): number;
+}
+
 /** Counts replies by the second in which they came; only successes are operations. */
 export class Recorder {
   private readonly latencies = new Histogram();
@@ -24,7 +36,7 @@ export class Recorder {
   }
 
   /** What came before the start or after the last second is not counted. */
-  reply(nowMs: number, latencyMs: number, error: number): void {
+  record(nowMs: number, latencyMs: number, error: number): void {
     const second = Math.floor((nowMs - this.startMs) / 1000);
     const before = this.seconds[second];
     if (before === undefined) return;
@@ -36,7 +48,7 @@ export class Recorder {
     this.latencies.add(latencyMs);
   }
 
-  tally(): Tally {
+  summarize(): Tally {
     const total = this.seconds.reduce((sum, count) => sum + count, 0);
     return {
       perSecond: total / this.seconds.length,
