@@ -1,12 +1,21 @@
-/** Guards the import arrows, the banned globals, the injected bugs and the subjects: names file and line. */
+/** Checks the whole tree against the architecture rules, and checks that each rule can fail. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
-import { allRules, cyclesOf, type SourceFile } from './arrows.ts';
+import {
+  checkBrowserGlobals,
+  checkGlobals,
+  checkInjectedBugs,
+  checkSimulationGlobals,
+  checkSubjects,
+} from './globals.ts';
+import { checkImports } from './imports.ts';
 import { injectedBugNames } from './injected-bug-names.ts';
+import { findDirectoryCycles, findFileCycles, findLargeDirectories } from './layout.ts';
+import type { SourceFile } from './source.ts';
 
-const root = fileURLToPath(new URL('..', import.meta.url));
+const root = fileURLToPath(new URL('../..', import.meta.url));
 const directories = [
   'actors',
   'machines',
@@ -17,7 +26,19 @@ const directories = [
   'bench',
   'tests',
   'web',
+  'supervisor',
+  'scripts',
+  'examples',
 ];
+const fileRules = [
+  checkImports,
+  checkGlobals,
+  checkSimulationGlobals,
+  checkBrowserGlobals,
+  checkInjectedBugs,
+  checkSubjects,
+];
+const treeRules = [findFileCycles, findDirectoryCycles, findLargeDirectories];
 
 function sources(): SourceFile[] {
   return directories.flatMap((directory) =>
@@ -30,23 +51,24 @@ function sources(): SourceFile[] {
   );
 }
 
-const breachesOf = (files: readonly SourceFile[]) =>
-  [...files.flatMap((file) => allRules.flatMap((rule) => rule(file))), ...cyclesOf(files)].map(
-    ({ path, line, what }) => `${path}:${line} ${what}`,
-  );
+const findViolations = (files: readonly SourceFile[]) =>
+  [
+    ...files.flatMap((file) => fileRules.flatMap((rule) => rule(file))),
+    ...treeRules.flatMap((rule) => rule(files)),
+  ].map(({ path, line, message }) => `${path}:${line} ${message}`);
 
-/** Files of `cli/` by their names, each with its text. */
-const filesOf = (texts: Readonly<Record<string, string>>) =>
+/** Builds files of `cli/` from their names and texts. */
+const createFiles = (texts: Readonly<Record<string, string>>) =>
   Object.entries(texts).map(([name, text]) => ({ path: `cli/${name}.ts`, text }));
 
 test('no file of the tree breaks a rule', () => {
   const files = sources();
   expect(files.length).toBeGreaterThan(50);
-  expect(breachesOf(files)).toEqual([]);
+  expect(findViolations(files)).toEqual([]);
 });
 
-describe('the rules see', () => {
-  const injectedBugs = injectedBugNames()[0]!;
+describe('the rules reject', () => {
+  const bugName = injectedBugNames()[0]!;
   test.each([
     [
       'machines/x.ts',
@@ -57,23 +79,21 @@ describe('the rules see', () => {
     ['actors/master/x.ts', "import { a } from '../../runtime/nats.ts';", 'actors import only'],
     ['actors/master/x.ts', "import {\n  a,\n} from 'nats';", 'actors import only'],
     ['actors/master/x.ts', "const a = await import('node:net');", 'actors import only'],
-    [
-      'actors/master/x.ts',
-      "import { a } from '../coord/paxos/core.ts';",
-      'actor directories meet only',
-    ],
-    ['actors/agent/x.ts', "export * from '../master/master.ts';", 'actor directories meet only'],
-    [
-      'actors/client/x.ts',
-      "import { a } from '../coord/znodes/acl.ts';",
-      'actor directories meet only',
-    ],
+    ['actors/master/x.ts', "import { a } from '../coord/paxos/core.ts';", 'imports no other actor'],
+    ['actors/agent/x.ts', "export * from '../master/master.ts';", 'imports no other actor'],
+    ['actors/client/x.ts', "import { a } from '../coord/znodes/acl.ts';", 'imports no other actor'],
     [
       'simulation/x.ts',
       "import { a } from '../runtime/basics/clock.ts';",
       'simulation never imports',
     ],
-    ['runtime/x.ts', "import { a } from '../simulation/disk.ts';", 'nobody but simulation'],
+    ['runtime/x.ts', "import { a } from '../simulation/disk.ts';", 'only tests and benchmarks'],
+    [
+      'supervisor/x.ts',
+      "import type { A } from '../cli/a.ts';",
+      'does not import the command line',
+    ],
+    ['runtime/x.ts', "import { a } from 'nats/lib/a.js';", 'internals of the nats package'],
     ['actors/coord/x.ts', 'const now = Date.now();', 'uses Date'],
     ['actors/coord/x.ts', 'const now = new Date();', 'uses Date'],
     ['machines/x.ts', 'const x = Math.random();', 'uses Math.random'],
@@ -85,31 +105,49 @@ describe('the rules see', () => {
     ['actors/coord/x.ts', 'return new Promise((done) => done());', 'uses Promise'],
     ['simulation/x.ts', 'const now = performance.now();', 'uses performance'],
     ['web/view/x.ts', "import { a } from '../../runtime/clock.ts';", 'web runs in a browser'],
-    ['web/model/x.ts', "import { a } from '../view/html.ts';", 'imports nothing of what shows it'],
-    ['cli/x.ts', "import { a } from '../web/store.ts';", 'nobody imports web'],
-    ['web/view/x.ts', "import { a } from '../server/server.ts';", 'nobody imports web'],
+    ['web/model/x.ts', "import { a } from '../view/html.ts';", 'do not import views'],
+    ['cli/x.ts', "import { a } from '../web/store.ts';", 'only web/server is imported'],
+    ['web/view/x.ts', "import { a } from '../server/server.ts';", 'only web/server is imported'],
     ['web/chart/x.ts', 'const box = document.body;', 'uses the browser'],
-    ['runtime/x.ts', `const bug = '${injectedBugs}';`, 'names the injected bug'],
+    ['runtime/x.ts', `const bug = '${bugName}';`, 'names the injected bug'],
     ['cli/x.ts', 'start({ injectedBugs: bugs });', 'passes injected bugs'],
     ['actors/coord/main.ts', 'start({ injectedBugs: bugs });', 'passes injected bugs'],
     ['runtime/x.ts', "publish('mz.task.submit', bytes);", 'subject of its own'],
     // biome-ignore lint/suspicious/noTemplateCurlyInString: the text of a program
     ['actors/x.ts', 'publish(`${cluster}.task.submit`, bytes);', 'subject of its own'],
   ])('%s: %s', (path, text, expected) => {
-    expect(breachesOf([{ path, text }]).join()).toContain(expected);
+    expect(findViolations([{ path, text }]).join()).toContain(expected);
   });
 
   test.each([
     ['an import', "import { a } from './a.ts';"],
-    ['an import for what it does', "import './a.ts';"],
-    ['an import that is left when its types are gone', "import { type A } from './a.ts';"],
+    ['a side-effect import', "import './a.ts';"],
+    ['an import that remains after type stripping', "import { type A } from './a.ts';"],
     ['an export from', "export { a } from './a.ts';"],
     ['an export of all', "export * from './a.ts';"],
   ])('a cycle through %s', (_, text) => {
-    const files = filesOf({ a: "import { b } from './b.ts';", b: "\nimport './c.ts';", c: text });
-    expect(breachesOf(files)).toEqual([
+    const files = createFiles({
+      a: "import { b } from './b.ts';",
+      b: "\nimport './c.ts';",
+      c: text,
+    });
+    expect(findViolations(files)).toEqual([
       'cli/c.ts:1 closes a cycle: cli/a.ts → cli/b.ts → cli/c.ts → cli/a.ts',
     ]);
+  });
+
+  test('a cycle between directories, also of types and through different files', () => {
+    const files = createFiles({
+      a: "import type { B } from './sub/b.ts';",
+      'sub/c': "import type { D } from '../d.ts';",
+    });
+    expect(findViolations(files)).toEqual(['cli/sub/c.ts:1 closes a cycle: cli → cli/sub → cli']);
+  });
+
+  test('a sixteenth source file in a directory', () => {
+    const files = Array.from({ length: 16 }, (_, index) => ({ path: `cli/${index}.ts`, text: '' }));
+    expect(findViolations(files.slice(1))).toEqual([]);
+    expect(findViolations(files)).toEqual(['cli:0 has 16 source files: split it']);
   });
 });
 
@@ -129,18 +167,20 @@ describe('the rules allow', () => {
     ['cli/x.ts', "import { a } from '../web/server/inspector/server.ts';"],
     ['cli/help.ts', "const example = 'nats req mz.task.submit';"],
   ])('%s: %s', (path, text) => {
-    expect(breachesOf([{ path, text }])).toEqual([]);
+    expect(findViolations([{ path, text }])).toEqual([]);
   });
 
   test.each(["import type { A } from './a.ts';", "export type { A } from './a.ts';"])(
-    'a cycle through %s',
+    'a cycle within a directory through %s',
     (text) => {
-      expect(breachesOf(filesOf({ a: "import { b } from './b.ts';", b: text }))).toEqual([]);
+      expect(findViolations(createFiles({ a: "import { b } from './b.ts';", b: text }))).toEqual(
+        [],
+      );
     },
   );
 
-  test('two ways to one file', () => {
+  test('two paths to one file', () => {
     const a = "import './b.ts';\nimport './c.ts';";
-    expect(breachesOf(filesOf({ a, b: "import './c.ts';", c: '' }))).toEqual([]);
+    expect(findViolations(createFiles({ a, b: "import './c.ts';", c: '' }))).toEqual([]);
   });
 });

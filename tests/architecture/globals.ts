@@ -1,0 +1,105 @@
+/** The rules for globals that deterministic code must not use, for injected bugs, and for subjects. */
+import { injectedBugNames } from './injected-bug-names.ts';
+import {
+  blankComments,
+  blankStrings,
+  isMain,
+  isTestOrTool,
+  isWebModel,
+  type Rule,
+  search,
+  topLevel,
+} from './source.ts';
+
+/** The async wrappers for users of the client and of the framework SDK. */
+const isAsyncApi = (path: string) =>
+  [
+    'actors/client/request-client.ts',
+    'actors/client/session/async.ts',
+    'actors/client/recipes/async.ts',
+    'actors/framework/sdk/async.ts',
+  ].includes(path);
+
+const bannedGlobals: readonly (readonly [name: string, pattern: RegExp])[] = [
+  // `new Date(atMs)` does not read the clock.
+  ['Date', /(?<![\w.$]|new\s)Date\s*[.(]|new\s+Date\b(?!\(\w+Ms\))/g],
+  ['Math.random', /\bMath\s*\.\s*random\b/g],
+  ['performance', /(?<![\w.$])performance\s*\./g],
+  ['setTimeout', /(?<![\w.$])setTimeout\s*\((?!\w+\??:)/g],
+  ['setInterval', /(?<![\w.$])setInterval\s*\(/g],
+  ['setImmediate', /(?<![\w.$])setImmediate\s*\(/g],
+  ['queueMicrotask', /(?<![\w.$])queueMicrotask\s*\(/g],
+  ['process', /(?<![\w.$])process\s*\.\s*(?:env|nextTick|hrtime|exit|pid|on)\b/g],
+  ['crypto.random', /\brandom(?:Bytes|UUID|Int|FillSync)\s*\(|\bgetRandomValues\s*\(/g],
+  ['async', /(?<![\w.$])async\s+(?:function\b|\(|\w+\s*=>|\w+\s*\()|(?<![\w.$])async\s*\(/g],
+  ['await', /(?<![\w.$])await\s/g],
+  ['Promise', /(?<![\w.$])Promise\s*[.<(]/g],
+];
+
+export const checkGlobals: Rule = (file) => {
+  if (
+    !['machines', 'protocol', 'actors'].includes(topLevel(file.path)!) ||
+    isTestOrTool(file.path) ||
+    isMain(file.path) ||
+    isAsyncApi(file.path)
+  )
+    return [];
+  return search(
+    file,
+    blankComments(blankStrings(file.text)),
+    bannedGlobals.map(([name, pattern]) => [`uses ${name}`, pattern]),
+  );
+};
+
+/** In the simulator, only the command-line entry points may read the real clock. */
+export const checkSimulationGlobals: Rule = (file) => {
+  if (topLevel(file.path) !== 'simulation' || isTestOrTool(file.path)) return [];
+  if (/^simulation\/(main|campaign|worker|play\/main)\.ts$/.test(file.path)) return [];
+  return search(
+    file,
+    blankComments(blankStrings(file.text)),
+    bannedGlobals.map(([name, pattern]) => [`uses ${name}`, pattern]),
+  );
+};
+
+/** web/model and web/chart are tested without a browser, so they must not use one. */
+export const checkBrowserGlobals: Rule = (file) => {
+  if (!isWebModel(file.path) || isTestOrTool(file.path)) return [];
+  return search(file, blankComments(blankStrings(file.text)), [
+    [
+      'uses the browser',
+      /(?<![\w.$])(?:document|window|location|localStorage|navigator|requestAnimationFrame)\s*[.(]/g,
+    ],
+  ]);
+};
+
+export const checkInjectedBugs: Rule = (file) => {
+  const directory = topLevel(file.path)!;
+  if (directory === 'simulation' || isTestOrTool(file.path)) return [];
+  const code = blankComments(file.text);
+  if (directory === 'actors')
+    return isMain(file.path)
+      ? search(file, code, [['passes injected bugs', /\binjectedBugs\b/gi]])
+      : [];
+  const names = injectedBugNames().map(
+    (name) => [`names the injected bug ${name}`, new RegExp(`['"\`]${name}['"\`]`, 'g')] as const,
+  );
+  const passes = ['runtime', 'cli', 'machines', 'protocol'].includes(directory)
+    ? ([['passes injected bugs', /\binjectedBugs\b/gi]] as const)
+    : [];
+  return search(file, code, [...names, ...passes]);
+};
+
+const subjectTokens = 'task|znode|session|cluster|metrics|quorum|master|agent|framework|inspect';
+
+export const checkSubjects: Rule = (file) => {
+  const directory = topLevel(file.path)!;
+  if (!['machines', 'protocol', 'actors', 'runtime', 'simulation'].includes(directory)) return [];
+  if (file.path === 'protocol/nats/subjects.ts' || isTestOrTool(file.path)) return [];
+  return search(file, blankComments(file.text), [
+    [
+      'has a subject of its own: protocol/nats/subjects.ts builds them',
+      new RegExp(`['"\`](?:mz|\\$\\{[^}]*cluster[^}]*\\})\\.(?:${subjectTokens})\\b`, 'g'),
+    ],
+  ]);
+};

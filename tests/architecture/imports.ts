@@ -1,0 +1,93 @@
+/** The rules for which directory may import which. */
+import { isMain, isTestOrTool, isWebModel, listImports, type Rule, topLevel } from './source.ts';
+
+const isWebServer = (path: string) => path.startsWith('web/server/');
+
+const importRules: readonly {
+  readonly message: string;
+  readonly allows: (from: string, to: string) => boolean;
+}[] = [
+  {
+    message: 'machines import only xstate',
+    allows: (from, to) => topLevel(from) !== 'machines' || to === 'xstate',
+  },
+  {
+    message: 'protocol imports only protocol, zod, msgpackr, protobufjs, re2js and ipaddr.js',
+    allows: (from, to) =>
+      topLevel(from) !== 'protocol' ||
+      to.startsWith('protocol/') ||
+      ['zod', 'msgpackr', 'protobufjs/light.js', 're2js', 'ipaddr.js'].includes(to),
+  },
+  {
+    message:
+      'actors import only actors, machines, protocol, xstate, zod, croner, denque, heap-js, node:crypto and node:zlib',
+    allows: (from, to) =>
+      topLevel(from) !== 'actors' ||
+      isMain(from) ||
+      ['actors/', 'machines/', 'protocol/'].some((directory) => to.startsWith(directory)) ||
+      ['xstate', 'zod', 'croner', 'denque', 'heap-js', 'node:crypto', 'node:zlib'].includes(to),
+  },
+  {
+    message: 'an actor imports no other actor, only actors/client, core, ports and shared',
+    allows: (from, to) => {
+      const source = /^actors\/([a-z]+)\//.exec(from)?.[1];
+      const target = /^actors\/(coord|master|agent|framework)\//.exec(to)?.[1];
+      return isMain(from) || source === undefined || target === undefined || source === target;
+    },
+  },
+  {
+    message: 'the supervisor does not import the command line',
+    allows: (from, to) => topLevel(from) !== 'supervisor' || !to.startsWith('cli/'),
+  },
+  {
+    message: 'only runtime/nats/internals.ts imports internals of the nats package',
+    allows: (from, to) => !to.startsWith('nats/') || from === 'runtime/nats/internals.ts',
+  },
+  {
+    message: 'runtime does not import simulation, supervisor, cli or tests',
+    allows: (from, to) =>
+      topLevel(from) !== 'runtime' || !/^(simulation|supervisor|cli|tests)\//.test(to),
+  },
+  {
+    message: 'simulation never imports runtime or nats',
+    allows: (from, to) =>
+      topLevel(from) !== 'simulation' || (!to.startsWith('runtime/') && to !== 'nats'),
+  },
+  {
+    message: 'only tests and benchmarks import simulation',
+    allows: (from, to) =>
+      !to.startsWith('simulation/') || ['simulation', 'tests', 'bench'].includes(topLevel(from)!),
+  },
+  {
+    message:
+      'web runs in a browser and imports only web, protocol, preact, htm, elkjs and @preact/signals',
+    allows: (from, to) =>
+      topLevel(from) !== 'web' ||
+      isWebServer(from) ||
+      ['web/', 'protocol/', 'elkjs/'].some((directory) => to.startsWith(directory)) ||
+      ['preact', 'preact/hooks', 'htm', '@preact/signals'].includes(to),
+  },
+  {
+    message: 'web/model and web/chart do not import views',
+    allows: (from, to) =>
+      !isWebModel(from) || isWebModel(to) || to.startsWith('protocol/') || to.startsWith('elkjs/'),
+  },
+  {
+    message: 'outside web, only web/server is imported',
+    allows: (from, to) =>
+      !to.startsWith('web/') ||
+      (topLevel(from) === 'web' && (!isWebServer(to) || isWebServer(from))) ||
+      ((['cli', 'supervisor'].includes(topLevel(from)!) || from === 'actors/master/main.ts') &&
+        isWebServer(to)) ||
+      ['tests', 'bench'].includes(topLevel(from)!),
+  },
+];
+
+export const checkImports: Rule = (file) => {
+  if (isTestOrTool(file.path)) return [];
+  return listImports(file).flatMap(({ target, line }) =>
+    importRules
+      .filter((rule) => !rule.allows(file.path, target))
+      .map((rule) => ({ path: file.path, line, message: `imports ${target}: ${rule.message}` })),
+  );
+};
