@@ -1,36 +1,36 @@
-# A whole cluster in containers: three clustered NATS servers, three coords, two masters, three agents. Each of them may
-# be stopped while the others go on. First: npm run secrets. How to use it: docs/guides/containers.md.
+# A complete cluster in containers: three clustered NATS servers, three coords, two masters and three agents. It survives
+# the loss of any one container. Run "npm run secrets" first. Usage: docs/guides/containers.md.
 name: mesozoo
 
 x-mesozoo: &mesozoo
   image: ${MESOZOO_IMAGE:-mesozoo}
-  # The founder, which comes first, builds it.
+  # The bootstrap service, which runs first, builds the image.
   pull_policy: never
-  # Process 1 reaps what tasks leave behind, and hands signals on.
+  # An init process reaps orphaned task processes and forwards signals.
   init: true
   restart: unless-stopped
   stop_grace_period: 10s
 
 x-connection: &connection
   MESOZOO_NATS: nats://nats-1:4222,nats://nats-2:4222,nats://nats-3:4222
-  MESOZOO_SYSTEM_SECRET: ${MESOZOO_SYSTEM_SECRET:?make the secrets first with "npm run secrets"}
+  MESOZOO_SYSTEM_SECRET: ${MESOZOO_SYSTEM_SECRET:?generate the secrets first with "npm run secrets"}
 
-# Each waits by itself for what it needs. The order is that of stopping, backwards: agents, masters, coords, NATS.
+# Each service waits for its own dependencies. depends_on is here for the stop order: agents, masters, coords, NATS.
 x-coord: &coord
   <<: *mesozoo
   command: [node, actors/coord/main.ts]
   depends_on:
-    founder: { condition: service_completed_successfully }
+    bootstrap: { condition: service_completed_successfully }
     nats-1: { condition: service_started }
     nats-2: { condition: service_started }
     nats-3: { condition: service_started }
 
 x-coord-environment: &coord-environment
   <<: *connection
-  # As in supervisor/children/server-command.ts.
+  # Same value as in supervisor/children/server-command.ts.
   NODE_OPTIONS: --max-semi-space-size=8
   MESOZOO_ZOO_CFG: /etc/mesozoo/zoo.cfg
-  MESOZOO_COORD_SECRET: ${MESOZOO_COORD_SECRET:?make the secrets first with "npm run secrets"}
+  MESOZOO_COORD_SECRET: ${MESOZOO_COORD_SECRET:?generate the secrets first with "npm run secrets"}
 
 x-master: &master
   <<: *mesozoo
@@ -40,36 +40,36 @@ x-master: &master
 x-master-environment: &master-environment
   <<: *connection
   NODE_OPTIONS: --max-semi-space-size=8
-  MESOZOO_MASTER_SECRET: ${MESOZOO_MASTER_SECRET:?make the secrets first with "npm run secrets"}
-  # Mesos' API and /metrics, for other containers and, through what is published, for this machine.
+  MESOZOO_MASTER_SECRET: ${MESOZOO_MASTER_SECRET:?generate the secrets first with "npm run secrets"}
+  # Serves the Mesos API and /metrics to other containers and, through the published port, to the host.
   MESOZOO_HTTP_HOST: 0.0.0.0
-  # The user `client` has the same password there as on NATS.
-  MESOZOO_HTTP_SECRET: ${MESOZOO_CLIENT_SECRET:?make the secrets first with "npm run secrets"}
+  # The user `client` has the same password for HTTP as for NATS.
+  MESOZOO_HTTP_SECRET: ${MESOZOO_CLIENT_SECRET:?generate the secrets first with "npm run secrets"}
 
 x-agent: &agent
   <<: *mesozoo
   command: [node, actors/agent/main.ts]
   depends_on: [master-1, master-2]
-  # It ends its tasks first, each with its grace.
+  # An agent first stops its tasks, each with its own grace period.
   stop_grace_period: 20s
 
 x-agent-environment: &agent-environment
   <<: *connection
-  MESOZOO_AGENT_SECRET: ${MESOZOO_AGENT_SECRET:?make the secrets first with "npm run secrets"}
-  # Tasks would die with the container: they get their grace, and start again where there is room.
+  MESOZOO_AGENT_SECRET: ${MESOZOO_AGENT_SECRET:?generate the secrets first with "npm run secrets"}
+  # Tasks would die with the container, so they are stopped gracefully and requeued.
   MESOZOO_TASKS_AT_STOP: requeue
-  # All three see the whole machine: each offers a third of it.
+  # All three agents see the whole host, so each offers a third of its resources.
   MESOZOO_AGENTS_ON_MACHINE: 3
-  # They fetch the files of tasks from each other, by their host names.
+  # Agents fetch task files from each other by host name.
   MESOZOO_HTTP_HOST: 0.0.0.0
-  MESOZOO_HTTP_SECRET: ${MESOZOO_CLIENT_SECRET:?make the secrets first with "npm run secrets"}
+  MESOZOO_HTTP_SECRET: ${MESOZOO_CLIENT_SECRET:?generate the secrets first with "npm run secrets"}
 
 x-nats: &nats
   image: nats:2.10-alpine
   command: [nats-server, --config, /etc/mesozoo/nats-cluster.conf]
   restart: unless-stopped
   volumes:
-    # With users: what "mesozoo user nats-config" prints (docs/guides/several-people.md).
+    # To add users, point MESOZOO_NATS_CONF to the output of "mesozoo user nats-config" (docs/guides/several-people.md).
     - ${MESOZOO_NATS_CONF:-./infra/nats.conf}:/etc/mesozoo/nats.conf:ro
     - ./infra/nats-cluster.conf:/etc/mesozoo/nats-cluster.conf:ro
   healthcheck:
@@ -80,13 +80,13 @@ x-nats: &nats
     start_period: 10s
 
 x-nats-environment: &nats-environment
-  # As in supervisor/cluster.ts.
+  # Same value as in supervisor/cluster/cluster.ts.
   GOGC: 400
   MESOZOO_COORD_SECRET: ${MESOZOO_COORD_SECRET}
   MESOZOO_MASTER_SECRET: ${MESOZOO_MASTER_SECRET}
   MESOZOO_AGENT_SECRET: ${MESOZOO_AGENT_SECRET}
-  MESOZOO_CLIENT_SECRET: ${MESOZOO_CLIENT_SECRET:?make the secrets first with "npm run secrets"}
-  MESOZOO_ROUTE_SECRET: ${MESOZOO_ROUTE_SECRET:?make the secrets first with "npm run secrets"}
+  MESOZOO_CLIENT_SECRET: ${MESOZOO_CLIENT_SECRET:?generate the secrets first with "npm run secrets"}
+  MESOZOO_ROUTE_SECRET: ${MESOZOO_ROUTE_SECRET:?generate the secrets first with "npm run secrets"}
   MESOZOO_ANONYMOUS_USER: '""'
   MESOZOO_NATS_ROUTES: >-
     ["nats-route://route:${MESOZOO_ROUTE_SECRET}@nats-1:6222",
@@ -107,13 +107,13 @@ services:
     environment: { <<: *nats-environment, MESOZOO_NATS_NAME: nats-3 }
     ports: ["127.0.0.1:${MESOZOO_NATS_PORT_3:-4224}:4222"]
 
-  # Before the coords, each time: creates the cluster where all three disks are empty, and else does nothing. A coord
-  # whose volume was lost finds no order to create anything: it is admitted again by the others.
-  founder:
+  # Runs before every start of the coords. It bootstraps the cluster if all three volumes are empty, and otherwise does
+  # nothing. A coord that has lost its volume therefore finds no bootstrap record, and rejoins through the others.
+  bootstrap:
     <<: *mesozoo
     build: { context: ., dockerfile: infra/Dockerfile }
     pull_policy: missing
-    command: [node, supervisor/install/compose/found.ts, 1=/data/coord-1, 2=/data/coord-2, 3=/data/coord-3]
+    command: [node, supervisor/install/compose/bootstrap.ts, 1=/data/coord-1, 2=/data/coord-2, 3=/data/coord-3]
     network_mode: none
     restart: "no"
     healthcheck: { disable: true }
@@ -138,8 +138,8 @@ services:
     volumes: ["coord-3:/data/coord-3", "./infra/zoo.cfg:/etc/mesozoo/zoo.cfg:ro"]
     ports: ["127.0.0.1:${MESOZOO_ZOOKEEPER_PORT_3:-2183}:2181"]
 
-  # A master's id is its host's name and something new at each start. Its port is the same inside and outside, so that
-  # a redirect to the leader holds for both.
+  # A master's id is its host name plus a suffix that changes at every start. Its port is the same inside and outside the
+  # container, so that a redirect to the leader works in both networks.
   master-1:
     <<: *master
     hostname: master-1

@@ -1,20 +1,20 @@
 #!/usr/bin/env bash
-# What the container tests need from the machine: a Docker engine, `docker compose` and buildx, and the public images
-# that infra/Dockerfile and docker-compose.yml name.
+# Installs what the container tests need: a Docker engine, `docker compose` and buildx, and the public images
+# that infra/Dockerfile and docker-compose.yml use.
 #
-# What is there is left as it is. An image that is missing is pulled; where no registry answers and we are root on a
-# Debian machine, a stand-in of the same name is made from the system's packages and from the Node in node_modules/:
-#   debian:bookworm-slim    Debian's minimal system, without documentation (only what the next one is made from)
-#   node:24-bookworm-slim   that, Node 24 and npm, with the public image's user and entrypoint
+# Existing tools and images are left alone. A missing image is pulled. If no registry is reachable and the script runs as
+# root on Debian, it builds a stand-in with the same name from system packages and the Node in node_modules/:
+#   debian:bookworm-slim    Debian's minimal system, without documentation (only as the base of the next image)
+#   node:24-bookworm-slim   the same plus Node 24 and npm, with the public image's user and entrypoint
 #   nats:2.10-alpine        nats-server on busybox, with the public image's entrypoint
-# A stand-in carries this machine's npm settings: never push one. Its label is mesozoo.stand-in.
+# A stand-in contains this host's npm settings, so never push one. Its label is mesozoo.stand-in.
 #
-# Safe to run again (0.3 s when nothing is missing) and from several processes at once.
+# Idempotent (0.3 s when nothing is missing), and safe to run concurrently.
 set -euo pipefail
 
 root=$(cd "$(dirname "$0")/.." && pwd)
 suite=bookworm
-newer=trixie # Compose v2, buildx and nats-server 2.10 come from here; they need an older libc than bookworm's only.
+newer=trixie # Compose v2, buildx and nats-server 2.10 come from here; bookworm's libc is new enough for them.
 node_image=node:24-$suite-slim
 nats_image=nats:2.10-alpine
 label=mesozoo.stand-in
@@ -26,17 +26,17 @@ die() {
   say "$*"
   exit 1
 }
-is_there() { docker image inspect "$1" >/dev/null 2>&1; }
-all_is_there() {
+has_image() { docker image inspect "$1" >/dev/null 2>&1; }
+has_everything() {
   docker info >/dev/null 2>&1 && docker compose version >/dev/null 2>&1 && docker buildx version >/dev/null 2>&1 &&
-    is_there "$node_image" && is_there "$nats_image"
+    has_image "$node_image" && has_image "$nats_image"
 }
 
-if all_is_there; then exit 0; fi
+if has_everything; then exit 0; fi
 if [ "$(id -u)" -ne 0 ] || ! command -v apt-get >/dev/null; then
-  docker info >/dev/null || die 'no Docker engine answers, and without root on a Debian machine none can be installed'
+  docker info >/dev/null || die 'no Docker engine is running, and installing one requires root on Debian'
   docker compose version >/dev/null || die 'docker has no "compose" command: install its plugin'
-  for image in "$node_image" "$nats_image"; do is_there "$image" || docker pull --quiet "$image" >&2; done
+  for image in "$node_image" "$nats_image"; do has_image "$image" || docker pull --quiet "$image" >&2; done
   exit 0
 fi
 
@@ -55,11 +55,11 @@ install_packages() {
   [ ${#missing[@]} -gt 0 ] || return 0
   say "installing ${missing[*]}"
   if [ $updated = no ]; then
-    # One source of several may fail; the installation tells whether it was needed.
+    # One of several sources may fail; the installation fails if that source was needed.
     apt-get update -qq >"$work/apt.log" 2>&1 || say 'apt-get update was not complete'
     updated=yes
   fi
-  # No descriptor of the lock for what is started here and stays.
+  # Close the lock's descriptor, so that daemons started by the packages do not inherit it.
   apt-get install -y -qq --no-install-recommends -o DPkg::Options::=--force-unsafe-io "${missing[@]}" \
     >>"$work/apt.log" 2>&1 9>&- || {
     cat "$work/apt.log" >&2
@@ -67,14 +67,14 @@ install_packages() {
   }
 }
 
-# Debian's mirror that this machine uses for bookworm.
+# Prints the Debian mirror that this host uses for bookworm.
 mirror() {
   # shellcheck disable=SC2016 # apt's own variables
   apt-get indextargets --format '$(REPO_URI) $(RELEASE)' 'Identifier: Packages' 'Component: main' |
     awk -v suite=$suite '$2 == suite && !found { sub(/\/$/, "", $1); found = $1 } END { print found }'
 }
 
-# fetch_packages SUITE DIRECTORY PACKAGE…: the .deb files, checked by apt; nothing is installed, no source changes.
+# fetch_packages SUITE DIRECTORY PACKAGE…: downloads verified .deb files without changing the system.
 fetch_packages() {
   local from=$1 into=$2 state=$work/apt-$1 options
   shift 2
@@ -97,9 +97,9 @@ start_engine() {
     systemctl start docker
   else
     say 'starting dockerd'
-    # Left by a machine that was switched off: dockerd would not start over it.
+    # A stale pid file from before a power-off would keep dockerd from starting.
     [ "$(cat "/proc/$(cat /var/run/docker.pid 2>/dev/null)/comm" 2>/dev/null)" = dockerd ] || rm -f /var/run/docker.pid
-    # In a session of its own, so that it outlives whoever runs this.
+    # A new session lets dockerd outlive this script's caller.
     setsid nohup dockerd >/var/log/dockerd.log 2>&1 </dev/null 9>&- &
   fi
   for _ in $(seq 150); do
@@ -123,7 +123,7 @@ add_plugins() {
   done
 }
 
-# The machine's own npm, with its settings: the Node of node_modules/ has others.
+# Runs the system's npm with its settings; the Node in node_modules/ has different ones.
 system_npm() {
   PATH=$(printf %s "$PATH" | tr : '\n' | grep -v '/node_modules/\.bin$' | paste -sd :) npm "$@"
 }
@@ -131,9 +131,9 @@ system_npm() {
 pulled() { timeout 120 docker pull --quiet "$1" >"$work/pull.log" 2>&1; }
 
 make_debian() {
-  is_there debian:$suite-slim && return
-  say "making debian:$suite-slim"
-  # The hook spares usrmerge, and with it all of perl.
+  has_image debian:$suite-slim && return
+  say "building debian:$suite-slim"
+  # The hook avoids the usrmerge package, which would pull in perl.
   TMPDIR=$work mmdebstrap --quiet --mode=root --variant=minbase \
     --hook-dir=/usr/share/mmdebstrap/hooks/merged-usr --include=usr-is-merged \
     --dpkgopt='path-exclude=/usr/share/doc/*' --dpkgopt='path-include=/usr/share/doc/*/copyright' \
@@ -146,7 +146,7 @@ make_debian() {
   }
 }
 
-# As the public images do it: flags alone, or what is no command, go to the program itself.
+# Like the public images, passes flags and non-command arguments to the image's program.
 write_entrypoint() { # write_entrypoint FILE PROGRAM CONDITION
   mkdir -p "$(dirname "$1")"
   printf '#!/bin/sh\nset -e\nif %s; then set -- %s "$@"; fi\nexec "$@"\n' "$3" "$2" >"$1"
@@ -154,18 +154,18 @@ write_entrypoint() { # write_entrypoint FILE PROGRAM CONDITION
 }
 
 make_node() {
-  is_there "$node_image" && return
+  has_image "$node_image" && return
   pulled "$node_image" && return
   local tree=$work/node/tree modules=$work/node/tree/usr/local/lib/node_modules certificates
   make_debian
-  say "making $node_image"
+  say "building $node_image"
   install -D -m 755 "$root/node_modules/node/bin/node" "$tree/usr/local/bin/node"
   mkdir -p "$modules/npm"
   (cd "$work/node" && system_npm pack --silent npm@11 >/dev/null) || die 'npm could not be fetched'
   tar -xzf "$work"/node/npm-*.tgz -C "$modules/npm" --strip-components=1
   ln -s ../lib/node_modules/npm/bin/npm-cli.js "$tree/usr/local/bin/npm"
   ln -s ../lib/node_modules/npm/bin/npx-cli.js "$tree/usr/local/bin/npx"
-  # npm in a build must reach what npm reaches here: the same registry and authorities.
+  # npm in a build needs this host's registry and CA certificates.
   mkdir -p "$tree/usr/local/etc"
   printf 'registry=%s\nfund=false\nupdate-notifier=false\n' "$(system_npm config get registry)" >"$tree/usr/local/etc/npmrc"
   certificates=$(system_npm config get cafile)
@@ -193,9 +193,9 @@ DOCKERFILE
 }
 
 make_nats() {
-  is_there "$nats_image" && return
+  has_image "$nats_image" && return
   pulled "$nats_image" && return
-  say "making $nats_image"
+  say "building $nats_image"
   local tree=$work/nats packages=$work/nats-packages busybox applet library package
   mkdir -p "$tree"/{bin,sbin,usr/bin,usr/sbin,usr/local/bin,etc/nats,tmp,root,proc,sys,dev,var/run}
   chmod 1777 "$tree/tmp"

@@ -29,34 +29,34 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(home, { recursive: true, force: true }));
 
-test('a directory for the programs of the user is made where the PATH names it, and the link found again', () => {
+test("creates the user's bin directory if it is on the PATH, and reuses the link", () => {
   const env = { HOME: home, PATH: `/work/node_modules/.bin:${bin}:/usr/bin` };
   const made = linkCommand(program, env);
   expect(made.name).toBe('mesozoo');
-  expect(made.told).toContain(join(bin, 'mesozoo'));
+  expect(made.hint).toContain(join(bin, 'mesozoo'));
   expect(readlinkSync(join(bin, 'mesozoo'))).toBe(program);
   expect(linkCommand(program, env).name).toBe('mesozoo');
 });
 
-test('where no directory of the PATH is his, nothing is written, and it is said what to type', () => {
-  const { name, told } = linkCommand(program, { HOME: home, PATH: '/usr/bin:/bin' });
+test('writes nothing and prints a hint if the PATH has no user directory', () => {
+  const { name, hint } = linkCommand(program, { HOME: home, PATH: '/usr/bin:/bin' });
   expect(name).toBe('npx mesozoo');
-  expect(told).toContain(`export PATH="$PATH:${join(home, 'repository', 'cli')}"`);
+  expect(hint).toContain(`export PATH="$PATH:${join(home, 'repository', 'cli')}"`);
   expect(existsSync(bin)).toBe(false);
 });
 
-test('another program of the name stays, wherever it stands on the PATH', () => {
+test('keeps another program named mesozoo anywhere on the PATH', () => {
   const other = join(home, 'other');
   mkdirSync(other);
   writeFileSync(join(other, 'mesozoo'), 'mine');
-  const { name, told } = linkCommand(program, { HOME: home, PATH: `${bin}:${other}` });
+  const { name, hint } = linkCommand(program, { HOME: home, PATH: `${bin}:${other}` });
   expect(name).toBe(program);
-  expect(told).toContain(join(other, 'mesozoo'));
+  expect(hint).toContain(join(other, 'mesozoo'));
   expect(readFileSync(join(other, 'mesozoo'), 'utf8')).toBe('mine');
   expect(existsSync(join(bin, 'mesozoo'))).toBe(false);
 });
 
-test('a link of ours to a repository that is gone is made again, one to something else is not', () => {
+test('replaces a dangling link into a deleted clone, but no other link', () => {
   mkdirSync(bin, { recursive: true });
   symlinkSync('/gone/cli/mesozoo', join(bin, 'mesozoo'));
   expect(linkCommand(program, { HOME: home, PATH: bin }).name).toBe('mesozoo');
@@ -68,20 +68,18 @@ test('a link of ours to a repository that is gone is made again, one to somethin
   expect(readlinkSync(join(bin, 'mesozoo'))).toBe('/gone/other');
 });
 
-test("Slurm's commands come beside it, and are mended where their repository is gone", () => {
+test('links the Slurm commands too, and repairs their dangling links', () => {
   mkdirSync(bin, { recursive: true });
   symlinkSync('/gone/cli/slurm/bin/srun', join(bin, 'srun'));
   for (const _ of ['first', 'again']) {
-    expect(linkCommand(program, { HOME: home, PATH: bin }).toldOfSlurm).toContain(
-      `links in ${bin}`,
-    );
+    expect(linkCommand(program, { HOME: home, PATH: bin }).slurmHint).toContain(`linked in ${bin}`);
     for (const name of ['sbatch', 'srun']) expect(existsSync(join(bin, name))).toBe(true);
   }
 });
 
-test('none of them comes where any one of a real Slurm is on the PATH', () => {
+test('links no Slurm command if a real one is on the PATH', () => {
   writeFileSync(join(home, 'squeue'), 'real');
-  const { toldOfSlurm } = linkCommand(program, { HOME: home, PATH: `${bin}:${home}` });
-  expect(toldOfSlurm).toContain(join(home, 'squeue'));
+  const { slurmHint } = linkCommand(program, { HOME: home, PATH: `${bin}:${home}` });
+  expect(slurmHint).toContain(join(home, 'squeue'));
   expect(existsSync(join(bin, 'sbatch'))).toBe(false);
 });

@@ -1,61 +1,66 @@
-/** Puts the command `mesozoo` on the PATH of whoever starts a cluster: a link, in a directory where programs of his belong. */
+/**
+ * Puts `mesozoo` on the user's PATH by creating a symbolic link in one of the standard bin
+ * directories.
+ */
+
 import { lstatSync, realpathSync } from 'node:fs';
 import { dirname, isAbsolute, join } from 'node:path';
 import { isPackage } from '../../runtime/process/version.ts';
+import { getCommandName } from '../../supervisor/core/paths.ts';
+import { isStaleLink, makeLink, pathExists, resolveLink } from '../core/symlinks.ts';
 import { linkSlurmCommands } from '../slurm/links.ts';
-import { isLeftOver, isThere, makeLink, targetOf } from './links.ts';
 
-export interface CommandPlace {
-  /** What to type. */
+export interface CommandLocation {
+  /** The command that the user should type. */
   readonly name: string;
-  /** One line: where it works now, or what makes it work. */
-  readonly told: string;
-  /** The same of Slurm's commands, which are put beside a link. */
-  readonly toldOfSlurm?: string;
+  /** One line that says where the command is, or how to put it on the PATH. */
+  readonly hint: string;
+  /** The same for the Slurm commands, which are linked next to `mesozoo`. */
+  readonly slurmHint?: string;
 }
 
-/** What to type where no link was made. Outside a clone npx would ask the registry for a package of this name. */
-export function usualCommand(): string {
-  return isPackage() ? 'mesozoo' : 'npx mesozoo';
-}
-
-/** Never replaces what is not ours. `program` is the file that is to be started: cli/mesozoo. */
+/** Never replaces another program. `program` is the path of cli/mesozoo. */
 export function linkCommand(
   program: string,
   { PATH = '', HOME = '' }: Readonly<Record<string, string | undefined>>,
-): CommandPlace {
-  // npm puts directories of its own before the others while it runs.
+): CommandLocation {
+  // Drop the directories that npm prepends to the PATH while it runs a script.
   const directories = PATH.split(':').filter(
     (directory) => isAbsolute(directory) && !directory.includes('node_modules'),
   );
-  const there = directories.map((directory) => join(directory, 'mesozoo')).find(isThere);
-  if (there !== undefined && targetOf(there) === realpathSync(program))
+  const existing = directories.map((directory) => join(directory, 'mesozoo')).find(pathExists);
+  if (existing !== undefined && resolveLink(existing) === realpathSync(program))
     return {
       name: 'mesozoo',
-      told: `mesozoo, from any directory (${there})`,
-      ...(lstatSync(there).isSymbolicLink() && {
-        toldOfSlurm: linkSlurmCommands(dirname(there), directories),
+      hint: `mesozoo (${existing})`,
+      ...(lstatSync(existing).isSymbolicLink() && {
+        slurmHint: linkSlurmCommands(dirname(existing), directories),
       }),
     };
-  if (there !== undefined && !isLeftOver(there, '/cli/mesozoo'))
-    return { name: program, told: `${program} (mesozoo is another one, ${there})` };
-  const own = HOME === '' ? [] : [join(HOME, '.local', 'bin'), join(HOME, 'bin')];
-  const places =
-    there === undefined
-      ? [...own, '/usr/local/bin'].filter((directory) => directories.includes(directory))
-      : [dirname(there)];
-  for (const directory of places) {
+  if (existing !== undefined && !isStaleLink(existing, '/cli/mesozoo'))
+    return {
+      name: program,
+      hint: `${program} ("mesozoo" on your PATH is a different program, ${existing})`,
+    };
+  const userDirectories = HOME === '' ? [] : [join(HOME, '.local', 'bin'), join(HOME, 'bin')];
+  const candidates =
+    existing === undefined
+      ? [...userDirectories, '/usr/local/bin'].filter((directory) =>
+          directories.includes(directory),
+        )
+      : [dirname(existing)];
+  for (const directory of candidates) {
     const link = join(directory, 'mesozoo');
-    if (makeLink(program, link, own.includes(directory)))
+    if (makeLink(program, link, userDirectories.includes(directory)))
       return {
         name: 'mesozoo',
-        told: `mesozoo, from any directory: ${link} is a link to it`,
-        toldOfSlurm: linkSlurmCommands(directory, directories),
+        hint: `mesozoo (linked as ${link})`,
+        slurmHint: linkSlurmCommands(directory, directories),
       };
   }
-  const name = isPackage() ? program : usualCommand();
+  const name = isPackage() ? program : getCommandName();
   return {
     name,
-    told: `${name}; from any directory after: export PATH="$PATH:${dirname(program)}"`,
+    hint: `${name}; to use "mesozoo" from any directory: export PATH="$PATH:${dirname(program)}"`,
   };
 }

@@ -1,118 +1,157 @@
-/** `mesozoo up` and `mesozoo down`, for the command line's table of commands. */
+/** Defines the commands `mesozoo up` and `mesozoo down`. */
+
 import { fileURLToPath } from 'node:url';
 import { type Command, Option } from 'commander';
-import { noteReady, startAtBoot, stopAtBoot } from '../../supervisor/boot/at-boot.ts';
-import {
-  detachedReady,
-  detachedWrite,
-  isDetached,
-  startDetached,
-} from '../../supervisor/children/detach.ts';
-import { isAlive } from '../../supervisor/children/process-identity.ts';
-import { dataDirectoryOf, type UpOptions } from '../../supervisor/config/options.ts';
-import { upOptionsFor } from '../../supervisor/hosts/up-options.ts';
+import { version } from '../../runtime/process/version.ts';
+import { startAtBoot, stopAtBoot, writeReadyFile } from '../../supervisor/boot/at-boot.ts';
+import { stopCluster } from '../../supervisor/children/stop-cluster.ts';
+import { resolveDataDirectory, type UpOptions } from '../../supervisor/config/options.ts';
+import { isAlive } from '../../supervisor/core/process-identity.ts';
+import { resolveUpOptions } from '../../supervisor/hosts/up-options.ts';
 import { Supervisor } from '../../supervisor/supervisor.ts';
-import { type CommandPlace, linkCommand } from './command-link.ts';
-import { stopCluster } from './down.ts';
+import { clientContexts } from './client-contexts.ts';
+import { type CommandLocation, linkCommand } from './command-link.ts';
+import { isDetached, notifyParentReady, startDetached, writeDetached } from './detach.ts';
+import { showExample } from './example.ts';
+import { printSummary } from './summary.ts';
 import { createTerminal, type Terminal, wantsColour } from './terminal.ts';
 
 export function addUp(program: Command): void {
   const up = program
     .command('up')
-    .description('start a cluster on this machine, run the example, and stay')
-    .option('--no-example', 'everything but the example job')
-    .option('--data <dir>', 'where everything lies (default: .mesozoo)')
-    .option('--coords <n>', 'members of the quorum, at the first start (default: 3)')
-    .option('--masters <n>', 'masters, of which one leads (default: 2)')
+    .description('start a cluster on this host and run the example job')
+    .option('--no-example', 'do not run the example job')
+    .option('--data <dir>', 'data directory (default: .mesozoo)')
+    .option('--coords <n>', 'number of quorum members; first start only (default: 3)')
+    .option('--masters <n>', 'number of masters: one leader, the others standby (default: 2)')
     .option(
       '--agents <n>',
-      'divide the machine among so many agents, to try failures (default: 1)',
+      'number of agents that share this host, for testing failures (default: 1)',
     );
-  addMachineOptions(up)
-    .option('--nats <url>', 'use a running NATS server or cluster')
-    .option('--zoo-cfg <file>', 'settings for ZooKeeper clients, as ZooKeeper has them')
-    .option('--credentials <file>', 'passwords for the HTTP ports of Mesos, as Mesos has them')
+  addHostOptions(up)
+    .option('--nats <url>', 'use an external NATS server or cluster')
+    .option('--zoo-cfg <file>', "settings for ZooKeeper clients, in ZooKeeper's zoo.cfg format")
+    .option('--credentials <file>', "credentials for the Mesos HTTP APIs, in Mesos' format")
     .addOption(
       new Option(
         '--anonymous <mode>',
-        'clients without credentials: on, off, or while nobody else can log in here (default: auto)',
+        'allow clients without credentials: on, off, or auto (only while no other account can log in to this host) (default: auto)',
       ).env('MESOZOO_ANONYMOUS'),
     )
-    .option('--detach', 'come back when the cluster is ready; stop it with "mesozoo down"')
+    .option(
+      '--detach',
+      'run in the background and return when the cluster is ready; stop it with "mesozoo down"',
+    )
     .addHelpText(
       'after',
       '\nExamples:\n  mesozoo up --no-example\n  mesozoo up --coords 5 --agents 3 --data /var/tmp/five --port-offset 100\n  mesozoo up --detach && mesozoo status',
     )
-    .action((given: Record<string, unknown>) => runUp(given));
+    .action((rawOptions: Record<string, unknown>) => runUp(rawOptions));
 }
 
-/** Those that `join` takes too. */
-export function addMachineOptions(command: Command): Command {
+/** Adds the options that `up` and `join` share. */
+export function addHostOptions(command: Command): Command {
   return command
     .option(
       '--isolation <mode>',
-      'limits of tasks: required, none, or as far as possible (default: auto)',
+      'enforce resource limits of tasks: required, none, or auto (where possible) (default: auto)',
     )
-    .option('--docker-socket <path>', "of Docker's engine, or off (default: /var/run/docker.sock)")
-    .option('--container-mounts <directories>', 'that all accounts may mount: /scratch,/data:ro')
-    .option('--resources <amounts>', 'of your own naming, for each agent here: licence:3;token:1')
-    .option('--attributes <values>', 'of the agents here, for constraints: rack:r1;ssd:yes')
-    .option('--port-offset <n>', 'added to every port, for several clusters on one machine')
+    .option(
+      '--docker-socket <path>',
+      'socket of the Docker engine, or "off" (default: /var/run/docker.sock)',
+    )
+    .option(
+      '--container-mounts <directories>',
+      'host directories that any user may mount, such as /scratch,/data:ro',
+    )
+    .option(
+      '--resources <amounts>',
+      'custom resources of each agent on this host, such as licence:3;token:1',
+    )
+    .option(
+      '--attributes <values>',
+      'attributes of the agents on this host, for constraints, such as rack:r1;ssd:yes',
+    )
+    .option(
+      '--port-offset <n>',
+      'add this number to every port, to run several clusters on one host',
+    )
     .option('--log-level <level>', 'debug, info, warn or error (default: info)')
     .option(
       '--at-boot',
-      'let systemd run it, now and after each reboot; a restart leaves tasks running',
+      'run as a systemd service, now and after each reboot; restarting it leaves tasks running',
     )
-    .option('--no-link', 'leave the directories of the PATH alone: no link to this command there');
+    .option('--no-link', 'do not link the mesozoo command into a directory on the PATH');
 }
 
-/** `args`: the same as a command line, for the background, where this one is another. */
-export async function runUp(given: Record<string, unknown>, args?: string[]): Promise<void> {
-  const data = dataDirectoryOf(given);
-  const options = upOptionsFor(data, given.atBoot ? { ...given, detach: true } : given);
+/**
+ * `args` is the equivalent `up` command line for the background process; pass it if the current
+ * command is not `up`.
+ */
+export async function runUp(rawOptions: Record<string, unknown>, args?: string[]): Promise<void> {
+  const data = resolveDataDirectory(rawOptions);
+  const options = resolveUpOptions(
+    data,
+    rawOptions.atBoot ? { ...rawOptions, detach: true } : rawOptions,
+  );
   if (options.atBoot && !isDetached()) {
-    placeOf(options);
-    if (await startAtBoot(data, given, plainTerminal())) return;
+    linkIfInteractive(options);
+    if (await startAtBoot(data, rawOptions, createStdoutTerminal())) return;
     const { supervisor } = data.processes();
     if (supervisor !== undefined && isAlive(supervisor)) return;
   }
   if (options.detach && !isDetached()) process.exit(await startDetached(data, args));
-  // Whoever watched may have gone, terminal and all: the cluster is kept, and stopped in order, all the same.
+  // The terminal may go away. Write errors must not keep the supervisor from running the cluster
+  // and stopping it in order.
   for (const stream of [process.stdout, process.stderr])
     stream.removeAllListeners('error').on('error', () => undefined);
-  const write = isDetached() ? detachedWrite : (text: string) => process.stdout.write(text);
+  const write = isDetached() ? writeDetached : (text: string) => process.stdout.write(text);
   const terminal = createTerminal(write, wantsColour(process.stdout));
-  process.exit(
-    await new Supervisor(options, data, terminal, placeOf(options)).run(() => {
-      noteReady(data);
-      detachedReady();
-    }),
+  const command = linkIfInteractive(options);
+  terminal.line(
+    `${terminal.bold(`mesozoo ${version}`)} ${terminal.dim(`data directory: ${data.path}`)}`,
   );
+  const supervisor = new Supervisor({
+    options,
+    data,
+    reporter: terminal,
+    contexts: clientContexts,
+  });
+  const exitCode = await supervisor.run(async (ready) => {
+    if (options.example)
+      await Promise.race([showExample(ready.cluster.natsUrl, terminal), ready.stopRequested]);
+    if (!ready.isStopping()) printSummary({ terminal, options, data, command }, ready);
+    writeReadyFile(data);
+    notifyParentReady();
+  });
+  process.exit(exitCode);
 }
 
-/** Only for a person who looks on: neither tests nor scripts change what the machine has on its PATH. */
-function placeOf({ link }: UpOptions): CommandPlace | undefined {
-  const isPerson = process.stdin.isTTY && process.stdout.isTTY && (process.env.CI ?? '') === '';
+/**
+ * Links the command only in an interactive session, so that tests and scripts never change the
+ * PATH's directories.
+ */
+function linkIfInteractive({ link }: UpOptions): CommandLocation | undefined {
+  const isInteractive =
+    process.stdin.isTTY && process.stdout.isTTY && (process.env.CI ?? '') === '';
   const program = fileURLToPath(new URL('../mesozoo', import.meta.url));
-  return link && isPerson ? linkCommand(program, process.env) : undefined;
+  return link && isInteractive ? linkCommand(program, process.env) : undefined;
 }
 
 export function addDown(program: Command): void {
   program
     .command('down')
-    .description(
-      'stop the cluster of a data directory: running tasks, agents, masters, coords, NATS',
-    )
-    .option('--data <dir>', 'where it lies (default: .mesozoo)')
-    .option('--not-at-boot', 'also remove the unit that "up --at-boot" has written')
+    .description('stop a local cluster: its running tasks, agents, masters, coords and NATS')
+    .option('--data <dir>', 'data directory (default: .mesozoo)')
+    .option('--not-at-boot', 'also remove the systemd unit that "up --at-boot" installed')
     .addHelpText('after', '\nExamples:\n  mesozoo down\n  mesozoo down --data /var/tmp/five')
-    .action(async (given: { data?: string; notAtBoot?: boolean }) => {
-      const [data, terminal] = [dataDirectoryOf(given), plainTerminal()];
+    .action(async (rawOptions: { data?: string; notAtBoot?: boolean }) => {
+      const [data, terminal] = [resolveDataDirectory(rawOptions), createStdoutTerminal()];
       await stopCluster(data, terminal);
-      stopAtBoot(data, given.notAtBoot === true, terminal);
+      stopAtBoot(data, rawOptions.notAtBoot === true, terminal);
     });
 }
 
-export function plainTerminal(): Terminal {
+export function createStdoutTerminal(): Terminal {
   return createTerminal((text) => process.stdout.write(text), wantsColour(process.stdout));
 }

@@ -1,34 +1,38 @@
-/** Runs a job of several tasks at a new cluster and shows their states and output as they happen. */
+/**
+ * Runs the example job on a freshly started cluster, and prints the states and output of its tasks
+ * as they arrive.
+ */
+
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import type { TaskReplies } from '../../protocol/tasks/task-api.ts';
-import { howItEnded } from '../../protocol/tasks/text/end-words.ts';
+import { howItEnded } from '../../protocol/tasks/text/format-result.ts';
 import { type Connection, connectCluster } from '../../runtime/nats/client-connection.ts';
-import { LineCutter } from '../format/line-cutter.ts';
+import { formatPath } from '../../supervisor/core/paths.ts';
+import { formatState } from '../format/labels.ts';
+import { LineSplitter } from '../format/line-splitter.ts';
 import { readJob } from '../tasks/jobs/job.ts';
 import { type SubmittedTask, submitJob } from '../tasks/jobs/submit.ts';
 import { followTask } from '../tasks/stream.ts';
-import { stateText } from '../tasks/words.ts';
-import { shown } from './telling.ts';
 import type { Terminal } from './terminal.ts';
 
 const exampleFile = fileURLToPath(new URL('../../examples/hello.json', import.meta.url));
 
-/** Never rejects: the cluster is up, and that the example could not be run is no reason to end it. */
+/** Never rejects: a failed example must not stop a running cluster. */
 export async function showExample(natsUrl: string, terminal: Terminal): Promise<void> {
-  if (!existsSync(exampleFile)) return terminal.problem(`no example at ${exampleFile}`);
+  if (!existsSync(exampleFile)) return terminal.error(`the example job is missing: ${exampleFile}`);
   terminal.line();
-  terminal.line(`Example: ${shown(exampleFile)}`);
+  terminal.line(`Example: ${formatPath(exampleFile)}`);
   try {
     if (await runExample(exampleFile, natsUrl, terminal)) return;
-    terminal.problem('the example did not finish as it should: see above');
+    terminal.error('the example job failed: see its output above');
   } catch (error) {
-    terminal.problem(`the example could not be run: ${(error as Error).message}`);
+    terminal.error(`cannot run the example job: ${(error as Error).message}`);
   }
 }
 
-/** Resolves with whether every task finished. */
+/** Resolves with true if every task finished successfully. */
 async function runExample(file: string, natsUrl: string, terminal: Terminal): Promise<boolean> {
   const job = readJob(file);
   const width = Math.max(...job.tasks.map(({ name }) => name.length));
@@ -42,7 +46,7 @@ async function runExample(file: string, natsUrl: string, terminal: Terminal): Pr
         }),
     });
     const finished = await Promise.all(
-      submitted.map((task) => show(task, connection, width, terminal)),
+      submitted.map((task) => followAndPrint(task, connection, width, terminal)),
     );
     return finished.every((each) => each);
   } finally {
@@ -50,27 +54,27 @@ async function runExample(file: string, natsUrl: string, terminal: Terminal): Pr
   }
 }
 
-async function show(
+async function followAndPrint(
   { name, taskId }: SubmittedTask,
   connection: Connection,
   width: number,
   terminal: Terminal,
 ): Promise<boolean> {
-  const tell = (text: string) => terminal.line(`  ${name.padEnd(width)}  ${text}`);
-  const lines = { stdout: new LineCutter(), stderr: new LineCutter() };
+  const print = (text: string) => terminal.line(`  ${name.padEnd(width)}  ${text}`);
+  const lines = { stdout: new LineSplitter(), stderr: new LineSplitter() };
   const task = await followTask(
     connection,
     taskId,
     { streams: ['stdout', 'stderr'], untilEnd: true },
     {
       changed: (view) =>
-        tell(`${stateText(view.state, terminal.coloured)} ${howItEnded(view)}`.trimEnd()),
+        print(`${formatState(view.state, terminal.coloured)} ${howItEnded(view)}`.trimEnd()),
       output: (stream, bytes) => {
-        for (const line of lines[stream].add(bytes)) tell(terminal.dim(`| ${line}`));
+        for (const line of lines[stream].add(bytes)) print(terminal.dim(`| ${line}`));
       },
     },
   );
-  for (const line of [...lines.stdout.rest(), ...lines.stderr.rest()])
-    tell(terminal.dim(`| ${line}`));
+  for (const line of [...lines.stdout.flush(), ...lines.stderr.flush()])
+    print(terminal.dim(`| ${line}`));
   return task.state === 'TASK_FINISHED';
 }

@@ -1,19 +1,18 @@
-/** Plain lines for people; colours only where somebody looks at a terminal and has not asked for none. */
-import { styleText } from 'node:util';
+/**
+ * The terminal output of `up`, `down`, `join` and `leave`. It is coloured only on a TTY and without
+ * NO_COLOR.
+ */
 
-export interface Terminal {
+import { styleText } from 'node:util';
+import type { Reporter } from '../../supervisor/core/reporter.ts';
+
+export interface Terminal extends Reporter {
   readonly coloured: boolean;
-  line(text?: string): void;
-  /** Something has succeeded. */
-  done(what: string, detail?: string): void;
-  /** Something takes a while. */
-  busy(what: string): void;
-  problem(text: string): void;
   dim(text: string): string;
   bold(text: string): string;
 }
 
-const WHAT_WIDTH = 9;
+const SUBJECT_WIDTH = 9;
 
 export function createTerminal(write: (text: string) => void, coloured: boolean): Terminal {
   const style = (format: Parameters<typeof styleText>[0], text: string) =>
@@ -22,12 +21,12 @@ export function createTerminal(write: (text: string) => void, coloured: boolean)
   return {
     coloured,
     line,
-    done: (what, detail = '') =>
+    success: (subject, detail = '') =>
       line(
-        `  ${style('green', '✓')} ${style('bold', what.padEnd(WHAT_WIDTH))} ${detail}`.trimEnd(),
+        `  ${style('green', '✓')} ${style('bold', subject.padEnd(SUBJECT_WIDTH))} ${detail}`.trimEnd(),
       ),
-    busy: (what) => line(`  ${style('cyan', '…')} ${what}`),
-    problem: (text) => line(`  ${style('red', '✗')} ${text.replaceAll('\n', '\n    ')}`),
+    progress: (subject) => line(`  ${style('cyan', '…')} ${subject}`),
+    error: (text) => line(`  ${style('red', '✗')} ${text.replaceAll('\n', '\n    ')}`),
     dim: (text) => style('dim', text),
     bold: (text) => style('bold', text),
   };

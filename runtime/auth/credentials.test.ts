@@ -31,10 +31,10 @@ test.each([
   '{"credentials": hush',
   '{"credentials": []}',
   '{"credentials": [{"principal": "a"}]}',
-])('refuses %j, and repeats nothing of it', (text) => {
-  expect(() => read(text)).toThrow(/^--credentials: \S+ must hold (?!.*hush)/);
+])('rejects %j without quoting its content', (text) => {
+  expect(() => read(text)).toThrow(/^--credentials: \S+ must contain (?!.*hush)/);
 });
 
-test('a file that is not there opens no door', () => {
+test('a missing file is an error', () => {
   expect(() => readCredentials(join(directory, 'none'))).toThrow('cannot be read (ENOENT)');
 });

@@ -1,4 +1,7 @@
-/** Mesos' credentials file: `{"credentials": [{"principal": …, "secret": …}]}`, or lines of `principal secret`. */
+/**
+ * Reads a Mesos credentials file: `{"credentials": [{"principal": …, "secret": …}]}`, or lines of
+ * `principal secret`.
+ */
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { z } from 'zod';
@@ -11,30 +14,30 @@ const credentialsFile = z.object({
     .min(1),
 });
 
-/** Mesos' flags take `file:///path` too. */
-export function credentialsPath(given: string): string {
-  return resolve(given.replace(/^file:\/\//, ''));
+/** Like Mesos' flags, this also accepts `file:///path`. */
+export function resolveCredentialsPath(location: string): string {
+  return resolve(location.replace(/^file:\/\//, ''));
 }
 
-/** Throws BAD_ARGUMENT, which repeats nothing of what the file holds. */
-export function readCredentials(given: string): readonly Credential[] {
-  const path = credentialsPath(given);
-  let problem =
-    'must hold {"credentials": [{"principal": "NAME", "secret": "PASSWORD"}]} or lines of "NAME PASSWORD", at least one, and no ":" in a name';
+/** Throws BAD_ARGUMENT; the message never quotes the file's content. */
+export function readCredentials(location: string): readonly Credential[] {
+  const path = resolveCredentialsPath(location);
+  let reason =
+    'must contain {"credentials": [{"principal": "NAME", "secret": "PASSWORD"}]} or lines of "NAME PASSWORD", with at least one entry and no ":" in a name';
   try {
-    const { data } = credentialsFile.safeParse(contentOf(readFileSync(path, 'utf8').trim()));
+    const { data } = credentialsFile.safeParse(parseContent(readFileSync(path, 'utf8').trim()));
     if (data !== undefined) return data.credentials;
   } catch (error) {
     if (!(error instanceof SyntaxError))
-      problem = `cannot be read (${(error as NodeJS.ErrnoException).code})`;
+      reason = `cannot be read (${(error as NodeJS.ErrnoException).code})`;
   }
-  throw new MesozooError('BAD_ARGUMENT', `--credentials: ${path} ${problem}`);
+  throw new MesozooError('BAD_ARGUMENT', `--credentials: ${path} ${reason}`);
 }
 
-function contentOf(text: string): unknown {
+function parseContent(text: string): unknown {
   if (/^[{[]/.test(text)) return JSON.parse(text);
-  // A remark of one word must not become an account.
+  // Otherwise a one-word comment would be parsed as a credential.
   const lines = text.split(/\s*\n\s*/).filter((line) => !line.startsWith('#'));
-  const form = /^(?<principal>\S+)\s+(?<secret>\S+)$/;
-  return { credentials: lines.map((line) => form.exec(line)?.groups) };
+  const pattern = /^(?<principal>\S+)\s+(?<secret>\S+)$/;
+  return { credentials: lines.map((line) => pattern.exec(line)?.groups) };
 }

@@ -1,7 +1,10 @@
 import { userInfo } from 'node:os';
 
-/** Of this process: its name, or its number where it has none, as in a container that was given any. */
-export function ownAccount(): string {
+/**
+ * Returns the account name of this process, or its uid if it has no name, as in a container with an
+ * arbitrary uid.
+ */
+export function getCurrentAccount(): string {
   try {
     return userInfo().username;
   } catch {

@@ -1,19 +1,19 @@
-/** How clients prove themselves with SASL, by the JAAS file that a zoo.cfg names. */
+/** Loads the SASL configuration for ZooKeeper clients from the JAAS file that zoo.cfg names. */
 import { readFileSync } from 'node:fs';
 import type { SaslSettings } from '../../actors/coord/api/zookeeper/config/settings.ts';
-import { type JaasLogin, jaasLogin } from '../../actors/coord/api/zookeeper/sasl/jaas.ts';
+import { type JaasLogin, parseJaas } from '../../actors/coord/api/zookeeper/sasl/jaas.ts';
 import type { Gss } from '../../actors/ports/actor.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { openGss } from './gss/acceptor.ts';
 
 export interface Sasl {
-  /** Names and passwords, for DIGEST-MD5. */
+  /** Passwords by user name, for DIGEST-MD5. */
   readonly users: ReadonlyMap<string, string> | undefined;
-  /** For Kerberos. */
+  /** The acceptor for Kerberos (GSSAPI). */
   readonly gss: Gss | undefined;
 }
 
-/** Throws BAD_ARGUMENT that names the key and the file. */
+/** Throws BAD_ARGUMENT naming the zoo.cfg key and the file. */
 export function openSasl(settings: SaslSettings): Sasl {
   const { superPassword, kerberos } = settings;
   const login = readLogin(settings);
@@ -27,7 +27,7 @@ export function openSasl(settings: SaslSettings): Sasl {
 
 function readLogin({ configPath, section }: SaslSettings): JaasLogin {
   try {
-    return jaasLogin(readFileSync(configPath, 'utf8'), section);
+    return parseJaas(readFileSync(configPath, 'utf8'), section);
   } catch (cause) {
     const key = 'java.security.auth.login.config';
     const message = `zoo.cfg: ${key}: ${configPath}: ${(cause as Error).message}`;

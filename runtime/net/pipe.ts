@@ -1,13 +1,16 @@
-/** A socket, or one end of a named pipe, as the port Pipe has it. One that fails is closed: whoever holds it is told that, once. */
+/**
+ * Adapts a socket, or one end of a named pipe, to the `Pipe` port. A failure closes it, and is
+ * reported as one `closed` call.
+ */
 import type { Socket } from 'node:net';
 import type { Pipe, PipeHandlers } from '../../actors/ports/processes.ts';
 
-/** `socket` allows half-open connections, and nobody has listened to it yet. */
-export function pipeOver(socket: Socket, handlers: PipeHandlers): Pipe {
+/** `socket` must allow half-open connections and have no listeners yet. */
+export function wrapSocketAsPipe(socket: Socket, handlers: PipeHandlers): Pipe {
   if (socket.readable)
     socket.on('data', (bytes) => handlers.data(bytes as Buffer)).on('end', () => handlers.ended());
   socket.on('drain', () => handlers.drained());
-  // 'close' follows, and says all that there is to do about it.
+  // A 'close' event follows, which is all the owner needs.
   socket.on('error', () => undefined);
   socket.on('close', () => handlers.closed());
   return {

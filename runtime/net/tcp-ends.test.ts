@@ -2,18 +2,18 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
-import { endsOf, hasPeerEnd } from './tcp-ends.ts';
+import { getTcpEnds, hasPeerEnd } from './tcp-ends.ts';
 
-test('the process that has connected has the other end, and no other', async () => {
-  // On both families where the machine has both.
+test("only the connecting process owns the peer's socket", async () => {
+  // Listens on IPv4 and IPv6, if the host has both.
   const server = createServer().listen(0);
   await once(server, 'listening');
   const { port } = server.address() as AddressInfo;
   const client = spawn('bash', ['-c', `exec cat </dev/tcp/127.0.0.1/${port}`], { stdio: 'ignore' });
   const [socket] = await once(server, 'connection');
   onTestFinished(() => void [socket.destroy(), server.close()]);
-  const ends = endsOf(socket);
-  expect(endsOf(socket)).toBe(ends);
+  const ends = getTcpEnds(socket);
+  expect(getTcpEnds(socket)).toBe(ends);
   // The shell moves its descriptor once.
   await expect
     .poll(() => hasPeerEnd([process.pid, client.pid!], ends), { timeout: 50_000 })

@@ -1,4 +1,7 @@
-/** The TCP port over Node's sockets. A connection that fails is closed: whoever holds it is told that, once. */
+/**
+ * Implements the `Tcp` port with Node's sockets. A failure closes the connection, and is reported
+ * as one `closed` call.
+ */
 import { createServer, type Server, type Socket } from 'node:net';
 import { createServer as createTlsServer, type TLSSocket } from 'node:tls';
 import type {
@@ -10,22 +13,22 @@ import type {
 } from '../../actors/ports/actor.ts';
 import { assert } from '../../protocol/core/errors.ts';
 import type { ClientTls } from './tls/client-tls.ts';
-import { subjectName } from './tls/subject-name.ts';
+import { formatSubjectName } from './tls/subject-name.ts';
 
 export interface TcpOptions {
-  /** Of secure addresses; without it there can be none. */
+  /** Required for addresses with TLS. */
   readonly tls?: ClientTls | undefined;
-  /** Told of clients that could not agree with this side about TLS. */
+  /** Logs failed TLS handshakes. */
   readonly log: Logger;
 }
 
-/** A client that has not finished it then has another purpose. */
+/** A client that takes longer to complete the handshake is disconnected. */
 const HANDSHAKE_TIMEOUT_MS = 10_000;
 
 export function openTcp({ tls, log }: TcpOptions): Tcp & { close(): void } {
   const sockets = new Set<Socket>();
   const closers = new Set<() => void>();
-  const keep = (socket: Socket) => {
+  const track = (socket: Socket) => {
     sockets.add(socket);
     socket.once('close', () => sockets.delete(socket));
   };
@@ -33,30 +36,33 @@ export function openTcp({ tls, log }: TcpOptions): Tcp & { close(): void } {
     listen(address, accept, failed) {
       const { host, port, backlog } = address;
       const accepted = (socket: Socket, subject?: string) =>
-        attend(socket, accept(new SocketConnection(socket, subject)));
+        attachHandlers(socket, accept(new SocketConnection(socket, subject)));
       const secure =
-        address.tls === undefined ? undefined : secureServer(address, tls, log, keep, accepted);
+        address.tls === undefined
+          ? undefined
+          : createSecureServer(address, tls, log, track, accepted);
       const open = (plain: (socket: Socket) => void) =>
         createServer({ noDelay: true, keepAlive: true }, (socket) => {
-          keep(socket);
+          track(socket);
           plain(socket);
         });
       const server =
         address.tls === 'offered'
-          ? open((socket) => sortByFirstByte(socket, tls as ClientTls, secure as Server, accepted))
+          ? open((socket) => detectTls(socket, tls as ClientTls, secure as Server, accepted))
           : (secure ?? open(accepted));
       server.on('error', (error) => failed(error.message));
       server.listen({ port, host, backlog });
       const close = () => {
         closers.delete(close);
         server.close();
-        // Where TLS is only offered it listens nowhere itself, but hears of new keys.
+        // With optional TLS the secure server does not listen itself, but it must still unsubscribe
+        // from key renewals.
         if (secure !== server) secure?.close();
       };
       closers.add(close);
       return { close };
     },
-    /** Of the process: what is still connected is cut off. */
+    /** Closes all listeners and connections when the process shuts down. */
     close() {
       for (const close of closers) close();
       for (const socket of sockets) socket.destroy();
@@ -64,14 +70,14 @@ export function openTcp({ tls, log }: TcpOptions): Tcp & { close(): void } {
   };
 }
 
-function secureServer(
+function createSecureServer(
   { host, port }: TcpAddress,
   tls: ClientTls | undefined,
   log: Logger,
-  keep: (socket: Socket) => void,
+  track: (socket: Socket) => void,
   accepted: (socket: Socket, subject: string | undefined) => void,
 ): Server {
-  assert(tls !== undefined, `there are no keys for the secure address ${host}:${port}`);
+  assert(tls !== undefined, `no TLS keys are configured for ${host}:${port}`);
   const handshakeTimeout = HANDSHAKE_TIMEOUT_MS;
   const server = createTlsServer({
     ...tls.options,
@@ -79,61 +85,71 @@ function secureServer(
     keepAlive: true,
     handshakeTimeout,
   });
-  const forget = tls.onRenewal((options) => server.setSecureContext(options));
-  server.once('close', forget);
+  const unsubscribe = tls.onRenewal((options) => server.setSecureContext(options));
+  server.once('close', unsubscribe);
   const refused = (socket: Socket, reason: string) => {
     const { remoteAddress: address } = socket;
     log.info('TLS refused', { address, port, reason });
   };
-  server.on('connection', keep);
+  server.on('connection', track);
   server.on('tlsClientError', (error, socket) => {
-    // A certificate that is not believed ends the connection, of which the error only says that it ended.
+    // For an untrusted certificate the error only says that the connection closed; the socket has
+    // the cause.
     const { authorizationError } = socket as {
       readonly authorizationError?: Error | string | null;
     };
     refused(socket, String(authorizationError ?? error.message));
   });
   server.on('secureConnection', (socket) => {
-    keep(socket);
-    const proof = proofOf(socket, tls);
-    if ('refused' in proof) {
-      refused(socket, proof.refused);
+    track(socket);
+    const verdict = verifyClientCertificate(socket, tls);
+    if ('refused' in verdict) {
+      refused(socket, verdict.refused);
       socket.destroy();
-    } else accepted(socket, proof.subject);
+    } else accepted(socket, verdict.subject);
   });
   return server;
 }
 
-/** Where a certificate is only wanted the handshake goes on with a wrong one; that of another address is wrong too. */
-function proofOf(
+/**
+ * With optional client authentication the handshake succeeds even for an invalid certificate, so it
+ * is checked here, as is the client's address.
+ */
+function verifyClientCertificate(
   socket: TLSSocket,
   { options, verifiesAddress }: ClientTls,
 ): { readonly subject: string | undefined } | { readonly refused: string } {
   const certificate = socket.getPeerX509Certificate();
   if (options.requestCert !== true || certificate === undefined) return { subject: undefined };
   if (!socket.authorized) return { refused: String(socket.authorizationError) };
-  const address = plainAddress(socket.remoteAddress ?? '');
+  const address = unmapIpv4(socket.remoteAddress ?? '');
   if (verifiesAddress && certificate.checkIP(address) === undefined)
-    return { refused: `its certificate does not name the address ${address}` };
-  return { subject: subjectName(certificate.raw) };
+    return { refused: `the client certificate is not valid for the address ${address}` };
+  return { subject: formatSubjectName(certificate.raw) };
 }
 
-/** Of a record that begins a handshake; the first byte of a frame's length is far below it. */
+/**
+ * The first byte of a TLS handshake record. The first byte of a ZooKeeper frame's length is far
+ * lower.
+ */
 const TLS_HANDSHAKE = 0x16;
 
-/** The server for TLS takes over what begins as TLS does. */
-function sortByFirstByte(
+/**
+ * Peeks at the first byte, and hands TLS connections to the secure server (ZooKeeper's port
+ * unification).
+ */
+function detectTls(
   socket: Socket,
   { detectionTimeoutMs }: ClientTls,
   secure: Server,
   accepted: (socket: Socket) => void,
 ): void {
-  const giveUp = () => socket.destroy();
-  socket.setTimeout(detectionTimeoutMs, giveUp);
-  socket.once('error', giveUp);
+  const abort = () => socket.destroy();
+  socket.setTimeout(detectionTimeoutMs, abort);
+  socket.once('error', abort);
   socket.once('readable', () => {
     const first = socket.read(1) as Buffer | null;
-    socket.setTimeout(0).off('timeout', giveUp).off('error', giveUp);
+    socket.setTimeout(0).off('timeout', abort).off('error', abort);
     if (first === null) {
       socket.destroy();
       return;
@@ -152,7 +168,7 @@ class SocketConnection implements TcpConnection {
   private readonly socket: Socket;
 
   constructor(socket: Socket, subject: string | undefined) {
-    this.remoteAddress = plainAddress(socket.remoteAddress ?? '');
+    this.remoteAddress = unmapIpv4(socket.remoteAddress ?? '');
     this.remotePort = socket.remotePort ?? 0;
     this.isSecure = 'encrypted' in socket;
     this.subject = subject;
@@ -184,15 +200,15 @@ class SocketConnection implements TcpConnection {
   }
 }
 
-function attend(socket: Socket, handlers: TcpHandlers): void {
+function attachHandlers(socket: Socket, handlers: TcpHandlers): void {
   socket.on('data', (bytes) => handlers.data(bytes as Buffer));
   socket.on('drain', () => handlers.drained());
-  // 'close' follows, and says all that there is to do about it.
+  // A 'close' event follows, which is all the owner needs.
   socket.on('error', () => undefined);
   socket.on('close', () => handlers.closed());
 }
 
-/** `::ffff:127.0.0.1` is 127.0.0.1 to everybody who writes ACLs. */
-function plainAddress(address: string): string {
+/** ACLs name `127.0.0.1`, not `::ffff:127.0.0.1`. */
+function unmapIpv4(address: string): string {
   return address.startsWith('::ffff:') ? address.slice('::ffff:'.length) : address;
 }

@@ -1,109 +1,127 @@
-/** `mesozoo up --at-boot` gives a data directory to systemd; `mesozoo down --not-at-boot` takes it back. */
+/**
+ * `mesozoo up --at-boot` hands a data directory to systemd; `mesozoo down --not-at-boot` removes
+ * the unit again.
+ */
+
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { userInfo } from 'node:os';
 import { join, resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { stopSupervisor } from '../../cli/up/down.ts';
-import type { Terminal } from '../../cli/up/terminal.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { makePassable } from '../../runtime/agent/host/passable.ts';
-import { isAlive } from '../children/process-identity.ts';
-import { KEEP_TASKS_SIGNAL } from '../cluster.ts';
+import { stopSupervisor } from '../children/stop-cluster.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
+import { isAlive } from '../core/process-identity.ts';
+import type { Reporter } from '../core/reporter.ts';
+import { KEEP_TASKS_SIGNAL } from '../core/stop-policy.ts';
 import { which } from '../nats/nats-server.ts';
 import { Systemd } from './systemd.ts';
-import { environmentText, targetOf, unitText } from './unit.ts';
+import { getInstallTarget, renderEnvironment, renderUnit } from './unit.ts';
 
 const program = fileURLToPath(new URL('../../cli/mesozoo', import.meta.url));
 const ENVIRONMENT_FILE = 'at-boot.env';
-/** Holds when the supervisor that became ready last was started. */
+/** Contains the start time of the last supervisor that became ready. */
 const READY_FILE = 'ready';
 const READY_MS = 120_000;
-const LOOK_MS = 200;
+const POLL_MS = 200;
 
-/** Of `up`, as commander gives them. */
-type Given = Readonly<Record<string, unknown>>;
+/** The options of `mesozoo up` as commander returns them. */
+type RawOptions = Readonly<Record<string, unknown>>;
 
 /**
- * Writes and enables the unit, and has systemd start it; a supervisor that runs there makes way, and its tasks go on.
- * Resolves with true when the cluster is ready; with false where systemd does not run, and nothing was started. Rejects
- * with MISSING_PROGRAM without systemd, WRONG_DATA_DIRECTORY for another account's data, UNAVAILABLE if it does not start.
+ * Writes, enables and starts the unit. A supervisor that is already running is stopped first; its
+ * tasks keep running. Resolves with true when the cluster is ready, and with false if systemd is
+ * not running, in which case nothing is started. Rejects with MISSING_PROGRAM without systemd,
+ * WRONG_DATA_DIRECTORY if another account owns the data, and UNAVAILABLE if the unit does not
+ * start.
  */
 export async function startAtBoot(
   data: DataDirectory,
-  given: Given,
-  terminal: Terminal,
+  rawOptions: RawOptions,
+  reporter: Reporter,
 ): Promise<boolean> {
   const systemd = new Systemd();
-  const unit = writeUnit(systemd, data, given);
-  terminal.done('at boot', join(systemd.directory, unit));
+  const unit = writeUnit(systemd, data, rawOptions);
+  reporter.success('at boot', join(systemd.directory, unit));
   const { username } = userInfo();
-  if (systemd.scope === 'user' && !systemd.linger(username))
-    terminal.problem(
-      `it runs only while ${username} is logged in, until root has said: loginctl enable-linger ${username}`,
+  if (systemd.scope === 'user' && !systemd.enableLinger(username))
+    reporter.error(
+      `the cluster runs only while ${username} is logged in; to change that, run as root: loginctl enable-linger ${username}`,
     );
   if (!systemd.isRunning()) {
-    terminal.problem('systemd does not answer here now: the unit is for the next boot');
+    reporter.error('systemd is not running; the unit will start at the next boot');
     return false;
   }
   systemd.systemctl('daemon-reload');
   systemd.systemctl('stop', unit);
-  await stopSupervisor(data, KEEP_TASKS_SIGNAL, terminal);
+  await stopSupervisor(data, KEEP_TASKS_SIGNAL, reporter);
   systemd.systemctl('start', unit);
-  await untilReady(systemd, unit, data);
-  terminal.done('running', data.processes().natsUrl);
-  terminal.line();
-  terminal.line('Its page        mesozoo page');
-  terminal.line(`Its words       ${systemd.command('journalctl', '-u', unit)}`);
-  terminal.line(`Upgrade         ${systemd.command('systemctl', 'restart', unit)}   (tasks go on)`);
-  terminal.line(`Take it back    mesozoo down --not-at-boot --data ${JSON.stringify(data.path)}`);
+  await waitUntilReady(systemd, unit, data);
+  reporter.success('running', data.processes().natsUrl);
+  reporter.line();
+  reporter.line('Web UI:     mesozoo page');
+  reporter.line(`Logs:       ${systemd.formatCommand('journalctl', '-u', unit)}`);
+  reporter.line(
+    `Upgrade:    ${systemd.formatCommand('systemctl', 'restart', unit)}   (tasks keep running)`,
+  );
+  reporter.line(`Uninstall:  mesozoo down --not-at-boot --data ${JSON.stringify(data.path)}`);
   return true;
 }
 
-/** For the supervisor, when all has come up. */
-export function noteReady(data: DataDirectory): void {
-  if (!existsSync(data.of(ENVIRONMENT_FILE))) return;
+/** Signals to a waiting `mesozoo up --at-boot` that this supervisor is ready. */
+export function writeReadyFile(data: DataDirectory): void {
+  if (!existsSync(data.resolve(ENVIRONMENT_FILE))) return;
   try {
-    writeFileSync(data.of(READY_FILE), data.processes().supervisor?.startedAt ?? '');
+    writeFileSync(data.resolve(READY_FILE), data.processes().supervisor?.startedAt ?? '');
   } catch {
-    // The disk is full, which the supervisor tells; who waits for this file gives up in time.
+    // The disk is full, which the supervisor reports elsewhere. The waiting command will time out.
   }
 }
 
-/** After the cluster was stopped: systemd is not to start it again now, and with `forGood` at no boot either. */
-export function stopAtBoot(data: DataDirectory, forGood: boolean, terminal: Terminal): void {
+/**
+ * Stops the unit after the cluster has been stopped, so that systemd does not restart it.
+ * `shouldRemove` also deletes the unit.
+ */
+export function stopAtBoot(data: DataDirectory, shouldRemove: boolean, reporter: Reporter): void {
   const systemd = new Systemd();
-  const unit = systemd.unitOf(data.path);
+  const unit = systemd.findUnit(data.path);
   if (unit === undefined) return;
-  // It may be waiting to try again.
+  // The unit may be waiting to restart.
   if (systemd.isRunning()) systemd.systemctl('stop', unit);
-  if (forGood) {
+  if (shouldRemove) {
     removeUnit(data);
-    terminal.done('removed', join(systemd.directory, unit));
+    reporter.success('removed', join(systemd.directory, unit));
   } else {
-    const start = systemd.command('systemctl', 'start', unit);
-    terminal.line(`It starts again at boot, or with "${start}"; --not-at-boot ends that.`);
+    const start = systemd.formatCommand('systemctl', 'start', unit);
+    reporter.line(
+      `The cluster starts again at boot, or with "${start}". Use --not-at-boot to remove the unit.`,
+    );
   }
 }
 
-/** Where there is one; stops nothing. Throws MISSING_PROGRAM where systemctl fails. */
+/**
+ * Deletes the unit, if there is one, without stopping it. Throws MISSING_PROGRAM if systemctl
+ * fails.
+ */
 export function removeUnit(data: DataDirectory): void {
   const systemd = new Systemd();
-  const unit = systemd.unitOf(data.path);
+  const unit = systemd.findUnit(data.path);
   if (unit === undefined) return;
-  // A supervisor whose machine has left does this too, perhaps at the same time.
-  rmSync(join(systemd.directory, `${targetOf(systemd.scope)}.wants`, unit), { force: true });
+  // The supervisor of a host that has left may be deleting the same files concurrently.
+  rmSync(join(systemd.directory, `${getInstallTarget(systemd.scope)}.wants`, unit), {
+    force: true,
+  });
   rmSync(join(systemd.directory, unit), { force: true });
-  for (const name of [ENVIRONMENT_FILE, READY_FILE]) rmSync(data.of(name), { force: true });
+  for (const name of [ENVIRONMENT_FILE, READY_FILE]) rmSync(data.resolve(name), { force: true });
   if (systemd.isRunning()) systemd.systemctl('daemon-reload');
 }
 
-/** The words of `up` for a start from any directory with nobody looking on. */
-export function upArguments(data: DataDirectory, given: Given): string[] {
-  // The number of coords holds for the first start only, and would be refused after `mesozoo coord add`.
-  const { atBoot, detach, example, link, data: _, coords, ...passed } = given;
-  const options = Object.entries(passed).flatMap(([name, value]) => {
+/** Builds the arguments of an unattended `mesozoo up` that works from any directory. */
+export function buildUpArguments(data: DataDirectory, rawOptions: RawOptions): string[] {
+  // --coords applies only to the first start, and would be rejected after `mesozoo coord add`.
+  const { atBoot, detach, example, link, data: _, coords, ...forwarded } = rawOptions;
+  const options = Object.entries(forwarded).flatMap(([name, value]) => {
     const flag = name.replace(/[A-Z]/g, (upper) => `-${upper.toLowerCase()}`);
     if (typeof value === 'boolean') return [value ? `--${flag}` : `--no-${flag}`];
     if (value === undefined) return [];
@@ -120,59 +138,59 @@ export function upArguments(data: DataDirectory, given: Given): string[] {
 const isPath = (name: string, value: string) =>
   ['zooCfg', 'credentials', 'dockerSocket'].includes(name) && value !== 'off';
 
-/** Gives its name. */
-function writeUnit(systemd: Systemd, data: DataDirectory, given: Given): string {
+/** Returns the name of the unit. */
+function writeUnit(systemd: Systemd, data: DataDirectory, rawOptions: RawOptions): string {
   if (which('systemctl') === undefined)
     throw new MesozooError(
       'MISSING_PROGRAM',
-      `--at-boot needs systemd, which this machine has not: let its own init run "${program} up --data ${data.path}"`,
+      `--at-boot requires systemd, which this host does not have: configure its init system to run "${program} up --data ${data.path}"`,
     );
   const owner = statSync(data.path, { throwIfNoEntry: false })?.uid;
   if (owner !== undefined && owner !== process.getuid?.())
     throw new MesozooError(
       'WRONG_DATA_DIRECTORY',
-      `${data.path} belongs to another account (${owner}): give --at-boot as that one`,
+      `${data.path} belongs to another account (uid ${owner}): run --at-boot as that account`,
     );
-  const environmentFile = data.of(ENVIRONMENT_FILE);
-  const command = [program, ...upArguments(data, given)] as const;
-  const text = unitText({ scope: systemd.scope, data: data.path, environmentFile, command });
-  const unit = systemd.unitOf(data.path) ?? freeName(systemd.directory);
-  if (given.coords === undefined) makePassable(data.path);
-  else data.openCluster(Number(given.coords));
-  writeFileSync(environmentFile, environmentText(process.env), { mode: 0o600 });
+  const environmentFile = data.resolve(ENVIRONMENT_FILE);
+  const command = [program, ...buildUpArguments(data, rawOptions)] as const;
+  const text = renderUnit({ scope: systemd.scope, data: data.path, environmentFile, command });
+  const unit = systemd.findUnit(data.path) ?? findFreeUnitName(systemd.directory);
+  if (rawOptions.coords === undefined) makePassable(data.path);
+  else data.openCluster(Number(rawOptions.coords));
+  writeFileSync(environmentFile, renderEnvironment(process.env), { mode: 0o600 });
   mkdirSync(systemd.directory, { recursive: true });
   writeFileSync(join(systemd.directory, unit), text, { mode: 0o644 });
   systemd.systemctl('enable', '--no-reload', unit);
   return unit;
 }
 
-function freeName(directory: string): string {
+function findFreeUnitName(directory: string): string {
   for (let number = 1; ; number += 1) {
     const name = number === 1 ? 'mesozoo.service' : `mesozoo-${number}.service`;
     if (!existsSync(join(directory, name))) return name;
   }
 }
 
-async function untilReady(systemd: Systemd, unit: string, data: DataDirectory): Promise<void> {
-  const words = systemd.command('journalctl', '-u', unit);
+async function waitUntilReady(systemd: Systemd, unit: string, data: DataDirectory): Promise<void> {
+  const logCommand = systemd.formatCommand('journalctl', '-u', unit);
   const deadlineMs = performance.now() + READY_MS;
   while (!isReady(data)) {
     if (systemd.systemctl('show', '--property=ActiveState', '--value', unit) !== 'active') {
       systemd.systemctl('stop', unit);
-      throw new MesozooError('UNAVAILABLE', `${unit} has ended at once: "${words}" says why`);
+      throw new MesozooError('UNAVAILABLE', `${unit} exited immediately: see "${logCommand}"`);
     }
     if (performance.now() > deadlineMs)
       throw new MesozooError(
         'UNAVAILABLE',
-        `${unit} runs, but is not ready yet: "${words}" says what it waits for`,
+        `${unit} is running but not ready yet: see "${logCommand}"`,
       );
-    await pause(LOOK_MS);
+    await pause(POLL_MS);
   }
 }
 
 function isReady(data: DataDirectory): boolean {
   const { supervisor } = data.processes();
   if (supervisor === undefined || !isAlive(supervisor)) return false;
-  const file = data.of(READY_FILE);
+  const file = data.resolve(READY_FILE);
   return existsSync(file) && readFileSync(file, 'utf8') === supervisor.startedAt;
 }

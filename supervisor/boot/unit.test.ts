@@ -6,8 +6,8 @@ import { expect, onTestFinished, test } from 'vitest';
 import { installPackages } from '../../tests/support/packages.ts';
 import { DataDirectory } from '../config/data-directory.ts';
 import { which } from '../nats/nats-server.ts';
-import { upArguments } from './at-boot.ts';
-import { environmentText, unitText } from './unit.ts';
+import { buildUpArguments } from './at-boot.ts';
+import { renderEnvironment, renderUnit } from './unit.ts';
 
 const odd = '/srv/50% of "$HOME"';
 const spec = {
@@ -16,18 +16,20 @@ const spec = {
   command: ['/bin/true', '--data', odd],
 } as const;
 
-test.each(['system', 'user'] as const)('systemd finds no fault with a %s unit', async (scope) => {
-  const isThere = () => which('systemd-analyze') !== undefined;
-  expect(isThere() || (await installPackages(['systemd'], isThere, console.log))).toBe(true);
+test.each(['system', 'user'] as const)('systemd-analyze accepts a %s unit', async (scope) => {
+  const isInstalled = () => which('systemd-analyze') !== undefined;
+  expect(isInstalled() || (await installPackages(['systemd'], isInstalled, console.log))).toBe(
+    true,
+  );
   const directory = mkdtempSync(join(tmpdir(), 'mesozoo-unit-'));
   onTestFinished(() => rmSync(directory, { recursive: true }));
-  const [file, text] = [join(directory, 'mesozoo.service'), unitText({ ...spec, scope })];
+  const [file, text] = [join(directory, 'mesozoo.service'), renderUnit({ ...spec, scope })];
   writeFileSync(file, text);
   const { status, stderr } = spawnSync('systemd-analyze', [`--${scope}`, 'verify', file], {
     encoding: 'utf8',
     env: { ...process.env, XDG_RUNTIME_DIR: directory },
   });
-  // It also tells of the machine's other units.
+  // The output may also mention the host's other units.
   expect(stderr).not.toContain('mesozoo');
   expect(status).toBe(0);
   expect(text.split('\n')).toEqual(
@@ -40,13 +42,13 @@ test.each(['system', 'user'] as const)('systemd finds no fault with a %s unit', 
   );
 });
 
-test('no argument adds a line to the unit', () => {
+test('an argument cannot inject a line into the unit', () => {
   const command = ['/bin/true', 'a\nUser=root'] as const;
-  expect(() => unitText({ ...spec, scope: 'user', command })).toThrow('control character');
+  expect(() => renderUnit({ ...spec, scope: 'user', command })).toThrow('control character');
 });
 
-test('the unit starts with the options that were given, from any directory', () => {
-  const given = {
+test('the unit keeps the options of up, with absolute paths', () => {
+  const rawOptions = {
     atBoot: true,
     detach: true,
     example: true,
@@ -55,15 +57,15 @@ test('the unit starts with the options that were given, from any directory', () 
     coords: '5',
   };
   const more = { portOffset: '100', zooCfg: 'zoo.cfg', dockerSocket: 'off' };
-  expect(upArguments(new DataDirectory('here'), { ...given, ...more })).toEqual([
+  expect(buildUpArguments(new DataDirectory('here'), { ...rawOptions, ...more })).toEqual([
     ...['up', '--data', resolve('here'), '--no-example', '--no-link', '--port-offset', '100'],
     ...['--zoo-cfg', resolve('zoo.cfg'), '--docker-socket', 'off'],
   ]);
 });
 
-test("the environment keeps our settings, and neither an invitation nor the terminal's", () => {
+test('the environment file keeps mesozoo settings, but not the join token or terminal variables', () => {
   const env = { PATH: '/a/node_modules/.bin:.:/usr/bin', MESOZOO_GPUS: 'a"$b', TERM: 'xterm' };
-  expect(environmentText({ ...env, MESOZOO_INVITATION: 'mz1' })).toBe(
+  expect(renderEnvironment({ ...env, MESOZOO_INVITATION: 'mz1' })).toBe(
     'PATH="/usr/bin"\nMESOZOO_GPUS="a\\"\\$b"\n',
   );
 });

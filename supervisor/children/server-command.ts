@@ -1,23 +1,25 @@
-/** How a coord, a master or an agent is started on this machine. */
+/** Builds the command line that starts a coord, master or agent. */
 import { programStart } from '../../runtime/process/programs.ts';
 
 export type ServerKind = 'coord' | 'master' | 'agent';
 
 /**
- * A young generation that fits the processor's cache: a fifth less work under load than with V8's own choice, and a
- * quarter less memory, for a coord. A master works as much as without, in 30 MB less. As in docker-compose.yml and
- * `npm run bench:scheduler`.
+ * A young generation that fits the CPU cache. Compared with V8's default, a coord under load uses
+ * 20 % less CPU and 25 % less memory; a master uses the same CPU and 30 MB less. Keep in step with
+ * docker-compose.yml and `npm run bench:scheduler`.
  */
 const SMALL_YOUNG_GENERATION = ['--max-semi-space-size=8'];
 
-/** An agent has no hot loops: V8's best compiler took an eighth of its time. */
+/** An agent has no hot loops, and V8's top-tier compiler took an eighth of its CPU time. */
 const QUICK_COMPILERS_ONLY = ['--max-opt=2'];
 
-/** The C library would keep a heap for each of V8's threads, and never give its end back: 7 MB. As in cli/quick.cjs. */
+/**
+ * Otherwise glibc keeps a malloc arena for each V8 thread and never trims them, which costs 7 MB.
+ */
 export const SERVER_ENV = { MALLOC_ARENA_MAX: '1' } as const;
 
-/** Node, its flags and the program; the server's own options follow. */
-export function serverCommand(kind: ServerKind): [string, ...string[]] {
+/** Returns Node, its flags and the program. The caller appends the server's options. */
+export function buildServerCommand(kind: ServerKind): [string, ...string[]] {
   const compilers = kind === 'agent' ? QUICK_COMPILERS_ONLY : [];
   return [process.execPath, ...SMALL_YOUNG_GENERATION, ...compilers, ...programStart(kind)];
 }

@@ -1,109 +1,135 @@
-/** Tasks outlive their agent. When the cluster stops, those of an agent that is not there to end them are ended here. */
+/**
+ * Tasks outlive their agent. This module kills the tasks of agents that are no longer running, and
+ * reports tasks that a stop has ended.
+ */
+
 import { spawn } from 'node:child_process';
 import { closeSync, existsSync, openSync, readdirSync } from 'node:fs';
 import type { Transport } from '../../actors/ports/actor.ts';
-import type { Terminal } from '../../cli/up/terminal.ts';
 import { decode } from '../../protocol/core/codec.ts';
-import { subjectsOf } from '../../protocol/nats/subjects.ts';
+import { createSubjects } from '../../protocol/nats/subjects.ts';
 import type { TaskEvent } from '../../protocol/tasks/task-api.ts';
 import { isFinal } from '../../protocol/tasks/task-states.ts';
+import { formatStateName, formatTaskLabel } from '../../protocol/tasks/text/task-label.ts';
 import { readStopNote } from '../../runtime/agent/host/stop-note.ts';
 import { DEFAULT_CLUSTER } from '../../runtime/nats/cluster-name.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
-import { loneAgentVariables } from '../hosts/join/enrolment.ts';
-import { serverCommand } from './server-command.ts';
+import type { Reporter } from '../core/reporter.ts';
+import { readAgentOnlyEnv } from '../hosts/model/enrollment.ts';
+import { buildServerCommand } from './server-command.ts';
 
 const CLEANUP_MS = 30_000;
-/** Nothing listens there. */
+/** An address where nothing listens. */
 const NO_NATS = 'nats://127.0.0.1:1';
 
-/** `agent-1`, …: all that have ever run from this directory, but for the first `but`. */
-export function agentsOf(data: DataDirectory, but = 0): readonly string[] {
+/**
+ * Lists the agents (`agent-1`, …) that have ever run from this directory, without the first
+ * `skipCount`.
+ */
+export function listAgents(data: DataDirectory, skipCount = 0): readonly string[] {
   const names = existsSync(data.path) ? readdirSync(data.path) : [];
-  return names.filter((name) => numberOf(name) > but);
+  return names.filter((name) => parseAgentNumber(name) > skipCount);
 }
 
-function numberOf(name: string): number {
+function parseAgentNumber(name: string): number {
   return Number(/^agent-(\d+)$/.exec(name)?.[1]);
 }
 
 /**
- * Runs `--recover cleanup` for those of the agents that may have left tasks; they must not run themselves.
- * `env`: with MESOZOO_NATS, masters are told at once. Says whether there was such an agent.
+ * Runs `--recover cleanup` for each of the agents that may have left tasks; the agents must not be
+ * running. If `env` has MESOZOO_NATS, the masters are notified immediately. Returns whether any
+ * agent needed a cleanup.
  */
-export async function endLeftTasks(
+export async function cleanUpTasks(
   data: DataDirectory,
   agents: readonly string[],
   env: Readonly<Record<string, string>> = {},
 ): Promise<boolean> {
   const unclean = agents.filter((name) => mayHaveTasks(data, name));
-  // One that fails leaves no note, and `tellEndedTasks` says so.
-  await Promise.allSettled(unclean.map((name) => cleanUp(data, name, env)));
+  // A failed cleanup leaves no stop record, which `reportStoppedTasks` reports.
+  await Promise.allSettled(unclean.map((name) => runCleanupAgent(data, name, env)));
   return unclean.length > 0;
 }
 
-/** Those of a former start with more than `count` agents: nobody would find their tasks again. */
-export async function retireAgents(
-  terminal: Terminal,
+/**
+ * Kills the tasks of agents from a previous start with more than `count` agents, since no agent
+ * would recover them.
+ */
+export async function cleanUpRetiredAgents(
+  reporter: Reporter,
   data: DataDirectory,
   count: number,
 ): Promise<void> {
-  const former = agentsOf(data, count);
-  if (former.length === 0) return;
-  const all = Math.max(...former.map(numberOf));
-  terminal.line(
-    `    not started: ${former.join(', ')}; their output and volumes need --agents ${all}`,
+  const retired = listAgents(data, count);
+  if (retired.length === 0) return;
+  const neededCount = Math.max(...retired.map(parseAgentNumber));
+  reporter.line(
+    `    not started: ${retired.join(', ')}; use --agents ${neededCount} to reach their output and volumes`,
   );
   const sinceMs = Date.now();
-  if (await endLeftTasks(data, former)) tellEndedTasks(terminal, data, former, sinceMs);
+  if (await cleanUpTasks(data, retired)) reportStoppedTasks(reporter, data, retired, sinceMs);
 }
 
-/** Each task that ends from now on, whoever owns it. */
-export function tellTaskEnds(terminal: Terminal, transport: Transport): void {
-  for (const subjects of [subjectsOf(DEFAULT_CLUSTER), subjectsOf(DEFAULT_CLUSTER, '*')])
+/** Reports every task that reaches a final state from now on, whichever user owns it. */
+export function reportTaskCompletions(reporter: Reporter, transport: Transport): void {
+  for (const subjects of [createSubjects(DEFAULT_CLUSTER), createSubjects(DEFAULT_CLUSTER, '*')])
     transport.subscribe(subjects.taskEvents('*'), ({ payload }) => {
-      const { name, taskId, state } = decode(payload).value as unknown as TaskEvent;
-      if (isFinal(state)) terminal.line(`    ${name} ${terminal.dim(taskId)} ${state}`);
+      const { name, taskId, number, state } = decode(payload).value as unknown as TaskEvent;
+      if (isFinal(state))
+        reporter.line(
+          `    task ${formatTaskLabel({ taskId, number, name })} ${formatStateName(state)}`,
+        );
     });
 }
 
-/** By these agents, since that wall time. */
-export function tellEndedTasks(
-  terminal: Terminal,
+/** Reports how many tasks these agents have stopped since the wall-clock time `sinceMs`. */
+export function reportStoppedTasks(
+  reporter: Reporter,
   data: DataDirectory,
   agents: readonly string[],
   sinceMs: number,
 ): void {
-  let ended = 0;
+  let stoppedCount = 0;
   for (const name of agents) {
-    const note = readStopNote(data.of(name));
-    if (note !== undefined && note.atMs >= sinceMs) ended += note.ended;
+    const stopRecord = readStopNote(data.resolve(name));
+    if (stopRecord !== undefined && stopRecord.atMs >= sinceMs) stoppedCount += stopRecord.ended;
     if (mayHaveTasks(data, name))
-      terminal.problem(`tasks of ${name} may still run: see ${data.logOf(name)}`);
+      reporter.error(`tasks of ${name} may still be running: see ${data.logPath(name)}`);
   }
-  terminal.line(`    ${ended} running ${ended === 1 ? 'task was' : 'tasks were'} ended`);
+  reporter.line(
+    `    ${stoppedCount} running ${stoppedCount === 1 ? 'task was' : 'tasks were'} stopped`,
+  );
 }
 
 function mayHaveTasks(data: DataDirectory, name: string): boolean {
-  const sandboxes = `${data.of(name)}/sandboxes`;
-  if (readStopNote(data.of(name))?.running === 0 || !existsSync(sandboxes)) return false;
+  const sandboxes = `${data.resolve(name)}/sandboxes`;
+  if (readStopNote(data.resolve(name))?.running === 0 || !existsSync(sandboxes)) return false;
   return readdirSync(sandboxes).some((sandbox) => !sandbox.startsWith('.'));
 }
 
-function sharedVariables(data: DataDirectory) {
+function buildSharedEnv(data: DataDirectory) {
   const { agent, system } = data.secrets();
   return { MESOZOO_NATS: NO_NATS, MESOZOO_AGENT_SECRET: agent, MESOZOO_SYSTEM_SECRET: system };
 }
 
-async function cleanUp(data: DataDirectory, name: string, env: object): Promise<void> {
-  const own = loneAgentVariables(data) ?? sharedVariables(data);
-  const args = ['--name', name, '--data', data.of(name), '--http', 'off', '--recover', 'cleanup'];
-  const log = openSync(data.logOf(name), 'a', 0o600);
-  const [node, ...start] = serverCommand('agent');
+async function runCleanupAgent(data: DataDirectory, name: string, env: object): Promise<void> {
+  const agentEnv = readAgentOnlyEnv(data) ?? buildSharedEnv(data);
+  const args = [
+    '--name',
+    name,
+    '--data',
+    data.resolve(name),
+    '--http',
+    'off',
+    '--recover',
+    'cleanup',
+  ];
+  const log = openSync(data.logPath(name), 'a', 0o600);
+  const [node, ...start] = buildServerCommand('agent');
   const child = spawn(node, [...start, ...args], {
     detached: true,
     stdio: ['ignore', log, log],
-    env: { ...process.env, ...own, ...env },
+    env: { ...process.env, ...agentEnv, ...env },
     timeout: CLEANUP_MS,
     killSignal: 'SIGKILL',
   });

@@ -2,8 +2,8 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { assertNoSupervisor, lockForSupervisor } from '../children/leftovers.ts';
-import { startOf } from '../children/process-identity.ts';
+import { assertNoSupervisor, lockForSupervisor } from '../children/orphans.ts';
+import { readStartTime } from '../core/process-identity.ts';
 import { DataDirectory } from './data-directory.ts';
 
 let path: string;
@@ -13,29 +13,29 @@ beforeEach(() => {
 afterEach(() => rmSync(path, { recursive: true }));
 
 describe('the data directory', () => {
-  it('holds a new cluster of three coords, and the same one at the next start', () => {
+  it('creates a cluster of three coords, and reopens the same one', () => {
     const first = new DataDirectory(path).openCluster(undefined);
-    expect(first).toMatchObject({ coords: [1, 2, 3], begunCoords: [] });
+    expect(first).toMatchObject({ coords: [1, 2, 3], initializedCoords: [] });
     expect(new DataDirectory(path).openCluster(undefined)).toEqual(first);
     expect(new DataDirectory(path).openCluster(3)).toEqual(first);
   });
 
-  it('remembers which coords have begun', () => {
+  it('records which coords are initialized', () => {
     const data = new DataDirectory(path);
-    data.markBegun(data.markBegun(data.openCluster(5), [4, 2]), [2, 5]);
+    data.markInitialized(data.markInitialized(data.openCluster(5), [4, 2]), [2, 5]);
     expect(data.openCluster(undefined)).toMatchObject({
       coords: [1, 2, 3, 4, 5],
-      begunCoords: [2, 4, 5],
+      initializedCoords: [2, 4, 5],
     });
   });
 
-  it('refuses another number of coords, and says what to do', () => {
+  it('rejects another number of coords, and names the remedy', () => {
     const data = new DataDirectory(path);
     data.openCluster(3);
     expect(() => data.openCluster(5)).toThrow(/3 coords, not 5.*--data/);
   });
 
-  it('tells what cannot be one', () => {
+  it('rejects a path that is not a directory', () => {
     const file = join(path, 'file');
     writeFileSync(file, '');
     expect(() => new DataDirectory(file).processes()).toThrow(/file cannot be read .*--data/);
@@ -43,10 +43,10 @@ describe('the data directory', () => {
 
   it.each([
     ['another format', '{"format":9,"version":"9.0.0"}', /mesozoo 9\.0\.0 in format 9.*--data/],
-    ['no format', '{}', /something else in format \?/],
-    ['no JSON', 'xyz', /not readable/],
-    ['a cluster without an id', '{"format":2,"version":"0.1.0"}', /clusterId.*move .* away/],
-  ])('refuses data with %s, and says what to do', (_what, content, message) => {
+    ['no format', '{}', /an unknown program in format \?/],
+    ['no JSON', 'xyz', /not valid JSON/],
+    ['a cluster without an id', '{"format":3,"version":"0.1.0"}', /clusterId.*move .* away/],
+  ])('rejects data with %s, and names the remedy', (_what, content, message) => {
     writeFileSync(join(path, 'cluster.json'), content);
     expect(() => new DataDirectory(path).openCluster(undefined)).toThrow(
       expect.objectContaining({
@@ -57,7 +57,7 @@ describe('the data directory', () => {
     expect(readFileSync(join(path, 'cluster.json'), 'utf8')).toBe(content);
   });
 
-  it('makes secrets once, each beginning with a letter and an underscore, for nobody else to read', () => {
+  it('generates the secrets once, with an s_ prefix, readable only by the owner', () => {
     const secrets = new DataDirectory(path).secrets();
     expect(new Set(Object.values(secrets)).size).toBe(5);
     for (const secret of Object.values(secrets)) expect(secret).toMatch(/^s_[0-9a-f]{36}$/);
@@ -65,36 +65,39 @@ describe('the data directory', () => {
     expect(new DataDirectory(path).secrets()).toEqual(secrets);
   });
 
-  it.runIf(process.getuid?.() === 0)('lets tasks of other users pass, and see nothing', () => {
-    new DataDirectory(path).openCluster(undefined);
-    new DataDirectory(path).secrets();
-    const mode = (name: string) => statSync(join(path, name)).mode & 0o777;
-    expect(mode('') & 0o077).toBe(0o011);
-    expect(['logs', 'cluster.json', 'secrets.json'].map((name) => mode(name) & 0o077)).toEqual([
-      0, 0, 0,
-    ]);
-  });
+  it.runIf(process.getuid?.() === 0)(
+    'is traversable but not readable for tasks of other users',
+    () => {
+      new DataDirectory(path).openCluster(undefined);
+      new DataDirectory(path).secrets();
+      const mode = (name: string) => statSync(join(path, name)).mode & 0o777;
+      expect(mode('') & 0o077).toBe(0o011);
+      expect(['logs', 'cluster.json', 'secrets.json'].map((name) => mode(name) & 0o077)).toEqual([
+        0, 0, 0,
+      ]);
+    },
+  );
 
   it.runIf(process.platform === 'linux')(
-    'lets one supervisor begin in it, and names the other one',
+    'can be locked by one supervisor, whose pid a second one reports',
     async () => {
       const data = new DataDirectory(path);
       const unlock = await lockForSupervisor(data);
       await expect(lockForSupervisor(data)).rejects.toThrow('in use by another process');
       const second = lockForSupervisor(data);
-      const startedAt = startOf(process.pid) ?? '';
-      data.recordProcesses({ supervisor: { pid: process.pid, startedAt }, parts: [] });
+      const startedAt = readStartTime(process.pid) ?? '';
+      data.recordProcesses({ supervisor: { pid: process.pid, startedAt }, children: [] });
       await expect(second).rejects.toThrow(`supervisor is process ${process.pid}`);
       unlock();
     },
   );
 
-  it('lets one supervisor work in it, and the next one after that has gone', () => {
+  it('is free again after its supervisor has exited', () => {
     const data = new DataDirectory(path);
-    const startedAt = startOf(process.pid) ?? '';
-    data.recordProcesses({ supervisor: { pid: process.pid, startedAt }, parts: [] });
+    const startedAt = readStartTime(process.pid) ?? '';
+    data.recordProcesses({ supervisor: { pid: process.pid, startedAt }, children: [] });
     expect(() => assertNoSupervisor(data)).toThrow(`process ${process.pid}`);
-    data.recordProcesses({ supervisor: { pid: process.pid, startedAt: 'before' }, parts: [] });
+    data.recordProcesses({ supervisor: { pid: process.pid, startedAt: 'before' }, children: [] });
     expect(() => assertNoSupervisor(data)).not.toThrow();
   });
 });

@@ -1,6 +1,6 @@
 /**
- * What the supervisor keeps in the data directory: which cluster lies there and in which format, the secrets, and
- * the processes that it started.
+ * The supervisor's files in the data directory: the cluster's id and format version, its coords,
+ * its secrets, and the running processes.
  */
 import { randomBytes } from 'node:crypto';
 import {
@@ -20,32 +20,48 @@ import { z } from 'zod';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { makePassable } from '../../runtime/agent/host/passable.ts';
 import { version } from '../../runtime/process/version.ts';
-import type { RecordedProcess } from '../children/process-identity.ts';
+import type { ProcessIdentity } from '../core/process-identity.ts';
 
-/** Of everything below the data directory; a greater number means that an older program cannot read it. */
-const FORMAT = 2;
+/**
+ * The format version of everything in the data directory. A program refuses any version but its
+ * own.
+ */
+const FORMAT = 3;
 
 const clusterFile = z.object({
   format: z.int(),
   version: z.string(),
   clusterId: z.string(),
-  /** Those that founded it, if they are of this machine; `coords.json` says which there are. */
+  /**
+   * The coords that bootstrapped the cluster, if it was bootstrapped on this host. `coords.json`
+   * has the current ones.
+   */
   coords: z.array(z.int().min(1).max(255)),
   /**
-   * Coords that were seen at work once: they have their data, and are never told to create the cluster again. One that
-   * was never seen has promised nothing to anybody, and is to begin as the others did, whoever leads by then.
+   * Coords that have responded at least once. They have their data and are never bootstrapped
+   * again. A coord that has never responded has made no Paxos promise, so it can safely bootstrap
+   * later, even after the others have a leader.
    */
-  begunCoords: z.array(z.int()).default([]),
+  initializedCoords: z.array(z.int()).default([]),
 });
 export type ClusterRecord = z.infer<typeof clusterFile>;
 
-/** Written by `mesozoo coord`, and by nobody else; followed by the supervisor, which starts and stops what it says. */
+/**
+ * The desired set of local coords. `mesozoo coord` writes it, and the supervisor starts and stops
+ * coords to match.
+ */
 const coordsFile = z.object({
-  /** Those that run here, whether they are members already, still, or not. */
+  /** The coords that run on this host, whether or not they are members of the quorum. */
   present: z.array(z.int().min(1).max(255)),
-  /** The greatest number that was ever given: none is given again, since it stands for the promises of one disk. */
-  given: z.int().min(0).max(255),
-  /** Was started and is to become a member: who repeats the command goes on with it. */
+  /**
+   * The highest coord number ever assigned. Numbers are not reused, because each stands for the
+   * promises on one disk.
+   */
+  lastNumber: z.int().min(0).max(255),
+  /**
+   * A coord that has been started but is not a member yet. Repeating `mesozoo coord add` resumes
+   * with it.
+   */
   joining: z.int().optional(),
 });
 export type CoordsRecord = z.infer<typeof coordsFile>;
@@ -56,13 +72,15 @@ export type Secrets = Readonly<Record<(typeof secretNames)[number], string>>;
 const processesFile = z.object({
   supervisor: z.object({ pid: z.int(), startedAt: z.string() }).optional(),
   natsUrl: z.string().optional(),
-  /** With the file below: which ports a further coord gets. */
+  /** `portOffset` and `zooCfg` determine the ports of an added coord. */
   portOffset: z.int().optional(),
   zooCfg: z.string().optional(),
-  parts: z.array(z.object({ name: z.string(), pid: z.int(), startedAt: z.string() })),
+  children: z
+    .array(z.object({ name: z.string(), pid: z.int(), startedAt: z.string() }))
+    .default([]),
 });
 export type ProcessesRecord = z.infer<typeof processesFile>;
-export type PartRecord = RecordedProcess & { readonly name: string };
+export type ChildRecord = ProcessIdentity & { readonly name: string };
 
 const POLL_MS = 1000;
 
@@ -77,29 +95,29 @@ export class DataDirectory {
     return existsSync(this.file('cluster.json'));
   }
 
-  of(part: string): string {
-    return join(this.path, part);
+  resolve(name: string): string {
+    return join(this.path, name);
   }
 
-  logOf(part: string): string {
-    return join(this.path, 'logs', `${part}.log`);
+  logPath(name: string): string {
+    return join(this.path, 'logs', `${name}.log`);
   }
 
   /**
-   * The cluster that lies here, or a new one of so many coords. Throws WRONG_DATA_DIRECTORY when it has another
-   * format, or another number of coords than asked for.
+   * Opens the cluster in this directory, or creates one with `coords` coords. Throws
+   * WRONG_DATA_DIRECTORY if the existing cluster has another format or another number of coords.
    */
   openCluster(coords: number | undefined): ClusterRecord {
     makePassable(this.path);
     mkdirSync(join(this.path, 'logs'), { recursive: true, mode: 0o700 });
-    const found = this.readCluster();
-    if (found === undefined) {
+    const existing = this.readCluster();
+    if (existing === undefined) {
       const created: ClusterRecord = {
         format: FORMAT,
         version,
         clusterId: `c-${randomBytes(8).toString('hex')}`,
         coords: Array.from({ length: coords ?? 3 }, (_, index) => index + 1),
-        begunCoords: [],
+        initializedCoords: [],
       };
       this.write('cluster.json', created);
       return created;
@@ -108,44 +126,50 @@ export class DataDirectory {
     if (coords !== undefined && coords !== length)
       throw new MesozooError(
         'WRONG_DATA_DIRECTORY',
-        `${this.path} holds a cluster of ${length} coords, not ${coords}: ` +
-          'start it without --coords, or give a new directory with --data DIR',
+        `${this.path} contains a cluster of ${length} coords, not ${coords}: ` +
+          'start it without --coords, or use a new directory with --data DIR',
       );
-    return found;
+    return existing;
   }
 
-  /** Of a machine that has joined a cluster, with no coord or one that is to become a member. Again: changes nothing. */
-  adoptCluster(clusterId: string, coords: readonly number[]): void {
+  /**
+   * Initializes the directory of a joined host, which has no coord or one that is about to become a
+   * member. Idempotent.
+   */
+  initJoinedCluster(clusterId: string, coords: readonly number[]): void {
     if (this.exists()) return;
-    this.recordCoords({ present: [...coords], given: coords[0] ?? 0, joining: coords[0] });
+    this.recordCoords({ present: [...coords], lastNumber: coords[0] ?? 0, joining: coords[0] });
     this.write('cluster.json', { format: FORMAT, version, clusterId, coords: [] });
   }
 
-  /** For as long as the process lives. */
-  onCoordsWritten(handler: () => void): void {
+  /** Calls `handler` whenever `coords.json` is written, for the lifetime of the process. */
+  onCoordsChanged(handler: () => void): void {
     const poll = () => watchFile(this.file('coords.json'), { interval: POLL_MS }, handler);
     try {
       watch(this.path, (_, name) => name === 'coords.json' && handler()).once('error', poll);
     } catch {
-      // The account has used up its watches, as editors do.
+      // The account has exhausted its inotify watches, as editors often do.
       poll();
     }
   }
 
-  /** Those of the first start, until others were added or removed. Throws WRONG_DATA_DIRECTORY. */
+  /**
+   * Returns the current coords; these are the initial ones until one is added or removed. Throws
+   * WRONG_DATA_DIRECTORY.
+   */
   coords(): CoordsRecord {
     const content = this.read('coords.json');
     if (content === undefined) {
       const present = this.readCluster()?.coords;
       if (present === undefined)
         throw new MesozooError('WRONG_DATA_DIRECTORY', `there is no cluster in ${this.path}`);
-      return { present, given: Math.max(...present) };
+      return { present, lastNumber: Math.max(...present) };
     }
     const record = coordsFile.safeParse(content);
     if (record.success) return record.data;
     throw new MesozooError(
       'WRONG_DATA_DIRECTORY',
-      `${this.file('coords.json')} is not what mesozoo wrote (${record.error.issues[0]?.message})`,
+      `${this.file('coords.json')} is invalid (${record.error.issues[0]?.message})`,
     );
   }
 
@@ -153,35 +177,38 @@ export class DataDirectory {
     this.write('coords.json', record);
   }
 
-  markBegun(cluster: ClusterRecord, seen: Iterable<number>): ClusterRecord {
-    const begun = new Set([...cluster.begunCoords, ...seen]);
-    if (begun.size === cluster.begunCoords.length) return cluster;
-    const marked = { ...cluster, begunCoords: [...begun].sort((one, other) => one - other) };
+  markInitialized(cluster: ClusterRecord, seen: Iterable<number>): ClusterRecord {
+    const begun = new Set([...cluster.initializedCoords, ...seen]);
+    if (begun.size === cluster.initializedCoords.length) return cluster;
+    const marked = { ...cluster, initializedCoords: [...begun].sort((one, other) => one - other) };
     this.write('cluster.json', marked);
     return marked;
   }
 
-  /** Made at the first start. Each begins with a letter and an underscore: nats-server reads bare numbers as numbers. */
+  /**
+   * Reads the secrets, generating them at the first start. Each begins with `s_`, because
+   * nats-server would parse bare digits as a number.
+   */
   secrets(): Secrets {
     const content = this.read('secrets.json');
     if (content !== undefined)
       return z
         .object(Object.fromEntries(secretNames.map((name) => [name, z.string().min(1)])))
         .parse(content) as Secrets;
-    const made = Object.fromEntries(
+    const generated = Object.fromEntries(
       secretNames.map((name) => [name, `s_${randomBytes(18).toString('hex')}`]),
     ) as Secrets;
-    this.write('secrets.json', made);
-    return made;
+    this.write('secrets.json', generated);
+    return generated;
   }
 
   processes(): ProcessesRecord {
     const content = this.read('processes.json');
-    return content === undefined ? { parts: [] } : processesFile.parse(content);
+    return content === undefined ? { children: [] } : processesFile.parse(content);
   }
 
   recordProcesses(record: ProcessesRecord): void {
-    // Not synced: after a failure of the machine none of these processes lives.
+    // No fsync: after a crash of the host, none of these processes exists.
     this.write('processes.json', record, false);
   }
 
@@ -190,21 +217,21 @@ export class DataDirectory {
     if (content === undefined) return undefined;
     const format = z.object({ format: z.int(), version: z.string() }).safeParse(content);
     if (!format.success || format.data.format !== FORMAT) {
-      const [found, by] = format.success
+      const [existing, writer] = format.success
         ? [format.data.format, `mesozoo ${format.data.version}`]
-        : ['?', 'something else'];
+        : ['?', 'an unknown program'];
       throw new MesozooError(
         'WRONG_DATA_DIRECTORY',
-        `${this.path} was written by ${by} in format ${found}, this is mesozoo ${version} with format ${FORMAT}: ` +
-          'run the version that wrote it, or give a new directory with --data DIR',
+        `${this.path} was written by ${writer} in format ${existing}, but mesozoo ${version} needs format ${FORMAT}: ` +
+          'run the version that wrote it, or use a new directory with --data DIR',
       );
     }
     const record = clusterFile.safeParse(content);
     if (!record.success)
       throw new MesozooError(
         'WRONG_DATA_DIRECTORY',
-        `${this.file('cluster.json')} is not what mesozoo wrote (${record.error.issues[0]?.path.join('.')}: ` +
-          `${record.error.issues[0]?.message}): move ${this.path} away to start anew`,
+        `${this.file('cluster.json')} is invalid (${record.error.issues[0]?.path.join('.')}: ` +
+          `${record.error.issues[0]?.message}): move ${this.path} away to start a new cluster`,
       );
     return record.data;
   }
@@ -213,7 +240,7 @@ export class DataDirectory {
     return join(this.path, name);
   }
 
-  /** A file of JSON; undefined where there is none. Throws WRONG_DATA_DIRECTORY. */
+  /** Reads a JSON file; returns undefined if it does not exist. Throws WRONG_DATA_DIRECTORY. */
   read(name: string): unknown {
     let content: string;
     try {
@@ -223,7 +250,7 @@ export class DataDirectory {
       if (code === 'ENOENT') return undefined;
       throw new MesozooError(
         'WRONG_DATA_DIRECTORY',
-        `${this.path} cannot be read as a data directory (${code}): give another one with --data DIR`,
+        `${this.path} cannot be read as a data directory (${code}): choose another one with --data DIR`,
         { cause: error },
       );
     }
@@ -232,7 +259,7 @@ export class DataDirectory {
     } catch (cause) {
       throw new MesozooError(
         'WRONG_DATA_DIRECTORY',
-        `${this.file(name)} is not readable (${(cause as Error).message}): move ${this.path} away to start anew`,
+        `${this.file(name)} is not valid JSON (${(cause as Error).message}): move ${this.path} away to start a new cluster`,
         { cause },
       );
     }
@@ -242,12 +269,12 @@ export class DataDirectory {
     this.writeText(name, `${JSON.stringify(content, null, 2)}\n`, synced);
   }
 
-  /** For this account alone. The old content or the new one, whatever happens in between. */
+  /** Replaces a file atomically. Only the owner can read it. */
   writeText(name: string, text: string, synced = true): void {
     const path = this.file(name);
     const descriptor = openSync(`${path}.new`, 'w', 0o600);
     try {
-      // Not writeSync: that may write a part of it on a disk that is nearly full.
+      // Not writeSync, which may write only part of the text on a nearly full disk.
       writeFileSync(descriptor, text);
       if (synced) fsyncSync(descriptor);
     } finally {

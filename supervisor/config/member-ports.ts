@@ -1,18 +1,18 @@
-/** Where clients, monitors and browsers find each coord of a cluster on this machine. */
+/** The ports on which each local coord serves ZooKeeper clients, admin commands and metrics. */
 import { MesozooError } from '../../protocol/core/errors.ts';
-import { whyNotFree } from './port-probe.ts';
+import { probePort } from './port-probe.ts';
 import type { ZooCfgFile } from './zoo-cfg-file.ts';
 
 export interface MemberPorts {
   readonly client: number;
   readonly secure: number | undefined;
-  /** The admin commands, and metrics. */
+  /** Serves the admin commands and metrics. */
   readonly admin: number | undefined;
-  /** Metrics at a port of their own. */
+  /** A dedicated metrics port. */
   readonly metrics: number | undefined;
 }
 
-/** Where all members listen, each at its own port. */
+/** The listen address for each kind of port, shared by all local members. */
 export type MemberHosts = Readonly<Record<keyof MemberPorts, string>>;
 
 export const LOOPBACK = '127.0.0.1';
@@ -23,7 +23,7 @@ export const loopback: MemberHosts = {
   metrics: LOOPBACK,
 };
 
-/** Of the first member, without a zoo.cfg. */
+/** The ports of member 1 without a zoo.cfg. */
 export const firstPorts: MemberPorts = {
   client: 2181,
   secure: undefined,
@@ -38,28 +38,29 @@ const kinds = [
   ['metrics', 'metricsProvider.httpPort'],
 ] as const;
 
-/** The members of one machine follow each other, unless a `server.N` line says where clients connect. */
-export function memberPorts(
+/** Members on one host get consecutive ports, unless a `server.N` line sets the client port. */
+export function getMemberPorts(
   member: number,
   portOffset: number,
   file?: Pick<ZooCfgFile, 'ports' | 'clientPorts'>,
 ): MemberPorts {
   const first = file?.ports ?? firstPorts;
-  const moved = (port: number | undefined) =>
+  const shift = (port: number | undefined) =>
     port === undefined ? undefined : port + member - 1 + portOffset;
-  const own = file?.clientPorts.get(member);
+  const configured = file?.clientPorts.get(member);
   return {
-    client: own === undefined ? first.client + member - 1 + portOffset : own + portOffset,
-    secure: moved(first.secure),
-    admin: moved(first.admin),
-    metrics: moved(first.metrics),
+    client:
+      configured === undefined ? first.client + member - 1 + portOffset : configured + portOffset,
+    secure: shift(first.secure),
+    admin: shift(first.admin),
+    metrics: shift(first.metrics),
   };
 }
 
-/** Throws BAD_ARGUMENT when two members would want one port. */
-export function checkPorts(ofMembers: readonly (readonly [member: number, MemberPorts])[]): void {
+/** Throws BAD_ARGUMENT if a port is assigned twice. */
+export function checkPorts(members: readonly (readonly [member: number, MemberPorts])[]): void {
   const taken = new Map<number, string>();
-  for (const [member, ports] of ofMembers)
+  for (const [member, ports] of members)
     for (const [kind, key] of kinds) {
       const port = ports[kind];
       if (port === undefined) continue;
@@ -68,39 +69,44 @@ export function checkPorts(ofMembers: readonly (readonly [member: number, Member
       if (other !== undefined)
         throw new MesozooError(
           'BAD_ARGUMENT',
-          `zoo.cfg: port ${port} would be ${other} and ${name}: ` +
-            'members on one machine have their ports in a row, so choose ones further apart',
+          `zoo.cfg: port ${port} would be both ${other} and ${name}: ` +
+            'members on one host use consecutive ports, so choose ports that are further apart',
         );
       taken.set(port, name);
     }
 }
 
 /**
- * Throws PORT_TAKEN where a member would not be reached by its clients: they would speak to whoever has the port, or to
- * nobody. Pages are of less use: a member whose port for them is taken goes without.
+ * Throws PORT_TAKEN if a client port is unavailable, since clients would then reach another program
+ * or nothing. HTTP ports are not checked: a member runs without one that is taken.
  */
 export async function assertClientPortsFree(
-  ofMembers: readonly MemberPorts[],
+  members: readonly MemberPorts[],
   hosts: MemberHosts,
 ): Promise<void> {
-  for (const ports of ofMembers)
+  for (const ports of members)
     for (const [kind, key] of [kinds[0], kinds[1]]) {
       const port = ports[kind];
-      const why = port === undefined ? undefined : await whyNotFree(port, hosts[kind]);
-      if (why === undefined) continue;
+      const errorCode = port === undefined ? undefined : await probePort(port, hosts[kind]);
+      if (errorCode === undefined) continue;
       const remedy =
-        why === 'EADDRNOTAVAIL'
-          ? `say another ${key}Address`
-          : `stop what uses it, say another ${key} with --zoo-cfg, or take other ports with --port-offset 100`;
+        errorCode === 'EADDRNOTAVAIL'
+          ? `set another ${key}Address`
+          : `stop the process that uses it, set another ${key} with --zoo-cfg, or shift all ports with --port-offset 100`;
       throw new MesozooError(
         'PORT_TAKEN',
-        `ZooKeeper clients cannot be served at ${hosts[kind]}:${port} (${why}): ${remedy}`,
+        `cannot listen for ZooKeeper clients on ${hosts[kind]}:${port} (${errorCode}): ${remedy}`,
       );
     }
 }
 
-/** For the process of a coord. */
-export function portArguments({ client, secure, admin, metrics }: MemberPorts): readonly string[] {
+/** Builds the port options of a coord's command line. */
+export function buildPortArguments({
+  client,
+  secure,
+  admin,
+  metrics,
+}: MemberPorts): readonly string[] {
   const argument = (name: string, port: number | undefined) =>
     port === undefined ? [] : [`--zookeeper-${name}`, String(port)];
   return [
@@ -111,29 +117,29 @@ export function portArguments({ client, secure, admin, metrics }: MemberPorts): 
   ];
 }
 
-/** For people, in the words of their configuration; whoever listens everywhere is found on this machine too. */
-export function addressLines(
-  ofMembers: readonly MemberPorts[],
+/** Formats the addresses for the startup summary. A wildcard address is shown as loopback. */
+export function formatAddressLines(
+  members: readonly MemberPorts[],
   hosts: MemberHosts,
 ): readonly string[] {
   const list = (kind: keyof MemberPorts) =>
-    ofMembers.flatMap(({ [kind]: port }) => (port === undefined ? [] : [port])).join(',');
+    members.flatMap(({ [kind]: port }) => (port === undefined ? [] : [port])).join(',');
   const host = (kind: keyof MemberPorts) => {
-    const own = hosts[kind];
-    if (own === '0.0.0.0' || own === '::') return LOOPBACK;
-    return own.includes(':') ? `[${own}]` : own;
+    const configured = hosts[kind];
+    if (configured === '0.0.0.0' || configured === '::') return LOOPBACK;
+    return configured.includes(':') ? `[${configured}]` : configured;
   };
-  const line = (what: string, kind: keyof MemberPorts) =>
-    list(kind) === '' ? [] : [`${what}: ${host(kind)}:${list(kind)}`];
-  const pages = (what: string, kind: 'admin' | 'metrics', path: string) => {
+  const line = (label: string, kind: keyof MemberPorts) =>
+    list(kind) === '' ? [] : [`${label}: ${host(kind)}:${list(kind)}`];
+  const urlLine = (label: string, kind: 'admin' | 'metrics', path: string) => {
     const [first, ...others] = list(kind).split(',');
-    const more = others.length === 0 ? '' : ` (and ${others.join(', ')})`;
-    return first === '' ? [] : [`${what}: http://${host(kind)}:${first}${path}${more}`];
+    const otherPorts = others.length === 0 ? '' : ` (and ${others.join(', ')})`;
+    return first === '' ? [] : [`${label}: http://${host(kind)}:${first}${path}${otherPorts}`];
   };
   return [
     ...line('ZooKeeper clients', 'client'),
     ...line('ZooKeeper clients with TLS', 'secure'),
-    ...pages('ZooKeeper admin commands', 'admin', '/commands'),
-    ...pages('Prometheus metrics', 'metrics', '/metrics'),
+    ...urlLine('ZooKeeper admin commands', 'admin', '/commands'),
+    ...urlLine('Prometheus metrics', 'metrics', '/metrics'),
   ];
 }

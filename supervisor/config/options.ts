@@ -1,34 +1,35 @@
-/** What `mesozoo up` can be told. */
+/** Parses and validates the options of `mesozoo up`. */
+
 import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { USUAL_DATA } from '../../cli/core/config/directory-cluster.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { attributes, ownResources } from '../../runtime/agent/host/agent-traits.ts';
 import { isPackage } from '../../runtime/process/version.ts';
+import { DEFAULT_DATA_DIRECTORY } from '../core/paths.ts';
 import { DataDirectory } from './data-directory.ts';
 
-/** Task ports are moved by the offset too: all must stay below 65536. */
+/** The offset also shifts task ports, which must stay below 65536. */
 const PORT_OFFSET_MAX = 30_000;
 
-/** A number in words; `Number` alone would take "" and "0x3". */
-const count = (least: number, most: number) => {
-  const asked = `expected a whole number from ${least} to ${most}`;
+/** Parses a decimal integer. `Number` alone would accept "" and "0x3". */
+const integerOption = (min: number, max: number) => {
+  const expected = `expected a whole number from ${min} to ${max}`;
   return z.coerce
     .string()
-    .regex(/^\d+$/, asked)
+    .regex(/^\d+$/, expected)
     .transform(Number)
-    .refine((value) => value >= least && value <= most, asked);
+    .refine((value) => value >= min && value <= max, expected);
 };
 
 const schema = z.strictObject({
   example: z.boolean().default(true),
-  data: z.string().min(1).default(USUAL_DATA),
-  coords: count(1, 7).optional(),
-  masters: count(1, 9).default(2),
-  agents: count(0, 100).default(1),
-  portOffset: count(0, PORT_OFFSET_MAX).default(0),
+  data: z.string().min(1).default(DEFAULT_DATA_DIRECTORY),
+  coords: integerOption(1, 7).optional(),
+  masters: integerOption(1, 9).default(2),
+  agents: integerOption(0, 100).default(1),
+  portOffset: integerOption(0, PORT_OFFSET_MAX).default(0),
   nats: z.string().min(1).optional(),
   credentials: z.string().min(1).optional(),
   anonymous: z.enum(['auto', 'on', 'off']).default('auto'),
@@ -40,12 +41,15 @@ const schema = z.strictObject({
     .string()
     .refine(
       (text) => ownResources.safeParse(text).success,
-      'amounts under names of your own, such as licence:3;token:0.5',
+      'expected custom resources with amounts, such as licence:3;token:0.5',
     )
     .optional(),
   attributes: z
     .string()
-    .refine((text) => attributes.safeParse(text).success, 'for example rack:a;zone:b')
+    .refine(
+      (text) => attributes.safeParse(text).success,
+      'expected names with values, such as rack:a;zone:b',
+    )
     .optional(),
   atBoot: z.boolean().optional(),
   detach: z.boolean().default(false),
@@ -54,35 +58,42 @@ const schema = z.strictObject({
 });
 export type UpOptions = z.output<typeof schema>;
 
-/** Throws BAD_ARGUMENT that names the option. */
-export function readUpOptions(given: Readonly<Record<string, unknown>>): UpOptions {
-  const result = schema.safeParse(given);
+/** Throws BAD_ARGUMENT naming the invalid option. */
+export function parseUpOptions(rawOptions: Readonly<Record<string, unknown>>): UpOptions {
+  const result = schema.safeParse(rawOptions);
   if (result.success) return result.data;
-  const problems = result.error.issues.map((issue) => {
+  const errors = result.error.issues.map((issue) => {
     const option = String(issue.path[0] ?? '').replace(
       /[A-Z]/g,
       (upper) => `-${upper.toLowerCase()}`,
     );
-    const value = given[String(issue.path[0])];
+    const value = rawOptions[String(issue.path[0])];
     return `--${option}: ${issue.message}${value === undefined ? '' : ` (given: ${String(value)})`}`;
   });
-  throw new MesozooError('BAD_ARGUMENT', problems.join('; '));
+  throw new MesozooError('BAD_ARGUMENT', errors.join('; '));
 }
 
-export function dataDirectoryOf(options: { readonly data?: string | undefined }): DataDirectory {
-  return new DataDirectory(options.data ?? usualData());
+export function resolveDataDirectory(options: {
+  readonly data?: string | undefined;
+}): DataDirectory {
+  return new DataDirectory(options.data ?? findDefaultDataDirectory());
 }
 
-/** A machine that the line of `mesozoo invite` has set up (supervisor/install/install.sh) is found from any directory, until it has left. */
-function usualData(): string {
-  if (!isPackage() || existsSync(USUAL_DATA)) return USUAL_DATA;
+/**
+ * Lets commands in any directory find the data of a host that the join command has set up
+ * (supervisor/install/install.sh), until that host leaves.
+ */
+function findDefaultDataDirectory(): string {
+  if (!isPackage() || existsSync(DEFAULT_DATA_DIRECTORY)) return DEFAULT_DATA_DIRECTORY;
   const joined =
     process.getuid?.() === 0 ? '/var/lib/mesozoo' : join(homedir(), '.local/state/mesozoo');
-  return existsSync(join(joined, 'tls')) ? joined : USUAL_DATA;
+  return existsSync(join(joined, 'tls')) ? joined : DEFAULT_DATA_DIRECTORY;
 }
 
-/** The options that are the agents', as these read them (runtime/process/config.ts). */
-export function agentVariables(options: UpOptions) {
+/**
+ * Translates the options for agents into their environment variables (runtime/process/config.ts).
+ */
+export function buildAgentEnv(options: UpOptions) {
   const { isolation, dockerSocket, containerMounts } = options;
   return {
     ...(options.resources !== undefined && { MESOZOO_RESOURCES: options.resources }),

@@ -1,11 +1,14 @@
-/** Whether somebody else could listen where a part of ours is to. */
+/** Checks whether a TCP port is available. */
 import { createServer } from 'node:net';
 
-/** The system's code for why nobody can listen there now (`EADDRINUSE`, …), or undefined where one can. */
-export function whyNotFree(port: number, host: string): Promise<string | undefined> {
+/**
+ * Tries to listen on the port. Resolves with the error code (`EADDRINUSE`, …), or undefined if the
+ * port is available.
+ */
+export function probePort(port: number, host: string): Promise<string | undefined> {
   const server = createServer();
   return new Promise((resolve) => {
-    server.once('error', ({ code }: NodeJS.ErrnoException) => resolve(code ?? 'no reason told'));
+    server.once('error', ({ code }: NodeJS.ErrnoException) => resolve(code ?? 'unknown error'));
     server.listen(port, host, () => server.close(() => resolve(undefined)));
   });
 }

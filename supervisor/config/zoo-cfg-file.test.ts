@@ -5,11 +5,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import {
-  addressLines,
   assertClientPortsFree,
   checkPorts,
+  formatAddressLines,
+  getMemberPorts,
   loopback,
-  memberPorts,
 } from './member-ports.ts';
 import { readZooCfgFile } from './zoo-cfg-file.ts';
 
@@ -19,83 +19,83 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(directory, { recursive: true }));
 
-function fileOf(text: string) {
+function readConfig(text: string) {
   const path = join(directory, 'zoo.cfg');
   writeFileSync(path, text);
   return readZooCfgFile(path);
 }
 
-it('what has no effect is named with its line, and what may have been meant', () => {
-  const { remarks } = fileOf('initLimit=5\ntickTme=2000\n');
-  expect(remarks[0]).toMatch(/^zoo.cfg line 1: initLimit has no effect: the quorum is Paxos/);
-  expect(remarks[1]).toBe(
+it('a key without effect is reported with its line and a suggestion', () => {
+  const { warnings } = readConfig('initLimit=5\ntickTme=2000\n');
+  expect(warnings[0]).toMatch(/^zoo.cfg line 1: initLimit has no effect: the quorum is Paxos/);
+  expect(warnings[1]).toBe(
     'zoo.cfg line 2: tickTme has no effect: ZooKeeper has no such key. Did you mean "tickTime"?',
   );
 });
 
-it('members have ports in a row, or those of their server lines', () => {
-  expect([1, 2, 3].map((member) => memberPorts(member, 0).client)).toEqual([2181, 2182, 2183]);
-  expect(memberPorts(2, 0)).toEqual({
+it('members get consecutive ports, or those of their server lines', () => {
+  expect([1, 2, 3].map((member) => getMemberPorts(member, 0).client)).toEqual([2181, 2182, 2183]);
+  expect(getMemberPorts(2, 0)).toEqual({
     client: 2182,
     secure: undefined,
     admin: 8182,
     metrics: undefined,
   });
-  expect(memberPorts(2, 100, fileOf('clientPort=3000')).client).toBe(3101);
-  expect(memberPorts(2, 0, fileOf('server.2=a:1:2;2999')).client).toBe(2999);
+  expect(getMemberPorts(2, 100, readConfig('clientPort=3000')).client).toBe(3101);
+  expect(getMemberPorts(2, 0, readConfig('server.2=a:1:2;2999')).client).toBe(2999);
 });
 
-it('the ports of a file are moved for each member, all alike', () => {
+it('all ports of a zoo.cfg are shifted equally for each member', () => {
   const file = {
     ports: { client: 3000, secure: 3100, admin: 3200, metrics: 3300 },
     clientPorts: new Map<number, number>(),
   };
-  expect(memberPorts(3, 20, file)).toEqual({
+  expect(getMemberPorts(3, 20, file)).toEqual({
     client: 3022,
     secure: 3122,
     admin: 3222,
     metrics: 3322,
   });
-  expect(memberPorts(1, 0, fileOf('admin.enableServer=false')).admin).toBeUndefined();
+  expect(getMemberPorts(1, 0, readConfig('admin.enableServer=false')).admin).toBeUndefined();
 });
 
-it('members that would want one port are refused, with both keys', () => {
-  const file = fileOf('clientPort=3000\nadmin.serverPort=3001');
-  const ports = [1, 2].map((member) => [member, memberPorts(member, 0, file)] as const);
+it('a port conflict between members is rejected, naming both keys', () => {
+  const file = readConfig('clientPort=3000\nadmin.serverPort=3001');
+  const ports = [1, 2].map((member) => [member, getMemberPorts(member, 0, file)] as const);
   expect(() => checkPorts(ports)).toThrow(
-    'port 3001 would be admin.serverPort of coord-1 and clientPort of coord-2',
+    'port 3001 would be both admin.serverPort of coord-1 and clientPort of coord-2',
   );
 });
 
-describe('where clients are served', () => {
-  it('is told as the file says, and on this machine where that is everywhere', () => {
-    const told = (text: string) => {
-      const file = fileOf(`${text}\nadmin.serverPort=3200`);
-      return addressLines([memberPorts(1, 0, file)], file.hosts);
+describe('the client address', () => {
+  it('is shown as configured, or as loopback for a wildcard', () => {
+    const format = (text: string) => {
+      const file = readConfig(`${text}\nadmin.serverPort=3200`);
+      return formatAddressLines([getMemberPorts(1, 0, file)], file.hosts);
     };
-    expect(told('clientPortAddress=192.0.2.1')).toEqual([
+    expect(format('clientPortAddress=192.0.2.1')).toEqual([
       'ZooKeeper clients: 192.0.2.1:2181',
       'ZooKeeper admin commands: http://192.0.2.1:3200/commands',
     ]);
-    expect(told('clientPortAddress=0.0.0.0')[0]).toBe('ZooKeeper clients: 127.0.0.1:2181');
-    expect(told('clientPortAddress=::1\nadmin.serverAddress=127.0.0.1')).toEqual([
+    expect(format('clientPortAddress=0.0.0.0')[0]).toBe('ZooKeeper clients: 127.0.0.1:2181');
+    expect(format('clientPortAddress=::1\nadmin.serverAddress=127.0.0.1')).toEqual([
       'ZooKeeper clients: [::1]:2181',
       'ZooKeeper admin commands: http://127.0.0.1:3200/commands',
     ]);
-    expect(addressLines([memberPorts(1, 0)], loopback)[0]).toBe(
+    expect(formatAddressLines([getMemberPorts(1, 0)], loopback)[0]).toBe(
       'ZooKeeper clients: 127.0.0.1:2181',
     );
   });
 
-  it('has to be free, or a cluster would send its clients to somebody else', async () => {
+  it('must be free, or clients would reach another program', async () => {
     const other = createServer().listen(0, '127.0.0.1');
     await once(other, 'listening');
     const { port } = other.address() as AddressInfo;
-    const ports = { ...memberPorts(1, 0), client: port };
+    const ports = { ...getMemberPorts(1, 0), client: port };
     await expect(assertClientPortsFree([ports], loopback)).rejects.toMatchObject({
       code: 'PORT_TAKEN',
       message: expect.stringMatching(
-        `^ZooKeeper clients cannot be served at 127.0.0.1:${port} \\(EADDRINUSE\\): stop what uses it`,
+        `^cannot listen for ZooKeeper clients on 127.0.0.1:${port} \\(EADDRINUSE\\): stop the process that uses it`,
       ) as string,
     });
     other.close();
@@ -103,28 +103,28 @@ describe('where clients are served', () => {
     await assertClientPortsFree([ports], loopback);
   });
 
-  it('has to be an address of this machine', async () => {
-    const file = fileOf('clientPortAddress=192.0.2.1');
-    await expect(assertClientPortsFree([memberPorts(1, 0, file)], file.hosts)).rejects.toThrow(
-      '192.0.2.1:2181 (EADDRNOTAVAIL): say another clientPortAddress',
+  it('must be an address of this host', async () => {
+    const file = readConfig('clientPortAddress=192.0.2.1');
+    await expect(assertClientPortsFree([getMemberPorts(1, 0, file)], file.hosts)).rejects.toThrow(
+      '192.0.2.1:2181 (EADDRNOTAVAIL): set another clientPortAddress',
     );
   });
 });
 
-it('a key store that cannot be read is told before anything is started', () => {
-  expect(() => fileOf('secureClientPort=3100\nssl.keyStore.location=/nowhere.jks')).toThrow(
+it('an unreadable key store is reported before anything starts', () => {
+  expect(() => readConfig('secureClientPort=3100\nssl.keyStore.location=/nowhere.jks')).toThrow(
     /^zoo.cfg: ssl.keyStore.location: .*nowhere.jks/,
   );
 });
 
-it('a JAAS file that has no users is told before anything is started', () => {
+it('a JAAS file without users is reported before anything starts', () => {
   const jaas = join(directory, 'jaas.conf');
   writeFileSync(jaas, 'Server { x.Y required; };');
-  expect(() => fileOf(`java.security.auth.login.config=${jaas}`)).toThrow(
+  expect(() => readConfig(`java.security.auth.login.config=${jaas}`)).toThrow(
     /^zoo.cfg: java.security.auth.login.config: .*jaas.conf: the section "Server" has no user_NAME/,
   );
 });
 
-it('a file that is not there is told by its option', () => {
+it('a missing file is reported with the name of the option', () => {
   expect(() => readZooCfgFile(join(directory, 'nowhere'))).toThrow(/^--zoo-cfg: .*nowhere/);
 });

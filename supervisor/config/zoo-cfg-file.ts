@@ -1,4 +1,7 @@
-/** The zoo.cfg that a cluster is started with, and where the members' ports come from. */
+/**
+ * Reads and validates the zoo.cfg of `mesozoo up --zoo-cfg`, and extracts the members' ports from
+ * it.
+ */
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import {
@@ -6,24 +9,27 @@ import {
   parseZooCfg,
   zooCfgKeys,
 } from '../../actors/coord/api/zookeeper/config/zoo-cfg.ts';
-import { didYouMean } from '../../cli/format/nearest.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { openSasl } from '../../runtime/auth/sasl.ts';
-import { tlsServerOptions } from '../../runtime/net/tls/server-options.ts';
+import { didYouMean } from '../../runtime/basics/suggest.ts';
+import { buildTlsServerOptions } from '../../runtime/net/tls/server-options.ts';
 import { firstPorts, LOOPBACK, type MemberHosts, type MemberPorts } from './member-ports.ts';
 
 export interface ZooCfgFile {
   readonly path: string;
-  /** One line for each key without effect. */
-  readonly remarks: readonly string[];
-  /** Of the first member. */
+  /** One line for each key that has no effect. */
+  readonly warnings: readonly string[];
+  /** The ports of member 1. */
   readonly ports: MemberPorts;
   readonly hosts: MemberHosts;
-  /** Those that a `server.N` line gives. */
+  /** Client ports from `server.N` lines, by member. */
   readonly clientPorts: ReadonlyMap<number, number>;
 }
 
-/** Throws BAD_ARGUMENT when the file, or one that it names, cannot be read or has a bad value. */
+/**
+ * Throws BAD_ARGUMENT if the file, or a file that it refers to, is unreadable or has an invalid
+ * value.
+ */
 export function readZooCfgFile(path: string): ZooCfgFile {
   let text: string;
   try {
@@ -32,13 +38,14 @@ export function readZooCfgFile(path: string): ZooCfgFile {
     throw new MesozooError('BAD_ARGUMENT', `--zoo-cfg: ${(cause as Error).message}`, { cause });
   }
   const { settings, ignored, servers } = parseZooCfg(text);
-  // Each coord reads them for itself: what is wrong with them is told here, before anything is started.
-  if (settings.secure !== undefined) tlsServerOptions(settings.secure);
+  // Each coord loads these files itself. They are loaded here only to report errors before anything
+  // starts.
+  if (settings.secure !== undefined) buildTlsServerOptions(settings.secure);
   if (settings.sasl !== undefined) openSasl(settings.sasl);
   const host = settings.clientPortAddress ?? LOOPBACK;
   return {
     path: resolve(path),
-    remarks: ignored.map(remark),
+    warnings: ignored.map(formatIgnoredKey),
     ports: {
       client: settings.clientPort ?? firstPorts.client,
       secure: settings.secure?.port,
@@ -57,7 +64,7 @@ export function readZooCfgFile(path: string): ZooCfgFile {
   };
 }
 
-function remark({ key, line, kind, why }: IgnoredKey): string {
-  const meant = kind === 'unknown' ? didYouMean(key, zooCfgKeys) : '';
-  return `zoo.cfg line ${line}: ${key} has no effect: ${why}.${meant}`;
+function formatIgnoredKey({ key, line, kind, reason }: IgnoredKey): string {
+  const suggestion = kind === 'unknown' ? didYouMean(key, zooCfgKeys) : '';
+  return `zoo.cfg line ${line}: ${key} has no effect: ${reason}.${suggestion}`;
 }

@@ -1,57 +1,74 @@
-/** Brings a coord in and takes one out: the process on this machine where there is a supervisor, and the membership. */
+/**
+ * Adds and removes coords: reconfigures the quorum and, if a supervisor runs on this host, has it
+ * start or stop the process.
+ */
 
-import type { Context } from '../../cli/core/context.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import type { Connection } from '../../runtime/nats/client-connection.ts';
-import { isRunning, joined, type LocalCluster, lockCoords, withOneMore, without } from './local.ts';
-import { askConfiguration, type ConfiguredCoord, serverLineOf } from './members.ts';
+import {
+  isRunning,
+  type LocalCluster,
+  lockCoords,
+  withJoinCompleted,
+  withJoiningCoord,
+  withoutCoord,
+} from './local.ts';
+import { type ConfiguredCoord, fetchConfiguration, formatServerLine } from './members.ts';
 import { reconfigure } from './reconfigure.ts';
 
 export type ConfiguredRole = 'participant' | 'observer';
 
-export interface Changed {
+export interface MembershipChange {
   readonly coord: number;
   readonly members: readonly number[];
 }
 
-/** A new process has to start, learn what there is and say so. */
+/** Time for a new coord to start and catch up. */
 const JOIN_MS = 60_000;
-/** Another change, or an election. */
+/** Time to wait out a concurrent reconfiguration or an election. */
 const LEAVE_MS = 15_000;
 const STOPPED_MS = 20_000;
-const LOOK_MS = 50;
+const POLL_MS = 50;
 const LOOPBACK = '127.0.0.1';
 
-/** Repeated after anything that came between, it goes on where it was. */
-export async function addLocal(
-  context: Context,
+/**
+ * Starts a coord on this host and makes it a member. After an interruption, calling it again
+ * resumes with the same coord.
+ */
+export async function addLocalCoord(
+  connection: Connection,
   { data, clientPort }: LocalCluster,
   role: ConfiguredRole,
-): Promise<Changed> {
-  const { connection } = context;
+  reportProgress: (text: string) => void,
+): Promise<MembershipChange> {
   const unlock = await lockCoords(data);
   try {
-    const former = data.coords();
-    const record = withOneMore(former);
+    const previous = data.coords();
+    const record = withJoiningCoord(previous);
     const coord = record.joining;
-    const line = serverLine(coord, role, clientPort(coord), await askConfiguration(connection));
+    const line = buildServerLine(
+      coord,
+      role,
+      clientPort(coord),
+      await fetchConfiguration(connection),
+    );
     data.recordCoords(record);
-    context.note(`coord ${coord} starts, and learns what there is …`);
+    reportProgress(`starting coord ${coord} and waiting for it to catch up …`);
     try {
-      const members = await bringIn(connection, line);
-      data.recordCoords(joined(record));
-      return { coord, members: numbersOf(members) };
+      const members = await addMember(connection, line);
+      data.recordCoords(withJoinCompleted(record));
+      return { coord, members: listNumbers(members) };
     } catch (error) {
       if (!(error instanceof MesozooError)) throw error;
-      if (!mayGoOn(error)) {
-        // It was never a member: nothing is left of it.
-        data.recordCoords(without(former, coord));
+      if (!isResumable(error)) {
+        // The coord never became a member, so the record is rolled back.
+        data.recordCoords(withoutCoord(previous, coord));
         throw error;
       }
       throw new MesozooError(
         error.code,
-        `coord ${coord} is no member yet: ${error.message}; its log is ${data.logOf(`coord-${coord}`)}. ` +
-          'The same command goes on with it',
+        `coord ${coord} is not a member yet: ${error.message}; see ${data.logPath(`coord-${coord}`)}. ` +
+          'Repeat the command to resume',
         { cause: error },
       );
     }
@@ -60,42 +77,48 @@ export async function addLocal(
   }
 }
 
-/** A coord that somebody else has started: the reconfiguration alone. */
-export async function addServer(context: Context, line: string): Promise<Changed> {
+/** Makes a coord that is already running a member. Starts no process. */
+export async function addServer(connection: Connection, line: string): Promise<MembershipChange> {
   const match = /^\s*server\.(\d+)\s*=/.exec(line);
   if (match === null)
     throw new MesozooError(
       'BAD_ARGUMENT',
       '--server: expected server.N=HOST:PORT:PORT;HOST:PORT, for example "server.4=coord-4:2888:3888;coord-4:2181"',
     );
-  const members = await bringIn(context.connection, line);
-  return { coord: Number(match[1]), members: numbersOf(members) };
+  const members = await addMember(connection, line);
+  return { coord: Number(match[1]), members: listNumbers(members) };
 }
 
-/** The membership alone; `line` as ZooKeeper names a server. Again: changes nothing. */
-export function bringIn(connection: Connection, line: string): Promise<ConfiguredCoord[]> {
-  const untilMs = connection.ports.clock.monotonicMs() + JOIN_MS;
-  const passing = ['NEW_CONFIG_NO_QUORUM', 'RECONFIG_IN_PROGRESS'] as const;
-  return reconfigure(connection, { joining: line }, { untilMs, passing });
+/**
+ * Reconfigures the quorum to include `line`, which is in ZooKeeper's `server.N=…` syntax.
+ * Idempotent.
+ */
+export function addMember(connection: Connection, line: string): Promise<ConfiguredCoord[]> {
+  const deadlineMs = connection.ports.clock.monotonicMs() + JOIN_MS;
+  const retryableCodes = ['NEW_CONFIG_NO_QUORUM', 'RECONFIG_IN_PROGRESS'] as const;
+  return reconfigure(connection, { joining: line }, { deadlineMs, retryableCodes });
 }
 
-function mayGoOn({ definite, code }: MesozooError): boolean {
+function isResumable({ definite, code }: MesozooError): boolean {
   return !definite || code === 'NEW_CONFIG_NO_QUORUM' || code === 'RECONFIG_IN_PROGRESS';
 }
 
-/** Repeated after anything that came between, it goes on where it was. */
+/**
+ * Removes a coord from the quorum and, if it is local, stops it. After an interruption, calling it
+ * again resumes.
+ */
 export async function removeCoord(
-  context: Context,
+  connection: Connection,
   coord: number,
   local: LocalCluster | undefined,
-): Promise<Changed> {
+): Promise<MembershipChange> {
   const unlock = local === undefined ? undefined : await lockCoords(local.data);
   try {
-    const isHere = local?.data.coords().present.includes(coord) === true;
-    const members = await takeOut(context.connection, coord, isHere);
-    if (local !== undefined && isHere) {
-      local.data.recordCoords(without(local.data.coords(), coord));
-      await untilStopped(local, coord);
+    const isLocal = local?.data.coords().present.includes(coord) === true;
+    const members = await removeMember(connection, coord, isLocal);
+    if (local !== undefined && isLocal) {
+      local.data.recordCoords(withoutCoord(local.data.coords(), coord));
+      await waitUntilStopped(local, coord);
     }
     return { coord, members };
   } finally {
@@ -103,17 +126,20 @@ export async function removeCoord(
   }
 }
 
-/** The membership alone. `mayBeOut`: one that is no member is no mistake. */
-export async function takeOut(
+/**
+ * Reconfigures the quorum to exclude a coord. With `allowMissing`, a coord that is not a member is
+ * not an error.
+ */
+export async function removeMember(
   connection: Connection,
   coord: number,
-  mayBeOut: boolean,
+  allowMissing: boolean,
 ): Promise<readonly number[]> {
-  const configured = await askConfiguration(connection);
-  const known = numbersOf(configured);
+  const configured = await fetchConfiguration(connection);
+  const known = listNumbers(configured);
   if (known.length > 0 && !known.includes(coord)) {
-    // Taken out before, or never a member: its process alone is left.
-    if (mayBeOut) return known;
+    // The coord was removed earlier or never joined, so only its process remains.
+    if (allowMissing) return known;
     throw new MesozooError(
       'BAD_REQUEST',
       `there is no coord ${coord}: the members are ${known.join(', ')}`,
@@ -123,36 +149,39 @@ export async function takeOut(
     configured.filter(({ votes }) => votes).every(({ number }) => number === coord) &&
     known.length > 0
   )
-    throw new MesozooError('BAD_REQUEST', `coord ${coord} is the last one: one must be left`);
-  const untilMs = connection.ports.clock.monotonicMs() + LEAVE_MS;
+    throw new MesozooError(
+      'BAD_REQUEST',
+      `cannot remove coord ${coord}: it is the last voting member`,
+    );
+  const deadlineMs = connection.ports.clock.monotonicMs() + LEAVE_MS;
   try {
-    const patience = { untilMs, passing: ['RECONFIG_IN_PROGRESS'] as const };
-    return numbersOf(await reconfigure(connection, { leaving: String(coord) }, patience));
+    const retry = { deadlineMs, retryableCodes: ['RECONFIG_IN_PROGRESS'] as const };
+    return listNumbers(await reconfigure(connection, { leaving: String(coord) }, retry));
   } catch (error) {
     if (!(error instanceof MesozooError) || error.code !== 'NEW_CONFIG_NO_QUORUM') throw error;
     throw new MesozooError(
       error.code,
-      `without coord ${coord} no majority would be left of those that are connected: ` +
-        'start the others, or add one, before it is taken out',
+      `without coord ${coord} no majority of the members would be connected: ` +
+        'start the other coords, or add one, before removing it',
       { cause: error },
     );
   }
 }
 
-async function untilStopped({ data }: LocalCluster, coord: number): Promise<void> {
-  const untilMs = performance.now() + STOPPED_MS;
+async function waitUntilStopped({ data }: LocalCluster, coord: number): Promise<void> {
+  const deadlineMs = performance.now() + STOPPED_MS;
   while (isRunning(data, coord)) {
-    if (performance.now() > untilMs)
+    if (performance.now() > deadlineMs)
       throw new MesozooError(
         'TIMEOUT',
-        `coord ${coord} is no member any more, but its process has not ended yet`,
+        `coord ${coord} is no longer a member, but its process has not exited yet`,
       );
-    await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
   }
 }
 
-/** Under the name by which clients reach the others. */
-function serverLine(
+/** Builds the new coord's `server.N` line with the host names that the other members use. */
+function buildServerLine(
   coord: number,
   role: ConfiguredRole,
   port: number,
@@ -161,9 +190,9 @@ function serverLine(
   const [other] = others;
   const host = other?.host ?? LOOPBACK;
   const clientHost = other?.clients.slice(0, other.clients.lastIndexOf(':')) ?? LOOPBACK;
-  return serverLineOf(coord, role, host, `${clientHost}:${port}`);
+  return formatServerLine(coord, role, host, `${clientHost}:${port}`);
 }
 
-function numbersOf(members: readonly ConfiguredCoord[]): number[] {
+function listNumbers(members: readonly ConfiguredCoord[]): number[] {
   return members.map(({ number }) => number);
 }

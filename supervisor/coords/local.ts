@@ -1,82 +1,82 @@
 /**
- * The cluster that a supervisor keeps going on this machine, as `mesozoo coord` sees it. The command writes down which
- * coords there are to be (`coords.json`); the supervisor starts and stops them, and its record of processes shows it.
+ * The local cluster as `mesozoo coord` sees it. The command writes the desired coords to
+ * `coords.json`; the supervisor starts and stops them, and records the result in `processes.json`.
  */
 
-import { DEFAULT_URL } from '../../cli/core/config/address.ts';
-import type { ClusterOptions } from '../../cli/core/options.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { lockDirectory } from '../../runtime/storage/directory-lock.ts';
-import { isAlive } from '../children/process-identity.ts';
 import type { CoordsRecord, DataDirectory } from '../config/data-directory.ts';
-import { memberPorts } from '../config/member-ports.ts';
+import { getMemberPorts } from '../config/member-ports.ts';
 import { readZooCfgFile } from '../config/zoo-cfg-file.ts';
+import { isAlive } from '../core/process-identity.ts';
 
 export interface LocalCluster {
   readonly data: DataDirectory;
   readonly natsUrl: string;
-  /** Where clients of ZooKeeper reach the coord of this number. */
+  /** Returns the port on which a coord serves ZooKeeper clients. */
   clientPort(coord: number): number;
 }
 
 /**
- * Undefined where no supervisor is at work there, or where the command was told to speak to another cluster.
- * Throws WRONG_DATA_DIRECTORY.
+ * Returns undefined if no supervisor is running in the data directory. Throws WRONG_DATA_DIRECTORY.
  */
-export function findLocal(
-  data: DataDirectory,
-  { address, source }: Pick<ClusterOptions, 'address' | 'source'>,
-): LocalCluster | undefined {
+export function findLocalCluster(data: DataDirectory): LocalCluster | undefined {
   const { supervisor, natsUrl, portOffset = 0, zooCfg } = data.processes();
   if (supervisor === undefined || natsUrl === undefined || !isAlive(supervisor)) return undefined;
-  const isMeant = source === 'default' ? address.url === DEFAULT_URL : address.url === natsUrl;
-  if (!isMeant) return undefined;
   return {
     data,
     natsUrl,
     clientPort(coord) {
       const file = zooCfg === undefined ? undefined : readZooCfgFile(zooCfg);
-      return memberPorts(coord, portOffset, file).client;
+      return getMemberPorts(coord, portOffset, file).client;
     },
   };
 }
 
-/** One change at a time. Throws RECONFIG_IN_PROGRESS. */
+/** Serializes changes to the local coords. Throws RECONFIG_IN_PROGRESS. */
 export async function lockCoords(data: DataDirectory): Promise<() => void> {
   try {
-    return await lockDirectory(data.of('logs'));
+    return await lockDirectory(data.resolve('logs'));
   } catch (cause) {
     if (!(cause instanceof MesozooError)) throw cause;
     throw new MesozooError(
       'RECONFIG_IN_PROGRESS',
-      `another "mesozoo coord" is changing the coords of ${data.path}: wait until it has ended`,
+      `another "mesozoo coord" is changing the coords of ${data.path}: wait until it has finished`,
       { cause },
     );
   }
 }
 
-/** With one more: the one that an earlier command has begun with, or the next number. Throws BAD_REQUEST. */
-export function withOneMore(record: CoordsRecord): CoordsRecord & { readonly joining: number } {
-  const { joining, present, given } = record;
+/**
+ * Returns the record with a joining coord: the one from an interrupted command, or else the next
+ * number. Throws BAD_REQUEST.
+ */
+export function withJoiningCoord(
+  record: CoordsRecord,
+): CoordsRecord & { readonly joining: number } {
+  const { joining, present, lastNumber } = record;
   if (joining !== undefined && present.includes(joining)) return { ...record, joining };
-  const next = given + 1;
+  const next = lastNumber + 1;
   if (next > COORD_MAX)
-    throw new MesozooError('BAD_REQUEST', `all numbers up to ${COORD_MAX} were given once`);
-  return { present: [...present, next], given: next, joining: next };
+    throw new MesozooError(
+      'BAD_REQUEST',
+      `cannot add a coord: all numbers up to ${COORD_MAX} have been used`,
+    );
+  return { present: [...present, next], lastNumber: next, joining: next };
 }
 
-export function without(record: CoordsRecord, coord: number): CoordsRecord {
+export function withoutCoord(record: CoordsRecord, coord: number): CoordsRecord {
   const { joining, ...rest } = record;
   const present = record.present.filter((each) => each !== coord);
   return { ...rest, present, ...(joining !== undefined && joining !== coord && { joining }) };
 }
 
-export function joined({ present, given }: CoordsRecord): CoordsRecord {
-  return { present, given };
+export function withJoinCompleted({ present, lastNumber }: CoordsRecord): CoordsRecord {
+  return { present, lastNumber };
 }
 
 export function isRunning(data: DataDirectory, coord: number): boolean {
-  return data.processes().parts.some((part) => part.name === `coord-${coord}` && isAlive(part));
+  return data.processes().children.some((part) => part.name === `coord-${coord}` && isAlive(part));
 }
 
 const COORD_MAX = 255;

@@ -1,44 +1,54 @@
-/** Which coords there are: as `/zookeeper/config` names them, and as the leading master sees them. */
+/** Lists the coords by combining `/zookeeper/config` with the leading master's view of them. */
 
-import { orUndefined } from '../../cli/core/cluster-status.ts';
-import { bytesOf } from '../../cli/tasks/stream.ts';
 import type { ClusterState } from '../../protocol/cluster/cluster-api.ts';
+import { MesozooError } from '../../protocol/core/errors.ts';
 import { CONFIG_PATH } from '../../protocol/znodes/paths.ts';
 import type { ZnodeReplies } from '../../protocol/znodes/znode-api.ts';
 import type { Connection } from '../../runtime/nats/client-connection.ts';
 
-/** One line of the configuration. */
+/** One `server.N` line of the configuration. */
 export interface ConfiguredCoord {
   readonly number: number;
   readonly votes: boolean;
-  /** Under which name the others reach it. */
+  /** The host name that the other members use for it. */
   readonly host: string;
-  /** `HOST:PORT`, where clients of ZooKeeper connect. */
+  /** The `HOST:PORT` for ZooKeeper clients. */
   readonly clients: string;
 }
 
-export interface CoordSeen {
+export interface CoordStatus {
   readonly number: number;
-  /** `leading`, `following`, `observer`; `no vote` of one that runs and is no member; `no answer` of a member. */
+  /**
+   * `leading`, `following` or `observer`; `no vote` for a running coord that is not a member; `no
+   * answer` for a silent member.
+   */
   readonly role: string;
   readonly clients?: string;
   readonly slot?: number;
-  /** Slots behind the one that has decided most. */
+  /** The number of slots behind the most advanced coord. */
   readonly lag?: number;
 }
 
 const SERVER_LINE = /^server\.(\d+)=(.+):\d+:\d+:(participant|observer);(.+)$/gm;
 
-/** As coords without a zoo.cfg tell clients; the two are ports that ZooKeeper's clients expect to read. */
-const PORTS_OF_MEMBERS = '2888:3888';
+/**
+ * The quorum and election ports that coords report without a zoo.cfg. They are unused, but
+ * ZooKeeper clients expect them.
+ */
+const PEER_PORTS = '2888:3888';
 
-/** `clients`: `HOST:PORT`. */
-export function serverLineOf(coord: number, role: string, host: string, clients: string): string {
-  return `server.${coord}=${host}:${PORTS_OF_MEMBERS}:${role};${clients}`;
+/** `clients` is `HOST:PORT`. */
+export function formatServerLine(
+  coord: number,
+  role: string,
+  host: string,
+  clients: string,
+): string {
+  return `server.${coord}=${host}:${PEER_PORTS}:${role};${clients}`;
 }
 
-/** Empty until all members have said where they are. */
-export function readConfiguration(text: string): ConfiguredCoord[] {
+/** The result is empty until all members have announced their addresses. */
+export function parseConfiguration(text: string): ConfiguredCoord[] {
   return [...text.matchAll(SERVER_LINE)].map(([, number, host = '', role, clients = '']) => ({
     number: Number(number),
     votes: role === 'participant',
@@ -47,66 +57,69 @@ export function readConfiguration(text: string): ConfiguredCoord[] {
   }));
 }
 
-export function configurationOf(reply: ZnodeReplies['get']): ConfiguredCoord[] {
-  return readConfiguration(Buffer.from(bytesOf(reply)).toString('utf8'));
+export function decodeConfiguration(reply: ZnodeReplies['get']): ConfiguredCoord[] {
+  return parseConfiguration(Buffer.from(reply.data ?? '').toString('utf8'));
 }
 
-export async function askConfiguration(connection: Connection): Promise<ConfiguredCoord[]> {
+export async function fetchConfiguration(connection: Connection): Promise<ConfiguredCoord[]> {
   const reply = await connection.ask<ZnodeReplies['get']>(
     connection.subjects.znode('get'),
     { path: CONFIG_PATH },
     { repeatable: true },
   );
-  return configurationOf(reply);
+  return decodeConfiguration(reply);
 }
 
-/** Roles and slots are left out where no master leads. */
-export async function askCoords(
+/** Roles and slots are omitted while no master is the leader. */
+export async function fetchCoordStatuses(
   connection: Connection,
   patienceMs: number,
-): Promise<{ readonly coords: readonly CoordSeen[]; readonly masterLeads: boolean }> {
+): Promise<{ readonly coords: readonly CoordStatus[]; readonly masterLeads: boolean }> {
   const [configured, state] = await Promise.all([
-    askConfiguration(connection),
-    orUndefined(
-      connection.ask<ClusterState>(
+    fetchConfiguration(connection),
+    connection
+      .ask<ClusterState>(
         connection.subjects.clusterState(),
         {},
         { patienceMs, deadlineMs: patienceMs, repeatable: true },
-      ),
-    ),
+      )
+      .catch((error: unknown) => {
+        if (error instanceof MesozooError) return undefined;
+        throw error;
+      }),
   ]);
   return {
-    coords: coordsSeen(configured, state?.coords),
+    coords: mergeCoordStatuses(configured, state?.coords),
     masterLeads: state !== undefined,
   };
 }
 
-export function coordsSeen(
+export function mergeCoordStatuses(
   configured: readonly ConfiguredCoord[],
-  answered: ClusterState['coords'] | undefined,
-): CoordSeen[] {
-  const decidedMost = Math.max(0, ...(answered ?? []).map(({ decidedUpTo }) => decidedUpTo));
-  const numbers = new Set([...configured, ...toNumbers(answered)].map(({ number }) => number));
+  reported: ClusterState['coords'] | undefined,
+): CoordStatus[] {
+  const highestSlot = Math.max(0, ...(reported ?? []).map(({ decidedUpTo }) => decidedUpTo));
+  const numbers = new Set([...configured, ...toNumbers(reported)].map(({ number }) => number));
   return [...numbers]
     .sort((one, other) => one - other)
     .map((number) => {
       const line = configured.find((each) => each.number === number);
-      const view = answered?.find(({ id }) => id === number);
+      const view = reported?.find(({ id }) => id === number);
       const isMember = configured.length === 0 || line !== undefined;
-      const silent = answered === undefined ? 'unknown' : 'no answer';
-      const present = line?.votes === false ? 'observer' : isMember ? view?.role : 'no vote';
+      const missingRole = reported === undefined ? 'unknown' : 'no answer';
+      const reportedRole = line?.votes === false ? 'observer' : isMember ? view?.role : 'no vote';
       return {
         number,
-        role: view === undefined ? silent : (present ?? silent),
+        role: view === undefined ? missingRole : (reportedRole ?? missingRole),
         ...(line !== undefined && { clients: line.clients }),
         ...(view !== undefined && {
           slot: view.decidedUpTo,
-          lag: decidedMost - view.decidedUpTo,
+          lag: highestSlot - view.decidedUpTo,
         }),
       };
     });
 }
 
-function toNumbers(answered: ClusterState['coords'] | undefined): { readonly number: number }[] {
-  return (answered ?? []).map(({ id }) => ({ number: id }));
+function toNumbers(reported: ClusterState['coords'] | undefined): { readonly number: number }[] {
+  return (reported ?? []).map(({ id }) => ({ number: id }));
 }

@@ -1,42 +1,48 @@
-/** Asks the quorum for other members, for as long as what stands in the way may pass by itself. */
+/** Sends a reconfiguration request to the quorum, retrying after transient errors. */
 
 import { type ErrorCode, MesozooError } from '../../protocol/core/errors.ts';
 import type { ZnodeReplies, ZnodeRequest } from '../../protocol/znodes/znode-api.ts';
 import type { Connection } from '../../runtime/nats/client-connection.ts';
-import { type ConfiguredCoord, configurationOf } from './members.ts';
+import { type ConfiguredCoord, decodeConfiguration } from './members.ts';
 
-export interface Patience {
-  /** In all. */
-  readonly untilMs: number;
-  /** What may pass: the same request is sent again. It may have been carried out before, which changes nothing. */
-  readonly passing: readonly ErrorCode[];
+export interface RetryPolicy {
+  /** The monotonic time after which no retry is made. */
+  readonly deadlineMs: number;
+  /**
+   * Definite errors that are worth a retry. Retrying is safe, because the request is idempotent.
+   */
+  readonly retryableCodes: readonly ErrorCode[];
 }
 
 const DEADLINE_MS = 12_000;
-const AGAIN_MS = 300;
+const RETRY_DELAY_MS = 300;
 
-/** The members that came of it. An error that is definite says that none of the requests has changed anything. */
+/**
+ * Resolves with the new members. It rejects with a definite error only if none of the attempts can
+ * have taken effect.
+ */
 export async function reconfigure(
   connection: Connection,
-  wanted: Pick<ZnodeRequest<'reconfig'>, 'joining' | 'leaving'>,
-  { untilMs, passing }: Patience,
+  change: Pick<ZnodeRequest<'reconfig'>, 'joining' | 'leaving'>,
+  { deadlineMs, retryableCodes }: RetryPolicy,
 ): Promise<ConfiguredCoord[]> {
   const { clock } = connection.ports;
-  let open: MesozooError | undefined;
+  let indefiniteError: MesozooError | undefined;
   for (;;) {
     try {
       const reply = await connection.ask<ZnodeReplies['reconfig']>(
         connection.subjects.znode('reconfig'),
-        wanted,
+        change,
         { deadlineMs: DEADLINE_MS },
       );
-      return configurationOf(reply);
+      return decodeConfiguration(reply);
     } catch (error) {
       if (!(error instanceof MesozooError)) throw error;
-      if (!error.definite) open = error;
-      const mayPass = !error.definite || passing.includes(error.code);
-      if (!mayPass || clock.monotonicMs() + AGAIN_MS > untilMs) throw open ?? error;
+      if (!error.definite) indefiniteError = error;
+      const isRetryable = !error.definite || retryableCodes.includes(error.code);
+      if (!isRetryable || clock.monotonicMs() + RETRY_DELAY_MS > deadlineMs)
+        throw indefiniteError ?? error;
     }
-    await new Promise<void>((resolve) => clock.after(AGAIN_MS, resolve));
+    await new Promise<void>((resolve) => clock.after(RETRY_DELAY_MS, resolve));
   }
 }

@@ -1,88 +1,100 @@
 /**
- * What several machines add to NATS' configuration. A machine with a coord or master has two servers: the inner one stays
- * plain on loopback, the outer one speaks TLS to agent machines and to people elsewhere. All of them are one NATS cluster,
- * whose routes take only the keys of such machines. Why two: docs/decisions/0048.
+ * The sections that a multi-host cluster adds to the NATS configuration. A host with a coord or
+ * master runs two servers: the inner one is plaintext on loopback, and the outer one serves
+ * agent-only hosts and remote users over TLS. All servers form one NATS cluster whose routes accept
+ * only the pinned keys of such hosts (decision 48).
  */
 
 import { agentPermissions } from '../../protocol/nats/agent-permissions.ts';
 import type { NatsSettings } from '../../protocol/nats/nats-config.ts';
 import { DEFAULT_CLUSTER } from '../../runtime/nats/cluster-name.ts';
-import { fingerprintOf, nkeyOf, publicKeyFrom } from '../../runtime/net/tls/machine-key.ts';
+import { decodePublicKey, fingerprintKey, toNkey } from '../../runtime/net/tls/host-key.ts';
 import type { NatsSection } from '../nats/configuration.ts';
-import { hostAndPort, listenHostOf, portsOf } from './ports.ts';
-import type { Roster, Server } from './registry/roster.ts';
+import { formatHostPort, getHostPorts, getListenAddress } from './model/ports.ts';
+import type { HostRegistry, Server } from './model/registry.ts';
 
-/** Of a handshake: a machine that is busy, far away. */
+/** The TLS handshake timeout, generous enough for a busy, distant host. */
 export const HANDSHAKE_SECONDS = 5;
 
 export interface RoutesOptions {
-  readonly own: Server;
+  readonly local: Server;
   readonly others: readonly Server[];
-  /** Ids of those among them whose keys do not count for the moment. */
-  readonly shut: ReadonlySet<string>;
-  /** Paths of PEM files. */
+  /** The ids of hosts whose keys are temporarily unpinned. */
+  readonly blocked: ReadonlySet<string>;
+  /** The paths of PEM files. */
   readonly tls: { readonly key: string; readonly cert: string; readonly ca: string };
-  /** A server looks at the keys of its open routes only when its list has changed: another number changes it. */
-  readonly round: number;
+  /**
+   * nats-server rechecks the keys of open routes only when its pin list changes. A new generation
+   * forces such a change.
+   */
+  readonly generation: number;
 }
 
-export function routesSection({ own, others, shut, tls, round }: RoutesOptions): NatsSection {
-  const ports = portsOf(own);
-  const host = listenHostOf(own.address);
+export function buildRoutesSection({
+  local,
+  others,
+  blocked,
+  tls,
+  generation,
+}: RoutesOptions): NatsSection {
+  const ports = getHostPorts(local);
+  const host = getListenAddress(local.address);
   const files = { cert_file: tls.cert, key_file: tls.key, timeout: HANDSHAKE_SECONDS };
-  const pins = [own, ...others]
-    .filter(({ id }) => !shut.has(id))
-    .map(({ publicKey }) => fingerprintOf(publicKeyFrom(publicKey)).toString('hex'));
-  const ofNoKey = String(round).padStart(64, '0');
+  const pins = [local, ...others]
+    .filter(({ id }) => !blocked.has(id))
+    .map(({ publicKey }) => fingerprintKey(decodePublicKey(publicKey)).toString('hex'));
+  const generationPin = String(generation).padStart(64, '0');
   const routesToOthers = others.flatMap((other) =>
-    [portsOf(other).innerRoutes, portsOf(other).outerRoutes].map((port) =>
-      hostAndPort(other.address, port),
+    [getHostPorts(other).innerRoutes, getHostPorts(other).outerRoutes].map((port) =>
+      formatHostPort(other.address, port),
     ),
   );
-  const settings = (name: string, port: number, twinPort: number, more = {}): NatsSettings => ({
-    server_name: `${own.id}-${name}`,
+  const settings = (name: string, port: number, siblingPort: number, extra = {}): NatsSettings => ({
+    server_name: `${local.id}-${name}`,
     cluster: {
       name: 'mesozoo',
       host,
       port,
-      advertise: hostAndPort(own.address, port),
-      ...more,
-      routes: [hostAndPort(ownEnd(host), twinPort), ...routesToOthers].map(
+      advertise: formatHostPort(local.address, port),
+      ...extra,
+      routes: [formatHostPort(toConnectHost(host), siblingPort), ...routesToOthers].map(
         (each) => `nats-route://${each}`,
       ),
       tls: {
         ...files,
         ca_file: tls.ca,
-        pinned_certs: [...pins, ofNoKey],
+        pinned_certs: [...pins, generationPin],
       },
     },
   });
   return {
-    refusesAnonymous: 'another machine has joined',
-    // Clients are told of the outer servers alone.
+    disablesAnonymous: 'another host has joined',
+    // Only the outer servers are advertised to clients.
     settings: settings('inner', ports.innerRoutes, ports.outerRoutes, { no_advertise: true }),
     outer: {
       settings: {
         ...settings('outer', ports.outerRoutes, ports.innerRoutes),
         host,
         port: ports.nats,
-        client_advertise: hostAndPort(own.address, ports.nats),
+        client_advertise: formatHostPort(local.address, ports.nats),
         tls: files,
       },
     },
   };
 }
 
-function ownEnd(listenHost: string): string {
+function toConnectHost(listenHost: string): string {
   return listenHost === '0.0.0.0' || listenHost === '::' ? '127.0.0.1' : listenHost;
 }
 
-/** Who is not in it any more is thrown out at the reload. */
-export function agentMachinesSection({ machines }: Roster): NatsSection {
-  const logins = machines
+/**
+ * Builds the logins of agent-only hosts. The reload disconnects any host that is no longer listed.
+ */
+export function buildAgentHostsSection({ hosts }: HostRegistry): NatsSection {
+  const logins = hosts
     .filter(({ isTrusted }) => !isTrusted)
     .map(({ id, publicKey }) => ({
-      nkey: nkeyOf(publicKey),
+      nkey: toNkey(publicKey),
       permissions: agentPermissions(DEFAULT_CLUSTER, id),
     }));
   return { outer: { logins } };

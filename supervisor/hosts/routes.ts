@@ -1,9 +1,11 @@
 /**
- * Keeps the routes of this machine's NATS servers to those of the other machines, and closes those that lead nowhere.
+ * Maintains the routes from the local NATS servers to those of other hosts, and closes routes to
+ * dead hosts.
  *
- * While a route to a machine that is gone stays open, its coord keeps its share of the requests, and answers none.
- * nats-server 2.9 pings no route on which it sends, so that would last until TCP gives up. Therefore we ping each machine
- * ourselves, and take the key of one that falls silent out of the configuration for a moment: the reload closes its routes.
+ * While a route to a dead host stays open, that host's coord keeps receiving its share of the queue
+ * group's requests and answers none. nats-server 2.9 does not ping a route on which it is sending,
+ * so this would last until TCP times out. The supervisor therefore probes every host itself. When
+ * one stops responding, its key is briefly unpinned, and the reload closes its routes.
  */
 import { EventEmitter, once } from 'node:events';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -11,75 +13,84 @@ import type { Transport } from '../../actors/ports/actor.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { createLogger } from '../../runtime/basics/log.ts';
 import { connectTransport } from '../../runtime/nats/nats.ts';
-import type { Cluster } from '../cluster.ts';
-import { HANDSHAKE_SECONDS, type RoutesOptions, routesSection } from './nats-sections.ts';
-import { natsUrlOf } from './ports.ts';
-import type { Server } from './registry/roster.ts';
+import type { Cluster } from '../cluster/cluster.ts';
+import { formatNatsUrls } from './model/ports.ts';
+import type { Server } from './model/registry.ts';
+import { buildRoutesSection, HANDSHAKE_SECONDS, type RoutesOptions } from './nats-sections.ts';
 
-/** Long enough for both servers to have read it. */
-const SHUT_MS = 1_000;
+/** Long enough for both local servers to reload. */
+const BLOCK_MS = 1_000;
 const CONNECT_MS = 2_000;
-/** A server that was only started again is back by then, and its twin's routes are good. */
-const BACK_MS = 750;
+/**
+ * A server that was merely restarted is back within this time, and the routes to its host need not
+ * be closed.
+ */
+const RECONNECT_GRACE_MS = 750;
 
-export interface RoutesDeps extends Pick<RoutesOptions, 'own' | 'tls'> {
+export interface RouteManagerDeps extends Pick<RoutesOptions, 'local' | 'tls'> {
   readonly cluster: Pick<Cluster, 'configureNats'>;
   readonly clientSecret: string;
   readonly stopping: AbortSignal;
-  problem(text: string): void;
+  reportError(text: string): void;
 }
 
-export class Routes {
-  private readonly deps: RoutesDeps;
+export class RouteManager {
+  private readonly deps: RouteManagerDeps;
   private others: readonly Server[] = [];
-  /** By the id of the machine; aborted when that is one no more. */
+  /** The probe of each other host, by id; aborted when the host is removed. */
   private readonly probes = new Map<string, AbortController>();
-  private readonly shut = new Set<string>();
-  private round = 0;
+  private readonly blocked = new Set<string>();
+  private generation = 0;
 
-  constructor(deps: RoutesDeps) {
+  constructor(deps: RouteManagerDeps) {
     this.deps = deps;
   }
 
-  /** Resolves when the servers have been told. Rejects with what the disk throws. */
-  follow(servers: readonly Server[]): Promise<void> {
-    this.others = servers.filter(({ id }) => id !== this.deps.own.id);
+  /** Resolves when the local servers have been signalled to reload. Rejects on a disk error. */
+  update(servers: readonly Server[]): Promise<void> {
+    this.others = servers.filter(({ id }) => id !== this.deps.local.id);
     for (const [id, probe] of this.probes) {
       if (this.others.some((other) => other.id === id)) continue;
       probe.abort();
       this.probes.delete(id);
-      void this.checkKeysAgain();
+      void this.recheckKeys();
     }
     for (const other of this.others) if (!this.probes.has(other.id)) void this.probe(other);
     return this.configure();
   }
 
   private configure(): Promise<void> {
-    const { cluster, own, tls } = this.deps;
-    const { others, shut, round } = this;
-    return cluster.configureNats('routes', routesSection({ own, tls, others, shut, round }));
+    const { cluster, local, tls } = this.deps;
+    const { others, blocked, generation } = this;
+    return cluster.configureNats(
+      'routes',
+      buildRoutesSection({ local, tls, others, blocked, generation }),
+    );
   }
 
-  private async configureOrTell(): Promise<void> {
+  private async configureOrReport(): Promise<void> {
     if (this.deps.stopping.aborted) return;
-    await this.configure().catch((error: Error) => this.deps.problem(error.message));
+    await this.configure().catch((error: Error) => this.deps.reportError(error.message));
   }
 
-  /** A handshake that was under way at the reload is judged by the keys of before. */
-  private async checkKeysAgain(): Promise<void> {
+  /**
+   * A handshake in progress during a reload is checked against the old pins, so force another check
+   * after it has finished.
+   */
+  private async recheckKeys(): Promise<void> {
     await pause((HANDSHAKE_SECONDS + 1) * 1000, undefined, { ref: false });
-    this.round += 1;
-    await this.configureOrTell();
+    this.generation += 1;
+    await this.configureOrReport();
   }
 
   private async probe(server: Server): Promise<void> {
     const { clientSecret, tls, stopping } = this.deps;
     const removed = new AbortController();
     this.probes.set(server.id, removed);
-    const over = AbortSignal.any([removed.signal, stopping]);
-    while (!over.aborted) {
+    const signal = AbortSignal.any([removed.signal, stopping]);
+    while (!signal.aborted) {
       const connected = await connectTransport({
-        url: natsUrlOf([server]),
+        url: formatNatsUrls([server]),
         staysWithUrl: true,
         tls: { ca: tls.ca },
         role: 'client',
@@ -96,26 +107,26 @@ export class Routes {
         await pause(CONNECT_MS);
         continue;
       }
-      await untilLost(connected.transport, over);
+      await waitUntilDisconnected(connected.transport, signal);
       await connected.close();
-      if (!over.aborted) await this.closeRoutesTo(server);
+      if (!signal.aborted) await this.closeRoutesTo(server);
     }
   }
 
   private async closeRoutesTo({ id }: Server): Promise<void> {
-    this.shut.add(id);
-    await this.configureOrTell();
-    await pause(SHUT_MS);
-    this.shut.delete(id);
-    await this.configureOrTell();
+    this.blocked.add(id);
+    await this.configureOrReport();
+    await pause(BLOCK_MS);
+    this.blocked.delete(id);
+    await this.configureOrReport();
   }
 }
 
-async function untilLost(transport: Transport, over: AbortSignal): Promise<void> {
+async function waitUntilDisconnected(transport: Transport, signal: AbortSignal): Promise<void> {
   const events = new EventEmitter();
   transport.onConnection(() => events.emit('change'));
-  while (transport.isConnected() && !over.aborted) {
-    await once(events, 'change', { signal: over }).catch(() => undefined);
-    await pause(BACK_MS);
+  while (transport.isConnected() && !signal.aborted) {
+    await once(events, 'change', { signal: signal }).catch(() => undefined);
+    await pause(RECONNECT_GRACE_MS);
   }
 }

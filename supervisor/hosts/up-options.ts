@@ -1,31 +1,37 @@
-/** What `mesozoo up` need not be told again on one of several machines. */
+/**
+ * Merges the options of `mesozoo up` with those that were fixed when this host joined a cluster.
+ */
 import { MesozooError } from '../../protocol/core/errors.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
-import { readUpOptions, type UpOptions } from '../config/options.ts';
-import { readEnrolment } from './join/enrolment.ts';
+import { parseUpOptions, type UpOptions } from '../config/options.ts';
+import { readEnrollment } from './model/enrollment.ts';
 
-type Given = Readonly<Record<string, unknown>>;
+type RawOptions = Readonly<Record<string, unknown>>;
 
-/** Throws WRONG_DATA_DIRECTORY where the machine has left, BAD_ARGUMENT for what is wrong, or what the others rely on. */
-export function upOptionsFor(data: DataDirectory, given: Given): UpOptions {
-  const enrolment = readEnrolment(data);
-  if (enrolment?.hasLeft)
+/**
+ * Throws WRONG_DATA_DIRECTORY if the host has left, and BAD_ARGUMENT for an invalid option or a
+ * change that other hosts depend on.
+ */
+export function resolveUpOptions(data: DataDirectory, rawOptions: RawOptions): UpOptions {
+  const enrollment = readEnrollment(data);
+  if (enrollment?.hasLeft)
     throw new MesozooError(
       'WRONG_DATA_DIRECTORY',
-      `the machine of ${data.path} has left its cluster: join with a new invitation, or give another directory with --data DIR`,
+      `the host in ${data.path} has left its cluster: join with a new join token, or use another directory with --data DIR`,
     );
-  if (enrolment === undefined || enrolment.servers.length === 0) return readUpOptions(given);
-  const { portOffset, joined, machineSecret } = enrolment;
+  if (enrollment === undefined || enrollment.servers.length === 0)
+    return parseUpOptions(rawOptions);
+  const { portOffset, joined, machineSecret } = enrollment;
   const fixed = {
     ...(machineSecret === undefined && { portOffset }),
     ...(joined && { agents: 1, masters: joined.masters }),
   };
   for (const [name, value] of Object.entries({ ...fixed, nats: undefined }))
-    if (given[name] !== undefined && String(given[name]) !== String(value))
+    if (rawOptions[name] !== undefined && String(rawOptions[name]) !== String(value))
       throw new MesozooError(
         'BAD_ARGUMENT',
-        `--${name.replace('O', '-o')}: cannot be changed on one of several machines`,
+        `--${name.replace('O', '-o')}: cannot be changed on a host of a multi-host cluster`,
       );
-  const options = readUpOptions({ ...joined?.options, ...given });
+  const options = parseUpOptions({ ...joined?.options, ...rawOptions });
   return { ...options, ...fixed, example: options.example && joined === undefined };
 }

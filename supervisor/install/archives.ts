@@ -1,4 +1,7 @@
-/** What a new machine downloads, each kept under its digest: the package of `npm pack`, Node, and koffi's native library. */
+/**
+ * Builds and caches the archives that a joining host downloads: the `npm pack` package, Node, and
+ * koffi's native library. Each file is named by its digest.
+ */
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { createReadStream, existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
@@ -15,35 +18,41 @@ import { lockDirectory } from '../../runtime/storage/directory-lock.ts';
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
 const PACK_MS = 110_000;
-const LOCK_AGAIN_MS = 250;
+const LOCK_RETRY_MS = 250;
 
 export interface Archive {
-  /** SHA-256 in hex, and the name of its file. */
+  /** The SHA-256 digest in hex, which is also the file name. */
   readonly digest: string;
   readonly bytes: number;
 }
 
 export interface Archives {
-  /** Holds `package/`; the same for every kind of machine. */
+  /** Contains `package/`; platform-independent. */
   readonly package: Archive;
-  /** These two are for machines like this one, and are unpacked in `package/node_modules/`. */
+  /**
+   * `node` and `addon` are built for this host's platform, and are unpacked into
+   * `package/node_modules/`.
+   */
   readonly node: Archive;
   readonly addon?: Archive | undefined;
-  /** Of koffi, as npm takes it. */
+  /** The npm version range of koffi. */
   readonly addonVersion: string;
 }
 
 /**
- * Where they lie. The clusters of a clone share them, as they do its bundles; a package may not be writable, so there each
- * has them in its `own` directory.
+ * Returns the cache directory. All clusters started from one clone share it. An installed package
+ * may be read-only, so there each cluster uses `fallback`.
  */
-export function archivesDirectory(own: string): string {
-  return isPackage() ? own : join(root, 'node_modules', '.cache', 'mesozoo-archives');
+export function getArchivesDirectory(fallback: string): string {
+  return isPackage() ? fallback : join(root, 'node_modules', '.cache', 'mesozoo-archives');
 }
 
-/** Makes those that `directory` has not yet, which takes some seconds. Rejects with MISSING_PROGRAM where npm cannot pack. */
+/**
+ * Builds the archives that are not cached yet, which takes a few seconds. Rejects with
+ * MISSING_PROGRAM if `npm pack` fails.
+ */
 export async function makeArchives(directory: string): Promise<Archives> {
-  const unlock = await lockInTurn(directory);
+  const unlock = await waitForLock(directory);
   try {
     return await makeMissing(directory);
   } finally {
@@ -51,29 +60,29 @@ export async function makeArchives(directory: string): Promise<Archives> {
   }
 }
 
-/** Two of `npm pack` at once would take each other's dist/ away. */
-async function lockInTurn(directory: string): Promise<() => void> {
+/** Two concurrent runs of `npm pack` would delete each other's dist/. */
+async function waitForLock(directory: string): Promise<() => void> {
   const deadlineMs = performance.now() + PACK_MS;
   for (;;) {
     try {
       return await lockDirectory(directory);
     } catch (error) {
       if (!(error instanceof MesozooError) || performance.now() > deadlineMs) throw error;
-      await pause(LOCK_AGAIN_MS);
+      await pause(LOCK_RETRY_MS);
     }
   }
 }
 
 async function makeMissing(directory: string): Promise<Archives> {
   const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
-  const addon = addonDirectories();
+  const addon = findAddonDirectories();
   const linked = (kind: string, links: Links) =>
-    kept(directory, kind, Object.values(links), (work) => archiveOf(links, work));
+    getCachedArchive(directory, kind, Object.values(links), (work) => createArchive(links, work));
   const sources = ['package.json', 'package-lock.json', ...(manifest.files as string[])]
     .filter((name) => !name.startsWith('!') && name !== 'dist')
     .map((name) => join(root, name));
   const [packed, node, library] = await Promise.all([
-    kept(directory, 'package', sources, isPackage() ? packAgain : npmPack),
+    getCachedArchive(directory, 'package', sources, isPackage() ? repackInstalled : npmPack),
     linked('node', { 'node/bin/node': process.execPath }),
     addon && linked('addon', addon),
   ]);
@@ -85,11 +94,11 @@ async function makeMissing(directory: string): Promise<Archives> {
   };
 }
 
-/** By the name in the archive: where it lies here. */
+/** Maps a path in the archive to its local source. */
 type Links = Readonly<Record<string, string>>;
 
-/** Undefined where koffi, which is optional, is not installed. */
-function addonDirectories(): Links | undefined {
+/** Returns undefined if koffi, an optional dependency, is not installed. */
+function findAddonDirectories(): Links | undefined {
   const names = ['koffi', `@koromix/koffi-${process.platform}-${process.arch}`];
   const modules = createRequire(import.meta.url)
     .resolve.paths('koffi')
@@ -98,36 +107,42 @@ function addonDirectories(): Links | undefined {
   return Object.fromEntries(names.map((name) => [name, join(modules, name)]));
 }
 
-/** The archive of the last time, unless a file in `sources` has changed since. `make` gives the path of a new one in `work`. */
-async function kept(
+/**
+ * Returns the cached archive, or rebuilds it if a file in `sources` has changed. `make` returns the
+ * path of a new archive in `work`.
+ */
+async function getCachedArchive(
   directory: string,
   kind: string,
   sources: readonly string[],
   make: (work: string) => Promise<string>,
 ): Promise<Archive> {
-  const note = join(directory, `${kind}-${stampOf(sources)}`);
-  let digest = existsSync(note) ? readFileSync(note, 'utf8') : '';
+  const digestFile = join(directory, `${kind}-${fingerprintFiles(sources)}`);
+  let digest = existsSync(digestFile) ? readFileSync(digestFile, 'utf8') : '';
   if (digest === '' || !existsSync(join(directory, digest))) {
     const work = await mkdtemp(join(directory, 'work-'));
     try {
-      const made = await make(work);
+      const built = await make(work);
       const hash = createHash('sha256');
-      await pipeline(createReadStream(made), hash);
+      await pipeline(createReadStream(built), hash);
       digest = hash.digest('hex');
-      await rename(made, join(directory, digest));
-      await writeFile(note, digest);
+      await rename(built, join(directory, digest));
+      await writeFile(digestFile, digest);
     } finally {
       await rm(work, { recursive: true, force: true });
     }
   }
-  // What is not used is forgotten by its age.
+  // Unused files are evicted by their modification time.
   const now = new Date();
-  for (const path of [note, join(directory, digest)]) await utimes(path, now, now);
+  for (const path of [digestFile, join(directory, digest)]) await utimes(path, now, now);
   return { digest, bytes: statSync(join(directory, digest)).size };
 }
 
-/** The time of the inode: npm gives all files of all versions one time of modification. */
-function stampOf(paths: readonly string[]): string {
+/**
+ * Hashes sizes and ctimes. The mtime is useless, because npm sets the same one on all files of all
+ * versions.
+ */
+function fingerprintFiles(paths: readonly string[]): string {
   const hash = createHash('sha256');
   const add = (path: string) => {
     if (/(\.test\.ts|\/testing|\/__pycache__)$/.test(path)) return;
@@ -144,23 +159,26 @@ async function npmPack(work: string): Promise<string> {
   try {
     await promisify(execFile)('npm', args, { cwd: root, timeout: PACK_MS });
   } catch (cause) {
-    const why = (cause as Error).message.trim().slice(-1000);
+    const reason = (cause as Error).message.trim().slice(-1000);
     throw new MesozooError(
       'MISSING_PROGRAM',
-      `the package for the new machine could not be made: "npm pack" must work in ${root} (${why})`,
+      `cannot build the package for the joining host: "npm pack" failed in ${root} (${reason})`,
       { cause },
     );
   }
   return join(work, readdirSync(work)[0]!);
 }
 
-/** An installed package is what `npm pack` made, but for what was added for this machine. */
-function packAgain(work: string): Promise<string> {
+/**
+ * Recreates the `npm pack` archive from an installed package, without the files that were added for
+ * this platform.
+ */
+function repackInstalled(work: string): Promise<string> {
   const added = /^package\/(\.[^/]+|node_modules\/(\.[^/]+|node|koffi|@koromix))$/;
-  return archiveOf({ package: root }, work, (path) => !added.test(path));
+  return createArchive({ package: root }, work, (path) => !added.test(path));
 }
 
-async function archiveOf(
+async function createArchive(
   links: Links,
   work: string,
   filter?: (path: string) => boolean,
@@ -171,9 +189,9 @@ async function archiveOf(
     await symlink(target, join(work, name));
   }
   const file = join(work, 'archive.tgz');
-  // The strongest packing takes three times as long, for a tenth less.
+  // The highest compression level takes three times as long and saves only 10 %.
   const options = { file, cwd: work, follow: true, portable: true, gzip: { level: 1 }, filter };
-  // A name that begins with @ would be read as another archive.
+  // tar would treat a name that begins with @ as another archive.
   await create(
     options,
     Object.keys(links).map((name) => name.replace(/^@/, './@')),

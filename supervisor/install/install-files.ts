@@ -1,15 +1,20 @@
-/** What the door of a machine gives to those that it has invited: for each invitation an installer, and the archives. */
+/**
+ * Stores and serves the files that invited hosts download: one installer for each invitation, and
+ * the archives.
+ */
 import { mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import type { Server } from 'node:net';
 import { join } from 'node:path';
-import { type Archives, archivesDirectory, makeArchives } from './archives.ts';
-import { frontOf, type Offered } from './front.ts';
-import { digestOf, type Invitation, installerOf, lineOf } from './line.ts';
+import { type Archives, getArchivesDirectory, makeArchives } from './archives.ts';
+import { type Invitation, renderInstaller, renderJoinCommand, sha256Hex } from './join-command.ts';
+import { createMultiplexer, type Downloads } from './multiplexer.ts';
 
-/** Far longer than an invitation holds: it is the installer that says that one is too old. */
-const INSTALLER_KEPT_MS = 30 * 24 * 60 * 60 * 1000;
-/** After the last invitation that named it. */
-const ARCHIVE_KEPT_MS = 2 * 60 * 60 * 1000;
+/**
+ * Much longer than an invitation is valid, because it is the installer that reports an expired one.
+ */
+const INSTALLER_RETENTION_MS = 30 * 24 * 60 * 60 * 1000;
+/** Counted from the last invitation that referred to the archive. */
+const ARCHIVE_RETENTION_MS = 2 * 60 * 60 * 1000;
 
 type MakeArchives = (directory: string) => Promise<Archives>;
 
@@ -17,45 +22,51 @@ export class InstallFiles {
   private readonly installers: string;
   private readonly archives: string;
   private readonly make: MakeArchives;
-  private making: Promise<Archives> | undefined;
+  private pendingArchives: Promise<Archives> | undefined;
 
-  /** What lies in `directory` holds for the next process too. Tests make archives of their own. */
+  /**
+   * The files in `directory` stay valid across restarts. Tests pass `make` to supply their own
+   * archives.
+   */
   constructor(directory: string, make?: MakeArchives) {
     this.installers = join(directory, 'installers');
-    const own = join(directory, 'archives');
-    this.archives = make === undefined ? archivesDirectory(own) : own;
+    const fallback = join(directory, 'archives');
+    this.archives = make === undefined ? getArchivesDirectory(fallback) : fallback;
     this.make = make ?? makeArchives;
   }
 
-  /** The line to paste. The first one packs, for some seconds. Rejects with MISSING_PROGRAM or BAD_ARGUMENT. */
-  async line(invitation: Invitation): Promise<string> {
+  /**
+   * Returns the join command. The first call builds the archives, which takes a few seconds.
+   * Rejects with MISSING_PROGRAM or BAD_ARGUMENT.
+   */
+  async command(invitation: Invitation): Promise<string> {
     for (const directory of [this.installers, this.archives])
       mkdirSync(directory, { recursive: true, mode: 0o700 });
-    this.making ??= this.make(this.archives).finally(() => {
-      this.making = undefined;
+    this.pendingArchives ??= this.make(this.archives).finally(() => {
+      this.pendingArchives = undefined;
     });
-    const installer = installerOf(invitation, await this.making);
-    const digest = digestOf(installer);
-    const line = lineOf(invitation, digest);
+    const installer = renderInstaller(invitation, await this.pendingArchives);
+    const digest = sha256Hex(installer);
+    const command = renderJoinCommand(invitation, digest);
     writeFileSync(join(this.installers, digest), installer);
-    forgetOld(this.installers, INSTALLER_KEPT_MS);
-    forgetOld(this.archives, ARCHIVE_KEPT_MS);
-    return line;
+    removeExpired(this.installers, INSTALLER_RETENTION_MS);
+    removeExpired(this.archives, ARCHIVE_RETENTION_MS);
+    return command;
   }
 
-  /** The server to listen with instead of `secure`, which gets all connections of TLS from it. */
-  inFrontOf(secure: Server, stateOf: Offered['stateOf']): Server {
-    return frontOf(secure, {
-      installer: (digest) => join(this.installers, digest),
-      archive: (digest) => join(this.archives, digest),
-      stateOf,
+  /** Returns a server that serves the downloads and hands TLS connections to `secure`. */
+  multiplex(secure: Server, getInvitationState: Downloads['getInvitationState']): Server {
+    return createMultiplexer(secure, {
+      installerPath: (digest) => join(this.installers, digest),
+      archivePath: (digest) => join(this.archives, digest),
+      getInvitationState,
     });
   }
 }
 
-function forgetOld(directory: string, keptMs: number): void {
+function removeExpired(directory: string, retentionMs: number): void {
   for (const name of readdirSync(directory)) {
     const path = join(directory, name);
-    if (Date.now() - statSync(path).mtimeMs > keptMs) rmSync(path, { recursive: true });
+    if (Date.now() - statSync(path).mtimeMs > retentionMs) rmSync(path, { recursive: true });
   }
 }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { machineWith, passwdLine } from './testing/machine.ts';
+import { createHostFiles, passwdLine } from './testing/host-files.ts';
 
 const STARTER = 1000;
 const passwd = (...more: string[]) => ({
@@ -7,7 +7,7 @@ const passwd = (...more: string[]) => ({
 });
 const shadow = (ada: string) => ({ 'etc/shadow': `root:$y$a:1\nme:$y$b:1\nada:${ada}:1\n` });
 const ada = passwdLine('ada', 1001);
-const ADA = 'ada can log in here';
+const ADA = 'ada can log in to this host';
 
 test.each<[string, Record<string, string>, string | undefined]>([
   ['the starter and root', { ...passwd(), ...shadow('!') }, undefined],
@@ -23,14 +23,22 @@ test.each<[string, Record<string, string>, string | undefined]>([
     { ...passwd(passwdLine('ada', 999)), ...shadow('$y$c'), 'etc/login.defs': 'UID_MIN\t500\n' },
     ADA,
   ],
-  ['no shadow to read', passwd(ada), 'ada may be able to log in here (only root can tell)'],
+  [
+    'an unreadable shadow file',
+    passwd(ada),
+    'ada may be able to log in to this host (only root can check)',
+  ],
   [
     'a directory service',
     { ...passwd(), 'etc/nsswitch.conf': 'passwd: files ldap\n' },
-    'the accounts of ldap can log in here',
+    'accounts from ldap can log in to this host',
   ],
-  ['one that does not run', { ...passwd(), 'etc/nsswitch.conf': 'passwd: sss # ldap' }, undefined],
+  [
+    'a directory service that is not running',
+    { ...passwd(), 'etc/nsswitch.conf': 'passwd: sss # ldap' },
+    undefined,
+  ],
   ['no files at all', {}, undefined],
-])('who else logs in, with %s', (_, files, who) => {
-  expect(machineWith(files).accounts.whoElseLogsIn(STARTER)).toBe(who);
+])('finds other accounts that can log in, with %s', (_, files, who) => {
+  expect(createHostFiles(files).accounts.describeOtherLogins(STARTER)).toBe(who);
 });

@@ -1,13 +1,16 @@
-/** The accounts of this machine, and whether anybody but the one who started the cluster can log in here. */
+/**
+ * Reads this host's Unix accounts, to decide whether anyone besides the account that started the
+ * cluster can log in.
+ */
 import { execFile } from 'node:child_process';
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { Account } from '../../protocol/auth/accounts.ts';
 
-export interface MachineAccount extends Account {
+export interface HostAccount extends Account {
   readonly home: string;
-  /** Its number is in the range of login.defs, and it has a shell. */
+  /** The uid is in the range of login.defs, and the account has a login shell. */
   readonly isHuman: boolean;
 }
 
@@ -16,7 +19,7 @@ const KEY_FILES = ['.ssh/authorized_keys', '.ssh/authorized_keys2'];
 const LOOKUP_MS = 5_000;
 
 export class Accounts {
-  /** Where `passwd` lies. */
+  /** The directory that contains `passwd`. */
   readonly directory: string;
   private readonly root: string;
 
@@ -25,58 +28,68 @@ export class Accounts {
     this.directory = join(root, 'etc');
   }
 
-  /** Those of /etc/passwd. */
-  all(): MachineAccount[] {
-    return this.accountsIn(this.text('etc/passwd') ?? '');
+  /** Returns the accounts in /etc/passwd. */
+  all(): HostAccount[] {
+    return this.parsePasswd(this.readText('etc/passwd') ?? '');
   }
 
-  /** Also one of a directory service. Undefined for a number without a name. */
-  async withUid(uid: number): Promise<MachineAccount | undefined> {
+  /** Also looks in directory services. Returns undefined for a uid without a name. */
+  async findByUid(uid: number): Promise<HostAccount | undefined> {
     const listed = this.all().find((account) => account.uid === uid);
     if (listed !== undefined) return listed;
     const { stdout } = await promisify(execFile)('getent', ['passwd', String(uid)], {
       timeout: LOOKUP_MS,
     }).catch(() => ({ stdout: '' }));
-    // A directory service gives its people any numbers.
-    return this.accountsIn(stdout).map((account) => ({ ...account, isHuman: true }))[0];
+    // A directory service may assign any uid to a person.
+    return this.parsePasswd(stdout).map((account) => ({ ...account, isHuman: true }))[0];
   }
 
-  /** Who else can log in, in words; undefined when nobody can. Root is not counted: nothing is hidden from him. */
-  whoElseLogsIn(ownUid: number): string | undefined {
-    const service = this.directoryService();
-    if (service !== undefined) return `the accounts of ${service} can log in here`;
+  /**
+   * Describes the other accounts that can log in; undefined if there are none. Root is not counted,
+   * because it can read every secret anyway.
+   */
+  describeOtherLogins(ownUid: number): string | undefined {
+    const service = this.findDirectoryService();
+    if (service !== undefined) return `accounts from ${service} can log in to this host`;
     const others = this.all().filter(({ uid, isHuman }) => isHuman && uid !== ownUid && uid !== 0);
-    const shadow = this.text('etc/shadow');
+    const shadow = this.readText('etc/shadow');
     if (shadow === undefined)
-      return others[0] && `${namesOf(others)} may be able to log in here (only root can tell)`;
-    const able = others.filter((account) => hasPassword(shadow, account) || this.hasKeys(account));
-    return able[0] && `${namesOf(able)} can log in here`;
+      return (
+        others[0] &&
+        `${formatNames(others)} may be able to log in to this host (only root can check)`
+      );
+    const loginCapable = others.filter(
+      (account) => hasPassword(shadow, account) || this.hasKeys(account),
+    );
+    return loginCapable[0] && `${formatNames(loginCapable)} can log in to this host`;
   }
 
-  private accountsIn(passwd: string): MachineAccount[] {
-    const definitions = this.text('etc/login.defs') ?? '';
-    const bound = (name: string, usual: number) =>
-      Number(new RegExp(`^\\s*${name}\\s+(\\d+)`, 'm').exec(definitions)?.[1] ?? usual);
-    const [least, most] = [bound('UID_MIN', 1000), bound('UID_MAX', 60_000)];
+  private parsePasswd(passwd: string): HostAccount[] {
+    const definitions = this.readText('etc/login.defs') ?? '';
+    const readLimit = (name: string, fallback: number) =>
+      Number(new RegExp(`^\\s*${name}\\s+(\\d+)`, 'm').exec(definitions)?.[1] ?? fallback);
+    const [uidMin, uidMax] = [readLimit('UID_MIN', 1000), readLimit('UID_MAX', 60_000)];
     return passwd.split('\n').flatMap((line) => {
       const [name = '', , number = '', , , home = '', shell = ''] = line.split(':');
       if (!/^\d+$/.test(number)) return [];
       const uid = Number(number);
-      return [{ name, uid, home, isHuman: uid >= least && uid <= most && !NO_SHELL.test(shell) }];
+      return [
+        { name, uid, home, isHuman: uid >= uidMin && uid <= uidMax && !NO_SHELL.test(shell) },
+      ];
     });
   }
 
-  private directoryService(): string | undefined {
-    const sources = /^passwd:([^#\n]*)/m.exec(this.text('etc/nsswitch.conf') ?? '')?.[1] ?? '';
-    // Many systems name `sss` without running it.
+  private findDirectoryService(): string | undefined {
+    const sources = /^passwd:([^#\n]*)/m.exec(this.readText('etc/nsswitch.conf') ?? '')?.[1] ?? '';
+    // Many systems list `sss` without running sssd.
     const runsSssd = existsSync(join(this.root, 'var/lib/sss/pipes/nss'));
     return sources
       .split(/\s+/)
       .find((each) => /^(ldap|nis|winbind|\w*oslogin)$/.test(each) || (each === 'sss' && runsSssd));
   }
 
-  /** What we may not look at may be there. */
-  private hasKeys({ home }: MachineAccount): boolean {
+  /** An unreadable key file is assumed to exist. */
+  private hasKeys({ home }: HostAccount): boolean {
     return KEY_FILES.some((file) => {
       try {
         return statSync(join(this.root, home, file)).size > 0;
@@ -86,8 +99,8 @@ export class Accounts {
     });
   }
 
-  /** Undefined where it is not there, or not ours to read. */
-  private text(file: string): string | undefined {
+  /** Returns undefined if the file is missing or unreadable. */
+  private readText(file: string): string | undefined {
     try {
       return readFileSync(join(this.root, file), 'utf8');
     } catch {
@@ -96,14 +109,14 @@ export class Accounts {
   }
 }
 
-/** An empty one too; not one that is locked. */
+/** An empty password counts; a locked one does not. */
 function hasPassword(shadow: string, { name }: Account): boolean {
   const line = shadow.split('\n').find((each) => each.startsWith(`${name}:`));
   return !/^[!*]/.test(line?.split(':')[1] ?? '');
 }
 
-/** `ada`, `ada and ben`, `ada, ben and 3 more`. */
-function namesOf(accounts: readonly Account[]): string {
+/** Formats names as `ada`, `ada and ben`, or `ada, ben and 3 more`. */
+function formatNames(accounts: readonly Account[]): string {
   const names = accounts.map(({ name }) => name);
   if (names.length <= 2) return names.join(' and ');
   return `${names.slice(0, 2).join(', ')} and ${names.length - 2} more`;

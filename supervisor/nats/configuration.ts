@@ -1,14 +1,15 @@
 /**
- * The configuration of a supervisor's own nats-server, in `nats/` of the data directory: the roles' logins, and the
- * sections that follow the tree. These are kept, since the server must run before the tree can be read.
+ * Writes the configuration of the supervisor's own nats-server to `nats/` in the data directory. It
+ * consists of the roles' logins and of sections derived from the znode tree. The sections are
+ * cached on disk, because the server must start before the tree can be read.
  */
 import { mkdirSync } from 'node:fs';
 import { ANONYMOUS } from '../../protocol/auth/logins.ts';
 import {
+  formatNatsConfig,
   type KeyLogin,
   type NatsLogin,
   type NatsSettings,
-  natsConfigText,
   roleLogins,
   serverSettings,
 } from '../../protocol/nats/nats-config.ts';
@@ -16,14 +17,19 @@ import { rolePermissions } from '../../protocol/nats/permissions.ts';
 import { DEFAULT_CLUSTER } from '../../runtime/nats/cluster-name.ts';
 import type { DataDirectory, Secrets } from '../config/data-directory.ts';
 
-/** What one part of the supervisor adds; plain JSON. */
+/** The part of the configuration that one supervisor component owns; plain JSON. */
 export interface NatsSection {
   readonly logins?: readonly NatsLogin[];
-  /** Take the place of the usual ones with the same key. */
+  /** These override the default settings with the same key. */
   readonly settings?: NatsSettings;
-  /** Why nobody gets in without credentials, for people: `another machine has joined`. */
-  readonly refusesAnonymous?: string;
-  /** For the server that other machines reach, which runs once it has settings. It takes `logins` too, and no role but `client`. */
+  /**
+   * Disables anonymous access. The value is the reason shown to users: `another host has joined`.
+   */
+  readonly disablesAnonymous?: string;
+  /**
+   * The part for the outer server, which serves other hosts and runs once it has settings. It also
+   * accepts the top-level `logins`, but no role except `client`.
+   */
   readonly outer?: {
     readonly settings?: NatsSettings & { readonly host: string; readonly port: number };
     readonly logins?: readonly KeyLogin[];
@@ -35,82 +41,87 @@ const CONFIG = 'nats/nats.conf';
 const OUTER_CONFIG = 'nats/outer.conf';
 
 export class NatsConfiguration {
-  /** Of the file for nats-server. */
+  /** The path of the inner server's configuration file. */
   readonly path: string;
   private readonly data: DataDirectory;
   private readonly secrets: Secrets;
   private sections: Readonly<Record<string, NatsSection>>;
-  private written: string | undefined;
+  private lastWritten: string | undefined;
 
   /** Throws WRONG_DATA_DIRECTORY. */
   constructor(data: DataDirectory, secrets = data.secrets()) {
-    this.path = data.of(CONFIG);
+    this.path = data.resolve(CONFIG);
     this.data = data;
     this.secrets = secrets;
     this.sections = (data.read(SECTIONS) ?? {}) as Record<string, NatsSection>;
   }
 
-  /** Undefined while a connection without credentials is let in. */
-  get whyNotAnonymous(): string | undefined {
-    return Object.values(this.sections).find((each) => each.refusesAnonymous)?.refusesAnonymous;
+  /** Undefined while anonymous connections are accepted. */
+  get anonymousDisabledReason(): string | undefined {
+    return Object.values(this.sections).find((each) => each.disablesAnonymous)?.disablesAnonymous;
   }
 
-  /** The file of the server for other machines, and where that listens; undefined while this machine is alone. */
+  /** The outer server's configuration file and listen address; undefined on a standalone host. */
   get outer(): { readonly path: string; readonly host: string; readonly port: number } | undefined {
-    const settings = this.outerSettings();
+    const settings = this.findOuterSettings();
     return (
-      settings && { path: this.data.of(OUTER_CONFIG), host: settings.host, port: settings.port }
+      settings && {
+        path: this.data.resolve(OUTER_CONFIG),
+        host: settings.host,
+        port: settings.port,
+      }
     );
   }
 
-  /** Replaces a section. Whether the server has something new to read; throws what the disk does. */
+  /** Replaces a section. Returns whether the servers need a reload. Throws on a disk error. */
   set(name: string, section: NatsSection): boolean {
     this.sections = { ...this.sections, [name]: section };
     return this.write();
   }
 
-  /** Whether it differs from what was written last. */
+  /** Writes the files if their content has changed, and returns whether it has. */
   write(): boolean {
-    const text = this.text();
-    const content = text + JSON.stringify(this.sections);
-    if (content === this.written) return false;
-    mkdirSync(this.data.of('nats'), { recursive: true, mode: 0o700 });
+    const render = this.render();
+    const content = render + JSON.stringify(this.sections);
+    if (content === this.lastWritten) return false;
+    mkdirSync(this.data.resolve('nats'), { recursive: true, mode: 0o700 });
     this.data.write(SECTIONS, this.sections);
-    // Not synced: it is written again at each start.
-    this.data.writeText(CONFIG, text, false);
+    // No fsync: the file is rewritten at every start.
+    this.data.writeText(CONFIG, render, false);
     this.writeOuter();
-    this.written = content;
+    this.lastWritten = content;
     return true;
   }
 
-  private outerSettings() {
+  private findOuterSettings() {
     return Object.values(this.sections).find(({ outer }) => outer?.settings)?.outer?.settings;
   }
 
   private writeOuter(): void {
-    const settings = this.outerSettings();
+    const settings = this.findOuterSettings();
     if (settings === undefined) return;
     const roles = roleLogins(DEFAULT_CLUSTER, (role) => this.secrets[role]);
-    const text = natsConfigText({ ...serverSettings, ...settings }, [
+    const render = formatNatsConfig({ ...serverSettings, ...settings }, [
       ...roles.filter(({ user }) => user === 'client'),
       ...Object.values(this.sections).flatMap(({ logins = [], outer }) => [
         ...logins,
         ...(outer?.logins ?? []),
       ]),
     ]);
-    this.data.writeText(OUTER_CONFIG, text, false);
+    this.data.writeText(OUTER_CONFIG, render, false);
   }
 
-  private text(): string {
+  private render(): string {
     const sections = Object.values(this.sections);
-    // A login of its own, which can be shut: the server reloads no change of `no_auth_user`.
+    // Anonymous clients get a dedicated login that can be disabled, because nats-server cannot
+    // reload a change of `no_auth_user`.
     const anonymous: NatsLogin = {
       user: ANONYMOUS,
       password: this.secrets.client,
       permissions: rolePermissions('client', DEFAULT_CLUSTER),
-      isShut: this.whyNotAnonymous !== undefined,
+      isDisabled: this.anonymousDisabledReason !== undefined,
     };
-    return natsConfigText(
+    return formatNatsConfig(
       Object.assign(
         { ...serverSettings, no_auth_user: ANONYMOUS },
         ...sections.map(({ settings }) => settings),

@@ -1,4 +1,7 @@
-/** For scripts: makes sure of a nats-server and says which. Ends with 1 and a sentence when there is none to be had. */
+/**
+ * A script that finds or installs nats-server and prints its path and version. Exits with 1 if none
+ * is available.
+ */
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { ensureNatsServer } from './nats-server.ts';
 

@@ -1,4 +1,7 @@
-/** A nats-server to run: one that the machine has, else through its package manager, else through Docker. */
+/**
+ * Finds a nats-server to run: an installed one, else one from the package manager, else a Docker
+ * image.
+ */
 import { spawn, spawnSync } from 'node:child_process';
 import {
   accessSync,
@@ -15,23 +18,34 @@ import { basename, delimiter, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { isPackage } from '../../runtime/process/version.ts';
-import { whyNotFree } from '../config/port-probe.ts';
+import { probePort } from '../config/port-probe.ts';
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
-/** Where a server that needed no administrator is kept. A package may not be writable, and is replaced by the next. */
-const ownPrograms = isPackage()
+/**
+ * Holds a nats-server that was installed without root. An installed package may be read-only and is
+ * replaced by upgrades, so it uses the home directory.
+ */
+const localBinDirectory = isPackage()
   ? join(homedir(), '.local', 'share', 'mesozoo', 'bin')
   : join(root, '.mesozoo', 'bin');
-/** Debian puts the server where only an administrator's PATH looks. */
-const usualPlaces = ['/usr/sbin', '/usr/local/sbin', '/usr/local/bin', '/opt/homebrew/bin'];
+/** Debian installs nats-server in a directory that is only on root's PATH. */
+const systemBinDirectories = [
+  '/usr/sbin',
+  '/usr/local/sbin',
+  '/usr/local/bin',
+  '/opt/homebrew/bin',
+];
 const dockerImage = 'nats:2.10-alpine';
 
 export type NatsServer =
   | { readonly kind: 'program'; readonly path: string; readonly version: string }
   | { readonly kind: 'docker'; readonly path: string; readonly version: string };
 
-/** `progress` is told what takes a while. Throws MISSING_PROGRAM with what the user can do. */
-export async function ensureNatsServer(progress: (what: string) => void): Promise<NatsServer> {
+/**
+ * `progress` is called before each slow step. Throws MISSING_PROGRAM with installation
+ * instructions.
+ */
+export async function ensureNatsServer(progress: (step: string) => void): Promise<NatsServer> {
   const present = findProgram();
   if (present !== undefined) return present;
   for (const install of [extractDebianPackage, installPackage]) {
@@ -48,12 +62,15 @@ export async function ensureNatsServer(progress: (what: string) => void): Promis
   throw new MesozooError(
     'MISSING_PROGRAM',
     'nats-server is not installed: install it ("sudo apt-get install nats-server", "brew install nats-server", ' +
-      'or from https://github.com/nats-io/nats-server/releases) and start again, or give a running one with --nats URL',
+      'or from https://github.com/nats-io/nats-server/releases) and start again, or use a running server with --nats URL',
   );
 }
 
-/** The command that runs it on this port. `variables`: those of the environment that the configuration names. */
-export function natsServerCommand(
+/**
+ * Builds the server's command line. `variables` lists the environment variables that the
+ * configuration refers to.
+ */
+export function buildNatsServerCommand(
   server: NatsServer,
   config: string,
   { port, name, variables = [] }: { port: number; name: string; variables?: readonly string[] },
@@ -61,7 +78,8 @@ export function natsServerCommand(
   if (server.kind === 'program') return [server.path, '-c', config, '-p', String(port)];
   return [
     ...[server.path, 'run', '--rm', '--name', `mesozoo-${name}`],
-    // The directory: a file that is mounted stays the old one when another takes its name.
+    // Mount the directory: a mounted file would keep its old content when it is replaced by a
+    // rename.
     ...['-p', `127.0.0.1:${port}:${port}`, '-v', `${dirname(config)}:/config:ro`],
     ...variables.flatMap((variable) => ['-e', variable]),
     ...[dockerImage, '-c', `/config/${basename(config)}`, '-a', '0.0.0.0', '-p', String(port)],
@@ -70,12 +88,12 @@ export function natsServerCommand(
 
 /** Throws PORT_TAKEN. */
 export async function assertPortFree(port: number): Promise<void> {
-  const why = await whyNotFree(port, '127.0.0.1');
-  if (why === undefined) return;
+  const errorCode = await probePort(port, '127.0.0.1');
+  if (errorCode === undefined) return;
   throw new MesozooError(
     'PORT_TAKEN',
-    `NATS cannot have port ${port} (${why}): stop what uses it, use that server with ` +
-      `--nats nats://127.0.0.1:${port}, or take other ports with --port-offset 100`,
+    `NATS cannot listen on port ${port} (${errorCode}): stop the process that uses it, use that server with ` +
+      `--nats nats://127.0.0.1:${port}, or shift all ports with --port-offset 100`,
   );
 }
 
@@ -99,7 +117,11 @@ function findProgram(): NatsServer | undefined {
 }
 
 export function which(program: string): string | undefined {
-  const directories = [...(process.env.PATH ?? '').split(delimiter), ...usualPlaces, ownPrograms];
+  const directories = [
+    ...(process.env.PATH ?? '').split(delimiter),
+    ...systemBinDirectories,
+    localBinDirectory,
+  ];
   return directories
     .filter((directory) => directory !== '')
     .map((directory) => join(directory, program))
@@ -113,20 +135,21 @@ export function which(program: string): string | undefined {
     });
 }
 
-/** Debian and its kin: the package, unpacked for us alone. Needs no administrator, and starts no service on port 4222. */
-async function extractDebianPackage(progress: (what: string) => void): Promise<boolean> {
+/**
+ * On Debian and its derivatives, unpacks the package into a private directory. This needs no root
+ * and starts no service on port 4222.
+ */
+async function extractDebianPackage(progress: (step: string) => void): Promise<boolean> {
   const [apt, unpack] = [which('apt-get'), which('dpkg-deb')];
   if (apt === undefined || unpack === undefined) return false;
-  progress('Fetching the package nats-server');
+  progress('Downloading the nats-server package');
   const directory = mkdtempSync(join(tmpdir(), 'mesozoo-nats-'));
   try {
     const fetch = () => succeeds(apt, ['download', 'nats-server'], directory);
-    const administrator = asAdministrator();
+    const asRoot = getRootRunner();
     const fetched =
       (await fetch()) ||
-      (administrator !== undefined &&
-        (await succeeds(...administrator(apt, ['update']))) &&
-        (await fetch()));
+      (asRoot !== undefined && (await succeeds(...asRoot(apt, ['update']))) && (await fetch()));
     if (!fetched) return false;
     if (!(await succeeds('/bin/sh', ['-c', `${unpack} -x nats-server_*.deb .`], directory)))
       return false;
@@ -134,23 +157,23 @@ async function extractDebianPackage(progress: (what: string) => void): Promise<b
       .map((place) => join(directory, place, 'nats-server'))
       .find((path) => existsSync(path));
     if (unpacked === undefined) return false;
-    mkdirSync(ownPrograms, { recursive: true });
-    copyFileSync(unpacked, join(ownPrograms, 'nats-server'));
+    mkdirSync(localBinDirectory, { recursive: true });
+    copyFileSync(unpacked, join(localBinDirectory, 'nats-server'));
     return true;
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }
 }
 
-async function installPackage(progress: (what: string) => void): Promise<boolean> {
+async function installPackage(progress: (step: string) => void): Promise<boolean> {
   const managers: readonly [string, readonly string[], boolean][] = [
     ['apt-get', ['install', '-y', '--no-install-recommends', 'nats-server'], true],
     ['apk', ['add', 'nats-server'], true],
     ['brew', ['install', 'nats-server'], false],
   ];
-  for (const [name, args, needsAdministrator] of managers) {
+  for (const [name, args, needsRoot] of managers) {
     const program = which(name);
-    const run = needsAdministrator ? asAdministrator() : plainly;
+    const run = needsRoot ? getRootRunner() : runDirectly;
     if (program === undefined || run === undefined) continue;
     progress(`Installing nats-server (${name} ${args.join(' ')})`);
     if (await succeeds(...run(program, args))) return true;
@@ -159,11 +182,14 @@ async function installPackage(progress: (what: string) => void): Promise<boolean
 }
 
 type Run = (program: string, args: readonly string[]) => [string, readonly string[]];
-const plainly: Run = (program, args) => [program, args];
+const runDirectly: Run = (program, args) => [program, args];
 
-/** As root, or through a sudo that asks for no password. */
-export function asAdministrator(): Run | undefined {
-  if (process.getuid?.() === 0) return plainly;
+/**
+ * Returns a way to run a command as root, directly or through passwordless sudo; undefined if there
+ * is none.
+ */
+export function getRootRunner(): Run | undefined {
+  if (process.getuid?.() === 0) return runDirectly;
   const sudo = which('sudo');
   if (sudo === undefined || spawnSync(sudo, ['-n', 'true'], { stdio: 'ignore' }).status !== 0)
     return undefined;

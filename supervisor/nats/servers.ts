@@ -1,80 +1,90 @@
-/** A supervisor's own nats-servers, kept as their configuration says: one on loopback, and with several machines one more. */
+/**
+ * Runs and reloads the supervisor's nats-servers: the inner one on loopback and, in a multi-host
+ * cluster, the outer one.
+ */
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Part } from '../children/part.ts';
+import type { Child } from '../children/child.ts';
 import type { NatsConfiguration, NatsSection } from './configuration.ts';
-import { acceptsConnections, type NatsServer, natsServerCommand } from './nats-server.ts';
+import { acceptsConnections, buildNatsServerCommand, type NatsServer } from './nats-server.ts';
 
-const LOOK_MS = 20;
-/** One that takes longer has ended, and reads the new file at its next start. */
+const POLL_MS = 20;
+/**
+ * A server that does not listen by then is assumed to have exited; it reads the new file when it
+ * restarts.
+ */
 const START_MS = 5_000;
 
 export interface NatsServersDeps {
   readonly server: NatsServer;
   readonly configuration: NatsConfiguration;
   readonly port: number;
-  /** Of a container. */
+  /** The container's name, if the server runs in Docker. */
   readonly name: string;
   readonly stopGraceMs: number;
-  addPart(name: string, command: () => readonly string[]): Part;
-  /** The cluster has been started, and is not being stopped. */
-  isOn(): boolean;
+  addChild(name: string, command: () => readonly string[]): Child;
+  /** Whether the cluster has started and is not stopping. */
+  isRunning(): boolean;
 }
 
 export class NatsServers {
   private readonly deps: NatsServersDeps;
-  private readonly inner: Part;
-  private outer: Part | undefined;
-  /** Routes are opened at a start only. */
+  private readonly inner: Child;
+  private outer: Child | undefined;
+  /** nats-server opens its route port only at startup, so the first routes require a restart. */
   private innerHasRoutes = false;
-  private telling: Promise<void> = Promise.resolve();
+  private lastReload: Promise<void> = Promise.resolve();
 
   constructor(deps: NatsServersDeps) {
     this.deps = deps;
     const { server, configuration, port, name } = deps;
-    this.inner = deps.addPart('nats', () => {
+    this.inner = deps.addChild('nats', () => {
       configuration.write();
       this.innerHasRoutes = configuration.outer !== undefined;
-      return natsServerCommand(server, configuration.path, { port, name });
+      return buildNatsServerCommand(server, configuration.path, { port, name });
     });
     this.addOuter();
   }
 
-  /** Replaces a section; resolves when the servers have been told, and listen. Rejects with what the disk throws. */
+  /**
+   * Replaces a section. Resolves when the servers listen and have been signalled to reload. Rejects
+   * on a disk error.
+   */
   async configure(name: string, section: NatsSection): Promise<void> {
     if (this.deps.configuration.set(name, section)) {
-      if (this.deps.isOn()) this.telling = this.telling.then(() => this.tell());
+      if (this.deps.isRunning())
+        this.lastReload = this.lastReload.then(() => this.applyConfiguration());
       else this.addOuter();
     }
-    await this.telling;
+    await this.lastReload;
   }
 
-  private async tell(): Promise<void> {
-    const { configuration, port, stopGraceMs, isOn } = this.deps;
+  private async applyConfiguration(): Promise<void> {
+    const { configuration, port, stopGraceMs, isRunning } = this.deps;
     const { outer } = configuration;
-    if (outer !== undefined && !this.innerHasRoutes && isOn()) {
+    if (outer !== undefined && !this.innerHasRoutes && isRunning()) {
       await this.inner.stop(stopGraceMs);
-      if (isOn()) this.inner.start();
+      if (isRunning()) this.inner.start();
     }
-    if (isOn()) this.addOuter()?.start();
+    if (isRunning()) this.addOuter()?.start();
     await reload(this.inner, port);
     if (outer !== undefined) await reload(this.outer, outer.port, outer.host);
   }
 
-  private addOuter(): Part | undefined {
-    const { server, configuration, addPart } = this.deps;
+  private addOuter(): Child | undefined {
+    const { server, configuration, addChild } = this.deps;
     const { outer } = configuration;
     if (outer === undefined || this.outer !== undefined) return undefined;
-    this.outer = addPart('nats-outer', () => [server.path, '-c', outer.path]);
+    this.outer = addChild('nats-outer', () => [server.path, '-c', outer.path]);
     return this.outer;
   }
 }
 
-/** Until it listens, SIGHUP would end it. */
-async function reload(part: Part | undefined, port: number, host?: string): Promise<void> {
+/** Waits until the server listens, because an earlier SIGHUP would terminate it. */
+async function reload(child: Child | undefined, port: number, host?: string): Promise<void> {
   const untilMs = performance.now() + START_MS;
-  while (part?.running !== undefined && performance.now() < untilMs) {
+  while (child?.identity !== undefined && performance.now() < untilMs) {
     if (await acceptsConnections(port, host)) break;
-    await pause(LOOK_MS);
+    await pause(POLL_MS);
   }
-  part?.signal('SIGHUP');
+  child?.signal('SIGHUP');
 }

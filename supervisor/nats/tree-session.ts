@@ -1,4 +1,7 @@
-/** The supervisor's session with the tree, in which it watches what its nats-server must know. */
+/**
+ * The supervisor's session with the quorum, through which it watches the users and the host
+ * registry.
+ */
 
 import type { CoordClient } from '../../actors/client/contract.ts';
 import { SessionClient } from '../../actors/client/session/session-client.ts';
@@ -10,11 +13,11 @@ import { DEFAULT_CLUSTER } from '../../runtime/nats/cluster-name.ts';
 
 export interface TreeSession {
   readonly ports: Ports;
-  /** Opens a new session by itself after an expiry; what it follows goes on. */
+  /** Opens a new session after an expiry and restores its watches. */
   readonly client: CoordClient;
 }
 
-/** It holds nothing that others wait for, and may be slow to notice that its coord is gone. */
+/** The session owns no ephemeral znodes that others wait for, so a long timeout is harmless. */
 const TIMEOUT_MS = 30_000;
 const TIMING = { tickMs: 500, pingIntervalMs: 3_000 };
 

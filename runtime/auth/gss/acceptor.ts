@@ -1,34 +1,37 @@
-/** The port `Gss`, by MIT's library: one key for the process, one context for each client that proves itself. */
+/**
+ * Implements the `Gss` port with MIT Kerberos: one acceptor credential for the process, and one
+ * security context for each client.
+ */
 import { readFileSync } from 'node:fs';
 import type { KerberosSettings } from '../../../actors/coord/api/zookeeper/config/settings.ts';
 import type { Gss, GssContext } from '../../../actors/ports/actor.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
-import { GssError, type GssLibrary, gssLibrary, type Handle } from './library.ts';
+import { GssError, type GssLibrary, type Handle, loadGssLibrary } from './library.ts';
 
 export interface ServiceKey {
-  /** `zookeeper/host@EXAMPLE.COM` */
+  /** For example `zookeeper/host@EXAMPLE.COM`. */
   readonly principal: string;
-  /** A path, before which `FILE:` may stand. */
+  /** A path, optionally prefixed with `FILE:`. */
   readonly keytab: string;
 }
 
 /**
- * The keytab is looked at now, and again for each client: a key that is added to it later is used without a restart.
- * Which tokens were seen before is kept where the library keeps it by itself, so that members on one machine share
- * it. Throws BAD_ARGUMENT.
+ * The keytab is read now and again for each client, so a key that is added later works without a
+ * restart. The replay cache stays in the library's default location, so that coords on one host
+ * share it. Throws BAD_ARGUMENT.
  */
 export function openGss({ principal, keytab }: ServiceKey, settings: KerberosSettings): Gss {
   const { configPath, needsDefaultRealm } = settings;
-  const file = configPath ?? 'the krb5.conf of this machine';
-  const defaultRealm = orBad(`java.security.krb5.conf: ${file}`, () => {
-    // The library would go on without it, and say something else.
+  const file = configPath ?? "this host's krb5.conf";
+  const defaultRealm = withConfigErrors(`java.security.krb5.conf: ${file}`, () => {
+    // The library would ignore an unreadable file and fail later with a misleading error.
     if (configPath !== undefined) readFileSync(configPath);
-    return gssLibrary(configPath).defaultRealm();
+    return loadGssLibrary(configPath).defaultRealm();
   });
   if (needsDefaultRealm && defaultRealm === undefined)
-    throw bad(`requireKerberosConfig: ${file} has no default_realm`);
-  const library = gssLibrary(configPath);
-  const credential = orBad(`Krb5LoginModule: ${keytab}`, () =>
+    throw configError(`requireKerberosConfig: ${file} has no default_realm`);
+  const library = loadGssLibrary(configPath);
+  const credential = withConfigErrors(`Krb5LoginModule: ${keytab}`, () =>
     library.acquireAcceptor(principal, keytab),
   );
   return {
@@ -37,15 +40,15 @@ export function openGss({ principal, keytab }: ServiceKey, settings: KerberosSet
   };
 }
 
-const bad = (why: string, cause?: unknown) =>
-  new MesozooError('BAD_ARGUMENT', `zoo.cfg: ${why}`, { cause });
+const configError = (message: string, cause?: unknown) =>
+  new MesozooError('BAD_ARGUMENT', `zoo.cfg: ${message}`, { cause });
 
-function orBad<T>(what: string, act: () => T): T {
+function withConfigErrors<T>(subject: string, action: () => T): T {
   try {
-    return act();
+    return action();
   } catch (cause) {
     if (cause instanceof MesozooError) throw cause;
-    throw bad(`${what}: ${(cause as Error).message}`, cause);
+    throw configError(`${subject}: ${(cause as Error).message}`, cause);
   }
 }
 
@@ -60,9 +63,9 @@ class AcceptorContext implements GssContext {
   }
 
   step(token: Uint8Array) {
-    return proving(() => {
+    return withAuthErrors(() => {
       const { handle } = this;
-      // Where it fails there is none any more.
+      // A failed step deletes the context.
       this.handle = null;
       const { context, ...answer } = this.library.accept(handle, this.credential, token);
       this.handle = context;
@@ -71,11 +74,11 @@ class AcceptorContext implements GssContext {
   }
 
   wrap(message: Uint8Array): Uint8Array {
-    return proving(() => this.library.wrap(this.handle, message));
+    return withAuthErrors(() => this.library.wrap(this.handle, message));
   }
 
   unwrap(message: Uint8Array): Uint8Array {
-    return proving(() => this.library.unwrap(this.handle, message));
+    return withAuthErrors(() => this.library.unwrap(this.handle, message));
   }
 
   dispose(): void {
@@ -84,9 +87,9 @@ class AcceptorContext implements GssContext {
   }
 }
 
-function proving<T>(act: () => T): T {
+function withAuthErrors<T>(action: () => T): T {
   try {
-    return act();
+    return action();
   } catch (cause) {
     if (!(cause instanceof GssError)) throw cause;
     throw new MesozooError('AUTH_FAILED', cause.message, { cause });

@@ -1,30 +1,36 @@
-/** One request of Node's server and its answer, as the HTTP port hands them to an actor. */
+/** Adapts one request and response of Node's HTTP server to the `Http` port of an actor. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type {
-  HttpAnswer,
   HttpHead,
   HttpReply,
+  HttpResponse,
   HttpStream,
   HttpStreamHandlers,
   HttpUpload,
 } from '../../../actors/ports/actor.ts';
-import { piecesOf, textAnswer } from '../../../actors/shared/http/answers.ts';
-import { type MemoryBudget, Turns } from './bounds.ts';
-import { gzipped, lengthOf } from './gzip.ts';
+import { getBodyChunks, textResponse } from '../../../actors/shared/http/responses.ts';
+import { sumLengths, tryGzip } from './gzip.ts';
+import { type MemoryBudget, TurnLimiter } from './limits.ts';
 
-/** Until a head, or a body, is there as a whole; whoever is slower than this has another purpose. */
+/**
+ * The time limit for receiving complete headers or a complete body, as a defence against
+ * slow-request attacks.
+ */
 export const ARRIVAL_TIMEOUT_MS = 30_000;
-/** So much of each connection's answers is not worth counting. */
+/** Up to this much buffered output per connection is not charged to the memory budget. */
 const UNCOUNTED_BYTES = 16 * 1024;
-/** The kernel copies megabytes for each reader that is given them at once: longer answers leave a few pieces a turn. */
-const AT_ONCE_BYTES = 128 * 1024;
-const pieceTurns = new Turns(4);
+/**
+ * Longer responses are written a few chunks per turn, because the kernel would otherwise copy
+ * megabytes for each client at once.
+ */
+const SINGLE_WRITE_BYTES_MAX = 128 * 1024;
+const chunkLimiter = new TurnLimiter(4);
 
 export interface Budgets {
-  /** Requests that are not handed on yet. */
+  /** Memory of requests that have not been dispatched yet. */
   readonly arriving: MemoryBudget;
-  /** Answers that the network has not taken. */
+  /** Memory of responses that have not been flushed to the network. */
   readonly unread: MemoryBudget;
 }
 
@@ -42,48 +48,52 @@ export class Exchange {
     this.budgets = budgets;
   }
 
-  /** The answer ends only after the request: a client that is cut off while it sends never reads why. */
-  refuse(status: number, why: string): void {
+  /**
+   * Ends the response only after the whole request has arrived, because a client that is
+   * disconnected while sending never reads the error.
+   */
+  refuse(status: number, reason: string): void {
     const { request, response } = this;
-    const text = `${why}\n`;
-    this.begin(textAnswer(status, text), Buffer.byteLength(text)).write(text);
+    const text = `${reason}\n`;
+    this.writeHead(textResponse(status, text), Buffer.byteLength(text)).write(text);
     request.resume().once('end', () => response.end());
-    this.limitArrival();
+    this.startArrivalTimeout();
   }
 
-  /** `whole` is not called for one that is refused, or whose client goes in the midst of it. */
-  readBody(bytesMax: number, whole: (body: Uint8Array) => void): void {
+  /** `onComplete` is not called if the body is too large or the client disconnects. */
+  readBody(bytesMax: number, onComplete: (body: Uint8Array) => void): void {
     const { request, socket } = this;
     const { arriving } = this.budgets;
-    const refuse = () => this.refuse(413, `a request may carry ${bytesMax} bytes`);
+    const refuse = () =>
+      this.refuse(413, `the request body exceeds the limit of ${bytesMax} bytes`);
     if (Number(request.headers['content-length']) > bytesMax) {
       refuse();
       return;
     }
-    const pieces: Buffer[] = [];
+    const chunks: Buffer[] = [];
     let bytes = 0;
     const stop = () => {
-      request.off('data', take).off('end', end);
-      for (const piece of pieces) arriving.release(socket, piece);
-      return pieces.splice(0);
+      request.off('data', onData).off('end', end);
+      for (const chunk of chunks) arriving.release(socket, chunk);
+      return chunks.splice(0);
     };
-    const take = (piece: Buffer) => {
-      bytes += piece.length;
-      pieces.push(piece);
-      if (!socket.destroyed) arriving.hold(socket, piece);
+    const onData = (chunk: Buffer) => {
+      bytes += chunk.length;
+      chunks.push(chunk);
+      if (!socket.destroyed) arriving.hold(socket, chunk);
       if (bytes <= bytesMax) return;
       stop();
       refuse();
     };
-    const end = () => whole(Buffer.concat(stop()));
-    this.invite();
-    request.on('data', take).on('end', end);
-    this.limitArrival();
+    const end = () => onComplete(Buffer.concat(stop()));
+    this.sendContinue();
+    request.on('data', onData).on('end', end);
+    this.startArrivalTimeout();
   }
 
   upload(): HttpUpload {
     const { request, response } = this;
-    this.invite();
+    this.sendContinue();
     response.once('finish', () => request.resume());
     return {
       read({ data, end }) {
@@ -102,82 +112,82 @@ export class Exchange {
   }
 
   reply(mayCompress: boolean): HttpReply {
-    const whole = (answer: HttpAnswer) => {
+    const onComplete = (answer: HttpResponse) => {
       this.isAnswered = true;
-      const pieces = piecesOf(answer);
-      const compressing = mayCompress && gzipped(pieces, this.request.headers['accept-encoding']);
-      if (!compressing) this.send(answer, pieces);
+      const chunks = getBodyChunks(answer);
+      const compressing = mayCompress && tryGzip(chunks, this.request.headers['accept-encoding']);
+      if (!compressing) this.send(answer, chunks);
       else {
         const head = { ...answer, headers: { ...answer.headers, 'Content-Encoding': 'gzip' } };
         void compressing.then((compressed) => this.send(head, compressed));
       }
     };
-    return Object.assign(whole, { stream: this.stream.bind(this) });
+    return Object.assign(onComplete, { stream: this.stream.bind(this) });
   }
 
   private stream(head: HttpHead, { gone, drained }: HttpStreamHandlers): HttpStream {
     const { response } = this;
-    let isOver = false;
+    let isEnded = false;
     this.isAnswered = true;
     this.whenClosed(() => {
-      if (isOver) return;
-      isOver = true;
+      if (isEnded) return;
+      isEnded = true;
       gone();
     });
-    if (!response.destroyed) this.begin(head).flushHeaders();
+    if (!response.destroyed) this.writeHead(head).flushHeaders();
     const written = () => {
-      if (!isOver && response.writableLength === 0) drained?.();
+      if (!isEnded && response.writableLength === 0) drained?.();
     };
     return {
       get waitingBytes() {
         return response.writableLength;
       },
       write: (bytes) => {
-        if (!isOver) this.write(bytes, written);
+        if (!isEnded) this.write(bytes, written);
       },
       end: () => {
-        if (isOver) return;
-        isOver = true;
+        if (isEnded) return;
+        isEnded = true;
         response.end();
       },
-      cutOff: () => {
-        if (!isOver) response.destroy();
+      abort: () => {
+        if (!isEnded) response.destroy();
       },
     };
   }
 
-  private send(head: HttpHead, pieces: readonly Uint8Array[]): void {
-    const bytes = lengthOf(pieces);
-    this.begin(head, bytes);
-    if (bytes > AT_ONCE_BYTES) this.sendInTurns(pieces.filter(({ length }) => length > 0));
+  private send(head: HttpHead, chunks: readonly Uint8Array[]): void {
+    const bytes = sumLengths(chunks);
+    this.writeHead(head, bytes);
+    if (bytes > SINGLE_WRITE_BYTES_MAX) this.sendInTurns(chunks.filter(({ length }) => length > 0));
     else {
-      for (const piece of pieces) this.write(piece);
+      for (const chunk of chunks) this.write(chunk);
       this.response.end();
     }
   }
 
-  private sendInTurns(left: Uint8Array[]): void {
+  private sendInTurns(remaining: Uint8Array[]): void {
     const { response, socket } = this;
-    for (const piece of left) if (!socket.destroyed) this.budgets.unread.hold(socket, piece);
+    for (const chunk of remaining) if (!socket.destroyed) this.budgets.unread.hold(socket, chunk);
     const next = () => {
-      if (left.length === 0) response.end();
-      else pieceTurns.take(response, () => this.write(left.shift()!, next));
+      if (remaining.length === 0) response.end();
+      else chunkLimiter.schedule(response, () => this.write(remaining.shift()!, next));
     };
     next();
   }
 
-  private write(piece: Uint8Array, written?: () => void): void {
+  private write(chunk: Uint8Array, written?: () => void): void {
     const { response, socket } = this;
     const { unread } = this.budgets;
-    if (socket.destroyed || piece.length === 0) return;
-    response.write(piece, () => {
-      unread.release(socket, piece);
+    if (socket.destroyed || chunk.length === 0) return;
+    response.write(chunk, () => {
+      unread.release(socket, chunk);
       written?.();
     });
-    if (response.writableLength > UNCOUNTED_BYTES) unread.hold(socket, piece);
+    if (response.writableLength > UNCOUNTED_BYTES) unread.hold(socket, chunk);
   }
 
-  private begin({ status, contentType, headers }: HttpHead, bytes?: number): ServerResponse {
+  private writeHead({ status, contentType, headers }: HttpHead, bytes?: number): ServerResponse {
     return this.response.writeHead(status, {
       ...headers,
       ...(contentType !== undefined && { 'Content-Type': contentType }),
@@ -185,12 +195,12 @@ export class Exchange {
     });
   }
 
-  /** curl asks before it sends a large body. */
-  private invite(): void {
+  /** Answers `Expect: 100-continue`, which curl sends before a large body. */
+  private sendContinue(): void {
     if (this.request.headers.expect !== undefined) this.response.writeContinue();
   }
 
-  private limitArrival(): void {
+  private startArrivalTimeout(): void {
     const timer = setTimeout(
       () => this.request.complete || this.socket.destroy(),
       ARRIVAL_TIMEOUT_MS,

@@ -1,37 +1,43 @@
 /**
- * Who may talk to a server of ours. It binds to loopback, but every page that a browser has open could reach it there:
- * by a name of its own that it lets point to 127.0.0.1 (DNS rebinding), or with a WebSocket, which no browser keeps
- * to its own origin. So the name that was asked for must be one of ours, and the origin the page's own.
+ * Protects HTTP servers from web pages. Even a server on loopback is reachable by any page in the
+ * user's browser: through DNS rebinding, or with a WebSocket, to which the same-origin policy does
+ * not apply. So the Host header must name this server, and the Origin header must match it.
  */
 
 import { isIP } from 'node:net';
 import { hostname } from 'node:os';
 
-export interface Asked {
+export interface RequestOrigin {
   readonly host?: string | undefined;
   readonly origin?: string | undefined;
 }
 
-/** `names`: what the server was told to listen on, and what else it is called. Says what is wrong, if anything is. */
-export function refusalOf({ host, origin }: Asked, names: readonly string[]): string | undefined {
-  if (host === undefined) return 'a request needs a Host header';
-  const name = nameOf(host);
-  if (name === undefined || !isOurs(name, names))
-    return `this server is not ${JSON.stringify(host.slice(0, 200))}: open it by its address`;
-  // Only browsers send one, and they always do where it matters.
+/**
+ * Returns the reason to reject the request, if any. `names` are the server's listen address and its
+ * other names.
+ */
+export function validateHostAndOrigin(
+  { host, origin }: RequestOrigin,
+  names: readonly string[],
+): string | undefined {
+  if (host === undefined) return 'the request has no Host header';
+  const name = parseHostName(host);
+  if (name === undefined || !isOwnName(name, names))
+    return `this server is not ${JSON.stringify(host.slice(0, 200))}: connect to it by its IP address`;
+  // Only browsers send Origin, and they always do for WebSockets and cross-origin reads.
   if (origin !== undefined && origin !== `http://${host}` && origin !== `https://${host}`)
-    return `a page of ${JSON.stringify(origin.slice(0, 200))} may not read this cluster`;
+    return `cross-origin requests from ${JSON.stringify(origin.slice(0, 200))} are not allowed`;
   return undefined;
 }
 
-/** Without the port. */
-function nameOf(host: string): string | undefined {
+/** Returns the name in a Host header, without the port. */
+function parseHostName(host: string): string | undefined {
   const match = /^(?:\[([0-9a-f:.]+)\]|([a-z0-9._-]+))(?::\d{1,5})?$/i.exec(host);
   return match?.[1] ?? match?.[2]?.toLowerCase();
 }
 
-/** An address cannot be made to point elsewhere. */
-function isOurs(name: string, names: readonly string[]): boolean {
+/** An IP address is always accepted, because it cannot be rebound. */
+function isOwnName(name: string, names: readonly string[]): boolean {
   return (
     isIP(name) !== 0 ||
     name === 'localhost' ||
@@ -39,10 +45,19 @@ function isOurs(name: string, names: readonly string[]): boolean {
   );
 }
 
-/** A script or an image is fetched without an origin: with `?jsonp=` the page would read it. A click on a link is let in. */
-export function embeddingRefusalOf(headers: Readonly<Record<string, unknown>>): string | undefined {
-  const { 'sec-fetch-site': site, 'sec-fetch-dest': use, 'sec-fetch-user': byUser } = headers;
+/**
+ * Rejects embedding by another origin. A script is fetched without an Origin header, and with
+ * `?jsonp=` the page could read it. A user's click on a link is allowed.
+ */
+export function validateFetchMetadata(
+  headers: Readonly<Record<string, unknown>>,
+): string | undefined {
+  const {
+    'sec-fetch-site': site,
+    'sec-fetch-dest': destination,
+    'sec-fetch-user': byUser,
+  } = headers;
   const isForeign = site === 'cross-site' || site === 'same-site';
-  const isClick = use === 'document' && byUser === '?1';
-  return isForeign && !isClick ? 'a page of another origin may not read this cluster' : undefined;
+  const isClick = destination === 'document' && byUser === '?1';
+  return isForeign && !isClick ? 'cross-origin requests are not allowed' : undefined;
 }

@@ -1,32 +1,38 @@
-/** Compresses answers for the clients that ask for it, as Mesos does, beside the thread of the actor. */
+/**
+ * Compresses responses for clients that accept gzip, as Mesos does. Compression runs on the thread
+ * pool, not on the actor's thread.
+ */
 import { Readable } from 'node:stream';
 import { constants, createGzip } from 'node:zlib';
 
-type Pieces = readonly Uint8Array[];
+type Chunks = readonly Uint8Array[];
 
-/** Mesos': shorter ones go as they are. */
+/** Mesos' threshold: shorter responses are sent uncompressed. */
 const BYTES_MIN = 1024;
-/** Further answers go as they are: files are read and written by the same four threads. */
-const AT_ONCE_MAX = 2;
+/** Further responses are sent uncompressed, because file I/O shares the same four threads. */
+const CONCURRENCY_MAX = 2;
 
-const shared = new WeakMap<Pieces, Promise<Pieces>>();
-let underWay = 0;
+const cache = new WeakMap<Chunks, Promise<Chunks>>();
+let inProgress = 0;
 
-export function lengthOf(pieces: Pieces): number {
-  return pieces.reduce((sum, { length }) => sum + length, 0);
+export function sumLengths(chunks: Chunks): number {
+  return chunks.reduce((sum, { length }) => sum + length, 0);
 }
 
-/** Undefined where they are to go as they are. A list that many are answered with is compressed once. */
-export function gzipped(pieces: Pieces, acceptEncoding = ''): Promise<Pieces> | undefined {
+/**
+ * Returns undefined if the response should be sent uncompressed. An array that is shared by many
+ * responses is compressed once.
+ */
+export function tryGzip(chunks: Chunks, acceptEncoding = ''): Promise<Chunks> | undefined {
   const isAccepted = /\bgzip\b(?! *; *q=0(\.0*)? *(,|$))/i.test(acceptEncoding);
-  if (!isAccepted || lengthOf(pieces) < BYTES_MIN) return undefined;
-  if (!shared.has(pieces) && underWay < AT_ONCE_MAX) {
-    underWay += 1;
-    const gzip = Readable.from(pieces).pipe(createGzip({ level: constants.Z_BEST_SPEED }));
-    shared.set(
-      pieces,
-      gzip.toArray().finally(() => underWay--),
+  if (!isAccepted || sumLengths(chunks) < BYTES_MIN) return undefined;
+  if (!cache.has(chunks) && inProgress < CONCURRENCY_MAX) {
+    inProgress += 1;
+    const gzip = Readable.from(chunks).pipe(createGzip({ level: constants.Z_BEST_SPEED }));
+    cache.set(
+      chunks,
+      gzip.toArray().finally(() => inProgress--),
     );
   }
-  return shared.get(pieces);
+  return cache.get(chunks);
 }

@@ -1,38 +1,42 @@
-/** The HTTP port over Node's server. */
+/** Implements the `Http` port with Node's HTTP server. */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Http, HttpAddress, HttpRequest, HttpUpload } from '../../../actors/ports/actor.ts';
 import { limits } from '../../../protocol/core/limits.ts';
 import { openFilesMax } from '../../process/process-facts.ts';
-import { endsOf } from '../tcp-ends.ts';
-import { Connections, MemoryBudget, Turns } from './bounds.ts';
+import { getTcpEnds } from '../tcp-ends.ts';
 import { ARRIVAL_TIMEOUT_MS, type Budgets, Exchange } from './exchange.ts';
-import { embeddingRefusalOf, refusalOf } from './guard.ts';
+import { validateFetchMetadata, validateHostAndOrigin } from './guard.ts';
+import { ConnectionLimiter, MemoryBudget, TurnLimiter } from './limits.ts';
 
 const HEADER_BYTES_MAX = 16 * 1024;
-/** Some ten milliseconds of work. */
-const REQUESTS_A_TURN = 128;
+/** About ten milliseconds of work. */
+const REQUESTS_PER_TURN = 128;
 
 const serverOptions = {
   maxHeaderSize: HEADER_BYTES_MAX,
-  // Frameworks take a closed connection for a failure, also one that they have not used yet; uploads last for hours.
+  // No timeouts: frameworks treat any closed connection as a failure, even an unused one, and
+  // uploads can last for hours.
   keepAliveTimeout: 0,
   headersTimeout: 0,
   requestTimeout: 0,
-  // So the system has to find the clients whose machines are gone.
+  // TCP keepalive detects clients whose hosts are gone instead.
   keepAlive: true,
   keepAliveInitialDelay: 60_000,
   requireHostHeader: false,
 };
 
 type Handler = Parameters<Http['listen']>[1];
-export type HttpBounds = Readonly<
+export type HttpLimits = Readonly<
   Record<'httpConnections' | 'httpArrivingBytes' | 'httpUnreadBytes', number>
 >;
 
-/** Gets the connections that ask for a WebSocket at a path that it takes. No guard has looked at them. */
+/**
+ * Receives the WebSocket upgrades for the paths that it accepts. It must check Host and Origin
+ * itself.
+ */
 export interface WebSockets {
-  takes(path: string): boolean;
+  accepts(path: string): boolean;
   open(request: IncomingMessage, socket: Socket, head: Buffer): void;
 }
 
@@ -46,13 +50,13 @@ export interface NodeHttp extends Http {
   close(): void;
 }
 
-/** `bounds` hold for all its ports together. */
-export function openHttp(bounds: HttpBounds = limits): NodeHttp {
+/** The limits apply to all listeners together. */
+export function openHttp(httpLimits: HttpLimits = limits): NodeHttp {
   const closers = new Set<() => void>();
-  const clients = new Clients(bounds);
+  const clients = new ClientManager(httpLimits);
   return {
     listen(address, handler, failed, webSockets) {
-      const server = clients.serverFor(address, handler, webSockets);
+      const server = clients.createHttpServer(address, handler, webSockets);
       server.on('error', (error) => failed(error.message));
       server.listen({ host: address.host, port: address.port, backlog: limits.httpConnections });
       const close = () => {
@@ -69,69 +73,80 @@ export function openHttp(bounds: HttpBounds = limits): NodeHttp {
   };
 }
 
-class Clients {
-  private readonly connections: Connections;
+class ClientManager {
+  private readonly connections: ConnectionLimiter;
   private readonly budgets: Budgets;
-  private readonly turns = new Turns(REQUESTS_A_TURN);
-  private readonly haveAsked = new WeakSet<Socket>();
+  private readonly turns = new TurnLimiter(REQUESTS_PER_TURN);
+  private readonly haveSentRequest = new WeakSet<Socket>();
 
-  constructor({ httpConnections, httpArrivingBytes, httpUnreadBytes }: HttpBounds) {
-    // The other half of its descriptors is for the work of the process.
-    this.connections = new Connections(Math.min(httpConnections, openFilesMax() / 2 || Infinity));
+  constructor({ httpConnections, httpArrivingBytes, httpUnreadBytes }: HttpLimits) {
+    // The other half of the file descriptors is reserved for the process's own work.
+    this.connections = new ConnectionLimiter(
+      Math.min(httpConnections, openFilesMax() / 2 || Infinity),
+    );
     this.budgets = {
       arriving: new MemoryBudget(httpArrivingBytes),
       unread: new MemoryBudget(httpUnreadBytes),
     };
   }
 
-  serverFor(address: HttpAddress, handler: Handler, webSockets?: WebSockets): Server {
+  createHttpServer(address: HttpAddress, handler: Handler, webSockets?: WebSockets): Server {
     const receive = (request: IncomingMessage, response: ServerResponse) =>
-      this.inItsTurn(request, response, () => this.receive(address, handler, request, response));
-    // Java's client offers HTTP/2 in the same way, and expects an ordinary answer.
+      this.scheduleRequest(request, response, () =>
+        this.receive(address, handler, request, response),
+      );
+    // Java's client sends an Upgrade header for HTTP/2, and expects a normal response.
     const shouldUpgradeCallback = ({ headers, url = '' }: IncomingMessage) =>
       headers.upgrade?.toLowerCase() === 'websocket' &&
-      webSockets?.takes(url.split('?')[0]!) === true;
+      webSockets?.accepts(url.split('?')[0]!) === true;
     return createServer({ ...serverOptions, shouldUpgradeCallback }, receive)
       .on('checkContinue', receive)
       .on('upgrade', (request, _, head) => {
         const { socket } = request;
-        // Node has let go of it: who resets it must not end the process.
+        // Node has removed its error handler, and a connection reset must not crash the process.
         socket.on('error', () => socket.destroy());
-        this.haveAsked.add(socket);
-        this.connections.note(socket, 'answering');
+        this.haveSentRequest.add(socket);
+        this.connections.setActivity(socket, 'answering');
         webSockets!.open(request, socket, head);
       })
       .on('connection', (socket) => this.admit(socket));
   }
 
   private admit(socket: Socket): void {
-    const { connections, budgets, turns, haveAsked } = this;
+    const { connections, budgets, turns, haveSentRequest } = this;
     connections.admit(socket);
     const timer = setTimeout(() => {
-      if (socket.bytesRead > 0 && !haveAsked.has(socket)) socket.destroy();
+      if (socket.bytesRead > 0 && !haveSentRequest.has(socket)) socket.destroy();
     }, ARRIVAL_TIMEOUT_MS).unref();
     socket.once('close', () => {
       clearTimeout(timer);
-      for (const keeper of [connections, turns, budgets.arriving, budgets.unread])
-        keeper.forget(socket);
+      for (const tracker of [connections, turns, budgets.arriving, budgets.unread])
+        tracker.remove(socket);
     });
   }
 
-  /** A request waits for the answer to the one before it: until then Node would not tell that its client has gone. */
-  private inItsTurn(request: IncomingMessage, response: ServerResponse, run: () => void): void {
+  /**
+   * A pipelined request waits for the response before it, because until then Node would not report
+   * a disconnect.
+   */
+  private scheduleRequest(
+    request: IncomingMessage,
+    response: ServerResponse,
+    run: () => void,
+  ): void {
     const { socket } = request;
     if (socket.destroyed) return;
-    this.haveAsked.add(socket);
-    const take = () => this.turns.take(socket, () => socket.destroyed || run());
+    this.haveSentRequest.add(socket);
+    const dispatch = () => this.turns.schedule(socket, () => socket.destroyed || run());
     if (response.socket !== null) {
-      take();
+      dispatch();
       return;
     }
-    const waiting = { length: waitingBytesOf(request) };
+    const waiting = { length: estimateQueuedBytes(request) };
     this.budgets.arriving.hold(socket, waiting);
     response.once('socket', () => {
       this.budgets.arriving.release(socket, waiting);
-      setImmediate(take);
+      setImmediate(dispatch);
     });
   }
 
@@ -144,57 +159,61 @@ class Clients {
     const { bodyBytesMax, uploadType, mayCompress = false } = address;
     const { socket } = request;
     const exchange = new Exchange(request, response, this.budgets);
-    this.connections.note(socket, 'arriving');
-    response.once('finish', () => this.connections.note(socket, 'idle'));
-    const asked = askedOf(request);
-    if (asked === undefined) {
+    this.connections.setActivity(socket, 'arriving');
+    response.once('finish', () => this.connections.setActivity(socket, 'idle'));
+    const parsed = parseRequest(request);
+    if (parsed === undefined) {
       response.setHeader('Connection', 'close');
-      exchange.refuse(400, 'the path cannot be read');
+      exchange.refuse(400, 'the request path is malformed');
       return;
     }
-    const take = (body: Uint8Array, upload?: HttpUpload) => {
-      this.connections.note(socket, 'answering');
+    const dispatch = (body: Uint8Array, upload?: HttpUpload) => {
+      this.connections.setActivity(socket, 'answering');
       const whenGone = exchange.whenGone.bind(exchange);
-      handler({ ...asked, body, upload, whenGone }, exchange.reply(mayCompress));
+      handler({ ...parsed, body, upload, whenGone }, exchange.reply(mayCompress));
     };
-    const refusal = guard(address, request, response);
+    const refusal = guardOrigin(address, request, response);
     if (refusal !== undefined) exchange.refuse(403, refusal);
     else if (uploadType !== undefined && request.headers['content-type'] === uploadType)
-      take(new Uint8Array(), exchange.upload());
-    else if (bodyBytesMax !== undefined) exchange.readBody(bodyBytesMax, take);
+      dispatch(new Uint8Array(), exchange.upload());
+    else if (bodyBytesMax !== undefined) exchange.readBody(bodyBytesMax, dispatch);
     else {
-      // What it carries is of no use to anybody, and must not keep the connection waiting.
+      // Discard the body, so that it does not stall the connection.
       request.resume();
-      take(new Uint8Array());
+      dispatch(new Uint8Array());
     }
   }
 }
 
-/** At the most: its head, and what Node reads of its body ahead. */
-function waitingBytesOf({ headers, readableHighWaterMark }: IncomingMessage): number {
+/** Returns an upper bound: the headers, and the part of the body that Node reads ahead. */
+function estimateQueuedBytes({ headers, readableHighWaterMark }: IncomingMessage): number {
   const bodyBytes = headers['transfer-encoding']
     ? Infinity
     : Number(headers['content-length'] ?? 0);
   return HEADER_BYTES_MAX + Math.min(bodyBytes, 2 * readableHighWaterMark);
 }
 
-/** Keeps the pages of others out, where the address asks for it. Says what is wrong, if anything is. */
-function guard(
+/**
+ * Applies the Host and Origin checks, if the address requires them. Returns the reason to reject
+ * the request, if any.
+ */
+function guardOrigin(
   { host, ownNames }: HttpAddress,
   { headers }: IncomingMessage,
   response: ServerResponse,
 ): string | undefined {
   if (ownNames === undefined) return undefined;
-  // Without TLS browsers say only to localhost who embeds it. This they obey everywhere.
+  // Without TLS, browsers send Sec-Fetch headers only to localhost, but they obey this header
+  // everywhere.
   if (headers['user-agent']?.startsWith('Mozilla/'))
     response.setHeader('Cross-Origin-Resource-Policy', 'same-origin');
-  // The health checks of load balancers name no host; a browser always does.
-  const asked = { host: headers.host || 'localhost', origin: headers.origin };
-  return refusalOf(asked, [host, ...ownNames]) ?? embeddingRefusalOf(headers);
+  // Health checks of load balancers send no Host header; browsers always do.
+  const parsed = { host: headers.host || 'localhost', origin: headers.origin };
+  return validateHostAndOrigin(parsed, [host, ...ownNames]) ?? validateFetchMetadata(headers);
 }
 
-/** Undefined for what can be no path. The target may be a whole URL. */
-function askedOf(request: IncomingMessage): Omit<HttpRequest, 'body'> | undefined {
+/** Returns undefined for a malformed path. The request target may be an absolute URL. */
+function parseRequest(request: IncomingMessage): Omit<HttpRequest, 'body'> | undefined {
   const { method = '', url = '' } = request;
   try {
     const { pathname, searchParams } = new URL(
@@ -206,7 +225,7 @@ function askedOf(request: IncomingMessage): Omit<HttpRequest, 'body'> | undefine
       method,
       query,
       path: decodeURIComponent(pathname),
-      connection: endsOf(request.socket),
+      connection: getTcpEnds(request.socket),
       headers: new Map(
         Object.entries(request.headersDistinct).map(([name, values = []]) => [
           name,

@@ -1,4 +1,4 @@
-/** Where a master or an agent listens for HTTP, and who gets in, from the options of its process. */
+/** Derives the HTTP listen address and access rules of a master or agent from its options. */
 import type { HttpSettings } from '../../../actors/shared/http/server.ts';
 import { addressesOf } from '../../agent/host/own-ip.ts';
 import { readCredentials } from '../../auth/credentials.ts';
@@ -9,8 +9,8 @@ type Config = ProcessConfig<'master' | 'agent'>;
 
 const LOOPBACK = '127.0.0.1';
 
-/** Undefined with `--http off`. Throws BAD_ARGUMENT for a credentials file that is none. */
-export async function httpSettingsOf(config: Config): Promise<HttpSettings | undefined> {
+/** Returns undefined for `--http off`. Throws BAD_ARGUMENT for an invalid credentials file. */
+export async function readHttpSettings(config: Config): Promise<HttpSettings | undefined> {
   if (config.http === 'off') return undefined;
   const { httpHost: host, port, httpNames, httpAnonymous: anonymous, httpSecret: secret } = config;
   const credentials = [
@@ -24,30 +24,31 @@ export async function httpSettingsOf(config: Config): Promise<HttpSettings | und
     anonymous,
     names: url ? [...httpNames, new URL(url).hostname] : httpNames,
     credentials: credentials.length > 0 ? credentials : undefined,
-    hostOfName: host === LOOPBACK ? await loopbackOf(config.hostname) : undefined,
+    hostnameAddress: host === LOOPBACK ? await findLoopbackAddress(config.hostname) : undefined,
   };
 }
 
 /**
- * Where nothing says who gets in, this machine does only while NATS too lets it in without credentials: HTTP runs commands,
- * and must not open a cluster that has been locked. Waits for NATS.
+ * Unless access is configured explicitly, allows anonymous loopback clients only while NATS allows
+ * them too: the HTTP API can run commands, so it must not open up a cluster that requires
+ * credentials. Waits for the first NATS probe.
  */
-export async function guardedLikeNats(
+export async function followNatsAnonymousAccess(
   settings: HttpSettings | undefined,
-  stranger: Stranger,
+  probe: Stranger,
 ): Promise<HttpSettings | undefined> {
   if (settings === undefined || settings.credentials || settings.anonymous) return settings;
-  await stranger.begin();
-  const anonymousNow = () => (stranger.isLetIn() ? 'loopback' : 'none');
-  return { ...settings, anonymous: anonymousNow(), anonymousNow };
+  await probe.begin();
+  const getAnonymous = () => (probe.isLetIn() ? 'loopback' : 'none');
+  return { ...settings, anonymous: getAnonymous(), getAnonymous };
 }
 
-/** Debian calls 127.0.1.1 by the machine's name. */
-async function loopbackOf(hostname: string): Promise<string | undefined> {
+/** Debian maps the host's name to 127.0.1.1. */
+async function findLoopbackAddress(hostname: string): Promise<string | undefined> {
   return (await addressesOf(hostname)).find((address) => address.startsWith('127.'));
 }
 
-/** Whether it listens where the name of its machine does not lead. */
+/** Whether the server listens only on an address that the host's name does not resolve to. */
 export function isOnlyAtLocalhost(settings: HttpSettings | undefined): boolean {
-  return settings?.host === LOOPBACK && settings.hostOfName === undefined;
+  return settings?.host === LOOPBACK && settings.hostnameAddress === undefined;
 }

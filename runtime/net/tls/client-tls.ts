@@ -1,50 +1,58 @@
-/** TLS as ZooKeeper's clients meet it: the keys and rules of a zoo.cfg, read again when their files change. */
+/**
+ * TLS for ZooKeeper clients: loads the keys and settings of a zoo.cfg, and reloads them when their
+ * files change.
+ */
 import { statSync } from 'node:fs';
 import type { TlsOptions } from 'node:tls';
 import type { SecureClientSettings } from '../../../actors/coord/api/zookeeper/config/settings.ts';
 import type { Logger } from '../../../actors/ports/actor.ts';
-import { tlsFiles, tlsServerOptions } from './server-options.ts';
+import { buildTlsServerOptions, listTlsFiles } from './server-options.ts';
 
 export interface ClientTls {
-  /** Those of the files as they are now. */
+  /** The options from the files' current content. */
   readonly options: TlsOptions;
-  /** A certificate must name the address that its holder connects from. */
+  /** Whether a client certificate must name the client's IP address. */
   readonly verifiesAddress: boolean;
   readonly detectionTimeoutMs: number;
-  /** Called with new options, for handshakes from then on; returns what ends it. */
+  /**
+   * Calls `renewed` with the new options after each reload. Returns a function that unsubscribes.
+   */
   onRenewal(renewed: (options: TlsOptions) => void): () => void;
   close(): void;
 }
 
-/** Looked at so often, rather than heard of: that finds links that are turned elsewhere as well. */
-const LOOK_INTERVAL_MS = 1_000;
+/** The files are polled, because a file watch would miss a symbolic link that is repointed. */
+const POLL_INTERVAL_MS = 1_000;
 
-/** Throws BAD_ARGUMENT as `tlsServerOptions` does. Files that are found wrong later leave the former keys in use. */
+/**
+ * Throws BAD_ARGUMENT like `buildTlsServerOptions`. If a later reload fails, the previous keys stay
+ * in use.
+ */
 export function openClientTls(settings: SecureClientSettings, log: Logger): ClientTls {
-  const files = settings.reloadsFiles ? tlsFiles(settings) : [];
-  // Before they are read: what changes in between is read once more.
-  let known = files.map(stateOf);
-  let options = tlsServerOptions(settings);
+  const files = settings.reloadsFiles ? listTlsFiles(settings) : [];
+  // Take the stamps before reading, so that a concurrent change causes another reload.
+  let known = files.map(readFileStamp);
+  let options = buildTlsServerOptions(settings);
   const listeners = new Set<(options: TlsOptions) => void>();
-  const look = () => {
-    const now = files.map(stateOf);
+  const poll = () => {
+    const now = files.map(readFileStamp);
     const changed = files.filter((_, index) => now[index] !== known[index]);
     if (changed.length === 0) return;
     known = now;
     try {
-      options = tlsServerOptions(settings);
+      options = buildTlsServerOptions(settings);
     } catch (error) {
       const reason = (error as Error).message;
-      log.error('changed files of TLS are refused: the former keys stay in use', {
+      log.error('failed to reload TLS files; keeping the previous keys', {
         changed,
         reason,
       });
       return;
     }
     for (const renewed of listeners) renewed(options);
-    log.info('files of TLS have changed: new connections have what is in them', { changed });
+    log.info('reloaded TLS files for new connections', { changed });
   };
-  const timer = files.length === 0 ? undefined : setInterval(look, LOOK_INTERVAL_MS).unref();
+  const timer = files.length === 0 ? undefined : setInterval(poll, POLL_INTERVAL_MS).unref();
   return {
     get options() {
       return options;
@@ -61,13 +69,15 @@ export function openClientTls(settings: SecureClientSettings, log: Logger): Clie
   };
 }
 
-/** Another one whenever the file, or what a link of its name leads to, is another or was written. */
-function stateOf(path: string): string {
+/**
+ * Returns a value that changes whenever the file, or the target of a link, is written or replaced.
+ */
+function readFileStamp(path: string): string {
   try {
     const { dev, ino, size, mtimeNs, ctimeNs } = statSync(path, { bigint: true });
     return [dev, ino, size, mtimeNs, ctimeNs].join(':');
   } catch (error) {
-    // Whoever reads it next is told the same, and says so.
+    // The reload will hit the same error and log it.
     return (error as Error).message;
   }
 }

@@ -1,27 +1,31 @@
-/** Reads DER, as certificates and key stores are written: one value after another, nested. */
+/**
+ * A minimal reader for DER, the nested tag-length-value encoding of certificates and key stores.
+ */
 
 export interface DerValue {
-  /** With its class and whether it is constructed: 0x30 is a sequence, 0xa0 what is tagged [0]. */
+  /**
+   * Includes the class and constructed bits: 0x30 is a SEQUENCE, and 0xa0 is a value tagged [0].
+   */
   readonly tag: number;
   readonly content: Buffer;
-  /** With tag and length. */
+  /** The whole value, including tag and length. */
   readonly encoded: Buffer;
 }
 
 export const SEQUENCE_TAG = 0x30;
 
-/** Throws RangeError for what is no DER. */
-export function derValues(bytes: Buffer): readonly DerValue[] {
+/** Throws RangeError for invalid DER. */
+export function parseDerValues(bytes: Buffer): readonly DerValue[] {
   const values: DerValue[] = [];
   for (let at = 0; at < bytes.length; ) {
-    const value = derValue(bytes.subarray(at));
+    const value = parseDerValue(bytes.subarray(at));
     values.push(value);
     at += value.encoded.length;
   }
   return values;
 }
 
-export function derValue(bytes: Buffer): DerValue {
+export function parseDerValue(bytes: Buffer): DerValue {
   const tag = bytes.readUInt8(0);
   let length = bytes.readUInt8(1);
   let at = 2;
@@ -30,21 +34,21 @@ export function derValue(bytes: Buffer): DerValue {
     length = bytes.readUIntBE(at, size);
     at += size;
   }
-  if (length === 0x80 || at + length > bytes.length) throw new RangeError('a value is cut short');
+  if (length === 0x80 || at + length > bytes.length) throw new RangeError('truncated DER value');
   return { tag, content: bytes.subarray(at, at + length), encoded: bytes.subarray(0, at + length) };
 }
 
-/** The values of a sequence or set: `[0, 5]` is the sixth of the first. */
-export function derAt(value: DerValue, ...path: readonly number[]): DerValue {
+/** Descends into sequences and sets: the path `0, 5` selects the sixth child of the first child. */
+export function getDerChild(value: DerValue, ...path: readonly number[]): DerValue {
   return path.reduce((found, index) => {
-    const inner = derValues(found.content)[index];
-    if (inner === undefined) throw new RangeError(`a value is missing at ${path.join('.')}`);
+    const inner = parseDerValues(found.content)[index];
+    if (inner === undefined) throw new RangeError(`missing DER value at ${path.join('.')}`);
     return inner;
   }, value);
 }
 
-/** `2.5.4.3` */
-export function objectIdOf({ content }: DerValue): string {
+/** Returns the dotted form, for example `2.5.4.3`. */
+export function decodeObjectId({ content }: DerValue): string {
   const arcs: number[] = [];
   let arc = 0;
   for (const byte of content) {
@@ -58,6 +62,6 @@ export function objectIdOf({ content }: DerValue): string {
   return [root, first - root * 40, ...others].join('.');
 }
 
-export function derNumber({ content }: DerValue): number {
+export function decodeDerNumber({ content }: DerValue): number {
   return content.readUIntBE(0, content.length);
 }

@@ -1,15 +1,15 @@
 /**
- * The certificates in a PKCS12 store (RFC 7292). OpenSSL, and so Node, opens only stores that have a private key; a
- * trust store, as keytool makes it, has none.
+ * Extracts the certificates from a PKCS12 store (RFC 7292). Node can only open stores with a
+ * private key, and a trust store from keytool has none.
  */
 import { createDecipheriv, pbkdf2Sync } from 'node:crypto';
 import {
   type DerValue,
-  derAt,
-  derNumber,
-  derValue,
-  derValues,
-  objectIdOf,
+  decodeDerNumber,
+  decodeObjectId,
+  getDerChild,
+  parseDerValue,
+  parseDerValues,
   SEQUENCE_TAG,
 } from './der.ts';
 
@@ -20,7 +20,7 @@ const ids = {
   pbes2: '1.2.840.113549.1.5.13',
 } as const;
 
-/** RFC 8018: the functions and ciphers of PBES2 that keytool and openssl use. */
+/** The hash functions and ciphers of PBES2 (RFC 8018) that keytool and openssl use. */
 const hashes: Readonly<Record<string, string>> = {
   '1.2.840.113549.2.7': 'sha1',
   '1.2.840.113549.2.9': 'sha256',
@@ -33,39 +33,47 @@ const ciphers: Readonly<Record<string, { readonly name: string; readonly keyByte
   '2.16.840.1.101.3.4.1.42': { name: 'aes-256-cbc', keyBytes: 32 },
 };
 
-/** Its encryption is one of the old ones, which are not read here. */
-export class OldEncryptionError extends Error {}
+/** The store uses a legacy encryption scheme, which is not supported. */
+export class LegacyEncryptionError extends Error {}
 
 /**
- * In DER. Throws OldEncryptionError; RangeError for what is no such store; what node:crypto throws for a wrong
- * password.
+ * Returns the certificates in DER. Throws LegacyEncryptionError, RangeError for an invalid store,
+ * or a node:crypto error for a wrong password.
  */
-export function pkcs12Certificates(store: Buffer, password: string): readonly Buffer[] {
-  const safe = derAt(derValue(store), 1, 1, 0);
-  return derValues(derValue(safe.content).content)
-    .flatMap((info) => bagsOf(info, password))
-    .filter((bag) => objectIdOf(derAt(bag, 0)) === ids.certificateBag)
-    .map((bag) => derAt(bag, 1, 0, 1, 0).content);
+export function readPkcs12Certificates(store: Buffer, password: string): readonly Buffer[] {
+  const safe = getDerChild(parseDerValue(store), 1, 1, 0);
+  return parseDerValues(parseDerValue(safe.content).content)
+    .flatMap((info) => readBags(info, password))
+    .filter((bag) => decodeObjectId(getDerChild(bag, 0)) === ids.certificateBag)
+    .map((bag) => getDerChild(bag, 1, 0, 1, 0).content);
 }
 
-function bagsOf(info: DerValue, password: string): readonly DerValue[] {
-  const kind = objectIdOf(derAt(info, 0));
-  if (kind === ids.data) return derValues(derValue(derAt(info, 1, 0).content).content);
+function readBags(info: DerValue, password: string): readonly DerValue[] {
+  const kind = decodeObjectId(getDerChild(info, 0));
+  if (kind === ids.data)
+    return parseDerValues(parseDerValue(getDerChild(info, 1, 0).content).content);
   if (kind !== ids.encryptedData) return [];
-  const encrypted = derAt(info, 1, 0, 1);
-  const plain = decrypted(derAt(encrypted, 1), derAt(encrypted, 2).content, password);
-  return derValues(derValue(plain).content);
+  const encrypted = getDerChild(info, 1, 0, 1);
+  const plain = decrypt(getDerChild(encrypted, 1), getDerChild(encrypted, 2).content, password);
+  return parseDerValues(parseDerValue(plain).content);
 }
 
-function decrypted(algorithm: DerValue, bytes: Buffer, password: string): Buffer {
-  if (objectIdOf(derAt(algorithm, 0)) !== ids.pbes2) throw new OldEncryptionError();
-  const [salt, iterations, ...others] = derValues(derAt(algorithm, 1, 0, 1).content);
+function decrypt(algorithm: DerValue, bytes: Buffer, password: string): Buffer {
+  if (decodeObjectId(getDerChild(algorithm, 0)) !== ids.pbes2) throw new LegacyEncryptionError();
+  const [salt, iterations, ...others] = parseDerValues(getDerChild(algorithm, 1, 0, 1).content);
   const hashId = others.find(({ tag }) => tag === SEQUENCE_TAG);
-  const hash = hashId === undefined ? 'sha1' : hashes[objectIdOf(derAt(hashId, 0))];
-  const cipher = ciphers[objectIdOf(derAt(algorithm, 1, 1, 0))];
-  if (salt === undefined || iterations === undefined) throw new RangeError('a salt is missing');
-  if (hash === undefined || cipher === undefined) throw new OldEncryptionError();
-  const key = pbkdf2Sync(password, salt.content, derNumber(iterations), cipher.keyBytes, hash);
-  const decipher = createDecipheriv(cipher.name, key, derAt(algorithm, 1, 1, 1).content);
+  const hash = hashId === undefined ? 'sha1' : hashes[decodeObjectId(getDerChild(hashId, 0))];
+  const cipher = ciphers[decodeObjectId(getDerChild(algorithm, 1, 1, 0))];
+  if (salt === undefined || iterations === undefined)
+    throw new RangeError('the PBES2 parameters have no salt');
+  if (hash === undefined || cipher === undefined) throw new LegacyEncryptionError();
+  const key = pbkdf2Sync(
+    password,
+    salt.content,
+    decodeDerNumber(iterations),
+    cipher.keyBytes,
+    hash,
+  );
+  const decipher = createDecipheriv(cipher.name, key, getDerChild(algorithm, 1, 1, 1).content);
   return Buffer.concat([decipher.update(bytes), decipher.final()]);
 }

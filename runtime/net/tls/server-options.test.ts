@@ -9,8 +9,8 @@ import {
   pkcs12TrustStore,
   storePassword,
 } from '../../../tests/support/certificates.ts';
-import { openSslCipher } from './cipher-suites.ts';
-import { tlsFiles, tlsServerOptions } from './server-options.ts';
+import { toOpenSslCipher } from './cipher-suites.ts';
+import { buildTlsServerOptions, listTlsFiles } from './server-options.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'mesozoo-tls-options-'));
 let keys: Keys;
@@ -24,7 +24,7 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(directory, { recursive: true }));
 
-function fileOf(name: string, content: string | Buffer): string {
+function createFile(name: string, content: string | Buffer): string {
   const path = join(directory, name);
   writeFileSync(path, content);
   return path;
@@ -51,28 +51,28 @@ const complete = (more: Partial<SecureClientSettings>): SecureClientSettings => 
   detectionTimeoutMs: 5_000,
   ...more,
 });
-const options = (more: Partial<SecureClientSettings> = {}) => tlsServerOptions(complete(more));
+const options = (more: Partial<SecureClientSettings> = {}) => buildTlsServerOptions(complete(more));
 
 describe('the keys of the secure port', () => {
-  it('may be PEM or PKCS12, with a password or the file that has it', () => {
-    const password = fileOf('password', `${storePassword}\n`);
+  it('may be PEM or PKCS12, with an inline password or a password file', () => {
+    const password = createFile('password', `${storePassword}\n`);
     expect(options()).toHaveProperty('cert');
     expect(options({ keyStore: store(keys.pkcs12, storePassword) })).toHaveProperty('pfx');
     expect(options({ keyStore: store(keys.pkcs12, 'wrong', password) })).toHaveProperty('pfx');
   });
 
-  it('trust what a PEM file or a store without keys names', () => {
+  it('trust the certificates in a PEM file or in a store without keys', () => {
     const { ca } = options({ trustStore: store(authority) });
     expect(ca).toHaveLength(1);
     const trustStore = store(pkcs12TrustStore(directory, authority), storePassword);
     expect(options({ trustStore }).ca).toEqual(ca);
   });
 
-  it('name whose certificates are revoked', () => {
+  it('can include revocation lists', () => {
     const path = revocations();
     expect(options({ revocationsPath: path }).crl).toEqual([readFileSync(path, 'utf8').trim()]);
     const settings = { keyStore: store(keys.both, 'x', 'word'), trustStore: store(authority) };
-    expect(tlsFiles({ ...complete(settings), revocationsPath: path })).toEqual([
+    expect(listTlsFiles({ ...complete(settings), revocationsPath: path })).toEqual([
       ...[keys.both, 'word', authority, path],
     ]);
   });
@@ -81,7 +81,7 @@ describe('the keys of the secure port', () => {
     ['none', false, false],
     ['want', true, false],
     ['need', true, true],
-  ] as const)('ask a client for its certificate: %s', (clientAuth, requestCert, isNeeded) => {
+  ] as const)('request a client certificate: %s', (clientAuth, requestCert, isNeeded) => {
     expect(options({ clientAuth })).toMatchObject({ requestCert, rejectUnauthorized: isNeeded });
   });
 
@@ -93,12 +93,12 @@ describe('the keys of the secure port', () => {
     ],
     [
       'a Java keystore',
-      () => ({ keyStore: store(fileOf('a.jks', Buffer.from('feedfeed00000002', 'hex'))) }),
+      () => ({ keyStore: store(createFile('a.jks', Buffer.from('feedfeed00000002', 'hex'))) }),
       /is a Java keystore \(JKS\): convert it once with "keytool -importkeystore -srckeystore \S+\.jks -destkeystore \S+\.p12 /,
     ],
     [
       'something else',
-      () => ({ trustStore: store(fileOf('text', 'hello')) }),
+      () => ({ trustStore: store(createFile('text', 'hello')) }),
       /ssl\.trustStore\.location: \S+ is neither PEM nor PKCS12/,
     ],
     [
@@ -124,12 +124,12 @@ describe('the keys of the secure port', () => {
     [
       'no list of revocations',
       () => ({ revocationsPath: authority }),
-      /ssl\.crl\.location: there is no list of revocations \(X509 CRL\) in /,
+      /ssl\.crl\.location: there is no certificate revocation list \(X509 CRL\) in /,
     ],
     [
       'a list that is cut short',
       () => ({
-        revocationsPath: fileOf(
+        revocationsPath: createFile(
           'cut.crl',
           '-----BEGIN X509 CRL-----\nMIIB\n-----END X509 CRL-----',
         ),
@@ -144,10 +144,10 @@ describe('the keys of the secure port', () => {
     [
       'a suite',
       () => ({ cipherSuites: ['TLS_ROT13'] }),
-      /ssl\.ciphersuites: there is no suite TLS_ROT13/,
+      /ssl\.ciphersuites: unsupported cipher suite TLS_ROT13/,
     ],
   ];
-  it.each(refused)('are refused for %s', (_what, settings, message) => {
+  it.each(refused)('are rejected for %s', (_what, settings, message) => {
     expect(() => options(settings())).toThrow(
       expect.objectContaining({
         code: 'BAD_ARGUMENT',
@@ -165,6 +165,6 @@ it.each([
   ['TLS_AES_128_GCM_SHA256', 'TLS_AES_128_GCM_SHA256'],
   ['ECDHE-RSA-AES128-GCM-SHA256', 'ECDHE-RSA-AES128-GCM-SHA256'],
   ['TLS_NULL_WITH_NULL_NULL', undefined],
-])('the suite %s is %s to OpenSSL', (java, openSsl) => {
-  expect(openSslCipher(java)).toBe(openSsl);
+])('the suite %s is %s in OpenSSL', (java, openSsl) => {
+  expect(toOpenSslCipher(java)).toBe(openSsl);
 });

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type Authority, createAuthority } from '../../../tests/support/certificates.ts';
-import { subjectName } from './subject-name.ts';
+import { formatSubjectName } from './subject-name.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'mesozoo-subjects-'));
 let authority: Authority;
@@ -13,8 +13,10 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(directory, { recursive: true }));
 
-/** The right sides are what `X500Principal.getName()` of Java 17 has said to the same subjects. */
-describe('a subject is written as Java writes it', () => {
+/**
+ * The expected values are the output of Java 17's `X500Principal.getName()` for the same subjects.
+ */
+describe('a subject is formatted as Java formats it', () => {
   it.each([
     ['/C=DE/O=Ex, Inc/OU=a/CN=client', String.raw`CN=client,OU=a,O=Ex\, Inc,C=DE`],
     ['/CN=   /O= a b  ', String.raw`O=\ a b\ \ ,CN=\ \ \ `],
@@ -32,11 +34,11 @@ describe('a subject is written as Java writes it', () => {
     ['/CN=a/OU=x+O=y', 'O=y+OU=x,CN=a'],
   ])('%s', (subject, expected) => {
     const { certificate } = authority.sign('one', subject);
-    expect(subjectName(new X509Certificate(readFileSync(certificate)).raw)).toBe(expected);
+    expect(formatSubjectName(new X509Certificate(readFileSync(certificate)).raw)).toBe(expected);
   });
 
-  it('bytes that are no certificate are refused', () => {
-    expect(() => subjectName(Buffer.from('3003020101', 'hex'))).toThrow(RangeError);
-    expect(() => subjectName(Buffer.from('308201', 'hex'))).toThrow(RangeError);
+  it('bytes that are not a certificate are rejected', () => {
+    expect(() => formatSubjectName(Buffer.from('3003020101', 'hex'))).toThrow(RangeError);
+    expect(() => formatSubjectName(Buffer.from('308201', 'hex'))).toThrow(RangeError);
   });
 });

@@ -1,10 +1,16 @@
 /**
- * The subject of a certificate as Java's `X500Principal.getName()` writes it (RFC 2253, most specific part first): it
- * stands in ACLs as the id of scheme x509, so it must be that text to the letter.
+ * Formats a certificate's subject like Java's `X500Principal.getName()` (RFC 2253, most specific
+ * part first). The result is the id of the x509 ACL scheme, so it must match exactly.
  */
-import { type DerValue, derAt, derValue, derValues, objectIdOf } from './der.ts';
+import {
+  type DerValue,
+  decodeObjectId,
+  getDerChild,
+  parseDerValue,
+  parseDerValues,
+} from './der.ts';
 
-/** RFC 2253, section 2.3: every other kind has its number. */
+/** RFC 2253, section 2.3. Any other attribute type is written as its OID. */
 const keywords: Readonly<Record<string, string>> = {
   '2.5.4.3': 'CN',
   '2.5.4.7': 'L',
@@ -17,35 +23,35 @@ const keywords: Readonly<Record<string, string>> = {
   '0.9.2342.19200300.100.1.1': 'UID',
 };
 
-/** The version, tagged [0], is left out of certificates of version 1. */
+/** Version 1 certificates omit the version field, which is tagged [0]. */
 const VERSION_TAG = 0xa0;
-/** After it: serial number, algorithm, issuer, validity. */
+/** The subject follows the serial number, algorithm, issuer and validity. */
 const SUBJECT_INDEX = 4;
 
-/** Of a certificate in DER; throws RangeError for what is none. */
-export function subjectName(certificate: Buffer): string {
-  const fields = derValues(derAt(derValue(certificate), 0).content);
+/** Takes a certificate in DER. Throws RangeError if it is invalid. */
+export function formatSubjectName(certificate: Buffer): string {
+  const fields = parseDerValues(getDerChild(parseDerValue(certificate), 0).content);
   const offset = fields[0]?.tag === VERSION_TAG ? 1 : 0;
   const subject = fields[SUBJECT_INDEX + offset];
-  if (subject === undefined) throw new RangeError('a certificate has no subject');
-  return derValues(subject.content)
-    .map((part) => derValues(part.content).map(attribute).join('+'))
+  if (subject === undefined) throw new RangeError('the certificate has no subject');
+  return parseDerValues(subject.content)
+    .map((part) => parseDerValues(part.content).map(formatAttribute).join('+'))
     .reverse()
     .join(',');
 }
 
-function attribute(pair: DerValue): string {
-  const id = objectIdOf(derAt(pair, 0));
-  const value = derAt(pair, 1);
+function formatAttribute(pair: DerValue): string {
+  const id = decodeObjectId(getDerChild(pair, 0));
+  const value = getDerChild(pair, 1);
   const keyword = keywords[id];
-  const text = textOf(value);
+  const text = decodeString(value);
   if (keyword === undefined || text === undefined)
     return `${keyword ?? id}=#${value.encoded.toString('hex')}`;
-  return `${keyword}=${escaped(text)}`;
+  return `${keyword}=${escapeValue(text)}`;
 }
 
-/** Undefined for what is no text. */
-function textOf({ tag, content }: DerValue): string | undefined {
+/** Returns undefined for a value that is not a string type. */
+function decodeString({ tag, content }: DerValue): string | undefined {
   switch (tag) {
     case 0x0c: // UTF8String
       return content.toString('utf8');
@@ -61,7 +67,7 @@ function textOf({ tag, content }: DerValue): string | undefined {
   }
 }
 
-function escaped(text: string): string {
+function escapeValue(text: string): string {
   return text
     .replace(/[,=+<>#;"\\]/g, '\\$&')
     .replaceAll('\0', '\\00')

@@ -15,7 +15,7 @@ afterEach(() => rmSync(directory, { recursive: true }));
 
 const read = () => parseEnv(readFileSync(path, 'utf8'));
 
-it('writes a secret for each role, all different, which nats-server reads as texts', () => {
+it('writes a distinct secret for each role, which nats-server parses as a string', () => {
   writeSecrets(path, { replace: false });
   const { MESOZOO_NATS, ...secrets } = read();
   expect(Object.keys(secrets).sort()).toEqual([
@@ -35,7 +35,7 @@ it('writes a secret for each role, all different, which nats-server reads as tex
   );
 });
 
-it('keeps a file that is there, and its secrets, unless it is told to replace it', () => {
+it('keeps an existing file unless asked to replace it', () => {
   writeSecrets(path, { replace: false });
   const before = read();
   expect(() => writeSecrets(path, { replace: false })).toThrow('--force');
@@ -44,7 +44,7 @@ it('keeps a file that is there, and its secrets, unless it is told to replace it
   expect(read().MESOZOO_COORD_SECRET).not.toBe(before.MESOZOO_COORD_SECRET);
 });
 
-it('is readable by its owner alone, also where a file lay open before', () => {
+it('is readable only by its owner, even if the previous file was world-readable', () => {
   writeFileSync(path, 'x');
   chmodSync(path, 0o644);
   writeSecrets(path, { replace: true });

@@ -1,0 +1,58 @@
+/**
+ * `mesozoo up --detach` forks the supervisor into the background, relays its output until it is
+ * ready, and exits.
+ */
+import { fork } from 'node:child_process';
+import { mkdirSync, openSync } from 'node:fs';
+import type { DataDirectory } from '../../supervisor/config/data-directory.ts';
+
+/** A message from the background supervisor to the waiting parent process. */
+export type DetachedMessage = { readonly text: string } | { readonly ready: true };
+
+const DETACHED_VARIABLE = 'MESOZOO_DETACHED';
+
+export function isDetached(): boolean {
+  return process.env[DETACHED_VARIABLE] === '1' && process.send !== undefined;
+}
+
+/** Forks the command with `args`. Resolves with the exit code for the parent process. */
+export function startDetached(data: DataDirectory, args = process.argv.slice(2)): Promise<number> {
+  mkdirSync(data.resolve('logs'), { recursive: true, mode: 0o700 });
+  const log = openSync(data.logPath('supervisor'), 'a', 0o600);
+  const child = fork(process.argv[1] as string, args, {
+    detached: true,
+    stdio: ['ignore', log, log, 'ipc'],
+    env: { ...process.env, [DETACHED_VARIABLE]: '1' },
+  });
+  return new Promise((resolve) => {
+    child.on('message', (message: DetachedMessage) => {
+      if ('text' in message) process.stdout.write(message.text);
+      else {
+        child.disconnect();
+        child.unref();
+        resolve(0);
+      }
+    });
+    child.on('exit', (code) => resolve(code ?? 1));
+  });
+}
+
+/**
+ * Writes the background supervisor's output to its log and, while it is connected, to the parent.
+ */
+export function writeDetached(text: string): void {
+  process.stdout.write(text);
+  sendToParent({ text });
+}
+
+export function notifyParentReady(): void {
+  sendToParent({ ready: true });
+}
+
+/**
+ * Errors are ignored: the parent may just have exited (`up --detach | head`), and that must not
+ * stop the cluster.
+ */
+function sendToParent(message: DetachedMessage): void {
+  if (process.connected) process.send?.(message, () => undefined);
+}

@@ -1,0 +1,126 @@
+/**
+ * The client side of local authentication, which gives a Unix account on the cluster's host its
+ * NATS login without a password (like HTCondor's FS method). The supervisor names a directory, the
+ * client creates a subdirectory in it, and the owner of that subdirectory proves the account.
+ *
+ * The protocol is two round trips of JSON lines on a Linux abstract socket, which has the same
+ * reach as loopback: `{owner?}` → `{directory}`; then `{}` once the proof exists → `{login}`, `{}`
+ * (connect anonymously) or `{error}`.
+ */
+import { mkdirSync } from 'node:fs';
+import { connect, type Socket } from 'node:net';
+import { join } from 'node:path';
+import { type Login, getLoginOwner } from '../../protocol/auth/logins.ts';
+import { LOCAL_USER } from '../../protocol/auth/owners.ts';
+import { type ErrorBody, MesozooError } from '../../protocol/core/errors.ts';
+import { getCurrentAccount } from './own-account.ts';
+
+/**
+ * Includes the sticky bit, which no umask produces, so a directory that was created for another
+ * purpose is not a valid proof.
+ */
+export const PROOF_MODE = 0o1700;
+const LINE_LENGTH_MAX = 4096;
+
+export function getLoginSocketAddress(natsPort: number): string {
+  return `\0mesozoo-login-${natsPort}`;
+}
+
+/**
+ * The client derives the name from the port it wants. A rogue server that relays another cluster's
+ * challenge therefore gets no proof that is valid there.
+ */
+export function getProofName(natsPort: number): string {
+  return `for-port-${natsPort}`;
+}
+
+export interface ProofOptions {
+  /** The user to log in as; by default the account's own user. */
+  readonly owner?: string | undefined;
+  /** The timeout for the server's first message. */
+  readonly timeoutMs: number;
+}
+
+/** Creating a user needs a leading master, so this allows for an election. */
+export const PROOF_TIMEOUT_MS = 15_000;
+
+/**
+ * Resolves with undefined if no login server responds, or if no login is needed. Rejects with
+ * AUTH_FAILED.
+ */
+export async function proveAccount(
+  natsPort: number,
+  { owner, timeoutMs }: ProofOptions,
+): Promise<Login | undefined> {
+  if (process.platform !== 'linux') return undefined;
+  const socket = connect(getLoginSocketAddress(natsPort));
+  const nextMessage = createMessageReader(socket);
+  socket.setTimeout(timeoutMs, () => socket.destroy());
+  try {
+    send(socket, { owner });
+    const { directory } = (await nextMessage()) ?? {};
+    if (typeof directory !== 'string' || !createProof(join(directory, getProofName(natsPort))))
+      return undefined;
+    socket.setTimeout(PROOF_TIMEOUT_MS);
+    send(socket, {});
+    const { login, error } = ((await nextMessage()) ?? {}) as { login?: Login; error?: ErrorBody };
+    if (error !== undefined) throw MesozooError.fromBody(error);
+    // Any account can bind the socket if the cluster has not. Accepting an attacker's login would
+    // make the attacker the owner of this client's tasks and secrets.
+    const loginOwner = getLoginOwner(login);
+    return loginOwner === LOCAL_USER || loginOwner === owner || loginOwner === getCurrentAccount()
+      ? login
+      : undefined;
+  } finally {
+    socket.destroy();
+  }
+}
+
+/** Fails in a sandbox that has its own /tmp. */
+function createProof(path: string): boolean {
+  try {
+    mkdirSync(path, PROOF_MODE);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+export function send(socket: Socket, message: object): void {
+  socket.write(`${JSON.stringify(message)}\n`);
+}
+
+/**
+ * Returns a function that reads the next message. It yields undefined after a disconnect or invalid
+ * JSON.
+ */
+export function createMessageReader(
+  socket: Socket,
+): () => Promise<Record<string, unknown> | undefined> {
+  let text = '';
+  let wake: (() => void) | undefined;
+  socket.setEncoding('utf8');
+  // A 'close' event follows.
+  socket.on('error', () => undefined);
+  socket.on('close', () => wake?.());
+  socket.on('data', (chunk: string) => {
+    text += chunk;
+    if (text.length > LINE_LENGTH_MAX) socket.destroy();
+    wake?.();
+  });
+  return async () => {
+    while (!text.includes('\n')) {
+      if (socket.destroyed) return undefined;
+      await new Promise<void>((resolve) => {
+        wake = resolve;
+      });
+    }
+    const line = text.slice(0, text.indexOf('\n'));
+    text = text.slice(line.length + 1);
+    try {
+      return { ...JSON.parse(line) };
+    } catch {
+      return undefined;
+    }
+  };
+}

@@ -1,0 +1,176 @@
+/**
+ * A supervised process. The statechart machines/supervisor/child.ts owns its state and decides when to spawn, restart
+ * and kill; this class performs those effects. The process runs in its own session, so Ctrl-C does not reach it.
+ */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { closeSync } from 'node:fs';
+import { Lifecycle } from '../../actors/core/lifecycle.ts';
+import type { Inspection } from '../../actors/ports/inspection.ts';
+import { type ChildContext, childMachine } from '../../machines/supervisor/child.ts';
+import { systemClock } from '../../runtime/basics/clock.ts';
+import { hopelessExitCodes } from '../../runtime/process/exit-codes.ts';
+import { type ProcessIdentity, readStartTime } from '../core/process-identity.ts';
+import { openLog, readCrashReason } from './log-file.ts';
+
+export interface ChildSpec {
+  /** For example `coord-1`. */
+  readonly name: string;
+  /** Called at every start, because the first start has other arguments than a restart. */
+  command(): readonly string[];
+  readonly env: Readonly<Record<string, string | undefined>>;
+  /** The path of the log file, which receives stdout and stderr. */
+  readonly log: string;
+}
+
+/** An exit that the supervisor did not request. */
+export interface ChildExit {
+  readonly name: string;
+  /** For example `exit code 70` or `SIGKILL`. */
+  readonly status: string;
+  /** The cause from the crash record in the log, if there is one: `DISK_FULL: …`. */
+  readonly reason?: string;
+  readonly log: string;
+  /** The number of exits since the process was last stable, including this one. */
+  readonly exitsInARow: number;
+  /** Undefined after a fatal exit code, which a restart would only repeat. */
+  readonly restartInMs?: number;
+}
+
+export interface ChildEvents {
+  /** Called after a process has started or exited. For an unexpected exit, `onExit` is called first. */
+  onChange(): void;
+  onExit(exit: ChildExit): void;
+}
+
+export class Child {
+  readonly name: string;
+  /** The pid and start time of the current process; undefined while none runs. */
+  identity: ProcessIdentity | undefined;
+  private readonly spec: ChildSpec;
+  private readonly events: ChildEvents;
+  private readonly lifecycle: Lifecycle<typeof childMachine>;
+  private process: ChildProcess | undefined;
+  private exitsInARow = 0;
+  private readonly stopWaiters: (() => void)[] = [];
+
+  constructor(spec: ChildSpec, events: ChildEvents, inspection?: Inspection) {
+    this.name = spec.name;
+    this.spec = spec;
+    this.events = events;
+    const machine = childMachine.provide({
+      actions: {
+        spawn: () => this.spawn(),
+        sendStopSignal: ({ event }) => {
+          if (event.type === 'STOP_REQUESTED') this.signal(event.signal as NodeJS.Signals);
+          // A suspended process handles the signal only after it is resumed.
+          this.signal('SIGCONT');
+        },
+        sendKillSignal: () => this.signal('SIGKILL'),
+      },
+    });
+    this.lifecycle = new Lifecycle(machine, {
+      id: `child.${spec.name}`,
+      clock: systemClock,
+      inspection,
+    });
+  }
+
+  /** Starts the process now. Does nothing while a process exists. */
+  start(): void {
+    this.lifecycle.offer({ type: 'START_REQUESTED' });
+  }
+
+  signal(signal: NodeJS.Signals): void {
+    this.process?.kill(signal);
+  }
+
+  /** Sends `signal`, and SIGKILL after `graceMs`. Resolves when the process has exited. It is not restarted. */
+  async stop(graceMs: number, signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
+    this.lifecycle.offer({ type: 'STOP_REQUESTED', signal, graceMs });
+    if (this.lifecycle.matches('stopping'))
+      await new Promise<void>((resolve) => this.stopWaiters.push(resolve));
+  }
+
+  /** Stops the process with SIGKILL, like a crash, but without a restart. */
+  kill(): Promise<void> {
+    return this.stop(0, 'SIGKILL');
+  }
+
+  /** Stops the process permanently, which also removes it from the inspector. */
+  async remove(graceMs: number): Promise<void> {
+    await this.stop(graceMs);
+    this.lifecycle.offer({ type: 'REMOVED' });
+  }
+
+  private spawn(): void {
+    const onSpawnError = (error: Error) => this.onExit(`failed to start: ${error.message}`);
+    let child: ChildProcess;
+    try {
+      child = spawnDetached(this.spec);
+    } catch (error) {
+      // A full disk, for example, is temporary and must not stop the other children. The event is deferred because
+      // this method runs inside a transition.
+      queueMicrotask(() => onSpawnError(error as Error));
+      return;
+    }
+    this.process = child;
+    child.once('error', (error) => this.process === child && onSpawnError(error));
+    child.once('exit', (code, signal) => {
+      if (this.process === child) this.onExit(signal ?? `exit code ${code}`, code ?? undefined);
+    });
+    if (child.pid === undefined) return;
+    const startedAt = readStartTime(child.pid);
+    if (startedAt === undefined) return;
+    this.identity = { pid: child.pid, startedAt };
+    this.events.onChange();
+  }
+
+  private onExit(status: string, code?: number): void {
+    this.process = undefined;
+    this.identity = undefined;
+    const wasStable = this.backoffMs === 0;
+    // The restart is scheduled before any callback runs, so a failing callback cannot prevent it.
+    this.lifecycle.send({
+      type: 'EXITED',
+      isFatal: code !== undefined && hopelessExitCodes.has(code),
+    });
+    if (this.lifecycle.matches('stopped')) {
+      for (const resolve of this.stopWaiters.splice(0)) resolve();
+    } else {
+      this.exitsInARow = wasStable ? 1 : this.exitsInARow + 1;
+      this.reportExit(status, code);
+    }
+    this.events.onChange();
+  }
+
+  private reportExit(status: string, code: number | undefined): void {
+    const { name, log } = this.spec;
+    const reason = code === undefined ? undefined : readCrashReason(log);
+    this.events.onExit({
+      name,
+      status,
+      log,
+      exitsInARow: this.exitsInARow,
+      ...(reason !== undefined && { reason }),
+      ...(this.lifecycle.matches('backingOff') && { restartInMs: this.backoffMs }),
+    });
+  }
+
+  private get backoffMs(): number {
+    return (this.lifecycle.snapshot().context as ChildContext).backoffMs;
+  }
+}
+
+function spawnDetached(spec: ChildSpec): ChildProcess {
+  const [program, ...args] = spec.command() as [string, ...string[]];
+  const log = openLog(spec.log);
+  try {
+    return spawn(program, args, {
+      detached: true,
+      stdio: ['ignore', log, log],
+      env: { ...process.env, ...spec.env },
+    });
+  } finally {
+    closeSync(log);
+  }
+}

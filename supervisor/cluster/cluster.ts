@@ -1,0 +1,401 @@
+/**
+ * The cluster's processes on this host. Builds their command lines, starts them together and stops
+ * them in order.
+ */
+
+import { randomBytes } from 'node:crypto';
+import { availableParallelism } from 'node:os';
+import type { Inspection } from '../../actors/ports/inspection.ts';
+import { portShare } from '../../runtime/agent/host/machine-resources.ts';
+import { END_TASKS_SIGNAL, REQUEUE_TASKS_SIGNAL } from '../../runtime/agent/host/stop-note.ts';
+import { Child, type ChildExit } from '../children/child.ts';
+import { buildServerCommand, SERVER_ENV } from '../children/server-command.ts';
+import { cleanUpTasks } from '../children/task-cleanup.ts';
+import type {
+  ChildRecord,
+  ClusterRecord,
+  DataDirectory,
+  Secrets,
+} from '../config/data-directory.ts';
+import { getHttpPort, listHttpPorts } from '../config/http-ports.ts';
+import {
+  buildPortArguments,
+  checkPorts,
+  firstPorts,
+  getMemberPorts,
+  loopback,
+  type MemberHosts,
+  type MemberPorts,
+} from '../config/member-ports.ts';
+import type { ZooCfgFile } from '../config/zoo-cfg-file.ts';
+import {
+  type ChildKind,
+  childKinds,
+  stopGraceMs,
+  type TaskStopPolicy,
+} from '../core/stop-policy.ts';
+import { NatsConfiguration, type NatsSection } from '../nats/configuration.ts';
+import type { NatsServer } from '../nats/nats-server.ts';
+import { NatsServers } from '../nats/servers.ts';
+
+export const ports = {
+  nats: 4222,
+  zookeeper: firstPorts.client,
+  admin: firstPorts.admin as number,
+} as const;
+
+const agentSignals = {
+  keepTasks: 'SIGTERM',
+  killTasks: END_TASKS_SIGNAL,
+  requeueTasks: REQUEUE_TASKS_SIGNAL,
+} as const;
+
+export interface ClusterOptions {
+  readonly data: DataDirectory;
+  readonly record: ClusterRecord;
+  /** The coords to run, if they differ from those that bootstrapped the cluster. */
+  readonly coords?: readonly number[];
+  /** Undefined on an agent-only host, whose credentials are in `env`. */
+  readonly secrets: Secrets | undefined;
+  readonly masters: number;
+  /**
+   * Lets master-1 win the first election: users configure clients with its port, and not every
+   * client follows redirects.
+   */
+  readonly prefersFirstMaster?: boolean;
+  readonly agents: number;
+  readonly portOffset: number;
+  /** Overrides the default port plus offset. */
+  readonly natsPort?: number;
+  /** The port range of every agent (`31000-32000`), instead of a share of the default range. */
+  readonly taskPorts?: string | undefined;
+  /** A nats-server to run, or the URL of an external one. */
+  readonly nats: { readonly server: NatsServer } | { readonly url: string };
+  /** Returns the NATS URL for one coord, if it differs from `natsUrl`. */
+  readonly getCoordNatsUrl?: (member: number) => string;
+  /** Without a zoo.cfg, the coords use permissive defaults for ZooKeeper clients. */
+  readonly zooCfg?: ZooCfgFile;
+  /**
+   * Called at every start of a master or agent, with its HTTP port. The result overrides the
+   * default arguments.
+   */
+  readonly getExtraArguments?: (kind: 'master' | 'agent', port: number) => readonly string[];
+  readonly logLevel?: string;
+  /** Receives the statecharts of the children. */
+  readonly inspection?: Inspection;
+  /** The environment of coords, masters and agents; not of nats-server. */
+  readonly env?: Readonly<Record<string, string>>;
+}
+
+export interface ClusterEvents {
+  onExit(death: ChildExit): void;
+  /** Called whenever the set of running processes changes. */
+  onChange(children: readonly ChildRecord[]): void;
+}
+
+const NATS_ENV = {
+  // With few CPUs, nats-server's threads mostly wake each other and take CPU time from its clients.
+  GOMAXPROCS: String(Math.max(1, Math.floor(availableParallelism() / 2))),
+  // The heap is so small that garbage collection, every 4 MB, took half the CPU under load. Keep in
+  // step with docker-compose.yml.
+  GOGC: '400',
+};
+
+export class Cluster {
+  /** Undefined with an external NATS server. */
+  readonly natsConfiguration: NatsConfiguration | undefined;
+  readonly natsUrl: string;
+  readonly natsPort: number;
+  private readonly natsServers: NatsServers | undefined;
+  private readonly options: ClusterOptions;
+  private readonly events: ClusterEvents;
+  private children: { readonly kind: ChildKind; readonly child: Child }[] = [];
+  /**
+   * The name under which the latest process of each master and agent identifies itself, by child
+   * name.
+   */
+  private readonly processNamesByChild = new Map<string, string>();
+  private record: ClusterRecord;
+  private hasStarted = false;
+  private isStopping = false;
+  /** The coords that run on this host. */
+  coords: readonly number[];
+
+  constructor(options: ClusterOptions, events: ClusterEvents) {
+    this.options = options;
+    this.events = events;
+    this.record = options.record;
+    this.coords = options.coords ?? options.record.coords;
+    this.natsPort = options.natsPort ?? ports.nats + options.portOffset;
+    this.natsUrl = 'url' in options.nats ? options.nats.url : `nats://127.0.0.1:${this.natsPort}`;
+    this.checkPorts(this.coords);
+    if ('server' in options.nats) {
+      const { server } = options.nats;
+      this.natsConfiguration = new NatsConfiguration(options.data, options.secrets);
+      this.natsServers = new NatsServers({
+        server,
+        configuration: this.natsConfiguration,
+        port: this.natsPort,
+        name: `nats-${options.record.clusterId}`,
+        stopGraceMs: stopGraceMs.nats,
+        addChild: (name, command) => this.add('nats', name, command, NATS_ENV),
+        isRunning: () => this.hasStarted && !this.isStopping,
+      });
+    }
+    for (const member of this.coords) this.addCoord(member);
+    for (let number = 1; number <= options.masters; number += 1)
+      this.add(
+        'master',
+        `master-${number}`,
+        () => this.buildMasterCommand(number),
+        this.buildEnv('master'),
+      );
+    for (let number = 1; number <= options.agents; number += 1)
+      this.add(
+        'agent',
+        `agent-${number}`,
+        () => this.buildAgentCommand(number),
+        this.buildEnv('agent'),
+      );
+  }
+
+  private add(
+    kind: ChildKind,
+    name: string,
+    command: () => readonly string[],
+    env: Readonly<Record<string, string>>,
+  ): Child {
+    const log = this.options.data.logPath(name);
+    const onChange = () => this.events.onChange(this.running());
+    const child = new Child(
+      { name, command, env, log },
+      { onExit: this.events.onExit, onChange },
+      this.options.inspection,
+    );
+    this.children.push({ kind, child });
+    return child;
+  }
+
+  private addCoord(member: number): Child {
+    return this.add(
+      'coord',
+      `coord-${member}`,
+      () => this.buildCoordCommand(member),
+      this.buildEnv('coord'),
+    );
+  }
+
+  private checkPorts(members: readonly number[]): void {
+    checkPorts(members.map((member) => [member, this.getZooKeeperPorts(member)]));
+  }
+
+  /**
+   * Starts the coords that are new in `present` and stops those that are missing from it; resolves
+   * when those have exited. Throws BAD_ARGUMENT if a new coord's ports conflict with another's.
+   */
+  async reconcileCoords(present: readonly number[]): Promise<void> {
+    const previous = this.coords;
+    if (previous.join() === present.join()) return;
+    this.checkPorts(present);
+    this.coords = present;
+    for (const member of present) if (!previous.includes(member)) this.addCoord(member).start();
+    const leaving = previous
+      .filter((member) => !present.includes(member))
+      .map((member) => this.child(`coord-${member}`));
+    await Promise.all(leaving.map((child) => child.remove(stopGraceMs.coord)));
+    this.children = this.children.filter(({ child }) => !leaving.includes(child));
+  }
+
+  /** Starts all children at once. Each one waits for its own dependencies. */
+  start(): void {
+    for (const { child } of this.children) child.start();
+    this.hasStarted = true;
+  }
+
+  /**
+   * Replaces a section of the NATS configuration and reloads the local servers. Rejects on a disk
+   * error.
+   */
+  async configureNats(name: string, section: NatsSection): Promise<void> {
+    await this.natsServers?.configure(name, section);
+  }
+
+  /** Restarts all children of one kind, one at a time, with fresh arguments. Tasks keep running. */
+  async restart(kind: 'master' | 'agent'): Promise<void> {
+    for (const { child } of this.children.filter((each) => each.kind === kind)) {
+      if (!this.hasStarted || this.isStopping) return;
+      await child.stop(stopGraceMs[kind]);
+      if (!this.isStopping) child.start();
+    }
+  }
+
+  /** Returns the address at which a coord serves ZooKeeper clients. */
+  getClientAddress(member: number): { readonly host: string; readonly port: number } {
+    return { host: this.memberHosts.client, port: this.getZooKeeperPorts(member).client };
+  }
+
+  /**
+   * Records that these coords have data, so that they are no longer started with the bootstrap
+   * options.
+   */
+  markInitialized(seen: ReadonlySet<number>): void {
+    this.record = this.options.data.markInitialized(
+      this.record,
+      this.record.coords.filter((member) => seen.has(member)),
+    );
+  }
+
+  get areAllCoordsInitialized(): boolean {
+    const { coords, initializedCoords } = this.record;
+    return coords.every((each) => initializedCoords.includes(each) || !this.coords.includes(each));
+  }
+
+  /**
+   * Stops agents, masters, coords and NATS, in this order. `beforeStage` is called before each
+   * kind.
+   */
+  async stop(
+    beforeStage: (kind: ChildKind, count: number) => Promise<void> | void,
+    tasks: TaskStopPolicy = 'killTasks',
+  ): Promise<void> {
+    this.isStopping = true;
+    for (const kind of childKinds) {
+      const children = this.children.filter((entry) => entry.kind === kind);
+      if (children.length === 0) continue;
+      await beforeStage(kind, children.length);
+      const signal = kind === 'agent' ? agentSignals[tasks] : 'SIGTERM';
+      await Promise.all(children.map(({ child }) => child.stop(stopGraceMs[kind], signal)));
+      if (signal !== END_TASKS_SIGNAL) continue;
+      const env = { ...this.buildEnv('agent'), MESOZOO_NATS: this.natsUrl };
+      await cleanUpTasks(
+        this.options.data,
+        children.map(({ child }) => child.name),
+        env,
+      );
+    }
+  }
+
+  /** Kills all children at once with SIGKILL, to simulate a power failure. */
+  async crash(): Promise<void> {
+    await Promise.all(this.children.map(({ child }) => child.kill()));
+  }
+
+  child(name: string): Child {
+    const found = this.children.find(({ child }) => child.name === name);
+    if (found === undefined) throw new TypeError(`no child named ${name}`);
+    return found.child;
+  }
+
+  /** The number of children, running or not. */
+  get size(): number {
+    return this.children.length;
+  }
+
+  /** The ports of each coord, in the order of `coords`. */
+  get memberPorts(): readonly MemberPorts[] {
+    return this.coords.map((member) => this.getZooKeeperPorts(member));
+  }
+
+  /** The HTTP ports of masters and agents. */
+  get httpPorts(): { readonly masters: readonly number[]; readonly agents: readonly number[] } {
+    const { masters, agents, portOffset } = this.options;
+    return {
+      masters: listHttpPorts('master', masters, portOffset),
+      agents: listHttpPorts('agent', agents, portOffset),
+    };
+  }
+
+  get memberHosts(): MemberHosts {
+    return this.options.zooCfg?.hosts ?? loopback;
+  }
+
+  running(): readonly ChildRecord[] {
+    return this.children.flatMap(({ child }) =>
+      child.identity === undefined ? [] : [{ name: child.name, ...child.identity }],
+    );
+  }
+
+  /** The names under which the running masters and agents identify themselves. */
+  get processNames(): readonly string[] {
+    return this.running().flatMap(({ name }) => this.processNamesByChild.get(name) ?? []);
+  }
+
+  private buildCoordCommand(member: number): readonly string[] {
+    const bootstrap = [
+      ...['--bootstrap-cluster', this.record.clusterId],
+      ...['--bootstrap-members', this.record.coords.join(',')],
+    ];
+    const natsUrl = this.options.getCoordNatsUrl?.(member) ?? this.natsUrl;
+    return this.buildNodeCommand('coord', natsUrl, [
+      ...['--member', String(member), '--data', this.options.data.resolve(`coord-${member}`)],
+      ...buildPortArguments(this.getZooKeeperPorts(member)),
+      ...(this.options.zooCfg === undefined ? [] : ['--zoo-cfg', this.options.zooCfg.path]),
+      ...(this.shouldBootstrap(member) ? bootstrap : []),
+    ]);
+  }
+
+  /**
+   * Only the initial coords bootstrap, and only once. A coord that is added later catches up from
+   * the others.
+   */
+  private shouldBootstrap(member: number): boolean {
+    return this.record.coords.includes(member) && !this.record.initializedCoords.includes(member);
+  }
+
+  private getZooKeeperPorts(member: number): MemberPorts {
+    return getMemberPorts(member, this.options.portOffset, this.options.zooCfg);
+  }
+
+  private buildMasterCommand(number: number): readonly string[] {
+    const id = `master-${number}-${randomBytes(4).toString('hex')}`;
+    const port = getHttpPort('master', number, this.options.portOffset);
+    this.processNamesByChild.set(`master-${number}`, id);
+    const identity = ['--id', id, '--port', String(port)];
+    const extraArguments = this.options.getExtraArguments?.('master', port) ?? [];
+    const history = ['--history', this.options.data.resolve(`master-${number}`)];
+    const defersElection = this.options.prefersFirstMaster && number > 1 && !this.hasStarted;
+    const order = defersElection ? ['--stand-back-seconds', '5'] : [];
+    return this.buildNodeCommand('master', this.natsUrl, [
+      ...identity,
+      ...history,
+      ...order,
+      ...extraArguments,
+    ]);
+  }
+
+  private buildAgentCommand(number: number): readonly string[] {
+    const [first, last] = portShare(number, this.options.agents);
+    const { portOffset, taskPorts, getExtraArguments } = this.options;
+    const port = getHttpPort('agent', number, portOffset);
+    const command = this.buildNodeCommand('agent', this.natsUrl, [
+      ...['--name', `agent-${number}`, '--data', this.options.data.resolve(`agent-${number}`)],
+      ...['--port', String(port)],
+      ...['--ports', taskPorts ?? `${first + portOffset}-${last + portOffset}`],
+      ...['--agents-on-machine', String(this.options.agents), '--agent-number', String(number)],
+      ...(getExtraArguments?.('agent', port) ?? []),
+    ]);
+    this.processNamesByChild.set(`agent-${number}`, command[command.lastIndexOf('--name') + 1]!);
+    return command;
+  }
+
+  private buildNodeCommand(
+    kind: 'coord' | 'master' | 'agent',
+    natsUrl: string,
+    args: readonly string[],
+  ): string[] {
+    const logLevel = this.options.logLevel ?? 'info';
+    const common = ['--nats', natsUrl, '--log-level', logLevel];
+    return [...buildServerCommand(kind), ...common, ...args];
+  }
+
+  private buildEnv(role: 'coord' | 'master' | 'agent'): Readonly<Record<string, string>> {
+    const { secrets } = this.options;
+    const env = { ...SERVER_ENV, ...this.options.env };
+    if (secrets === undefined) return env;
+    return {
+      ...env,
+      [`MESOZOO_${role.toUpperCase()}_SECRET`]: secrets[role],
+      MESOZOO_SYSTEM_SECRET: secrets.system,
+    };
+  }
+}

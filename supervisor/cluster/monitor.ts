@@ -1,0 +1,116 @@
+/** Polls the local cluster and reports its health: each step of the startup, and the recovery after a child exits. */
+import { setTimeout as pause } from 'node:timers/promises';
+import type { Transport } from '../../actors/ports/actor.ts';
+import { DEFAULT_CLUSTER } from '../../runtime/nats/cluster-name.ts';
+import type { UpOptions } from '../config/options.ts';
+import { formatPath } from '../core/paths.ts';
+import type { Reporter } from '../core/reporter.ts';
+import type { Cluster } from './cluster.ts';
+import { ClusterObserver, type ObservedState } from './observer.ts';
+import { formatAgents, formatCoords, formatMasters } from './status-text.ts';
+
+const POLL_MS = 60;
+/** If the startup takes longer than this, the monitor reports what it is waiting for. */
+const SLOW_START_MS = 10_000;
+
+export interface ClusterMonitorDeps {
+  readonly cluster: Cluster;
+  readonly reporter: Reporter;
+  readonly options: Pick<UpOptions, 'masters' | 'agents'>;
+  readonly logsDirectory: string;
+  isLocalAgent(agentId: string): boolean;
+  isStopping(): boolean;
+}
+
+export class ClusterMonitor {
+  private readonly deps: ClusterMonitorDeps;
+  private observer: ClusterObserver;
+  private isAwaitingRecovery = false;
+
+  constructor(deps: ClusterMonitorDeps, transport: Transport) {
+    this.deps = deps;
+    this.observer = new ClusterObserver(transport, DEFAULT_CLUSTER);
+  }
+
+  /** Switches to a new NATS connection. */
+  setTransport(transport: Transport): void {
+    this.observer = new ClusterObserver(transport, DEFAULT_CLUSTER);
+  }
+
+  /** Reports each step once. Resolves when coords and masters have a leader and every local agent is registered. */
+  async waitUntilReady(startedMs: number): Promise<void> {
+    const { cluster, reporter, options, logsDirectory, isStopping } = this.deps;
+    const pending = new Set(['coords', 'masters', 'agents']);
+    const complete = (step: string, detail: string | undefined) => {
+      if (detail !== undefined && pending.delete(step)) reporter.success(step, detail);
+    };
+    let hasReportedDelay = false;
+    for (;;) {
+      const state = await this.observe();
+      if (isStopping()) return;
+      complete('coords', formatCoords(state, cluster));
+      complete('masters', formatMasters(state, options.masters));
+      const hasAgents = await this.observer.hasAgents(state, options.agents);
+      if (hasAgents && state.leadingMaster !== undefined) {
+        complete('agents', formatAgents(state));
+        if (pending.size === 0) return;
+      }
+      if (!hasReportedDelay && performance.now() - startedMs > SLOW_START_MS) {
+        hasReportedDelay = true;
+        reporter.progress(
+          `waiting for ${[...pending].join(', ')}; logs in ${formatPath(logsDirectory)}`,
+        );
+      }
+      await pause(POLL_MS);
+    }
+  }
+
+  /** Records each coord that responds as initialized, until all have. Some may respond long after the cluster is ready. */
+  async recordInitializedCoords(onWriteError: (error: unknown) => void): Promise<void> {
+    const { cluster, isStopping } = this.deps;
+    while (!isStopping()) {
+      try {
+        cluster.markInitialized(this.observer.seenCoords);
+      } catch (error) {
+        onWriteError(error);
+      }
+      if (cluster.areAllCoordsInitialized) return;
+      await pause(POLL_MS);
+      await this.observe();
+    }
+  }
+
+  /** Called after a child has exited. Waits until the cluster is healthy again, and reports the current leaders. */
+  async reportRecovery(): Promise<void> {
+    if (this.isAwaitingRecovery) return;
+    this.isAwaitingRecovery = true;
+    const { cluster, reporter, options, isStopping } = this.deps;
+    const sinceMs = performance.now();
+    const countBeforeExit = cluster.running().length + 1;
+    for (;;) {
+      await pause(POLL_MS);
+      if (isStopping()) return;
+      const state = await this.observe();
+      // `cluster.size` shrinks if a coord is removed in the meantime.
+      const isComplete =
+        cluster.running().length >= Math.min(countBeforeExit, cluster.size) &&
+        (await this.observer.hasAgents(state, options.agents));
+      const coords = formatCoords(state, cluster);
+      const masters = formatMasters(state, options.masters);
+      if (!isComplete || coords === undefined || masters === undefined) continue;
+      if (!(await this.observer.areServing(cluster.coords))) continue;
+      if (!(await this.observer.areResponding(cluster.processNames))) continue;
+      const seconds = ((performance.now() - sinceMs) / 1000).toFixed(1);
+      reporter.success('recovered', `after ${seconds} s: coords ${coords}; masters ${masters}`);
+      this.isAwaitingRecovery = false;
+      return;
+    }
+  }
+
+  /** Observes the cluster, leaving out the agents of other hosts. */
+  private async observe(): Promise<ObservedState> {
+    const state = await this.observer.observe();
+    const agents = state.agents.filter(({ agentId }) => this.deps.isLocalAgent(agentId));
+    return { ...state, agents };
+  }
+}

@@ -1,0 +1,166 @@
+/**
+ * Observes the cluster through NATS requests: which coord and master are the leaders, and which
+ * agents are registered.
+ */
+import type { Transport } from '../../actors/ports/actor.ts';
+import type { AgentEntry, AgentReplies } from '../../protocol/cluster/agent-api.ts';
+import type { AgentView, ClusterState } from '../../protocol/cluster/cluster-api.ts';
+import type { LogLevelReply } from '../../protocol/cluster/log-api.ts';
+import { decode, encode } from '../../protocol/core/codec.ts';
+import { createSubjects } from '../../protocol/nats/subjects.ts';
+import { isFinal, taskStates } from '../../protocol/tasks/task-states.ts';
+
+export interface ObservedState {
+  readonly leadingCoord?: { readonly member: number; readonly ballot: number };
+  readonly leadingMaster?: { readonly id: string; readonly epoch: number };
+  readonly agents: readonly AgentView[];
+  /** The number of tasks that are not in a final state. */
+  readonly liveTasks: number;
+}
+
+const REPLY_TIMEOUT_MS = 400;
+
+export class ClusterObserver {
+  private readonly transport: Transport;
+  private readonly cluster: string;
+  /** The coords that have responded at least once, and therefore have their data. */
+  readonly seenCoords = new Set<number>();
+  private requestCount = 0;
+  private readonly pending = new Map<string, (response: unknown) => void>();
+
+  constructor(transport: Transport, cluster: string) {
+    this.transport = transport;
+    this.cluster = cluster;
+    transport.subscribe(`${transport.inbox}.sight.*`, ({ subject, payload, status }) => {
+      const response = status === undefined ? decode(payload).value : undefined;
+      if (isCoord(response)) this.seenCoords.add(response.id);
+      this.pending.get(subject)?.(response);
+    });
+  }
+
+  /** Never rejects; a component that does not respond is omitted. */
+  async observe(): Promise<ObservedState> {
+    const subjects = createSubjects(this.cluster);
+    const [coord, state] = await Promise.all([
+      this.request(subjects.quorumState(), isLeadingCoord),
+      this.request(subjects.clusterState(), isClusterState),
+    ]);
+    return {
+      ...(coord && { leadingCoord: { member: coord.id, ballot: coord.ballot } }),
+      ...(state && { leadingMaster: { id: state.leader.masterId, epoch: state.leader.epoch } }),
+      agents: state?.agents ?? [],
+      liveTasks: state === undefined ? 0 : countLive(state),
+    };
+  }
+
+  /**
+   * Whether `count` agents are active. Local agents that are marked as gone count too, since they
+   * will never return.
+   */
+  async hasAgents({ agents, leadingMaster }: ObservedState, count: number): Promise<boolean> {
+    const active = agents.filter(({ state }) => state === 'active').length;
+    if (active >= count) return true;
+    if (leadingMaster === undefined) return false;
+    const list = await this.request(createSubjects(this.cluster).agents('agents'), isAgentList);
+    return active + countGone(list?.agents ?? [], count) >= count;
+  }
+
+  /**
+   * Whether all these coords are serving requests. A running process may still be loading its data.
+   */
+  async areServing(coords: readonly number[]): Promise<boolean> {
+    const missing = new Set(coords);
+    await this.request(
+      createSubjects(this.cluster).quorumState(),
+      (response): response is CoordState => {
+        if (isCoord(response) && response.isOffered) missing.delete(response.id);
+        return missing.size === 0;
+      },
+    );
+    return missing.size === 0;
+  }
+
+  /**
+   * Whether all these processes respond. The leader's state is not enough: it still lists an agent
+   * that has just died, and omits standby masters. Every process answers the log level request with
+   * its name.
+   */
+  async areResponding(processes: readonly string[]): Promise<boolean> {
+    const missing = new Set(processes);
+    if (missing.size === 0) return true;
+    await this.request(
+      createSubjects(this.cluster).logLevel(),
+      (response): response is LogLevelReply => {
+        missing.delete((response as LogLevelReply).process);
+        return missing.size === 0;
+      },
+    );
+    return missing.size === 0;
+  }
+
+  /** Resolves with the first response that `accept` matches, or undefined after a timeout. */
+  private request<Answer>(
+    subject: string,
+    accept: (response: unknown) => response is Answer,
+  ): Promise<Answer | undefined> {
+    this.requestCount += 1;
+    const reply = `${this.transport.inbox}.sight.${this.requestCount}`;
+    return new Promise((resolve) => {
+      const finish = (response: Answer | undefined) => {
+        clearTimeout(timer);
+        this.pending.delete(reply);
+        resolve(response);
+      };
+      const timer = setTimeout(() => finish(undefined), REPLY_TIMEOUT_MS);
+      this.pending.set(reply, (response) => {
+        if (response === undefined) finish(undefined);
+        else if (accept(response)) finish(response);
+      });
+      this.transport.publish(subject, encode({}, 'msgpack'), { reply });
+    });
+  }
+}
+
+interface CoordState {
+  readonly id: number;
+  readonly role: string;
+  readonly ballot: number;
+  readonly isOffered: boolean;
+}
+
+function isCoord(response: unknown): response is CoordState {
+  const { id, role } = (response ?? {}) as Partial<CoordState>;
+  return typeof id === 'number' && typeof role === 'string';
+}
+
+function isLeadingCoord(response: unknown): response is CoordState {
+  return isCoord(response) && response.role === 'leading';
+}
+
+function isClusterState(response: unknown): response is ClusterState {
+  return (response as Partial<ClusterState>).leader !== undefined;
+}
+
+function isAgentList(response: unknown): response is AgentReplies['agents'] {
+  return (response as Partial<AgentReplies['agents']>).agents !== undefined;
+}
+
+/**
+ * Counts the gone agents among agent-1 to agent-`count`. An agent whose data was deleted has
+ * returned under a new id, and is not counted.
+ */
+export function countGone(
+  agents: readonly Pick<AgentEntry, 'agentId' | 'state'>[],
+  count: number,
+): number {
+  return Array.from({ length: count }, (_, index) =>
+    agents.filter(({ agentId }) => agentId.startsWith(`agent-${index + 1}-`)),
+  ).filter((withName) => withName.length > 0 && withName.every(({ state }) => state === 'gone'))
+    .length;
+}
+
+function countLive(state: ClusterState): number {
+  return taskStates
+    .filter((name) => !isFinal(name))
+    .reduce((sum, name) => sum + (state.tasks[name] ?? 0), 0);
+}

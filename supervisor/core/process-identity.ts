@@ -1,0 +1,54 @@
+/** Identifies a process by its pid and start time, because pids are reused. */
+import { spawnSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+
+export interface ProcessIdentity {
+  readonly pid: number;
+  readonly startedAt: string;
+}
+
+/** Returns undefined if the process does not exist or is a zombie. */
+export function readStartTime(pid: number): string | undefined {
+  if (process.platform === 'linux') return readProcStartTime(pid);
+  const probe = spawnSync('ps', ['-o', 'lstart=', '-p', String(pid)], { encoding: 'utf8' });
+  return probe.status === 0 ? probe.stdout.trim() || undefined : undefined;
+}
+
+/**
+ * Reads field 22 of /proc/PID/stat, in ticks since boot. The command name before it may contain
+ * spaces and parentheses.
+ */
+function readProcStartTime(pid: number): string | undefined {
+  let stat: string;
+  try {
+    stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
+  } catch {
+    return undefined;
+  }
+  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+  const [state, ticks] = [fields[0], fields[19]];
+  if (state === 'Z' || state === 'X' || ticks === undefined) return undefined;
+  return `${readBootId()}-${ticks}`;
+}
+
+let cachedBootId: string | undefined;
+function readBootId(): string {
+  cachedBootId ??= readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
+  return cachedBootId;
+}
+
+export function isAlive(identity: ProcessIdentity): boolean {
+  return readStartTime(identity.pid) === identity.startedAt;
+}
+
+/** Returns false if the process has exited or its pid has been reused. */
+export function signalProcess(identity: ProcessIdentity, signal: NodeJS.Signals): boolean {
+  if (!isAlive(identity)) return false;
+  try {
+    process.kill(identity.pid, signal);
+    return true;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ESRCH') return false;
+    throw error;
+  }
+}

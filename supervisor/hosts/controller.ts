@@ -1,0 +1,346 @@
+/**
+ * The host controller runs on every host with a coord or master. It watches the host registry and
+ * reconciles the join server, the NATS servers and the local coords with it, decommissions leaving
+ * hosts, and handles the invite, list and leave requests that the leading master forwards. It is
+ * loaded on first use.
+ */
+
+import { createPublicKey, randomBytes } from 'node:crypto';
+import { EventEmitter, once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { hostname } from 'node:os';
+import type { CoordClient } from '../../actors/client/contract.ts';
+import type { HostReplies, HostRequest } from '../../protocol/cluster/host-api.ts';
+import { MesozooError } from '../../protocol/core/errors.ts';
+import { limits } from '../../protocol/core/limits.ts';
+import { CONFIG_PATH, treePaths } from '../../protocol/znodes/paths.ts';
+import { ownIp } from '../../runtime/agent/host/own-ip.ts';
+import type { Connection } from '../../runtime/nats/client-connection.ts';
+import { encodePublicKey } from '../../runtime/net/tls/host-key.ts';
+import type { Cluster } from '../cluster/cluster.ts';
+import type { DataDirectory, Secrets } from '../config/data-directory.ts';
+import type { Reporter } from '../core/reporter.ts';
+import type { HostStates } from './host-states.ts';
+import type { HostStatus } from './join/api.ts';
+import { buildHostStatus } from './join/client.ts';
+import { JoinService } from './join/service.ts';
+import { reconcileLocalCoords } from './local-coords.ts';
+import {
+  deriveHostName,
+  type Enrollment,
+  getTlsPaths,
+  loadOrCreateKey,
+  writeCertificates,
+} from './model/enrollment.ts';
+import { assertPortsFree, formatNatsUrls } from './model/ports.ts';
+import {
+  getInvitationState,
+  type Host,
+  listServers,
+  markLeaving,
+  removeHost,
+  type Server,
+  serverSchema,
+  updateHost,
+} from './model/registry.ts';
+import { buildAgentHostsSection } from './nats-sections.ts';
+import { Reconciler } from './reconciler.ts';
+import {
+  advanceDecommission,
+  buildHostView,
+  fetchAgents,
+  isHostReachable,
+} from './registry/decommission.ts';
+import {
+  createEmptyRegistry,
+  HostRegistryStore,
+  parseRegistry,
+  type VersionedRegistry,
+} from './registry/store.ts';
+
+/** How often the reachability of hosts is refreshed while an inspector is watching. */
+const INSPECTED_REFRESH_MS = 2_000;
+
+export interface HostControllerDeps {
+  readonly data: DataDirectory;
+  readonly reporter: Reporter;
+  readonly secrets: Secrets;
+  readonly cluster: Cluster;
+  readonly states: HostStates;
+  readonly connection: Connection;
+  readonly tree: Pick<CoordClient, 'follow'>;
+  readonly portOffset: number;
+  readonly masters: number;
+  readonly agents: number;
+  enrollment(): Enrollment | undefined;
+  enroll(enrollment: Enrollment): void;
+  /** Resolves when the NATS routes match the status. */
+  applyStatus(status: HostStatus): Promise<void>;
+}
+
+export class HostController {
+  private readonly deps: HostControllerDeps;
+  private readonly store: HostRegistryStore;
+  private readonly joinService: JoinService;
+  private readonly changes = new EventEmitter().setMaxListeners(0);
+  /** Three separate reconcilers, because the last two can block for a long time. */
+  private readonly registryReconciler: Reconciler;
+  private readonly coordReconciler: Reconciler;
+  private readonly decommissionReconciler: Reconciler;
+  private registry = createEmptyRegistry();
+  private watches: { stop(): void }[] = [];
+  private lastInvite: Promise<unknown> = Promise.resolve();
+  private closeTimer: NodeJS.Timeout | undefined;
+  private refreshTimer: NodeJS.Timeout | undefined;
+
+  constructor(deps: HostControllerDeps) {
+    this.deps = deps;
+    this.store = new HostRegistryStore(deps.connection, deps.secrets.system);
+    this.joinService = new JoinService({
+      ...deps,
+      store: this.store,
+      registry: () => this.registry,
+      whenChanged: (signal) => once(this.changes, 'change', { signal }),
+      applyRegistry: (registry) => this.applyRegistry(registry),
+    });
+    const reportError = (text: string) => deps.reporter.error(text);
+    this.registryReconciler = new Reconciler(() => this.reconcileRegistry(), reportError);
+    this.coordReconciler = new Reconciler(() => this.reconcileCoords(), reportError);
+    this.decommissionReconciler = new Reconciler(() => this.decommissionHosts(), reportError);
+    if (deps.enrollment() !== undefined) this.watch();
+  }
+
+  /** Called when the set of local coords has changed. */
+  onCoordsChanged(): void {
+    void this.coordReconciler.run();
+  }
+
+  stop(): void {
+    for (const reconciler of [
+      this.registryReconciler,
+      this.coordReconciler,
+      this.decommissionReconciler,
+    ])
+      reconciler.stop();
+    clearTimeout(this.closeTimer);
+    clearInterval(this.refreshTimer);
+    this.joinService.close();
+    for (const watch of this.watches) watch.stop();
+  }
+
+  invite(request: HostRequest<'invite'>): Promise<HostReplies['invite']> {
+    const invited = this.lastInvite.then(async () => {
+      const local = await this.ensureRegistered(request.address);
+      return this.joinService.invite(request, local, local.address);
+    });
+    this.lastInvite = invited.catch(() => undefined);
+    return invited;
+  }
+
+  async list(): Promise<HostReplies['list']> {
+    const registry = await this.store.read();
+    const { hosts, invitations } = registry;
+    const { states } = this.deps;
+    states.applyRegistry(registry);
+    const agents = await this.refreshReachability(hosts);
+    const openAt = (nowMs: number) =>
+      invitations.filter((each) => getInvitationState(each, nowMs) === 'open');
+    if (openAt(this.store.lastClusterTimeMs).length > 0) await this.store.readClusterTimeMs();
+    return {
+      machines: hosts.flatMap((host) => {
+        const state = states.getState(host.id);
+        return state === undefined ? [] : [buildHostView(host, state, agents)];
+      }),
+      invitations: openAt(this.store.lastClusterTimeMs).length,
+      ...(registry.hasJoined && {
+        outside: {
+          url: formatNatsUrls(listServers(registry)),
+          authority: readFileSync(getTlsPaths(this.deps.data).ca, 'utf8'),
+        },
+      }),
+    };
+  }
+
+  async leave({ name, now }: HostRequest<'leave'>): Promise<HostReplies['leave']> {
+    await this.applyRegistry(
+      await this.store.update((registry) => markLeaving(registry, name, now)),
+    );
+    return {};
+  }
+
+  /**
+   * The first host registers itself when it issues its first invitation. Its address can change
+   * until another host has joined.
+   */
+  private async ensureRegistered(address: string | undefined): Promise<Server> {
+    const { portOffset, enrollment } = this.deps;
+    const previous = enrollment();
+    const { hasJoined, hosts: registered } = await this.store.read();
+    const local = registered.find(({ id }) => id === previous?.id);
+    if (local?.portOffset === portOffset && (address ?? local.address) === local.address)
+      return local;
+    if (hasJoined) {
+      const addresses = listServers({ hosts: registered }).map((server) => server.address);
+      throw new MesozooError(
+        'BAD_REQUEST',
+        `--address: expected the address of a host with a coord or master (${addresses.join(', ')})`,
+      );
+    }
+    return this.registerFirstHost(
+      address ?? previous?.address ?? (await ownIp('0.0.0.0', hostname())),
+    );
+  }
+
+  private async registerFirstHost(address: string): Promise<Server> {
+    const { data, portOffset, masters, agents, enrollment, enroll } = this.deps;
+    const previous = enrollment();
+    const name = previous?.name ?? deriveHostName(hostname());
+    const key = loadOrCreateKey(data);
+    const local: Enrollment = {
+      id: previous?.id ?? `${name}-${randomBytes(3).toString('hex')}`,
+      address,
+      name,
+      portOffset,
+      publicKey: encodePublicKey(key),
+      clusterKey: this.joinService.clusterKey,
+      servers: [],
+      version: -1,
+    };
+    await assertPortsFree(local, ['nats', 'innerRoutes', 'outerRoutes']);
+    await this.joinService.open(local);
+    const { authority } = this.joinService;
+    const certificate = await authority.issue({
+      name: local.id,
+      publicKey: createPublicKey(key),
+      serverAddress: local.address,
+    });
+    writeCertificates(data, certificate, await authority.certificate());
+    enroll(local);
+    const { present: coords, lastNumber } = data.coords();
+    const hosts = [
+      { ...serverSchema.parse(local), name, isTrusted: true, coords, masters, agents },
+    ];
+    await this.store.update((registry) =>
+      registry.hasJoined ? registry : { ...registry, hosts, lastCoordNumber: lastNumber },
+    );
+    this.watch();
+    return local;
+  }
+
+  private watch(): void {
+    if (this.watches.length > 0) return;
+    const { tree } = this.deps;
+    this.watches = [
+      tree.follow('get', treePaths.roster, (answer) => {
+        if (answer.ok && answer.value.kind === 'get')
+          void this.applyRegistry(parseRegistry(answer.value.data, answer.value.version));
+      }),
+      tree.follow('get', CONFIG_PATH, () => this.onCoordsChanged()),
+    ];
+    this.refreshTimer = setInterval(() => {
+      if (!this.deps.states.isInspected) return;
+      this.refreshReachability(this.registry.hosts).catch((error: unknown) => {
+        // Without a leading master, the hosts keep their last known state.
+        if (!(error instanceof MesozooError)) throw error;
+      });
+    }, INSPECTED_REFRESH_MS).unref();
+  }
+
+  /** Fetches all agents and updates the statecharts of `hosts`. Done only on demand, so an idle cluster is not polled. */
+  private async refreshReachability(hosts: readonly Host[]) {
+    const agents = await fetchAgents(this.deps.connection);
+    for (const host of hosts)
+      this.deps.states.applyReachability(host.id, isHostReachable(host, agents));
+    return agents;
+  }
+
+  private async applyRegistry(registry: VersionedRegistry): Promise<void> {
+    if (registry.version > this.registry.version) {
+      this.registry = registry;
+      this.deps.states.applyRegistry(registry);
+      this.changes.emit('change');
+    }
+    await this.registryReconciler.run();
+    void this.coordReconciler.run();
+    void this.decommissionReconciler.run();
+  }
+
+  private async reconcileRegistry(): Promise<void> {
+    const { registry } = this;
+    const local = this.deps.enrollment();
+    // A lagging coord may return a registry from before this host joined.
+    if (local === undefined || registry.version < Math.max(0, local.version)) return;
+    if (!registry.hasJoined) return this.openWhileInvited(local);
+    clearTimeout(this.closeTimer);
+    await this.deps.cluster.configureNats('hosts', buildAgentHostsSection(registry));
+    await this.deps.applyStatus(buildHostStatus(registry, local.publicKey));
+    await this.joinService.open(local);
+  }
+
+  /** Until a host has joined, the join server listens only while an invitation is valid. */
+  private async openWhileInvited(local: Enrollment): Promise<void> {
+    const expiryTimes = this.registry.invitations.map(({ expiresAtMs }) => expiresAtMs);
+    const remainingMs = Math.max(0, ...expiryTimes) - (await this.store.readClusterTimeMs());
+    clearTimeout(this.closeTimer);
+    if (remainingMs <= 0) return this.joinService.close();
+    this.closeTimer = setTimeout(
+      () => this.registryReconciler.run(),
+      Math.min(remainingMs, limits.joinTokenMs),
+    );
+    await this.joinService.open(local);
+  }
+
+  private async reconcileCoords(): Promise<void> {
+    const { data, cluster, masters, agents, enrollment } = this.deps;
+    const local = this.findLocalHost();
+    if (local === undefined || local.leaving !== undefined) return;
+    const { present: coords, lastNumber } = data.coords();
+    const registry = await this.store.update((previous) => ({
+      ...updateHost(previous, local.id, { coords, masters, agents }),
+      lastCoordNumber: Math.max(previous.lastCoordNumber, lastNumber),
+    }));
+    if (!registry.hasJoined) return;
+    await reconcileLocalCoords(
+      {
+        ...this.deps,
+        getClientAddress: (coord) => cluster.getClientAddress(coord),
+        invitedCoords: enrollment()?.joined?.coords ?? [],
+      },
+      registry,
+      { ...local, coords },
+    );
+  }
+
+  private async decommissionHosts(): Promise<'again' | undefined> {
+    const { connection, reporter, states } = this.deps;
+    const leaving = this.registry.hosts.filter(
+      (host) => states.getState(host.id) === 'leaving' && host !== this.findLocalHost(),
+    );
+    if (leaving.length === 0) return undefined;
+    const agents = await fetchAgents(connection);
+    for (const host of leaving) {
+      let blockedReason: string | undefined;
+      const isDecommissioned = await advanceDecommission(connection, host, agents).catch(
+        (error: unknown) => {
+          if (!(error instanceof MesozooError)) throw error;
+          blockedReason = error.message;
+        },
+      );
+      if (!isDecommissioned && blockedReason === host.leaving?.blockedReason) continue;
+      await this.applyRegistry(
+        await this.store.update((registry) => {
+          const now = registry.hosts.some(({ id, leaving }) => id === host.id && leaving?.now);
+          return isDecommissioned
+            ? removeHost(registry, host.id)
+            : updateHost(registry, host.id, { leaving: { now, blockedReason } });
+        }),
+      );
+      if (isDecommissioned) reporter.success('left', host.name);
+    }
+    return 'again';
+  }
+
+  private findLocalHost(): Host | undefined {
+    return this.registry.hosts.find(({ id }) => id === this.deps.enrollment()?.id);
+  }
+}

@@ -1,0 +1,70 @@
+/**
+ * The join API, through which hosts talk to a join server: JSON in HTTPS POST requests. Every
+ * method except `join` requires the host's client certificate.
+ */
+import { z } from 'zod';
+import { hostAddress, hostName } from '../../../protocol/cluster/host-api.ts';
+import type { Secrets } from '../../config/data-directory.ts';
+import { type Server, serverSchema } from '../model/registry.ts';
+
+/** A long poll returns after this time even if nothing has changed. */
+export const LONG_POLL_MS = 60_000;
+
+export const joinApiRequests = {
+  join: z.object({
+    version: z.string().max(64),
+    secret: z.string().max(64),
+    publicKey: serverSchema.shape.publicKey,
+    /**
+     * The signature of `buildProofPayload`. It prevents an attacker who has read a used token and
+     * the registry from posing as the host that used it.
+     */
+    proof: z.base64url().max(128),
+    name: hostName,
+    isNameExplicit: z.boolean(),
+    address: hostAddress,
+    portOffset: z.int().min(0).max(30_000),
+    portError: z.string().max(300).optional(),
+  }),
+  /**
+   * Returns the host's status. With `knownDigest` it is a long poll that returns when the status
+   * has changed.
+   */
+  status: z.object({ knownDigest: z.string().max(64).optional() }),
+  /** Returns whether the host's agent is registered with the leading master. */
+  agent: z.object({}),
+  leave: z.object({ now: z.boolean() }),
+} as const;
+export type JoinApiMethod = keyof typeof joinApiRequests;
+export type JoinApiRequest<Name extends JoinApiMethod> = z.output<(typeof joinApiRequests)[Name]>;
+
+export const buildProofPayload = (secret: string) => Buffer.from(`mesozoo join ${secret}`);
+
+export interface HostStatus {
+  readonly state: 'joined' | 'leaving' | 'left';
+  /** Empty for a host that has left. */
+  readonly servers: readonly Server[];
+  readonly blockedReason?: string;
+  /** The registry's version, so that a client can ignore a lagging server. */
+  readonly version: number;
+  readonly digest: string;
+}
+
+export interface JoinApiReplies {
+  join: {
+    readonly clusterId: string;
+    readonly id: string;
+    readonly name: string;
+    readonly coords: readonly number[];
+    readonly masters: number;
+    /** The account that the tasks of the user `local` run as. */
+    readonly account: string;
+    /** The host's certificate and the CA's, in PEM. */
+    readonly certificate: string;
+    readonly authority: string;
+    readonly status: HostStatus;
+  } & ({ readonly secrets: Secrets } | { readonly machineSecret: string });
+  status: HostStatus;
+  agent: { readonly isRegistered: boolean; readonly tasks: number };
+  leave: HostStatus;
+}

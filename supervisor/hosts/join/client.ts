@@ -1,0 +1,106 @@
+/** The join API client of an enrolled host, and the membership status that it polls for. */
+import { createHash } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { setTimeout as pause } from 'node:timers/promises';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { DataDirectory } from '../../config/data-directory.ts';
+import { type Enrollment, getTlsPaths } from '../model/enrollment.ts';
+import { getHostPorts } from '../model/ports.ts';
+import { findHostByKey, listServers } from '../model/registry.ts';
+import type { VersionedRegistry } from '../registry/store.ts';
+import {
+  type HostStatus,
+  type JoinApiMethod,
+  type JoinApiReplies,
+  type JoinApiRequest,
+  LONG_POLL_MS,
+} from './api.ts';
+import { callJoinServer } from './request.ts';
+
+const RETRY_DELAY_MS = 1_000;
+
+/** Builds the status of the host with this key. */
+export function buildHostStatus(registry: VersionedRegistry, publicKey: string): HostStatus {
+  const host = findHostByKey(registry, publicKey);
+  const content = {
+    state: host === undefined ? 'left' : host.leaving === undefined ? 'joined' : 'leaving',
+    servers: host === undefined ? [] : listServers(registry),
+    ...(host?.leaving?.blockedReason !== undefined && {
+      blockedReason: host.leaving.blockedReason,
+    }),
+  } as const;
+  const digest = createHash('sha256').update(JSON.stringify(content)).digest('hex');
+  return { ...content, version: registry.version, digest };
+}
+
+/** Calls the cluster's join servers with this host's client certificate. */
+export class JoinApiClient {
+  private readonly clientCertificate: { readonly key: string; readonly cert: string };
+  private readonly enrollment: () => Enrollment;
+  private serverIndex = 0;
+
+  constructor(data: DataDirectory, enrollment: () => Enrollment) {
+    const { key, cert } = getTlsPaths(data);
+    this.clientCertificate = { key: readFileSync(key, 'utf8'), cert: readFileSync(cert, 'utf8') };
+    this.enrollment = enrollment;
+  }
+
+  /**
+   * Tries the servers in turn until one responds, and the local one only if there is no other.
+   * Rejects like `callJoinServer`.
+   */
+  async call<Name extends JoinApiMethod>(
+    name: Name,
+    request: JoinApiRequest<Name>,
+    options?: Parameters<typeof callJoinServer>[3],
+  ): Promise<JoinApiReplies[Name]> {
+    const enrollment = this.enrollment();
+    const others = enrollment.servers.filter(({ id }) => id !== enrollment.id);
+    const servers = others.length > 0 ? others : [enrollment];
+    for (let remaining = servers.length - 1; ; remaining -= 1) {
+      const server = servers[this.serverIndex % servers.length]!;
+      const address = {
+        host: server.address,
+        port: getHostPorts(server).join,
+        key: enrollment.clusterKey,
+      };
+      try {
+        return await callJoinServer(
+          { ...address, clientCertificate: this.clientCertificate },
+          name,
+          () => request,
+          options,
+        );
+      } catch (error) {
+        const { code, definite } = error as MesozooError;
+        const isRefusal = definite && code !== 'WRONG_CLUSTER_KEY' && code !== 'UNAVAILABLE';
+        if (isRefusal || options?.signal?.aborted) throw error;
+        this.serverIndex += 1;
+        if (remaining === 0) throw error;
+      }
+    }
+  }
+
+  /** Yields every status change until `signal` aborts, retrying while no server responds. */
+  async *watchStatus(signal: AbortSignal): AsyncGenerator<HostStatus> {
+    let knownDigest: string | undefined;
+    while (!signal.aborted) {
+      const status = await this.call(
+        'status',
+        { knownDigest },
+        { waitMs: LONG_POLL_MS, signal },
+      ).catch((error: unknown) => {
+        if (!(error instanceof MesozooError)) throw error;
+      });
+      const hasChanged = status !== undefined && status.digest !== knownDigest;
+      if (hasChanged && status.version >= this.enrollment().version) {
+        knownDigest = status.digest;
+        yield status;
+        continue;
+      }
+      // This server may be partitioned from the cluster, so try the next one.
+      this.serverIndex += 1;
+      await pause(RETRY_DELAY_MS, undefined, { signal }).catch(() => undefined);
+    }
+  }
+}

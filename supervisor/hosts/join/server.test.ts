@@ -1,0 +1,105 @@
+/** Tests the join server and its client over real TLS on loopback. */
+import { createPublicKey, generateKeyPairSync, X509Certificate } from 'node:crypto';
+import { once } from 'node:events';
+import type { AddressInfo } from 'node:net';
+import { connect } from 'node:tls';
+import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
+import { CertificateAuthority } from '../../../runtime/net/tls/authority.ts';
+import { encodePublicKey, fingerprintKey } from '../../../runtime/net/tls/host-key.ts';
+import { callJoinServer, type JoinServerAddress } from './request.ts';
+import { createJoinServer, type JoinApiHandlers } from './server.ts';
+
+const [ours, theirs] = [new CertificateAuthority('s_ours'), new CertificateAuthority('s_theirs')];
+const fingerprintJoinKey = ({ joinServerKey }: CertificateAuthority) =>
+  fingerprintKey(joinServerKey).toString('base64url');
+const PEM = { type: 'pkcs8', format: 'pem' } as const;
+let server: ReturnType<typeof createJoinServer>;
+let address: JoinServerAddress;
+let callers: (string | undefined)[];
+const unexpectedErrors: Error[] = [];
+
+async function createHostKey(authority: CertificateAuthority) {
+  const { publicKey, privateKey } = generateKeyPairSync('ed25519');
+  const cert = await authority.issue({ name: 'b-123456', publicKey });
+  return {
+    text: encodePublicKey(publicKey),
+    clientCertificate: { cert, key: privateKey.export(PEM) as string },
+  };
+}
+
+beforeAll(async () => {
+  const publicKey = createPublicKey(ours.joinServerKey);
+  const tls = {
+    key: ours.joinServerKey.export(PEM) as string,
+    cert: await ours.issue({ name: 'join-server', publicKey, serverAddress: 'elsewhere' }),
+    ca: await ours.certificate(),
+  };
+  const agent: JoinApiHandlers['agent'] = async (_, caller) => {
+    callers.push(caller.publicKey);
+    return { isRegistered: true, tasks: 0 };
+  };
+  server = createJoinServer(tls, { agent } as JoinApiHandlers, (error) =>
+    unexpectedErrors.push(error),
+  );
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  address = {
+    host: '127.0.0.1',
+    port: (server.address() as AddressInfo).port,
+    key: fingerprintJoinKey(ours),
+  };
+});
+beforeEach(() => {
+  callers = [];
+});
+afterAll(() => {
+  server.close();
+  expect(unexpectedErrors).toEqual([]);
+});
+
+test('nothing is sent to a server with another key', async () => {
+  let wasBuilt = false;
+  const request = () => {
+    wasBuilt = true;
+    return {};
+  };
+  await expect(
+    callJoinServer({ ...address, key: fingerprintJoinKey(theirs) }, 'agent', request),
+  ).rejects.toMatchObject({
+    code: 'WRONG_CLUSTER_KEY',
+  });
+  expect([wasBuilt, callers]).toEqual([false, []]);
+});
+
+test("only a certificate from the cluster's CA identifies the caller", async () => {
+  const [host, foreign] = await Promise.all([createHostKey(ours), createHostKey(theirs)]);
+  for (const clientCertificate of [host.clientCertificate, foreign.clientCertificate, undefined])
+    await callJoinServer({ ...address, clientCertificate: clientCertificate }, 'agent', () => ({}));
+  expect(callers).toEqual([host.text, undefined, undefined]);
+});
+
+test.each([
+  ['GET /agent HTTP/1.1\r\nhost: x\r\n\r\n', 'BAD_REQUEST'],
+  ['POST /constructor HTTP/1.1\r\nhost: x\r\ncontent-length: 2\r\n\r\n{}', 'BAD_REQUEST'],
+  ['POST /agent HTTP/1.1\r\nhost: x\r\ncontent-length: 1\r\n\r\n{', 'BAD_REQUEST'],
+  ['POST /join HTTP/1.1\r\nhost: x\r\ncontent-length: 4\r\n\r\nnull', 'BAD_REQUEST'],
+  ['POST /agent HTTP/1.1\r\nhost: x\r\ncontent-length: 9999999\r\n\r\n', 'PAYLOAD_TOO_LARGE'],
+  ['POST /agent HTTP/1.1\r\nhost: x\r\ntransfer-encoding: chunked\r\n\r\n', 'PAYLOAD_TOO_LARGE'],
+])('%j is rejected', async (text, code) => {
+  const socket = connect({ ...address, key: undefined, rejectUnauthorized: false });
+  socket.write(text);
+  expect(Buffer.concat(await socket.toArray()).toString()).toContain(code);
+  expect(callers).toEqual([]);
+});
+
+test("certificates are valid at any time, and an agent's is not a server certificate", async () => {
+  const authority = new X509Certificate(await ours.certificate());
+  const agents = new X509Certificate((await createHostKey(ours)).clientCertificate.cert);
+  expect(agents.verify(authority.publicKey)).toBe(true);
+  expect([agents.ca, agents.keyUsage]).toEqual([false, ['1.3.6.1.5.5.7.3.2']]);
+  for (const { validFromDate, validToDate } of [authority, agents])
+    expect([validFromDate.getTime(), validToDate.getUTCFullYear()]).toEqual([0, 9999]);
+});
+
+test('every host with the system secret derives the same CA', async () => {
+  expect(await new CertificateAuthority('s_ours').certificate()).toBe(await ours.certificate());
+});

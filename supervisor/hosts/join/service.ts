@@ -1,0 +1,249 @@
+/**
+ * Issues invitations and admits hosts. It implements the join API, and runs on every host with a
+ * coord or master.
+ */
+
+import { createPublicKey, randomBytes, verify } from 'node:crypto';
+import { once } from 'node:events';
+import type { Server as NetServer } from 'node:net';
+import { deriveHostSecret } from '../../../actors/shared/auth/seal.ts';
+import type { HostReplies, HostRequest } from '../../../protocol/cluster/host-api.ts';
+import { formatJoinToken } from '../../../protocol/cluster/join-token.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import { limits } from '../../../protocol/core/limits.ts';
+import type { Connection } from '../../../runtime/nats/client-connection.ts';
+import { CertificateAuthority } from '../../../runtime/net/tls/authority.ts';
+import { decodePublicKey, fingerprintKey } from '../../../runtime/net/tls/host-key.ts';
+import { version } from '../../../runtime/process/version.ts';
+import type { DataDirectory, Secrets } from '../../config/data-directory.ts';
+import type { Reporter } from '../../core/reporter.ts';
+import { InstallFiles } from '../../install/install-files.ts';
+import { getLocalAccount, readEnrollment } from '../model/enrollment.ts';
+import { getHostPorts, getListenAddress } from '../model/ports.ts';
+import {
+  addInvitation,
+  admitHost,
+  findHostByKey,
+  getInvitationState,
+  type Host,
+  type HostRegistry,
+  hashInvitationSecret,
+  markLeaving,
+  type Server,
+} from '../model/registry.ts';
+import { fetchAgents, filterAgentsOnHost, isReachable } from '../registry/decommission.ts';
+import type { HostRegistryStore, VersionedRegistry } from '../registry/store.ts';
+import {
+  buildProofPayload,
+  type JoinApiReplies,
+  type JoinApiRequest,
+  LONG_POLL_MS,
+} from './api.ts';
+import { buildHostStatus } from './client.ts';
+import { type Caller, createJoinServer, type JoinApiHandlers } from './server.ts';
+
+export interface JoinServiceDeps {
+  readonly data: DataDirectory;
+  readonly reporter: Reporter;
+  readonly secrets: Secrets;
+  readonly connection: Connection;
+  readonly store: HostRegistryStore;
+  /** Returns the latest known registry. */
+  registry(): VersionedRegistry;
+  /** Resolves when a newer registry is known; rejects when `signal` aborts. */
+  whenChanged(signal: AbortSignal): Promise<unknown>;
+  /** Resolves when this host's configuration reflects the registry. */
+  applyRegistry(registry: VersionedRegistry): Promise<void>;
+}
+
+export class JoinService {
+  readonly authority: CertificateAuthority;
+  /** The fingerprint of the join server's key, as in a join token. */
+  readonly clusterKey: string;
+  private readonly deps: JoinServiceDeps;
+  private readonly files: InstallFiles;
+  private listener: { readonly host: string; readonly server: NetServer } | undefined;
+
+  constructor(deps: JoinServiceDeps) {
+    this.deps = deps;
+    this.files = new InstallFiles(deps.data.resolve('install'));
+    this.authority = new CertificateAuthority(deps.secrets.system);
+    this.clusterKey = fingerprintKey(this.authority.joinServerKey).toString('base64url');
+  }
+
+  /**
+   * Starts the join server, unless it already listens on the right address. Rejects with
+   * PORT_TAKEN.
+   */
+  async open(localServer: Server): Promise<void> {
+    const [host, port] = [getListenAddress(localServer.address), getHostPorts(localServer).join];
+    if (this.listener?.host === host) return;
+    this.close();
+    const { authority } = this;
+    const secure = createJoinServer(
+      {
+        key: authority.joinServerKey.export({ type: 'pkcs8', format: 'pem' }) as string,
+        cert: await authority.issue({
+          name: 'join-server',
+          publicKey: createPublicKey(authority.joinServerKey),
+          serverAddress: localServer.address,
+        }),
+        ca: await authority.certificate(),
+      },
+      this.createHandlers(),
+      (error) => this.deps.reporter.error(error.stack ?? error.message),
+    );
+    const server = this.files.multiplex(secure, (id) => this.lookUpInvitationState(id));
+    await once(server.listen(port, host), 'listening').catch((cause: NodeJS.ErrnoException) => {
+      throw new MesozooError(
+        'PORT_TAKEN',
+        `the join server cannot listen on port ${port} (${cause.code}): stop the process that uses it`,
+        { cause },
+      );
+    });
+    // A failed accept affects only that client.
+    server.on('error', () => undefined);
+    this.listener = { host, server };
+  }
+
+  close(): void {
+    this.listener?.server.close();
+    this.listener = undefined;
+  }
+
+  async invite(
+    { coord, master }: HostRequest<'invite'>,
+    localServer: Server,
+    host: string,
+  ): Promise<HostReplies['invite']> {
+    const { store, applyRegistry } = this.deps;
+    const secret = randomBytes(16).toString('base64url');
+    const port = getHostPorts(localServer).join;
+    const token = formatJoinToken({ secret, key: this.clusterKey, host, port });
+    const line = await this.files.command({
+      host,
+      port,
+      token,
+      invitationId: hashInvitationSecret(secret),
+    });
+    const nowMs = await store.readClusterTimeMs();
+    const expiresAtMs = nowMs + limits.joinTokenMs;
+    const invitation = {
+      id: hashInvitationSecret(secret),
+      coord,
+      master,
+      expiresAtMs,
+      isUsed: false,
+    };
+    const hasInvitation = ({ invitations }: HostRegistry) =>
+      invitations.some(({ id }) => id === invitation.id);
+    await applyRegistry(
+      await store.update((registry) =>
+        hasInvitation(registry) ? registry : addInvitation(registry, invitation, nowMs),
+      ),
+    );
+    return { command: line, token, expiresAtMs };
+  }
+
+  private async lookUpInvitationState(id: string) {
+    const invitation = this.deps.registry().invitations.find((each) => each.id === id);
+    const state = getInvitationState(invitation, Date.now());
+    // The local clock may be ahead, so an expiry is confirmed with the cluster's clock, which costs
+    // a write. If the local clock is behind, `join` still rejects the invitation.
+    return state === 'expired'
+      ? getInvitationState(invitation, await this.deps.store.readClusterTimeMs())
+      : state;
+  }
+
+  private createHandlers(): JoinApiHandlers {
+    const { store, connection, applyRegistry, registry } = this.deps;
+    return {
+      join: (request, caller) => this.join(request, caller),
+      status: ({ knownDigest }, caller) => this.pollStatus(knownDigest, caller),
+      agent: async (_, caller) => {
+        const agents = filterAgentsOnHost(
+          requireHost(registry(), caller),
+          await fetchAgents(connection),
+        );
+        const tasks = agents.reduce((sum, { attempts }) => sum + attempts, 0);
+        return { isRegistered: agents.some(isReachable), tasks };
+      },
+      leave: async ({ now }, caller) => {
+        const key = requireKey(caller);
+        const changed = await store.update((current) => {
+          const host = findHostByKey(current, key);
+          return host === undefined ? current : markLeaving(current, host.name, now);
+        });
+        await applyRegistry(changed);
+        return buildHostStatus(changed, key);
+      },
+    };
+  }
+
+  private async pollStatus(knownDigest: string | undefined, caller: Caller) {
+    const { registry, whenChanged } = this.deps;
+    const key = requireKey(caller);
+    const signal = AbortSignal.any([caller.signal, AbortSignal.timeout(LONG_POLL_MS)]);
+    while (!signal.aborted && buildHostStatus(registry(), key).digest === knownDigest)
+      await whenChanged(signal).catch(() => undefined);
+    return buildHostStatus(registry(), key);
+  }
+
+  private async join(
+    request: JoinApiRequest<'join'>,
+    caller: Caller,
+  ): Promise<JoinApiReplies['join']> {
+    const { store, secrets, reporter, data, applyRegistry } = this.deps;
+    const { secret, proof, version: hostVersion, ...joinRequest } = request;
+    const publicKey = decodePublicKey(joinRequest.publicKey);
+    if (!verify(null, buildProofPayload(secret), publicKey, Buffer.from(proof, 'base64url')))
+      throw new MesozooError(
+        'AUTH_FAILED',
+        'the join request is not signed with its own public key',
+      );
+    if (hostVersion !== version)
+      throw new MesozooError(
+        'BAD_REQUEST',
+        `the cluster runs mesozoo ${version}, but this host runs ${JSON.stringify(hostVersion)}: run the whole join command from "mesozoo invite", which installs the right version`,
+      );
+    const admission = {
+      ...joinRequest,
+      invitation: hashInvitationSecret(secret),
+      random: randomBytes(3).toString('hex'),
+    };
+    // Dry run, so that a request without a valid invitation causes no write to the quorum.
+    admitHost(await store.read(), admission, 0);
+    const nowMs = await store.readClusterTimeMs();
+    const registry = await store.update((current) => admitHost(current, admission, nowMs));
+    const { id, name, coords, masters, isTrusted, address } = requireHost(registry, joinRequest);
+    await applyRegistry(registry);
+    reporter.success('joined', `${name}, from ${caller.address}`);
+    const serverAt = isTrusted ? address : undefined;
+    return {
+      clusterId: data.openCluster(undefined).clusterId,
+      id,
+      name,
+      coords,
+      masters,
+      account: getLocalAccount(readEnrollment(data)),
+      certificate: await this.authority.issue({ name: id, publicKey, serverAddress: serverAt }),
+      authority: await this.authority.certificate(),
+      status: buildHostStatus(registry, joinRequest.publicKey),
+      ...(isTrusted ? { secrets } : { machineSecret: deriveHostSecret(secrets.system, id) }),
+    };
+  }
+}
+
+function requireKey({ publicKey }: Pick<Caller, 'publicKey'>): string {
+  if (publicKey !== undefined) return publicKey;
+  throw new MesozooError(
+    'AUTH_FAILED',
+    'this request requires a client certificate issued by the cluster',
+  );
+}
+
+function requireHost(registry: HostRegistry, caller: Pick<Caller, 'publicKey'>): Host {
+  const host = findHostByKey(registry, requireKey(caller));
+  if (host !== undefined) return host;
+  throw new MesozooError('NO_HOST', 'this host is not a member of the cluster');
+}

@@ -1,0 +1,22 @@
+/**
+ * Deletes the keys, secrets and systemd unit of a host that has left the cluster. The output of its
+ * tasks is kept.
+ */
+import { rmSync } from 'node:fs';
+import { removeUnit } from '../boot/at-boot.ts';
+import type { DataDirectory } from '../config/data-directory.ts';
+import { type ClientContexts, readEnrollment, writeEnrollment } from './model/enrollment.ts';
+
+/** Call this only after all children have stopped. */
+export async function cleanUpAfterLeave(
+  data: DataDirectory,
+  contexts: ClientContexts,
+): Promise<void> {
+  const enrollment = readEnrollment(data);
+  if (enrollment === undefined) return;
+  writeEnrollment(data, { ...enrollment, machineSecret: undefined, hasLeft: true });
+  for (const name of ['secrets.json', 'nats', 'tls'])
+    rmSync(data.resolve(name), { recursive: true, force: true });
+  await contexts.remove(enrollment);
+  removeUnit(data);
+}

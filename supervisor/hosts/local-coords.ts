@@ -1,0 +1,82 @@
+/**
+ * Reconciles this host's coords with the quorum: adds the coord that its invitation assigned, and
+ * removes surplus coords.
+ */
+
+import type { Connection } from '../../runtime/nats/client-connection.ts';
+import type { DataDirectory } from '../config/data-directory.ts';
+import { addMember, removeMember } from '../coords/change.ts';
+import { lockCoords, withJoinCompleted, withoutCoord } from '../coords/local.ts';
+import { type ConfiguredCoord, fetchConfiguration, formatServerLine } from '../coords/members.ts';
+import type { Reporter } from '../core/reporter.ts';
+import { bracketIpv6, formatHostPort } from './model/ports.ts';
+import type { Host, HostRegistry } from './model/registry.ts';
+
+export interface LocalCoordsDeps {
+  readonly data: DataDirectory;
+  readonly reporter: Reporter;
+  readonly connection: Connection;
+  /**
+   * The coords that the invitation assigned. `mesozoo coord add` is responsible for adding any
+   * other.
+   */
+  readonly invitedCoords: readonly number[];
+  /** Returns the address at which a coord serves ZooKeeper clients. */
+  getClientAddress(coord: number): { readonly host: string; readonly port: number };
+}
+
+/**
+ * Rejects with MesozooError, for example while `mesozoo coord` holds the lock. The caller retries.
+ */
+export async function reconcileLocalCoords(
+  { data, reporter, connection, getClientAddress, invitedCoords }: LocalCoordsDeps,
+  registry: HostRegistry,
+  local: Host,
+): Promise<void> {
+  const unlock = await lockCoords(data);
+  try {
+    const { lastNumber, joining } = data.coords();
+    // Keep the local counter current, because `mesozoo coord add` assigns the next number from it.
+    if (lastNumber < registry.lastCoordNumber)
+      data.recordCoords({ ...data.coords(), lastNumber: registry.lastCoordNumber });
+    if (joining !== undefined && invitedCoords.includes(joining)) {
+      const { host, port } = getClientAddress(joining);
+      const clients = formatHostPort(
+        host === '0.0.0.0' || host === '::' ? local.address : host,
+        port,
+      );
+      const line = formatServerLine(joining, 'participant', bracketIpv6(local.address), clients);
+      await addMember(connection, line);
+      data.recordCoords(withJoinCompleted(data.coords()));
+      reporter.success('coord', `${joining} is a member of the quorum`);
+    }
+    for (const coord of findSurplusCoords(local, registry, await fetchConfiguration(connection))) {
+      await removeMember(connection, coord, true);
+      data.recordCoords(withoutCoord(data.coords(), coord));
+      reporter.success(
+        'coord',
+        `${coord} was removed, so that the quorum survives the loss of this host`,
+      );
+    }
+  } finally {
+    unlock();
+  }
+}
+
+/**
+ * Returns the local coords to remove. Once three hosts have voters, no host may have half of the
+ * votes: the first host starts with three coords, and losing it would stop three of five. Such a
+ * host keeps one coord.
+ */
+export function findSurplusCoords(
+  local: Host,
+  { hosts }: Pick<HostRegistry, 'hosts'>,
+  members: readonly Pick<ConfiguredCoord, 'number' | 'votes'>[],
+): number[] {
+  const voters = members.filter(({ votes }) => votes).map(({ number }) => number);
+  const listVoters = ({ coords }: Host) => coords.filter((coord) => voters.includes(coord));
+  const voting = hosts.filter((each) => !each.leaving && listVoters(each).length > 0);
+  return voting.length >= 3 && 2 * listVoters(local).length >= voters.length
+    ? listVoters(local).slice(1)
+    : [];
+}

@@ -1,0 +1,351 @@
+/**
+ * This host's membership in a multi-host cluster. A standalone host only subscribes to requests
+ * about hosts; the controller is loaded on the first such request.
+ */
+
+import { isIP } from 'node:net';
+import { hostname } from 'node:os';
+import { setTimeout as pause } from 'node:timers/promises';
+import type { Delivery, Transport } from '../../actors/ports/actor.ts';
+import type { Inspection } from '../../actors/ports/inspection.ts';
+import type { HostReplies, HostRequest, HostRequestName } from '../../protocol/cluster/host-api.ts';
+import { decode, encode } from '../../protocol/core/codec.ts';
+import { MesozooError } from '../../protocol/core/errors.ts';
+import { queues, createSubjects } from '../../protocol/nats/subjects.ts';
+import { connectionOver } from '../../runtime/nats/client-connection.ts';
+import { DEFAULT_CLUSTER } from '../../runtime/nats/cluster-name.ts';
+import type { Cluster } from '../cluster/cluster.ts';
+import type { DataDirectory, Secrets } from '../config/data-directory.ts';
+import type { UpOptions } from '../config/options.ts';
+import type { Reporter } from '../core/reporter.ts';
+import type { NatsServer } from '../nats/nats-server.ts';
+import type { TreeSession } from '../nats/tree-session.ts';
+import type { HostController } from './controller.ts';
+import { HostStates } from './host-states.ts';
+import type { HostStatus } from './join/api.ts';
+import type { JoinApiClient } from './join/client.ts';
+import { cleanUpAfterLeave } from './leave-cleanup.ts';
+import {
+  type ClientContexts,
+  deriveHostName,
+  type Enrollment,
+  getTlsPaths,
+  readEnrollment,
+  writeEnrollment,
+} from './model/enrollment.ts';
+import { formatHostPort, formatNatsUrls, getListenAddress } from './model/ports.ts';
+import { isAgentOnHost } from './model/registry.ts';
+import type { RouteManager } from './routes.ts';
+
+const POLL_MS = 100;
+/** If joining takes longer than this, the supervisor reports what it is waiting for. */
+const SLOW_START_MS = 10_000;
+
+const EMPTY_HOST_LIST: HostReplies['list'] = { machines: [], invitations: 0 };
+
+export interface LocalHostDeps {
+  readonly options: UpOptions;
+  readonly data: DataDirectory;
+  readonly reporter: Reporter;
+  readonly contexts: ClientContexts;
+  readonly inspection?: Inspection;
+}
+
+export class LocalHost {
+  /** Resolves when this host has been removed from the cluster. */
+  readonly whenLeft: Promise<void>;
+  private readonly options: UpOptions;
+  private readonly data: DataDirectory;
+  private readonly reporter: Reporter;
+  private readonly contexts: ClientContexts;
+  private readonly inspection: Inspection | undefined;
+  private readonly stopping = new AbortController();
+  private enrollment: Enrollment | undefined;
+  private resolveLeft!: () => void;
+  /** Created by `open`. */
+  private states: HostStates | undefined;
+  private cluster: Cluster | undefined;
+  private server: NatsServer | undefined;
+  private secrets: Secrets | undefined;
+  private controller: Promise<HostController> | undefined;
+  private routes: RouteManager | undefined;
+  private joinClient: Promise<JoinApiClient> | undefined;
+  private isWatchingStatus = false;
+
+  constructor({ options, data, reporter, contexts, inspection }: LocalHostDeps) {
+    this.options = options;
+    this.data = data;
+    this.reporter = reporter;
+    this.contexts = contexts;
+    this.inspection = inspection;
+    this.whenLeft = new Promise((resolve) => {
+      this.resolveLeft = resolve;
+    });
+  }
+
+  /** Reads the enrollment; the data directory must be locked. Throws WRONG_DATA_DIRECTORY. */
+  open(): void {
+    this.enrollment = readEnrollment(this.data);
+    const joined = this.enrollment?.joined;
+    if (joined !== undefined) this.data.initJoinedCluster(joined.clusterId, joined.coords);
+    this.states = new HostStates({
+      localName: this.enrollment?.name ?? deriveHostName(hostname()),
+      inspection: this.inspection,
+      getLocalId: () => this.enrollment?.id,
+      onLocalLeaving: () =>
+        this.reporter.progress('this host will leave the cluster once its tasks have finished'),
+      onLocalLeft: () => {
+        this.reporter.success('left', 'this host has been removed from the cluster');
+        this.resolveLeft();
+      },
+    });
+    if (joined !== undefined) this.states.applyLocalStatus('joined');
+  }
+
+  /** Undefined unless this host has joined a cluster that another host bootstrapped. */
+  get joinedAs() {
+    const { enrollment, natsUrl } = this;
+    return enrollment?.joined && { name: enrollment.name, isAgentOnly: natsUrl !== undefined };
+  }
+
+  /** On an agent-only host, the URLs of the cluster's NATS servers; otherwise undefined. */
+  get natsUrl(): string | undefined {
+    return this.enrollment?.machineSecret && formatNatsUrls(this.enrollment.servers);
+  }
+
+  isLocalAgent(agentId: string): boolean {
+    const { enrollment } = this;
+    return enrollment === undefined || isAgentOnHost(enrollment, !enrollment.joined, agentId);
+  }
+
+  /**
+   * Returns extra arguments for each start of a master or agent. Its HTTP `port` is exposed once
+   * other hosts need it: agents fetch task files from each other, and a standby master redirects
+   * Mesos clients to the leader.
+   */
+  getExtraArguments(kind: 'master' | 'agent', port: number): readonly string[] {
+    const { enrollment, natsUrl } = this;
+    const account = kind === 'master' ? enrollment?.joined?.account : undefined;
+    const accountArguments = account === undefined ? [] : ['--account', account];
+    if (enrollment === undefined || !isNeededByOthers(kind, enrollment)) return accountArguments;
+    const { address, id, joined } = enrollment;
+    const listenArguments = process.env.MESOZOO_HTTP_HOST
+      ? []
+      : ['--http-host', getListenAddress(address)];
+    if (kind === 'master')
+      return [
+        ...accountArguments,
+        ...listenArguments,
+        '--hostname',
+        address,
+        ...(isIP(address) ? ['--ip', address] : []),
+      ];
+    return [
+      ...listenArguments,
+      ...(isIP(address) ? ['--ip', address] : []),
+      ...['--url', `http://${formatHostPort(address, port)}`],
+      ...(joined === undefined ? [] : ['--name', id]),
+      ...(natsUrl === undefined ? [] : ['--nats', natsUrl]),
+    ];
+  }
+
+  /**
+   * Called before the children start. An agent-only host has neither `server` nor `secrets`.
+   * Rejects with MISSING_PROGRAM.
+   */
+  async prepare(cluster: Cluster, server?: NatsServer, secrets?: Secrets): Promise<void> {
+    this.cluster = cluster;
+    this.server = server;
+    this.secrets = secrets;
+    await this.configureRoutes();
+    this.watchStatus();
+  }
+
+  /**
+   * Starts serving requests about hosts. Called for each new NATS connection on a host with a coord
+   * or master.
+   */
+  serve(tree: TreeSession): void {
+    void this.controller?.then((controller) => controller.stop());
+    this.controller = undefined;
+    const controller = () => (this.controller ??= this.loadController(tree));
+    if (this.enrollment !== undefined) void controller();
+    const { transport } = tree.ports;
+    const { supervisors } = createSubjects(DEFAULT_CLUSTER);
+    const receive = (delivery: Delivery) =>
+      void this.handleRequest(transport, delivery, controller);
+    transport.subscribe(supervisors('any'), receive, { queue: queues.supervisors });
+    transport.subscribe(supervisors('all'), receive);
+  }
+
+  onCoordsChanged(): void {
+    void this.controller?.then((controller) => controller.onCoordsChanged());
+  }
+
+  /**
+   * On a joined host, resolves when its agent is registered and its coord, if any, is a member of
+   * the quorum.
+   */
+  async waitUntilReady(): Promise<void> {
+    const { signal } = this.stopping;
+    let reportAtMs = performance.now() + SLOW_START_MS;
+    while (!signal.aborted) {
+      const missing = await this.findMissingStep();
+      if (missing === undefined) return this.reporter.success('agent', 'registered');
+      if (performance.now() > reportAtMs && !signal.aborted) {
+        this.reporter.progress(`waiting for ${missing}; logs in ${this.data.resolve('logs')}`);
+        reportAtMs = Number.POSITIVE_INFINITY;
+      }
+      await pause(POLL_MS);
+    }
+  }
+
+  stop(): void {
+    this.stopping.abort();
+    void this.controller?.then((controller) => controller.stop());
+  }
+
+  /** Called after all children have stopped. */
+  async afterStop(): Promise<void> {
+    if (this.states?.hasLocalHostLeft) await cleanUpAfterLeave(this.data, this.contexts);
+  }
+
+  private async findMissingStep(): Promise<string | undefined> {
+    try {
+      const joinClient = await this.loadJoinClient();
+      if (!(await joinClient.call('agent', {}, this.stopping)).isRegistered) return 'its agent';
+      return this.data.coords().joining === undefined ? undefined : 'its coord to catch up';
+    } catch (error) {
+      if (!(error instanceof MesozooError)) throw error;
+      return `the cluster: ${error.message}`;
+    }
+  }
+
+  private async handleRequest(
+    transport: Transport,
+    { payload, reply }: Delivery,
+    controller: () => Promise<HostController>,
+  ): Promise<void> {
+    // The leading master has validated and authorized the request.
+    const { name, request } = decode(payload).value as {
+      name: HostRequestName;
+      request: HostRequest<'invite'> & HostRequest<'leave'>;
+    };
+    if (reply === undefined || this.isForAnotherHost(request.address)) return;
+    try {
+      if (name === 'invite') this.assertOwnServer();
+      const isAlone = name === 'list' && this.enrollment === undefined;
+      const result = isAlone ? EMPTY_HOST_LIST : await (await controller())[name](request);
+      transport.publish(reply, encode(result, 'msgpack'));
+    } catch (thrown) {
+      const isExpected = thrown instanceof MesozooError;
+      if (!isExpected) this.reporter.error((thrown as Error).stack ?? String(thrown));
+      const error = (isExpected ? thrown : new MesozooError('INTERNAL', String(thrown))).toBody();
+      transport.publish(reply, encode({ error }, 'msgpack'), { error });
+    }
+  }
+
+  /**
+   * A request with an address goes to every supervisor. If no host has that address, all of them
+   * reject it.
+   */
+  private isForAnotherHost(address: string | undefined): boolean {
+    const { enrollment } = this;
+    if (address === undefined || enrollment === undefined) return false;
+    const [addressee] = enrollment.servers.filter((server) => server.address === address);
+    return addressee !== undefined && addressee.id !== enrollment.id;
+  }
+
+  private assertOwnServer(): void {
+    if (this.server?.kind === 'program') return;
+    throw new MesozooError(
+      'MISSING_PROGRAM',
+      'a multi-host cluster requires a locally installed nats-server that "mesozoo up" runs; --nats and Docker are not supported',
+    );
+  }
+
+  private async loadController(tree: TreeSession): Promise<HostController> {
+    const { HostController } = await import('./controller.ts');
+    const { data, reporter, options } = this;
+    return new HostController({
+      data,
+      reporter,
+      secrets: this.secrets!,
+      cluster: this.cluster!,
+      states: this.states!,
+      tree: tree.client,
+      portOffset: options.portOffset,
+      masters: options.masters,
+      agents: options.agents,
+      connection: connectionOver(tree.ports, DEFAULT_CLUSTER, () => Promise.resolve()),
+      enrollment: () => this.enrollment,
+      enroll: (enrollment) => this.enroll(enrollment),
+      applyStatus: (status) => this.applyStatus(status),
+    });
+  }
+
+  private enroll(enrollment: Enrollment): void {
+    writeEnrollment(this.data, enrollment);
+    this.enrollment = enrollment;
+  }
+
+  private async applyStatus({ state, servers, version }: HostStatus): Promise<void> {
+    const previous = this.enrollment!;
+    if (version < previous.version || this.stopping.signal.aborted) return;
+    this.states!.applyLocalStatus(state);
+    if (state === 'left') return;
+    const isSame = JSON.stringify(servers) === JSON.stringify(previous.servers);
+    if (!isSame) this.enroll({ ...previous, servers: [...servers], version });
+    await this.configureRoutes();
+    if (isSame) return;
+    await this.contexts
+      .update(this.enrollment!)
+      .catch((error: Error) => this.reporter.error(error.message));
+    for (const kind of ['agent', 'master'] as const)
+      if (isNeededByOthers(kind, this.enrollment!) && !isNeededByOthers(kind, previous))
+        void this.cluster?.restart(kind);
+    this.watchStatus();
+  }
+
+  private async configureRoutes(): Promise<void> {
+    const local = this.enrollment;
+    if (local === undefined || local.servers.length === 0 || this.natsUrl !== undefined) return;
+    this.assertOwnServer();
+    const { RouteManager } = await import('./routes.ts');
+    this.routes ??= new RouteManager({
+      local,
+      tls: getTlsPaths(this.data),
+      cluster: this.cluster!,
+      clientSecret: this.secrets!.client,
+      stopping: this.stopping.signal,
+      reportError: (text) => this.reporter.error(text),
+    });
+    await this.routes.update(this.enrollment!.servers);
+  }
+
+  /**
+   * Polls the other hosts' join servers, even if this host has a coord: a host that was removed, or
+   * was offline for long, may be unable to read the registry itself.
+   */
+  private watchStatus(): void {
+    const { enrollment } = this;
+    if (this.isWatchingStatus || !enrollment?.servers.some(({ id }) => id !== enrollment.id))
+      return;
+    this.isWatchingStatus = true;
+    void this.loadJoinClient().then(async (joinClient) => {
+      for await (const status of joinClient.watchStatus(this.stopping.signal))
+        await this.applyStatus(status).catch((error: Error) => this.reporter.error(error.message));
+    });
+  }
+
+  private loadJoinClient(): Promise<JoinApiClient> {
+    this.joinClient ??= import('./join/client.ts').then(
+      ({ JoinApiClient }) => new JoinApiClient(this.data, () => this.enrollment!),
+    );
+    return this.joinClient;
+  }
+}
+
+function isNeededByOthers(kind: 'master' | 'agent', { servers }: Enrollment): boolean {
+  return servers.length > (kind === 'agent' ? 0 : 1);
+}

@@ -1,0 +1,132 @@
+/**
+ * A host's record of its membership in a multi-host cluster: `host.json` and `tls/` in its data
+ * directory. The first host creates them when it issues its first invitation.
+ */
+import { createPrivateKey, generateKeyPairSync, type KeyObject } from 'node:crypto';
+import { chmodSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
+import { z } from 'zod';
+import { hostName } from '../../../protocol/cluster/host-api.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import { getCurrentAccount } from '../../../runtime/auth/own-account.ts';
+import type { DataDirectory } from '../../config/data-directory.ts';
+import { formatNatsUrls } from './ports.ts';
+import { serverSchema } from './registry.ts';
+
+const FILE = 'host.json';
+const KEY = 'tls/key.pem';
+const CERTIFICATE = 'tls/certificate.pem';
+const AUTHORITY = 'tls/authority.pem';
+
+const enrollmentFile = serverSchema.extend({
+  name: hostName,
+  /** The fingerprint of the join servers' key, as in a join token. */
+  clusterKey: z.string(),
+  /** The last known trusted hosts; `version` is the version of the registry that listed them. */
+  servers: z.array(serverSchema),
+  version: z.int(),
+  /** Absent on the first host. */
+  joined: z
+    .object({
+      invitation: z.string(),
+      clusterId: z.string(),
+      /** The coords that the invitation assigned to this host. */
+      coords: z.array(z.int()),
+      masters: z.int(),
+      /** The account that the tasks of the user `local` run as. */
+      account: z.string().optional(),
+      /**
+       * The `mesozoo up` options that were passed to `mesozoo join`. They apply to every later
+       * start.
+       */
+      options: z.record(z.string(), z.unknown()),
+      /** The command line's configuration file that has a context for this cluster. */
+      configFile: z.string().optional(),
+    })
+    .optional(),
+  /** The only secret of an agent-only host, which does not receive the cluster's secrets. */
+  machineSecret: z.string().optional(),
+  hasLeft: z.boolean().optional(),
+});
+export type Enrollment = z.infer<typeof enrollmentFile>;
+
+/** Maintains the entry through which commands on an agent-only host find the cluster. The command line implements it. */
+export interface ClientContexts {
+  add(data: DataDirectory, enrollment: Enrollment): Promise<void>;
+  update(enrollment: Enrollment): Promise<void>;
+  remove(enrollment: Enrollment): Promise<void>;
+}
+
+/** Returns undefined for a standalone host. Throws WRONG_DATA_DIRECTORY. */
+export function readEnrollment(data: DataDirectory): Enrollment | undefined {
+  const content = data.read(FILE);
+  if (content === undefined) return undefined;
+  const parsed = enrollmentFile.safeParse(content);
+  if (parsed.success) return parsed.data;
+  throw new MesozooError(
+    'WRONG_DATA_DIRECTORY',
+    `${data.resolve(FILE)} is invalid (${parsed.error.issues[0]?.path.join('.')})`,
+  );
+}
+
+export function writeEnrollment(data: DataDirectory, enrollment: Enrollment): void {
+  data.write(FILE, enrollment);
+}
+
+/**
+ * Returns the account that the tasks of the user `local` run as. It is always the first host's,
+ * whichever master is the leader.
+ */
+export function getLocalAccount(enrollment: Enrollment | undefined): string {
+  return enrollment?.joined?.account ?? (process.env.MESOZOO_ACCOUNT || getCurrentAccount());
+}
+
+export function getTlsPaths(data: DataDirectory) {
+  return { key: data.resolve(KEY), cert: data.resolve(CERTIFICATE), ca: data.resolve(AUTHORITY) };
+}
+
+/** Returns the host's private key, generating it on first use. */
+export function loadOrCreateKey(data: DataDirectory): KeyObject {
+  if (!existsSync(data.resolve(KEY))) {
+    // Every account may read the CA certificate; only the owner may read the key.
+    mkdirSync(data.resolve('tls'), { recursive: true, mode: 0o755 });
+    const { privateKey } = generateKeyPairSync('ed25519');
+    data.writeText(KEY, privateKey.export({ type: 'pkcs8', format: 'pem' }) as string);
+  }
+  return createPrivateKey(readFileSync(data.resolve(KEY)));
+}
+
+/** Both certificates are in PEM. */
+export function writeCertificates(
+  data: DataDirectory,
+  certificate: string,
+  authority: string,
+): void {
+  data.writeText(CERTIFICATE, certificate);
+  data.writeText(AUTHORITY, authority);
+  chmodSync(data.resolve(AUTHORITY), 0o644);
+}
+
+/** Returns the agent's environment on an agent-only host, and undefined on any other host. */
+export function readAgentOnlyEnv(data: DataDirectory): Record<string, string> | undefined {
+  const enrollment = readEnrollment(data);
+  if (enrollment?.machineSecret === undefined) return undefined;
+  const { key, ca } = getTlsPaths(data);
+  return {
+    MESOZOO_MACHINE: enrollment.id,
+    MESOZOO_MACHINE_SECRET: enrollment.machineSecret,
+    MESOZOO_NATS: formatNatsUrls(enrollment.servers),
+    MESOZOO_NATS_KEY: key,
+    MESOZOO_NATS_CA: ca,
+    MESOZOO_HTTP_ANONYMOUS: 'none',
+  };
+}
+
+/** Derives a valid name for the cluster from the operating system's host name. */
+export function deriveHostName(host: string): string {
+  const name = (host.split('.')[0] as string)
+    .toLowerCase()
+    .replace(/[^a-z0-9]+/g, '-')
+    .replace(/^-/, '')
+    .slice(0, 24);
+  return hostName.safeParse(name).success ? name : `host${name && `-${name}`}`;
+}

@@ -1,0 +1,225 @@
+/**
+ * The host registry: the cluster's hosts and invitations, with a pure function for every change. It
+ * is a single znode (../registry/store.ts), so one atomic write consumes an invitation and
+ * registers its host. It contains no secrets.
+ */
+import { createHash } from 'node:crypto';
+import { z } from 'zod';
+import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
+import { hostAddress, hostName } from '../../../protocol/cluster/host-api.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import { limits } from '../../../protocol/core/limits.ts';
+
+/**
+ * An expired invitation is kept this long, so that errors can distinguish it from an unknown one.
+ */
+const INVITATION_RETENTION_MS = 24 * 60 * 60 * 1000;
+const COORD_MAX = 255;
+const NAME_LENGTH_MAX = 32;
+
+/**
+ * The identity and address of a host. Hosts with a coord or master are the servers that other hosts
+ * connect to.
+ */
+export const serverSchema = z.object({
+  /** The host's name with a random suffix, so that an id is never reused. */
+  id: z.string(),
+  address: hostAddress,
+  portOffset: z.int(),
+  /** An Ed25519 key in base64url. */
+  publicKey: z.string().regex(/^[\w-]{43}$/),
+});
+export type Server = z.infer<typeof serverSchema>;
+
+const hostSchema = serverSchema.extend({
+  name: hostName,
+  /** A trusted host has the cluster's secrets, and runs NATS servers and a join server. */
+  isTrusted: z.boolean(),
+  coords: z.array(z.int()),
+  masters: z.int(),
+  agents: z.int().default(1),
+  /** Absent for the first host. */
+  joined: z.object({ atMs: z.number(), invitation: z.string() }).optional(),
+  leaving: z.object({ now: z.boolean(), blockedReason: z.string().optional() }).optional(),
+});
+export type Host = z.infer<typeof hostSchema>;
+
+const invitationSchema = z.object({
+  /** The SHA-256 digest of the invitation's secret. */
+  id: z.string(),
+  coord: z.boolean(),
+  master: z.boolean(),
+  expiresAtMs: z.number(),
+  isUsed: z.boolean(),
+});
+export type Invitation = z.infer<typeof invitationSchema>;
+
+export const registrySchema = z.object({
+  hosts: z.array(hostSchema).default([]),
+  invitations: z.array(invitationSchema).default([]),
+  /** The highest coord number ever assigned on any host. */
+  lastCoordNumber: z.int().default(0),
+  /** Whether a second host has ever joined. It stays true after all have left. */
+  hasJoined: z.boolean().default(false),
+});
+export type HostRegistry = z.infer<typeof registrySchema>;
+
+export function hashInvitationSecret(secret: string): string {
+  return createHash('sha256').update(secret).digest('hex');
+}
+
+export function getInvitationState(invitation: Invitation | undefined, nowMs: number) {
+  if (invitation === undefined) return 'unknown';
+  if (invitation.isUsed) return 'used';
+  return nowMs < invitation.expiresAtMs ? 'open' : 'expired';
+}
+
+/** Throws TOO_MANY_REQUESTS. */
+export function addInvitation(
+  registry: HostRegistry,
+  invitation: Invitation,
+  nowMs: number,
+): HostRegistry {
+  const isOpen = (each: Invitation) => getInvitationState(each, nowMs) === 'open';
+  const open = registry.invitations.filter(isOpen);
+  if (open.length >= limits.hosts)
+    throw new MesozooError(
+      'TOO_MANY_REQUESTS',
+      `${open.length} invitations are open: use them, or wait until they expire`,
+    );
+  const closed = registry.invitations
+    .filter((each) => !isOpen(each) && nowMs < each.expiresAtMs + INVITATION_RETENTION_MS)
+    .slice(-limits.hosts);
+  return { ...registry, invitations: [...closed, ...open, invitation] };
+}
+
+export interface JoinRequest extends Omit<Server, 'id'> {
+  readonly invitation: string;
+  readonly name: string;
+  /** The user chose the name, so a conflict is an error and not resolved with a suffix. */
+  readonly isNameExplicit: boolean;
+  /** Why the host cannot run a coord or master, if it cannot. */
+  readonly portError?: string | undefined;
+  /** The random suffix of the host's id. */
+  readonly random: string;
+}
+
+/**
+ * Registers the host and consumes its invitation. A repeated request from the same host changes
+ * nothing. Throws JOIN_TOKEN_REJECTED, BAD_REQUEST or PORT_TAKEN.
+ */
+export function admitHost(
+  registry: HostRegistry,
+  request: JoinRequest,
+  nowMs: number,
+): HostRegistry {
+  const { address, portOffset, publicKey } = request;
+  const known = findHostByKey(registry, publicKey);
+  if (known?.joined?.invitation === request.invitation) return registry;
+  const invitation = registry.invitations.find(({ id }) => id === request.invitation);
+  const state = getInvitationState(invitation, nowMs);
+  if (invitation === undefined || state !== 'open')
+    throw new MesozooError(
+      'JOIN_TOKEN_REJECTED',
+      `${refusals[state as keyof typeof refusals]}: get a new one with "mesozoo invite"`,
+    );
+  if (known !== undefined)
+    throw badRequest(`this host is already a member of the cluster, as ${known.name}`);
+  if (registry.hosts.length >= limits.hosts)
+    throw badRequest(`the cluster has reached its limit of ${limits.hosts} hosts`);
+  if (invitation.coord && registry.lastCoordNumber >= COORD_MAX)
+    throw badRequest(`cannot add a coord: all numbers up to ${COORD_MAX} have been used`);
+  const isTrusted = invitation.coord || invitation.master;
+  if (isTrusted && request.portError !== undefined)
+    throw new MesozooError('PORT_TAKEN', `${request.portError}. The join token is still valid`);
+  const name = chooseName(registry, request);
+  const lastCoordNumber = registry.lastCoordNumber + (invitation.coord ? 1 : 0);
+  const host: Host = {
+    id: `${name}-${request.random}`,
+    name,
+    address,
+    portOffset,
+    publicKey,
+    isTrusted,
+    coords: invitation.coord ? [lastCoordNumber] : [],
+    masters: invitation.master ? 1 : 0,
+    agents: 1,
+    joined: { atMs: nowMs, invitation: invitation.id },
+  };
+  return {
+    hosts: [...registry.hosts, host],
+    invitations: registry.invitations.map((each) =>
+      each === invitation ? { ...each, isUsed: true } : each,
+    ),
+    lastCoordNumber,
+    hasJoined: true,
+  };
+}
+
+const refusals = {
+  unknown: 'the join token is unknown to the cluster',
+  used: 'another host has already used this join token',
+  expired: "the join token has expired (it is valid for one hour, by the cluster's clock)",
+} as const;
+
+/** Appends a number if the name is taken, since hosts cloned from one image share a host name. */
+function chooseName({ hosts }: HostRegistry, { name, isNameExplicit }: JoinRequest): string {
+  const taken = new Set(hosts.map((host) => host.name));
+  if (isNameExplicit && taken.has(name))
+    throw badRequest(`a host named ${name} already exists: choose another --name`);
+  let free = name;
+  for (let number = 2; taken.has(free); number += 1)
+    free = `${name.slice(0, NAME_LENGTH_MAX - `-${number}`.length)}-${number}`;
+  return free;
+}
+
+/** Throws NO_HOST for an unknown name, and BAD_REQUEST if no coord or no master would remain. */
+export function markLeaving(registry: HostRegistry, name: string, now: boolean): HostRegistry {
+  const host = registry.hosts.find((each) => each.name === name);
+  if (host === undefined)
+    throw new MesozooError('NO_HOST', `there is no host ${name}: see "mesozoo machines"`);
+  const staying = registry.hosts.filter((each) => each !== host && !each.leaving);
+  const lastOfRole = (role: string) =>
+    badRequest(
+      `no ${role} would be left without ${name}: first add a host with "mesozoo invite --coord --master"`,
+    );
+  if (!staying.some(({ coords }) => coords.length > 0)) throw lastOfRole('coord');
+  if (!staying.some(({ masters }) => masters > 0)) throw lastOfRole('master');
+  return updateHost(registry, host.id, {
+    leaving: { now: now || host.leaving?.now === true },
+  });
+}
+
+export function updateHost(
+  registry: HostRegistry,
+  id: string,
+  change: Partial<Host>,
+): HostRegistry {
+  const machines = registry.hosts.map((each) => (each.id === id ? { ...each, ...change } : each));
+  return { ...registry, hosts: machines };
+}
+
+export function removeHost(registry: HostRegistry, id: string): HostRegistry {
+  return { ...registry, hosts: registry.hosts.filter((each) => each.id !== id) };
+}
+
+export function findHostByKey({ hosts }: HostRegistry, publicKey: string): Host | undefined {
+  return hosts.find((each) => each.publicKey === publicKey);
+}
+
+export function listServers({ hosts }: Pick<HostRegistry, 'hosts'>): Server[] {
+  return hosts.filter(({ isTrusted }) => isTrusted).map((each) => serverSchema.parse(each));
+}
+
+/**
+ * The first host names its agents `agent-N`; the others use their host id. Older agent ids have no
+ * sequence number at the end.
+ */
+export function isAgentOnHost({ id }: { id: string }, isFirst: boolean, agentId: string): boolean {
+  const name = /^(.+)-[0-9a-f]{16}$/.exec(agentId)?.[1] ?? getAgentName(agentId);
+  return isFirst ? /^agent-\d+$/.test(name) : name === id;
+}
+
+function badRequest(message: string): MesozooError {
+  return new MesozooError('BAD_REQUEST', message);
+}

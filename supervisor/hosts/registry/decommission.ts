@@ -1,0 +1,84 @@
+/**
+ * Decommissions a host step by step: first its agents, then its coords, then its key. Every step is
+ * idempotent and safe to run concurrently, so all supervisors with a coord or master run it, and it
+ * continues if one of them dies.
+ */
+
+import type { AgentEntry, AgentReplies } from '../../../protocol/cluster/agent-api.ts';
+import type { HostView } from '../../../protocol/cluster/host-api.ts';
+import { limits } from '../../../protocol/core/limits.ts';
+import type { Connection } from '../../../runtime/nats/client-connection.ts';
+import { removeMember } from '../../coords/change.ts';
+import { type Host, isAgentOnHost } from '../model/registry.ts';
+
+const REQUEST_OPTIONS = { repeatable: true, deadlineMs: 2_000 } as const;
+
+/** Returns all agents that are not marked as gone. */
+export async function fetchAgents(connection: Connection): Promise<AgentEntry[]> {
+  const agents: AgentEntry[] = [];
+  for (let more = true; more; ) {
+    const page = await connection.ask<AgentReplies['agents']>(
+      connection.subjects.agents('agents'),
+      { limit: limits.listPage, after: agents.at(-1)?.agentId ?? '' },
+      REQUEST_OPTIONS,
+    );
+    agents.push(...page.agents);
+    more = page.more;
+  }
+  return agents.filter(({ state }) => state !== 'gone');
+}
+
+export function filterAgentsOnHost(host: Host, agents: readonly AgentEntry[]): AgentEntry[] {
+  return agents.filter(({ agentId }) => isAgentOnHost(host, host.joined === undefined, agentId));
+}
+
+export function isReachable({ state, total }: AgentEntry): boolean {
+  return state !== 'unreachable' && total !== undefined;
+}
+
+/** A host that is configured without agents always counts as reachable. */
+export function isHostReachable(host: Host, allAgents: readonly AgentEntry[]): boolean {
+  return host.agents === 0 || filterAgentsOnHost(host, allAgents).some(isReachable);
+}
+
+export function buildHostView(
+  host: Host,
+  state: HostView['state'],
+  allAgents: readonly AgentEntry[],
+): HostView {
+  const { name, address, coords, masters, joined, leaving } = host;
+  const agents = filterAgentsOnHost(host, allAgents);
+  return {
+    name,
+    address,
+    coords,
+    masters,
+    state,
+    agents: agents.map(({ agentId }) => agentId),
+    tasks: agents.reduce((sum, { attempts }) => sum + attempts, 0),
+    ...(joined !== undefined && { joinedAtMs: joined.atMs }),
+    ...(leaving?.blockedReason !== undefined && { problem: leaving.blockedReason }),
+  };
+}
+
+/**
+ * Takes the next step. Returns true once only the host's key remains, and false while it still has
+ * agents. Rejects with MesozooError.
+ */
+export async function advanceDecommission(
+  connection: Connection,
+  host: Host,
+  allAgents: readonly AgentEntry[],
+): Promise<boolean> {
+  const agents = filterAgentsOnHost(host, allAgents);
+  for (const { agentId, drain, attempts } of agents) {
+    const isDone = host.leaving?.now === true || (drain !== undefined && attempts === 0);
+    if (isDone)
+      await connection.ask(connection.subjects.agents('gone'), { agentId }, REQUEST_OPTIONS);
+    else if (drain === undefined)
+      await connection.ask(connection.subjects.agents('drain'), { agentId }, REQUEST_OPTIONS);
+  }
+  if (agents.length > 0) return false;
+  for (const coord of host.coords) await removeMember(connection, coord, true);
+  return true;
+}

@@ -1,0 +1,125 @@
+/**
+ * Reads and writes the host registry znode, and reads the cluster's clock. Several supervisors
+ * write the znode, so every update is a compare-and-set on its version.
+ */
+import { systemAcl } from '../../../actors/client/system-acl.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import { treePaths } from '../../../protocol/znodes/paths.ts';
+import type {
+  ZnodeReplies,
+  ZnodeRequest,
+  ZnodeRequestName,
+} from '../../../protocol/znodes/znode-api.ts';
+import type { Connection } from '../../../runtime/nats/client-connection.ts';
+import { type HostRegistry, registrySchema } from '../model/registry.ts';
+
+export interface VersionedRegistry extends HostRegistry {
+  /** The znode's version; -1 if the znode does not exist. */
+  readonly version: number;
+}
+
+/** The limit on attempts of an update that keeps conflicting with other writers. */
+const ATTEMPTS_MAX = 20;
+const DEADLINE_MS = 2_000;
+
+export const createEmptyRegistry = (): VersionedRegistry => ({
+  ...registrySchema.parse({}),
+  version: -1,
+});
+
+export function parseRegistry(data: Uint8Array | string, version: number): VersionedRegistry {
+  return { ...registrySchema.parse(JSON.parse(Buffer.from(data).toString())), version };
+}
+
+export class HostRegistryStore {
+  /**
+   * The last result of `readClusterTimeMs`. Whatever had expired by then is known to be expired
+   * without another write.
+   */
+  lastClusterTimeMs = 0;
+  private readonly connection: Connection;
+  private readonly digest: string;
+  private lastUpdate: Promise<unknown> = Promise.resolve();
+
+  constructor(connection: Connection, systemSecret: string) {
+    this.connection = connection;
+    this.digest = `system:${systemSecret}`;
+  }
+
+  /** A linearizable read. Rejects with MesozooError. */
+  async read(): Promise<VersionedRegistry> {
+    const found = await this.request('get', { path: treePaths.roster }).catch(
+      ignoreCodes('NO_NODE'),
+    );
+    return found === undefined
+      ? createEmptyRegistry()
+      : parseRegistry(found.data ?? '', found.stat.version);
+  }
+
+  /**
+   * Writes a znode and returns its mtime, so that all join servers use the quorum's clock instead
+   * of their own.
+   */
+  async readClusterTimeMs(): Promise<number> {
+    const path = treePaths.clock;
+    const written =
+      (await this.request('set', { path, data: '' }).catch(ignoreCodes('NO_NODE'))) ??
+      (await this.request('create', { path, acl: systemAcl(this.digest) }).catch(
+        ignoreCodes('NODE_EXISTS'),
+      ));
+    if (written === undefined) return this.readClusterTimeMs();
+    this.lastClusterTimeMs = written.stat.mtimeMs;
+    return this.lastClusterTimeMs;
+  }
+
+  /**
+   * Applies `change` and resolves with the resulting registry. `change` must be idempotent: after a
+   * lost reply it is applied to its own result. Rejects with whatever `change` throws, or with
+   * MesozooError.
+   */
+  update(update: (registry: HostRegistry) => HostRegistry): Promise<VersionedRegistry> {
+    // Local updates are serialized; otherwise a hundred hosts that join at once would keep
+    // conflicting.
+    const changed = this.lastUpdate.then(() => this.compareAndSet(update));
+    this.lastUpdate = changed.catch(() => undefined);
+    return changed;
+  }
+
+  private async compareAndSet(
+    update: (registry: HostRegistry) => HostRegistry,
+  ): Promise<VersionedRegistry> {
+    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt += 1) {
+      const current = await this.read();
+      const data = serialize(update(current));
+      if (data === serialize(current)) return current;
+      const path = treePaths.roster;
+      const written = await (current.version < 0
+        ? this.request('create', { path, data, acl: systemAcl(this.digest) })
+        : this.request('set', { path, data, version: current.version })
+      ).catch(ignoreCodes('BAD_VERSION', 'NODE_EXISTS'));
+      if (written !== undefined) return parseRegistry(data, written.stat.version);
+    }
+    throw new MesozooError(
+      'TOO_MANY_REQUESTS',
+      'the host registry is changing too often: try again',
+    );
+  }
+
+  private request<Name extends ZnodeRequestName>(name: Name, request: ZnodeRequest<Name>) {
+    return this.connection.ask<ZnodeReplies[Name]>(
+      this.connection.subjects.znode(name),
+      { ...request, auth: [{ scheme: 'digest', auth: this.digest }] },
+      { repeatable: true, deadlineMs: DEADLINE_MS },
+    );
+  }
+}
+
+function serialize(registry: HostRegistry): string {
+  return JSON.stringify(registrySchema.parse(registry));
+}
+
+function ignoreCodes(...codes: readonly MesozooError['code'][]) {
+  return (error: unknown): undefined => {
+    if (!(error instanceof MesozooError) || !codes.includes(error.code)) throw error;
+  };
+}

@@ -1,0 +1,113 @@
+/**
+ * Bootstraps a cluster whose coords have no bootstrap options: `node
+ * supervisor/install/compose/bootstrap.ts 1=/data/coord-1 2=/data/coord-2 …`. If all data
+ * directories are empty, it writes a bootstrap record to each. If any has data, the cluster exists
+ * and nothing is written, so a coord whose disk was wiped rejoins instead.
+ *
+ * It runs before every start of the coords, and is safe while some are running. It must see all
+ * their disks, so it cannot be used for coords on several hosts.
+ */
+import { randomBytes } from 'node:crypto';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import {
+  BOOTSTRAP_FILE,
+  type Bootstrap,
+  decodeBootstrap,
+  encodeBootstrap,
+} from '../../../actors/coord/log/identity.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { MemberId } from '../../../protocol/core/ids.ts';
+import { exitCodeOf } from '../../../runtime/process/exit-codes.ts';
+import { openFiles, TEMPORARY } from '../../../runtime/storage/files.ts';
+
+export interface CoordDisk {
+  readonly member: MemberId;
+  /** The coord's `--data` directory. */
+  readonly data: string;
+}
+
+/**
+ * Returns the id of the new cluster, or undefined if a cluster exists. Safe to repeat after a
+ * crash: until a coord has started, an existing record is copied to all disks. Throws DISK_FULL or
+ * DISK_FAILED.
+ */
+export async function bootstrapCluster(disks: readonly CoordDisk[]): Promise<string | undefined> {
+  if (disks.some(({ data }) => hasData(join(data, 'state')))) return undefined;
+  const members = disks.map(({ member }) => member);
+  const record = findBootstrapRecord(disks, members) ?? {
+    clusterId: `c-${randomBytes(8).toString('hex')}`,
+    members,
+  };
+  for (const { data } of disks)
+    await writeBootstrapRecord(join(data, 'state'), encodeBootstrap(record));
+  return record.clusterId;
+}
+
+/**
+ * Temporary files do not count as data, because their content never took effect. They are not
+ * deleted, since a running coord may be writing them.
+ */
+function hasData(state: string): boolean {
+  return (
+    existsSync(state) &&
+    readdirSync(state).some((name) => name !== BOOTSTRAP_FILE && !name.startsWith(TEMPORARY))
+  );
+}
+
+/**
+ * Returns the first existing record for these members. Replacing it, and crashing before all disks
+ * were written, would leave records for two clusters.
+ */
+function findBootstrapRecord(
+  disks: readonly CoordDisk[],
+  members: readonly MemberId[],
+): Bootstrap | undefined {
+  return disks
+    .map(({ data }) => readBootstrapRecord(join(data, 'state', BOOTSTRAP_FILE)))
+    .find((record) => record?.members.join() === members.join());
+}
+
+function readBootstrapRecord(path: string): Bootstrap | undefined {
+  if (!existsSync(path)) return undefined;
+  try {
+    return decodeBootstrap(readFileSync(path));
+  } catch (error) {
+    // No coord has acted on the damaged record, so it can be replaced.
+    if (error instanceof MesozooError && error.code === 'LOG_DAMAGED') return undefined;
+    throw error;
+  }
+}
+
+async function writeBootstrapRecord(state: string, record: Uint8Array): Promise<void> {
+  const files = openFiles(state);
+  await new Promise<void>((resolve, reject) => {
+    files.replace(BOOTSTRAP_FILE, record, (failure) => {
+      if (failure === undefined) resolve();
+      else reject(new MesozooError(failure.code, failure.message));
+    });
+  });
+  await files.close();
+}
+
+function parseDisks(args: readonly string[]): CoordDisk[] {
+  const disks = args.map((arg): CoordDisk => {
+    const [, member, data] = /^(\d{1,3})=(.+)$/.exec(arg) ?? [];
+    if (member === undefined || data === undefined)
+      throw new MesozooError('BAD_ARGUMENT', `expected MEMBER=DIRECTORY, got ${arg}`);
+    return { member: Number(member) as MemberId, data };
+  });
+  if (disks.length === 0)
+    throw new MesozooError('BAD_ARGUMENT', 'expected MEMBER=DIRECTORY for each coord');
+  return disks;
+}
+
+if (import.meta.main) {
+  try {
+    const clusterId = await bootstrapCluster(parseDisks(process.argv.slice(2)));
+    console.log(clusterId === undefined ? 'the cluster exists' : `bootstrapped ${clusterId}`);
+  } catch (error) {
+    console.error(error instanceof MesozooError ? error.message : error);
+    process.exitCode = exitCodeOf(error);
+  }
+}

@@ -1,0 +1,229 @@
+/**
+ * Manages access to the supervisor's own nats-server: logins for the users stored in the znode
+ * tree, local authentication for this host's accounts, and anonymous access while only one person
+ * can log in to the host.
+ */
+
+import { EventEmitter, once } from 'node:events';
+import { type FSWatcher, watch } from 'node:fs';
+import { followUsers, type Users } from '../../actors/client/watches/known-users.ts';
+import { deriveLogin, userLogins } from '../../actors/shared/auth/user-logins.ts';
+import type { Login } from '../../protocol/auth/logins.ts';
+import { LOCAL_USER } from '../../protocol/auth/owners.ts';
+import type { UserRecord } from '../../protocol/auth/user-api.ts';
+import { MesozooError } from '../../protocol/core/errors.ts';
+import type { NatsLogin } from '../../protocol/nats/nats-config.ts';
+import { connectionOver } from '../../runtime/nats/client-connection.ts';
+import { DEFAULT_CLUSTER } from '../../runtime/nats/cluster-name.ts';
+import type { Cluster } from '../cluster/cluster.ts';
+import type { DataDirectory, Secrets } from '../config/data-directory.ts';
+import type { Reporter } from '../core/reporter.ts';
+import type { TreeSession } from '../nats/tree-session.ts';
+import { Accounts } from './accounts.ts';
+import { startLoginServer } from './login-server.ts';
+import { describeOtherTaskAccounts, resolveOwner } from './rules.ts';
+
+export interface LoginManagerDeps {
+  readonly data: DataDirectory;
+  /** The cluster must run its own nats-server. */
+  readonly cluster: Pick<Cluster, 'natsPort' | 'natsConfiguration' | 'configureNats'>;
+  readonly secrets: Secrets;
+  /**
+   * `on` overrides the check of local accounts, but anonymous access still ends when another host
+   * joins.
+   */
+  readonly anonymous: 'auto' | 'on' | 'off';
+  /** Replaces this host's accounts in tests. */
+  readonly accounts?: Accounts;
+  readonly reporter: Pick<Reporter, 'error' | 'success'>;
+}
+
+/** The last known users, so that they can log in and diagnose a cluster that has no quorum. */
+const USERS_CACHE_FILE = 'nats/users.json';
+const RETRY_DELAY_MS = 1_000;
+const TREE_TIMEOUT_MS = 6_000;
+const ACCOUNT_FILES = /^(passwd|shadow|nsswitch\.conf|login\.defs)$/;
+
+export class LoginManager {
+  private readonly deps: LoginManagerDeps;
+  private readonly digest: string;
+  private readonly accounts: Accounts;
+  private readonly ownUid = process.getuid?.() ?? -1;
+  private readonly events = new EventEmitter<{ changed: [] }>().setMaxListeners(0);
+  private users: Users;
+  private tree: TreeSession | undefined;
+  private hasReadTree = false;
+  private usersWatch: { stop(): void } | undefined;
+  private loginServer: { close(): void } | undefined;
+  private watcher: FSWatcher | undefined;
+  private writeTimer: NodeJS.Timeout | undefined;
+  private hasReportedFailure = false;
+
+  /** Throws WRONG_DATA_DIRECTORY. */
+  constructor(deps: LoginManagerDeps) {
+    this.deps = deps;
+    this.accounts = deps.accounts ?? new Accounts();
+    this.digest = `system:${deps.secrets.system}`;
+    this.users = new Map(deps.data.read(USERS_CACHE_FILE) as [string, UserRecord][] | undefined);
+  }
+
+  /** Call this before nats-server starts. Rejects with PORT_TAKEN. */
+  async open(): Promise<void> {
+    await this.write();
+    if (process.platform !== 'linux') return;
+    this.loginServer = await startLoginServer(this.deps.cluster.natsPort, (uid, owner) =>
+      this.resolveLogin(uid, owner),
+    );
+  }
+
+  /** Watches the users and local accounts. Called for each new NATS connection. */
+  follow(tree: TreeSession): void {
+    this.usersWatch?.stop();
+    this.tree = tree;
+    this.usersWatch = followUsers(tree.client, (users) => {
+      this.users = users;
+      this.hasReadTree = true;
+      this.scheduleWrite(0);
+    });
+    if (this.deps.anonymous === 'auto') this.watcher ??= this.watchAccounts();
+  }
+
+  /** The NATS logins of `local` and all users. */
+  get natsLogins(): readonly NatsLogin[] {
+    return userLogins(DEFAULT_CLUSTER, this.digest, this.users);
+  }
+
+  get local(): Login {
+    return deriveLogin(this.digest, this.users, LOCAL_USER)!;
+  }
+
+  /** Undefined while anonymous connections are accepted. */
+  get anonymousDisabledReason(): string | undefined {
+    return this.deps.cluster.natsConfiguration?.anonymousDisabledReason;
+  }
+
+  /** Describes for the user whether anonymous access is enabled, and why. */
+  get summary(): string {
+    const disabledReason = this.anonymousDisabledReason;
+    if (disabledReason !== undefined)
+      return `credentials are required, because ${disabledReason}; commands log in with their Unix account`;
+    const reason =
+      this.deps.anonymous === 'on'
+        ? 'because of --anonymous on'
+        : 'as long as no other account can log in to this host';
+    return `clients without credentials act as "${LOCAL_USER}" with full access, ${reason}`;
+  }
+
+  /** Calls `handler` after a change of users or accounts has been applied to the server. */
+  onChange(handler: () => void): void {
+    this.events.on('changed', handler);
+  }
+
+  close(): void {
+    clearTimeout(this.writeTimer);
+    this.usersWatch?.stop();
+    this.watcher?.close();
+    this.loginServer?.close();
+  }
+
+  private watchAccounts(): FSWatcher | undefined {
+    const reportWatchError = (error: unknown) =>
+      this.deps.reporter.error(
+        `cannot watch the local accounts; changes take effect at the next start: ${String(error)}`,
+      );
+    try {
+      const changed = (_: string, file: string | null) =>
+        ACCOUNT_FILES.test(file ?? '') && this.scheduleWrite(0);
+      return watch(this.accounts.directory, changed).on('error', reportWatchError);
+    } catch (error) {
+      return void reportWatchError(error);
+    }
+  }
+
+  /**
+   * Coalesces changes into one write. A failure, such as a full disk, is reported once and retried
+   * until it succeeds.
+   */
+  private scheduleWrite(delayMs: number): void {
+    this.writeTimer ??= setTimeout(async () => {
+      this.writeTimer = undefined;
+      try {
+        await this.write();
+        this.hasReportedFailure = false;
+      } catch (error) {
+        if (!this.hasReportedFailure)
+          this.deps.reporter.error(`cannot update the NATS logins, retrying: ${String(error)}`);
+        this.hasReportedFailure = true;
+        return this.scheduleWrite(RETRY_DELAY_MS);
+      }
+      this.events.emit('changed');
+    }, delayMs);
+  }
+
+  private async write(): Promise<void> {
+    const reason = this.findReasonToDisableAnonymous();
+    const wasOn = this.anonymousDisabledReason === undefined;
+    await this.deps.cluster.configureNats('users', {
+      logins: this.natsLogins,
+      ...(reason !== undefined && { disablesAnonymous: reason }),
+    });
+    if (this.tree !== undefined && wasOn !== (this.anonymousDisabledReason === undefined))
+      this.deps.reporter.success('logins', this.summary);
+    this.deps.data.write(USERS_CACHE_FILE, [...this.users]);
+  }
+
+  private findReasonToDisableAnonymous(): string | undefined {
+    const { accounts, ownUid } = this;
+    if (this.deps.anonymous === 'on') return undefined;
+    if (this.deps.anonymous === 'off') return 'the cluster was started with --anonymous off';
+    return (
+      accounts.describeOtherLogins(ownUid) ??
+      describeOtherTaskAccounts(this.users, accounts.all(), ownUid)
+    );
+  }
+
+  private async resolveLogin(uid: number, requestedOwner?: string): Promise<Login | undefined> {
+    const isStarter = uid === this.ownUid;
+    if (isStarter && (requestedOwner ?? LOCAL_USER) === LOCAL_USER) return this.local;
+    const isAnonymousOn = this.anonymousDisabledReason === undefined;
+    const account = await this.accounts.findByUid(uid);
+    if (account === undefined) {
+      if (isAnonymousOn) return undefined;
+      throw new MesozooError(
+        'AUTH_FAILED',
+        `uid ${uid} has no account name, so it cannot be mapped to a user`,
+      );
+    }
+    const resolveCurrentOwner = () =>
+      resolveOwner({ account, isStarter, requestedOwner }, this.users, isAnonymousOn);
+    const owner = resolveCurrentOwner();
+    if (owner === undefined) return undefined;
+    if (!this.users.has(owner)) {
+      // The cache may not know that the user was removed, and adding the user would undo that.
+      await this.waitUntil(() => this.hasReadTree);
+      if (!this.users.has(owner)) await this.addUser(owner);
+      resolveCurrentOwner();
+    }
+    return deriveLogin(this.digest, this.users, owner);
+  }
+
+  private async addUser(name: string): Promise<void> {
+    const connection = connectionOver(this.tree!.ports, DEFAULT_CLUSTER, async () => undefined);
+    try {
+      await connection.ask(connection.subjects.user('add'), { name }, { repeatable: true });
+    } finally {
+      await connection.close();
+    }
+    await this.waitUntil(() => this.users.has(name));
+  }
+
+  private async waitUntil(condition: () => boolean): Promise<void> {
+    const signal = AbortSignal.timeout(TREE_TIMEOUT_MS);
+    while (!condition())
+      await once(this.events, 'changed', { signal }).catch((cause: unknown) => {
+        throw new MesozooError('UNAVAILABLE', 'cannot create the user: no coord is responding', {
+          cause,
+        });
+      });
+  }
+}

@@ -1,0 +1,38 @@
+/** Handles the events that stop a supervisor: signals and uncaught exceptions. */
+
+import { Systemd } from './boot/systemd.ts';
+import type { Reporter } from './core/reporter.ts';
+import { KEEP_TASKS_SIGNAL, type TaskStopPolicy } from './core/stop-policy.ts';
+
+/** One Ctrl-C can arrive twice: from the terminal, and forwarded by npm. */
+const SAME_SIGNAL_MS = 500;
+
+/** Calls `onStop` for the first signal. A second signal exits the process immediately. */
+export function onStopSignal(reporter: Reporter, onStop: (tasks: TaskStopPolicy) => void): void {
+  let firstSignalMs: number | undefined;
+  const handleSignal = (signal: NodeJS.Signals) => {
+    if (firstSignalMs === undefined) {
+      firstSignalMs = performance.now();
+      reporter.line();
+      onStop(chooseTaskPolicy(signal));
+    } else if (performance.now() - firstSignalMs > SAME_SIGNAL_MS) {
+      reporter.error('exiting without waiting; the next start stops the remaining processes');
+      process.exit(130);
+    }
+  };
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', KEEP_TASKS_SIGNAL] as const)
+    process.on(signal, handleSignal);
+}
+
+function chooseTaskPolicy(signal: NodeJS.Signals): TaskStopPolicy {
+  if (signal !== KEEP_TASKS_SIGNAL) return 'killTasks';
+  // During a system shutdown, tasks left running would be terminated and counted as failed, so they
+  // are requeued.
+  return new Systemd().isStopping() ? 'requeueTasks' : 'keepTasks';
+}
+
+/** Calls `onError` for every uncaught exception and unhandled rejection. */
+export function onUncaught(onError: (error: Error) => void): void {
+  for (const event of ['uncaughtException', 'unhandledRejection'] as const)
+    process.on(event, onError);
+}
