@@ -1,6 +1,7 @@
 /**
- * A custom executor, with nothing but Node. A task's `data` is a word; it runs until a MESSAGE names its id, and
- * finishes with that word in capitals. docs/guides/groups-and-executors.md shows how a framework launches it.
+ * A custom executor with no dependencies. A task's `data` is a word. The task runs until a MESSAGE
+ * contains its id, and then finishes with the word in upper case.
+ * docs/guides/groups-and-executors.md shows how a framework launches it.
  */
 import { randomUUID } from 'node:crypto';
 import { type IncomingMessage, request } from 'node:http';
@@ -9,7 +10,7 @@ import type { ExecutorEvent, ExecutorStatus } from '../protocol/frameworks/execu
 import type { TaskInfo } from '../protocol/tasks/spec/task-info.ts';
 
 const { env } = process;
-/** As MESOS_RECOVERY_TIMEOUT says. */
+/** The value of MESOS_RECOVERY_TIMEOUT. */
 const RECOVERY_MS = 15 * 60_000;
 const tasks = new Map<string, TaskInfo>();
 const unacknowledged = new Map<string, ExecutorStatus>();
@@ -25,7 +26,7 @@ for (let heardAtMs = Date.now(); Date.now() - heardAtMs < RECOVERY_MS; await set
   try {
     for await (const event of eventsOf(stream)) await handle(event);
   } catch (error) {
-    console.error(`the agent is away: ${error}`);
+    console.error(`lost the connection to the agent: ${error}`);
   }
   heardAtMs = Date.now();
 }
@@ -76,7 +77,7 @@ function post(call: object): Promise<IncomingMessage> {
   });
 }
 
-/** RecordIO: the length of each in digits, a line break, and so many bytes. */
+/** Parses RecordIO: each record is its decimal length, a newline, and that many bytes. */
 async function* eventsOf(stream: IncomingMessage): AsyncGenerator<ExecutorEvent> {
   let bytes = Buffer.alloc(0);
   for await (const piece of stream) {

@@ -1,5 +1,5 @@
 /**
- * The smallest framework: runs one command on each of three offers, tells how they ended, and is gone.
+ * The smallest framework: runs three commands, prints their results, and tears itself down.
  *
  *     npx mesozoo run examples/hello-framework.ts
  */
@@ -19,7 +19,7 @@ await framework.run({
         tasks.push(taskInfo({ id, on: agent, resources, command: `echo ${id}` }));
         waiting.shift();
       }
-      // Accepting with no task at all would decline it too.
+      // An ACCEPT without tasks declines the offers.
       await framework.launch(agent.offers, tasks);
     }
   },

@@ -14,7 +14,7 @@ tasks:
     <<: *small
     command: echo checking part $MESOZOO_INDEX
     array: { indices: 1-3 }
-    dependsOn: [{ task: fetch, elements: same }] # each as soon as its own part is there
+    dependsOn: [{ task: fetch, elements: same }] # element i waits only for element i of fetch
 
   - name: report
     command: echo all is well
@@ -22,4 +22,4 @@ tasks:
 
   - name: tidy
     command: echo tidying up
-    dependsOn: [{ task: report, when: ended }] # whatever came of it
+    dependsOn: [{ task: report, when: ended }] # runs even if report fails

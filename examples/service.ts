@@ -1,24 +1,27 @@
 /**
- * A service kept at N instances, spread over the agents, and told to the world under `/services/<name>/<instance>`.
+ * Keeps N instances of a service spread over the agents, and registers them under `/services/<name>/<instance>`.
  *
  *     npx mesozoo run examples/service.ts --name web --instances 3 -- 'python3 -m http.server $PORT0'
  *     npx mesozoo zk ls /services/web
  *     npx mesozoo zk set /config/services/web 5
  *
- * Ctrl-C or SIGTERM ends the instances, then the service (with --keep-running only this process). When it was killed,
- * the same command goes on with the instances that it finds; they wait for it for --failover-seconds.
+ * Ctrl-C or SIGTERM kills the instances and removes the service; with --keep-running it stops only
+ * this process. After a crash, the same command adopts the running instances within --failover-seconds.
  */
 import { connectNats, NatsLink, openSession } from 'mesozoo/framework';
-import { ServiceKeeper } from '../actors/framework/services/keeper.ts';
+import { ServiceController } from '../actors/framework/services/controller.ts';
 import { ServiceRegistry } from '../actors/framework/services/registry.ts';
 import { logForPeople } from './service/log.ts';
 import { readOptions, type ServiceOptions, usage } from './service/options.ts';
 import { ServiceTree } from './service/tree.ts';
 
-/** How a run ends; `forgotten`: the failover timeout has passed, instances and id are gone. */
+/**
+ * How a run ends. `forgotten` means that the failover timeout expired, so the framework and its
+ * instances were removed.
+ */
 type End = 'drained' | 'left' | 'forgotten' | { readonly failure: string };
 
-/** Ctrl-C reaches us twice, from the terminal and through `mesozoo run`. */
+/** Ctrl-C arrives twice, from the terminal and through `mesozoo run`. */
 const SAME_SIGNAL_MS = 500;
 const EXIT_SIGNALLED = 130;
 
@@ -55,7 +58,7 @@ await connection.close();
 if (typeof end === 'object') leave(1, end.failure);
 leave(0);
 
-/** Runs the service as the framework of this id, until one of its ends. */
+/** Runs the service under this framework id until it is drained, detached or removed. */
 async function keep(frameworkId: string): Promise<End> {
   const { promise: ended, resolve: ends } = Promise.withResolvers<End>();
   const records = await tree.records();
@@ -66,14 +69,14 @@ async function keep(frameworkId: string): Promise<End> {
       name: `service-${spec.name}`,
       id: { value: frameworkId },
       failover_timeout: options.failoverSeconds,
-      // To be told TASK_UNREACHABLE, long before TASK_LOST.
+      // Receive TASK_UNREACHABLE, which comes long before TASK_LOST.
       capabilities: [{ type: 'PARTITION_AWARE' }],
     },
   });
   const { clock, random } = ports;
   const present = records.keys();
   const registry = new ServiceRegistry(session.client, { clock, log, name: spec.name, present });
-  const keeper = new ServiceKeeper(link, {
+  const keeper = new ServiceController(link, {
     clock,
     random,
     log,
@@ -99,7 +102,7 @@ async function keep(frameworkId: string): Promise<End> {
   return end;
 }
 
-/** The first one asks for a good end, a second one does not wait for it. */
+/** The first signal starts a graceful shutdown; a second one exits immediately. */
 function signalled(): void {
   const nowMs = performance.now();
   if (signalledAtMs === undefined) {

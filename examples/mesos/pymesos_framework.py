@@ -2,7 +2,7 @@
 
     python pymesos_framework.py MASTER [TASKS [FILE]]
 
-MASTER is `localhost:5050` or `zk://localhost:2181/mesos`. With FILE no task ends before that file is there.
+MASTER is `localhost:5050` or `zk://localhost:2181/mesos`. With FILE, tasks end only once that file exists.
 """
 import getpass
 import os

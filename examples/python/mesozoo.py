@@ -1,6 +1,6 @@
 """The task API of mesozoo, for Python 3.11 and later. Copy this file; it needs nats-py.
 
-Requests and answers are dictionaries with the names of docs/reference/subjects.md.
+Requests and replies are dictionaries with the fields in docs/reference/subjects.md.
 Times called `...AtMs` are milliseconds since 1970; memory and disk are in MiB.
 """
 
@@ -65,7 +65,7 @@ class Retry(TypedDict, total=False):
 
 
 class Request(TypedDict, total=False):
-    """Of `mz.task.submit`: a name, and either `command` (for /bin/sh) or `argv`."""
+    """The request of `mz.task.submit`: a name, and either `command` (for /bin/sh) or `argv`."""
 
     name: Required[str]
     command: str
@@ -104,7 +104,7 @@ class Request(TypedDict, total=False):
 
 
 class Filter(TypedDict, total=False):
-    """Of `mz.task.list`. `name` may have `*` and `?`; `array` asks for the elements of one."""
+    """The filter of `mz.task.list`. `name` may contain `*` and `?`; `array` selects elements."""
 
     states: Sequence[State]
     name: str
@@ -148,7 +148,7 @@ class Task(Summary):
 
 
 class MesozooError(Exception):
-    """`code` is one of docs/reference/errors.md; `definite`: nothing was changed."""
+    """`code` is listed in docs/reference/errors.md. If `definite`, the request had no effect."""
 
     def __init__(self, code: str, message: str, definite: bool) -> None:
         super().__init__(f"{code}: {message}")
@@ -156,52 +156,52 @@ class MesozooError(Exception):
         self.definite = definite
 
 
-_NOT_TAKEN = {"UNAVAILABLE", "NOT_LEADER", "TOO_MANY_REQUESTS"}
-_LOST = {"TIMEOUT", "CONNECTION_LOST"}
+_REJECTED = {"UNAVAILABLE", "NOT_LEADER", "TOO_MANY_REQUESTS"}
+_INDEFINITE = {"TIMEOUT", "CONNECTION_LOST"}
 _CREDENTIALS = {"user", "token", "user_credentials", "nkeys_seed", "nkeys_seed_str"}
-_ANSWER_SECONDS = 6
+_REPLY_TIMEOUT_SECONDS = 6
 _WAIT_SECONDS = 3
 _TASKS_PER_WAIT = 1000
 
 
 class Cluster:
-    """All methods raise MesozooError: for a refusal, or after `patience_seconds` without a leader."""
+    """All methods raise MesozooError: if rejected, or after `retry_seconds` without a leader."""
 
-    def __init__(self, connection: Client, name: str = "mz", patience_seconds: float = 60) -> None:
+    def __init__(self, connection: Client, name: str = "mz", retry_seconds: float = 60) -> None:
         self.connection = connection
         self.name = name
-        self.patience_seconds = patience_seconds
+        self.retry_seconds = retry_seconds
 
     async def submit(self, *, here: bool = False, **request: Unpack[Request]) -> str:
-        """The id of the new task. `here`: in this very directory, with this environment."""
-        with _from_where(request, here) as whole:
-            # By the key a repeat finds the task whose answer was lost.
-            keyed = {"idempotencyKey": f"mesozoo-auto/{secrets.token_hex(16)}", **whole}
-            return str((await self.ask("task.submit", keyed, repeatable=True))["taskId"])
+        """Returns the task id. With `here`, the task runs in this directory and environment."""
+        with _submit_environment(request, here) as full_request:
+            # With a key, a retry after a lost reply returns the same task.
+            keyed = {"idempotencyKey": f"mesozoo-auto/{secrets.token_hex(16)}", **full_request}
+            return str((await self.request("task.submit", keyed, repeatable=True))["taskId"])
 
     async def wait(self, *task_ids: str, timeout_seconds: float = math.inf) -> list[Summary]:
-        """How each has ended, in their order. Raises TimeoutError; the tasks go on then."""
+        """Returns the results in argument order. On TimeoutError, the tasks keep running."""
         until = time.monotonic() + timeout_seconds
         ended: dict[str, Summary] = {}
         while rest := [each for each in task_ids if each not in ended]:
             seconds = max(0, min(_WAIT_SECONDS, until - time.monotonic()))
             request = {"taskIds": rest[:_TASKS_PER_WAIT], "timeoutSeconds": seconds}
-            answer = await self.ask("task.wait", request, repeatable=True)
-            if answer["ended"]:
-                ended.update((task["taskId"], task) for task in answer["tasks"])
+            reply = await self.request("task.wait", request, repeatable=True)
+            if reply["ended"]:
+                ended.update((task["taskId"], task) for task in reply["tasks"])
             elif time.monotonic() >= until:
                 raise TimeoutError(f"not all tasks have ended after {timeout_seconds} s")
         return [ended[each] for each in task_ids]
 
     async def get(self, task_id: str) -> Task:
-        """Element 7 of an array is `f"{task_id}_7"`, here and elsewhere."""
-        return cast(Task, await self.ask("task.get", {"taskId": task_id}, repeatable=True))
+        """Element 7 of an array has the id `f"{task_id}_7"`, in all methods."""
+        return cast(Task, await self.request("task.get", {"taskId": task_id}, repeatable=True))
 
-    async def tasks(self, **wanted: Unpack[Filter]) -> AsyncIterator[Task]:
-        """Through all pages, in the order of the ids."""
-        request = dict(wanted)
+    async def tasks(self, **filters: Unpack[Filter]) -> AsyncIterator[Task]:
+        """Iterates over all matching tasks in id order."""
+        request = dict(filters)
         while True:
-            page = await self.ask("task.list", request, repeatable=True)
+            page = await self.request("task.list", request, repeatable=True)
             for task in page["tasks"]:
                 yield task
             if not page["more"] or not page["tasks"]:
@@ -209,42 +209,42 @@ class Cluster:
             request["after"] = page["tasks"][-1]["taskId"]
 
     async def output(self, task_id: str, stream: Literal["stdout", "stderr"] = "stdout") -> bytes:
-        """All that its last try has written so far; of very much, the end that is kept."""
+        """Returns the output of the last attempt so far, or its retained tail if it is long."""
         written = bytearray()
         offset = 0
         while True:
             request = {"taskId": task_id, "stream": stream, "offset": offset}
-            piece = await self.ask("task.output", request, repeatable=True)
-            data = piece.get("data", "").encode() or base64.b64decode(piece.get("dataBase64", ""))
+            chunk = await self.request("task.output", request, repeatable=True)
+            data = chunk.get("data", "").encode() or base64.b64decode(chunk.get("dataBase64", ""))
             written += data
-            offset = piece["offset"] + len(data)
-            if not data or offset >= piece["size"]:
+            offset = chunk["offset"] + len(data)
+            if not data or offset >= chunk["size"]:
                 return bytes(written)
 
     async def explain(self, task_id: str) -> str:
-        """Why it is where it is, in one sentence."""
-        return str((await self.ask("task.explain", {"taskId": task_id}, repeatable=True))["why"])
+        """Explains the task's state in one sentence."""
+        return str((await self.request("task.explain", {"taskId": task_id}, repeatable=True))["why"])
 
     async def kill(self, task_id: str) -> None:
-        """Does not wait for its end; one that has ended is left as it is."""
+        """Returns without waiting for the task to end. Ignores a task that has already ended."""
         try:
-            await self.ask("task.kill", {"taskId": task_id}, repeatable=True)
+            await self.request("task.kill", {"taskId": task_id}, repeatable=True)
         except MesozooError as error:
             if error.code != "TASK_ENDED":
                 raise
 
     async def hold(self, task_id: str) -> None:
-        """A task that waits does not start until it is released."""
-        await self.ask("task.hold", {"taskId": task_id}, repeatable=True)
+        """Keeps a waiting task from starting until it is released."""
+        await self.request("task.hold", {"taskId": task_id}, repeatable=True)
 
     async def release(self, task_id: str) -> None:
-        """A held task may start."""
-        await self.ask("task.release", {"taskId": task_id})
+        """Lets a held task start."""
+        await self.request("task.release", {"taskId": task_id})
 
     async def retry(self, task_id: str) -> str:
-        """The id of a new task that runs an ended one again; of an array what did not finish."""
+        """Reruns an ended task, or an array's unfinished elements. Returns the new task's id."""
         request = {"taskId": task_id, "idempotencyKey": f"mesozoo-auto/{secrets.token_hex(16)}"}
-        return str((await self.ask("task.retry", request, repeatable=True))["taskId"])
+        return str((await self.request("task.retry", request, repeatable=True))["taskId"])
 
     async def schedule(
         self,
@@ -255,64 +255,64 @@ class Cluster:
         **task: Unpack[Request],
     ) -> dict[str, Any]:
         """Adds a schedule under the task's name, and returns it: `nextAtMs` is its first run."""
-        with _from_where(task, here) as whole:
-            request = {"schedule": expression, "timeZone": time_zone, "task": whole}
-            return await self.ask("cron.add", request, repeatable=True)
+        with _submit_environment(task, here) as full_request:
+            request = {"schedule": expression, "timeZone": time_zone, "task": full_request}
+            return await self.request("cron.add", request, repeatable=True)
 
-    async def ask(
+    async def request(
         self, subject: str, request: Mapping[str, object], *, repeatable: bool = False
     ) -> dict[str, Any]:
-        """Any request, such as "task.change". `repeatable`: twice does no harm."""
-        until = time.monotonic() + self.patience_seconds
+        """Sends any request, such as "task.change". Set `repeatable` if it is idempotent."""
+        until = time.monotonic() + self.retry_seconds
         definite = True
         while True:
             try:
-                return await self._ask_once(f"{self.name}.{subject}", request)
+                return await self._request_once(f"{self.name}.{subject}", request)
             except MesozooError as error:
-                # An earlier try that was lost may have been carried out.
+                # An earlier attempt whose reply was lost may have taken effect.
                 error.definite = definite = definite and error.definite
-                passes = error.code in _NOT_TAKEN or (repeatable and error.code in _LOST)
-                if not passes or time.monotonic() >= until:
+                retryable = error.code in _REJECTED or (repeatable and error.code in _INDEFINITE)
+                if not retryable or time.monotonic() >= until:
                     raise
             await asyncio.sleep(0.2)
 
-    async def _ask_once(self, subject: str, request: Mapping[str, object]) -> dict[str, Any]:
-        # os.environ is a Mapping, and no dict.
+    async def _request_once(self, subject: str, request: Mapping[str, object]) -> dict[str, Any]:
+        # os.environ is a Mapping, but not a dict.
         payload = json.dumps(request, default=dict).encode()
         try:
-            message = await self.connection.request(subject, payload, timeout=_ANSWER_SECONDS)
+            message = await self.connection.request(subject, payload, timeout=_REPLY_TIMEOUT_SECONDS)
         except nats.errors.NoRespondersError as cause:
             raise MesozooError("UNAVAILABLE", f"no master listens on {subject}", True) from cause
         except nats.errors.TimeoutError as cause:
-            raise MesozooError("TIMEOUT", f"no answer on {subject}", False) from cause
+            raise MesozooError("TIMEOUT", f"no reply on {subject}", False) from cause
         except nats.errors.MaxPayloadError as cause:
-            raise MesozooError("PAYLOAD_TOO_LARGE", "larger than a message", True) from cause
-        answer: dict[str, Any] = json.loads(message.data)
-        if error := answer.get("error"):
+            raise MesozooError("PAYLOAD_TOO_LARGE", "request exceeds the NATS limit", True) from cause
+        reply: dict[str, Any] = json.loads(message.data)
+        if error := reply.get("error"):
             raise MesozooError(error["code"], error["message"], error["definite"])
-        return answer
+        return reply
 
 
 @asynccontextmanager
 async def connect(servers: str | None = None, **options: Any) -> AsyncIterator[Cluster]:
-    """To `servers`, else MESOZOO_NATS, else this machine. `options` and errors are nats.connect's.
+    """Connects to `servers`, MESOZOO_NATS or localhost. `options` go to nats.connect.
 
-    Without credentials the account proves itself, as for the command; a refusal raises MesozooError.
+    Without credentials, authenticates as the local Unix account; a rejection raises MesozooError.
     """
     servers = servers or os.environ.get("MESOZOO_NATS") or "nats://127.0.0.1:4222"
     here = re.fullmatch(r"(?:nats://)?(?:127\.0\.0\.1|localhost)(?::(\d+))?", servers)
     if here and sys.platform == "linux" and not _CREDENTIALS & options.keys():
         port = int(here[1] or 4222)
-        if login := await asyncio.to_thread(_prove_account, port):
+        if login := await asyncio.to_thread(_authenticate_locally, port):
             servers, options = f"nats://127.0.0.1:{port}", {**options, **login}
     first = urlsplit(servers.split(",")[0])
     if first.username and first.password:
         options = {"user": unquote(first.username), "password": unquote(first.password), **options}
         servers = re.sub(r"//[^@,]*@", "//", servers)
     if first.scheme == "tls" and (authority := os.environ.get("MESOZOO_CA")):
-        options = {"tls": _trusting(authority), **options}
+        options = {"tls": _create_tls_context(authority), **options}
     name = os.environ.get("MESOZOO_CLUSTER") or "mz"
-    if (owner := _owner_of(options)) != "local":
+    if (owner := _get_owner(options)) != "local":
         token = re.sub(r"[^A-Za-z0-9_-]", lambda sign: f"~{ord(sign[0]):x}", owner)
         name, options = f"{name}.as.{token}", {"inbox_prefix": f"_MZ_INBOX.user.{token}", **options}
     connection = await nats.connect(servers.split(","), **options)
@@ -322,38 +322,38 @@ async def connect(servers: str | None = None, **options: Any) -> AsyncIterator[C
         await connection.close()
 
 
-def _owner_of(login: Mapping[str, Any]) -> str:
-    """The cluster's users have passwords of this form; any other login asks on the plain subjects."""
+def _get_owner(login: Mapping[str, Any]) -> str:
+    """Cluster users have passwords of this form; any other login acts as the user `local`."""
     is_user = re.fullmatch(r"u_[0-9a-f]{40}", login.get("password") or "")
     return str(login["user"]).removeprefix("~") if is_user else "local"
 
 
-def _prove_account(port: int) -> dict[str, str] | None:
-    """Makes the directory that the door of `npm start` names: its owner gets his login."""
+def _authenticate_locally(port: int) -> dict[str, str] | None:
+    """Proves our Unix account to the supervisor's login server by creating a directory."""
     in_task = "local" if "MESOZOO_TASK_ID" in os.environ else None
     owner = os.environ.get("MESOZOO_OWNER") or in_task
     try:
-        with socket.socket(socket.AF_UNIX) as door, door.makefile() as lines:
-            door.settimeout(15)
-            door.connect(f"\0mesozoo-login-{port}")
-            door.sendall(json.dumps({"owner": owner}).encode() + b"\n")
+        with socket.socket(socket.AF_UNIX) as server, server.makefile() as lines:
+            server.settimeout(15)
+            server.connect(f"\0mesozoo-login-{port}")
+            server.sendall(json.dumps({"owner": owner}).encode() + b"\n")
             proof = Path(json.loads(lines.readline())["directory"], f"for-port-{port}")
             proof.mkdir(0o1700)
             account = proof.owner()
-            door.sendall(b"{}\n")
-            answer = json.loads(lines.readline())
+            server.sendall(b"{}\n")
+            reply = json.loads(lines.readline())
     except (OSError, ValueError, KeyError):
         return None
-    if error := answer.get("error"):
+    if error := reply.get("error"):
         raise MesozooError(error["code"], error["message"], error["definite"])
-    login: dict[str, str] | None = answer.get("login")
-    # Anybody can open a door where the cluster has none, and hand out his own login.
-    if login and _owner_of(login) in (owner, "local", account):
+    login: dict[str, str] | None = reply.get("login")
+    # Any user could run a fake login server and hand out their own login, so check it.
+    if login and _get_owner(login) in (owner, "local", account):
         return {"user": login["user"], "password": login["password"]}
     return None
 
 
-def _trusting(authority: str) -> ssl.SSLContext:
+def _create_tls_context(authority: str) -> ssl.SSLContext:
     """MESOZOO_CA is the path of a PEM file, or the certificate in base64."""
     if authority.startswith("/"):
         return ssl.create_default_context(cafile=authority)
@@ -361,15 +361,15 @@ def _trusting(authority: str) -> ssl.SSLContext:
 
 
 @contextmanager
-def _from_where(request: Request, here: bool) -> Iterator[Mapping[str, object]]:
-    """By a mark in it, agents tell this directory from others of its name."""
+def _submit_environment(request: Request, here: bool) -> Iterator[Mapping[str, object]]:
+    """Creates a marker file, by which agents distinguish this directory from a namesake."""
     if not here:
         yield request
         return
-    mark = Path(request.get("cwd", ".")).absolute() / f".mesozoo-{secrets.token_hex(16)}"
-    mark.touch()
+    marker = Path(request.get("cwd", ".")).absolute() / f".mesozoo-{secrets.token_hex(16)}"
+    marker.touch()
     try:
         variables = {**os.environ, **request.get("sealedEnv", {})}
-        yield {**request, "cwd": str(mark.parent), "cwdMark": mark.name, "sealedEnv": variables}
+        yield {**request, "cwd": str(marker.parent), "cwdMarker": marker.name, "sealedEnv": variables}
     finally:
-        mark.unlink()
+        marker.unlink()

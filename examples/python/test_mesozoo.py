@@ -9,11 +9,11 @@ from pathlib import Path
 import mesozoo
 
 
-class OnACluster(unittest.IsolatedAsyncioTestCase):
+class ClusterTest(unittest.IsolatedAsyncioTestCase):
     async def asyncSetUp(self) -> None:
         self.cluster = await self.enterAsyncContext(mesozoo.connect())
 
-    async def test_long_output_that_is_no_text_and_a_retry(self) -> None:
+    async def test_long_binary_output_and_retry(self) -> None:
         command = r"yes ä | head -n 50000; printf '\377'; exit 3"
         first = await self.cluster.submit(name="bytes", command=command)
         await self.cluster.wait(first)
@@ -35,7 +35,7 @@ class OnACluster(unittest.IsolatedAsyncioTestCase):
         await self.cluster.wait(task)
         self.assertEqual(await self.cluster.output(task), b"hush\n")
 
-    async def test_an_array_that_finds_no_room(self) -> None:
+    async def test_an_array_that_does_not_fit(self) -> None:
         task = await self.cluster.submit(
             name="huge", command="true", resources={"cpus": 9999}, array={"indices": "1-120"}
         )
@@ -51,11 +51,11 @@ class OnACluster(unittest.IsolatedAsyncioTestCase):
 
     async def test_schedules(self) -> None:
         self.assertIn("nextAtMs", await self.cluster.schedule("@yearly", name="y", command="true"))
-        await self.cluster.ask("cron.remove", {"name": "y"})
-        with self.assertRaisesRegex(mesozoo.MesozooError, "never comes"):
+        await self.cluster.request("cron.remove", {"name": "y"})
+        with self.assertRaisesRegex(mesozoo.MesozooError, "never due"):
             await self.cluster.schedule("0 0 30 2 *", name="never", command="true")
 
     async def test_without_a_leader(self) -> None:
-        nobody = mesozoo.Cluster(self.cluster.connection, patience_seconds=0.3)
+        impatient = mesozoo.Cluster(self.cluster.connection, retry_seconds=0.3)
         with self.assertRaisesRegex(mesozoo.MesozooError, "UNAVAILABLE"):
-            await nobody.ask("task.unheard", {})
+            await impatient.request("task.unheard", {})

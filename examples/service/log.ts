@@ -1,4 +1,4 @@
-/** What happens, for people: a time, a message, and what it is about. */
+/** A human-readable logger that prints the time, the message and its fields. */
 import type { Logger } from '../../actors/ports/actor.ts';
 
 export function logForPeople(): Logger {

@@ -13,7 +13,7 @@ describe('the command line of a service', () => {
     });
   });
 
-  test('takes the cluster from the environment, where it is not given', () => {
+  test('takes the cluster from the environment by default', () => {
     const env = { MESOZOO_CLUSTER: 'other' };
     expect(readOptions(['--name', 'web', '--teardown'], env)).toMatchObject({
       cluster: 'other',
@@ -33,7 +33,7 @@ describe('the command line of a service', () => {
     [['--name', 'web', '--instances', '-3', '--', 'x'], '--instances'],
     [['--name', 'web', '--cpus', 'many', '--', 'x'], '--cpus'],
     [['--name', 'web', '--what', '--', 'x'], '--what'],
-  ])('says what is wrong with %j', (args, problem) => {
+  ])('reports the error in %j', (args, problem) => {
     expect(() => read(...args)).toThrow(problem);
   });
 });

@@ -1,10 +1,10 @@
-/** The command line of the service. */
+/** Parses the command line of the service example. */
 import { parseArgs } from 'node:util';
 import type { ServiceSpec } from '../../actors/framework/services/spec.ts';
 
 export interface ServiceOptions {
   readonly spec: ServiceSpec;
-  /** Of a new service: later the tree says it. */
+  /** The initial instance count. For an existing service, the znode takes precedence. */
   readonly instances: number;
   readonly failoverSeconds: number;
   readonly keepRunning: boolean;
@@ -16,20 +16,20 @@ export interface ServiceOptions {
 export const usage = `usage: mesozoo run examples/service.ts --name NAME [OPTIONS] -- COMMAND
        mesozoo run examples/service.ts --name NAME --teardown
 
-The words of COMMAND are joined and run by /bin/sh -c, with PORT0, PORT1, ... of the ports that the instance has.
+The words of COMMAND are joined and run by /bin/sh -c, with the instance's ports in PORT0, PORT1, ...
 
-  --instances N         of a new service (1); later: mesozoo zk set /config/services/NAME N
-  --cpus N  --mem MIB   of one instance (0.1, 32); only a --mem that is given is a limit
-  --ports N             how many it needs (1)
-  --health-http PATH    an instance is "running" while a GET on its PORT0 is answered; one that stops is replaced
-  --health-cmd LINE     the same with a command inside it
-  --failover-seconds N  how long instances go on without this process (3600)
-  --keep-running        Ctrl-C leaves the instances to the next start
-  --teardown            ends a service whose process is gone
+  --instances N         initial count (1); to scale: mesozoo zk set /config/services/NAME N
+  --cpus N  --mem MIB   per instance (0.1, 32); memory is enforced only if --mem is given
+  --ports N             ports per instance (1)
+  --health-http PATH    health check by GET on PORT0; an unhealthy instance is replaced
+  --health-cmd LINE     health check by a command in the instance
+  --failover-seconds N  how long instances keep running without this process (3600)
+  --keep-running        Ctrl-C leaves the instances running
+  --teardown            removes a service whose process is not running
   --nats URL            (MESOZOO_NATS; nats://127.0.0.1:4222)
   --cluster NAME        first token of every subject (MESOZOO_CLUSTER; mz)`;
 
-/** Throws an Error that says what is wrong; undefined where help is wanted. */
+/** Returns undefined for --help. Throws an Error for invalid arguments. */
 export function readOptions(
   args: readonly string[],
   env: Readonly<Record<string, string | undefined>>,

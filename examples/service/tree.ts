@@ -1,4 +1,7 @@
-/** What a service has in the tree, apart from what its registry writes while it runs. */
+/**
+ * Manages a service's znodes: its framework id and instance count. The registry writes the
+ * instances.
+ */
 import { randomBytes } from 'node:crypto';
 import { type CoordSession, MesozooError } from 'mesozoo/framework';
 import { servicePaths } from '../../actors/framework/services/registry.ts';
@@ -20,7 +23,7 @@ export class ServiceTree {
     return exists;
   }
 
-  /** The id of the framework that all runs of this service share; the first one makes it. */
+  /** Returns the framework id that all runs of the service share. The first run creates it. */
   async claim(instances: number): Promise<string> {
     for (const path of ['/services', '/config', '/config/services']) await this.make(path, '');
     await this.make(servicePaths.instances(this.name), String(instances));
@@ -31,7 +34,7 @@ export class ServiceTree {
     return claimed.frameworkId;
   }
 
-  /** The instances that earlier runs have registered, by id. */
+  /** Returns the instances that earlier runs registered, by id. */
   async records(): Promise<Map<string, InstanceRecord>> {
     const records = new Map<string, InstanceRecord>();
     for (const id of await this.instanceIds())
@@ -39,19 +42,21 @@ export class ServiceTree {
     return records;
   }
 
-  /** Forgets the framework and its instances: the next claim is a new one. */
+  /** Deletes the framework id and the instance records, so that the next claim starts afresh. */
   async forget(): Promise<void> {
     for (const id of await this.instanceIds())
       await this.remove(servicePaths.instance(this.name, id));
     await this.remove(servicePaths.service(this.name));
   }
 
-  /** Forgets how many instances there were to be. */
+  /** Deletes the desired instance count. */
   forgetScale(): Promise<void> {
     return this.remove(servicePaths.instances(this.name));
   }
 
-  /** `handler` is told the number of instances that is wanted, and each other one later. */
+  /**
+   * Watches the desired instance count, and calls `handler` with the current value and each change.
+   */
   followScale(
     handler: (instances: number) => void,
     wrong: (text: string) => void,

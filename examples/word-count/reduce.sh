@@ -1,5 +1,5 @@
 #!/bin/sh
-# Adds up what the elements of the array `map` have made: $MESOZOO_INPUTS/map/INDEX/counts.txt.
+# Adds up the artifacts of the array `map`: $MESOZOO_INPUTS/map/INDEX/counts.txt.
 set -eu
 export LC_ALL=C
 find "$MESOZOO_INPUTS/map" -name counts.txt -exec cat {} + |

@@ -3,7 +3,7 @@
 #
 #   examples/word-count/run.sh docs/guides | head
 #
-# The agents have to see the directory. The counts need no shared disk: they go from agent to agent.
+# The agents must be able to read the directory. The counts are copied between agents as artifacts.
 set -eu
 directory=$(cd -- "${1:?name a directory of text}" && pwd)
 cd -- "$(dirname -- "$0")"
@@ -13,5 +13,5 @@ find "$directory/" -type f >"$files"
 
 # An array, with one element for each file.
 map=$(mesozoo submit --detach --name map --each "$files" --include map.sh --makes counts.txt -- sh map.sh {})
-# Starts when all of them have finished, with what they have made.
+# Starts when all elements have finished, and receives their artifacts.
 mesozoo submit --name reduce --depends-on "$map" --include reduce.sh -- sh reduce.sh </dev/null

@@ -1,4 +1,4 @@
-/** For every state of a task and every event: what is meant to happen. */
+/** The expected transition for every pair of task state and event. */
 
 import { describe, expect, test } from 'vitest';
 import { type SnapshotFrom, transition } from 'xstate';
@@ -32,7 +32,7 @@ const events = [
   'AGENT_UNREACHABLE',
 ] as const;
 
-/** Where the event leads to; what is not named is not possible. One attempt is left, no kill was requested. */
+/** The target state of each accepted event, with one attempt left and no kill requested. */
 const table: Record<string, Partial<Record<(typeof events)[number], string>>> = {
   blocked: {
     DEPENDENCIES_FINISHED: 'queued',
@@ -136,7 +136,7 @@ const table: Record<string, Partial<Record<(typeof events)[number], string>>> = 
   error: {},
   lost: {},
 };
-/** The same pairs where they lead elsewhere because no attempt is left or a kill was requested. */
+/** The transitions that differ if no attempt is left or a kill was requested. */
 const withoutRetry: Record<string, string> = {
   ATTEMPT_FAILED: 'failed',
   ATTEMPT_KILLED: 'killed',
@@ -161,7 +161,7 @@ function after(state: string, event: (typeof events)[number], context?: Paramete
   return transition(taskMachine, snapshot, { type: event });
 }
 
-test('every state of the chart stands in the table', () => {
+test('every state of the chart is in the table', () => {
   expect(Object.keys(table)).toEqual([...waiting, ...active, ...final]);
 });
 
@@ -189,7 +189,7 @@ describe.each([
 });
 
 test.each([['ATTEMPT_STAGING'], ['ATTEMPT_STARTING'], ['ATTEMPT_RUNNING']] as const)(
-  'an unreachable task that was to be killed is killed when %s',
+  'an unreachable task with a pending kill is killed when %s',
   (event) => {
     const context = { attemptsLeft: 0, killRequested: true, held: false };
     expect(innermost(after('unreachable', event, context)![0])).toBe('killing');
@@ -197,13 +197,13 @@ test.each([['ATTEMPT_STAGING'], ['ATTEMPT_STARTING'], ['ATTEMPT_RUNNING']] as co
 );
 
 test.each([
-  ['blocked', 'DEPENDENCIES_FINISHED', ['joinLine']],
-  ['queued', 'LAUNCHED', ['leaveLine', 'orderLaunch']],
-  ['queued', 'KILL_REQUESTED', ['leaveLine', 'concludeTask']],
-  ['retrying', 'RETRY_DUE', ['cancelRetry', 'joinLine']],
-  ['running', 'KILL_REQUESTED', ['orderKill']],
+  ['blocked', 'DEPENDENCIES_FINISHED', ['enqueue']],
+  ['queued', 'LAUNCHED', ['dequeue', 'launchAttempt']],
+  ['queued', 'KILL_REQUESTED', ['dequeue', 'completeTask']],
+  ['retrying', 'RETRY_DUE', ['cancelRetry', 'enqueue']],
+  ['running', 'KILL_REQUESTED', ['killAttempt']],
   ['running', 'ATTEMPT_FAILED', ['freeResources', 'scheduleRetry']],
-  ['running', 'ATTEMPT_FINISHED', ['freeResources', 'concludeTask']],
+  ['running', 'ATTEMPT_FINISHED', ['freeResources', 'completeTask']],
   ['running', 'AGENT_UNREACHABLE', []],
   ['unreachable', 'ATTEMPT_RUNNING', []],
   ['unreachable', 'ATTEMPT_LOST', ['freeResources', 'scheduleRetry']],
@@ -214,13 +214,13 @@ test.each([
 test.each([
   ['blocked', 'DEPENDENCIES_FINISHED'],
   ['retrying', 'RETRY_DUE'],
-] as const)('what is held in %s waits after %s for its release', (state, event) => {
+] as const)('a task held in %s waits for its release after %s', (state, event) => {
   const held = { attemptsLeft: 1, killRequested: false, held: true };
   const [next] = after(state, event, held)!;
   expect(innermost(next)).toBe('held');
   const [released, actions] = transition(taskMachine, next, { type: 'RELEASED' });
   expect([innermost(released), released.context.held]).toEqual(['queued', false]);
-  expect(actions.map(({ type }) => type)).toEqual(['joinLine']);
+  expect(actions.map(({ type }) => type)).toEqual(['enqueue']);
 });
 
 test('a launch uses an attempt, and a kill request is remembered', () => {
@@ -229,31 +229,31 @@ test('a launch uses an attempt, and a kill request is remembered', () => {
   expect(after('unreachable', 'KILL_REQUESTED')![0].context.killRequested).toBe(true);
 });
 
+test.each(active)('an attempt that was rejected in %s is refunded, even the last one', (state) => {
+  const context = { attemptsLeft: 0, killRequested: false, held: false };
+  const [next, actions] = after(state, 'ATTEMPT_REFUSED', context)!;
+  expect(innermost(next)).toBe('retrying');
+  expect(next.context.attemptsLeft).toBe(1);
+  expect(actions.map(({ type }) => type)).toEqual(['freeResources', 'scheduleRetry']);
+});
+
 test.each(active)(
-  'an attempt that was refused in %s never ran: the last one is left again',
+  'an attempt that was drained in %s is refunded, and the task is queued immediately',
   (state) => {
     const context = { attemptsLeft: 0, killRequested: false, held: false };
-    const [next, actions] = after(state, 'ATTEMPT_REFUSED', context)!;
-    expect(innermost(next)).toBe('retrying');
+    const [next, actions] = after(state, 'ATTEMPT_DRAINED', context)!;
+    expect(innermost(next)).toBe('queued');
     expect(next.context.attemptsLeft).toBe(1);
-    expect(actions.map(({ type }) => type)).toEqual(['freeResources', 'scheduleRetry']);
+    expect(actions.map(({ type }) => type)).toEqual(['freeResources', 'enqueue']);
   },
 );
-
-test.each(active)('an attempt that was drained in %s is left again, and waits at once', (state) => {
-  const context = { attemptsLeft: 0, killRequested: false, held: false };
-  const [next, actions] = after(state, 'ATTEMPT_DRAINED', context)!;
-  expect(innermost(next)).toBe('queued');
-  expect(next.context.attemptsLeft).toBe(1);
-  expect(actions.map(({ type }) => type)).toEqual(['freeResources', 'joinLine']);
-});
 
 test.each(
   active.flatMap((state) => [
     [state, 'ATTEMPT_REFUSED'] as const,
     [state, 'ATTEMPT_DRAINED'] as const,
   ]),
-)('a task that was to be killed is killed in %s at %s', (state, event) => {
+)('a task with a pending kill ends as killed in %s on %s', (state, event) => {
   const context = { attemptsLeft: 0, killRequested: true, held: false };
   expect(innermost(after(state, event, context)![0])).toBe('killed');
 });

@@ -1,9 +1,11 @@
 /**
- * A task, from its request to its one final state: Mesos' states, with blocked and queued before staging.
+ * The lifecycle of a task, from submission to a final state: Mesos' task states, preceded by
+ * blocked and queued.
  *
- * The framework of the task requests runs it, beside the leading master. The tree holds its snapshot: the innermost state's name and the context, which is kept
- * as small as the guards need. A task begins blocked; one without open dependencies is queued in the same turn.
- * A dependency that did not finish ends the task in `error`, because nothing that this task could try would help.
+ * The `tasks` framework runs this statechart in the leading master. The tree stores its snapshot:
+ * the leaf state and a minimal context for the guards. Every task starts as blocked, and is queued
+ * in the same turn if it has no unresolved dependencies. A failed dependency ends the task in
+ * `error`, because a retry could not help.
  */
 import { assign, setup } from 'xstate';
 
@@ -35,25 +37,25 @@ export const taskMachine = setup({
       | { type: 'AGENT_UNREACHABLE' },
   },
   actions: {
-    /** Asks for its resources. */
-    joinLine: () => undefined,
-    /** Asks no more. */
-    leaveLine: () => undefined,
+    /** Requests resources for the task. */
+    enqueue: () => undefined,
+    /** Withdraws the resource request. */
+    dequeue: () => undefined,
     scheduleRetry: () => undefined,
     cancelRetry: () => undefined,
     useAttempt: assign({ attemptsLeft: ({ context }) => context.attemptsLeft - 1 }),
-    /** It never ran, or was ended for no fault of its own. */
-    giveAttemptBack: assign({ attemptsLeft: ({ context }) => context.attemptsLeft + 1 }),
-    /** Launches its attempt out of the offer. */
-    orderLaunch: () => undefined,
-    noteKill: assign({ killRequested: true }),
-    noteHold: assign({ held: true }),
-    noteRelease: assign({ held: false }),
-    orderKill: () => undefined,
-    /** Its attempt holds nothing any more. */
+    /** The attempt never ran, or was ended through no fault of the task, so it does not count. */
+    refundAttempt: assign({ attemptsLeft: ({ context }) => context.attemptsLeft + 1 }),
+    /** Launches the attempt from the current offer. */
+    launchAttempt: () => undefined,
+    recordKill: assign({ killRequested: true }),
+    recordHold: assign({ held: true }),
+    recordRelease: assign({ held: false }),
+    killAttempt: () => undefined,
+    /** Accounts for the release of the attempt's resources. */
     freeResources: () => undefined,
-    /** The final state: dependents are told. */
-    concludeTask: () => undefined,
+    /** Notifies dependents and waiting clients of the final state. */
+    completeTask: () => undefined,
   },
   guards: {
     mayRetry: ({ context }) => context.attemptsLeft > 0 && !context.killRequested,
@@ -74,31 +76,31 @@ export const taskMachine = setup({
           on: {
             DEPENDENCIES_FINISHED: [{ guard: 'isHeld', target: 'held' }, { target: 'queued' }],
             DEPENDENCY_FAILED: '#task.error',
-            HELD: { actions: 'noteHold' },
-            RELEASED: { actions: 'noteRelease' },
+            HELD: { actions: 'recordHold' },
+            RELEASED: { actions: 'recordRelease' },
           },
         },
-        /** It is not to begin before a certain time. */
+        /** The task waits for its begin time. */
         scheduled: {
           tags: 'TASK_BLOCKED',
           on: {
             BEGIN_REACHED: [{ guard: 'isHeld', target: 'held' }, { target: 'queued' }],
-            HELD: { actions: 'noteHold' },
-            RELEASED: { actions: 'noteRelease' },
+            HELD: { actions: 'recordHold' },
+            RELEASED: { actions: 'recordRelease' },
           },
         },
-        /** Somebody wants it to wait. */
+        /** A user has put the task on hold. */
         held: {
           tags: 'TASK_BLOCKED',
-          on: { RELEASED: { target: 'queued', actions: 'noteRelease' } },
+          on: { RELEASED: { target: 'queued', actions: 'recordRelease' } },
         },
         queued: {
           tags: 'TASK_QUEUED',
-          entry: 'joinLine',
-          exit: 'leaveLine',
+          entry: 'enqueue',
+          exit: 'dequeue',
           on: {
-            LAUNCHED: { target: '#task.active.staging', actions: ['useAttempt', 'orderLaunch'] },
-            HELD: { target: 'held', actions: 'noteHold' },
+            LAUNCHED: { target: '#task.active.staging', actions: ['useAttempt', 'launchAttempt'] },
+            HELD: { target: 'held', actions: 'recordHold' },
           },
         },
         retrying: {
@@ -107,8 +109,8 @@ export const taskMachine = setup({
           exit: 'cancelRetry',
           on: {
             RETRY_DUE: [{ guard: 'isHeld', target: 'held' }, { target: 'queued' }],
-            HELD: { actions: 'noteHold' },
-            RELEASED: { actions: 'noteRelease' },
+            HELD: { actions: 'recordHold' },
+            RELEASED: { actions: 'recordRelease' },
           },
         },
       },
@@ -123,15 +125,15 @@ export const taskMachine = setup({
         ATTEMPT_LOST: [{ guard: 'mayRetry', target: 'waiting.retrying' }, { target: 'lost' }],
         ATTEMPT_REFUSED: [
           { guard: 'killWasRequested', target: 'killed' },
-          { target: 'waiting.retrying', actions: 'giveAttemptBack' },
+          { target: 'waiting.retrying', actions: 'refundAttempt' },
         ],
         AGENT_LOST: [
           { guard: 'killWasRequested', target: 'lost' },
-          { target: 'waiting.queued', actions: 'giveAttemptBack' },
+          { target: 'waiting.queued', actions: 'refundAttempt' },
         ],
         ATTEMPT_DRAINED: [
           { guard: 'killWasRequested', target: 'killed' },
-          { target: 'waiting.queued', actions: 'giveAttemptBack' },
+          { target: 'waiting.queued', actions: 'refundAttempt' },
         ],
       },
       states: {
@@ -140,7 +142,7 @@ export const taskMachine = setup({
           on: {
             ATTEMPT_STARTING: 'starting',
             ATTEMPT_RUNNING: 'running',
-            KILL_REQUESTED: { target: 'killing', actions: 'noteKill' },
+            KILL_REQUESTED: { target: 'killing', actions: 'recordKill' },
             REQUEUE_REQUESTED: 'requeueing',
             AGENT_UNREACHABLE: 'unreachable',
           },
@@ -149,7 +151,7 @@ export const taskMachine = setup({
           tags: 'TASK_STARTING',
           on: {
             ATTEMPT_RUNNING: 'running',
-            KILL_REQUESTED: { target: 'killing', actions: 'noteKill' },
+            KILL_REQUESTED: { target: 'killing', actions: 'recordKill' },
             REQUEUE_REQUESTED: 'requeueing',
             AGENT_UNREACHABLE: 'unreachable',
           },
@@ -157,32 +159,32 @@ export const taskMachine = setup({
         running: {
           tags: 'TASK_RUNNING',
           on: {
-            KILL_REQUESTED: { target: 'killing', actions: 'noteKill' },
+            KILL_REQUESTED: { target: 'killing', actions: 'recordKill' },
             REQUEUE_REQUESTED: 'requeueing',
             AGENT_UNREACHABLE: 'unreachable',
           },
         },
         killing: {
           tags: 'TASK_KILLING',
-          entry: 'orderKill',
+          entry: 'killAttempt',
           on: { AGENT_UNREACHABLE: 'unreachable' },
         },
-        /** Its attempt is being ended; however that goes, the task waits again. */
+        /** The attempt is being killed. Whatever its result, the task is queued again. */
         requeueing: {
           tags: 'TASK_KILLING',
-          entry: 'orderKill',
+          entry: 'killAttempt',
           on: {
-            KILL_REQUESTED: { target: 'killing', actions: 'noteKill' },
-            ATTEMPT_FINISHED: { target: '#task.waiting.queued', actions: 'giveAttemptBack' },
-            ATTEMPT_FAILED: { target: '#task.waiting.queued', actions: 'giveAttemptBack' },
-            ATTEMPT_KILLED: { target: '#task.waiting.queued', actions: 'giveAttemptBack' },
-            ATTEMPT_LOST: { target: '#task.waiting.queued', actions: 'giveAttemptBack' },
+            KILL_REQUESTED: { target: 'killing', actions: 'recordKill' },
+            ATTEMPT_FINISHED: { target: '#task.waiting.queued', actions: 'refundAttempt' },
+            ATTEMPT_FAILED: { target: '#task.waiting.queued', actions: 'refundAttempt' },
+            ATTEMPT_KILLED: { target: '#task.waiting.queued', actions: 'refundAttempt' },
+            ATTEMPT_LOST: { target: '#task.waiting.queued', actions: 'refundAttempt' },
           },
         },
         unreachable: {
           tags: 'TASK_UNREACHABLE',
           on: {
-            KILL_REQUESTED: { actions: 'noteKill' },
+            KILL_REQUESTED: { actions: 'recordKill' },
             ATTEMPT_STAGING: [
               { guard: 'killWasRequested', target: 'killing' },
               { target: 'staging' },
@@ -199,10 +201,10 @@ export const taskMachine = setup({
         },
       },
     },
-    finished: { type: 'final', tags: 'TASK_FINISHED', entry: 'concludeTask' },
-    failed: { type: 'final', tags: 'TASK_FAILED', entry: 'concludeTask' },
-    killed: { type: 'final', tags: 'TASK_KILLED', entry: 'concludeTask' },
-    error: { type: 'final', tags: 'TASK_ERROR', entry: 'concludeTask' },
-    lost: { type: 'final', tags: 'TASK_LOST', entry: 'concludeTask' },
+    finished: { type: 'final', tags: 'TASK_FINISHED', entry: 'completeTask' },
+    failed: { type: 'final', tags: 'TASK_FAILED', entry: 'completeTask' },
+    killed: { type: 'final', tags: 'TASK_KILLED', entry: 'completeTask' },
+    error: { type: 'final', tags: 'TASK_ERROR', entry: 'completeTask' },
+    lost: { type: 'final', tags: 'TASK_LOST', entry: 'completeTask' },
   },
 });

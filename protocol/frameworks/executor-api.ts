@@ -1,27 +1,30 @@
 /**
- * Executors of frameworks: how one is described, and the calls and events between a custom one and its agent, by the
- * names and fields of Mesos' v1 executor API in the JSON form of protocol buffers. Unknown fields are ignored.
+ * Mesos' v1 executor API in the JSON mapping of protocol buffers: `ExecutorInfo`, and the calls and
+ * events between a custom executor and its agent. Unknown fields are ignored.
  */
 import { z } from 'zod';
-import { type CheckStatus, checkStatus } from '../agents/check-results.ts';
 import { limits } from '../core/limits.ts';
 import {
   labels,
   type MesosAttribute,
   type MesosResource,
   mesosResources,
-} from '../resources/entries.ts';
+} from '../resources/mesos-resources.ts';
+import { type CheckStatus, checkStatus } from '../tasks/check-results.ts';
 import { imageOf } from '../tasks/spec/container-info.ts';
 import { id, nanoseconds, type TaskInfo, taskInfo } from '../tasks/spec/task-info.ts';
 import { taskReasons } from '../tasks/task-states.ts';
 import type { FrameworkInfo } from './framework-info.ts';
 
-/** On the HTTP port of an agent. */
+/** The path on an agent's HTTP port. */
 export const EXECUTOR_PATH = '/api/v1/executor';
 
 export const executorInfo = z
   .object({
-    /** `DEFAULT`: the agent itself runs the tasks of its groups. `CUSTOM`: `command` does. */
+    /**
+     * `DEFAULT`: the agent runs the task groups itself. `CUSTOM`: the program in `command` runs
+     * them.
+     */
     type: z
       .enum(['DEFAULT', 'CUSTOM', 'UNKNOWN'])
       .transform((type) => (type === 'UNKNOWN' ? 'CUSTOM' : type))
@@ -33,11 +36,11 @@ export const executorInfo = z
     discovery: taskInfo.shape.discovery,
     command: taskInfo.shape.command,
     container: taskInfo.shape.container,
-    /** Held once, beside those of its tasks. */
+    /** Allocated once, in addition to the resources of the executor's tasks. */
     resources: mesosResources.default([]),
     data: taskInfo.shape.data,
     labels: labels.optional(),
-    /** Between SHUTDOWN and SIGKILL: 5 s by default. */
+    /** The grace period between SHUTDOWN and SIGKILL. Default: 5 s. */
     shutdown_grace_period: nanoseconds.optional(),
   })
   .refine(
@@ -45,15 +48,15 @@ export const executorInfo = z
       type === 'CUSTOM' ? Boolean(command && (command.value || imageOf(container))) : !command,
     {
       path: ['command'],
-      message: 'a CUSTOM executor has one, a DEFAULT one has none',
+      message: 'a CUSTOM executor requires a command, and a DEFAULT executor must not have one',
     },
   );
 export type ExecutorInfo = z.output<typeof executorInfo>;
 
-/** Between a framework and its executor. */
+/** The data of a message between a framework and its executor. */
 export const messageData = z.base64().max(limits.executorMessageBytes);
 
-/** What an executor adds to a status, for its framework alone. */
+/** The fields that an executor adds to a status. Only its framework receives them. */
 export const statusDetails = z.object({
   data: z.base64().optional(),
   labels: labels.optional(),
@@ -72,12 +75,15 @@ const status = statusDetails
     ]),
     uuid: z.base64().min(1).max(64),
     message: z.string().optional(),
-    /** Mesos has more of them; the status counts without. */
+    /**
+     * Mesos has more reasons than we do. An unknown one is dropped, and the status is still
+     * accepted.
+     */
     reason: z.enum(taskReasons).optional().catch(undefined),
   })
   .refine(
     ({ data, labels }) => JSON.stringify([data, labels]).length <= limits.statusDetailsBytes,
-    `data and labels of ${limits.statusDetailsBytes} characters at most: send more as a MESSAGE`,
+    `data and labels can have at most ${limits.statusDetailsBytes} characters: send larger data as a MESSAGE`,
   );
 export type ExecutorStatus = z.output<typeof status>;
 
@@ -88,7 +94,7 @@ export const executorCall = z.discriminatedUnion('type', [
     type: z.literal('SUBSCRIBE'),
     ...caller,
     subscribe: z.object({
-      /** That it was given, and of which no update was acknowledged yet. */
+      /** Tasks that the executor received and for which no update has been acknowledged. */
       unacknowledged_tasks: z.array(z.object({ task_id: id })).default([]),
       unacknowledged_updates: z.array(z.object({ status })).default([]),
     }),
@@ -108,7 +114,7 @@ export interface MesosAgentInfo {
   readonly attributes: readonly MesosAttribute[];
 }
 
-/** Which executor a program is, and whose. Both name the id of the framework. */
+/** Identifies a custom executor and its framework. Both infos contain the framework id. */
 export interface ExecutorProgram {
   readonly executor_info: ExecutorInfo;
   readonly framework_info: FrameworkInfo;
@@ -128,12 +134,12 @@ export type ExecutorEvent =
       readonly launch_group: { readonly task_group: { readonly tasks: readonly TaskInfo[] } };
     }
   | { readonly type: 'KILL'; readonly kill: Pick<TaskInfo, 'task_id' | 'kill_policy'> }
-  /** The update is on the disk of the agent. */
+  /** The agent has checkpointed the update. */
   | {
       readonly type: 'ACKNOWLEDGED';
       readonly acknowledged: Pick<ExecutorStatus, 'task_id' | 'uuid'>;
     }
   | { readonly type: 'MESSAGE'; readonly message: { readonly data: string } }
   | { readonly type: 'SHUTDOWN' }
-  /** This subscription is over. */
+  /** The subscription has ended. */
   | { readonly type: 'ERROR'; readonly error: { readonly message: string } };

@@ -1,34 +1,38 @@
 /**
- * What frameworks and the leading master say to each other: the calls and events of Mesos' scheduler API by their v1
- * names and fields (include/mesos/v1/scheduler/scheduler.proto), in the JSON form of protocol buffers: enums by name,
- * bytes in base64, ids as `{value}`. Unknown fields are ignored, as Mesos does.
+ * The scheduler API between frameworks and the leading master: the calls and events of Mesos' v1
+ * API (include/mesos/v1/scheduler/scheduler.proto) in the JSON mapping of protocol buffers, with
+ * enums by name, bytes in base64 and ids as `{value}`. As in Mesos, unknown fields are ignored.
  *
- * What Mesos does not have, and frameworks may leave alone:
- * - `SUBSCRIBE` names in `events` the inbox that gets the events, one that was not used before, and is answered with a
- *   `stream_id` (who subscribes again may count in the last token of the inbox: a number that comes behind a greater one
- *   is late, and refused); every other call carries it, as HTTP clients of Mesos do with `Mesos-Stream-Id`.
- * - Events carry `sequence`, which grows by one: who misses one subscribes again under the same id. Calls may carry one
- *   that grows from call to call of a subscription: a call that the network delivers twice is then carried out once.
- * - `REQUEST` may say more of what is wanted (`id`, `queue`, `priority`, `order`, `constraints`): the allocator then
- *   keeps it in its queues, and an offer says in `requests` which of them it is for.
- * - `EXPLAIN`, `READ_OUTPUT`, `FOLLOW_OUTPUT` and `ATTACH` ask about a task or a request, and are answered.
- * - `EXEC` runs a further command inside a running task, with the fields and the answer of `mz.task.exec`.
- * - `SIGNAL` sends a signal to a running task, and is answered when its agent has done so.
+ * Extensions to Mesos:
+ *
+ * `SUBSCRIBE` names an unused inbox for the events in `events`, and returns a `stream_id` that
+ * every other call must carry, like `Mesos-Stream-Id` over HTTP. If the inbox's last token is a
+ * counter, a SUBSCRIBE with a lower number than an earlier one is rejected as stale.
+ *
+ * Events carry a consecutive `sequence`; a framework that detects a gap resubscribes with the same
+ * id. Calls may carry an increasing `sequence`, which the master uses to discard duplicates.
+ *
+ * `REQUEST` may include `id`, `role`, `priority`, `order` and `constraints`. The allocator then
+ * queues the request, and an offer lists the requests that it satisfies in `requests`.
+ *
+ * `EXPLAIN`, `READ_OUTPUT`, `FOLLOW_OUTPUT` and `ATTACH` query a task or request. `EXEC` runs a
+ * command inside a running task, like `mz.task.exec`. `SIGNAL` signals a running task, and replies
+ * once its agent has done so.
  */
 
 import { z } from 'zod';
-import type { CheckStatus } from '../agents/check-results.ts';
-import { checkExec, type ExecReply, execFields } from '../agents/inside-api.ts';
-import { volumeName } from '../agents/volume-api.ts';
 import { limits } from '../core/limits.ts';
-import type { MesosAttribute, MesosResource } from '../resources/entries.ts';
-import { mesosResources, roleName } from '../resources/entries.ts';
+import { constraints } from '../resources/constraints.ts';
+import type { MesosAttribute, MesosResource } from '../resources/mesos-resources.ts';
+import { mesosResources, roleName } from '../resources/mesos-resources.ts';
+import { volumeName } from '../resources/volumes.ts';
+import type { CheckStatus } from '../tasks/check-results.ts';
+import { type ExecReply, execFields, validateExecRequest } from '../tasks/exec-api.ts';
 import type { ContainerStatus } from '../tasks/spec/container-info.ts';
 import { id, idValue, nanoseconds, signalFields } from '../tasks/spec/task-info.ts';
 import type { ExplainReply, TaskReplies, Used } from '../tasks/task-api.ts';
 import { gang } from '../tasks/task-request.ts';
 import type { TaskReason, TaskState } from '../tasks/task-states.ts';
-import { constraints } from './constraints.ts';
 import { messageData, type StatusDetails } from './executor-api.ts';
 import {
   frameworkDescription,
@@ -42,48 +46,60 @@ import { type OperationStatus, operation } from './operation-api.ts';
 export { type TaskInfo, taskInfo } from '../tasks/spec/task-info.ts';
 export { type FrameworkInfo, frameworkInfo, rolesOf } from './framework-info.ts';
 
-/** Only what the framework asked for by REQUEST is offered to it. */
+/** A framework capability: the framework is offered only what it has requested with REQUEST. */
 export const REQUESTED_OFFERS = 'REQUESTED_OFFERS';
 
 const filters = z.object({
-  /** As in Mesos a negative number stands for the master's default, and more than its greatest for that. */
+  /** As in Mesos, a negative value selects the master's default, and large values are capped. */
   refuse_seconds: z.preprocess(withoutInfinity, z.number()).optional(),
 });
 export type Filters = z.output<typeof filters>;
 
-/** Resources that the framework waits for. Without `id` it is a hint, which changes nothing. */
+/** A request for resources. Without an `id` it is only a hint, and has no effect. */
 const request = z.object({
   id: idValue.optional(),
   agent_id: id.optional(),
   resources: mesosResources.optional(),
-  /** How many ports, of whatever numbers; `resources` cannot say that. */
+  /** The number of arbitrary ports, which `resources` cannot express. */
   port_count: z.int().min(0).max(1000).default(0),
-  /** Amounts that depend on the agent (resources/unnamed.ts); the offer says what they came to. */
+  /**
+   * Amounts that default according to the agent's size. The offer contains the resulting values.
+   */
   unnamed: z.object({ cpus: z.boolean(), mem: z.boolean() }).optional(),
-  /** On the agent that has these, of `mz.volume.create`. */
+  /** Restricts the request to the agent that has these volumes (`mz.volume.create`). */
   volumes: z.array(volumeName).max(limits.volumesPerTask).optional(),
-  /** The same as `role`, by its former name. */
+  /** A synonym of `role`, as in task requests. */
   queue: z.string().min(1).max(128).optional(),
   role: roleName.optional(),
-  /** Who has submitted it: for bounds that roles have for each user. Of a user's framework it is always its owner. */
+  /**
+   * The submitting user, for per-user quotas. For a user's framework it is always the framework's
+   * owner.
+   */
   user: z.string().min(1).max(128).optional(),
-  /** That its task will run as: an agent without root takes only its own. */
+  /** The account that the task will run as. An agent without root accepts only its own. */
   account: z.string().min(1).max(256).optional(),
-  /** For the constraints `unique` and `atMost`: what counts as the same. */
+  /** Requests of the same kind count together for the constraints `unique` and `atMost`. */
   kind: z.string().min(1).max(256).optional(),
   placement: z.enum(['pack', 'spread']).optional(),
-  /** On an empty agent, with all its cpus and memory. */
+  /** Requires an idle agent, and allocates all its cpus and memory. */
   exclusive: z.boolean().optional(),
-  /** Of the bundled frameworks: others accept offers of several agents. */
+  /**
+   * Bundled frameworks only. Other frameworks build a gang by accepting offers of several agents.
+   */
   gang: gang.optional(),
   priority: z.int().min(-1_000_000).max(1_000_000).default(0),
-  /** Smaller goes first within a priority: of the bundled frameworks. Others stand behind all that came before them. */
+  /**
+   * Bundled frameworks only: within a priority, lower values go first. Requests of other frameworks
+   * are FIFO.
+   */
   order: z.int().min(0).default(0),
   constraints,
 });
 export type ResourcesRequest = z.output<typeof request>;
 
-/** Without any: all of the framework. Mesos' documentation writes a single one as `role`. */
+/**
+ * No roles means all roles of the framework. Mesos' documentation writes a single one as `role`.
+ */
 const someRoles = z
   .object({ role: roleName.optional(), roles: roleNames.optional() })
   .refine(({ role, roles }) => role === undefined || roles === undefined, NOT_BOTH)
@@ -93,12 +109,14 @@ const inverseAnswer = z.object({
   inverse_offer_ids: z.array(id).max(1000),
   filters: filters.optional(),
 });
-/** A bundled framework says for whom it asks; others ask for their owner. */
+/**
+ * The user on whose behalf a bundled framework calls. Other frameworks always act for their owner.
+ */
 const visitor = z.string().optional();
 const taskReference = z.object({ task_id: id, agent_id: id.optional() });
 const operationReference = z.object({ operation_id: id, agent_id: id.optional() });
 const executorReference = z.object({ executor_id: id, agent_id: id });
-/** In every call but SUBSCRIBE. */
+/** The fields of every call except SUBSCRIBE. */
 const subscribed = {
   framework_id: frameworkId,
   stream_id: z.string().min(1).max(128),
@@ -110,10 +128,10 @@ export const frameworkCall = z.discriminatedUnion('type', [
     type: z.literal('SUBSCRIBE'),
     framework_id: frameworkId.optional(),
     subscribe: frameworkDescription,
-    /** Inbox of the framework's connection, for this subscription alone. */
+    /** An inbox of the framework's connection, used only for this subscription. */
     events: z.string().min(1).max(256),
   }),
-  /** The whole description again; user, checkpoint and principal stay what they are. */
+  /** Replaces the whole framework info. User, checkpoint and principal cannot change. */
   z.object({
     type: z.literal('UPDATE_FRAMEWORK'),
     ...subscribed,
@@ -167,7 +185,7 @@ export const frameworkCall = z.discriminatedUnion('type', [
   z.object({
     type: z.literal('RECONCILE'),
     ...subscribed,
-    /** Empty: all that has not ended. */
+    /** An empty list reconciles all non-terminal tasks (implicit reconciliation). */
     reconcile: z.object({ tasks: z.array(taskReference).max(10_000).default([]) }),
   }),
   z.object({
@@ -178,7 +196,7 @@ export const frameworkCall = z.discriminatedUnion('type', [
   z.object({
     type: z.literal('RECONCILE_OPERATIONS'),
     ...subscribed,
-    /** Empty: all whose status is not acknowledged. */
+    /** An empty list reconciles all operations with an unacknowledged status. */
     reconcile_operations: z.object({
       operations: z.array(operationReference).max(10_000).default([]),
     }),
@@ -188,20 +206,22 @@ export const frameworkCall = z.discriminatedUnion('type', [
     ...subscribed,
     request: z.object({
       requests: z.array(request).max(1000).default([]),
-      /** Ids of requests that are not wanted any more. */
+      /** The ids of the requests to withdraw. */
       withdraw: z.array(idValue).max(1000).default([]),
     }),
   }),
   z.object({
     type: z.literal('EXPLAIN'),
     ...subscribed,
-    /** Of a request that waits, of a launched task, or of a request that is not made: where would it go? */
+    /** Explains a pending request, a launched task, or the placement of a hypothetical request. */
     explain: z.object({
       request_id: idValue.optional(),
       task_id: id.optional(),
       request: request.optional(),
-      /** With `request_id`: those ahead of it are not counted, which costs a look at each. */
-      without_place: z.boolean().optional(),
+      /**
+       * With `request_id`: skips computing the queue position, which visits every request ahead.
+       */
+      skip_queue_position: z.boolean().optional(),
     }),
   }),
   z.object({
@@ -209,7 +229,10 @@ export const frameworkCall = z.discriminatedUnion('type', [
     ...subscribed,
     read_output: z.object({
       task_id: id,
-      /** Needed once the end of the task is acknowledged: the agent keeps the output for a while. */
+      /**
+       * Required after the terminal update has been acknowledged. The agent keeps the output for a
+       * while.
+       */
       agent_id: id.optional(),
       stream: z.enum(['stdout', 'stderr']).default('stdout'),
       offset: z.int().min(0).default(0),
@@ -219,7 +242,10 @@ export const frameworkCall = z.discriminatedUnion('type', [
   z.object({
     type: z.literal('FOLLOW_OUTPUT'),
     ...subscribed,
-    /** A bundled framework says under which name and for which owners the output is published; others are told in the answer. */
+    /**
+     * A bundled framework chooses the topic and the users for whom the output is published. Other
+     * frameworks get the topic in the reply.
+     */
     follow_output: z.object({
       task_id: id,
       agent_id: id.optional(),
@@ -234,7 +260,7 @@ export const frameworkCall = z.discriminatedUnion('type', [
   z.object({
     type: z.literal('EXEC'),
     ...subscribed,
-    exec: z.object({ task_id: id, visitor, ...execFields }).superRefine(checkExec),
+    exec: z.object({ task_id: id, visitor, ...execFields }).superRefine(validateExecRequest),
   }),
   z.object({
     type: z.literal('SIGNAL'),
@@ -243,24 +269,29 @@ export const frameworkCall = z.discriminatedUnion('type', [
   }),
 ]);
 export type FrameworkCall = z.output<typeof frameworkCall>;
-/** As a framework may write it, with defaults left out. */
+/** A call in which fields with defaults may be omitted. */
 export type FrameworkCallInput = z.input<typeof frameworkCall>;
 export type CallType = FrameworkCall['type'];
 type CallOf<Type extends CallType> = Extract<FrameworkCall, { type: Type }>;
 export type AcceptCall = CallOf<'ACCEPT'>;
 
-/** What a call is answered with; `{}` says that it was taken, what comes of it is told by events. */
+/**
+ * The reply to each call. Other calls return `{}` when accepted, and their outcome arrives as
+ * events.
+ */
 export interface CallReplies {
   readonly SUBSCRIBE: {
     readonly framework_id: { readonly value: string };
     readonly stream_id: string;
   };
-  /** Without `why` there is nothing to be said beyond the task's state. */
+  /** `why` is absent if there is nothing to add to the task's state. */
   readonly EXPLAIN: Partial<Omit<ExplainReply, 'taskId' | 'state'>> & {
-    /** Where a request that is not made would go. */
+    /** Where a hypothetical request would be placed. */
     readonly would_run_on?: { readonly agentId: string; readonly hostname: string };
   };
-  /** `data` in MessagePack, and in JSON where the bytes are UTF-8; else `dataBase64`. */
+  /**
+   * Has `data` in MessagePack, and in JSON if the bytes are valid UTF-8; otherwise `dataBase64`.
+   */
   readonly READ_OUTPUT: TaskReplies['output'];
   /** The output is published on `mz.task.logs.<topic>.<stream>`. */
   readonly FOLLOW_OUTPUT: {
@@ -269,7 +300,7 @@ export interface CallReplies {
     readonly stdout_offset: number;
     readonly stderr_offset: number;
   };
-  /** On `subject` the task's agent hears its input, as protocol/agents/attachment.ts has it. */
+  /** The subject on which the task's agent receives the messages of an attached client. */
   readonly ATTACH: { readonly subject: string };
   readonly EXEC: ExecReply;
 }
@@ -288,21 +319,21 @@ export interface Offer {
   readonly hostname: string;
   readonly resources: readonly MesosResource[];
   readonly attributes: readonly MesosAttribute[];
-  /** Those of the framework that are there: their resources are not needed again. */
+  /** The framework's executors on this agent, whose resources are already allocated. */
   readonly executor_ids?: readonly Value[];
   readonly unavailability?: InverseOffer['unavailability'];
-  /** The role in which it is offered. */
+  /** The role to which the resources are offered. */
   readonly allocation_info: { readonly role: string };
-  /** What of it is meant for which request. */
+  /** The requests that this offer satisfies, each with its share of the resources. */
   readonly requests?: readonly {
     readonly id: string;
     readonly resources: readonly MesosResource[];
-    /** Which part of a gang. */
+    /** The rank within a gang. */
     readonly rank: number;
   }[];
 }
 
-/** Can the framework do without this agent? Its machine is to be maintained then. */
+/** Asks a framework to vacate an agent whose host is scheduled for maintenance. */
 export interface InverseOffer extends Pick<Offer, 'id' | 'framework_id' | 'agent_id'> {
   readonly unavailability: {
     readonly start: { readonly nanoseconds: number };
@@ -317,11 +348,11 @@ export interface ExecutorMessage {
   readonly data: string;
 }
 
-/** An agent is gone; with `executor_id` that executor has ended. */
+/** An agent was removed or, with `executor_id`, an executor has terminated. */
 export interface Failure {
   readonly agent_id: Value;
   readonly executor_id?: Value;
-  /** As waitpid(2) has it: 256 times the exit code, or the number of the signal. */
+  /** The status from waitpid(2): 256 × the exit code, or the signal number. */
   readonly status?: number;
 }
 
@@ -333,19 +364,24 @@ export interface TaskStatus extends Readonly<StatusDetails> {
   readonly source: 'SOURCE_MASTER' | 'SOURCE_AGENT' | 'SOURCE_EXECUTOR';
   readonly reason?: TaskReason;
   readonly message?: string;
-  /** To be acknowledged; without one the master does not repeat it. 16 bytes in base64. */
+  /** 16 bytes in base64. A status with a uuid is resent until it is acknowledged. */
   readonly uuid?: string;
   /** Seconds since 1970. */
   readonly timestamp: number;
-  /** Of one that runs, once its health check has counted; false too where it was killed for that. */
+  /**
+   * The health check result of a running task; also false for a task that was killed as unhealthy.
+   */
   readonly healthy?: boolean;
   readonly check_status?: CheckStatus;
-  /** Once its agent has told of it. */
+  /** Set once the agent has reported it. */
   readonly container_status?: ContainerStatus;
-  /** Ours: of a process that has ended. */
+  /** Mesozoo extension: set when the process has exited. */
   readonly exit_code?: number;
   readonly signal?: string;
-  /** Ours: its program is not there, or not executable; `exit_code` is what a shell says then. */
+  /**
+   * Mesozoo extension: the program is missing or not executable. `exit_code` is then the code that
+   * a shell would return.
+   */
   readonly not_executed?: boolean;
   readonly used?: Used | undefined;
 }
@@ -383,8 +419,13 @@ export type FrameworkEvent = { readonly sequence?: number } & (
     }
   | { readonly type: 'FAILURE'; readonly failure: Failure }
   | { readonly type: 'MESSAGE'; readonly message: ExecutorMessage }
-  /** The subscription is over: do not subscribe again under this id before a person has looked. */
+  /**
+   * The subscription has ended. Do not resubscribe with this id until an operator has investigated.
+   */
   | { readonly type: 'ERROR'; readonly error: { readonly message: string } }
-  /** Published with a reply subject: an answer, however empty, says that the framework is there. */
+  /**
+   * Published with a reply subject. Any reply, even an empty one, shows that the framework is
+   * alive.
+   */
   | { readonly type: 'HEARTBEAT' }
 );

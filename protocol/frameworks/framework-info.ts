@@ -1,10 +1,12 @@
-/** What a framework says of itself, in Mesos' fields: when it subscribes, and whenever something of it has changed. */
+/**
+ * The schema of Mesos' `FrameworkInfo`, which a framework sends in SUBSCRIBE and UPDATE_FRAMEWORK.
+ */
 import { z } from 'zod';
-import { DEFAULT_ROLE, roleNamed } from '../cluster/role-names.ts';
-import { labels, roleName } from '../resources/entries.ts';
+import { labels, roleName } from '../resources/mesos-resources.ts';
+import { DEFAULT_ROLE, normalizeRole } from '../resources/role-names.ts';
 import { offerConstraints } from './offer-constraints.ts';
 
-/** A framework's id is the name of a znode. */
+/** A framework id is used as a znode name. */
 export const frameworkId = z.object({
   value: z
     .string()
@@ -17,7 +19,7 @@ export const frameworkId = z.object({
 const YEAR_SECONDS = 31_536_000;
 const atMostAYear = (seconds: number) => Math.min(seconds, YEAR_SECONDS);
 
-/** MessagePack and protobuf can say "for ever", which is more than a year too. */
+/** MessagePack and protobuf can encode Infinity; clamp it to a finite number. */
 export const withoutInfinity = (seconds: unknown) =>
   typeof seconds === 'number'
     ? Math.max(-Number.MAX_VALUE, Math.min(seconds, Number.MAX_VALUE))
@@ -28,7 +30,7 @@ export const roleNames = z
   .array(roleName)
   .max(ROLES_MAX)
   .superRefine((names, context) => {
-    const roles = names.map(roleNamed);
+    const roles = names.map(normalizeRole);
     for (const [index, role] of roles.entries())
       if (roles.indexOf(role) < index)
         context.addIssue({ code: 'custom', path: [index], message: 'the role is named twice' });
@@ -38,7 +40,7 @@ export const NOT_BOTH = { path: ['role'], message: 'give either "role" or "roles
 const leastAmounts = z.object({
   quantities: z.record(z.string().max(64), z.object({ value: z.number().min(0) })),
 });
-/** It wants offers that have all amounts of one of these. */
+/** The framework wants only offers that contain all quantities of at least one entry. */
 const offerFilters = z.object({
   min_allocatable_resources: z
     .object({ quantities: z.array(leastAmounts).max(32).default([]) })
@@ -50,7 +52,10 @@ export const frameworkInfo = z
     user: z.string().max(64),
     name: z.string().max(256),
     id: frameworkId.optional(),
-    /** Seconds for which the tasks of a disconnected framework are kept. Some say "for ever" by a huge number. */
+    /**
+     * Seconds for which the tasks of a disconnected framework are kept. Huge values, meant as
+     * "forever", are capped at one year.
+     */
     failover_timeout: z
       .preprocess(withoutInfinity, z.number().min(0))
       .transform(atMostAYear)
@@ -70,25 +75,25 @@ export const frameworkInfo = z
   })
   .refine(({ role, roles = [] }) => role === undefined || roles.length === 0, NOT_BOTH);
 export type FrameworkInfo = z.output<typeof frameworkInfo>;
-/** As a framework writes it, with defaults left out. */
+/** A framework info in which fields with defaults may be omitted. */
 export type FrameworkInfoInput = z.input<typeof frameworkInfo>;
 
-/** As in Mesos a framework with MULTI_ROLE that names no role is in none, and is never offered anything. */
+/** As in Mesos, a MULTI_ROLE framework that lists no roles has none, and receives no offers. */
 export function rolesOf({
   role,
   roles = [],
   capabilities = [],
 }: FrameworkInfoInput): readonly string[] {
-  if (roles.length > 0) return roles.map(roleNamed);
+  if (roles.length > 0) return roles.map(normalizeRole);
   const isInNone = role === undefined && capabilities.some(({ type }) => type === 'MULTI_ROLE');
-  return isInNone ? [] : [roleNamed(role ?? DEFAULT_ROLE)];
+  return isInNone ? [] : [normalizeRole(role ?? DEFAULT_ROLE)];
 }
 
-/** What SUBSCRIBE and UPDATE_FRAMEWORK say. */
+/** The body of SUBSCRIBE and UPDATE_FRAMEWORK. */
 export const frameworkDescription = z
   .object({
     framework_info: frameworkInfo,
-    /** Those of its roles in which it wants no offers for now. */
+    /** The framework's roles that should get no offers for now. */
     suppressed_roles: roleNames.optional(),
     offer_constraints: offerConstraints.optional(),
   })
@@ -96,7 +101,7 @@ export const frameworkDescription = z
     const roles = rolesOf(framework_info);
     const message = `the framework is not in this role: it is in ${roles.join(', ') || 'none'}`;
     const check = (name: string, ...path: PropertyKey[]) => {
-      if (!roles.includes(roleNamed(name))) context.addIssue({ code: 'custom', path, message });
+      if (!roles.includes(normalizeRole(name))) context.addIssue({ code: 'custom', path, message });
     };
     for (const [index, name] of suppressed_roles.entries()) check(name, 'suppressed_roles', index);
     for (const name of Object.keys(offer_constraints?.role_constraints ?? {}))

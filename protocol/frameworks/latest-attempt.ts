@@ -1,6 +1,7 @@
 /**
- * An attempt's id is `<task>.<when>.<number>`. A master that has forgotten an attempt knows what stands for its task, and
- * asks the agent for the latest one: `<task>.latest`, which is no attempt's id.
+ * An alias for a task's latest attempt. Attempt ids have the form `<task>.<time>.<number>`. A
+ * master that no longer knows an attempt asks the agent for `<task>.latest`, which is never a real
+ * attempt id.
  */
 import type { AttemptId } from '../core/ids.ts';
 
@@ -10,12 +11,12 @@ export function latestAttemptOf(task: string): AttemptId {
   return `${task}${LATEST}` as AttemptId;
 }
 
-/** Which of those that are known is meant; any other id means itself. */
+/** Resolves the alias among the known attempt ids. Any other id is returned unchanged. */
 export function findAttempt(asked: AttemptId, known: Iterable<string>): AttemptId {
   if (!asked.endsWith(LATEST)) return asked;
   const beginning = asked.slice(0, 1 - LATEST.length);
   let latest: string = asked;
-  // The time has as many digits in all of them.
+  // String comparison works, because the time has a fixed width.
   for (const id of known)
     if (id.startsWith(beginning) && (latest === asked || id > latest)) latest = id;
   return latest as AttemptId;

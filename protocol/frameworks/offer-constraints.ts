@@ -1,12 +1,15 @@
 /**
- * Which agents a framework wants to be offered, role by role, in Mesos' fields: those for which all constraints of one of
- * the groups hold. A role that is not named takes all.
+ * Mesos' offer constraints: per role, a framework is offered only agents that satisfy all
+ * constraints of at least one group. A role without constraints is offered all agents.
  */
 import { RE2JS } from 're2js';
 import { z } from 'zod';
-import { roleName } from '../resources/entries.ts';
+import { roleName } from '../resources/mesos-resources.ts';
 
-/** Of one framework: each is tried on every agent, and each pattern is compiled. */
+/**
+ * Limits per framework. Every constraint is evaluated for every agent, and every pattern is
+ * compiled.
+ */
 const CONSTRAINTS_MAX = 2000;
 const PATTERNS_MAX = 32;
 const PATTERN_PROGRAM_MAX = 1000;
@@ -15,7 +18,7 @@ const hasOneField = (fields: object) =>
   Object.values(fields).filter((value) => value !== undefined).length === 1;
 const present = z.object({}).optional();
 const text = z.object({ value: z.string().max(1024) }).optional();
-/** For the whole value, as RE2 has them. */
+/** An RE2 pattern that must match the whole value. */
 const pattern = z.object({ regex: z.string().max(256) }).optional();
 
 const attributeConstraint = z.object({
@@ -46,7 +49,7 @@ export const offerConstraints = z
     role_constraints: z.record(roleName, z.object({ groups: z.array(group).min(1) })).default({}),
   })
   .superRefine(({ role_constraints }, context) => {
-    // A pattern that is too long is not compiled.
+    // Do not compile patterns that already failed the length check.
     if (context.issues.length > 0) return;
     const groups = Object.values(role_constraints).flatMap((one) => one.groups);
     const problem = problemOf(groups.flatMap((one) => one.attribute_constraints));
@@ -65,7 +68,7 @@ function problemOf(all: readonly AttributeConstraint[]): string | undefined {
       if (RE2JS.compile(regex).programSize() > PATTERN_PROGRAM_MAX)
         return `the pattern '${regex}' is too complex`;
     } catch {
-      return `'${regex}' is no regular expression as RE2 has them`;
+      return `'${regex}' is not a valid RE2 regular expression`;
     }
   return undefined;
 }

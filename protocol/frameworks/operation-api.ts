@@ -1,7 +1,10 @@
-/** What a framework does with its offers in an ACCEPT, and what it is told of an operation that it has given an `id`. */
+/**
+ * The offer operations of an ACCEPT call, and the status that is reported for an operation with an
+ * `id`.
+ */
 import { z } from 'zod';
 import { limits } from '../core/limits.ts';
-import { type MesosResource, mesosResources } from '../resources/entries.ts';
+import { type MesosResource, mesosResources } from '../resources/mesos-resources.ts';
 import { id } from '../tasks/spec/task-info.ts';
 
 const resources = z.object({ resources: mesosResources });
@@ -12,7 +15,7 @@ export const operation = z.discriminatedUnion('type', [
     type: z.literal('LAUNCH'),
     launch: z.object({ task_infos: z.array(z.unknown()).max(limits.launchesPerAccept) }),
   }),
-  /** All or none. What is wrong with the executor or a task is told by an update of each. */
+  /** Launches all tasks or none. Validation errors are reported by an update for each task. */
   z.object({
     type: z.literal('LAUNCH_GROUP'),
     launch_group: z.object({
@@ -20,10 +23,10 @@ export const operation = z.discriminatedUnion('type', [
       task_group: z.object({ tasks: z.array(z.unknown()).min(1).max(limits.tasksPerGroup) }),
     }),
   }),
-  /** Reserved disk, each entry with `disk`. */
+  /** Each entry is reserved disk with a `disk` field. */
   z.object({ type: z.literal('CREATE'), id: id.optional(), create: volumes }),
   z.object({ type: z.literal('DESTROY'), id: id.optional(), destroy: volumes }),
-  /** Each resource says in `reservations` for which role. */
+  /** Each resource names its role in `reservations`. */
   z.object({ type: z.literal('RESERVE'), id: id.optional(), reserve: resources }),
   z.object({ type: z.literal('UNRESERVE'), id: id.optional(), unreserve: resources }),
 ]);
@@ -35,11 +38,11 @@ export interface OperationStatus {
   readonly operation_id: Id;
   readonly state: 'OPERATION_FINISHED' | 'OPERATION_ERROR' | 'OPERATION_UNKNOWN';
   readonly message?: string;
-  /** What it has made. */
+  /** The resources that the operation produced. */
   readonly converted_resources?: readonly MesosResource[];
-  /** The role in which that was offered. */
+  /** The role to which the resources were offered. */
   readonly role?: string;
-  /** To be acknowledged; without one the master does not repeat it. 16 bytes in base64. */
+  /** 16 bytes in base64. A status with a uuid is resent until it is acknowledged. */
   readonly uuid?: Id;
   readonly agent_id?: Id;
 }

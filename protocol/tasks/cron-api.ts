@@ -1,8 +1,15 @@
-/** Schedules as NATS clients keep them (public): `mz.cron.<name>`. A schedule submits one task request again and again. */
+/** The public endpoints `mz.cron.<name>`. A schedule submits the same task request periodically. */
 import { z } from 'zod';
-import { readOwnedName } from '../auth/owned-names.ts';
+import { parseQualifiedName } from '../auth/owned-names.ts';
+import {
+  auditName,
+  defineEndpoint,
+  type EndpointReplies,
+  replyType,
+  requestSchemas,
+} from '../core/endpoint.ts';
 import { limits } from '../core/limits.ts';
-import type { BroughtView } from './task-api.ts';
+import type { PayloadView } from './task-api.ts';
 import { submitRequest, type TaskRequest } from './task-request.ts';
 import type { TaskState } from './task-states.ts';
 
@@ -11,12 +18,12 @@ const id = z
   .string()
   .max(256)
   .refine(
-    (text) => name.safeParse(readOwnedName(text).name).success,
+    (text) => name.safeParse(parseQualifiedName(text).name).success,
     'the name of a schedule, or NAME@OWNER',
   )
-  .describe("Of the schedule; another's is NAME@OWNER");
+  .describe("The schedule's name; NAME@OWNER for another user's");
 
-/** They speak of one moment, one client or one other task. */
+/** Request fields that make sense only for a single submission. */
 const OF_ONE_RUN = [
   'idempotencyKey',
   'dependsOn',
@@ -30,29 +37,31 @@ const add = z
   .strictObject({
     name: name
       .optional()
-      .describe('Of the schedule, unique among those of its owner; without it that of its task'),
+      .describe("The schedule's name, unique per owner; default: the task's name"),
     schedule: z
       .string()
       .min(1)
       .max(256)
       .describe(
-        'As in crontab(5): `30 2 * * mon-fri`, `@daily`; of six fields the first is seconds',
+        'As in crontab(5): `30 2 * * mon-fri`, `@daily`; with six fields, the first is seconds',
       ),
     timeZone: z
       .string()
       .min(1)
       .max(64)
       .default('UTC')
-      .describe('By its IANA name: `Europe/Berlin`'),
+      .describe('An IANA time zone name: `Europe/Berlin`'),
     missed: z
       .enum(['once', 'skip'])
       .default('once')
-      .describe('Runs that were due while no master led: one is made up for all of them, or none'),
+      .describe('Runs that were due while there was no leader: run once to catch up, or skip them'),
     overlap: z
       .boolean()
       .default(false)
-      .describe('A run may start while the one before still runs; else it is skipped'),
-    replace: z.boolean().default(false).describe('Takes the place of a schedule of this name'),
+      .describe(
+        'Lets a run start while the previous one is still running; otherwise it is skipped',
+      ),
+    replace: z.boolean().default(false).describe('Replaces an existing schedule of this name'),
     task: submitRequest.describe(`As for \`task.submit\`, without ${OF_ONE_RUN.join(', ')}`),
   })
   .superRefine(({ task }, context) => {
@@ -60,41 +69,98 @@ const add = z
       if (OF_ONE_RUN.includes(field) && [value ?? []].flat().length > 0)
         context.addIssue({
           code: 'custom',
-          message: `task.${field} speaks of one run, and a schedule has many: leave it out`,
+          message: `task.${field} applies to a single run and cannot be used in a schedule: remove it`,
         });
   });
 export type ScheduleRequest = z.output<typeof add>;
 export type ScheduleInput = z.input<typeof add>;
 
-export const cronRequests = {
-  add,
-  get: z.strictObject({ name: id }),
-  list: z.strictObject({
-    after: id.optional().describe('The last `id` of the page before'),
-    limit: z.int().min(1).max(limits.listPage).default(100).describe('In a page, at most'),
+export const cronEndpoints = {
+  'cron.add': defineEndpoint({
+    description: 'Adds a schedule, which submits a task whenever it is due.',
+    request: add,
+    reply: replyType<ScheduleView>(),
+    permission: ({ task }) => ({ right: 'submit', role: task.queue }),
+    audit: auditName,
+    webUi: false,
+    maxBytes: limits.submissionBytes,
   }),
-  remove: z.strictObject({ name: id }),
-  pause: z.strictObject({ name: id }),
-  resume: z.strictObject({ name: id }),
-} as const;
+  'cron.get': defineEndpoint({
+    description: 'Returns a schedule with its next and last run.',
+    request: z.strictObject({ name: id }),
+    reply: replyType<ScheduleView>(),
+    permission: 'user',
+    audit: 'none',
+    webUi: false,
+    maxBytes: limits.submissionBytes,
+  }),
+  'cron.list': defineEndpoint({
+    description: 'Lists schedules, in pages.',
+    request: z.strictObject({
+      after: id.optional().describe('The last `id` of the previous page'),
+      limit: z
+        .int()
+        .min(1)
+        .max(limits.listPage)
+        .default(100)
+        .describe('Maximum number of schedules per page'),
+    }),
+    reply: replyType<{ schedules: ScheduleView[]; more: boolean }>(),
+    permission: 'user',
+    audit: 'none',
+    webUi: false,
+    maxBytes: limits.submissionBytes,
+  }),
+  'cron.remove': defineEndpoint({
+    description: 'Removes a schedule; the tasks that it has submitted keep running.',
+    request: z.strictObject({ name: id }),
+    /** Describes the removed schedule. */
+    reply: replyType<ScheduleView>(),
+    permission: 'object',
+    audit: auditName,
+    webUi: false,
+    maxBytes: limits.submissionBytes,
+  }),
+  'cron.pause': defineEndpoint({
+    description: 'Pauses a schedule until it is resumed.',
+    request: z.strictObject({ name: id }),
+    reply: replyType<ScheduleView>(),
+    permission: 'object',
+    audit: auditName,
+    webUi: false,
+    maxBytes: limits.submissionBytes,
+  }),
+  'cron.resume': defineEndpoint({
+    description: 'Resumes a paused schedule at its next due time.',
+    request: z.strictObject({ name: id }),
+    reply: replyType<ScheduleView>(),
+    permission: 'object',
+    audit: auditName,
+    webUi: false,
+    maxBytes: limits.submissionBytes,
+  }),
+};
+
+export const cronRequests = requestSchemas(cronEndpoints);
+export type CronReplies = EndpointReplies<typeof cronEndpoints>;
 export type CronRequestName = keyof typeof cronRequests;
 
 /** Times are milliseconds since 1970. */
 export interface ScheduleView
   extends Pick<ScheduleRequest, 'schedule' | 'timeZone' | 'missed' | 'overlap'> {
-  /** By which the caller names it: his own by its name, another's as `name@owner`. */
+  /** The name for the caller's own schedule, and `name@owner` for another user's. */
   readonly id: string;
   readonly name: string;
   readonly owner: string;
   readonly task: TaskRequest;
-  /** It is another's: `task` says only when and where it runs. */
+  /** Set for another user's schedule: `task` has only the scheduling fields. */
   readonly withheld?: true;
-  readonly brought?: BroughtView;
+  readonly brought?: PayloadView;
   readonly addedAtMs: number;
   readonly paused: boolean;
-  /** Missing while it is paused, and when its last year is over. */
+  /** Absent while the schedule is paused, or if it will never be due again. */
   readonly nextAtMs?: number;
-  /** How many tasks it has submitted. */
+  /** The number of tasks submitted so far. */
   readonly runs: number;
   readonly lastRun?: {
     readonly dueAtMs: number;
@@ -102,14 +168,4 @@ export interface ScheduleView
     readonly state: TaskState;
   };
   readonly lastSkipped?: { readonly dueAtMs: number; readonly why: string };
-}
-
-export interface CronReplies {
-  add: ScheduleView;
-  get: ScheduleView;
-  list: { schedules: ScheduleView[]; more: boolean };
-  /** As it was. Tasks that it has submitted go on. */
-  remove: ScheduleView;
-  pause: ScheduleView;
-  resume: ScheduleView;
 }

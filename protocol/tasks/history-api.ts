@@ -1,25 +1,25 @@
-/** What is told about tasks that have ended (public): the answers of `mz.task.usage` and `mz.task.history`. */
+/** Public types for the replies of `mz.task.usage` and `mz.task.history`. */
 
-/** Sums over tries, from their start to their end. */
+/** Resource usage, summed over attempts from their start to their end. */
 export interface Spent {
   readonly wallSeconds: number;
-  /** As it was measured. */
+  /** Measured CPU time. */
   readonly cpuSeconds: number;
-  /** What was asked for × wall time. */
+  /** Allocated amount × wall time. */
   readonly allocatedCpuSeconds: number;
   readonly allocatedMemMiBSeconds: number;
   readonly allocatedGpuSeconds: number;
 }
 
 export interface Usage extends Spent {
-  /** Of an array each element counts. */
+  /** Each element of an array counts as one task. */
   readonly tasks: number;
   readonly finished: number;
 }
 
-/** Of the tasks of one owner that ended on one day. */
+/** The usage of one owner's tasks that ended on one day. */
 export interface UsageRow extends Usage {
-  /** When the day began in UTC, since 1970. */
+  /** The start of the day in UTC, in ms since 1970. */
   readonly dayMs: number;
   readonly owner: string;
 }
@@ -27,28 +27,31 @@ export interface UsageRow extends Usage {
 export interface HistoryView {
   readonly keptMs: number;
   readonly bytesMax: number;
-  /** Ended tasks that the tree still has. */
+  /** The number of ended tasks that are not archived yet. */
   readonly tasksInTree: number;
-  /** Of the masters that are heard, the leader first. */
+  /** The replicas of the reachable masters, the leader's first. */
   readonly copies: readonly {
     readonly masterId: string;
     readonly tasks: number;
     readonly bytes: number;
-    /** Tasks that have left the tree and have not reached it. */
+    /** The number of archived tasks that this replica lacks. */
     readonly missing: number;
-    /** Why it cannot be written. */
+    /** The reason why the replica cannot be written. */
     readonly problem?: string | undefined;
   }[];
-  /** For people: what is wrong, and what to do. */
+  /** Human-readable problems, each with its remedy. */
   readonly warnings: readonly string[];
 }
 
 export const DAY_MS = 86_400_000;
 
-/** Begins the keys that a client makes up only in order to repeat a request safely: they need not hold for long. */
+/**
+ * The prefix of idempotency keys that clients generate only to retry a request safely. Such keys
+ * expire early.
+ */
 export const AUTOMATIC_KEY_PREFIX = 'mesozoo-auto/';
 
-/** Field by field. */
+/** Adds two usage records field by field. */
 export function sumOf<Sums extends Spent>(before: Sums | undefined, more: Sums): Sums {
   if (before === undefined) return more;
   const sum = { ...before } as Record<keyof Spent, number>;

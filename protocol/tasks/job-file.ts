@@ -1,4 +1,7 @@
-/** Job files (public): task requests that depend on each other by name. `docs/reference/job.schema.json` is made of this. */
+/**
+ * The public schema of job files: task requests that depend on each other by name.
+ * `docs/reference/job.schema.json` is generated from it.
+ */
 import { z } from 'zod';
 import { limits } from '../core/limits.ts';
 import { dependency, submitRequest } from './task-request.ts';
@@ -15,26 +18,28 @@ export const jobDependencies = z
   .max(limits.dependenciesPerTask)
   .default([])
   .describe(
-    'Names of tasks of this file that must have finished first; `{task, when, elements}` for another end, or elements of an array',
+    'Names of tasks in this file that must finish first; use `{task, when, elements}` for another outcome or for array elements',
   );
 
-/** No values: files are shared. */
+/** Only names, never values, because job files are shared. */
 export const jobSecrets = z
   .array(z.string(), { error: 'expected a list of names, as for --secret: [TOKEN, KEY=@key.pem]' })
   .default([])
-  .describe("As for --secret: `NAME` takes the submitter's variable, `NAME=@FILE` a file");
+  .describe(
+    "As for --secret: `NAME` reads the submitter's environment variable, `NAME=@FILE` reads a file",
+  );
 
-/** Keys at the top that mean nothing: a place for the anchors of YAML, as in Docker Compose. */
+/** Top-level keys that are ignored, to hold YAML anchors as in Docker Compose. */
 export const extensionKey = /^x-/;
 
 export function jobFileOf<Task extends z.ZodType>(task: Task) {
   return z.strictObject({
-    $schema: z.string().optional().describe('For editors: where this schema is'),
+    $schema: z.string().optional().describe('The location of this schema, for editors'),
     tasks: z.array(task).min(1).max(limits.tasksPerJob),
   });
 }
 
-/** In draft 7, which all editors read. */
+/** Generates JSON Schema draft 7, which all editors support. */
 export function jobJsonSchema(): object {
   const task = z
     .strictObject({

@@ -1,21 +1,30 @@
-/** Requests about tasks and their answers (public): `mz.task.<name>`. Unknown fields are refused by name. */
+/** The public endpoints `mz.task.<name>`. Unknown request fields are rejected. */
 
 import { z } from 'zod';
-import type { HealthView } from '../agents/check-results.ts';
 import {
-  checkExec,
+  auditFrequent,
+  auditSettings,
+  auditTaskId,
+  defineEndpoint,
+  type EndpointReplies,
+  replyType,
+  requestSchemas,
+} from '../core/endpoint.ts';
+import { limits } from '../core/limits.ts';
+import type { Resources } from '../resources/resources.ts';
+import { parseIndices } from './arrays/index-ranges.ts';
+import type { HealthView } from './check-results.ts';
+import {
   type ExecReply,
   execFields,
   statsRequest,
   type TaskStats,
-} from '../agents/inside-api.ts';
-import { limits } from '../core/limits.ts';
-import type { Resources } from '../resources/resources.ts';
-import { parseIndices } from './arrays/index-ranges.ts';
+  validateExecRequest,
+} from './exec-api.ts';
 import type { HistoryView, UsageRow } from './history-api.ts';
 import type { FileAccess, InputSource } from './spec/task-files.ts';
 import { signalFields } from './spec/task-info.ts';
-import type { NotificationView, WaitReply } from './task-endings.ts';
+import type { NotificationView, WaitReply } from './task-completion.ts';
 import {
   changes,
   type DependencyEnd,
@@ -32,153 +41,412 @@ const namePattern = z.string().min(1).max(128);
 const rank = z
   .int()
   .min(0)
-  .max(limits.partsPerTask - 1)
+  .max(limits.ranksPerTask - 1)
   .default(0);
 
 const taskFilter = {
-  states: z.array(z.enum(taskStates)).optional().describe('Only these; without it, all'),
-  name: namePattern.optional().describe('Only those of this name, or pattern with `*` and `?`'),
-  queue: z.string().optional().describe('Only those of this queue'),
-  agentId: z.string().optional().describe('Only those whose last attempt is on this agent'),
-  owner: z.string().optional().describe('Only those of this owner'),
+  states: z
+    .array(z.enum(taskStates))
+    .optional()
+    .describe('Only tasks in these states; default: all'),
+  name: namePattern.optional().describe('Only tasks with this name; may contain `*` and `?`'),
+  queue: z.string().optional().describe('Only tasks in this queue'),
+  agentId: z.string().optional().describe('Only tasks whose last attempt is on this agent'),
+  owner: z.string().optional().describe('Only tasks of this owner'),
   numbers: z
     .array(z.int().min(1))
     .max(limits.numbersPerList)
     .optional()
-    .describe('Only those with these numbers'),
-  idPrefix: taskId.optional().describe('Only those whose id begins so'),
+    .describe('Only tasks with these numbers'),
+  idPrefix: taskId.optional().describe('Only tasks whose id starts with this prefix'),
   sinceMs: z
     .number()
     .optional()
-    .describe('Only those that had not ended before this time (since 1970)'),
-  array: taskId.optional().describe('The elements of this array, which are left out otherwise'),
+    .describe('Only tasks that had not ended before this time (ms since 1970)'),
+  array: taskId
+    .optional()
+    .describe('Selects the elements of this array; elements are omitted otherwise'),
 };
 
-export const taskRequests = {
-  submit: submitRequest,
-  get: z.strictObject({ taskId }),
-  list: z.strictObject({
-    ...taskFilter,
-    order: z.enum(['id', 'oldest', 'newest']).default('id').describe('By id, or by submission'),
-    after: taskId.optional().describe('The last id of the page before'),
-    limit: z.int().min(1).max(limits.listPage).default(100).describe('Tasks in a page, at most'),
+/** Only array values, dependencies and payloads (environment, secrets, files) may exceed the usual request size. */
+const submissionSizeLimits = {
+  maxBytes: limits.arrayRequestBytes,
+  maxBytesFor: ({
+    array,
+    sealedEnv,
+    secrets,
+    files,
+    dependsOn,
+  }: Readonly<Record<string, unknown>>) => {
+    if (array !== undefined) return limits.arrayRequestBytes;
+    return (sealedEnv ?? secrets ?? files ?? dependsOn) === undefined
+      ? limits.taskRequestBytes
+      : limits.submissionBytes;
+  },
+};
+
+export const taskEndpoints = {
+  'task.submit': defineEndpoint({
+    description: 'Submits a task; replies once it is committed.',
+    request: submitRequest,
+    reply: replyType<{ taskId: string; state: TaskState }>(),
+    permission: ({ queue }) => ({ right: 'submit', role: queue }),
+    audit: (request, reply) => auditFrequent(reply.taskId ?? request.name),
+    webUi: true,
+    ...submissionSizeLimits,
   }),
-  search: searchRequest,
-  kill: z.strictObject({
-    taskId,
-    graceSeconds: z.number().min(0).max(3600).optional(),
-    elements: z
-      .string()
-      .max(10_000)
-      .refine((text) => parseIndices(text) !== undefined, indicesExpected)
-      .optional()
-      .describe('Of an array: only these'),
+  'task.get': defineEndpoint({
+    description: 'Returns a task with its request, state, attempt and history.',
+    request: z.strictObject({ taskId }),
+    reply: replyType<TaskView>(),
+    permission: 'user',
+    audit: 'none',
+    webUi: true,
+  }),
+  'task.list': defineEndpoint({
+    description: 'Lists the tasks that match a filter, in pages.',
+    request: z.strictObject({
+      ...taskFilter,
+      order: z.enum(['id', 'oldest', 'newest']).default('id').describe('By id, or by submission'),
+      after: taskId.optional().describe('The last id of the previous page'),
+      limit: z
+        .int()
+        .min(1)
+        .max(limits.listPage)
+        .default(100)
+        .describe('Maximum number of tasks per page'),
+    }),
+    /** `warnings` explains why ended tasks may be missing. */
+    reply: replyType<{ tasks: TaskView[]; more: boolean; warnings?: readonly string[] }>(),
+    permission: 'user',
+    audit: 'none',
+    webUi: false,
+  }),
+  'task.search': defineEndpoint({
+    description: 'Searches, counts and sorts tasks; returns a range of summary rows.',
+    request: searchRequest,
+    reply: replyType<SearchReply>(),
+    permission: 'user',
+    audit: 'none',
+    webUi: true,
+  }),
+  'task.kill': defineEndpoint({
+    description: 'Kills a task: SIGTERM, then SIGKILL after the grace period.',
+    request: z.strictObject({
+      taskId,
+      graceSeconds: z.number().min(0).max(3600).optional(),
+      elements: z
+        .string()
+        .max(10_000)
+        .refine((text) => parseIndices(text) !== undefined, indicesExpected)
+        .optional()
+        .describe('For an array: only these elements'),
+    }),
+    reply: replyType<{ taskId: string; state: TaskState }>(),
+    permission: 'object',
+    audit: auditTaskId,
+    webUi: true,
   }),
   /**
-   * One of these for all tasks that the filter names: that have not ended, or for `retry` that did not finish. A user
-   * means his own, unless he names an owner, an array, numbers, a search, or a queue that he manages; an operator means
-   * everybody's, unless he chooses by name alone.
+   * Applies to the matching tasks that have not ended or, for `retry`, that did not finish. A
+   * user's request covers only their own tasks unless it gives an owner, an array, numbers, a
+   * search, or a queue that they manage. An operator's request covers all owners unless it selects
+   * by name alone.
    */
-  many: z
-    .strictObject({
-      do: z.enum(['kill', 'hold', 'release', 'change', 'retry']),
-      ...taskFilter,
-      search: searchWords
-        .optional()
-        .describe('In place of the filter: the words of `search`; elements then count one by one'),
-      dryRun: z.boolean().optional().describe('They are only counted'),
-      graceSeconds: z.number().min(0).max(3600).optional().describe('Of `kill`'),
-      changes: changes.optional().describe('Of `change`'),
-      idempotencyKey: submitRequest.shape.idempotencyKey.describe(
-        'Of `retry`: the same key again finds the same tasks',
+  'task.bulk': defineEndpoint({
+    description: 'Applies one action to all tasks that match a filter or a search.',
+    request: z
+      .strictObject({
+        do: z.enum(['kill', 'hold', 'release', 'change', 'retry']),
+        ...taskFilter,
+        search: searchWords
+          .optional()
+          .describe('A search query instead of the filter; array elements then count individually'),
+        dryRun: z.boolean().optional().describe('Only counts the matching tasks'),
+        graceSeconds: z.number().min(0).max(3600).optional().describe('Of `kill`'),
+        changes: changes.optional().describe('Of `change`'),
+        idempotencyKey: submitRequest.shape.idempotencyKey.describe(
+          'For `retry`: repeating the request with the same key returns the same tasks',
+        ),
+      })
+      .refine(
+        (request) => (request.do === 'change') === (request.changes !== undefined),
+        'changes: required for "change", and not allowed otherwise',
+      )
+      .refine(
+        (request) =>
+          request.search === undefined ||
+          Object.keys(taskFilter).every((field) => !(field in request)),
+        'search: cannot be combined with filter fields',
       ),
-    })
-    .refine(
-      (request) => (request.do === 'change') === (request.changes !== undefined),
-      'changes: give them for "change", and for nothing else',
-    )
-    .refine(
-      (request) =>
-        request.search === undefined ||
-        Object.keys(taskFilter).every((field) => !(field in request)),
-      'search: give it or the fields of the filter, not both',
-    ),
-  /** A task that has ended runs again, as a new one; of an array those elements that did not finish. */
-  retry: z.strictObject({
-    taskId,
-    elements: indices.optional().describe('Of an array: these, however they have ended'),
-    idempotencyKey: submitRequest.shape.idempotencyKey,
+    /**
+     * `taskIds` has the first 1,000 ids (for `retry`, of the new tasks). `skipped` gives the reason
+     * for the first skipped task.
+     */
+    reply: replyType<{
+      count: number;
+      taskIds: readonly string[];
+      leftOut?: { count: number; why: string };
+    }>(),
+    permission: 'object',
+    audit: ({ changes: _, ...request }, { leftOut }) =>
+      request.dryRun
+        ? undefined
+        : auditFrequent(auditSettings({ ...request, leftOut: leftOut?.count }).target),
+    webUi: true,
   }),
-  /** Waits, whatever there is room for, until it is released. Only what does not run yet. */
-  hold: z.strictObject({ taskId }),
-  release: z.strictObject({ taskId }),
-  /** Of a task that waits, or of the elements of an array that do; of one that runs only the deadline. */
-  change: z.strictObject({ taskId, changes }),
-  /** Its attempt is killed and does not count; the task waits again, under the same id. */
-  requeue: z.strictObject({ taskId }),
-  /** Refused with NOT_RUNNING while it waits. After TIMEOUT it may have arrived. */
-  signal: z.strictObject({ taskId, ...signalFields }),
-  explain: z.strictObject({ taskId }),
-  wait: z.strictObject({
-    taskIds: z.array(taskId).min(1).max(limits.tasksPerWait).describe('Tasks, arrays or elements'),
-    any: z.boolean().default(false).describe('Until the first has ended, not all'),
-    timeoutSeconds: z
-      .number()
-      .min(0)
-      .max(3600)
-      .default(30)
-      .describe('Then the answer says `ended: false`; let your client wait a little longer'),
+  /** For an array, retries the elements that did not finish. */
+  'task.retry': defineEndpoint({
+    description: 'Runs an ended task again, as a new task.',
+    request: z.strictObject({
+      taskId,
+      elements: indices
+        .optional()
+        .describe('For an array: these elements, whatever their final state'),
+      idempotencyKey: submitRequest.shape.idempotencyKey,
+    }),
+    /** Describes the new task. */
+    reply: replyType<{ taskId: string; state: TaskState }>(),
+    permission: 'object',
+    audit: auditTaskId,
+    webUi: true,
   }),
-  /** The same request as `submit`; nothing is kept of it. */
-  plan: submitRequest,
-  files: z.strictObject({ taskId, rank: rank.describe('Of a gang: which part') }),
-  inputs: z.strictObject({
-    taskId,
-    from: z.int().min(0).default(0).describe('`next` of the page before'),
+  'task.hold': defineEndpoint({
+    description: 'Keeps a waiting task from starting until it is released.',
+    request: z.strictObject({ taskId }),
+    reply: replyType<{ taskId: string; state: TaskState }>(),
+    permission: 'object',
+    audit: auditTaskId,
+    webUi: true,
   }),
-  attach: z.strictObject({ taskId, rank: rank.describe('Of a gang: which part') }),
-  /** Refused with NOT_RUNNING while it waits. After TIMEOUT it may have run. */
-  exec: z
-    .strictObject({ taskId, rank: rank.describe('Of a gang: which part'), ...execFields })
-    .superRefine(checkExec),
-  stats: statsRequest,
-  /** Reads what was written; `size` in the answer tells how much there is. */
-  output: z.strictObject({
-    taskId,
-    stream: z.enum(['stdout', 'stderr']).default('stdout'),
-    offset: z.int().min(0).default(0),
-    length: z.int().min(1).max(limits.outputChunkBytes).default(limits.outputChunkBytes),
-    rank: rank.describe('Of a gang: which part'),
-    attempt: z.int().min(1).optional().describe('Which try, from 1; without it the last'),
+  'task.release': defineEndpoint({
+    description: 'Releases a held task.',
+    request: z.strictObject({ taskId }),
+    reply: replyType<{ taskId: string; state: TaskState }>(),
+    permission: 'object',
+    audit: auditTaskId,
+    webUi: true,
   }),
-  usage: z.strictObject({
-    sinceMs: z.number().optional().describe('From the day (UTC) of this time on'),
-    untilMs: z.number().optional().describe('Only days that begin before this time'),
-    owner: z.string().optional().describe('Only of this owner'),
+  /**
+   * For an array, changes its waiting elements. For a running task, only the deadline can change.
+   */
+  'task.change': defineEndpoint({
+    description: 'Changes the queue, priority, resources or times of a waiting task.',
+    request: z.strictObject({ taskId, changes }),
+    reply: replyType<{ taskId: string; state: TaskState }>(),
+    permission: 'object',
+    audit: auditTaskId,
+    webUi: true,
   }),
-  history: z.strictObject({
-    acceptLoss: z
-      .boolean()
-      .default(false)
-      .describe('Go on without what the leader lacks: the keys in it may run again'),
+  /** The killed attempt does not count toward the retry limit. */
+  'task.requeue': defineEndpoint({
+    description: 'Stops a running task and queues it again under the same id.',
+    request: z.strictObject({ taskId }),
+    reply: replyType<{ taskId: string; state: TaskState }>(),
+    permission: 'object',
+    audit: auditTaskId,
+    webUi: true,
   }),
-  /** A lease: while it is renewed, what the task writes is published on `mz.task.logs.<taskId>.<stream>`, from the end of what `output` has read. */
-  follow: z.strictObject({
-    taskId,
-    rank: rank.describe(
-      'Of a gang: which part; those behind the first are published as `<taskId>_<rank>`',
-    ),
+  /**
+   * Fails with NOT_RUNNING for a waiting task. After TIMEOUT, the signal may still have been
+   * delivered.
+   */
+  'task.signal': defineEndpoint({
+    description: 'Sends a signal to a running task.',
+    request: z.strictObject({ taskId, ...signalFields }),
+    /** `signalled` counts the ranks or elements that received the signal. */
+    reply: replyType<{ taskId: string; signalled: number }>(),
+    permission: 'object',
+    audit: auditTaskId,
+    webUi: false,
   }),
-} as const;
+  'task.explain': defineEndpoint({
+    description: 'Explains the state of a task and what it is waiting for.',
+    request: z.strictObject({ taskId }),
+    reply: replyType<ExplainReply>(),
+    permission: 'user',
+    audit: 'none',
+    webUi: true,
+  }),
+  'task.wait': defineEndpoint({
+    description: 'Replies when the given tasks have ended or the timeout expires.',
+    request: z.strictObject({
+      taskIds: z
+        .array(taskId)
+        .min(1)
+        .max(limits.tasksPerWait)
+        .describe('Tasks, arrays or elements'),
+      any: z
+        .boolean()
+        .default(false)
+        .describe('Replies when the first task has ended, instead of all'),
+      timeoutSeconds: z
+        .number()
+        .min(0)
+        .max(3600)
+        .default(30)
+        .describe(
+          "After this time the reply has `ended: false`; set the client's timeout slightly higher",
+        ),
+    }),
+    reply: replyType<WaitReply>(),
+    permission: 'user',
+    audit: 'none',
+    webUi: false,
+    maxBytes: limits.submissionBytes,
+  }),
+  'task.plan': defineEndpoint({
+    description: 'Dry run of a submission: where the task would run, or why it would wait.',
+    request: submitRequest,
+    reply: replyType<PlanReply>(),
+    permission: ({ queue }) => ({ right: 'submit', role: queue }),
+    audit: 'none',
+    webUi: true,
+    ...submissionSizeLimits,
+  }),
+  'task.files': defineEndpoint({
+    description: "Returns where a task's agent serves its files, with an access grant.",
+    request: z.strictObject({ taskId, rank: rank.describe('For a gang: the rank') }),
+    reply: replyType<FileAccess>(),
+    permission: 'object',
+    audit: auditTaskId,
+    webUi: true,
+  }),
+  'task.inputs': defineEndpoint({
+    description:
+      "Returns the agents that hold the artifacts of a task's dependencies, with access grants.",
+    request: z.strictObject({
+      taskId,
+      from: z.int().min(0).default(0).describe('`next` of the previous page'),
+    }),
+    reply: replyType<{ sources: InputSource[]; next?: number }>(),
+    permission: 'object',
+    audit: 'none',
+    webUi: false,
+  }),
+  'task.attach': defineEndpoint({
+    description: "Returns the subject on which a running task's agent accepts input for it.",
+    request: z.strictObject({ taskId, rank: rank.describe('For a gang: the rank') }),
+    /** protocol/agents/attachment.ts defines the messages on `subject`. */
+    reply: replyType<{ taskId: string; attemptId: string; subject: string }>(),
+    permission: 'object',
+    audit: auditTaskId,
+    webUi: false,
+  }),
+  /** Fails with NOT_RUNNING for a waiting task. After TIMEOUT, the command may still have run. */
+  'task.exec': defineEndpoint({
+    description: 'Runs an additional command in a running task.',
+    request: z
+      .strictObject({ taskId, rank: rank.describe('For a gang: the rank'), ...execFields })
+      .superRefine(validateExecRequest),
+    reply: replyType<{ taskId: string; attemptId: string } & ExecReply>(),
+    permission: 'object',
+    audit: auditTaskId,
+    webUi: false,
+  }),
+  'task.stats': defineEndpoint({
+    description: 'Lists the resource usage of the running tasks of all frameworks, in pages.',
+    request: statsRequest,
+    reply: replyType<{ tasks: TaskStats[]; more: boolean }>(),
+    permission: 'user',
+    audit: 'none',
+    webUi: true,
+  }),
+  'task.output': defineEndpoint({
+    description: "Reads a range of a task's stdout or stderr.",
+    request: z.strictObject({
+      taskId,
+      stream: z.enum(['stdout', 'stderr']).default('stdout'),
+      offset: z.int().min(0).default(0),
+      length: z.int().min(1).max(limits.outputChunkBytes).default(limits.outputChunkBytes),
+      rank: rank.describe('For a gang: the rank'),
+      attempt: z.int().min(1).optional().describe('The attempt number, from 1; default: the last'),
+    }),
+    /**
+     * `size` is the total length. `offset` exceeds the requested one if the bytes in between were
+     * dropped.
+     */
+    reply: replyType<{
+      data?: string | Uint8Array;
+      dataBase64?: string;
+      offset: number;
+      size: number;
+    }>(),
+    permission: 'object',
+    audit: 'none',
+    webUi: true,
+  }),
+  'task.usage': defineEndpoint({
+    description: 'Returns the resource usage of ended tasks, by owner and day.',
+    request: z.strictObject({
+      sinceMs: z.number().optional().describe('Starts with the day (UTC) that contains this time'),
+      untilMs: z.number().optional().describe('Only days that begin before this time'),
+      owner: z.string().optional().describe("Only this owner's usage"),
+    }),
+    /** Sorted by day. If `more` is set, request the rest starting with the next day. */
+    reply: replyType<{ usage: UsageRow[]; more: boolean }>(),
+    permission: 'user',
+    audit: 'none',
+    webUi: true,
+  }),
+  'task.history': defineEndpoint({
+    description: 'Returns the status of the replicas of the task history.',
+    request: z.strictObject({
+      acceptLoss: z
+        .boolean()
+        .default(false)
+        .describe(
+          'Continues without the records that the leader lacks; their idempotency keys may run again',
+        ),
+    }),
+    reply: replyType<HistoryView>(),
+    permission: ({ acceptLoss }) => (acceptLoss ? { right: 'operate' } : undefined),
+    audit: (request) => (request.acceptLoss ? auditSettings(request) : undefined),
+    webUi: false,
+  }),
+  /**
+   * While the lease is renewed, new output is published on `mz.task.logs.<taskId>.<stream>`,
+   * starting at the offsets in the reply.
+   */
+  'task.follow': defineEndpoint({
+    description: 'Takes or renews a lease on the live output of a task.',
+    request: z.strictObject({
+      taskId,
+      rank: rank.describe('For a gang: the rank; ranks above 0 are published as `<taskId>_<rank>`'),
+    }),
+    reply: replyType<{
+      taskId: string;
+      leaseMs: number;
+      stdoutOffset: number;
+      stderrOffset: number;
+    }>(),
+    permission: 'object',
+    audit: 'none',
+    webUi: true,
+  }),
+};
+
+export const taskRequests = requestSchemas(taskEndpoints);
+export type TaskReplies = EndpointReplies<typeof taskEndpoints>;
+
+export const agentInputEndpoints = {
+  'agent.ask.inputs': defineEndpoint({
+    ...taskEndpoints['task.inputs'],
+    description:
+      'Like `task.inputs`, for the agent of a joined host that is about to start the task.',
+    permission: 'agent',
+  }),
+};
+
 export type TaskRequestName = keyof typeof taskRequests;
 
-/** What an attempt has used until its end: processor time, and the most memory that was seen. */
+/** The resource usage of an ended attempt: CPU time and peak memory. */
 export interface Used {
   readonly cpuSeconds: number;
   readonly memMiB?: number | undefined;
-  /** Only where the clock of its machine was set while it ran. */
+  /** Set only if the host's clock was adjusted during the run. */
   readonly wallSeconds?: number | undefined;
-  /** How much it has written, with what its agent has dropped. Not summed for a gang or an array. */
+  /** Bytes written, including those that the agent has dropped. Not summed for gangs or arrays. */
   readonly stdoutBytes?: number | undefined;
   readonly stderrBytes?: number | undefined;
 }
@@ -193,7 +461,7 @@ export interface AttemptView extends HealthView {
   readonly exitCode?: number;
   readonly signal?: string;
   readonly used?: Used | undefined;
-  /** Of a gang, by rank; the fields above then speak of all of them, and of the agent of the first. */
+  /** For a gang, by rank. The fields above then cover all ranks, and name the agent of rank 0. */
   readonly parts?: readonly PartView[];
 }
 export interface PartView extends HealthView {
@@ -215,26 +483,29 @@ export interface HistoryEntry {
   readonly message?: string;
   readonly attemptId?: string;
 }
-/** How many elements stand where. */
+/** The number of array elements in each state. */
 export interface ArrayView {
   readonly elements: number;
   readonly waiting: number;
   readonly running: number;
   readonly finished: number;
-  /** Ended otherwise. */
+  /** Failed or killed. */
   readonly unfinished: number;
-  /** So many of the first have had their turn; those behind them are no tasks yet. */
+  /**
+   * The number of leading elements that have been created or skipped. The rest have no task record
+   * yet.
+   */
   readonly passed: number;
   readonly unfinishedIndices?: string;
-  /** No further element starts until it is released. */
+  /** No further element starts until the array is released. */
   readonly held?: boolean;
-  /** By those that have ended: the sum of their processor time, the most memory of one. */
+  /** The total CPU time and the highest peak memory of the ended elements. */
   readonly used?: Used | undefined;
 }
-/** What a task has from whoever submitted it, beside its request: values and contents are for its agent alone. */
-export interface BroughtView {
+/** The names in a task's payload. Only its agent can decrypt the values and contents. */
+export interface PayloadView {
   readonly variables: readonly string[];
-  /** Names. */
+  /** The names of the secrets. */
   readonly secrets?: readonly string[] | undefined;
   readonly files: readonly {
     readonly path: string;
@@ -244,19 +515,22 @@ export interface BroughtView {
 }
 export interface TaskView {
   readonly taskId: string;
-  /** Counts the submissions from 1; an element has that of its array. */
+  /** The submission number, from 1. An element has the number of its array. */
   readonly number: number;
-  /** Whose it is: not the account that it runs as. */
+  /** The submitting user, which may differ from the account that the task runs as. */
   readonly owner: string;
   readonly name: string;
   readonly state: TaskState;
   readonly request: TaskRequest;
-  /** It is another's: `request` says only when and where it runs, and there are no messages. */
+  /**
+   * Set for another user's task: `request` has only the scheduling fields, and messages are
+   * omitted.
+   */
   readonly withheld?: true;
-  /** It does not start until it is released; of an array `array.held` says so. */
+  /** The task does not start until it is released. For an array, see `array.held`. */
   readonly held?: true;
-  readonly brought?: BroughtView;
-  /** Of one that was submitted with `notify`. */
+  readonly brought?: PayloadView;
+  /** Set if the task was submitted with `notify`. */
   readonly notification?: NotificationView;
   readonly submittedAtMs: number;
   readonly endedAtMs?: number;
@@ -265,19 +539,28 @@ export interface TaskView {
   readonly exitCode?: number;
   readonly signal?: string;
   readonly attempt?: AttemptView;
-  /** The tries before that one, up to a hundred; the last of them has the number `attempts - 1`. */
+  /** Up to 100 earlier attempts; the last one has the number `attempts - 1`. */
   readonly earlierAttempts?: readonly AttemptView[];
   readonly attempts: number;
   readonly history: readonly HistoryEntry[];
-  /** Its elements are tasks with the ids `<taskId>_<index>`, as soon as their turn is near. */
+  /**
+   * Set for an array. Its elements become tasks with the ids `<taskId>_<index>` shortly before they
+   * can run.
+   */
   readonly array?: ArrayView;
+}
+export interface SubmitReply {
+  readonly taskId: string;
+  /** Absent when an idempotency key finds a task that has already moved to the history. */
+  readonly number?: number;
+  readonly state: TaskState;
 }
 export interface ExplainReply {
   readonly taskId: string;
   readonly state: TaskState;
-  /** One sentence for people: why the task is where it is. */
+  /** One human-readable sentence that explains the task's state. */
   readonly why: string;
-  /** What it waits for, if it waits. */
+  /** Set if the task is waiting for something. */
   readonly waitingFor?:
     | 'dependencies'
     | 'begin'
@@ -293,76 +576,51 @@ export interface ExplainReply {
   readonly dependencies?: readonly {
     readonly taskId: string;
     readonly state: TaskState | 'unknown';
-    /** How it has to end. */
+    /** The required outcome. */
     readonly when: DependencyEnd;
     readonly elements?: string | undefined;
   }[];
-  /** How many agents were looked at. */
+  /** The number of agents that were considered. */
   readonly agentsSeen?: number;
-  /** For each reason: how many agents it rules out. */
+  /** The number of agents that each reason excludes. */
   readonly ruledOut?: readonly { readonly reason: string; readonly agents: number }[];
-  /** What is missing on the agents that come nearest, 20 at the most. */
+  /** Up to 20 agents that come closest to fitting, with what each lacks. */
   readonly agents?: readonly {
     readonly agentId: string;
     readonly hostname: string;
     readonly lacks: readonly string[];
   }[];
-  /** Agents that were not looked at, since they are drained. */
+  /** The number of agents that were not considered because they are drained. */
   readonly agentsDrained?: number;
-  /** How many go before it, of all roles; under drf and capacity only the next of each other role counts. */
+  /**
+   * The number of requests ahead of this one, in all roles. Under drf and capacity, only the next
+   * request of each other role counts.
+   */
   readonly ahead?: number;
-  /** The foremost of them, 5 at the most: ids of tasks, or FRAMEWORK/REQUEST. */
+  /** The first 5 of those requests, as task ids or FRAMEWORK/REQUEST. */
   readonly before?: readonly { readonly id: string; readonly role: string }[];
-  /** For people: what would let it run. */
+  /** A human-readable hint on what would let the task run. */
   readonly remedy?: string;
-  /** Where it is to start, if that is one certain directory, and the agents that are known to have it. */
+  /** The required working directory, if any, and the agents known to have it. */
   readonly directory?: { readonly path: string; readonly agents: readonly string[] };
-  /** Of a gang: the agents that there are could not run it if nothing else ran. */
+  /** The gang would not fit on the current agents even if they were idle. */
   readonly never?: true;
 }
-/** What would become of a request if it was submitted now. */
+/** The result of a dry run: what would happen if the request were submitted now. */
 export interface PlanReply extends Omit<ExplainReply, 'taskId' | 'state'> {
   readonly runsNow: boolean;
-  /** Where it would go. */
+  /** The agent on which the task would be placed. */
   readonly agentId?: string;
   readonly hostname?: string;
 }
-export interface TaskReplies {
-  submit: { taskId: string; state: TaskState };
-  get: TaskView;
-  /** `warnings`: why ended tasks may be missing. */
-  list: { tasks: TaskView[]; more: boolean; warnings?: readonly string[] };
-  search: SearchReply;
-  /** By day; with `more`, ask on from the day behind the last. */
-  usage: { usage: UsageRow[]; more: boolean };
-  history: HistoryView;
-  kill: { taskId: string; state: TaskState };
-  /** Of the new task. */
-  retry: { taskId: string; state: TaskState };
-  hold: { taskId: string; state: TaskState };
-  release: { taskId: string; state: TaskState };
-  change: { taskId: string; state: TaskState };
-  requeue: { taskId: string; state: TaskState };
-  /** The first thousand ids, for `retry` those of the new tasks; of those left out, why the first was. */
-  many: { count: number; taskIds: readonly string[]; leftOut?: { count: number; why: string } };
-  /** How many parts or elements have got it. */
-  signal: { taskId: string; signalled: number };
-  explain: ExplainReply;
-  wait: WaitReply;
-  plan: PlanReply;
-  files: FileAccess;
-  inputs: { sources: InputSource[]; next?: number };
-  /** `offset` is greater than the one asked for where the bytes between have been dropped. */
-  output: { data?: string | Uint8Array; dataBase64?: string; offset: number; size: number };
-  /** On `subject` the agent of this attempt hears the client that has asked: protocol/agents/attachment.ts. */
-  attach: { taskId: string; attemptId: string; subject: string };
-  exec: { taskId: string; attemptId: string } & ExecReply;
-  stats: { tasks: TaskStats[]; more: boolean };
-  follow: { taskId: string; leaseMs: number; stdoutOffset: number; stderrOffset: number };
-}
-/** Published on `mz.task.events.<taskId>` after it is decided: every change of state, health and readiness; also a refused request that had no reply subject. */
+/**
+ * Published on `mz.task.events.<taskId>` for every committed change of state, health or readiness,
+ * and for a rejected submission that had no reply subject.
+ */
 export interface TaskEvent extends Pick<HealthView, 'healthy' | 'ready'> {
   readonly taskId: string;
+  /** Absent for a rejected request. */
+  readonly number?: number;
   readonly name: string;
   readonly state: TaskState;
   readonly atMs: number;
@@ -372,12 +630,12 @@ export interface TaskEvent extends Pick<HealthView, 'healthy' | 'ready'> {
   readonly agentId?: string;
   readonly exitCode?: number;
   readonly signal?: string;
-  /** With a final state: of its last attempt. */
+  /** With a final state: the usage of the last attempt. */
   readonly used?: Used | undefined;
 }
 /**
- * Published on `mz.task.logs.<taskId>.<stream>`, in JSON as events are: `offset` is the byte of the output at which the
- * data begin. They are text where the bytes are UTF-8, else `dataBase64`.
+ * Published as JSON on `mz.task.logs.<taskId>.<stream>`. `offset` is the byte position of the
+ * chunk, which is in `data` if it is valid UTF-8, otherwise in `dataBase64`.
  */
 export interface OutputChunk {
   readonly taskId: string;
@@ -385,6 +643,6 @@ export interface OutputChunk {
   readonly offset: number;
   readonly data?: string;
   readonly dataBase64?: string;
-  /** No more will come: the attempt has ended and everything was published. */
+  /** The attempt has ended and all its output has been published. */
   readonly end?: boolean;
 }

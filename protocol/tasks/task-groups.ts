@@ -1,7 +1,10 @@
-/** The five words by which people tell states apart. The page's browser runs this file too. */
+/**
+ * Groups the task states into the five categories shown to users. This file also runs in the
+ * browser.
+ */
 import { type TaskState, taskStates } from './task-states.ts';
 
-/** What needs a look comes first. */
+/** Ordered by how urgently they need attention. */
 export const stateGroups = ['failed', 'running', 'waiting', 'killed', 'finished'] as const;
 export type StateGroup = (typeof stateGroups)[number];
 
@@ -20,7 +23,10 @@ export const groupOfState: Readonly<Record<TaskState, StateGroup>> = {
   TASK_LOST: 'failed',
 };
 
-/** Of a group (`waiting`) or of one state (`blocked`, `TASK_LOST`); none for another word. */
+/**
+ * Resolves a group name (`waiting`) or a state name (`blocked`, `TASK_LOST`) to states. Returns
+ * none for an unknown name.
+ */
 export function statesCalled(word: string): readonly TaskState[] {
   const name = word.toUpperCase();
   return taskStates.filter(

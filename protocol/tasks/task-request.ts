@@ -1,35 +1,19 @@
-/** What a task is asked for with (public), and what of it can change later. Unknown fields are refused by name. */
+/** The public schema of a task request, and of later changes to it. Unknown fields are rejected. */
 
 import { z } from 'zod';
-import { namedVolumes } from '../agents/volume-api.ts';
-import { roleProblem } from '../cluster/role-names.ts';
 import { limits } from '../core/limits.ts';
-import { constraints } from '../frameworks/constraints.ts';
+import { constraints } from '../resources/constraints.ts';
 import { resourceRequest } from '../resources/resources.ts';
+import { validateRoleName } from '../resources/role-names.ts';
 import { parseIndices } from './arrays/index-ranges.ts';
-import { containerProblem, containerRequestFields, portCountOf } from './spec/container-request.ts';
-import {
-  healthRequest,
-  NO_NETWORK,
-  portsNeededBy,
-  readinessRequest,
-  usesNetwork,
-} from './spec/health.ts';
+import { containerProblem, portCountOf } from './spec/container-request.ts';
+import { executionFields } from './spec/execution-settings.ts';
+import { NO_NETWORK, portsNeededBy, usesNetwork } from './spec/health.ts';
 import { text } from './spec/process-text.ts';
 import { makesRequest, outputRequest } from './spec/task-files.ts';
-import {
-  accountName,
-  directory,
-  directoryMarkForm,
-  directoryPrintForm,
-  signalFields,
-  umask,
-  variableName,
-  windowSize,
-} from './spec/task-info.ts';
-import { limitFields, limitProblem } from './spec/task-limits.ts';
-import { urisRequest } from './spec/uris.ts';
-import { notifyUrl } from './task-endings.ts';
+import { directoryFingerprintPattern, markerFilePattern, variableName } from './spec/task-info.ts';
+import { limitProblem } from './spec/task-limits.ts';
+import { notifyUrl } from './task-completion.ts';
 
 export const taskId = z
   .string()
@@ -44,27 +28,36 @@ const name = z
     'a name: letters, digits, ".", "_" and "-", at most 63',
   );
 
-/** Below the sandbox; `stdout` and `stderr` are the task's own. */
+/** A path in the sandbox. `stdout` and `stderr` are reserved for the task's output. */
 const sandboxPath = z
   .string()
   .max(limits.pathBytes)
-  .regex(/^[^/\0]+(\/[^/\0]+)*$/, 'a path below the sandbox, without "/" at its beginning and end')
+  .regex(
+    /^[^/\0]+(\/[^/\0]+)*$/,
+    'a path relative to the sandbox, without a leading or trailing "/"',
+  )
   .refine(
     (path) => !path.split('/').some((part) => part === '.' || part === '..'),
     'a path without "." and ".."',
   )
-  .refine((path) => !/^std(out|err)(\/|$)/.test(path), 'another name: its output is called so');
-/** What the kernel has given to the submitter it gives to the task. */
+  .refine(
+    (path) => !/^std(out|err)(\/|$)/.test(path),
+    'another name: stdout and stderr are reserved',
+  );
+/**
+ * The kernel's limit for one variable, so that any value in the submitter's environment is
+ * accepted.
+ */
 const inherited = z
   .string()
   .max(128 * 1024)
   .refine((value) => !value.includes('\0'), 'a text without NUL');
 const fileContent = z.string().max(limits.submissionBytes);
 
-/** Several parts that start on their agents at the same time, or not at all. */
+/** Gang scheduling: several ranks that start at the same time or not at all. */
 export const gang = z.strictObject({
-  parts: z.int().min(1).max(limits.partsPerTask),
-  perAgent: z.int().min(1).max(limits.partsPerTask).default(1),
+  parts: z.int().min(1).max(limits.ranksPerTask),
+  perAgent: z.int().min(1).max(limits.ranksPerTask).default(1),
 });
 export type Gang = z.output<typeof gang>;
 
@@ -82,7 +75,10 @@ export const indices = z
 /** Milliseconds since 1970, up to the year 9999. */
 const wallMs = z.int().min(0).max(253_402_300_799_999);
 
-/** Stands for `elements`: each element of this array waits for the one with its own index. */
+/**
+ * A value for `elements`: each element of this array waits for the dependency's element with the
+ * same index.
+ */
 export const SAME_ELEMENT = 'same';
 export const dependency = z.strictObject({
   taskId,
@@ -105,45 +101,37 @@ export const array = z
     { message: 'give either indices or values, or as many of both' },
   );
 
-/** The descriptions are part of the API: service discovery and the reference show them. */
+/**
+ * The descriptions are part of the API: service discovery and the generated reference show them.
+ */
 export const submitRequest = z
   .strictObject({
-    name: name.describe('For people, and to find the task again; need not be unique'),
-    command: text.min(1).optional().describe('Run by /bin/sh -c; either this or argv'),
-    argv: z
-      .array(text)
-      .min(1)
-      .max(1024)
-      .optional()
-      .describe('A program and its arguments, without a shell'),
-    ...containerRequestFields,
-    env: z.record(variableName, text).default({}).describe('Environment variables'),
+    name: name.describe(
+      'A display name that can also be used to find the task; need not be unique',
+    ),
+    ...executionFields,
     sealedEnv: z
       .record(variableName, inherited)
       .optional()
       .describe(
-        'More of them, which are kept encrypted and shown by name only, and which an idempotency key does not compare; those of `env` win',
+        'Environment variables that are stored encrypted, shown by name only, and not compared by an idempotency key; `env` takes precedence',
       ),
     secrets: z
       .record(variableName, inherited)
       .optional()
       .describe(
-        'Variables whose values stand in no znode, listing or log, but sealed on the disks of the masters; an idempotency key does not compare them',
+        "Variables whose values are stored encrypted on the masters' disks and never appear in a znode, listing or log; not compared by an idempotency key",
       ),
-    cwd: directory
-      .optional()
-      .describe('The directory in which it starts, as its agent sees it; without it its sandbox'),
-    cwdMark: z
+    cwdMarker: z
       .string()
       .refine(
-        (mark) => directoryMarkForm.test(mark) || directoryPrintForm.test(mark),
+        (mark) => markerFilePattern.test(mark) || directoryFingerprintPattern.test(mark),
         'the name of a file, ".mesozoo-" and 32 hexadecimal digits',
       )
       .optional()
       .describe(
-        'Name of an empty file in `cwd`, `.mesozoo-` and 32 random hexadecimal digits, to be removed after the answer: it runs only where that file is seen, so in this very directory and in none of the same name',
+        'The name of an empty marker file in `cwd` (`.mesozoo-` and 32 random hexadecimal digits), which the client removes after the reply. The task runs only on agents that see this file, that is, which share the directory',
       ),
-    umask: umask.optional().describe('Of the files that it makes: `022`'),
     files: z
       .array(
         z.strictObject({
@@ -155,56 +143,54 @@ export const submitRequest = z
       )
       .max(limits.filesPerTask)
       .optional()
-      .describe('Small files that are in its sandbox when it starts, with text or base64'),
-    uris: urisRequest.optional(),
+      .describe(
+        'Small files, as text or base64, that are written to the sandbox before the task starts',
+      ),
     output: outputRequest
       .optional()
       .describe(
-        'Files for `stdout` and `stderr`, from its directory on, with the patterns of sbatch: `out/%a.txt`; `stdout` alone takes both. Emptied first, unless `append`',
+        'Files for `stdout` and `stderr`, relative to the working directory, with sbatch patterns such as `out/%a.txt`; `stdout` alone receives both streams. They are truncated unless `append` is set',
       ),
     makes: makesRequest
       .optional()
       .describe(
-        'Files and directories that it leaves where it starts, or it fails; those that depend on it get them in `$MESOZOO_INPUTS`',
+        'Artifacts: files and directories that the task must create in its working directory, or else it fails. Dependent tasks receive them in `$MESOZOO_INPUTS`',
       ),
     resources: resourceRequest
       .default({ disk: 0, gpus: 0, ports: 0 })
       .describe(
-        'cpus (fractions), mem and disk in MiB, gpus, and how many ports. Without cpus: one. Without mem: the same part of the memory of its agent as of the cpus, and that is no limit',
-      ),
-    volumes: namedVolumes
-      .optional()
-      .describe(
-        'Made by `mz.volume.create`: it runs on their agent, and has each in its sandbox at `path` (else its name) and in `$MESOZOO_VOLUME_<NAME>`',
+        "cpus (may be fractional), mem and disk in MiB, gpus, and the number of ports. cpus defaults to 1. mem defaults to the same share of the agent's memory as of its cpus, and is then not enforced",
       ),
     dependsOn: z
       .array(z.union([taskId, dependency]))
       .max(limits.dependenciesPerTask)
       .default([])
       .describe(
-        'Ids of tasks that must have finished (TASK_FINISHED) first; `{taskId, when}`: "failed" (ended otherwise) or "ended" (in whatever way); of an array `elements`: "1-5", or "same" for each element of this one',
+        'Ids of tasks that must finish (TASK_FINISHED) first. In `{taskId, when}`, `when` may also be "failed" (any other final state) or "ended" (any final state). For an array, `elements` is "1-5", or "same" for element-wise dependencies',
       ),
-    beginAtMs: wallMs.optional().describe('It does not start before this time (ms since 1970)'),
+    beginAtMs: wallMs.optional().describe('The earliest start time (ms since 1970)'),
     deadlineAtMs: wallMs
       .optional()
-      .describe('It is killed at this time (ms since 1970), whether it waits or runs'),
-    held: z.boolean().optional().describe('It does not start until it is released'),
+      .describe('The time at which the task is killed, whether waiting or running (ms since 1970)'),
+    held: z.boolean().optional().describe('The task does not start until it is released'),
     requeue: z
       .boolean()
       .optional()
-      .describe('False: a try that was lost with its machine counts; else it starts again'),
+      .describe(
+        'If false, an attempt that is lost with its host counts toward the retry limit; by default the task is requeued',
+      ),
     exclusive: z
       .boolean()
       .optional()
-      .describe('It waits for an empty agent, and holds all its cpus and memory'),
+      .describe('The task waits for an idle agent, and is allocated all its cpus and memory'),
     labels: z
       .record(z.string().min(1).max(128), z.string().max(4096))
       .optional()
-      .describe('Notes for whoever reads the task; they change nothing'),
+      .describe('Arbitrary metadata; has no effect on scheduling'),
     singleton: z
       .boolean()
       .optional()
-      .describe('Does not run at the same time as another task of its name'),
+      .describe('The task never runs at the same time as another task with the same name'),
     queue: z
       .string()
       .regex(
@@ -212,62 +198,41 @@ export const submitRequest = z
         'a queue: letters, digits, ".", "_", "/" and "-", at most 128',
       )
       .refine(
-        (name) => roleProblem(name) === undefined,
-        'a role: parts between slashes, none of them "", "." or ".."',
+        (name) => validateRoleName(name) === undefined,
+        'a role: segments separated by slashes, none of them "", "." or ".."',
       )
       .default('default')
-      .describe('The role in which it waits'),
+      .describe('The role in which the task is scheduled'),
     priority: z
       .int()
       .min(-1_000_000)
       .max(1_000_000)
       .default(0)
-      .describe('Greater goes first within a queue'),
+      .describe('Within a queue, higher priorities run first'),
     constraints: constraints.describe(
-      'All must hold for an attribute of the agent, or its hostname or agentId',
+      "Conditions on the agent's attributes, hostname or agentId; all must hold",
     ),
     placement: z
       .enum(['pack', 'spread'])
       .optional()
       .describe(
-        'Onto the fullest agent that has room, or the emptiest; without it they take turns',
+        'Prefers the fullest agent that fits (pack) or the emptiest (spread); default: round robin',
       ),
     array: array
       .optional()
       .describe(
-        'Runs once for each index ("1-500") or value, `atOnce` at one time; `{}` in the command stands for the value',
+        'Runs the task once per index ("1-500") or value, at most `atOnce` at a time; `{}` in the command is replaced by the value',
       ),
     gang: gang
       .extend({ endsWithFirst: z.boolean().optional() })
       .optional()
       .describe(
-        'So many parts, each with these resources, that start together; at most `perAgent` on one agent; `endsWithFirst`: the others are ended when the first has finished',
+        'Gang scheduling: `parts` ranks, each with these resources, start together, at most `perAgent` per agent. With `endsWithFirst`, the others are killed when rank 0 finishes',
       ),
-    stdin: z
-      .literal('stream')
-      .optional()
-      .describe('Clients that attach themselves write its standard input; else it is empty'),
-    terminal: windowSize
-      .optional()
-      .describe('It runs in a terminal of this size, which clients attach themselves to'),
     notify: notifyUrl
       .optional()
       .describe(
-        'A URL to which its end is POSTed as JSON, at least once; kept encrypted, never shown, and not compared by an idempotency key',
-      ),
-    user: accountName.optional().describe('Account to run as, by name or number'),
-    limits: z
-      .strictObject({
-        ...limitFields,
-        openFiles: z.int().min(16).max(limits.openFilesMax).optional(),
-        /** Virtual memory. */
-        addressSpaceMiB: z.int().min(16).max(limits.memMiBMax).optional(),
-        /** Of each file that it writes, stdout and stderr among them. */
-        fileSizeMiB: z.int().min(1).max(limits.memMiBMax).optional(),
-      })
-      .optional()
-      .describe(
-        'The most `cpus`, `mem` (MiB) and `processes` of the whole task, or "Infinity": not below its resources. The others hold for each process (setrlimit(2))',
+        'A webhook URL that receives the result as a JSON POST, at least once. It is stored encrypted, never shown, and not compared by an idempotency key',
       ),
     retry: z
       .strictObject({
@@ -275,37 +240,13 @@ export const submitRequest = z
         delaySeconds: z.number().min(0).max(86_400).default(1),
       })
       .default({ attempts: 1, delaySeconds: 1 })
-      .describe('Tries at most, and the time between them'),
-    timeoutSeconds: z
-      .number()
-      .gt(0)
-      .max(31_536_000)
-      .optional()
-      .describe('Of one attempt, from its start'),
-    timeoutWarning: z
-      .strictObject({ ...signalFields, beforeSeconds: z.number().min(0).max(31_536_000) })
-      .optional()
-      .describe('A signal so long before `timeoutSeconds` are over, so that it can save its work'),
-    healthCheck: healthRequest
-      .optional()
-      .describe(
-        'A `command` or `argv` inside it, `http` or `tcp`, again and again: after `consecutiveFailures` (0: never) the try is killed and has failed',
-      ),
-    readinessCheck: readinessRequest
-      .optional()
-      .describe('The same, but it only says whether the task is `ready`'),
-    killGraceSeconds: z
-      .number()
-      .min(0)
-      .max(3600)
-      .default(3)
-      .describe('Between SIGTERM and SIGKILL'),
+      .describe('The maximum number of attempts, and the delay between them'),
     idempotencyKey: z
       .string()
       .min(1)
       .max(256)
       .optional()
-      .describe('The same key again finds the same task'),
+      .describe('Repeating a request with the same key returns the same task'),
   })
   .refine(
     ({ command, argv, image }) => !(command && argv) && (command ?? argv ?? image) !== undefined,
@@ -318,7 +259,7 @@ export const submitRequest = z
     if (message !== undefined) context.addIssue({ code: 'custom', message });
   })
   .refine(({ array, stdin, terminal }) => !array || !(stdin ?? terminal), {
-    message: 'an array has neither stdin nor a terminal: there are many to read, and one client',
+    message: 'an array cannot have stdin or a terminal',
   })
   .refine(
     ({ container, healthCheck, readinessCheck }) =>
@@ -327,19 +268,19 @@ export const submitRequest = z
   )
   .refine((request) => portsNeededBy(request) <= portCountOf(request), {
     message:
-      'a check needs a port that the task is not given: ask for ports (resources.ports, --ports), or name its number',
+      'a check needs a port that the task does not have: request ports (resources.ports, --ports), or give a port number',
   })
   .refine(({ output, terminal }) => !(output && terminal), {
-    message: 'what runs in a terminal writes there: give output or terminal, not both',
+    message: 'a task with a terminal writes its output there: give output or terminal, not both',
   })
-  .refine((request) => request.cwdMark === undefined || request.cwd !== undefined, {
-    message: 'cwdMark: name its directory as cwd',
+  .refine((request) => request.cwdMarker === undefined || request.cwd !== undefined, {
+    message: 'cwdMarker: requires cwd',
   })
   .superRefine((request, context) => {
     const message = limitProblem(request.resources, request.limits);
     if (message !== undefined) context.addIssue({ code: 'custom', path: ['limits'], message });
   })
-  // As the refinement has it, for those who read the JSON Schema.
+  // Repeats the first refinement for consumers of the JSON Schema.
   .meta({
     oneOf: [
       { required: ['command'] },
@@ -347,10 +288,10 @@ export const submitRequest = z
       { required: ['image'], properties: { command: false, argv: false } },
     ],
   });
-/** A request with its defaults filled in: what the tree keeps. */
+/** A request with its defaults applied, as it is stored in the tree. */
 export type TaskRequest = z.output<typeof submitRequest>;
 
-/** All in their long form. */
+/** Returns the dependencies in their long form. */
 export function dependenciesOf({ dependsOn = [] }: Pick<SubmitInput, 'dependsOn'>): Dependency[] {
   return dependsOn.map((one) =>
     typeof one === 'string'
@@ -361,7 +302,7 @@ export function dependenciesOf({ dependsOn = [] }: Pick<SubmitInput, 'dependsOn'
 
 const asked = submitRequest.shape;
 const amounts = resourceRequest.shape;
-/** What is not named stays as it is; null takes a time away. */
+/** Omitted fields keep their value; null clears a time. */
 export const changes = z
   .strictObject({
     queue: asked.queue.unwrap(),
@@ -381,8 +322,8 @@ export const changes = z
     atOnce: array.shape.atOnce,
   })
   .partial()
-  .refine((given) => Object.keys(given).length > 0, 'name what is to change')
-  .describe('Fields of the request, and `atOnce` of an array; null takes a time away');
+  .refine((given) => Object.keys(given).length > 0, 'give at least one field to change')
+  .describe('Fields of the request, and `atOnce` of an array; null clears a time');
 export type TaskChanges = z.output<typeof changes>;
 export type ProcessLimits = NonNullable<TaskRequest['limits']>;
 export type SubmitInput = z.input<typeof submitRequest>;

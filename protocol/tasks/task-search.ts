@@ -1,4 +1,7 @@
-/** Tasks found by words (public): `mz.task.search`, and `search` of `mz.task.many`. Why so: decision 52. */
+/**
+ * Public schemas for task search: `mz.task.search`, and the `search` field of bulk actions
+ * (decision 52).
+ */
 import { z } from 'zod';
 import { limits } from '../core/limits.ts';
 import type { ArrayView } from './task-api.ts';
@@ -10,7 +13,7 @@ export const searchWords = z
   .string()
   .max(limits.searchCharacters)
   .describe(
-    'Words that all must hold: `state:failed,waiting` `role:team` (and below) `owner:me` `agent:NAME` (or its id) `since:2h` `id:ID`, where a comma means "or"; any other word is a part of the name, a number or an id',
+    'Terms that must all match: `state:failed,waiting` `role:team` (includes subroles) `owner:me` `agent:NAME` (or its id) `since:2h` `id:ID`, where a comma means "or". Any other term matches part of the name, a task number or an id',
   );
 
 export const searchSorts = ['age', 'name', 'state', 'role', 'owner', 'ended'] as const;
@@ -21,26 +24,36 @@ export const searchRequest = z.strictObject({
   sort: z
     .enum(searchSorts)
     .default('age')
-    .describe('The newest, A, what has failed, or what has ended last comes first'),
-  reverse: z.boolean().default(false).describe('The other way round'),
+    .describe('The sort key: newest, alphabetical, failed or most recently ended first'),
+  reverse: z.boolean().default(false).describe('Reverses the order'),
   open: z
     .array(taskId)
     .max(limits.openArrays)
     .default([])
-    .describe('Arrays whose elements get lines of their own, below the array'),
+    .describe('Arrays to expand: their elements get their own rows below the array'),
   listId: z
     .string()
     .max(64)
     .optional()
-    .describe('Of the answer before: the lines keep their places, whatever has become of them'),
-  renew: z.boolean().default(false).describe('That list is given up for a new one'),
-  byRole: z.boolean().default(false).describe('With `limit` 0: also how many wait in each role'),
-  offset: z.int().min(0).default(0).describe('The first line that is told, from 0'),
-  limit: z.int().min(0).max(limits.listPage).default(100).describe('With 0 tasks are only counted'),
+    .describe(
+      'The `listId` of an earlier reply: rows keep their positions even if their tasks have changed',
+    ),
+  renew: z.boolean().default(false).describe('Replaces that list with a fresh result'),
+  byRole: z
+    .boolean()
+    .default(false)
+    .describe('With `limit` 0: also counts the waiting tasks per role'),
+  offset: z.int().min(0).default(0).describe('The first row to return, from 0'),
+  limit: z
+    .int()
+    .min(0)
+    .max(limits.listPage)
+    .default(100)
+    .describe('The maximum number of rows; 0 returns only the counts'),
 });
 export type SearchRequest = z.output<typeof searchRequest>;
 
-/** What everybody may know of a task, as it is now. */
+/** The public summary of a task's current state. */
 export interface TaskLine {
   readonly taskId: string;
   readonly number: number;
@@ -48,43 +61,55 @@ export interface TaskLine {
   readonly owner: string;
   readonly role: string;
   readonly state: TaskState;
-  /** For people: why it waits, where it runs, or how it has ended; of an array why its next element waits. May be empty. */
+  /**
+   * Why the task waits, where it runs, or how it ended; for an array, why its next element waits.
+   * May be empty.
+   */
   readonly what: string;
   readonly resources: TaskRequest['resources'];
   readonly submittedAtMs: number;
   readonly startedAtMs?: number | undefined;
   readonly endedAtMs?: number | undefined;
-  /** Of an array; `found` of its elements have lines when it is open. */
+  /** Set for an array. `found` is the number of elements that get rows when it is expanded. */
   readonly array?: ArrayView & { readonly found: number };
-  /** Of an element: its array. */
+  /** Set for an element: the id of its array. */
   readonly arrayId?: string | undefined;
 }
 
-/** Of a task that the history has forgotten since the list was made. */
-export interface ForgottenLine {
+/** The row of a task that was pruned from the history after the list was created. */
+export interface PrunedRow {
   readonly taskId: string;
   readonly forgotten: true;
 }
 
 export interface SearchReply {
-  /** Tasks for which all words but `state:` hold. Of an array its elements count, also those whose turn has not come. */
+  /**
+   * Matches by state group, ignoring `state:`. An array counts as its elements, including those not
+   * yet created.
+   */
   readonly counts: Readonly<Record<StateGroup, number>>;
-  /** Tasks for which all words hold. */
+  /** The number of tasks that match all terms. */
   readonly found: number;
-  /** Another than was given, where that list is no longer kept or is of other words. Not with `limit` 0. */
+  /**
+   * Differs from the requested id if that list has expired or belongs to another query. Absent with
+   * `limit` 0.
+   */
   readonly listId?: string;
-  /** Of the whole list. */
+  /** The number of rows in the whole list. */
   readonly lineCount: number;
-  /** From `offset` on. */
-  readonly lines: readonly (TaskLine | ForgottenLine)[];
-  /** Where a new list would differ: so many of its lines are of tasks that were submitted since. */
-  readonly changed?: { readonly newLines: number };
-  /** Where nothing is found: the word without which most would be. */
+  /** The rows starting at `offset`. */
+  readonly lines: readonly (TaskLine | PrunedRow)[];
+  /**
+   * Set if a fresh search would give a different list; counts its rows for tasks that were
+   * submitted since.
+   */
+  readonly changed?: { readonly newRows: number };
+  /** Set if nothing matches: the term whose removal gives the most matches. */
   readonly without?: { readonly word: string; readonly found: number };
-  /** Of `counts.waiting`, each role with those below it; the most first. */
+  /** `counts.waiting` by role, including subroles, in descending order. */
   readonly waitingByRole?:
     | readonly { readonly role: string; readonly waiting: number }[]
     | undefined;
-  /** Why ended tasks may be missing. */
+  /** Reasons why ended tasks may be missing. */
   readonly warnings?: readonly string[];
 }

@@ -1,4 +1,4 @@
-/** Mesos' task states by name, with TASK_BLOCKED (dependencies) and TASK_QUEUED before TASK_STAGING. */
+/** Mesos' task states, plus TASK_BLOCKED and TASK_QUEUED, which precede TASK_STAGING. */
 export const taskStates = [
   'TASK_BLOCKED',
   'TASK_QUEUED',
@@ -28,7 +28,7 @@ export function isFinal(state: TaskState): state is FinalTaskState {
   return (finalTaskStates as readonly TaskState[]).includes(state);
 }
 
-/** Why a state was entered: Mesos' words where it has one. */
+/** The reasons for a state change, with Mesos' names where they exist. */
 export const taskReasons = [
   'REASON_COMMAND_EXITED',
   'REASON_COMMAND_SIGNALLED',
@@ -69,13 +69,16 @@ export const taskReasons = [
 ] as const;
 export type TaskReason = (typeof taskReasons)[number];
 
-/** With these a TASK_LOST says that the agent refused the launch: the attempt never ran. */
+/**
+ * TASK_LOST with one of these reasons means that the agent rejected the launch, so the attempt
+ * never ran.
+ */
 export const refusalReasons: readonly TaskReason[] = [
   'REASON_INSUFFICIENT_RESOURCES',
   'REASON_AGENT_DRAINING',
 ];
 
-/** With these a TASK_LOST says that the attempt went with its machine: that is gone, or was started again. */
+/** TASK_LOST with one of these reasons means that the attempt's host was removed or restarted. */
 export const agentLossReasons: readonly TaskReason[] = [
   'REASON_AGENT_REMOVED',
   'REASON_AGENT_REMOVED_BY_OPERATOR',

@@ -1,6 +1,6 @@
-/** Offers seen as room on agents, from which a framework takes what its tasks need. */
+/** Groups offers by agent, so that a framework can allocate its tasks' resources from their sum. */
 import type { Offer } from '../../../protocol/frameworks/framework-api.ts';
-import { fromMesos } from '../../../protocol/resources/entries.ts';
+import { fromMesos } from '../../../protocol/resources/mesos-resources.ts';
 import {
   addResources,
   NOTHING,
@@ -10,7 +10,7 @@ import {
   takeRequested,
 } from '../../../protocol/resources/resources.ts';
 
-/** All that one agent offers: to be accepted together. */
+/** All offers of one agent. They must be accepted together. */
 export class AgentOffers {
   readonly agent_id: Offer['agent_id'];
   readonly hostname: string;
@@ -18,7 +18,7 @@ export class AgentOffers {
   readonly offers: readonly Offer[];
   private left: Resources;
 
-  /** At least one offer, all of one agent. */
+  /** Requires at least one offer; all must come from the same agent. */
   constructor(offers: readonly [Offer, ...Offer[]]) {
     const [first] = offers;
     this.agent_id = first.agent_id;
@@ -30,12 +30,15 @@ export class AgentOffers {
     this.left = offers.map(({ resources }) => fromMesos(resources)).reduce(addResources, NOTHING);
   }
 
-  /** What nobody has taken yet. */
+  /** The offered resources that have not been allocated yet. */
   get room(): Resources {
     return this.left;
   }
 
-  /** Takes what is asked for, `ports` being how many; undefined, and nothing taken, where it does not fit. */
+  /**
+   * Allocates the requested resources (`ports` is a count). Returns undefined, and allocates
+   * nothing, if they do not fit.
+   */
   take(request: Partial<ResourceRequest>): Resources | undefined {
     const taken = takeRequested(this.left, {
       cpus: 0,

@@ -17,7 +17,7 @@ beforeEach(() => {
   master.lead();
 });
 
-/** Lets the virtual world and the promises go on in turn, until this one is settled. */
+/** Alternates between the virtual world and the microtask queue until the promise settles. */
 async function settled<Value>(promise: Promise<Value>): Promise<Value> {
   let isOpen = true;
   const closing = promise.finally(() => {
@@ -46,12 +46,12 @@ async function firstOffers(framework: Framework): Promise<readonly Offer[]> {
 }
 
 describe('subscribing', () => {
-  test('resolves when a master has taken it', async () => {
+  test('resolves when a master accepts the subscription', async () => {
     const framework = await subscribe();
     expect(master.isSubscribed(framework.id)).toBe(true);
   });
 
-  test('rejects with what the master says against it', async () => {
+  test("rejects with the master's error", async () => {
     master.refuse = () => new MesozooError('BAD_REQUEST', 'no such role');
     await expect(subscribe()).rejects.toMatchObject({
       code: 'BAD_REQUEST',
@@ -67,7 +67,7 @@ describe('subscribing', () => {
     });
   });
 
-  test('rejects when nobody leads for the deadline, and leaves nothing behind', async () => {
+  test('rejects if there is no leader before the deadline, and cleans up', async () => {
     master.kill();
     await expect(subscribe()).rejects.toMatchObject({ code: 'UNAVAILABLE' });
     expect(world.subscribers.filter(({ owner }) => owner.name === 'f1')).toEqual([]);
@@ -75,7 +75,7 @@ describe('subscribing', () => {
 });
 
 describe('a framework', () => {
-  test('launches from offers, hears of its tasks, and acknowledges what it has heard', async () => {
+  test('launches from offers, receives updates, and acknowledges them', async () => {
     const framework = await subscribe();
     const offers = await firstOffers(framework);
     await settled(framework.launch(offers, [sleeper('t1', offers)]));
@@ -88,7 +88,7 @@ describe('a framework', () => {
     expect(states).toEqual(['TASK_RUNNING', 'TASK_FINISHED']);
   });
 
-  test('an update that was not handled to its end is not acknowledged, and comes again', async () => {
+  test('an update whose handler did not complete is not acknowledged, and is resent', async () => {
     const framework = await subscribe();
     const offers = await firstOffers(framework);
     await settled(framework.launch(offers, [sleeper('t1', offers)]));
@@ -104,7 +104,7 @@ describe('a framework', () => {
     expect((again.value as TaskStatus).state).toBe('TASK_RUNNING');
   });
 
-  test('acknowledges by itself, if it wants to', async () => {
+  test('can acknowledge manually', async () => {
     const framework = await subscribe();
     const offers = await firstOffers(framework);
     await settled(framework.launch(offers, [sleeper('t1', offers)]));
@@ -117,7 +117,7 @@ describe('a framework', () => {
     expect(master.calls).toContain('ACKNOWLEDGE');
   });
 
-  test('is not given offers that are void by now', async () => {
+  test('does not receive offers that are no longer valid', async () => {
     const framework = await subscribe();
     world.runUntil(() => master.offersOf(framework.id).length > 0);
     world.run(50);
@@ -128,14 +128,14 @@ describe('a framework', () => {
     expect(offers.map(({ agent_id }) => agent_id.value)).toEqual(['a2']);
   });
 
-  test('its calls reject with what the master says', async () => {
+  test("has its calls rejected with the master's error", async () => {
     const framework = await subscribe();
     master.refuse = ({ type }) => (type === 'KILL' ? new MesozooError('NO_TASK') : undefined);
     await expect(settled(framework.kill('t1'))).rejects.toMatchObject({ code: 'NO_TASK' });
     await expect(settled(framework.readOutput('t1'))).resolves.toMatchObject({ size: 12 });
   });
 
-  test('that wants no offers is left alone by the next leader too, until it revives', async () => {
+  test('stays suppressed under the next leader until it revives', async () => {
     const framework = await subscribe();
     await settled(framework.suppress());
     const leadAgain = () => {
@@ -156,7 +156,7 @@ describe('a framework', () => {
     await expect(settled(framework.readOutput(status))).resolves.toMatchObject({ size: 12 });
   });
 
-  test('ends its loops in peace when it is closed, and takes its calls for over', async () => {
+  test('ends its loops without an error when it is closed, and fails later calls', async () => {
     const framework = await subscribe();
     const running = framework.run({ offers: () => undefined });
     await settled(framework.close());
@@ -185,7 +185,7 @@ describe('a framework', () => {
   });
 });
 
-/** An iterator whose every step lets the world go on. */
+/** An iterator that advances the virtual world at each step. */
 function driven<Value>(iterator: AsyncIterator<Value>): AsyncIterator<Value> {
   return { next: () => settled(Promise.resolve(iterator.next())) };
 }

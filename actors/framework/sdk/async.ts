@@ -12,7 +12,6 @@
  * ```
  */
 import type { z } from 'zod';
-import { roleNamed } from '../../../protocol/cluster/role-names.ts';
 import { type ErrorCode, MesozooError } from '../../../protocol/core/errors.ts';
 import { limits } from '../../../protocol/core/limits.ts';
 import {
@@ -26,6 +25,7 @@ import {
 } from '../../../protocol/frameworks/framework-api.ts';
 import type { FrameworkInfoInput } from '../../../protocol/frameworks/framework-info.ts';
 import type { OfferConstraints } from '../../../protocol/frameworks/offer-constraints.ts';
+import { normalizeRole } from '../../../protocol/resources/role-names.ts';
 import type { Ports } from '../../ports/actor.ts';
 import { NatsLink } from './nats-link.ts';
 import {
@@ -39,28 +39,31 @@ import {
 } from './scheduler.ts';
 
 export interface SubscribeOptions {
-  /** `name` alone is needed. With the `id` of an earlier run its tasks are taken over. */
+  /** Only `name` is required. Pass the `id` of an earlier run to take over its tasks. */
   readonly info: Partial<z.input<typeof frameworkInfo>> & { readonly name: string };
-  /** Roles of `info` in which it wants no offers before `revive`. */
+  /** Roles of `info` that get no offers until `revive` is called. */
   readonly suppressedRoles?: readonly string[];
-  /** By role, the agents that it wants to be offered: all by default. */
+  /** Restricts, per role, which agents are offered. Default: all agents. */
   readonly offerConstraints?: OfferConstraints;
-  /** First token of every subject: `mz` by default. */
+  /** The first token of every subject. Default: `mz`. */
   readonly cluster?: string;
-  /** How long to wait for the first leader that takes the subscription; later ones are waited for for ever. */
+  /** Timeout for the first subscription. Resubscriptions are retried indefinitely. */
   readonly deadlineMs?: number;
-  /** What is heard of its executors. */
+  /** Handlers for messages from the framework's executors and for their termination. */
   readonly executors?: Pick<SchedulerHandlers, 'message' | 'executorEnded'>;
 }
 
 export interface Handlers {
-  /** Offers that are neither accepted nor declined here are lent until the master rescinds them. */
+  /**
+   * Offers that the handler neither accepts nor declines stay outstanding until the master rescinds
+   * them.
+   */
   offers(offers: readonly Offer[]): void | Promise<void>;
-  /** The update is acknowledged once this has returned. */
+  /** The update is acknowledged after the handler returns. */
   update?(status: TaskStatus): void | Promise<void>;
 }
 
-/** How the subscription can end without being asked to, as an error's code. */
+/** Maps each final state of a subscription that ended involuntarily to an error code. */
 const codeOfEnd: Readonly<Record<string, ErrorCode>> = {
   tornDown: 'NO_FRAMEWORK',
   dismissed: 'NOT_SUBSCRIBED',
@@ -68,23 +71,23 @@ const codeOfEnd: Readonly<Record<string, ErrorCode>> = {
 };
 
 export class Framework {
-  /** The calls with answers by callback: for what has no method here. */
+  /** The callback API, for calls that have no method here. */
   readonly scheduler: Scheduler;
   private readonly link: NatsLink;
   private readonly closed: () => Promise<void>;
   private info: FrameworkInfoInput;
-  /** What was asked for last holds for later subscriptions too. */
+  /** The currently suppressed roles; they also apply to resubscriptions. */
   private suppressedRoles: ReadonlySet<string>;
   private openOffers = new Map<string, Offer>();
-  /** By task and uuid: a repeat of one that still waits is no news. */
+  /** Undelivered updates, keyed by task and uuid so that redeliveries are deduplicated. */
   private readonly waitingUpdates = new Map<string, TaskStatus>();
   private waiters: (() => void)[] = [];
   private end: { readonly error?: MesozooError } | undefined;
   private begun: () => void = () => undefined;
 
   /**
-   * Rejects with what the master says against the framework (BAD_REQUEST; NO_FRAMEWORK for an id that was torn down),
-   * or with UNAVAILABLE when no master has taken it in time.
+   * Rejects with the master's error (BAD_REQUEST, or NO_FRAMEWORK for an id that was torn down), or
+   * with UNAVAILABLE if no master accepts the subscription in time.
    */
   static async subscribe(
     ports: Ports,
@@ -104,7 +107,7 @@ export class Framework {
   private constructor(ports: Ports, options: SubscribeOptions, closed: () => Promise<void>) {
     this.closed = closed;
     this.info = { user: '', failover_timeout: 0, ...options.info };
-    this.suppressedRoles = new Set(options.suppressedRoles?.map(roleNamed));
+    this.suppressedRoles = new Set(options.suppressedRoles?.map(normalizeRole));
     this.link = new NatsLink(ports, {
       cluster: options.cluster ?? 'mz',
       info: this.info,
@@ -135,7 +138,10 @@ export class Framework {
     return this.link.frameworkId;
   }
 
-  /** Batches of all that is on offer now. Ends with `close` and `teardown`; throws when the subscription is over. */
+  /**
+   * Yields batches of the outstanding offers. Ends after `close` or `teardown`; throws if the
+   * subscription fails.
+   */
   async *offers(): AsyncGenerator<readonly Offer[], void, undefined> {
     while (await this.somethingIn(() => this.openOffers.size)) {
       const batch = [...this.openOffers.values()];
@@ -145,23 +151,28 @@ export class Framework {
   }
 
   /**
-   * What becomes of the tasks, each update acknowledged when the next is asked for; with `acknowledge: false` by
-   * `acknowledge`. One may come twice. For one loop at a time; ends as `offers` does.
+   * Yields task status updates, at least once each. An update is acknowledged when the next one is
+   * requested; with `acknowledge: false` the caller must call `acknowledge`. Supports one consumer
+   * at a time, and ends like `offers`.
    */
   async *updates(
     options: { acknowledge?: boolean } = {},
   ): AsyncGenerator<TaskStatus, void, undefined> {
     while (await this.somethingIn(() => this.waitingUpdates.size)) {
       const [key, status] = this.waitingUpdates.entries().next().value!;
-      // It stays until it was handled: a repeat that comes meanwhile is none.
+      // The update stays in the map while it is handled, so that a redelivery in the meantime is
+      // ignored.
       yield status;
       this.waitingUpdates.delete(key);
-      // Without an answer of its own: where it fails, the update comes again.
+      // The reply is not awaited: if the acknowledgement fails, the master resends the update.
       if (options.acknowledge !== false) this.scheduler.acknowledge(status);
     }
   }
 
-  /** Both at once; resolves after `close` or `teardown`, rejects with what a handler threw or what ended the subscription. */
+  /**
+   * Consumes offers and updates concurrently. Resolves after `close` or `teardown`; rejects if a
+   * handler throws or the subscription fails.
+   */
   async run(handlers: Handlers): Promise<void> {
     const offers = async () => {
       for await (const batch of this.offers()) await handlers.offers(batch);
@@ -172,7 +183,8 @@ export class Framework {
     await Promise.all([offers(), updates()]);
   }
 
-  // Every call rejects with MesozooError; after an indefinite one (`definite` is false) it may have been carried out.
+  // Every call rejects with a MesozooError. If the error is not `definite`, the call may still have
+  // taken effect.
 
   launch(
     offers: readonly Pick<Offer, 'id'>[],
@@ -210,7 +222,10 @@ export class Framework {
     return ask((answer) => this.scheduler.decline(offers, filters, answer));
   }
 
-  /** Offers again in these roles, or in all of the framework, also of what it has refused. */
+  /**
+   * Resumes offers and clears decline filters for these roles (default: all roles of the
+   * framework).
+   */
   async revive(roles: readonly string[] = []): Promise<CallReply<'REVIVE'>> {
     const reply = await ask<CallReply<'REVIVE'>>((answer) => this.scheduler.revive(answer, roles));
     const revived = this.rolesNamed(roles);
@@ -219,7 +234,7 @@ export class Framework {
     return reply;
   }
 
-  /** No offers in these roles, or in any, until `revive`. */
+  /** Stops offers for these roles (default: all) until `revive` is called. */
   async suppress(roles: readonly string[] = []): Promise<CallReply<'SUPPRESS'>> {
     const reply = await ask<CallReply<'SUPPRESS'>>((answer) =>
       this.scheduler.suppress(answer, roles),
@@ -228,7 +243,10 @@ export class Framework {
     return reply;
   }
 
-  /** Changes what is named of the framework's `info`: its roles, its failover timeout, its name. */
+  /**
+   * Updates the given fields of the framework's `info`, such as its roles, failover timeout or
+   * name.
+   */
   async update(
     change: Partial<SubscribeOptions['info']>,
     suppressedRoles: readonly string[] = [],
@@ -238,7 +256,7 @@ export class Framework {
       this.scheduler.updateFramework(info, suppressedRoles, answer),
     );
     this.info = info;
-    this.suppressedRoles = new Set(suppressedRoles.map(roleNamed));
+    this.suppressedRoles = new Set(suppressedRoles.map(normalizeRole));
     return reply;
   }
 
@@ -272,7 +290,10 @@ export class Framework {
     return ask((answer) => this.scheduler.explain(what, answer));
   }
 
-  /** Of a task that lives, by its id; or by a status of it, which also names the agent: for as long as that keeps it. */
+  /**
+   * Reads a task's output. A live task can be given by id. For an ended task, pass one of its
+   * statuses, which identifies the agent that still has the output.
+   */
   readOutput(
     task: string | Pick<TaskStatus, 'task_id' | 'agent_id'>,
     piece: { stream?: 'stdout' | 'stderr'; offset?: number; length?: number } = {},
@@ -283,13 +304,16 @@ export class Framework {
     return ask((answer) => this.scheduler.readOutput(of, answer));
   }
 
-  /** Ends the framework and its tasks for good, and closes. */
+  /** Removes the framework permanently, kills its tasks and closes the connection. */
   async teardown(): Promise<void> {
     await ask((answer) => this.scheduler.teardown(answer));
     await this.close();
   }
 
-  /** Leaves; the tasks go on for the failover timeout, and a subscription under the same id takes them over. */
+  /**
+   * Disconnects. The tasks keep running for the failover timeout; a subscription with the same id
+   * takes them over.
+   */
   async close(): Promise<void> {
     this.link.close();
     this.over();
@@ -297,13 +321,18 @@ export class Framework {
   }
 
   private rolesNamed(roles: readonly string[]): readonly string[] {
-    return roles.length === 0 ? rolesOf(this.info) : roles.map(roleNamed);
+    return roles.length === 0 ? rolesOf(this.info) : roles.map(normalizeRole);
   }
 
   private firstSubscription(ports: Ports, deadlineMs: number): Promise<void> {
     return new Promise((resolve, reject) => {
       const deadline = ports.clock.after(deadlineMs, () =>
-        reject(new MesozooError('UNAVAILABLE', 'no master has taken the subscription in time')),
+        reject(
+          new MesozooError(
+            'UNAVAILABLE',
+            'no master accepted the subscription before the deadline',
+          ),
+        ),
       );
       this.begun = () => {
         deadline.cancel();
@@ -318,7 +347,10 @@ export class Framework {
     });
   }
 
-  /** Waits until there is something, or nothing more will come. Throws what ended the subscription. */
+  /**
+   * Waits until `count` is positive (true) or the framework is closed (false). Throws if the
+   * subscription failed.
+   */
   private async somethingIn(count: () => number): Promise<boolean> {
     while (count() === 0 && this.end === undefined)
       await new Promise<void>((resolve) => this.waiters.push(resolve));

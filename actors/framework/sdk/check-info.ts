@@ -1,4 +1,7 @@
-/** Checks in Mesos' form, from the shorter one of task requests. */
+/**
+ * Converts the health and readiness checks of a task request to Mesos' `HealthCheck` and
+ * `CheckInfo`.
+ */
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { Resources } from '../../../protocol/resources/resources.ts';
 import {
@@ -8,7 +11,7 @@ import {
 } from '../../../protocol/tasks/spec/health.ts';
 import type { TaskInfoInput } from './scheduler.ts';
 
-/** Throws BAD_REQUEST where a check names a port that is not among `ports`. */
+/** Throws BAD_REQUEST if a check refers to a port that is not in `ports`. */
 export function checkInfoOf(
   { healthCheck: health, readinessCheck }: CheckRequests,
   { ports }: Resources,

@@ -1,6 +1,6 @@
 /**
- * The events of one subscription as they come over NATS, which loses some and repeats some: read, and put to the test of
- * their numbers. The master is believed; that a message is one of its events is checked.
+ * Decodes the events of one subscription and checks their sequence numbers, because NATS may lose
+ * or duplicate messages. The master is trusted, so only the envelope is validated.
  */
 import { decode } from '../../../protocol/core/codec.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
@@ -9,18 +9,24 @@ import type { FrameworkEvent } from '../../../protocol/frameworks/framework-api.
 export type NumberedEvent = FrameworkEvent & { readonly sequence: number };
 export type Verdict = 'next' | 'repeat' | 'gap';
 
-/** Throws BAD_REQUEST for what is no event. A type that is not known here may be one of a later version. */
+/**
+ * Throws BAD_REQUEST if the payload is not an event. Unknown types are accepted: a newer master may
+ * send them.
+ */
 export function readEvent(payload: Uint8Array): NumberedEvent {
   const { value } = decode(payload);
   if (typeof value.type !== 'string' || !Number.isSafeInteger(value.sequence))
-    throw new MesozooError('BAD_REQUEST', 'an event has a type and a sequence');
+    throw new MesozooError('BAD_REQUEST', 'malformed event: "type" or "sequence" is missing');
   return value as unknown as NumberedEvent;
 }
 
 export class EventStream {
   private last = 0;
 
-  /** `next` moves on; SUBSCRIBED alone may be the first. */
+  /**
+   * Classifies an event by its sequence number, and advances on `next`. The first event must be
+   * SUBSCRIBED.
+   */
   judge({ sequence, type }: NumberedEvent): Verdict {
     if (sequence <= this.last) return 'repeat';
     if (sequence !== this.last + 1 || (sequence === 1) !== (type === 'SUBSCRIBED')) return 'gap';

@@ -27,19 +27,19 @@ function subscribed(
   return framework;
 }
 
-/** What the message to a framework is; undefined for one that is none of its events. */
+/** Decodes a message to a framework; undefined if it is not an event. */
 function eventIn(message: { subject: string; payload: Uint8Array }): FrameworkEvent | undefined {
   if (!/^_INBOX\.f\d\.[0-9a-f]{16}\.\d+$/.test(message.subject)) return undefined;
   return decode(message.payload).value as unknown as FrameworkEvent;
 }
 
-/** The first event for which this holds has this fate; says whether it was met. */
+/** Applies the fault to the first matching event. The result reports whether one matched. */
 function once(
   fate: 'lose' | 'repeat',
   which: (event: FrameworkEvent) => boolean,
 ): { met: boolean } {
   const state = { met: false };
-  world.meddle = (message) => {
+  world.intercept = (message) => {
     const event = eventIn(message);
     if (state.met || event === undefined || !which(event)) return 'deliver';
     state.met = true;
@@ -60,7 +60,7 @@ describe('subscribing', () => {
     });
   });
 
-  test('the id is that of the info, or made from the name', () => {
+  test('takes the id from the info, or derives it from the name', () => {
     master.lead();
     expect(subscribed('f1', { id: { value: 'mine' } }).link.frameworkId).toBe('mine');
     const named = new TestFramework(world, 'f2', { name: '/web server/' });
@@ -68,7 +68,7 @@ describe('subscribing', () => {
     world.runUntil(() => named.heard.includes('subscribed'));
   });
 
-  test('begins when it is opened, not when a connection comes or goes', () => {
+  test('subscribes when it is opened, not when the connection changes', () => {
     master.lead();
     const ports = world.ports('f1');
     const link = new NatsLink(ports, {
@@ -87,7 +87,7 @@ describe('subscribing', () => {
     world.runUntil(() => link.state() === 'subscribed', 100);
   });
 
-  test('waits for a leader, asking ever more seldom, for ever', () => {
+  test('waits indefinitely for a leader, with increasing backoff', () => {
     let asked = 0;
     const framework = new TestFramework(world, 'f1');
     framework.transport.subscribe = () => {
@@ -109,7 +109,7 @@ describe('subscribing', () => {
     world.runUntil(() => framework.link.state() === 'subscribed', 2100);
   });
 
-  test('an answer that is lost, or an event SUBSCRIBED that is lost: asks again under the same id', () => {
+  test('resubscribes with the same id if the reply or the SUBSCRIBED event is lost', () => {
     master.lead();
     master.isSilent = ({ type }) => type === 'SUBSCRIBE' && master.calls.length === 0;
     const lost = once('lose', ({ type }) => type === 'SUBSCRIBED' && master.calls.length === 1);
@@ -120,9 +120,9 @@ describe('subscribing', () => {
     expect(framework.heard).toEqual(['subscribed', 'offers']);
   });
 
-  test('events that overtake the answer wait for it', () => {
+  test('buffers events that arrive before the reply', () => {
     master.lead();
-    world.meddle = ({ to, subject }) =>
+    world.intercept = ({ to, subject }) =>
       to === 'f1' && subject.split('.').length === 4 && subject.endsWith('.0')
         ? { delayMs: 500 }
         : 'deliver';
@@ -131,7 +131,7 @@ describe('subscribing', () => {
     expect(master.calls).toEqual(['SUBSCRIBE']);
   });
 
-  test('what will never be taken is told once, and not tried again', () => {
+  test('reports a permanent rejection once, and does not retry', () => {
     master.lead();
     master.refuse = () => new MesozooError('BAD_REQUEST', 'no such role');
     const framework = new TestFramework(world, 'f1');
@@ -141,8 +141,8 @@ describe('subscribing', () => {
   });
 });
 
-describe('when another instance comes before the answer', () => {
-  test('it is dismissed, as by one that comes later: not rejected, for nothing is wrong with it', () => {
+describe('when another instance subscribes before the reply', () => {
+  test('the subscription is dismissed as in a takeover, not rejected', () => {
     master.lead();
     master.refuse = () => new MesozooError('FAILED_OVER');
     const framework = new TestFramework(world, 'f1');
@@ -154,16 +154,16 @@ describe('when another instance comes before the answer', () => {
 });
 
 describe('events', () => {
-  test('that come twice are told once', () => {
+  test('that are duplicated are delivered once', () => {
     master.lead();
-    world.meddle = (message) => (eventIn(message) === undefined ? 'deliver' : 'repeat');
+    world.intercept = (message) => (eventIn(message) === undefined ? 'deliver' : 'repeat');
     const framework = subscribed('f1');
     world.run(5000);
     expect(framework.heard).toEqual(['subscribed', 'offers']);
     expect(master.calls).toEqual(['SUBSCRIBE']);
   });
 
-  test('one that is missing makes it subscribe again; what it said comes again', () => {
+  test('a missing one causes a resubscription, and its content is resent', () => {
     master.lead();
     const framework = subscribed('f1');
     framework.scheduler.launch(framework.take(), [framework.task('t1', 'a1')]);
@@ -173,7 +173,7 @@ describe('events', () => {
     expect(framework.heard).toEqual(['subscribed', 'offers', 'subscribed', 't1 TASK_RUNNING']);
   });
 
-  test('the last one missing is noticed by the next heartbeat', () => {
+  test('a missing last one is detected at the next heartbeat', () => {
     master.lead();
     const framework = subscribed('f1');
     framework.scheduler.suppress();
@@ -184,11 +184,11 @@ describe('events', () => {
     world.runUntil(() => framework.masters.length === 2, 2500);
   });
 
-  test('of an older subscription are not taken for news', () => {
+  test('of an earlier subscription are ignored', () => {
     master.lead();
     const framework = subscribed('f1');
-    // The tail of the first subscription is late, and comes into the second.
-    world.meddle = (message) => {
+    // The last events of the first subscription are delayed into the second.
+    world.intercept = (message) => {
       const event = eventIn(message);
       return event?.type === 'UPDATE' && message.subject.endsWith('.1')
         ? { delayMs: 8000 }
@@ -204,7 +204,7 @@ describe('events', () => {
     expect(framework.updates).toHaveLength(1);
   });
 
-  test('that are not readable are as good as lost', () => {
+  test('that cannot be decoded count as lost', () => {
     master.lead();
     const framework = subscribed('f1');
     const strange = world.ports('strange').transport;
@@ -226,13 +226,13 @@ describe('heartbeats', () => {
     expect(master.isSubscribed(framework.link.frameworkId)).toBe(false);
   });
 
-  test('that are not heard make it subscribe again', () => {
+  test('that are missed cause a resubscription', () => {
     master.lead();
     const framework = subscribed('f1');
-    world.meddle = (message) => (eventIn(message) === undefined ? 'deliver' : 'lose');
+    world.intercept = (message) => (eventIn(message) === undefined ? 'deliver' : 'lose');
     world.run(6100);
     expect(framework.link.state()).not.toBe('subscribed');
-    world.meddle = () => 'deliver';
+    world.intercept = () => 'deliver';
     world.runUntil(() => framework.masters.length === 2, 8000);
   });
 });
@@ -244,7 +244,7 @@ describe('calls', () => {
     expect(framework.failures.map(({ code }) => code)).toEqual(['NOT_SUBSCRIBED']);
   });
 
-  test('arrive in their order and are answered each for itself', () => {
+  test('arrive in order and are answered individually', () => {
     master.lead();
     const framework = subscribed('f1');
     const answers: string[] = [];
@@ -270,7 +270,7 @@ describe('calls', () => {
     );
   });
 
-  test('a question gives its answer', () => {
+  test('a query returns its reply', () => {
     master.lead();
     const framework = subscribed('f1');
     let result: CallResult<'READ_OUTPUT'> | undefined;
@@ -281,7 +281,7 @@ describe('calls', () => {
     expect(result).toEqual({ ok: true, reply: { data: 'of t1', offset: 7, size: 12 } });
   });
 
-  test('what is refused changes nothing else', () => {
+  test('a rejected call has no other effect', () => {
     master.lead();
     const framework = subscribed('f1');
     master.refuse = ({ type }) =>
@@ -302,7 +302,7 @@ describe('calls', () => {
     expect(framework.failures.map(({ code }) => code)).toEqual(['PAYLOAD_TOO_LARGE']);
   });
 
-  test('without an answer one fails as indefinite, and the subscription begins anew', () => {
+  test('an unanswered call fails as indefinite, and causes a resubscription', () => {
     master.lead();
     const framework = subscribed('f1');
     master.isSilent = ({ type }) => type === 'SUPPRESS';
@@ -313,7 +313,7 @@ describe('calls', () => {
     world.runUntil(() => framework.masters.length === 2);
   });
 
-  test('a question without an answer leaves the subscription as it is', () => {
+  test('an unanswered query does not affect the subscription', () => {
     master.lead();
     const framework = subscribed('f1');
     master.isSilent = ({ type }) => type === 'EXPLAIN';
@@ -328,7 +328,7 @@ describe('calls', () => {
 });
 
 describe('when the leader changes', () => {
-  test('a call finds nobody, the others fail as indefinite, all before the next SUBSCRIBED', () => {
+  test('one call finds no responder and the others fail as indefinite, all before the next SUBSCRIBED', () => {
     master.lead();
     const framework = subscribed('f1');
     master.isSilent = ({ type }) => type === 'SUPPRESS';
@@ -346,7 +346,7 @@ describe('when the leader changes', () => {
     expect(framework.masters).toEqual(['master1', expect.not.stringMatching('master1')]);
   });
 
-  test('a silent framework notices the death of the leader by missing heartbeats', () => {
+  test("an idle framework detects the leader's failure by missed heartbeats", () => {
     master.lead();
     const framework = subscribed('f1');
     world.run(5000);
@@ -357,7 +357,7 @@ describe('when the leader changes', () => {
     world.runUntil(() => framework.offers.length > 0);
   });
 
-  test('a new leader that does not know the stream makes it subscribe again', () => {
+  test('a new leader that does not know the stream causes a resubscription', () => {
     master.lead();
     const framework = subscribed('f1');
     master.lead();
@@ -369,7 +369,7 @@ describe('when the leader changes', () => {
 });
 
 describe('when the connection breaks', () => {
-  test('what is open fails as indefinite at once; it subscribes when the connection is back', () => {
+  test('pending calls fail as indefinite immediately, and the link resubscribes after reconnecting', () => {
     master.lead();
     const framework = subscribed('f1');
     framework.scheduler.revive();
@@ -384,7 +384,7 @@ describe('when the connection breaks', () => {
 });
 
 describe('the end', () => {
-  test('a second instance takes over: the first is told, and stays away', () => {
+  test('a second instance takes over: the first gets an error and does not resubscribe', () => {
     master.lead();
     const first = subscribed('f1', { id: { value: 'one' } });
     const second = new TestFramework(world, 'f2', { id: { value: 'one' } });
@@ -398,7 +398,7 @@ describe('the end', () => {
     expect(first.failures.at(-1)?.message).toBe('the subscription is over: dismissed');
   });
 
-  test('torn down by an operator, whether the event comes or not', () => {
+  test('torn down by an operator, whether or not the event arrives', () => {
     master.lead();
     const framework = subscribed('f1');
     once('lose', ({ type }) => type === 'ERROR');
@@ -419,7 +419,7 @@ describe('the end', () => {
     expect(framework.link.state()).toBe('tornDown');
   });
 
-  test('closed: silent, and nothing is left behind', () => {
+  test('closed: sends nothing, and cleans up', () => {
     master.lead();
     const framework = subscribed('f1');
     framework.link.close();

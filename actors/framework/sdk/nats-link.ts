@@ -1,56 +1,73 @@
 /**
- * A framework's link to whichever master leads, over NATS: subscribes, answers heartbeats, checks that no event is
- * missing, and subscribes again under the same id when one is, when the leader changes or when the connection breaks.
+ * Connects a framework to the leading master over NATS. Subscribes, answers heartbeats and detects
+ * missing events. Resubscribes with the same framework id after a gap, a leader change or a
+ * disconnection.
  *
- * Every subscription has an inbox of its own, so that what was meant for an older one is never taken for news. A call is
- * answered before the next SUBSCRIBED is told; calls of an older subscription are refused by the master from then on.
+ * Each subscription has its own inbox, so events of an earlier subscription are never mistaken for
+ * new ones. Every pending call is settled before the next SUBSCRIBED is delivered; from then on the
+ * master rejects calls of earlier subscriptions.
  */
 
 import { subscriptionMachine } from '../../../machines/scheduling/subscription.ts';
-import { roleNamed } from '../../../protocol/cluster/role-names.ts';
-import { encode, type Form } from '../../../protocol/core/codec.ts';
+import { encode, type PayloadFormat } from '../../../protocol/core/codec.ts';
 import { type ErrorCode, MesozooError } from '../../../protocol/core/errors.ts';
 import { limits } from '../../../protocol/core/limits.ts';
 import type { FrameworkEvent } from '../../../protocol/frameworks/framework-api.ts';
 import { type FrameworkInfoInput, rolesOf } from '../../../protocol/frameworks/framework-info.ts';
 import type { OfferConstraints } from '../../../protocol/frameworks/offer-constraints.ts';
-import { subjectsOf } from '../../../protocol/nats/subjects.ts';
-import { type Call, type Outcome, Requests } from '../../client/requests.ts';
+import { createSubjects } from '../../../protocol/nats/subjects.ts';
+import { normalizeRole } from '../../../protocol/resources/role-names.ts';
+import { type Call, type Outcome, RequestMultiplexer } from '../../client/request-multiplexer.ts';
 import { Lifecycle } from '../../core/lifecycle.ts';
 import type { Delivery, Logger, Ports, Subscription, Timer } from '../../ports/actor.ts';
 import type {
   CallBody,
-  CallBodyOf,
+  CallBodyFor,
   CallResult,
   SchedulerLink,
 } from '../../shared/scheduler/scheduler-link.ts';
 import { EventStream, type NumberedEvent, readEvent } from './event-stream.ts';
-import { OpenCalls } from './open-calls.ts';
+import { OpenCalls } from './pending-calls.ts';
 
 export interface NatsLinkOptions {
   readonly cluster: string;
-  /** With an `id` its subscription is taken over; without one the framework is new, under an id made from its name. */
+  /**
+   * With an `id`, takes over that framework's subscription. Without one, registers a new framework
+   * with an id derived from its name.
+   */
   readonly info: FrameworkInfoInput;
-  /** Asked before each subscription: in which of its roles the framework wants no offers; in none by default. */
+  /**
+   * Called before each subscription; returns the roles that should get no offers. Default: none.
+   */
   readonly suppressedRoles?: () => readonly string[];
-  /** Sent with each description of the framework, for the roles that it is in then. */
+  /**
+   * Sent with every SUBSCRIBE and UPDATE_FRAMEWORK, restricted to the framework's current roles.
+   */
   readonly offerConstraints?: OfferConstraints | undefined;
-  /** Of calls and events; MessagePack by default. */
-  readonly form?: Form;
+  /** The encoding of calls and events. Default: MessagePack. */
+  readonly form?: PayloadFormat;
 }
 
 const CALL_DEADLINE_MS = 10_000;
 const BACKOFF_MIN_MS = 200;
 const BACKOFF_MAX_MS = 2000;
-/** So many intervals without a word, and the leader is taken to be gone. */
+/** The leader is considered lost after this many heartbeat intervals without an event. */
 const HEARTBEATS_MISSED_MAX = 3;
-/** A timer may fire a little early, by another clock's reckoning: without this it would be set again and again. */
+/**
+ * Minimum delay of the heartbeat timer. A timer can fire slightly early, and would otherwise be
+ * re-armed in a tight loop.
+ */
 const LOOK_MIN_MS = 20;
-/** Events that may come before the answer to SUBSCRIBE: the master sends that first. */
+/**
+ * Maximum number of events buffered until the SUBSCRIBE reply arrives (the master sends the reply
+ * first).
+ */
 const EARLY_EVENTS_MAX = 1000;
 const EMPTY = new Uint8Array();
 
-/** They change nothing in the master: that one is not answered in time leaves no doubt about what is. */
+/**
+ * Calls that do not change the master's state. If one times out, there is no need to resubscribe.
+ */
 const questions: ReadonlySet<CallBody['type']> = new Set([
   'EXPLAIN',
   'READ_OUTPUT',
@@ -59,9 +76,9 @@ const questions: ReadonlySet<CallBody['type']> = new Set([
   'EXEC',
   'SIGNAL',
 ]);
-/** Answers of a master that does not know the subscription, or leads no more. */
+/** Errors meaning that the master does not know the subscription or is no longer the leader. */
 const lostAfter: ReadonlySet<ErrorCode> = new Set(['NOT_SUBSCRIBED', 'NOT_LEADER']);
-/** SUBSCRIBE may succeed later. */
+/** Errors after which SUBSCRIBE is retried. */
 const passing: ReadonlySet<ErrorCode> = new Set([
   ...lostAfter,
   'UNAVAILABLE',
@@ -71,10 +88,10 @@ const passing: ReadonlySet<ErrorCode> = new Set([
   'INTERNAL',
 ]);
 
-/** How it ends where the refusal of SUBSCRIBE says more than that it was refused. */
+/** SUBSCRIBE errors that lead to a more specific final state than `rejected`. */
 const endAfter: Readonly<Partial<Record<ErrorCode, End>>> = {
   NO_FRAMEWORK: 'TORN_DOWN',
-  // Another instance came while this one's record was being written: as if it had come a moment later.
+  // Another instance subscribed while this one was being persisted; treat it as a regular takeover.
   FAILED_OVER: 'DISMISSED',
 };
 type End = 'TORN_DOWN' | 'REJECTED' | 'DISMISSED';
@@ -83,25 +100,25 @@ export class NatsLink implements SchedulerLink {
   readonly frameworkId: string;
   private readonly ports: Ports;
   private readonly options: NatsLinkOptions;
-  /** The latest that the master has taken. */
+  /** The latest framework info that the master has accepted. */
   private info: FrameworkInfoInput;
   private readonly log: Logger;
   private readonly subject: string;
-  private readonly form: Form;
+  private readonly form: PayloadFormat;
   private readonly lifecycle: Lifecycle<typeof subscriptionMachine>;
-  private readonly requests: Requests;
+  private readonly requests: RequestMultiplexer;
   private readonly calls: OpenCalls;
   private readonly inbox: string;
   private readonly subscription: Subscription;
   private handler: (event: FrameworkEvent) => void = () => undefined;
 
-  /** Counts the subscriptions that were tried; the last token of the inbox of each. */
+  /** The number of the current subscription attempt; also the last token of its inbox. */
   private attempt = 0;
-  /** Tries since a subscription was seen to live. */
+  /** Attempts since the last heartbeat; determines the backoff. */
   private tries = 0;
   private subscribeCall: Call | undefined;
   private streamId: string | undefined;
-  /** Calls of this subscription so far. */
+  /** The number of calls sent on the current subscription. */
   private callCount = 0;
   private stream = new EventStream();
   private early: NumberedEvent[] = [];
@@ -109,16 +126,16 @@ export class NatsLink implements SchedulerLink {
   private silenceMs = 0;
   private silenceTimer: Timer | undefined;
 
-  /** Listens at once; subscribes when `open` is called. */
+  /** Starts listening on the inbox. SUBSCRIBE is sent only by `open`. */
   constructor(ports: Ports, options: NatsLinkOptions) {
     this.ports = ports;
     this.options = options;
     this.info = options.info;
     this.log = ports.log.child({ part: 'subscription' });
-    this.subject = subjectsOf(options.cluster, ports.transport.owner).frameworkCall();
+    this.subject = createSubjects(options.cluster, ports.transport.owner).frameworkCall();
     this.form = options.form ?? 'msgpack';
     this.frameworkId = options.info.id?.value ?? newId(options.info.name, ports);
-    this.requests = new Requests(ports);
+    this.requests = new RequestMultiplexer(ports);
     this.calls = new OpenCalls(this.requests);
     this.inbox = `${ports.transport.inbox}.${hex(ports.random.bytes(8))}`;
     this.subscription = ports.transport.subscribe(`${this.inbox}.*`, (delivery) =>
@@ -135,12 +152,15 @@ export class NatsLink implements SchedulerLink {
     if (this.ports.transport.isConnected()) this.lifecycle.offer({ type: 'CONNECTED' });
   }
 
-  /** Leaves without a word to the master: the tasks go on until the failover timeout has passed. */
+  /**
+   * Disconnects without notifying the master. The tasks keep running until the failover timeout
+   * expires.
+   */
   close(): void {
     this.lifecycle.offer({ type: 'CLOSED' });
   }
 
-  /** Of the subscription's chart: `subscribed`, or why not. */
+  /** The current state of the subscription statechart, for example `subscribed`. */
   state(): string {
     return this.lifecycle.state();
   }
@@ -150,7 +170,7 @@ export class NatsLink implements SchedulerLink {
   }
 
   call<Type extends CallBody['type']>(
-    call: CallBodyOf<Type>,
+    call: CallBodyFor<Type>,
     answer: (result: CallResult<Type>) => void = () => undefined,
   ): void {
     const settle = (result: CallResult<Type>) => {
@@ -193,13 +213,14 @@ export class NatsLink implements SchedulerLink {
 
   private constraintsFor(info: FrameworkInfoInput) {
     const given = Object.entries(this.options.offerConstraints?.role_constraints ?? {});
-    // Only of a role that it has left: one that it never had is a mistake, which the master tells.
+    // Drop constraints only for roles that the framework has left. A role that it never had is an
+    // error for the master to report.
     const left = rolesOf(this.options.info).filter((role) => !rolesOf(info).includes(role));
-    const kept = given.filter(([role]) => !left.includes(roleNamed(role)));
+    const kept = given.filter(([role]) => !left.includes(normalizeRole(role)));
     return kept.length > 0 && { offer_constraints: { role_constraints: Object.fromEntries(kept) } };
   }
 
-  /** The next subscription begins with what was said last. */
+  /** Remembers an accepted UPDATE_FRAMEWORK, so that a resubscription sends the latest info. */
   private noteUpdate(call: CallBody): void {
     if (call.type === 'UPDATE_FRAMEWORK')
       this.info = { failover_timeout: 0, ...call.update_framework.framework_info };
@@ -255,7 +276,7 @@ export class NatsLink implements SchedulerLink {
       return;
     }
     if (outcome.kind !== 'error' || passing.has(outcome.error.code)) {
-      this.log.debug('subscription put off', {
+      this.log.debug('subscription failed; will retry', {
         why: outcome.kind === 'error' ? outcome.error.code : outcome.kind,
       });
       this.lifecycle.send({ type: 'PUT_OFF' });
@@ -278,27 +299,30 @@ export class NatsLink implements SchedulerLink {
     try {
       event = readEvent(delivery.payload);
     } catch (error) {
-      this.log.warn('event not readable', { error });
-      this.lost('an event is not readable');
+      this.log.warn('cannot decode event', { error });
+      this.lost('an event could not be decoded');
       return;
     }
     if (this.streamId === undefined) {
       if (this.early.length < EARLY_EVENTS_MAX) this.early.push(event);
       return;
     }
-    // An answer to a heartbeat says that everything up to it is here.
+    // Answering a heartbeat confirms that all earlier events were received.
     if (this.take(event) && event.type === 'HEARTBEAT' && delivery.reply !== undefined)
       this.ports.transport.publish(delivery.reply, EMPTY);
   }
 
-  /** An attempt is over once it was lost, though the next one has not begun. */
+  /**
+   * Whether `attempt` is the current, live attempt. A lost attempt is closed even before the next
+   * one starts.
+   */
   private isOpen(attempt: number): boolean {
     const { lifecycle } = this;
     const isOver = !lifecycle.matches('subscribing') && !lifecycle.matches('subscribed');
     return attempt === this.attempt && !isOver;
   }
 
-  /** Says whether the event is new and was told. */
+  /** Delivers the event if it is the next in sequence. Returns whether it was delivered. */
   private take(event: NumberedEvent): boolean {
     const verdict = this.stream.judge(event);
     if (verdict === 'gap') this.lost('an event is missing');
@@ -324,7 +348,10 @@ export class NatsLink implements SchedulerLink {
       this.log.info('subscription lost', { frameworkId: this.frameworkId, why });
   }
 
-  /** One timer at a time, moved on when it fires: events come too often to set one for each. */
+  /**
+   * Checks for missed heartbeats with a single timer that re-arms itself; resetting a timer per
+   * event would be too costly.
+   */
   private watchSilence(): void {
     const dueMs = this.heardAtMs + this.silenceMs - this.ports.clock.monotonicMs();
     if (dueMs <= 0) this.lost('no heartbeat');
@@ -337,9 +364,9 @@ export class NatsLink implements SchedulerLink {
   // ── Answers, and the end ──────────────────────────────────────────────────────────────────────────────────
 
   private answered(type: CallBody['type'], outcome: Outcome): void {
-    if (outcome.kind === 'noResponder') this.lost('no master leads');
+    if (outcome.kind === 'noResponder') this.lost('there is no leading master');
     else if (outcome.kind === 'timeout') {
-      if (!questions.has(type)) this.lost(`${type} was not answered`);
+      if (!questions.has(type)) this.lost(`${type} timed out`);
     } else if (outcome.kind === 'error') {
       if (outcome.error.code === 'NO_FRAMEWORK') this.end('TORN_DOWN', outcome.error.message);
       else if (lostAfter.has(outcome.error.code)) this.lost(outcome.error.message);
@@ -348,14 +375,14 @@ export class NatsLink implements SchedulerLink {
 
   private end(type: End, message: string): void {
     if (!this.lifecycle.offer({ type })) return;
-    this.log.warn('subscription over', { frameworkId: this.frameworkId, why: message });
+    this.log.warn('subscription ended', { frameworkId: this.frameworkId, why: message });
     this.handler({ type: 'ERROR', error: { message } });
   }
 
   private endSubscription(): void {
     this.silenceTimer?.cancel();
     this.calls.failAll(
-      new MesozooError('CONNECTION_LOST', 'the subscription has ended before the answer'),
+      new MesozooError('CONNECTION_LOST', 'the subscription ended before the reply arrived'),
     );
   }
 
@@ -366,7 +393,7 @@ export class NatsLink implements SchedulerLink {
 
   private whyNotSubscribed(): string {
     return this.lifecycle.isDone()
-      ? `the subscription is over: ${this.lifecycle.state()}`
+      ? `the subscription has ended: ${this.lifecycle.state()}`
       : `not subscribed at the moment: ${this.lifecycle.state()}`;
   }
 }

@@ -1,11 +1,11 @@
-/** The SDK with real masters (over a fake quorum and fake agents), where the other tests have a fake one. */
+/** Tests the SDK against real masters, over a fake quorum and fake agents. */
 import { beforeEach, describe, expect, test } from 'vitest';
 import type { AttemptId } from '../../../protocol/core/ids.ts';
-import { fromMesos, toMesos } from '../../../protocol/resources/entries.ts';
+import { fromMesos, toMesos } from '../../../protocol/resources/mesos-resources.ts';
 import { countPorts, NOTHING } from '../../../protocol/resources/resources.ts';
 import type { FakeAgent } from '../../master/testing/fake-agent.ts';
 import { type RunningMaster, SmallCluster } from '../../master/testing/small-cluster.ts';
-import { ServiceKeeper } from '../services/keeper.ts';
+import { ServiceController } from '../services/controller.ts';
 import { TestFramework } from '../testing/test-framework.ts';
 import { NatsLink } from './nats-link.ts';
 
@@ -33,7 +33,7 @@ function subscribed(name = 'f1', id = 'mine'): TestFramework {
   return framework;
 }
 
-/** Everything that agents run now, each once. */
+/** The tasks that the agents are running, without duplicates. */
 function running(): AttemptId[] {
   return agents.flatMap((agent) =>
     [...agent.attempts].filter(([, { state }]) => state === 'TASK_RUNNING').map(([id]) => id),
@@ -51,7 +51,7 @@ function nextLeader(): RunningMaster {
   return second;
 }
 
-/** Updates of a task, each acknowledged as it is seen here. */
+/** Returns a task's updates, and acknowledges each. */
 function statesOf(framework: TestFramework, taskId: string): string[] {
   return framework.updates
     .filter(({ task_id }) => task_id.value === taskId)
@@ -59,7 +59,7 @@ function statesOf(framework: TestFramework, taskId: string): string[] {
 }
 
 describe('a framework', () => {
-  test('is offered all agents, launches, and is told until it has acknowledged', () => {
+  test('is offered all agents, launches, and receives updates until it acknowledges them', () => {
     const framework = subscribed();
     cluster.run(1000);
     const offers = framework.take();
@@ -89,7 +89,7 @@ describe('a framework', () => {
     expect(framework.masters).toHaveLength(1);
   });
 
-  test('is told what is wrong with tasks and offers', () => {
+  test('receives errors for invalid tasks and offers', () => {
     const framework = subscribed();
     const [offer] = framework.take();
     const agentId = offer!.agent_id.value;
@@ -104,10 +104,10 @@ describe('a framework', () => {
     expect(running()).toHaveLength(1);
   });
 
-  test('hears nothing bad of a task whose ACCEPT is delivered twice', () => {
+  test('gets no error for a task whose ACCEPT is delivered twice', () => {
     const framework = subscribed();
     const [offer] = framework.take();
-    cluster.world.meddle = ({ from, subject }) =>
+    cluster.world.intercept = ({ from, subject }) =>
       from === 'f1' && subject === 'mz.framework.call' ? 'repeat' : 'deliver';
     framework.scheduler.launch([offer!], [framework.task('t1', offer!.agent_id.value)]);
     cluster.run(2000);
@@ -115,7 +115,7 @@ describe('a framework', () => {
     expect(running()).toHaveLength(1);
   });
 
-  test('is left alone while it is suppressed, and offered what it refused once it revives', () => {
+  test('gets no offers while suppressed, and is offered declined resources after it revives', () => {
     const framework = subscribed();
     cluster.run(1000);
     framework.scheduler.decline(framework.take(), { refuse_seconds: 600 });
@@ -126,7 +126,7 @@ describe('a framework', () => {
     cluster.world.runUntil(() => framework.offers.length === 3, 3000);
   });
 
-  test('asks for what it needs, is told why it waits, and gets an offer that says what it is for', () => {
+  test('requests resources, gets an explanation, and receives an offer that names the request', () => {
     const capabilities = [{ type: 'REQUESTED_OFFERS' }];
     const framework = new TestFramework(cluster.world, 'f1', { capabilities });
     cluster.world.runUntil(() => framework.masters.length > 0);
@@ -184,8 +184,8 @@ describe('a framework', () => {
   });
 });
 
-describe('a change of the leader', () => {
-  test('is survived: what was not acknowledged comes again, what runs goes on', () => {
+describe('a leader change', () => {
+  test('resends unacknowledged updates, and keeps tasks running', () => {
     const framework = subscribed();
     const [offer] = framework.take();
     framework.scheduler.launch([offer!], [framework.task('t1', offer!.agent_id.value)]);
@@ -253,7 +253,7 @@ describe('the end', () => {
     expect(below).toEqual([]);
   });
 
-  test('a framework that is silent loses its tasks after its failover timeout, not before', () => {
+  test('a disconnected framework loses its tasks after its failover timeout, not before', () => {
     const framework = new TestFramework(cluster.world, 'f1', { failover_timeout: 30 });
     cluster.world.runUntil(() => framework.offers.length > 0);
     const [offer] = framework.take();
@@ -268,14 +268,14 @@ describe('the end', () => {
 });
 
 describe('a service', () => {
-  function keep(name: string): ServiceKeeper {
+  function keep(name: string): ServiceController {
     const ports = cluster.world.ports(name);
     const link = new NatsLink(ports, {
       cluster: 'mz',
       info: { user: '', name: 'web', id: { value: 'service-web' }, failover_timeout: 3600 },
     });
     const { clock, random, log } = ports;
-    const keeper = new ServiceKeeper(link, {
+    const keeper = new ServiceController(link, {
       clock,
       random,
       log,
@@ -297,7 +297,7 @@ describe('a service', () => {
     return keeper;
   }
 
-  test('is kept at its number through failures of an instance, of the leader, and of an agent', () => {
+  test('keeps its instance count through failures of an instance, the leader and an agent', () => {
     const keeper = keep('keeper1');
     const began = () => agents.flatMap((agent) => agent.began);
     cluster.world.runUntil(() => running().length === 3, 10_000);

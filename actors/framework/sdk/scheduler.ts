@@ -1,10 +1,10 @@
 /**
- * What a framework holds: Mesos' scheduler calls as methods, its events as handlers, over whichever link there is. Thin
- * on purpose: it keeps no state, copies nothing, and stands alike on NATS (nats-link.ts) and in the master's process.
+ * The scheduler driver of a framework: Mesos' scheduler calls as methods and its events as
+ * handlers. It is stateless, and works the same over NATS (nats-link.ts) and inside the master's
+ * process.
  */
 
 import type { z } from 'zod';
-import type { ExecInput } from '../../../protocol/agents/inside-api.ts';
 import type { MesozooError } from '../../../protocol/core/errors.ts';
 import type { executorInfo } from '../../../protocol/frameworks/executor-api.ts';
 import type {
@@ -21,17 +21,18 @@ import type {
   taskInfo,
 } from '../../../protocol/frameworks/framework-api.ts';
 import type { OperationStatus } from '../../../protocol/frameworks/operation-api.ts';
-import type { MesosResource } from '../../../protocol/resources/entries.ts';
+import type { MesosResource } from '../../../protocol/resources/mesos-resources.ts';
+import type { ExecInput } from '../../../protocol/tasks/exec-api.ts';
 import type { SignalTarget, TaskSignal } from '../../../protocol/tasks/spec/signals.ts';
 import type {
   CallBody,
-  CallBodyOf,
+  CallBodyFor,
   CallResult,
   SchedulerLink,
 } from '../../shared/scheduler/scheduler-link.ts';
 import { nanoseconds } from './task-info.ts';
 
-/** A task as a framework writes it: what has a default may be left out. */
+/** A `TaskInfo` in which fields with defaults may be omitted. */
 export type TaskInfoInput = Omit<z.input<typeof taskInfo>, 'resources'> & {
   readonly resources: readonly MesosResource[];
 };
@@ -39,22 +40,22 @@ export type ExecutorInfoInput = Omit<z.input<typeof executorInfo>, 'resources'> 
   readonly resources?: readonly MesosResource[];
 };
 export interface TaskGroup {
-  /** `{ type: 'DEFAULT', executor_id }`, or a program of the framework's. */
+  /** Either `{ type: 'DEFAULT', executor_id }` or a custom executor. */
   readonly executor: ExecutorInfoInput;
   readonly tasks: readonly TaskInfoInput[];
 }
 export type ExecutorReference = Omit<ExecutorMessage, 'data'>;
-export type Operation = NonNullable<CallBodyOf<'ACCEPT'>['accept']['operations']>[number];
-/** `id` makes it one that is kept until it is met or withdrawn; all but what is wanted has defaults. */
+export type Operation = NonNullable<CallBodyFor<'ACCEPT'>['accept']['operations']>[number];
+/** A resource request. With an `id`, the master keeps it until it is satisfied or withdrawn. */
 export type RequestInput = Partial<Omit<ResourcesRequest, 'resources' | 'constraints'>> & {
   readonly resources?: readonly MesosResource[];
   readonly constraints?: readonly ResourcesRequest['constraints'][number][];
 };
 export type Explained =
-  | { requestId: string; withoutPlace?: boolean }
+  | { requestId: string; skipQueuePosition?: boolean }
   | { taskId: Id }
   | { request: RequestInput };
-/** As in TaskStatus and Offer: `{ value }`. */
+/** An id in Mesos' form, as in TaskStatus and Offer. */
 interface Id {
   readonly value: string;
 }
@@ -65,29 +66,42 @@ export interface Subscribed {
   readonly masterInfo: MasterInfo;
 }
 
-/** Never called from inside a method of the scheduler. What is left out is not heard. */
+/**
+ * Event handlers. They are never called from inside a scheduler method; events without a handler
+ * are dropped.
+ */
 export interface SchedulerHandlers {
   /**
-   * A subscription begins, the first or another one (a new leader, something lost). Offers of the one before are void;
-   * updates that were not acknowledged come again. What else has happened meanwhile, `reconcile` tells.
+   * A subscription has started: the first one, or a new one after a leader change or a lost event.
+   * Earlier offers are invalid, and unacknowledged updates are resent. Call `reconcile` to learn
+   * about other changes.
    */
   subscribed?(subscribed: Subscribed): void;
-  /** Each can be accepted or declined once, alone or with others of the same agent. */
+  /**
+   * Each offer can be accepted or declined once, alone or together with other offers of the same
+   * agent.
+   */
   offers?(offers: readonly Offer[]): void;
-  /** The offer is void; an accept of it that is under way ends with TASK_LOST for its tasks. */
+  /** The offer is no longer valid. Tasks of an ACCEPT that is already in flight get TASK_LOST. */
   rescinded?(offerId: string): void;
-  /** Repeated until it is acknowledged, if it has a `uuid`: may come twice. */
+  /** A status with a `uuid` is resent until it is acknowledged, so it may be delivered twice. */
   update?(status: TaskStatus): void;
-  /** Of an operation with an `id`; acknowledged when this returns. May come twice. */
+  /**
+   * The status of an operation that has an `id`. It is acknowledged when the handler returns, and
+   * may be delivered twice.
+   */
   operation?(status: OperationStatus): void;
-  /** An agent is gone; its tasks are told of one by one as well. */
+  /** An agent was removed. Each of its tasks also gets a status update. */
   failure?(agentId: string): void;
-  /** An executor has ended, well or not. May be lost, as a message may. */
+  /** An executor has terminated, successfully or not. Delivery is best effort. */
   executorEnded?(end: Failure): void;
   message?(message: ExecutorMessage): void;
-  /** The subscription is over for good: another instance has taken over, or the framework was torn down. */
+  /**
+   * The subscription has ended permanently: another instance took over, or the framework was torn
+   * down.
+   */
   error?(message: string): void;
-  /** A call to which nobody listened with an `answer` of its own has failed. */
+  /** A call that was made without a reply callback has failed. */
   callFailed?(call: CallBody, error: MesozooError): void;
 }
 
@@ -102,10 +116,13 @@ export class Scheduler {
   }
 
   /**
-   * Uses offers of one agent, carrying out the operations in order; what is left of the resources returns to the
-   * allocator, and is not offered to this framework again for `filters.refuse_seconds` (5 by default). A good answer
-   * says that the call was taken; a task whose offers are void gets TASK_LOST, one that is wrong TASK_ERROR, by `update`
-   * without `uuid`. After an indefinite error `reconcile` tells what became of the tasks.
+   * Accepts offers of one agent and applies the operations in order. Unused resources return to the
+   * allocator, and are not offered to this framework again for `filters.refuse_seconds` (default
+   * 5).
+   *
+   * A successful reply only means that the master received the call. A task whose offers are
+   * invalid gets TASK_LOST, and an invalid task gets TASK_ERROR, both as updates without a `uuid`.
+   * After an indefinite error, call `reconcile`.
    */
   accept(
     offers: readonly Pick<Offer, 'id'>[],
@@ -114,7 +131,7 @@ export class Scheduler {
     answer?: Answer<'ACCEPT'>,
   ): void {
     const offer_ids = offers.map(({ id }) => id);
-    // Links only read what they are given.
+    // The cast is safe: links do not modify their arguments.
     const accept = {
       offer_ids,
       operations: operations as Operation[],
@@ -123,7 +140,7 @@ export class Scheduler {
     this.call({ type: 'ACCEPT', accept }, answer);
   }
 
-  /** Accepts with one LAUNCH of these tasks; each names the agent of the offers. */
+  /** Accepts the offers with a single LAUNCH operation. Every task must name the offers' agent. */
   launch(
     offers: readonly Pick<Offer, 'id'>[],
     tasks: readonly TaskInfoInput[],
@@ -137,7 +154,10 @@ export class Scheduler {
     this.accept(offers, [launch], filters, answer);
   }
 
-  /** All tasks start, or none; under the default executor one that does not finish ends the others. */
+  /**
+   * Launches all tasks or none. Under the default executor, a task that fails causes the others to
+   * be killed.
+   */
   launchGroup(
     offers: readonly Pick<Offer, 'id'>[],
     { executor, tasks }: TaskGroup,
@@ -148,17 +168,23 @@ export class Scheduler {
     this.accept(offers, [{ type: 'LAUNCH_GROUP', launch_group }], filters, answer);
   }
 
-  /** To a custom executor, at best effort: one that is not subscribed never gets it. */
+  /**
+   * Sends a message to a custom executor. Best effort: it is dropped if the executor is not
+   * subscribed.
+   */
   message(message: ExecutorMessage, answer?: Answer<'MESSAGE'>): void {
     this.call({ type: 'MESSAGE', message }, answer);
   }
 
-  /** Ends an executor with its tasks. Nothing happens for one that is not known. */
+  /** Shuts down an executor and its tasks. An unknown executor is ignored. */
   shutdown({ agent_id, executor_id }: ExecutorReference, answer?: Answer<'SHUTDOWN'>): void {
     this.call({ type: 'SHUTDOWN', shutdown: { agent_id, executor_id } }, answer);
   }
 
-  /** Gives offers back; their resources are not offered again for `filters.refuse_seconds` (5 by default). */
+  /**
+   * Declines offers. Their resources are not offered again for `filters.refuse_seconds` (default
+   * 5).
+   */
   decline(
     offers: readonly Pick<Offer, 'id'>[],
     filters?: Filters,
@@ -169,8 +195,8 @@ export class Scheduler {
   }
 
   /**
-   * Offers again after `suppress`, and forgets what was refused: in these roles, or in all of the framework. BAD_REQUEST
-   * for a role that it is not in.
+   * Resumes offers after `suppress` and clears decline filters, for these roles (default: all).
+   * Fails with BAD_REQUEST for a role that the framework does not have.
    */
   revive(answer?: Answer<'REVIVE'>, roles: readonly string[] = []): void {
     this.call(
@@ -179,15 +205,18 @@ export class Scheduler {
     );
   }
 
-  /** No offers until `revive`: in these roles, or in all of the framework. BAD_REQUEST for a role that it is not in. */
+  /**
+   * Stops offers for these roles (default: all) until `revive`. Fails with BAD_REQUEST for a role
+   * that the framework does not have.
+   */
   suppress(answer?: Answer<'SUPPRESS'>, roles: readonly string[] = []): void {
     const suppress = roles.length > 0 && { suppress: { roles: [...roles] } };
     this.call({ type: 'SUPPRESS', ...suppress }, answer);
   }
 
   /**
-   * The framework describes itself again, as a whole: what is left out is gone. Offers in roles that it leaves are
-   * rescinded. BAD_REQUEST for another user, principal or checkpoint.
+   * Replaces the framework's info; omitted fields are cleared. Offers for removed roles are
+   * rescinded. Fails with BAD_REQUEST if user, principal or checkpoint changes.
    */
   updateFramework(
     info: z.input<typeof frameworkInfo>,
@@ -198,7 +227,9 @@ export class Scheduler {
     this.call({ type: 'UPDATE_FRAMEWORK', update_framework }, answer);
   }
 
-  /** SIGTERM, and SIGKILL after the grace, which is that of the task's kill policy where none is given. */
+  /**
+   * Sends SIGTERM, then SIGKILL after the grace period (default: that of the task's kill policy).
+   */
   kill(taskId: Id, options: { graceSeconds?: number } = {}, answer?: Answer<'KILL'>): void {
     const { graceSeconds } = options;
     const kill_policy = graceSeconds !== undefined && { grace_period: nanoseconds(graceSeconds) };
@@ -206,7 +237,10 @@ export class Scheduler {
     this.call({ type: 'KILL', kill }, answer);
   }
 
-  /** Nothing is said for a status without `uuid`. The next update of the task comes after this one's acknowledgement. */
+  /**
+   * Acknowledges an update, after which the master sends the task's next one. Does nothing for a
+   * status without a `uuid`.
+   */
   acknowledge(status: TaskStatus, answer?: Answer<'ACKNOWLEDGE'>): void {
     const { task_id, agent_id, uuid } = status;
     if (uuid === undefined) return;
@@ -215,36 +249,37 @@ export class Scheduler {
   }
 
   /**
-   * Asks for the present state of these tasks (of all that have not ended, where none is named), told by `update` with
-   * REASON_RECONCILIATION; TASK_LOST with REASON_TASK_UNKNOWN for those that the master does not know.
+   * Requests the current state of these tasks (default: all non-terminal tasks). Each arrives as an
+   * update with REASON_RECONCILIATION, or as TASK_LOST with REASON_TASK_UNKNOWN if the master does
+   * not know the task.
    */
   reconcile(taskIds: readonly Id[] = [], answer?: Answer<'RECONCILE'>): void {
     const tasks = taskIds.map((task_id) => ({ task_id }));
     this.call({ type: 'RECONCILE', reconcile: { tasks } }, answer);
   }
 
-  /** Says what is wanted, and by id what is wanted no more. */
+  /** Adds resource requests, and withdraws earlier ones by id. */
   request(
     requests: readonly RequestInput[],
     withdraw: readonly string[] = [],
     answer?: Answer<'REQUEST'>,
   ): void {
-    const request = { requests, withdraw } as CallBodyOf<'REQUEST'>['request'];
+    const request = { requests, withdraw } as CallBodyFor<'REQUEST'>['request'];
     this.call({ type: 'REQUEST', request }, answer);
   }
 
   /**
-   * Why a request waits, what a launched task waits for, or where a request would go that is not made. NO_REQUEST,
-   * NO_TASK.
+   * Explains why a request is pending, what a launched task waits for, or where a hypothetical
+   * request would be placed. Fails with NO_REQUEST or NO_TASK.
    */
   explain(of: Explained, answer: Answer<'EXPLAIN'>): void {
-    const explain = explainOf(of) as CallBodyOf<'EXPLAIN'>['explain'];
+    const explain = explainOf(of) as CallBodyFor<'EXPLAIN'>['explain'];
     this.call({ type: 'EXPLAIN', explain }, answer);
   }
 
   /**
-   * A piece of what a task has written; `size` in the answer says how much there is. Once the end of the task is
-   * acknowledged only its agent knows: it has to be named. NO_OUTPUT.
+   * Reads a range of a task's output; `size` in the reply is the total length. After the terminal
+   * update has been acknowledged, `agentId` is required. Fails with NO_OUTPUT.
    */
   readOutput(
     of: {
@@ -262,8 +297,9 @@ export class Scheduler {
   }
 
   /**
-   * A lease: what the task writes is published on `mz.task.logs.<topic>.<stream>` while it is renewed. The answer tells
-   * the topic; only a bundled framework chooses it.
+   * Takes or renews a lease during which the task's output is published on
+   * `mz.task.logs.<topic>.<stream>`. The reply contains the topic; only a bundled framework may
+   * choose it.
    */
   followOutput(
     of: { taskId: Id; agentId?: Id; topic?: string; listeners?: string[] },
@@ -279,7 +315,10 @@ export class Scheduler {
     this.call({ type: 'FOLLOW_OUTPUT', follow_output }, answer);
   }
 
-  /** Where a running task's agent hears what is sent to the task. NO_OUTPUT where it does not run yet, or any more. */
+  /**
+   * Returns the subject on which the task's agent receives the task's input. Fails with NO_OUTPUT
+   * unless the task is running.
+   */
   attach(of: { taskId: Id; agentId?: Id; visitor?: string }, answer: Answer<'ATTACH'>): void {
     const { taskId, agentId, visitor } = of;
     const attach = {
@@ -290,12 +329,17 @@ export class Scheduler {
     this.call({ type: 'ATTACH', attach }, answer);
   }
 
-  /** A further command inside a running task; answered at its end, or with `stream` at once. NOT_RUNNING, LAUNCH_FAILED. */
+  /**
+   * Runs a command inside a running task. Replies when the command exits, or immediately with
+   * `stream`. Fails with NOT_RUNNING or LAUNCH_FAILED.
+   */
   exec(taskId: Id, what: ExecInput & { visitor?: string }, answer: Answer<'EXEC'>): void {
     this.call({ type: 'EXEC', exec: { task_id: taskId, ...what } }, answer);
   }
 
-  /** Answered when the task's agent has sent it. NOT_RUNNING where the task does not run yet, or any more. */
+  /**
+   * Replies once the agent has sent the signal. Fails with NOT_RUNNING unless the task is running.
+   */
   signal(
     of: { taskId: Id; signal: TaskSignal; to?: SignalTarget },
     answer?: Answer<'SIGNAL'>,
@@ -304,13 +348,13 @@ export class Scheduler {
     this.call({ type: 'SIGNAL', signal: { task_id: taskId, ...what } }, answer);
   }
 
-  /** Ends the framework: its tasks are killed, and its id can never subscribe again. */
+  /** Removes the framework: its tasks are killed, and its id cannot subscribe again. */
   teardown(answer?: Answer<'TEARDOWN'>): void {
     this.call({ type: 'TEARDOWN' }, answer);
   }
 
   private call<Type extends CallBody['type']>(
-    call: CallBodyOf<Type>,
+    call: CallBodyFor<Type>,
     answer: Answer<Type> | undefined,
   ): void {
     this.link.call<Type>(
@@ -364,9 +408,9 @@ export class Scheduler {
         break;
       case 'INVERSE_OFFERS':
       case 'RESCIND_INVERSE_OFFER':
-        break; // need no answer, and offers say the same in `unavailability`
+        break; // No reply is required; offers carry the same data in `unavailability`.
       case 'HEARTBEAT':
-        break; // the link's own
+        break; // Handled by the link.
       default:
         event satisfies never;
     }
@@ -375,6 +419,6 @@ export class Scheduler {
 
 function explainOf(of: Explained) {
   if ('requestId' in of)
-    return { request_id: of.requestId, ...(of.withoutPlace && { without_place: true }) };
+    return { request_id: of.requestId, ...(of.skipQueuePosition && { skip_queue_position: true }) };
   return 'taskId' in of ? { task_id: of.taskId } : { request: of.request };
 }

@@ -1,6 +1,10 @@
 import { describe, expect, test } from 'vitest';
 import { type Offer, taskInfo as schema } from '../../../protocol/frameworks/framework-api.ts';
-import { fromMesos, toMesos, toMesosAttributes } from '../../../protocol/resources/entries.ts';
+import {
+  fromMesos,
+  toMesos,
+  toMesosAttributes,
+} from '../../../protocol/resources/mesos-resources.ts';
 import {
   NOTHING,
   type Resources,
@@ -26,7 +30,7 @@ describe('offers of agents', () => {
     offer('o3', 'a1', { cpus: 0.5, mem: 50, ports: [[4, 4]] }),
   ];
 
-  test('are put together by agent', () => {
+  test('are grouped by agent', () => {
     expect(byAgent(offers).map(({ agent_id, room }) => [agent_id.value, room])).toEqual([
       ['a1', { cpus: 1.5, mem: 150, disk: 0, gpus: 0, ports: [[1, 4]] }],
       ['a2', { ...NOTHING, cpus: 8 }],
@@ -34,7 +38,7 @@ describe('offers of agents', () => {
     expect(byAgent(offers)[0]).toMatchObject({ hostname: 'host-a1', attributes: { rack: 'r1' } });
   });
 
-  test('give what is asked for until there is no more', () => {
+  test('allocate the requested resources until they are exhausted', () => {
     const agent = new AgentOffers([offers[0]!, offers[2]!]);
     expect(agent.take({ cpus: 1, ports: 2 })).toEqual({ ...NOTHING, cpus: 1, ports: [[1, 2]] });
     expect(agent.take({ cpus: 1 })).toBeUndefined();
@@ -59,13 +63,13 @@ describe('a task', () => {
         user: 'nobody',
       },
     ],
-  ])('%o is one that the master takes', (what, command) => {
+  ])('%o gives a valid TaskInfo', (what, command) => {
     const info = taskInfo({ id: 't1', on, resources, ...what });
     expect(schema.parse(info)).toMatchObject({ name: 't1', task_id: { value: 't1' }, command });
     expect(fromMesos(schema.parse(info).resources)).toEqual(resources);
   });
 
-  test('times are nanoseconds, limits and labels lists', () => {
+  test('converts times to nanoseconds, and limits and labels to lists', () => {
     const info = taskInfo({
       id: 't1',
       name: 'web',

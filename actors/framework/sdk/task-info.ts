@@ -1,72 +1,47 @@
-/** A task in Mesos' form, from what a person would write down. */
+/** Builds a Mesos `TaskInfo` from a short description that uses the fields of a task request. */
 
-import type { TerminalSize } from '../../../protocol/agents/attachment.ts';
 import type { Offer } from '../../../protocol/frameworks/framework-api.ts';
-import { toMesos } from '../../../protocol/resources/entries.ts';
+import { toMesos } from '../../../protocol/resources/mesos-resources.ts';
 import type { Resources } from '../../../protocol/resources/resources.ts';
-import {
-  type ContainerRequest,
-  containerInfoOf,
-} from '../../../protocol/tasks/spec/container-request.ts';
-import type { CheckRequests } from '../../../protocol/tasks/spec/health.ts';
+import { containerInfoOf } from '../../../protocol/tasks/spec/container-request.ts';
+import type { ExecutionSettings } from '../../../protocol/tasks/spec/execution-settings.ts';
+import { pickProcessSettings } from '../../../protocol/tasks/spec/process-settings.ts';
 import type { OutputFiles, Promised } from '../../../protocol/tasks/spec/task-info.ts';
-import { commandUriOf, type RequestedUri } from '../../../protocol/tasks/spec/uris.ts';
-import type { ProcessLimits, TaskRequest } from '../../../protocol/tasks/task-request.ts';
+import { toMesosRlimits } from '../../../protocol/tasks/spec/task-limits.ts';
+import { commandUriOf } from '../../../protocol/tasks/spec/uris.ts';
+import type { ProcessLimits } from '../../../protocol/tasks/task-request.ts';
 import { checkInfoOf } from './check-info.ts';
 import type { ExecutorInfoInput, TaskInfoInput } from './scheduler.ts';
 
-/** `image`, `sandbox` and `container` are those of a task request. */
-export interface TaskDescription extends CheckRequests, Readonly<ContainerRequest> {
-  /** Never used before by this framework. */
+/** The execution fields of a task request, plus the task's identity and placement. */
+export interface TaskDescription extends ExecutionSettings {
+  /** Must be unique within the framework. */
   readonly id: string;
-  /** For people; the id where there is none. */
+  /** A display name. Default: the id. */
   readonly name?: string;
-  /** Where it is to run: an offer, or the AgentOffers that `resources` were taken from. */
+  /** The agent to run on: an offer, or the AgentOffers from which `resources` were allocated. */
   readonly on: Pick<Offer, 'agent_id'>;
   readonly resources: Resources;
-  /** Run by `/bin/sh -c`. Either this or `argv`. */
-  readonly command?: string;
-  readonly argv?: readonly string[];
-  readonly env?: Readonly<Record<string, string>>;
-  readonly user?: string;
-  /** The directory in which it starts; without it its sandbox. */
-  readonly cwd?: string;
-  /** `022` */
-  readonly umask?: string;
-  /** Fetched into its sandbox before it starts. */
-  readonly uris?: readonly RequestedUri[];
-  /** Of `mesozoo volume create`, on this agent. */
-  readonly volumes?: TaskRequest['volumes'];
-  /** In place of a command: the program that is given the task, with `data` (base64). */
+
+  /** A custom executor that receives the task and `data` (base64), instead of a command. */
   readonly executor?: ExecutorInfoInput;
   readonly data?: string;
-  /** Files that it writes to instead of those in its sandbox. */
+  /** Files for stdout and stderr, instead of those in the sandbox. */
   readonly output?: OutputFiles;
-  /** Of a bundled framework: what agents alone read (actors/shared/auth/seal.ts). */
+  /** Bundled frameworks only: the encrypted payload, which only agents can open. */
   readonly sealed?: string;
   readonly secretsId?: string;
-  /** Of task requests alone: protocol/tasks/spec/task-info.ts. */
+  /** Used by the `tasks` framework only; see `makes` and `inputs` of `TaskInfo`. */
   readonly makes?: Promised;
   readonly inputs?: boolean;
-  /** `cpus`, `mem` (MiB) and `processes` of the whole task, or "Infinity"; the others of each of its processes. */
-  readonly limits?: ProcessLimits;
-  /** Clients attach themselves and write its standard input; else it is empty. */
-  readonly stdin?: 'stream';
-  /** It runs in a terminal of this size, which clients attach themselves to. */
-  readonly terminal?: TerminalSize;
-  /** Between SIGTERM and SIGKILL. */
-  readonly killGraceSeconds?: number;
-  /** From its start; it is killed then. */
-  readonly timeoutSeconds?: number;
-  /** A signal some seconds before that. */
-  readonly timeoutWarning?: TaskRequest['timeoutWarning'];
+
   readonly labels?: Readonly<Record<string, string>>;
 }
 
 export function taskInfo(task: TaskDescription): TaskInfoInput {
   const { limits, terminal, killGraceSeconds, timeoutSeconds, timeoutWarning, labels } = task;
   const container = containerInfoOf(task, task.resources.ports);
-  const rlimits = limits && rlimitsOf(limits);
+  const rlimits = limits && toMesosRlimits(limits);
   return {
     name: task.name ?? task.id,
     task_id: { value: task.id },
@@ -75,7 +50,7 @@ export function taskInfo(task: TaskDescription): TaskInfoInput {
     ...(limits && limitsOf(limits)),
     ...(task.executor ? { executor: task.executor } : { command: commandOf(task) }),
     ...(task.data !== undefined && { data: task.data }),
-    ...(task.volumes && { volumes: task.volumes }),
+    ...(task.volumes && { volumes: [...task.volumes] }),
     ...((container ?? rlimits ?? terminal) !== undefined && {
       container: {
         ...container,
@@ -101,23 +76,10 @@ export function taskInfo(task: TaskDescription): TaskInfoInput {
   };
 }
 
-function commandOf({
-  command,
-  argv,
-  image,
-  env,
-  user,
-  cwd,
-  umask,
-  sealed,
-  secretsId,
-  output,
-  makes,
-  uris,
-  inputs,
-  stdin,
-}: TaskDescription): TaskInfoInput['command'] {
-  // With an image the program is not said again as the first argument.
+function commandOf(task: TaskDescription): TaskInfoInput['command'] {
+  const { command, argv, image, env, user, cwd, stdin, uris } = task;
+  const { output, makes, inputs, sealed, secretsId } = task;
+  // With an image, `arguments` does not repeat the program as argv[0].
   const what =
     argv === undefined
       ? { shell: command !== undefined || image === undefined, value: command ?? '' }
@@ -129,7 +91,7 @@ function commandOf({
     ...(user !== undefined && { user }),
     ...(stdin !== undefined && { input: stdin }),
     ...(cwd !== undefined && { working_directory: cwd }),
-    ...(umask !== undefined && { umask }),
+    ...pickProcessSettings(task),
     ...(output !== undefined && { output }),
     ...(uris !== undefined && { uris: uris.map(commandUriOf) }),
     ...(makes !== undefined && { makes }),
@@ -148,19 +110,6 @@ function limitsOf({ cpus, mem, processes }: ProcessLimits): Pick<TaskInfoInput, 
       ...(processes !== undefined && { processes: { value: processes } }),
     },
   };
-}
-
-const MIB = 1024 * 1024;
-
-function rlimitsOf({ openFiles, addressSpaceMiB, fileSizeMiB }: ProcessLimits) {
-  if ((openFiles ?? addressSpaceMiB ?? fileSizeMiB) === undefined) return undefined;
-  const bound = (type: 'RLMT_NOFILE' | 'RLMT_AS' | 'RLMT_FSIZE', value: number | undefined) =>
-    value === undefined ? [] : [{ type, hard: value, soft: value }];
-  return [
-    ...bound('RLMT_NOFILE', openFiles),
-    ...bound('RLMT_AS', addressSpaceMiB && addressSpaceMiB * MIB),
-    ...bound('RLMT_FSIZE', fileSizeMiB && fileSizeMiB * MIB),
-  ];
 }
 
 export function nanoseconds(seconds: number): { nanoseconds: number } {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { toMesos } from '../../../protocol/resources/entries.ts';
+import { toMesos } from '../../../protocol/resources/mesos-resources.ts';
 import { NOTHING } from '../../../protocol/resources/resources.ts';
 import { AgentOffers } from '../sdk/agent-offers.ts';
 import { CrashBackoff } from './backoff.ts';
@@ -44,7 +44,7 @@ test.each([
   expect(surplus(instances, count).map(({ id }) => id)).toEqual(expected);
 });
 
-describe('after instances that ended soon', () => {
+describe('after instances crash', () => {
   test('the next launch waits longer each time, up to a minute', () => {
     const backoff = new CrashBackoff();
     const waits: number[] = [];
@@ -55,7 +55,7 @@ describe('after instances that ended soon', () => {
     expect(waits).toEqual([1000, 2000, 4000, 8000, 16_000, 32_000, 60_000, 60_000]);
   });
 
-  test('those that end together count once, and one that ran for long makes all good', () => {
+  test('simultaneous crashes count once, and a long run resets the backoff', () => {
     const backoff = new CrashBackoff();
     backoff.ended(0, 0);
     backoff.ended(10, 0);

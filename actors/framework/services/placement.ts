@@ -1,4 +1,4 @@
-/** Which agents get new instances: always the one that has the fewest of them, so that losing one loses little. */
+/** Spreads instances evenly over the agents, so that the loss of one agent affects few of them. */
 import type { ResourceRequest, Resources } from '../../../protocol/resources/resources.ts';
 import type { AgentOffers } from '../sdk/agent-offers.ts';
 
@@ -7,7 +7,10 @@ export interface Place {
   readonly resources: Resources;
 }
 
-/** At most `count` places; `present` says how many instances an agent has already. Takes from the offers. */
+/**
+ * Returns at most `count` placements, allocated from the offers. `present` returns an agent's
+ * current instance count.
+ */
 export function spread(
   agents: readonly AgentOffers[],
   count: number,
@@ -28,7 +31,10 @@ export function spread(
   return places;
 }
 
-/** The instances to be ended when there are too many: from the fullest agents, the youngest first. */
+/**
+ * Selects instances to kill when scaling down: from the agents with the most instances, youngest
+ * first.
+ */
 export function surplus<Item extends { readonly agentId: string }>(
   oldestFirst: readonly Item[],
   count: number,

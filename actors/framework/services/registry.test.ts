@@ -45,7 +45,7 @@ beforeEach(() => {
   });
 });
 
-test('the tree has what was told last', () => {
+test('the tree converges to the latest registered state', () => {
   registry.withdraw('old');
   registry.register(record('one', 'starting'));
   registry.register(record('one'));
@@ -55,7 +55,7 @@ test('the tree has what was told last', () => {
   expect(inTree()).toEqual([record('one')]);
 });
 
-test('what is there already is replaced, and what is gone already is no failure', () => {
+test('overwrites an existing record, and tolerates a missing one', () => {
   coord.write('create', { path: '/services/web/one', data: 'x' });
   registry.register(record('one'));
   coord.write('delete', { path: '/services/web/old' });
@@ -64,14 +64,14 @@ test('what is there already is replaced, and what is gone already is no failure'
   expect(inTree()).toEqual([record('one')]);
 });
 
-test('one that was removed by somebody else is made again', () => {
+test('recreates a record that was deleted externally', () => {
   coord.write('delete', { path: '/services/web/old' });
   registry.register(record('old'));
   written();
   expect(inTree()).toEqual([record('old')]);
 });
 
-test('goes on until the tree has it', () => {
+test('retries until the write succeeds', () => {
   let refused = 0;
   coord.deny = (name) => (name === 'create' && refused++ < 3 ? 'NO_AUTH' : undefined);
   registry.register(record('one'));

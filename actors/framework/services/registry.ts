@@ -1,6 +1,7 @@
 /**
- * Tells the world where a service's instances are: `/services/<name>/<instance>`, plain znodes, since the instances
- * outlive whoever launched them. Writes until the tree has what was told last.
+ * Service discovery: registers each instance at `/services/<name>/<instance>`. The znodes are
+ * persistent, because instances outlive the controller. Writes are retried until the znodes match
+ * the desired state.
  */
 import type { MesozooError } from '../../../protocol/core/errors.ts';
 import type { CoordClient } from '../../client/contract.ts';
@@ -8,10 +9,10 @@ import type { Clock, Logger } from '../../ports/actor.ts';
 import type { InstanceRecord, Registry } from './spec.ts';
 
 export const servicePaths = {
-  /** Its data name the framework that keeps it. */
+  /** The data of this znode identifies the framework that runs the service. */
   service: (name: string) => `/services/${name}`,
   instance: (name: string, id: string) => `/services/${name}/${id}`,
-  /** How many instances there are to be, as a number in text. */
+  /** The desired instance count, as decimal text. */
   instances: (name: string) => `/config/services/${name}`,
 } as const;
 
@@ -22,10 +23,10 @@ export class ServiceRegistry implements Registry {
   private readonly clock: Clock;
   private readonly log: Logger;
   private readonly name: string;
-  /** What the tree is to have; undefined: nothing. Dropped once it has it. */
+  /** Desired records that are not written yet; undefined means that the znode must be deleted. */
   private readonly told = new Map<string, InstanceRecord | undefined>();
   private readonly writing = new Set<string>();
-  /** Ids that have a znode, as far as is known. */
+  /** Ids that are believed to have a znode. */
   private readonly present: Set<string>;
   private waiters: (() => void)[] = [];
 
@@ -50,7 +51,7 @@ export class ServiceRegistry implements Registry {
     this.write(id);
   }
 
-  /** Calls back when the tree has everything that was told. */
+  /** Calls `done` once all pending changes have been written. */
   whenWritten(done: () => void): void {
     if (this.told.size === 0) done();
     else this.waiters.push(done);
@@ -82,7 +83,7 @@ export class ServiceRegistry implements Registry {
       if (this.told.size === 0) for (const waiter of this.waiters.splice(0)) waiter();
     } else if (isDone || error.code === 'NODE_EXISTS') this.write(id);
     else {
-      this.log.warn('instance not registered', { id, code: error.code });
+      this.log.warn('cannot write instance record; will retry', { id, code: error.code });
       this.clock.after(RETRY_MS, () => {
         if (this.told.has(id)) this.write(id);
       });

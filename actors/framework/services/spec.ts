@@ -1,4 +1,4 @@
-/** What a service is, what an instance of it is, and the task that runs one. */
+/** Defines a service and its instances, and builds the task that runs one instance. */
 
 import type { ResourceRequest, Resources } from '../../../protocol/resources/resources.ts';
 import type { CheckRequests } from '../../../protocol/tasks/spec/health.ts';
@@ -8,33 +8,39 @@ import type { TaskInfoInput } from '../sdk/scheduler.ts';
 import { taskInfo } from '../sdk/task-info.ts';
 
 export interface ServiceSpec extends CheckRequests {
-  /** Letters, digits, `-` and `_`: a name of a znode, and the beginning of every task id. */
+  /** Letters, digits, `-` and `_`. Used as a znode name and as the prefix of task ids. */
   readonly name: string;
-  /** Run by `/bin/sh -c`, with PORT0, PORT1, … of the ports that it was given. */
+  /** Run by `/bin/sh -c`, with the allocated ports in PORT0, PORT1, … */
   readonly command: string;
   readonly env: Readonly<Record<string, string>>;
-  /** Of one instance; `ports` is how many. */
+  /** Per instance; `ports` is a count. */
   readonly resources: ResourceRequest;
-  /** As in a task request. Without them an instance is killed above its `mem`. */
+  /** As in a task request. By default an instance is killed when it exceeds its `mem`. */
   readonly limits?: ProcessLimits;
-  /** Between SIGTERM and SIGKILL. */
+  /** The grace period between SIGTERM and SIGKILL. */
   readonly killGraceSeconds: number;
 }
 
-/** What others find under `/services/<name>/<id>`. */
+/** The data of `/services/<name>/<id>`. */
 export interface InstanceRecord {
-  /** Its task's id. */
+  /** The id of the instance's task. */
   readonly id: string;
   readonly agentId: string;
   readonly hostname: string;
   readonly ports: readonly number[];
-  /** It was launched with a health check, whatever the service has by now. */
+  /** The instance was launched with a health check, regardless of the service's current spec. */
   readonly hasHealthCheck?: true;
-  /** `running`: it passes the checks that it has, and may be sent work. `unhealthy`: it fails one, and had passed. */
+  /**
+   * `running`: passes its checks and may receive traffic. `unhealthy`: passed them earlier and now
+   * fails one.
+   */
   readonly state: 'starting' | 'running' | 'unhealthy';
 }
 
-/** Where the instances are told to the world. Both are told at once and written soon, in the end surely. */
+/**
+ * Publishes instances for discovery. Both methods return immediately; the change is written
+ * eventually.
+ */
 export interface Registry {
   register(record: InstanceRecord): void;
   withdraw(id: string): void;

@@ -1,22 +1,22 @@
-/** What a new leader's framework reads from the tree: every task, bucket by bucket. */
+/** Recovery after a failover: reads all tasks from the tree, bucket by bucket. */
 
 import type { TaskId } from '../../../protocol/core/ids.ts';
 import type { Steps } from '../../../protocol/mesos/codec/long-messages.ts';
 import { taskBuckets, treePaths } from '../../../protocol/znodes/paths.ts';
 import { type ReadRecord, TreeReader, type TreeReaderDeps } from '../../client/tree-reader.ts';
-import { inSteps, SlicedWork } from '../../core/sliced-work.ts';
-import { sharingParts } from '../../shared/shared-parts.ts';
-import type { Accounts } from './history/accounts.ts';
+import { forEachInSteps, TimeSlicer } from '../../core/time-slicer.ts';
+import { internSubtrees } from '../../shared/interning.ts';
+import type { Accounts } from './history/accounting.ts';
+import type { Task } from './model/task.ts';
 import {
   decodeTaskNode,
   decodeTaskState,
   recoveredTask,
-  type Task,
   type TaskNode,
   type TaskStateNode,
-} from './model/task.ts';
+} from './model/task-codec.ts';
 
-/** It becomes a task once its array is there. */
+/** An array element that is turned into a task once its array has been read. */
 interface FoundElement {
   readonly id: TaskId;
   readonly node: TaskNode;
@@ -28,12 +28,12 @@ type Found = Task | FoundElement;
 type TakeUp = (tasks: readonly Task[], orphans: readonly TaskId[]) => Steps<void>;
 
 export class TaskRecovery {
-  /** In the tree, but of no use. */
+  /** The ids of tasks whose znodes could not be decoded. */
   readonly unreadable = new Set<string>();
   private readonly deps: TreeReaderDeps;
   private readonly reader: TreeReader;
-  private readonly work: SlicedWork;
-  /** With the arrays. */
+  private readonly work: TimeSlicer;
+  /** Includes the arrays. */
   private readonly tasks: Task[] = [];
   private readonly arrays: Task[] = [];
   private readonly elements: FoundElement[] = [];
@@ -41,12 +41,13 @@ export class TaskRecovery {
   constructor(deps: TreeReaderDeps) {
     this.deps = deps;
     this.reader = new TreeReader(deps);
-    this.work = new SlicedWork(deps.clock);
+    this.work = new TimeSlicer(deps.clock);
   }
 
   /**
-   * `takeUp` gets the tasks in the order of submission, and the ids of elements whose array is not there: nobody was
-   * told of it. All is done in slices, between which the master keeps its session; then `done` is called.
+   * Passes the tasks in submission order to `restore`, with the ids of orphaned elements, whose
+   * array was never committed. Works in time slices, so that the master keeps its session, and then
+   * calls `done`.
    */
   start(accounts: Accounts, takeUp: TakeUp, done: () => void): void {
     const begin = () => {
@@ -68,11 +69,11 @@ export class TaskRecovery {
   }
 
   private *make(takeUp: TakeUp): Steps<void> {
-    // Taken out: what was read would otherwise stay in memory for as long as this master leads.
+    // Empty the lists, which would otherwise keep the records in memory for the whole leadership.
     const tasks = this.tasks.splice(0);
     const arrays = new Map(this.arrays.splice(0).map((array) => [array.id, array]));
     const orphans: TaskId[] = [];
-    yield* inSteps(this.elements.splice(0), ({ id, node, state }) => {
+    yield* forEachInSteps(this.elements.splice(0), ({ id, node, state }) => {
       const array = arrays.get(node.element!.array);
       try {
         if (array === undefined) orphans.push(id);
@@ -95,14 +96,20 @@ export class TaskRecovery {
     }
   }
 
-  /** No master writes what is not readable: somebody with the system's secret did. It stays where it is. */
+  /**
+   * Masters never write invalid records, so this one was modified externally. It is left in the
+   * tree.
+   */
   private noteUnreadable(id: TaskId, error: unknown): void {
     this.unreadable.add(id);
-    this.deps.log.error('task is not readable', { taskId: id, error: String(error) });
+    this.deps.log.error('cannot decode task', { taskId: id, error: String(error) });
   }
 }
 
-/** Asks for all tasks. Who reads ahead needs no handlers: what is unreadable the leader meets again. */
+/**
+ * Reads all tasks. A warm standby passes no handlers: decoding errors recur when it becomes the
+ * leader.
+ */
 export function readTasks(
   reader: TreeReader,
   found: (task: Found) => void = () => undefined,
@@ -114,7 +121,7 @@ export function readTasks(
     const take = (node: TaskNode, state: TaskStateNode) => {
       if (node.element !== undefined) keep({ id, node, state });
       else {
-        last = sharingParts(node, last);
+        last = internSubtrees(node, last);
         keep(recoveredTask(id, last, state, undefined));
       }
     };
@@ -126,7 +133,7 @@ export function readTasks(
           unreadable(id, error);
         }
       });
-    // The state says whether the rest must be read too.
+    // The state znode of an ended task includes the task znode's data.
     get(treePaths.taskState(id), (data) => {
       const state = decodeTaskState(data);
       if (state.task !== undefined) take(state.task, state);

@@ -1,61 +1,61 @@
 /**
- * The bundled framework `tasks`: it runs what is submitted on `mz.task.submit`. For the master it is a framework as any
- * other: it asks for resources by REQUEST, launches out of the offers that answer, and acknowledges what it is told.
- * What it has promised (tasks, dependencies, retries) it keeps in the tree itself.
+ * The bundled framework `tasks`, which runs what is submitted on `mz.task.submit`. To the master it
+ * is an ordinary framework: it sends REQUEST for resources, launches from the resulting offers with
+ * ACCEPT, and acknowledges status updates. It persists its own state (tasks, dependencies, retries)
+ * in the tree.
+ *
+ * A task's path: api/handlers.ts → submit/submit.ts → lifecycle/task-lifecycle.ts →
+ * lifecycle/resource-requests.ts (REQUEST) → lifecycle/attempts.ts (ACCEPT, status updates).
  */
 
 import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
-import { roleProblem } from '../../../protocol/cluster/role-names.ts';
-import { encode } from '../../../protocol/core/codec.ts';
 import type { FrameworkId, TaskId } from '../../../protocol/core/ids.ts';
-import { limits } from '../../../protocol/core/limits.ts';
 import {
   type FrameworkInfo,
   REQUESTED_OFFERS,
 } from '../../../protocol/frameworks/framework-api.ts';
 import type { Steps } from '../../../protocol/mesos/codec/long-messages.ts';
-import { type Subjects, subjectsOf } from '../../../protocol/nats/subjects.ts';
-import type { TaskEvent } from '../../../protocol/tasks/task-api.ts';
-import { inSteps } from '../../core/sliced-work.ts';
+import { createSubjects, type Subjects } from '../../../protocol/nats/subjects.ts';
+import {
+  type BundledDeps,
+  type BundledFramework,
+  type BundledFrameworkFactory,
+  concatWriteGroups,
+  type PastAllocation,
+  type WriteGroup,
+} from '../../client/system/bundled-framework.ts';
+import { forEachInSteps } from '../../core/time-slicer.ts';
 import type { Ports } from '../../ports/actor.ts';
 import type { HistoryStore } from '../../ports/history-store.ts';
-import type { Span, Sums } from '../../shared/recent-sums.ts';
-import type {
-  BundledDeps,
-  BundledFramework,
-  BundledMaker,
-  PastHolding,
-  Route,
-  WriteGroup,
-} from '../../shared/scheduler/bundled.ts';
-import { oneAfterAnother } from '../../shared/scheduler/bundled.ts';
-import { type RequestInput, Scheduler } from '../sdk/scheduler.ts';
-import { killTask } from './actions/kill.ts';
-import { Output } from './api/output.ts';
-import { checkSubmission } from './api/rights.ts';
-import { routesOf } from './api/routes.ts';
-import { routesOfSchedules } from './cron/routes.ts';
+import type { BundledEndpoint, EndpointHandlers } from '../../shared/scheduler/handlers.ts';
+import type { Sums, TimeWindow } from '../../shared/sliding-window.ts';
+import { Scheduler } from '../sdk/scheduler.ts';
+import { Output } from './actions/task-io.ts';
+import { createCronHandlers } from './api/cron-handlers.ts';
+import { createTaskHandlers } from './api/handlers.ts';
+import type { TaskServices } from './api/services.ts';
+import { Notifications } from './completion/notifications.ts';
+import { Waits } from './completion/waits.ts';
 import { Schedules } from './cron/schedules.ts';
-import { Notifications } from './endings/notifications.ts';
-import { Waits } from './endings/waits.ts';
-import { Archive } from './history/archive.ts';
-import { type CopyOptions, HistoryCopy } from './history/copy.ts';
+import { Archive } from './history/archiver.ts';
 import { HistoryHealth } from './history/health.ts';
 import { MemoryHistory } from './history/memory-store.ts';
-import { PastTasks } from './history/records.ts';
-import { MetricsKeeper } from './metrics.ts';
-import { Arrays } from './model/arrays.ts';
-import { Attempts } from './model/attempts.ts';
-import { TaskBook } from './model/book.ts';
-import { TaskLife } from './model/life.ts';
-import { submittedAs, type Task } from './model/task.ts';
-import { defaultRetention, type Retention } from './options.ts';
+import { defaultRetention, type Retention } from './history/options.ts';
+import { type CopyOptions, HistoryCopy } from './history/replica.ts';
+import { TaskEventPublisher } from './lifecycle/events.ts';
+import { MetricsKeeper } from './lifecycle/metrics.ts';
+import { ResourceRequests } from './lifecycle/resource-requests.ts';
+import { TaskLife, type TaskObserver } from './lifecycle/task-lifecycle.ts';
+import type { Submission } from './model/submission.ts';
+import type { Task } from './model/task.ts';
+import { checkSubmission } from './queries/authorization.ts';
 import { readTasks, TaskRecovery } from './recovery.ts';
-import { Searches } from './search/searches.ts';
+import { Searches } from './search/search-service.ts';
+import { PastTasks } from './store/archived-tasks.ts';
+import { TaskBook } from './store/task-store.ts';
 import { TaskDirectories } from './submit/directories.ts';
 import { secretIdsOf } from './submit/secrets.ts';
-import { type Submission, submitTask } from './submit/submit.ts';
-import { whenAndWhere } from './submit/translation.ts';
+import { submitTask } from './submit/submit.ts';
 
 const ID = 'tasks' as FrameworkId;
 
@@ -63,11 +63,14 @@ export interface TasksOptions extends CopyOptions {
   readonly retention?: Partial<Retention>;
 }
 
-/** Once for each master: its copy of the history outlives its leaderships. Without a store that is kept in memory. */
+/**
+ * Called once per master, because its history replica outlives each leadership. Without a history
+ * store, the replica is kept in memory.
+ */
 export function bundledTasks(
   ports: Ports & { readonly history?: HistoryStore },
   options: TasksOptions,
-): BundledMaker {
+): BundledFrameworkFactory {
   const history = ports.history ?? new MemoryHistory((run) => ports.clock.after(0, run));
   const copy = new HistoryCopy({ ...ports, history }, options);
   const timeMs = Math.min(defaultRetention.timeMs, copy.bounds.timeMs);
@@ -75,11 +78,11 @@ export function bundledTasks(
   return {
     id: ID,
     make: (parts) => new TasksFramework(parts, copy, retention),
-    readAhead: (reader) => readTasks(reader),
+    preload: (reader) => readTasks(reader),
   };
 }
 
-export class TasksFramework implements BundledFramework {
+export class TasksFramework implements BundledFramework, TaskServices, TaskObserver {
   readonly id = ID;
   readonly info: FrameworkInfo = {
     user: '',
@@ -91,7 +94,7 @@ export class TasksFramework implements BundledFramework {
       { type: 'TASK_KILLING_STATE' },
     ],
   };
-  readonly routes: readonly Route[];
+  readonly handlers: EndpointHandlers<BundledEndpoint>;
   readonly deps: BundledDeps;
   readonly book = new TaskBook();
   readonly keeper: MetricsKeeper;
@@ -104,19 +107,13 @@ export class TasksFramework implements BundledFramework {
   readonly searches: Searches;
   private readonly notifications: Notifications;
   private readonly subjects: Subjects;
-  readonly arrays: Arrays;
-  private readonly attempts: Attempts;
+  readonly events: TaskEventPublisher;
+  private readonly requests: ResourceRequests;
   private readonly recovery: TaskRecovery;
   readonly archive: Archive;
   readonly health: HistoryHealth;
-  /** Tasks whose request the master has, or will have at the end of the turn. */
-  private readonly asked = new Set<TaskId>();
-  private requests = new Map<TaskId, RequestInput>();
-  private withdrawn: TaskId[] = [];
-  private isSuppressed = false;
+
   private readonly historyMs: number;
-  /** Of the last event: the next one is mostly for the same owner. */
-  private told: { readonly owner: string; readonly subjects: Subjects } | undefined;
 
   constructor(deps: BundledDeps, copy: HistoryCopy, retention: Retention) {
     const { clock, log } = deps.ports;
@@ -129,24 +126,26 @@ export class TasksFramework implements BundledFramework {
     const archiving = { bundled: deps, book, copy, retention, metrics };
     this.archive = new Archive(archiving);
     this.health = new HistoryHealth(archiving, this.archive);
-    this.subjects = subjectsOf(deps.cluster);
+    this.subjects = createSubjects(deps.cluster);
     this.scheduler = new Scheduler(deps.link, {
-      subscribed: () => this.attempts.reconcile(book.all()),
-      offers: (offers) => this.attempts.launch(offers),
-      update: (status) => this.attempts.update(status),
+      subscribed: () => this.life.attempts.reconcile(book.all()),
+      offers: (offers) => this.life.attempts.launch(offers),
+      update: (status) => this.life.attempts.update(status),
       callFailed: (call, error) =>
-        log.error('call of the framework failed', { type: call.type, error: error.message }),
+        log.error('scheduler call failed', { type: call.type, error: error.message }),
     });
     const { scheduler } = this;
+    this.requests = new ResourceRequests(scheduler, deps.injectedBugs);
+    this.events = new TaskEventPublisher(deps);
     this.output = new Output(clock, scheduler);
     this.directories = new TaskDirectories({
       clock,
       search: deps.directories,
-      // He is an operator, and may name another account.
-      accountOf: (owner) => (owner === LOCAL_USER ? undefined : deps.accountOf(owner)),
+      // The user `local` is an operator, and may run tasks under any account.
+      accountOf: (owner) => (owner === LOCAL_USER ? undefined : deps.getAccount(owner)),
       spread: (task) => {
-        // It may have been launched or held meanwhile.
-        if (this.asked.has(task.id)) this.joinLine(task);
+        // The task may have been launched or held in the meantime.
+        if (this.requests.taskIds.has(task.id)) this.requests.enqueue(task);
       },
     });
     this.life = new TaskLife({
@@ -154,41 +153,14 @@ export class TasksFramework implements BundledFramework {
       book,
       metrics,
       inspection: deps.ports.inspection,
-      tell: (event, owner) => this.tell(event, owner),
-      joinLine: (task) => this.joinLine(task),
-      leaveLine: (task) => this.leaveLine(task),
-      // Of an array its elements are launched.
-      orderLaunch: (task) => {
-        if (task.array === undefined) this.attempts.orderLaunch(task);
-      },
-      orderKill: (task) => {
-        if (task.array === undefined) this.attempts.orderKill(task);
-        else this.stopArray(task);
-      },
-      // Killed before one of its elements had started, or what it depends on has failed.
-      arrayEnded: (task) => this.stopArray(task),
-      concluded: (task) => {
-        this.notifications.ended(task);
-        this.schedules.ended(task);
-        this.waits.ended(task);
-      },
-      elementEnded: (task) => this.arrays.ended(task),
-    });
-    this.arrays = new Arrays({ clock, book, life: this.life });
-    this.attempts = new Attempts({
-      clock,
-      book,
-      life: this.life,
-      metrics,
       scheduler,
-      met: (task) => this.asked.delete(task.id),
-      launched: (task) => {
-        this.output.launched(task);
-        this.arrays.launched(task);
-      },
+      requests: this.requests,
+      events: this.events,
+      observer: this,
     });
-    this.recovery = new TaskRecovery({ client: deps.client, memory: deps.memory, clock, log });
-    // Nobody is there to be told that a gang is too large: it waits, and `explain` says why.
+    this.recovery = new TaskRecovery({ client: deps.client, cache: deps.memory, clock, log });
+    // Scheduled submissions have no client to reject: an oversized gang waits, and `explain` shows
+    // why.
     const submit = (submission: Submission) =>
       submitTask({ ...deps.ports, book, life: this.life, whyNever: () => undefined }, submission);
     this.schedules = new Schedules({
@@ -204,7 +176,7 @@ export class TasksFramework implements BundledFramework {
     this.notifications = new Notifications(book, submit);
     this.waits = new Waits(clock, book);
     this.searches = new Searches({ book, scheduler, clock, random: deps.ports.random });
-    this.routes = [...routesOf(this, this.subjects), ...routesOfSchedules(this, this.subjects)];
+    this.handlers = { ...createTaskHandlers(this, this.subjects), ...createCronHandlers(this) };
   }
 
   recover(ready: () => void): void {
@@ -218,18 +190,18 @@ export class TasksFramework implements BundledFramework {
     const arrays: Task[] = [];
     book.skipOrders(this.archive.accounts.numbersUpTo);
     for (const id of orphans) book.removeOrphan(id);
-    yield* inSteps(tasks, (task) => {
+    yield* forEachInSteps(tasks, (task) => {
       book.addRecovered(task);
-      if (task.element !== undefined) this.arrays.recovered(task);
+      if (task.element !== undefined) life.arrays.recovered(task);
       if (task.array !== undefined) arrays.push(task);
       this.keeper.recovered(task);
     });
     this.schedules.recovered();
     this.notifications.recovered();
-    yield* inSteps(tasks, (task) => {
+    yield* forEachInSteps(tasks, (task) => {
       if (!task.chart.isFinal) life.resume(task, this.recovery.unreadable);
     });
-    for (const array of arrays) if (array.chart.isActive) this.resumeArray(array);
+    for (const array of arrays) if (array.chart.isActive) life.resumeArray(array);
     life.recovered();
     this.deps.secrets.watchUse({
       keptMs: this.historyMs,
@@ -247,28 +219,28 @@ export class TasksFramework implements BundledFramework {
     this.archive.tick();
     this.health.tick();
     this.book.past?.tick();
-    // From time to time, so that a short pause between two tasks is no suppression.
-    if (this.asked.size > 0 || this.isSuppressed) return;
-    this.isSuppressed = true;
-    this.scheduler.suppress();
+    this.requests.suppressIfIdle();
+  }
+
+  onTaskLaunched(task: Task): void {
+    this.output.launched(task);
+  }
+
+  onTaskEnded(task: Task): void {
+    this.notifications.ended(task);
+    this.schedules.ended(task);
+    this.waits.ended(task);
   }
 
   beforeWrites(): void {
     this.notifications.submitSenders();
-    if (this.withdrawn.length > 0 || this.requests.size > 0) {
-      this.scheduler.request([...this.requests.values()], this.withdrawn);
-      this.requests = new Map();
-      this.withdrawn = [];
-    }
-    if (this.asked.size === 0 || !this.isSuppressed) return;
-    this.isSuppressed = false;
-    this.scheduler.revive();
+    this.requests.flush();
   }
 
   takeChanges(): Iterable<WriteGroup> {
     const acl = this.deps.privateAcl();
-    // The task of a run before the schedule that notes it.
-    return oneAfterAnother([
+    // Write a scheduled run's task before the schedule that records it.
+    return concatWriteGroups([
       this.book.takeChanges(acl),
       this.schedules.store.takeChanges(acl, this.deps.acl),
       this.archive.takeChanges(),
@@ -283,7 +255,7 @@ export class TasksFramework implements BundledFramework {
     return this.keeper.report();
   }
 
-  outcomes(span?: Span): Sums {
+  outcomes(span?: TimeWindow): Sums {
     return this.keeper.outcomes(span);
   }
 
@@ -291,7 +263,7 @@ export class TasksFramework implements BundledFramework {
     return this.keeper.outcomesByMinute();
   }
 
-  *pastHoldings(): Generator<PastHolding> {
+  *pastAllocations(): Generator<PastAllocation> {
     for (const { request, attempt, endedAtMs } of this.book.ended()) {
       if (attempt === undefined) continue;
       const { resources, stagedAtMs: fromMs } = attempt;
@@ -318,38 +290,9 @@ export class TasksFramework implements BundledFramework {
     this.recovery.cancel();
     this.schedules.store.cancel();
     this.archive.end();
-    this.attempts.end();
+
     this.life.end();
     this.searches.end();
-  }
-
-  publishEvent(event: TaskEvent, owner: string): void {
-    this.deps.ports.transport.publish(this.subjectOf(event, owner), encode(event, 'json'));
-  }
-
-  private tell(event: TaskEvent, owner: string): void {
-    const bytes = encode(event, 'json');
-    const subject = this.subjectOf(event, owner);
-    this.deps.afterwards(() => this.deps.ports.transport.publish(subject, bytes));
-  }
-
-  private subjectOf({ taskId }: TaskEvent, owner: string): string {
-    if (this.told?.owner !== owner)
-      this.told = { owner, subjects: subjectsOf(this.deps.cluster, owner) };
-    return this.told.subjects.taskEvents(taskId as TaskId);
-  }
-
-  /** Its elements may all have ended while nobody led. */
-  private resumeArray(array: Task): void {
-    if (array.chart.value === 'killing') this.stopArray(array);
-    else this.arrays.goOn(array);
-  }
-
-  private stopArray(array: Task): void {
-    const { clock } = this.deps.ports;
-    this.arrays.stop(array, (element) =>
-      killTask({ clock, life: this.life }, element, array.array!.killGraceSeconds),
-    );
   }
 
   private secretIds(endedToo: boolean): Set<string> {
@@ -359,32 +302,6 @@ export class TasksFramework implements BundledFramework {
   }
 
   private *inLine(): Generator<Task> {
-    for (const id of this.asked) yield this.book.get(id)!;
-  }
-
-  private joinLine(task: Task): void {
-    if (task.array !== undefined) {
-      this.arrays.goOn(task);
-      return;
-    }
-    const { id, order, request, element } = task;
-    if (roleProblem(request.queue) !== undefined)
-      this.deps.ports.log.warn('queue is no role: the task waits in the default one', {
-        taskId: id,
-        queue: request.queue,
-      });
-    this.asked.add(id);
-    // Elements of one array stand one behind the other.
-    const place = element === undefined ? order : order + element.position / limits.arrayElements;
-    const wanted = whenAndWhere(task, submittedAs(task).directoryAgents);
-    // All are of a kind of their own then, and near to nobody.
-    if (this.deps.planted.has('kind-not-told')) wanted.kind = id;
-    this.requests.set(id, { id, order: place, ...wanted });
-  }
-
-  private leaveLine({ id }: Task): void {
-    // One that was met is not there to be withdrawn.
-    if (!this.asked.delete(id)) return;
-    if (!this.requests.delete(id)) this.withdrawn.push(id);
+    for (const id of this.requests.taskIds) yield this.book.get(id)!;
   }
 }

@@ -1,9 +1,10 @@
 /**
- * For tests of frameworks: what outlives a leading master. Agents with their resources, tasks with the updates that were
- * not acknowledged yet, frameworks by id. Everything that is decided is durable at once; what a task does, a test says.
+ * A test double for the cluster state that survives a failover: agents, tasks with their
+ * unacknowledged updates, and frameworks. Every change is durable immediately, and the test drives
+ * each task's state.
  */
 import type { Offer, TaskInfo, TaskStatus } from '../../../protocol/frameworks/framework-api.ts';
-import { fromMesos, toMesosAttributes } from '../../../protocol/resources/entries.ts';
+import { fromMesos, toMesosAttributes } from '../../../protocol/resources/mesos-resources.ts';
 import {
   addResources,
   contains,
@@ -27,7 +28,7 @@ export interface FakeTask {
   readonly agentId: string;
   readonly resources: Resources;
   state: TaskState;
-  /** Not acknowledged, the oldest first: that one alone is told. */
+  /** Unacknowledged updates, oldest first. Only the first is delivered. */
   updates: TaskStatus[];
 }
 
@@ -41,9 +42,9 @@ export class FakeCluster {
   readonly agents = new Map<string, FakeAgent>();
   readonly tasks = new Map<string, FakeTask>();
   readonly frameworks = new Map<string, FakeFramework>();
-  /** Ids of all tasks that ever began to run, in order. */
+  /** The ids of all tasks that were ever launched, in order. */
   readonly began: string[] = [];
-  /** Told of each task whose oldest update is another one. */
+  /** Called when a task has a new update to deliver. */
   changed: (task: FakeTask) => void = () => undefined;
   private uuids = 0;
 
@@ -61,7 +62,7 @@ export class FakeCluster {
     return agent;
   }
 
-  /** Its tasks are lost. */
+  /** Removes an agent; its tasks become TASK_LOST. */
   removeAgent(id: string): void {
     this.agents.delete(id);
     for (const task of this.tasks.values())
@@ -77,7 +78,7 @@ export class FakeCluster {
     return left;
   }
 
-  /** What is wrong with a task for these offers; undefined when it may be launched. */
+  /** Returns the reason why the task cannot be launched from these resources, or undefined. */
   problemOf(info: TaskInfo, offered: Resources): string | undefined {
     if (this.tasks.has(info.task_id.value)) return `the task ${info.task_id.value} exists already`;
     const wanted = fromMesos(info.resources);
@@ -101,7 +102,7 @@ export class FakeCluster {
     return resources;
   }
 
-  /** The task's process ends, or does whatever else the state says. */
+  /** Moves a task to the given state, as its agent would. */
   enterById(taskId: string, state: TaskState, reason?: TaskReason, healthy?: boolean): void {
     this.enter(this.tasks.get(taskId)!, state, reason, healthy);
   }
@@ -120,7 +121,7 @@ export class FakeCluster {
       if (task.frameworkId === framework.id) this.tasks.delete(id);
   }
 
-  /** Tasks that hold resources now. */
+  /** Returns the ids of the non-terminal tasks. */
   running(frameworkId?: string): string[] {
     return [...this.tasks]
       .filter(([, task]) => frameworkId === undefined || task.frameworkId === frameworkId)

@@ -1,8 +1,9 @@
 /**
- * For tests of frameworks: leading masters, one after another, that keep the contract of protocol/frameworks/framework-api.ts over
- * a VirtualWorld. One that is killed takes its subscriptions and offers with it; the rest is in the FakeCluster.
+ * A test double for a succession of leading masters that implement the scheduler API over a
+ * VirtualWorld. Killing a leader discards its subscriptions and offers; all other state is in the
+ * FakeCluster.
  */
-import { decode, encode, type Form } from '../../../protocol/core/codec.ts';
+import { decode, encode, type PayloadFormat } from '../../../protocol/core/codec.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import {
   type AcceptCall,
@@ -12,8 +13,8 @@ import {
   type TaskStatus,
   taskInfo,
 } from '../../../protocol/frameworks/framework-api.ts';
-import { subjectsOf } from '../../../protocol/nats/subjects.ts';
-import { toMesos } from '../../../protocol/resources/entries.ts';
+import { createSubjects } from '../../../protocol/nats/subjects.ts';
+import { toMesos } from '../../../protocol/resources/mesos-resources.ts';
 import type { Resources } from '../../../protocol/resources/resources.ts';
 import { subtractResources } from '../../../protocol/resources/resources.ts';
 import { isFinal } from '../../../protocol/tasks/task-states.ts';
@@ -31,9 +32,9 @@ interface OpenOffer {
 interface Stream {
   readonly id: string;
   readonly inbox: string;
-  readonly form: Form;
+  readonly form: PayloadFormat;
   readonly offers: Map<string, OpenOffer>;
-  /** By agent: not offered before. */
+  /** Decline filters: the time until which each agent is not offered. */
   readonly refusedUntilMs: Map<string, number>;
   sequence: number;
   suppressed: boolean;
@@ -56,11 +57,11 @@ const UPDATE_AGAIN_MS = 5000;
 
 export class FakeMaster {
   readonly cluster = new FakeCluster();
-  /** Types of the calls that were taken, in order. */
+  /** The types of the accepted calls, in order. */
   readonly calls: string[] = [];
-  /** Answers a call with this error instead of taking it. */
+  /** Return an error to reject a call with it. */
   refuse: (call: FrameworkCall) => MesozooError | undefined = () => undefined;
-  /** Takes the call, but says nothing. */
+  /** Return true to process a call without replying. */
   isSilent: (call: FrameworkCall) => boolean = () => false;
   private readonly world: VirtualWorld;
   private leader: Leader | undefined;
@@ -78,7 +79,7 @@ export class FakeMaster {
     const leader: Leader = { name, transport, streams: new Map() };
     this.leader = leader;
     transport.subscribe(
-      subjectsOf('mz').frameworkCall(),
+      createSubjects('mz').frameworkCall(),
       (delivery) => this.receive(leader, delivery),
       { queue: name },
     );
@@ -116,7 +117,7 @@ export class FakeMaster {
     return this.leader?.streams.get(frameworkId)?.suppressed ?? false;
   }
 
-  /** Ends the framework as an operator would. */
+  /** Tears down the framework, as an operator would. */
   tearDown(frameworkId: string): void {
     const stream = this.leader?.streams.get(frameworkId);
     this.cluster.tearDown(this.cluster.frameworks.get(frameworkId)!);
@@ -155,7 +156,7 @@ export class FakeMaster {
   private subscribe(
     leader: Leader,
     call: Extract<FrameworkCall, { type: 'SUBSCRIBE' }>,
-    form: Form,
+    form: PayloadFormat,
     answer: (body: object) => void,
   ): object {
     const { framework_info: info } = call.subscribe;
@@ -166,7 +167,7 @@ export class FakeMaster {
     this.cluster.frameworks.set(id, framework);
     const older = leader.streams.get(id);
     if (older?.inbox === call.events) {
-      // A repeat of the message: it is the same subscription.
+      // A duplicate SUBSCRIBE message belongs to the same subscription.
       const repeated = { framework_id: { value: id }, stream_id: older.id };
       answer(repeated);
       return repeated;
@@ -273,7 +274,7 @@ export class FakeMaster {
       this.close(stream, value, accept.filters?.refuse_seconds ?? 5);
     for (const given of infos) {
       const info = taskInfo.parse(given);
-      // A repeat of the message says nothing about a task that was launched by it.
+      // A duplicate ACCEPT must not affect the task that the original launched.
       if (!valid && this.cluster.tasks.has(info.task_id.value)) continue;
       if (!valid)
         this.tellLocally(stream, info.task_id.value, 'TASK_LOST', 'REASON_INVALID_OFFERS');
@@ -320,7 +321,7 @@ export class FakeMaster {
       this.tell(stream, { type: 'UPDATE', update: { status } });
   }
 
-  /** Without uuid: told once. */
+  /** Sends a master-generated update, which has no uuid and is not retried. */
   private tellLocally(
     stream: Stream,
     taskId: string,
@@ -350,7 +351,7 @@ export class FakeMaster {
     }
   }
 
-  /** All that an agent has left and nobody was offered, as one offer. */
+  /** Offers the free resources of each agent that has no outstanding offer. */
   private offer(leader: Leader, id: string, stream: Stream): void {
     const offered = new Set(
       [...leader.streams.values()].flatMap(({ offers }) =>

@@ -1,7 +1,7 @@
-/** For tests of the SDK: a framework that launches nothing by itself, and remembers what it was told. */
+/** A passive framework for SDK tests. It records every event and launches nothing by itself. */
 import type { MesozooError } from '../../../protocol/core/errors.ts';
 import type { Offer, TaskStatus } from '../../../protocol/frameworks/framework-api.ts';
-import { toMesos } from '../../../protocol/resources/entries.ts';
+import { toMesos } from '../../../protocol/resources/mesos-resources.ts';
 import { NOTHING } from '../../../protocol/resources/resources.ts';
 import type { VirtualTransport, VirtualWorld } from '../../client/testing/virtual-world.ts';
 import { NatsLink, type NatsLinkOptions } from '../sdk/nats-link.ts';
@@ -11,14 +11,14 @@ export class TestFramework {
   readonly link: NatsLink;
   readonly scheduler: Scheduler;
   readonly transport: VirtualTransport;
-  /** One word an event, in the order in which they were told. */
+  /** One short entry per event, in delivery order. */
   readonly heard: string[] = [];
   readonly updates: TaskStatus[] = [];
-  /** Of calls without a listener of their own. */
+  /** Errors of calls that had no reply callback. */
   readonly failures: MesozooError[] = [];
   readonly errors: string[] = [];
   offers: Offer[] = [];
-  /** Of the masters that it was subscribed with. */
+  /** The ids of the masters that the framework has subscribed to. */
   readonly masters: string[] = [];
 
   constructor(
@@ -64,7 +64,7 @@ export class TestFramework {
     this.link.open();
   }
 
-  /** Everything that is on offer now, taken out of `offers`. */
+  /** Removes and returns the outstanding offers. */
   take(): Offer[] {
     return this.offers.splice(0);
   }

@@ -1,4 +1,7 @@
-/** How the value of an element gets into its command and file names: `{}` and its parts, as GNU parallel writes them. */
+/**
+ * Substitutes an array element's value into commands and file names, with the placeholders of GNU
+ * parallel (`{}`, `{.}`, …).
+ */
 
 const PLACEHOLDER = /\{(?:|\.|\/|\/\/|\/\.)\}/g;
 
@@ -19,23 +22,27 @@ export function placeholdersIn(text: string): readonly string[] {
   return text.match(PLACEHOLDER) ?? [];
 }
 
-/** Of an argument or a file name. */
+/** Substitutes the value into an argument or file name. */
 export function withValue(word: string, value: string): string {
   return word.replace(PLACEHOLDER, (placeholder) => meanings[placeholder]!.of(value));
 }
 
-/** Of a line for the shell, which must not read the value as code: it gets variables. */
+/**
+ * Substitutes the value into a shell command through environment variables, so that the shell never
+ * parses it as code.
+ */
 export function lineWithValue(
   line: string,
   value: string,
 ): { readonly command: string; readonly env: Readonly<Record<string, string>> } {
   const env: Record<string, string> = {};
-  // '{}' is a habit from find(1); between double quotes the single ones would be text.
+  // Users write '{}' out of habit from find(1). Inside double quotes, the single quotes would be
+  // literal.
   const bare = line.includes('"') ? line : line.replace(/(?<=[\s<>=])'\{\}'/g, '{}');
   const command = bare.replace(PLACEHOLDER, (placeholder) => {
     const { variable, of } = meanings[placeholder]!;
     env[variable] ??= of(value);
-    // One word, whether or not it stands between double quotes.
+    // This expands to exactly one word, inside or outside double quotes.
     return `\${${variable}+"$${variable}"}`;
   });
   return { command, env };

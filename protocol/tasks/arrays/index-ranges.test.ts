@@ -22,7 +22,7 @@ test.each(['', '5-1', '1-5,3', 'a', '1-5:0', '-1', '1..5', '1,'])('%j is refused
   expect(parseIndices(text)).toBeUndefined();
 });
 
-test('a set is what was added, in any order, and comes back from its text', () => {
+test('a set contains what was added in any order, and round-trips through its text', () => {
   fc.assert(
     fc.property(fc.array(fc.integer({ min: 0, max: 40 })), (indices) => {
       const set = new IndexSet();

@@ -1,4 +1,6 @@
-/** Whole numbers in the form in which people write many of them: `1-500`, `1,3,5-9`, `0-100:10` (every tenth). */
+/**
+ * Index lists and sets for job arrays, written as `1-500`, `1,3,5-9` or `0-100:10` (every tenth).
+ */
 
 export interface IndexRange {
   readonly first: number;
@@ -8,7 +10,7 @@ export interface IndexRange {
 
 const PART = /^(\d{1,9})(?:-(\d{1,9})(?::(\d{1,9}))?)?$/;
 
-/** Undefined for what is in no such form, or has a number twice. */
+/** Returns undefined if the text is malformed or its ranges overlap. */
 export function parseIndices(text: string): Indices | undefined {
   const ranges: IndexRange[] = [];
   for (const part of text.split(',')) {
@@ -24,7 +26,7 @@ export function parseIndices(text: string): Indices | undefined {
   return overlap ? undefined : new Indices(ranges);
 }
 
-/** Of an array that was checked; values alone count from 1. */
+/** Returns the indices of a validated array request. With only `values`, they start at 1. */
 export function indicesOf(array: {
   readonly indices?: string;
   readonly values?: readonly string[];
@@ -32,12 +34,12 @@ export function indicesOf(array: {
   return parseIndices(array.indices ?? `1-${array.values!.length}`)!;
 }
 
-/** Positions count from 0; indices are what the text says. */
+/** An ordered index list. Maps between indices and their 0-based positions. */
 export class Indices {
   readonly count: number;
-  /** In order; none overlaps another. */
+  /** Sorted and non-overlapping. */
   private readonly ranges: readonly IndexRange[];
-  /** Of the first index of each range. */
+  /** The position of each range's first index. */
   private readonly positions: readonly number[];
 
   constructor(ranges: readonly IndexRange[]) {
@@ -74,7 +76,7 @@ export class Indices {
   }
 }
 
-/** The last of so many for which it holds, where it holds for all before that one; -1 for none. */
+/** Binary search for the last index at which a monotonic predicate holds; -1 if there is none. */
 function lastUpTo(count: number, holds: (index: number) => boolean): number {
   let [low, high] = [0, count];
   while (low < high) {
@@ -92,21 +94,24 @@ function sizeOf({ first, last, step }: IndexRange): number {
 type Range = [first: number, last: number];
 
 const BITS = 'bits:';
-/** Up to so many ranges are kept as people read them. */
+/** Sets with up to this many ranges are always stored as readable text. */
 const READABLE_RANGES = 1000;
 
-/** A set of whole numbers that costs what it has of gaps. */
+/**
+ * A run-length encoded set of integers. Its size in memory is proportional to the number of ranges.
+ */
 export class IndexSet {
   /**
-   * Ranges, neither overlapping nor adjacent, as a gap buffer: up to the last addition in order, the rest from the end.
-   * So a pass that fills half a million gaps moves each range once.
+   * Disjoint, non-adjacent ranges in a gap buffer: `lower` ascends up to the last insertion, and
+   * `upper` holds the rest in reverse. A pass that fills half a million gaps therefore moves each
+   * range once.
    */
   private readonly lower: Range[] = [];
   private readonly upper: Range[] = [];
   private packed: string | undefined;
   size = 0;
 
-  /** What `toString` or `pack` has made. */
+  /** Parses the output of `toString` or `pack`. */
   static parse(text: string): IndexSet {
     const set = new IndexSet();
     if (text.startsWith(BITS)) {
@@ -164,13 +169,19 @@ export class IndexSet {
     ).join(',');
   }
 
-  /** For a znode: of numbers below a million 167,000 characters at most, however they are scattered. */
+  /**
+   * Serializes the set for a znode: at most 167,000 characters for any set of numbers below one
+   * million.
+   */
   pack(): string {
     this.packed ??= this.asBits() ?? this.toString();
     return this.packed;
   }
 
-  /** Undefined where ranges, of 14 characters at most, are as short. */
+  /**
+   * Encodes the set as a bitmap. Returns undefined if the ranges, at most 14 characters each, are
+   * no longer.
+   */
   private asBits(): string | undefined {
     const { rangeCount } = this;
     if (rangeCount <= READABLE_RANGES) return undefined;

@@ -1,10 +1,13 @@
-/** The fields of Mesos' `ContainerInfo` that say in what a task runs: a container of an image, or a sandbox. */
+/**
+ * The fields of Mesos' `ContainerInfo` that select a task's isolation: an image container or a
+ * sandbox.
+ */
 import { z } from 'zod';
 import { limits } from '../../core/limits.ts';
 import { dockerParameters, hostnameForm } from './docker-parameters.ts';
 import { unlessEmpty } from './process-text.ts';
 
-/** Volumes and published ports of one container, each. */
+/** The maximum number of volumes, and of published ports, per container. */
 export const CONTAINER_ITEMS_MAX = 64;
 
 export const imageName = z
@@ -12,11 +15,11 @@ export const imageName = z
   .max(512)
   .regex(
     /^([A-Za-z0-9][\w.-]*(:\d+)?\/)?[a-z0-9][a-z0-9._-]*(\/[a-z0-9][a-z0-9._-]*)*(:\w[\w.-]{0,127})?(@sha256:[0-9a-f]{64})?$/,
-    'the name of an image, in small letters: debian:12, registry.example:5000/team/app:1.4',
+    'an image name in lower case: debian:12, registry.example:5000/team/app:1.4',
   );
 export const networkName = z
   .string()
-  .regex(/^[A-Za-z0-9][\w.-]{0,127}$/, 'host, bridge, none, or the name of a network of Docker');
+  .regex(/^[A-Za-z0-9][\w.-]{0,127}$/, 'host, bridge, none, or the name of a Docker network');
 export const portNumber = z.int().min(1).max(65_535);
 export const portProtocol = z.enum(['tcp', 'udp']);
 
@@ -31,7 +34,7 @@ export const mountTarget = mountPath.refine(
 );
 export const pathInSandbox = mountPath.refine(
   (path) => !path.startsWith('/'),
-  'a path below the sandbox, without "/" at its beginning',
+  'a path relative to the sandbox, without a leading "/"',
 );
 
 const driverOption = z.object({
@@ -39,7 +42,7 @@ const driverOption = z.object({
   value: z.string().max(limits.pathBytes),
 });
 const dockerVolume = z.object({
-  /** Of a volume of the engine, or a path. */
+  /** The name of a Docker volume, or a path. */
   name: mountPath,
   driver: unlessEmpty(z.string().max(256)),
   driver_options: z
@@ -47,7 +50,7 @@ const dockerVolume = z.object({
     .optional(),
 });
 
-/** Paths that do not begin with "/" lie in the task's sandbox. */
+/** Relative paths are resolved against the task's sandbox. */
 const volume = z
   .object({
     container_path: mountTarget,
@@ -86,9 +89,9 @@ export const containerFields = {
   type: z.enum(['DOCKER', 'MESOS']).optional(),
   docker: z
     .object({
-      /** Empty beside the type MESOS, from frameworks that always send this part. */
+      /** Some frameworks always send `docker`, with an empty image if the type is MESOS. */
       image: unlessEmpty(imageName),
-      /** HOST where none is named. USER: the one that `network_infos` names. */
+      /** Default: HOST. USER selects the network in `network_infos`. */
       network: z.enum(['HOST', 'BRIDGE', 'NONE', 'USER']).optional(),
       port_mappings: portMappings.optional(),
       privileged: z.boolean().optional(),
@@ -96,7 +99,7 @@ export const containerFields = {
       force_pull_image: z.boolean().optional(),
     })
     .optional(),
-  /** Docker's engine runs this image too. */
+  /** This image is also run by the Docker engine. */
   mesos: z
     .object({
       image: z
@@ -108,7 +111,10 @@ export const containerFields = {
         .optional(),
     })
     .optional(),
-  /** Ours: the machine's own programs, in a view of the file system of its own. Volumes without an image ask for it too. */
+  /**
+   * Mesozoo extension: runs the host's programs in a private file system view. Volumes without an
+   * image imply it.
+   */
   sandbox: z.object({ network: z.enum(['HOST', 'NONE']).optional() }).optional(),
   volumes: z.array(volume).max(CONTAINER_ITEMS_MAX).optional(),
   hostname: unlessEmpty(z.string().regex(hostnameForm, 'a host name')),
@@ -119,7 +125,7 @@ export const containerFields = {
 };
 export type ContainerInfo = z.output<z.ZodObject<typeof containerFields>>;
 
-/** Undefined for a task that runs without one. */
+/** Returns undefined if the task has no image. */
 export function imageOf(container: ContainerInfo | undefined): string | undefined {
   return container?.docker?.image ?? container?.mesos?.image?.docker.name;
 }
@@ -131,7 +137,7 @@ export interface ContainerId {
 
 export interface ContainerStatus {
   readonly container_id: ContainerId;
-  /** One: its own address where it has one, else its agent's. */
+  /** One entry: the container's address if it has one, otherwise the agent's. */
   readonly network_infos: readonly {
     readonly name?: string;
     readonly ip_addresses: readonly {
@@ -140,6 +146,6 @@ export interface ContainerStatus {
     }[];
   }[];
   readonly executor_pid?: number;
-  /** Ours: what Docker's engine calls the container of a task with an image. */
+  /** Mesozoo extension: the Docker id of the task's container. */
   readonly docker_id?: string;
 }

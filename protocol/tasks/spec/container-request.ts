@@ -1,6 +1,6 @@
-/** The fields of a task request that say in what it runs, and the same in the words of container-info.ts. */
+/** The container fields of a task request, and their conversion to Mesos' `ContainerInfo`. */
 import { z } from 'zod';
-import type { Constraint } from '../../frameworks/constraints.ts';
+import type { Constraint } from '../../resources/constraints.ts';
 import type { Resources } from '../../resources/resources.ts';
 import {
   CONTAINER_ITEMS_MAX,
@@ -16,8 +16,8 @@ import {
 import { dockerParameters } from './docker-parameters.ts';
 
 const mount = z.strictObject({
-  source: mountPath.describe('On the machine; without "/" at its beginning in the sandbox'),
-  target: mountTarget.describe('Where the task sees it'),
+  source: mountPath.describe('A path on the host; a relative path is in the sandbox'),
+  target: mountTarget.describe('The path inside the container'),
   readOnly: z.boolean().optional(),
 });
 
@@ -25,13 +25,13 @@ export const containerRequestFields = {
   image: imageName
     .optional()
     .describe(
-      "It runs in a container of this image, which is pulled where it is missing; without command and argv the image's own command runs",
+      "Runs the task in a container of this image, which is pulled if missing; without command and argv, runs the image's default command",
     ),
   sandbox: z
     .boolean()
     .optional()
     .describe(
-      "It sees the machine's programs, its directory and its mounts, and no other files or processes (bubblewrap)",
+      "Isolates the task with bubblewrap: it sees only the host's programs, its own directory and its mounts, and no other processes",
     ),
   container: z
     .strictObject({
@@ -48,12 +48,12 @@ export const containerRequestFields = {
     })
     .optional()
     .describe(
-      'With image or sandbox: `network` (host, none) and `mounts`. With image also the network bridge, ports to `publish` on $PORT0, $PORT1, …, `entrypoint`, `pull`, `privileged`, and `parameters` of `docker run`',
+      'With image or sandbox: `network` (host, none) and `mounts`. With image only: the bridge network, ports to `publish` on $PORT0, $PORT1, …, `entrypoint`, `pull`, `privileged`, and `parameters` of `docker run`',
     ),
 };
 export type ContainerRequest = z.output<z.ZodObject<typeof containerRequestFields>>;
 
-/** What does not go together, in words; undefined where all is well. */
+/** Returns an error message if the container fields are inconsistent. */
 export function containerProblem(request: ContainerRequest): string | undefined {
   const { image, sandbox, container } = request;
   if (image !== undefined && sandbox) return 'give image or sandbox, not both';
@@ -62,24 +62,24 @@ export function containerProblem(request: ContainerRequest): string | undefined 
   const hasOwnPorts = network !== 'host' && network !== 'none';
   if (image !== undefined)
     return container.publish?.length && !hasOwnPorts
-      ? `container.publish: the network ${network} has no ports to publish: take bridge`
+      ? `container.publish: the network ${network} has no ports to publish: use bridge`
       : undefined;
-  if (!sandbox) return 'container: give an image, or sandbox, with it';
+  if (!sandbox) return 'container: requires an image or sandbox';
   const stray = Object.entries(ofImages).find(([, value]) => value !== undefined);
   if (stray !== undefined) return `container.${stray[0]}: only with an image`;
   return network !== undefined && hasOwnPorts
-    ? 'container.network: a sandbox has host or none'
+    ? 'container.network: a sandbox supports only host or none'
     : undefined;
 }
 
-/** One for each that is published, at the least. */
+/** Returns the number of ports to allocate: at least one per published port. */
 export function portCountOf(
   request: ContainerRequest & { resources?: { ports?: number } },
 ): number {
   return Math.max(request.resources?.ports ?? 0, request.container?.publish?.length ?? 0);
 }
 
-/** The first of `ports` are the published ones. Undefined for a plain process. */
+/** Publishes the first of `ports`. Returns undefined for a plain process. */
 export function containerInfoOf(
   { image, sandbox, container = {} }: ContainerRequest,
   ports: Resources['ports'],
@@ -122,7 +122,7 @@ function volumeOf({ source, target, readOnly }: z.output<typeof mount>): Contain
   return { host_path: source, container_path: target, mode: readOnly ? 'RO' : 'RW' };
 }
 
-/** Keep it from agents that could not run it. */
+/** Returns the constraints that exclude agents without the required container runtime. */
 export function containerConstraints({ image, sandbox }: ContainerRequest): Constraint[] {
   if (image !== undefined)
     return [

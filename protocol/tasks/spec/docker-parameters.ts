@@ -1,4 +1,7 @@
-/** The options of `docker run` that a task may name. Who may: runtime/agent/containers/docker/rights.ts; what they do: parameters.ts there. */
+/**
+ * The `docker run` options that a task may specify. The agent authorizes and applies them in
+ * runtime/agent/containers/docker/.
+ */
 import { z } from 'zod';
 import { limits } from '../../core/limits.ts';
 
@@ -11,12 +14,15 @@ const capability = [/^\w+$/, 'a capability such as NET_ADMIN'] as const;
 const namespace = [/^(host|private)$/, 'host or private'] as const;
 export const hostnameForm = /^[\w.-]{1,64}$/;
 
-/** Each with the form of its value. */
+/** The pattern of each option's value, and its description for error messages. */
 const forms = {
   entrypoint: [/^[^\0]*$/, 'a program'],
-  workdir: [/^\/[^\0]*$/, 'a path from "/" on'],
+  workdir: [/^\/[^\0]*$/, 'an absolute path'],
   env: pair,
-  label: [/^(?!mesozoo\.)[^=]+(=.*)?$/, 'NAME=VALUE, with a name that does not begin "mesozoo."'],
+  label: [
+    /^(?!mesozoo\.)[^=]+(=.*)?$/,
+    'NAME=VALUE, with a name that does not start with "mesozoo."',
+  ],
   init: flag,
 
   hostname: [hostnameForm, 'a host name'],
@@ -75,7 +81,7 @@ export const dockerParameters = z
   .max(PARAMETERS_MAX);
 export type DockerParameters = z.output<typeof dockerParameters>;
 
-/** In their order; where only one counts it is the last. */
+/** Returns all values of an option in order. For a single-valued option, the last one wins. */
 export function valuesOf(parameters: DockerParameters | undefined, wanted: ParameterKey): string[] {
   return parameters?.filter(({ key }) => key === wanted).map(({ value }) => value) ?? [];
 }

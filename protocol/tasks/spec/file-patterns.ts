@@ -1,13 +1,13 @@
-/** Names of files with `%` in them, as sbatch(1) has them under "filename pattern". */
+/** File name patterns with `%` placeholders, as described under "filename pattern" in sbatch(1). */
 
-/** By letter. */
+/** Values by placeholder letter. */
 export type PatternValues = Readonly<Record<string, string | number>>;
 
 const PLACEHOLDER = /%(\d*)(.?)/gs;
 const LETTERS = /^[AaJjNnstux%]$/;
-/** As Slurm. */
+/** The same limit as in Slurm. */
 const WIDTH_MAX = 10;
-/** What Slurm gives for `%a` outside of an array. */
+/** Slurm's value for `%a` outside an array. */
 const NO_INDEX = 4_294_967_294;
 
 export const PATTERNS_EXPECTED =
@@ -21,7 +21,10 @@ export function lettersOf(pattern: string): readonly string[] {
   return [...pattern.matchAll(PLACEHOLDER)].map((match) => match[2]!);
 }
 
-/** Letters without a value stay as they are, `%%` too. Numbers are padded with zeros: `%3a`. */
+/**
+ * Expands the placeholders that have a value, and leaves the others and `%%`. A width pads numbers
+ * with zeros: `%3a`.
+ */
 export function fillPattern(pattern: string, values: PatternValues): string {
   return pattern.replace(PLACEHOLDER, (whole, width: string, letter: string) => {
     const value = values[letter] ?? whole;
@@ -30,7 +33,9 @@ export function fillPattern(pattern: string, values: PatternValues): string {
   });
 }
 
-/** The last step, which fills in `%u` and `%%`: only an agent knows the account of a task that names none. */
+/**
+ * Expands `%u` and `%%`. This runs last, on the agent, which alone knows a task's default account.
+ */
 export function finishPattern(pattern: string, account: string): string {
   return fillPattern(pattern, { u: account, '%': '%' });
 }
@@ -38,14 +43,17 @@ export function finishPattern(pattern: string, account: string): string {
 export interface PatternFacts {
   readonly number: number;
   readonly name: string;
-  /** Of an element of an array. */
+  /** Set for an array element. */
   readonly index?: number | undefined;
   readonly rank: number;
-  /** By rank. */
+  /** Indexed by rank. */
   readonly hostnames: readonly string[];
 }
 
-/** All but those of `finishPattern`. Elements share the number of their array, so their `%j` has the index too: `12_3`. */
+/**
+ * Returns the values for all letters except those of `finishPattern`. Elements share their array's
+ * number, so `%j` includes the index: `12_3`.
+ */
 export function patternValues({
   number,
   name,

@@ -1,18 +1,19 @@
 /**
- * Checks of a running task: Mesos' `HealthCheck` and `CheckInfo` with their defaults, and the shorter form that task
- * requests have. A health check ends a task that fails it too often; what a readiness check finds is only told.
+ * Schemas for checks of a running task: Mesos' `HealthCheck` and `CheckInfo`, and the shorter form
+ * used in task requests. A task that fails its health check too often is killed; the result of a
+ * readiness check is only reported.
  */
 import { z } from 'zod';
 import { text, unlessEmpty } from './process-text.ts';
 
-/** `consecutive_failures` that are never reached. */
+/** A value of `consecutive_failures` that is never reached. */
 export const NEVER_KILLED = 2 ** 32 - 1;
 
 const port = z.int().min(1).max(65_535);
 const path = z
   .string()
   .max(2048)
-  .regex(/^\/[!-~]*$/, 'a path from "/" on, with spaces and the like written as %20');
+  .regex(/^\/[!-~]*$/, 'an absolute URL path, with special characters percent-encoded (%20)');
 const scheme = z.enum(['http', 'https']);
 const protocol = z.enum(['IPv4', 'IPv6']).optional();
 const seconds = z.number().min(0);
@@ -27,26 +28,26 @@ const command = z.object({
 });
 const common = {
   type: checkType,
-  /** Mesos has `scheme` and `protocol` for health checks alone. */
+  /** Mesos supports `scheme` and `protocol` only for health checks. */
   http: z.object({ port, path: unlessEmpty(path), scheme: scheme.optional(), protocol }).optional(),
   tcp: z.object({ port, protocol }).optional(),
   delay_seconds: seconds.default(15),
-  /** From the end of one to the start of the next. */
+  /** From the end of one check to the start of the next. */
   interval_seconds: seconds.default(10),
-  /** 0: as long as it likes. */
+  /** Zero means no timeout. */
   timeout_seconds: seconds.default(20),
 };
 
 const hasItsField = (check: { readonly type: string } & Record<string, unknown>) =>
   check[check.type.toLowerCase()] !== undefined;
-const FIELD_MISSING = 'give "command", "http" or "tcp", as its type says';
+const FIELD_MISSING = 'give "command", "http" or "tcp", matching the check\'s type';
 
 export const healthCheckInfo = z
   .object({
     ...common,
     command: command.optional(),
     consecutive_failures: z.int().min(0).max(NEVER_KILLED).default(3),
-    /** From the start of the task: failures do not count in it, until the first success. */
+    /** Failures are ignored for this long after the task starts, or until the first success. */
     grace_period_seconds: seconds.default(10),
   })
   .refine(hasItsField, FIELD_MISSING);
@@ -55,14 +56,13 @@ export type HealthCheckInfo = z.output<typeof healthCheckInfo>;
 export const checkInfo = z
   .object({ ...common, command: z.object({ command }).optional() })
   .refine(hasItsField, FIELD_MISSING);
-export type CheckInfo = z.output<typeof checkInfo>;
 
 // ── In task requests ────────────────────────────────────────────────────────────────────────────────────────
 
 const DAY_SECONDS = 86_400;
 const ownPort = z
   .union([port, z.string().regex(/^PORT\d{1,3}$/)], {
-    error: 'expected the number of a port, or PORT0, PORT1, … for those that the task is given',
+    error: "expected a port number, or PORT0, PORT1, … for the task's allocated ports",
   })
   .default('PORT0');
 const asked = {
@@ -98,7 +98,7 @@ export interface CheckRequests {
   readonly readinessCheck?: z.input<typeof readinessRequest> | undefined;
 }
 
-/** How many ports a task must be given for its checks. */
+/** Returns the number of allocated ports that the checks refer to. */
 export function portsNeededBy({ healthCheck, readinessCheck }: CheckRequests): number {
   const counts = [healthCheck, readinessCheck].map((check) => {
     const { port = 'PORT0' } = check?.http ?? check?.tcp ?? { port: 0 };
@@ -109,14 +109,14 @@ export function portsNeededBy({ healthCheck, readinessCheck }: CheckRequests): n
 
 export const NO_NETWORK = 'no port can be checked without a network: check with a command';
 
-/** Of checks in either form. */
+/** Accepts checks in either the Mesos or the request form. */
 export function usesNetwork(
   ...checks: readonly ({ http?: unknown; tcp?: unknown } | undefined)[]
 ): boolean {
   return checks.some((check) => (check?.http ?? check?.tcp) !== undefined);
 }
 
-/** 2 for `PORT2`. */
+/** Returns 2 for `PORT2`. */
 export function indexOfPort(name: string): number {
   return Number(name.slice('PORT'.length));
 }

@@ -1,13 +1,16 @@
 import { z } from 'zod';
 import { limits } from '../../core/limits.ts';
 
-/** What no argument and no environment of a process can hold is refused at the border, not at the launch. */
+/**
+ * A string that is valid as a process argument or environment value. NUL is rejected at the API,
+ * not at launch.
+ */
 export const text = z
   .string()
   .max(limits.taskRequestBytes)
   .refine((value) => !value.includes('\0'), 'a text without NUL');
 
-/** An optional text. Frameworks in Go send "" for one that is not set. */
+/** An optional string that treats "" as unset, which is what Go frameworks send. */
 export function unlessEmpty(form: z.ZodString) {
   return z
     .string()

@@ -1,4 +1,7 @@
-/** Signals for a running task: by name, since their numbers differ between machines. */
+/**
+ * The signals that can be sent to a task. They are identified by name, because numbers differ
+ * between platforms.
+ */
 export const taskSignals = [
   ...['SIGHUP', 'SIGINT', 'SIGQUIT', 'SIGABRT', 'SIGKILL', 'SIGUSR1', 'SIGUSR2', 'SIGPIPE'],
   ...['SIGALRM', 'SIGTERM', 'SIGCONT', 'SIGSTOP', 'SIGTSTP', 'SIGTTIN', 'SIGTTOU', 'SIGURG'],
@@ -6,9 +9,12 @@ export const taskSignals = [
 ] as const;
 export type TaskSignal = (typeof taskSignals)[number];
 
-/** All processes of the task; the one that was started as its command; or those that have STEP_VARIABLE. */
+/**
+ * `all`: every process of the task. `command`: its main process. `steps`: the processes that have
+ * STEP_VARIABLE.
+ */
 export const signalTargets = ['all', 'command', 'steps'] as const;
 export type SignalTarget = (typeof signalTargets)[number];
 
-/** In the environment of the processes that do a task's work, as against the script that starts them: `srun` sets it. */
+/** Set by `srun` in the environment of job steps, to distinguish them from the batch script. */
 export const STEP_VARIABLE = 'MESOZOO_STEP';

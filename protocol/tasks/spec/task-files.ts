@@ -1,6 +1,9 @@
-/** The files of tasks (public): what a request says of them, and how an agent is asked for them. Why so: decision 30. */
+/**
+ * Public schemas for task files: the output and artifact fields of a request, and the agent's file
+ * API (decision 30).
+ */
 import { z } from 'zod';
-import type { Visitor } from '../../auth/user-api.ts';
+import type { SessionUser } from '../../auth/user-api.ts';
 import { limits } from '../../core/limits.ts';
 import { isPattern, PATTERNS_EXPECTED } from './file-patterns.ts';
 import type { OutputFiles } from './task-info.ts';
@@ -21,7 +24,7 @@ export const outputRequest = z
     message: 'name a file for stdout or stderr',
   });
 
-/** Leads nowhere but down from where it begins. */
+/** Whether the path is relative and cannot escape its base directory. */
 export function isBelow(path: string): boolean {
   return path.split('/').every((part) => !/^\.{0,2}$|\0/.test(part));
 }
@@ -33,16 +36,16 @@ export const makesRequest = z
       .max(limits.pathBytes)
       .refine(
         (path) => isBelow(path.replace(/^\.\/|\/$/g, '')),
-        'a file or directory below the one in which the task starts, such as out/result.txt',
+        "a file or directory below the task's working directory, such as out/result.txt",
       )
       .refine(isPattern, PATTERNS_EXPECTED),
   )
   .min(1)
-  .max(limits.promisesPerTask);
+  .max(limits.artifactPatternsPerTask);
 
 // ── What the leading master says ────────────────────────────────────────────────────────────────────────────
 
-/** Where an agent hears `fileRequest`, and what it wants to be shown. */
+/** The subject on which an agent serves `fileRequest`, and the grant that it requires. */
 export interface FileAccess {
   readonly agentId: string;
   readonly hostname: string;
@@ -50,25 +53,30 @@ export interface FileAccess {
   readonly grant: string;
 }
 
-/** A task whose files another one gets. */
+/** A dependency whose artifacts a task receives. */
 export interface InputSource {
   readonly taskId: string;
-  /** Its directory below $MESOZOO_INPUTS. */
+  /** The subdirectory of $MESOZOO_INPUTS. */
   readonly name: string;
-  /** Of the elements that have finished and are wanted: `1-5,9`. A task that is no array has the index 0. */
+  /**
+   * The finished elements that are needed, such as `1-5,9`. A task that is not an array has the
+   * index 0.
+   */
   readonly indices: string;
-  /** Each element has a directory of its own. */
+  /** Whether each element gets its own subdirectory. */
   readonly byIndex: boolean;
   readonly agents: readonly FileAccess[];
 }
 
-/** What a grant says, under the signature of actors/shared/auth/seal.ts: an agent needs no memory of it. */
+/**
+ * A signed capability to read files. It is self-contained, so agents need no state to verify it.
+ */
 export type Grant = { readonly agentId: string; readonly untilMs: number } & Granted;
 export type Granted =
-  | ({ readonly to: 'attempt'; readonly visitor?: Visitor } & AttemptPlace)
-  | { readonly to: 'made'; readonly submission: string };
+  | ({ readonly to: 'attempt'; readonly visitor?: SessionUser } & AttemptPlace)
+  | { readonly to: 'artifacts'; readonly submission: string };
 
-/** Where an attempt has its files, and whose they are. */
+/** The location and owner of an attempt's files. */
 export interface AttemptPlace {
   readonly attemptId: string;
   readonly user?: string | undefined;
@@ -78,7 +86,7 @@ export interface AttemptPlace {
 
 // ── What agents are asked ───────────────────────────────────────────────────────────────────────────────────
 
-/** Of an agent's HTTP port: takes by POST what its subject takes, in JSON or MessagePack. */
+/** The path on an agent's HTTP port that accepts `fileRequest` by POST, in JSON or MessagePack. */
 export const FILES_PATH = '/files';
 
 const grant = z.string();
@@ -87,7 +95,7 @@ const path = z
   .max(limits.pathBytes)
   .regex(/^[^\0]*$/, 'a path without NUL');
 const whole = z.int().min(0);
-const piece = { offset: whole.default(0), length: z.int().min(1).default(limits.filePieceBytes) };
+const piece = { offset: whole.default(0), length: z.int().min(1).default(limits.fileChunkBytes) };
 
 export const fileRequest = z.discriminatedUnion('do', [
   z.strictObject({ do: z.literal('locate'), grant }),
@@ -99,10 +107,10 @@ export const fileRequest = z.discriminatedUnion('do', [
     stream: z.enum(['stdout', 'stderr']),
     ...piece,
   }),
-  // Over HTTP alone.
-  z.strictObject({ do: z.literal('listMade'), grant, first: whole, last: whole }),
+  // The artifact requests are served only over HTTP.
+  z.strictObject({ do: z.literal('listArtifacts'), grant, first: whole, last: whole }),
   z.strictObject({
-    do: z.literal('readMade'),
+    do: z.literal('readArtifact'),
     grant,
     index: whole,
     ...piece,
@@ -114,35 +122,43 @@ export type FileQuestion = WithoutGrant<z.input<typeof fileRequest>>;
 
 export interface FileEntry {
   readonly name: string;
-  /** `other` is not copied: a device, a pipe, a link to a directory or to what is not the task's. */
+  /**
+   * `other` is not copied: a device, a pipe, or a link to a directory or to a file outside the
+   * task.
+   */
   readonly kind: 'file' | 'directory' | 'other';
   readonly bytes: number;
   readonly modifiedAtMs: number;
-  /** These two tell whether it is the very file that another machine sees. */
+  /**
+   * Inode and creation time identify a file that another host sees through a shared file system.
+   */
   readonly inode: number;
   readonly createdAtMs: number;
-  /** The nine bits of chmod(1). */
+  /** The nine permission bits. */
   readonly mode: number;
 }
 
-/** May be shorter than was asked for; empty at the end. In JSON `data` is text, or `dataBase64` stands for it. */
+/**
+ * A chunk of a file. It may be shorter than requested, and is empty at the end. In JSON it has
+ * `data` as text, or `dataBase64`.
+ */
 export interface FilePiece {
   readonly data: Uint8Array;
   readonly crc32: number;
-  /** Of the whole file. */
+  /** The size of the whole file. */
   readonly size: number;
   readonly modifiedAtMs: number;
 }
 
-/** What one task or element has made. */
-export interface MadeSet {
+/** The artifacts of one task or array element. */
+export interface ArtifactSet {
   readonly index: number;
-  /** Of its attempt: the latest one counts. */
+  /** The staging time of the producing attempt. The latest attempt wins. */
   readonly stagedAtMs: number;
   readonly directories: readonly string[];
-  readonly files: readonly MadeFile[];
+  readonly files: readonly ArtifactFile[];
 }
-export interface MadeFile {
+export interface ArtifactFile {
   readonly path: string;
   readonly bytes: number;
   readonly mode: number;
@@ -150,13 +166,13 @@ export interface MadeFile {
 }
 
 export interface FileReplies {
-  /** Without a URL the agent has no HTTP port. */
+  /** `url` is absent if the agent has no HTTP port. */
   locate: { url?: string };
-  /** `entries`: of a directory, by name, behind `after`. */
+  /** For a directory, `entries` lists the names after `after` in sorted order. */
   list: { entry: FileEntry; entries: FileEntry[]; more: boolean };
   read: FilePiece;
   readOutput: FilePiece;
-  /** By index. */
-  listMade: { sets: MadeSet[]; more: boolean };
-  readMade: FilePiece;
+  /** Sorted by index. */
+  listArtifacts: { sets: ArtifactSet[]; more: boolean };
+  readArtifact: FilePiece;
 }

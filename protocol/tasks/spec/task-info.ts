@@ -1,28 +1,30 @@
 /**
- * What runs: a task in the words of Mesos' v1 `TaskInfo`, from the door to the agent. Frameworks launch it, the tree keeps
- * it, the order to the agent carries it, and the agent reads it where it starts the process (actors/agent/launch/task-process.ts).
- * When and where it runs is said beside it, in the request for its resources.
+ * The schema of Mesos' v1 `TaskInfo`, which describes what a task runs. Frameworks launch it, the
+ * master persists it and sends it to the agent, and the agent starts the process from it. When and
+ * where the task runs is part of its resource request.
  */
 
 import { z } from 'zod';
-import { namedVolumes } from '../../agents/volume-api.ts';
+import { accountName } from '../../auth/account-name.ts';
 import { limits } from '../../core/limits.ts';
-import { labels, mesosResources } from '../../resources/entries.ts';
+import { labels, mesosResources } from '../../resources/mesos-resources.ts';
+import { namedVolumes } from '../../resources/volumes.ts';
 import { containerFields } from './container-info.ts';
 import { checkInfo, healthCheckInfo, NO_NETWORK, usesNetwork } from './health.ts';
+import { processSettingFields } from './process-settings.ts';
 import { text, unlessEmpty } from './process-text.ts';
 import { signalTargets, taskSignals } from './signals.ts';
-import { taskLimits } from './task-limits.ts';
+import { mesosRlimit, taskLimits } from './task-limits.ts';
 import { secretsIdForm } from './task-secrets.ts';
 import { commandUris } from './uris.ts';
 
-/** As Mesos' ids: what could be the name of a file. */
+/** As in Mesos, an id must be valid as a file name. */
 export const idValue = z
   .string()
   .regex(/^[^/\\\p{C}]{1,255}$/u, 'an id without control characters, "/" and "\\", at most 255')
   .refine((value) => value !== '.' && value !== '..', 'an id that is not "." or ".."');
 export const id = z.object({ value: idValue });
-/** Up to the greatest integer of 64 bits, by which frameworks say "no end". */
+/** Accepts up to the largest 64-bit integer, which frameworks use for "unlimited". */
 export const nanoseconds = z.object({
   nanoseconds: z
     .number()
@@ -30,33 +32,36 @@ export const nanoseconds = z.object({
     .max(2 ** 63),
 });
 
-/** Whatever execve(2) takes, as `spring.profiles.active` and exported functions of bash. */
+/**
+ * Any name that execve(2) accepts, such as `spring.profiles.active` or an exported bash function.
+ */
 export const variableName = z
   .string()
   .regex(/^[^=\0]+$/, 'the name of a variable: at least one character, neither "=" nor NUL');
-/** Directory services have `John.Smith`, `CORP\\anna` and `node$`: whether there is such an account, an agent says. */
-export const accountName = z
-  .string()
-  .regex(/^[^:\p{C}]{1,256}$/u, 'the name of an account: no ":" and no control characters');
 export const directory = z
   .string()
   .max(limits.pathBytes)
-  .regex(/^\/[^\0]*$/, 'the path of a directory, from "/" on');
-/** Of the file by which agents know a directory: no other one is ever looked for. */
-export const directoryMarkForm = /^\.mesozoo-[0-9a-f]{32}$/;
-/** Inode, and when it and its content were last changed (st_ino, st_ctim, st_mtim, in nanoseconds). */
-export const directoryPrintForm = /^\d+(:-?\d+){2}$/;
-export const umask = z.string().regex(/^0?[0-7]{3}$/, 'three octal digits, for example 022');
+  .regex(/^\/[^\0]*$/, 'an absolute directory path');
+/**
+ * The name of a marker file, by which agents recognize a shared directory. Agents never probe for
+ * other names.
+ */
+export const markerFilePattern = /^\.mesozoo-[0-9a-f]{32}$/;
+/** A directory's fingerprint: st_ino, st_ctim and st_mtim, with the times in nanoseconds. */
+export const directoryFingerprintPattern = /^\d+(:-?\d+){2}$/;
 
-/** `%u` and `%%` in the path are for the agent to fill in (file-patterns.ts). */
+/** The agent expands `%u` and `%%` in the path (file-patterns.ts). */
 const outputFile = z.object({ path: text.min(1), append: z.boolean() });
 const outputFiles = z.object({ stdout: outputFile.optional(), stderr: outputFile.optional() });
 export type OutputFiles = z.output<typeof outputFiles>;
 
 const promised = z.object({
-  /** Patterns, as that of an output file. */
-  paths: z.array(text).max(limits.promisesPerTask),
-  /** These two name the place where the agent keeps them; of several attempts the later one has it. */
+  /** File name patterns, as for output files. */
+  paths: z.array(text).max(limits.artifactPatternsPerTask),
+  /**
+   * `submission` and `index` determine where the agent stores the artifacts. A later attempt
+   * replaces an earlier one.
+   */
   submission: z.string().regex(/^\d{1,20}-\d{1,20}$/),
   index: z.int().min(0),
   stagedAtMs: z.number(),
@@ -69,7 +74,7 @@ const VARIABLES_MAX = 10_000;
 const variable = z.object({
   name: variableName,
   value: text.optional(),
-  secret: z.undefined('there is no store of secrets: give a value').optional(),
+  secret: z.undefined('secret references are not supported: give a value').optional(),
 });
 
 const shortText = z.string().max(256).optional();
@@ -81,7 +86,7 @@ const discoveryPort = z.object({
   visibility: visibility.optional(),
   labels: labels.optional(),
 });
-/** Only kept and shown, for name servers and proxies. */
+/** Stored and displayed for service discovery, but not interpreted. */
 const discovery = z.object({
   visibility,
   name: shortText,
@@ -92,12 +97,6 @@ const discovery = z.object({
   labels: labels.optional(),
 });
 
-const rlimit = z.object({
-  type: z.enum(['RLMT_NOFILE', 'RLMT_AS', 'RLMT_FSIZE']),
-  hard: z.number().min(1).optional(),
-  soft: z.number().min(1).optional(),
-});
-
 const cells = z.int().min(1).max(65_535);
 export const windowSize = z.object({ columns: cells, rows: cells });
 
@@ -106,10 +105,15 @@ export const signalFields = {
   to: z
     .enum(signalTargets)
     .default('all')
-    .describe('All its processes, its command alone, or those that have MESOZOO_STEP (of `srun`)'),
+    .describe(
+      'All processes of the task, only its main process, or the `srun` steps (those with MESOZOO_STEP)',
+    ),
 };
 
-/** A task as a framework launches it; `command` is run by the agent itself. */
+/**
+ * A task as a framework launches it. The agent runs `command` directly, without an executor
+ * process.
+ */
 export const taskInfo = z
   .object({
     name: z.string().max(256),
@@ -119,7 +123,10 @@ export const taskInfo = z
     limits: taskLimits.optional(),
     command: z
       .object({
-        /** With `shell`, run by `/bin/sh -c`; without, the program, and `arguments` its argv. */
+        /**
+         * With `shell`, a command for `/bin/sh -c`; otherwise the program, with `arguments` as its
+         * argv.
+         */
         value: text.optional(),
         shell: z.boolean().default(true),
         arguments: z.array(text).max(1024).optional(),
@@ -128,21 +135,32 @@ export const taskInfo = z
             variables: z.array(variable).max(VARIABLES_MAX).default([]),
           })
           .optional(),
-        /** Ours: its standard input is written by a client that attaches itself; else it is empty. */
+        /**
+         * Mesozoo extension: an attached client supplies standard input, which is otherwise empty.
+         */
         input: z.literal('stream').optional(),
         user: unlessEmpty(accountName),
         uris: commandUris.optional(),
-        /** Ours: where it starts. Without it in its sandbox. */
+        /** Mesozoo extension: the working directory. Default: the sandbox. */
         working_directory: directory.optional(),
-        umask: umask.optional(),
-        /** Ours: files that it writes to instead of those in its sandbox. */
+        ...processSettingFields,
+        /** Mesozoo extension: files for stdout and stderr, instead of those in the sandbox. */
         output: outputFiles.optional(),
-        /** Of task requests alone: what it has to leave, and that it gets the files that `mz.task.inputs` names. */
+        /**
+         * `tasks` framework only: the artifacts that the task must produce, and whether it receives
+         * those listed by `mz.task.inputs`.
+         */
         makes: promised.optional(),
         inputs: z.literal(true).optional(),
-        /** Ours: further variables, and files for its sandbox, which only agents can read (actors/shared/auth/seal.ts). */
+        /**
+         * Mesozoo extension: the encrypted payload (variables and sandbox files), which only agents
+         * can open.
+         */
         sealed: z.base64().max(limits.znodeDataBytes).optional(),
-        /** Of task requests alone: names its secrets. Only the order to its agent has `secrets`, sealed like the above. */
+        /**
+         * `tasks` framework only: identifies the task's secrets. The encrypted `secrets` appear
+         * only in the launch message to the agent.
+         */
         secrets_id: z.string().regex(secretsIdForm).optional(),
         secrets: z.base64().max(limits.znodeDataBytes).optional(),
       })
@@ -150,27 +168,30 @@ export const taskInfo = z
     container: z
       .object({
         ...containerFields,
-        /** Bounds of the processes (setrlimit(2)), in Mesos' place for them. */
-        rlimit_info: z.object({ rlimits: z.array(rlimit).max(16).default([]) }).optional(),
-        /** It runs in a terminal, which a client attaches itself to. */
+        /** Per-process limits (setrlimit(2)). */
+        rlimit_info: z.object({ rlimits: z.array(mesosRlimit).max(16).default([]) }).optional(),
+        /** Runs the task in a pseudo-terminal, to which a client can attach. */
         tty_info: z
           .object({ window_size: windowSize.default({ columns: 80, rows: 24 }) })
           .optional(),
       })
       .optional(),
-    /** In place of `command`: read as `executorInfo` of executor-api.ts. */
+    /** An alternative to `command`; parsed as `executorInfo` of executor-api.ts. */
     executor: z.unknown().optional(),
-    /** Ours: volumes that people have made. Those of a framework stand in `resources`. */
+    /**
+     * Mesozoo extension: volumes created by users. A framework's persistent volumes are in
+     * `resources`.
+     */
     volumes: namedVolumes.optional(),
     kill_policy: z.object({ grace_period: nanoseconds.optional() }).optional(),
     health_check: healthCheckInfo.optional(),
     check: checkInfo.optional(),
     max_completion_time: nanoseconds.optional(),
-    /** Ours: a signal so long before that time is up. */
+    /** Mesozoo extension: sends a signal this long before `max_completion_time`. */
     completion_warning: z.object({ ...signalFields, before: nanoseconds }).optional(),
     labels: labels.optional(),
     discovery: discovery.optional(),
-    /** For a custom executor. */
+    /** Passed to a custom executor. */
     data: z.base64().max(limits.executorMessageBytes).optional(),
   })
   .refine(
@@ -183,12 +204,12 @@ export type TaskInfo = z.output<typeof taskInfo>;
 
 const DEFAULT_GRACE_MS = 3_000;
 
-/** Between SIGTERM and SIGKILL, where no kill asks for another time. */
+/** Returns the default grace period between SIGTERM and SIGKILL; a KILL call may override it. */
 export function graceMsOf({ kill_policy }: Pick<TaskInfo, 'kill_policy'>): number {
   return graceOf(kill_policy) ?? DEFAULT_GRACE_MS;
 }
 
-/** Milliseconds; undefined where the policy says nothing of it. */
+/** Returns the policy's grace period in milliseconds, or undefined if it has none. */
 export function graceOf(policy: TaskInfo['kill_policy']): number | undefined {
   const nanoseconds = policy?.grace_period?.nanoseconds;
   return nanoseconds === undefined ? undefined : nanoseconds / 1e6;

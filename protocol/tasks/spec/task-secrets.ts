@@ -1,13 +1,18 @@
-/** The secrets of tasks (decision 50). No schemas here: the command line and every master load this file. */
+/**
+ * Constants for task secrets (decision 50). The CLI loads this file at startup, so it must not
+ * import schemas.
+ */
 
-/** Of a set of secrets on the masters' disks: all that the tree knows of their values. */
+/**
+ * The id of a set of secrets on the masters' disks. The tree stores only this id, never the values.
+ */
 export const secretsIdForm = /^[0-9a-f]{32}$/;
 
-/** A shorter value is found in other texts by chance. */
+/** Shorter secrets are not searched for in other variables, because they would match by chance. */
 export const SECRET_RECOGNISED_LENGTH = 8;
 
 /**
- * Names of variables, with commas between them, that are secrets wherever the environment is sent along. A task has it
- * for its own, so that what it submits keeps them.
+ * A comma-separated list of the variables that must be treated as secrets when the environment is
+ * forwarded. It is set in tasks, so that the tasks they submit keep those values secret.
  */
 export const SECRET_NAMES_VARIABLE = 'MESOZOO_SECRETS';

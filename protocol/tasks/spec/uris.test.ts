@@ -7,7 +7,7 @@ it.each([
   ['file://localhost/100%', 'file', '/100%', '100%'],
   ['/data/a%20b', 'file', '/data/a%20b', 'a%20b'],
   ['znode:///app/config', 'znode', '/app/config', 'config'],
-])('%s is understood', (uri, kind, location, name) => {
+])('%s is accepted', (uri, kind, location, name) => {
   expect(sourceOf(uri)).toEqual({ kind, location, name });
 });
 

@@ -1,4 +1,7 @@
-/** Files that are fetched into a sandbox before its task starts (public): Mesos' `CommandInfo.URI`, and a request's `uris`. */
+/**
+ * Public schemas for files that are fetched into the sandbox before a task starts: Mesos'
+ * `CommandInfo.URI` and a request's `uris`.
+ */
 import { z } from 'zod';
 import { limits } from '../../core/limits.ts';
 import { isBelow } from './task-files.ts';
@@ -7,11 +10,11 @@ export interface UriSource {
   readonly kind: 'http' | 'file' | 'znode';
   /** The URL, or the path of the file or znode. */
   readonly location: string;
-  /** The last part of its path; may be empty. */
+  /** The last path segment; may be empty. */
   readonly name: string;
 }
 
-/** Undefined for what cannot be fetched. */
+/** Returns undefined for an unsupported URI. */
 export function sourceOf(uri: string): UriSource | undefined {
   const lastOf = (path: string) => path.slice(path.lastIndexOf('/') + 1);
   const at = (kind: UriSource['kind'], path: string) => ({
@@ -28,7 +31,7 @@ export function sourceOf(uri: string): UriSource | undefined {
   return { kind: 'http', location: uri, name: lastOf(decoded(new URL(uri).pathname)) };
 }
 
-/** Where it lies in the sandbox. */
+/** Returns the file's path in the sandbox. */
 export function fileNameOf({ value, output_file }: Pick<Uri, 'value' | 'output_file'>): string {
   return output_file?.replace(/^\.\//, '') ?? sourceOf(value)?.name ?? '';
 }
@@ -37,7 +40,7 @@ function decoded(path: string): string {
   try {
     return decodeURIComponent(path);
   } catch {
-    // A "%" that stands for itself.
+    // The path contains a literal "%".
     return path;
   }
 }
@@ -52,14 +55,17 @@ const placeExpected = (field: string) =>
 const path = z.string().max(limits.pathBytes);
 const value = path.refine(
   (uri) => sourceOf(uri) !== undefined,
-  'a URI that begins with http://, https://, file:/// or znode:/, or a path from "/" on',
+  'a URI that begins with http://, https://, file:/// or znode:/, or an absolute path',
 );
 const fields = {
   value,
-  executable: z.boolean().optional().describe('It may be run, and is never extracted'),
-  extract: z.boolean().optional().describe('False: an archive stays as it is'),
-  cache: z.boolean().optional().describe('An agent downloads it once for all tasks of an account'),
-  /** Ours. */
+  executable: z.boolean().optional().describe('Makes the file executable; it is never extracted'),
+  extract: z.boolean().optional().describe('If false, an archive is not extracted'),
+  cache: z
+    .boolean()
+    .optional()
+    .describe('Each agent downloads the file once for all tasks of an account'),
+  /** Mesozoo extension. */
   checksum: z
     .string()
     .regex(
@@ -91,7 +97,7 @@ export const urisRequest = z
   )
   .max(limits.urisPerTask)
   .describe(
-    'Fetched into its sandbox before it starts, over http(s), from a file or a znode; archives are extracted. A URI, or `{value, outputFile, checksum, executable, extract, cache}`',
+    'Files to fetch into the sandbox before the task starts, over http(s) or from a file or znode; archives are extracted. Each is a URI, or `{value, outputFile, checksum, executable, extract, cache}`',
   );
 export type RequestedUri = z.output<typeof urisRequest>[number];
 

@@ -1,9 +1,10 @@
 /**
- * Runs a task that has ended once more: as a new task of the same owner, with the same request, in the same directory and with all that it
- * brought along. Of an array only the elements that did not finish.
+ * Retries an ended task by submitting a new one with the same owner, request, directory and
+ * payload. For an array, only the elements that did not finish are retried.
  *
- * The first retry of a task is its successor, whose id follows from the task's own. So nothing is written to what has
- * ended, a filter leaves out what was run again, and who depended on a task can wait for its successor.
+ * The first retry of a task is its successor, whose id is derived from the task's id. Therefore the
+ * ended task needs no update, a bulk retry can skip tasks that were already retried, and dependents
+ * can wait for the successor.
  */
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { TaskId } from '../../../../protocol/core/ids.ts';
@@ -20,17 +21,17 @@ import { finalTaskStates, isFinal } from '../../../../protocol/tasks/task-states
 import { treePaths } from '../../../../protocol/znodes/paths.ts';
 import type { CoordClient } from '../../../client/contract.ts';
 import type { Caller } from '../../../shared/auth/caller.ts';
-import { findTask } from '../api/explain.ts';
-import { pageOf } from '../api/list.ts';
-import { actOnEach, type Many, type Target } from '../api/many.ts';
-import { openTo } from '../api/rights.ts';
 import { madeBefore, suppliersOf } from '../files/files.ts';
-import type { TaskBook } from '../model/book.ts';
-import { Condition, conditionsOf } from '../model/dependencies.ts';
-import { decodeTaskNode, submittedAs, type Task } from '../model/task.ts';
-import { lacksContent, type SealedBrought } from '../submit/brought.ts';
-import { idOfKey } from '../submit/identity.ts';
-import type { Submission } from '../submit/submit.ts';
+import { Condition } from '../model/condition.ts';
+import { idOfKey } from '../model/identity.ts';
+import { lacksContent, type SealedPayload, type Submission } from '../model/submission.ts';
+import { submittedAs, type Task } from '../model/task.ts';
+import { decodeTaskNode } from '../model/task-codec.ts';
+import { openTo } from '../queries/authorization.ts';
+import { pageOf } from '../queries/list.ts';
+import { conditionsOf } from '../store/dependencies.ts';
+import { findTask, type TaskBook } from '../store/task-store.ts';
+import { actOnEach, type Many, type Target } from './bulk.ts';
 
 export interface RetryDeps {
   readonly book: TaskBook;
@@ -44,13 +45,16 @@ export interface RetryDeps {
 interface Wanted {
   readonly elements?: string | undefined;
   readonly idempotencyKey?: string | undefined;
-  /** Of the new task, where it is not the key of the request. */
+  /** The idempotency key of the new task, if it differs from the key of the retry request. */
   readonly ownKey?: string | undefined;
 }
 export type RetryTarget = Target & Pick<Wanted, 'elements'>;
-type Contents = ReadonlyMap<Task, SealedBrought | undefined>;
+type Contents = ReadonlyMap<Task, SealedPayload | undefined>;
 
-/** Refuses with BAD_REQUEST what has not ended, what has nothing left to run, and what would fail for a dependency. */
+/**
+ * Fails with BAD_REQUEST if the task has not ended, has nothing left to run, or has a dependency
+ * that cannot be met.
+ */
 export function retryTask(
   deps: RetryDeps,
   task: Task,
@@ -61,11 +65,14 @@ export function retryTask(
   withContents(deps, [task], (contents) => respond(submitAgain(deps, task, wanted, contents)));
 }
 
-/** The oldest first, so that each finds the successors of its dependencies. Throws BAD_REQUEST for too many. */
+/**
+ * Retries the oldest task first, so that each finds the successors of its dependencies. Throws
+ * BAD_REQUEST if too many tasks match.
+ */
 export function retryMany(
   deps: RetryDeps,
   request: Many,
-  respond: (reply: TaskReplies['many']) => void,
+  respond: (reply: TaskReplies['bulk']) => void,
 ): void {
   const { book, caller } = deps;
   const { array, dryRun, idempotencyKey } = request;
@@ -94,16 +101,19 @@ export function retryMany(
   }
 }
 
-/** Throws BAD_REQUEST for more than one request runs again. */
+/** Throws BAD_REQUEST if `count` exceeds the limit for one retry request. */
 export function checkRetryCount(count: number): void {
   if (count > limits.retriesPerRequest)
     throw new MesozooError(
       'BAD_REQUEST',
-      `more than ${limits.retriesPerRequest} tasks are meant: choose fewer, by name or time`,
+      `more than ${limits.retriesPerRequest} tasks match: narrow the selection by name or time`,
     );
 }
 
-/** Not what has been run again already, unless by this very request, nor what that has made. */
+/**
+ * False for a task that this request created, and for one that a different request has already
+ * retried.
+ */
 export function isYetToRunAgain(book: TaskBook, task: Task, request: Wanted): boolean {
   const successor = successorOf(book, task);
   return !isMadeBy(task, request) && (successor === undefined || isMadeBy(successor, request));
@@ -113,7 +123,7 @@ export function retryEach(
   deps: RetryDeps,
   request: Many,
   targets: readonly RetryTarget[],
-  respond: (reply: TaskReplies['many']) => void,
+  respond: (reply: TaskReplies['bulk']) => void,
 ): void {
   if (request.dryRun) {
     respond(actOnEach(targets, ({ task }) => openTo(deps.caller, task).id));
@@ -122,7 +132,8 @@ export function retryEach(
   const { idempotencyKey: key } = request;
   const again = ({ task, elements }: RetryTarget, contents: Contents) => {
     openTo(deps.caller, task);
-    // Some elements of several arrays become several tasks, which cannot share a key.
+    // Partial retries of several arrays create several tasks, which cannot share one idempotency
+    // key.
     const ownKey = key && elements !== undefined ? `${key}/${task.order}` : key;
     return submitAgain(deps, task, { elements, idempotencyKey: key, ownKey }, contents).taskId;
   };
@@ -133,7 +144,10 @@ export function retryEach(
   );
 }
 
-/** Of an ended task only its znode has environment and files. */
+/**
+ * Loads the tasks' payloads. After a task has ended, its environment and files are only in its
+ * znode.
+ */
 function withContents(
   { client, refuse }: RetryDeps,
   tasks: readonly Task[],
@@ -147,14 +161,14 @@ function withContents(
     client.request('get', { path: treePaths.task(submittedAs(task).id) }, (answer) => {
       if (!answer.ok)
         return refuse(
-          new MesozooError('UNAVAILABLE', `task ${task.id} cannot be read just now: send again`),
+          new MesozooError('UNAVAILABLE', `cannot read task ${task.id} at the moment: try again`),
         );
       try {
         contents.set(task, decodeTaskNode(answer.value.data as Uint8Array).brought);
         next();
       } catch (error) {
         if (error instanceof SyntaxError)
-          refuse(new MesozooError('NO_TASK', `task ${task.id} is not readable`));
+          refuse(new MesozooError('NO_TASK', `the record of task ${task.id} is corrupt`));
         else if (error instanceof MesozooError) refuse(error);
         else throw error;
       }
@@ -205,17 +219,19 @@ function successorOf(book: TaskBook, task: Task): Task | undefined {
   return book.find(idOfKey(successorKey(task), task.owner));
 }
 
-/** By this very request, which was sent again. */
+/** Whether the task was created by an earlier delivery of the same retry request. */
 function isMadeBy({ request }: Task, { idempotencyKey }: Wanted): boolean {
   return idempotencyKey !== undefined && request.labels?.retryKey === idempotencyKey;
 }
 
-/** Each keeps its index, by which its files are named. */
+/**
+ * Selects the array elements to retry. Each keeps its index, because its file names depend on it.
+ */
 function elementsAgain(task: Task, elements: string | undefined): TaskRequest['array'] {
   const { id, request, array: progress } = task;
   if (progress === undefined) {
     if (elements === undefined) return undefined;
-    throw new MesozooError('BAD_REQUEST', `elements: task ${id} is no array`);
+    throw new MesozooError('BAD_REQUEST', `elements: task ${id} is not an array`);
   }
   const indices = new IndexSet();
   for (const index of elements === undefined ? unfinishedOf(task) : parseIndices(elements)!) {
@@ -247,7 +263,10 @@ function unfinishedOf({ array }: Task): IndexSet {
   return indices;
 }
 
-/** What was met stays, for its files; in the place of what has failed stands its last successor. */
+/**
+ * Keeps the satisfied dependencies, which may supply artifacts, and replaces each failed one with
+ * its latest successor.
+ */
 function dependenciesAgain(book: TaskBook, task: Task, array: TaskRequest['array']): Dependency[] {
   const ofArray = task.element
     ? suppliersOf(book, task.element.array).filter(({ elements }) => elements !== SAME_ELEMENT)

@@ -1,12 +1,18 @@
-/** A signal for what a task runs: for each part of a gang, and each running element of an array. Nothing is kept of it. */
+/**
+ * Sends a signal to a running task, to every rank of a gang, or to every running element of an
+ * array. Signals are not persisted.
+ */
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { SignalTarget, TaskSignal } from '../../../../protocol/tasks/spec/signals.ts';
 import type { TaskReplies } from '../../../../protocol/tasks/task-api.ts';
 import type { Scheduler } from '../../sdk/scheduler.ts';
-import { isLive } from '../model/statuses.ts';
+import { isLive } from '../lifecycle/statuses.ts';
 import type { Task } from '../model/task.ts';
 
-/** Answers when all agents have. Throws TASK_ENDED; refuses with NOT_RUNNING, or TIMEOUT where an agent is silent. */
+/**
+ * Replies once all agents have replied. Throws TASK_ENDED; fails with NOT_RUNNING, or with TIMEOUT
+ * if an agent does not reply.
+ */
 export function signalTask(
   scheduler: Scheduler,
   task: Task,
@@ -25,11 +31,11 @@ export function signalTask(
   let signalled = 0;
   let silent = 0;
   const answer = () => {
-    // Not UNAVAILABLE, after which a client would send it again by itself.
+    // Not UNAVAILABLE, because clients retry that error automatically and would repeat the signal.
     if (silent > 0)
-      refuse(new MesozooError('TIMEOUT', `an agent of task ${task.id} does not answer`));
+      refuse(new MesozooError('TIMEOUT', `an agent of task ${task.id} did not reply`));
     else if (signalled > 0) respond({ taskId: task.id, signalled });
-    else refuse(new MesozooError('NOT_RUNNING', `task ${task.id} does not run at present`));
+    else refuse(new MesozooError('NOT_RUNNING', `task ${task.id} is not running`));
   };
   if (open === 0) answer();
   for (const value of running)

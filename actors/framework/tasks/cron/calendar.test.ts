@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest';
 import { Calendar } from './calendar.ts';
 
-// Berlin leaves out 2:00 to 3:00 on 28 March 2027, and has that hour twice on 31 October. Times here are UTC.
+// Berlin skips 2:00 to 3:00 on 28 March 2027, and repeats that hour on 31 October. Times here are
+// UTC.
 test.each([
   ['in its zone', '0 9 * * *', '01-01T00:00', ['01-01T08:00', '01-02T08:00']],
   ['on the day or the weekday', '0 9 5 * mon', '01-01T00:00', ['01-04T08:00', '01-05T08:00']],

@@ -1,4 +1,6 @@
-/** When a cron expression is due. Croner only calculates here: it is given no function, and so sets no timer. */
+/**
+ * Computes the due times of a cron expression. Croner is given no callback, so it sets no timers.
+ */
 import { Cron } from 'croner';
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 
@@ -8,7 +10,7 @@ const EXPECTED =
 export class Calendar {
   private readonly cron: Cron;
 
-  /** Throws BAD_REQUEST for an expression or a zone that is none. */
+  /** Throws BAD_REQUEST for an invalid expression or time zone. */
   constructor(expression: string, timeZone: string) {
     checkZone(timeZone);
     const wrong = (why: string) =>
@@ -16,12 +18,13 @@ export class Calendar {
         'BAD_REQUEST',
         `the schedule ${JSON.stringify(expression)} is not valid (${why}): ${EXPECTED}`,
       );
-    // Croner would take it for a date.
-    if (expression.includes(':')) throw wrong('for one moment there is submit --begin');
+    // Croner would parse this as a date.
+    if (expression.includes(':')) throw wrong('use submit --begin to run a task once');
     try {
       this.cron = new Cron(expression.trim(), {
         timezone: timeZone,
-        // As Vixie cron: "30 2,14 * * *" too runs once in a night in which clocks are changed.
+        // As in Vixie cron, "30 2,14 * * *" runs only once in the night of a daylight saving
+        // change.
         fixedTimeRule: 'no-wildcard',
       });
     } catch (error) {
@@ -29,7 +32,7 @@ export class Calendar {
     }
   }
 
-  /** The first time that is later than `wallMs`; undefined where none comes. */
+  /** Returns the first due time after `wallMs`, or undefined if there is none. */
   after(wallMs: number): number | undefined {
     return this.cron.nextRun(new Date(wallMs))?.getTime();
   }

@@ -1,9 +1,14 @@
 /**
- * Submits the tasks of schedules when they are due. A run has an idempotency key, and its task is written before the
- * schedule notes it: wherever a leader dies, the next one neither loses the run nor makes it twice (decision 32).
+ * Submits the tasks of cron schedules when they are due. Each run has an idempotency key, and its
+ * task is written before the schedule records it, so a failover neither loses nor duplicates a run
+ * (decision 32).
  */
 
-import { keptName, ownedName, readOwnedName } from '../../../../protocol/auth/owned-names.ts';
+import {
+  parseQualifiedName,
+  qualifyName,
+  toStoredName,
+} from '../../../../protocol/auth/owned-names.ts';
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { TaskId } from '../../../../protocol/core/ids.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
@@ -13,14 +18,12 @@ import type {
   ScheduleView,
 } from '../../../../protocol/tasks/cron-api.ts';
 import type { TreeReaderDeps } from '../../../client/tree-reader.ts';
-import type { Caller } from '../../../shared/auth/caller.ts';
-import { demandToManage } from '../../../shared/auth/caller.ts';
-import { mayLookInto, whatItHolds } from '../api/rights.ts';
-import type { TaskBook } from '../model/book.ts';
+import { type Caller, requireManagePermission } from '../../../shared/auth/caller.ts';
+import { canonical, idOfKey, isSameRequest } from '../model/identity.ts';
+import { type Submission, toPayloadView } from '../model/submission.ts';
 import type { Task } from '../model/task.ts';
-import { viewOfBrought } from '../submit/brought.ts';
-import { canonical, idOfKey, isSameRequest } from '../submit/identity.ts';
-import type { Submission } from '../submit/submit.ts';
+import { mayLookInto, whatItHolds } from '../queries/authorization.ts';
+import type { TaskBook } from '../store/task-store.ts';
 import { Calendar } from './calendar.ts';
 import { type Definition, type Schedule, ScheduleStore } from './store.ts';
 
@@ -30,9 +33,9 @@ export interface SchedulesDeps extends TreeReaderDeps {
   readonly submit: (submission: Submission) => Task;
 }
 
-/** Up to here a run is late, not missed: a change of leader takes seconds. */
+/** A run that is overdue by less than this is late, not missed. A failover takes seconds. */
 const LATE_MS = 60_000;
-/** Many are due at midnight, and a turn is to be short. */
+/** Keeps a turn short when many schedules are due at once, for example at midnight. */
 const RUNS_PER_TICK = 50;
 const PAGE_BYTES = limits.natsPayloadBytes / 2;
 
@@ -45,7 +48,10 @@ export class Schedules {
     this.store = new ScheduleStore(deps);
   }
 
-  /** Schedules and tasks are read: the tasks may know more. */
+  /**
+   * Called after schedules and tasks have been recovered. Records the runs that the previous leader
+   * submitted but did not record.
+   */
   recovered(): void {
     for (const schedule of this.store.byName.values()) {
       const { nextAtMs } = schedule.progress;
@@ -56,14 +62,14 @@ export class Schedules {
     }
   }
 
-  /** The same again changes nothing. Throws BAD_REQUEST, SCHEDULE_EXISTS, TOO_MANY_SCHEDULES. */
+  /** Idempotent. Throws BAD_REQUEST, SCHEDULE_EXISTS or TOO_MANY_SCHEDULES. */
   add(
     request: ScheduleRequest,
     submission: Definition['submission'],
     caller: Caller,
   ): ScheduleView {
     const { task, name: given = task.name, replace, ...when } = request;
-    const name = ownedName(given, caller.name);
+    const name = qualifyName(given, caller.name);
     const definition = { ...when, submission, addedAtMs: this.deps.clock.wallMs() };
     const calendar = new Calendar(when.schedule, when.timeZone);
     const before = this.store.byName.get(name);
@@ -73,13 +79,13 @@ export class Schedules {
     if (nextAtMs === undefined)
       throw new MesozooError(
         'BAD_REQUEST',
-        `the schedule ${JSON.stringify(when.schedule)} never comes: name a day that the calendar has; the fields are minute, hour, day, month and weekday`,
+        `the schedule ${JSON.stringify(when.schedule)} is never due: specify a date that exists; the fields are minute, hour, day, month and weekday`,
       );
     if (before !== undefined && !replace) {
       if (isSameDefinition(before.definition, definition)) return this.viewOf(before, caller);
       throw new MesozooError(
         'SCHEDULE_EXISTS',
-        `there is another schedule called ${given}: give this one another --name, or say --replace`,
+        `a different schedule called ${given} already exists: choose another --name, or use --replace`,
       );
     }
     if (before === undefined && this.store.byName.size >= limits.schedules)
@@ -92,7 +98,7 @@ export class Schedules {
     return this.viewOf(schedule, caller);
   }
 
-  /** Throws NO_SCHEDULE, as `remove` and `setPaused` do, which throw NOT_ALLOWED too. */
+  /** Throws NO_SCHEDULE. `remove` and `setPaused` also throw NOT_ALLOWED. */
   get(id: string, caller: Caller): ScheduleView {
     return this.viewOf(this.find(id, caller), caller);
   }
@@ -103,7 +109,7 @@ export class Schedules {
     return this.viewOf(schedule, caller);
   }
 
-  /** What was due in a pause is not made up. */
+  /** Runs that were due during a pause are skipped. */
   setPaused(id: string, paused: boolean, caller: Caller): ScheduleView {
     const schedule = this.findToSteer(id, caller);
     if (schedule.progress.paused !== paused)
@@ -114,7 +120,7 @@ export class Schedules {
     return this.viewOf(schedule, caller);
   }
 
-  /** In the order of their ids; a page ends early where it would not fit a message. */
+  /** Lists schedules in id order. A page is cut short if it would not fit into one message. */
   list(after: string, limit: number, caller: Caller): CronReplies['list'] {
     const ids = [...this.store.byName.values()]
       .map((one) => idOf(one, caller))
@@ -139,9 +145,12 @@ export class Schedules {
       this.run(schedule, dueAt(schedule), nowMs);
   }
 
-  /** Of any task. A schedule remembers the end of its last one longer than the book does. */
+  /**
+   * Called for every task that ends. A schedule stores the result of its last run, because the task
+   * is archived eventually.
+   */
   ended({ id, owner, request, chart }: Task): void {
-    const schedule = this.store.byName.get(ownedName(request.env.MESOZOO_SCHEDULE ?? '', owner));
+    const schedule = this.store.byName.get(qualifyName(request.env.MESOZOO_SCHEDULE ?? '', owner));
     const lastRun = schedule?.progress.lastRun;
     if (schedule !== undefined && lastRun?.taskId === id && lastRun.state !== chart.state)
       this.store.update(schedule, { lastRun: { ...lastRun, state: chart.state } });
@@ -150,16 +159,17 @@ export class Schedules {
   private run(schedule: Schedule, dueAtMs: number, nowMs: number): void {
     const { missed, overlap } = schedule.definition;
     const skip = (why: string, untilMs = nowMs) => {
-      this.deps.log.info('run of a schedule skipped', { name: schedule.name, why });
+      this.deps.log.info('scheduled run skipped', { name: schedule.name, why });
       const nextAtMs = schedule.calendar.after(untilMs);
       this.store.update(schedule, { nextAtMs, lastSkipped: { dueAtMs, why } });
     };
     const last = this.lastTask(schedule);
     if (missed === 'skip' && nowMs - dueAtMs > LATE_MS)
-      skip('no master led at that time', nowMs - LATE_MS);
-    // Even where they may overlap, runs do not pile up behind one that finds no room.
+      skip('there was no leading master at that time', nowMs - LATE_MS);
+    // Even if overlap is allowed, runs must not pile up behind one that is still waiting for
+    // resources.
     else if (last?.chart.isFinal === false && !(overlap && last.chart.isActive))
-      skip(`the run before, ${last.id}, was still ${last.chart.state}`);
+      skip(`the previous run, ${last.id}, was still ${last.chart.state}`);
     else
       try {
         this.noteRun(schedule, dueAtMs, this.deps.submit(nextRunOf(schedule, dueAtMs)));
@@ -178,7 +188,7 @@ export class Schedules {
     });
   }
 
-  /** The clock of this leader may be behind that of the one that made the last run. */
+  /** This leader's clock may be behind the clock of the leader that submitted the last run. */
   private nextFromNow({ calendar, progress }: Schedule): number | undefined {
     return calendar.after(Math.max(this.deps.clock.wallMs(), progress.lastRun?.dueAtMs ?? 0));
   }
@@ -188,7 +198,7 @@ export class Schedules {
   }
 
   private find(id: string, caller: Caller): Schedule {
-    const schedule = this.store.byName.get(keptName(id, caller.name));
+    const schedule = this.store.byName.get(toStoredName(id, caller.name));
     if (schedule === undefined) throw new MesozooError('NO_SCHEDULE', `there is no schedule ${id}`);
     return schedule;
   }
@@ -196,13 +206,13 @@ export class Schedules {
   private findToSteer(id: string, caller: Caller): Schedule {
     const schedule = this.find(id, caller);
     const { queue } = schedule.definition.submission.request;
-    demandToManage(caller, ownerOf(schedule), queue, `the schedule ${id}`);
+    requireManagePermission(caller, ownerOf(schedule), queue, `the schedule ${id}`);
     return schedule;
   }
 
   private viewOf(schedule: Schedule, caller: Caller): ScheduleView {
     const { definition, progress } = schedule;
-    const { name, owner } = readOwnedName(schedule.name);
+    const { name, owner } = parseQualifiedName(schedule.name);
     const { submission, ...when } = definition;
     const { request, brought } = submission;
     const { lastRun } = progress;
@@ -222,18 +232,18 @@ export class Schedules {
     return {
       ...view,
       task: request,
-      brought: brought && viewOfBrought(brought),
+      brought: brought && toPayloadView(brought),
     };
   }
 }
 
 function ownerOf({ name }: Schedule): string {
-  return readOwnedName(name).owner;
+  return parseQualifiedName(name).owner;
 }
 
 function idOf(schedule: Schedule, caller: Caller): string {
-  const { name, owner } = readOwnedName(schedule.name);
-  return ownedName(name, owner, caller.name);
+  const { name, owner } = parseQualifiedName(schedule.name);
+  return qualifyName(name, owner, caller.name);
 }
 
 function keyOfNextRun({ name, definition, progress }: Schedule): string {
@@ -242,7 +252,7 @@ function keyOfNextRun({ name, definition, progress }: Schedule): string {
 
 function nextRunOf(schedule: Schedule, dueAtMs: number): Submission {
   const { submission } = schedule.definition;
-  const { name, owner } = readOwnedName(schedule.name);
+  const { name, owner } = parseQualifiedName(schedule.name);
   const env = {
     ...submission.request.env,
     MESOZOO_SCHEDULE: name,
@@ -252,7 +262,10 @@ function nextRunOf(schedule: Schedule, dueAtMs: number): Submission {
   return { ...submission, owner, request: { ...submission.request, env, idempotencyKey } };
 }
 
-/** As for an idempotency key, what is sealed is not compared; but a new secret must not be passed over. */
+/**
+ * Ignores the encrypted payload, as idempotency keys do, but treats changed secrets as a
+ * difference.
+ */
 function isSameDefinition(a: Definition, b: Definition): boolean {
   const rest = ({ submission: { brought }, addedAtMs, ...when }: Definition) =>
     canonical([when, brought?.files ?? [], brought?.notify !== undefined, brought?.secretsId]);

@@ -1,27 +1,27 @@
-/** The schedules, as the leader holds them and as the tree keeps them. */
+/** Holds the cron schedules in the leader's memory and persists them as znodes. */
 import type { ScheduleView } from '../../../../protocol/tasks/cron-api.ts';
 import type { AclEntry } from '../../../../protocol/znodes/operations.ts';
 import { treePaths } from '../../../../protocol/znodes/paths.ts';
+import type { Write, WriteGroup } from '../../../client/system/bundled-framework.ts';
 import { TreeReader, type TreeReaderDeps } from '../../../client/tree-reader.ts';
-import type { Write, WriteGroup } from '../../../shared/scheduler/bundled.ts';
-import type { Submission } from '../submit/submit.ts';
+import type { Submission } from '../model/submission.ts';
 import { Calendar } from './calendar.ts';
 
-/** Data of `/mesozoo/cron/<name>`: written when it is added or replaced. */
+/** The data of `/mesozoo/cron/<name>`, written when the schedule is added or replaced. */
 export interface Definition
   extends Pick<ScheduleView, 'schedule' | 'timeZone' | 'missed' | 'overlap' | 'addedAtMs'> {
-  /** Its owner is in the name of the znode (protocol/auth/owned-names.ts). */
+  /** The owner is encoded in the znode's name. */
   readonly submission: Omit<Submission, 'owner'>;
 }
 
-/** Data of `/mesozoo/cron/<name>/state`: small, rewritten at each run. */
+/** The data of `/mesozoo/cron/<name>/state`, rewritten at each run. */
 export type Progress = Pick<
   ScheduleView,
   'paused' | 'nextAtMs' | 'runs' | 'lastRun' | 'lastSkipped'
 >;
 
 export interface Schedule {
-  /** As it is kept, with its owner. */
+  /** The stored name, which includes the owner. */
   readonly name: string;
   readonly definition: Definition;
   readonly calendar: Calendar;
@@ -32,7 +32,10 @@ export class ScheduleStore {
   private readonly deps: TreeReaderDeps;
   private readonly reader: TreeReader;
   private readonly schedules = new Map<string, Schedule>();
-  /** What the tree has, or is about to have; undefined where it could not be read. */
+  /**
+   * The definitions that are written or being written; undefined for a znode that could not be
+   * decoded.
+   */
   private readonly written = new Map<string, Definition | undefined>();
   private readonly dirty = new Set<string>();
   private hasRoot = false;
@@ -61,7 +64,7 @@ export class ScheduleStore {
     this.dirty.add(name);
   }
 
-  /** Reads what a former leadership has left; `done` is called once, unless `cancel` comes first. */
+  /** Loads the schedules from the tree. Calls `done` once, unless `cancel` is called first. */
   recover(done: () => void): void {
     const { reader } = this;
     const read = (name: string) =>
@@ -81,7 +84,10 @@ export class ScheduleStore {
     this.reader.cancel();
   }
 
-  /** Encoded now, not when they are sent: by then a schedule could tell of a run whose task is not written yet. */
+  /**
+   * Encodes the changes immediately. If encoded when sent, a schedule could refer to a run whose
+   * task is not written yet.
+   */
   takeChanges(acl: AclEntry[], rootAcl: AclEntry[]): WriteGroup[] {
     if (this.dirty.size === 0) return [];
     const groups = [...this.dirty].map((name) => this.writesOf(name, acl));
@@ -111,7 +117,10 @@ export class ScheduleStore {
     return group;
   }
 
-  /** One that is not readable, with a zone that this Node does not know, say, stays in the tree until it is replaced. */
+  /**
+   * A schedule that cannot be loaded (for example, with a time zone unknown to this Node.js) stays
+   * in the tree until it is replaced.
+   */
   private take(name: string, data: Uint8Array | undefined, state: Uint8Array | undefined): void {
     try {
       const definition = JSON.parse(new TextDecoder().decode(data)) as Definition;
@@ -119,7 +128,7 @@ export class ScheduleStore {
       const calendar = new Calendar(definition.schedule, definition.timeZone);
       this.schedules.set(name, { name, definition, calendar, progress });
     } catch (error) {
-      this.deps.log.error('schedule is not readable', { name, error: String(error) });
+      this.deps.log.error('cannot decode schedule', { name, error: String(error) });
     }
     this.written.set(name, this.schedules.get(name)?.definition);
   }

@@ -1,4 +1,4 @@
-/** The files that a request names, as they are called for one attempt. */
+/** Expands the file name patterns of a request for one attempt. */
 
 import { limits } from '../../../../protocol/core/limits.ts';
 import { placeholdersIn, withValue } from '../../../../protocol/tasks/arrays/array-values.ts';
@@ -11,7 +11,7 @@ import type { OutputFiles } from '../../../../protocol/tasks/spec/task-info.ts';
 import type { AttemptView } from '../../../../protocol/tasks/task-api.ts';
 import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
 
-/** One part of one attempt. */
+/** One rank of one attempt. */
 export interface Run {
   readonly number: number;
   readonly request: TaskRequest;
@@ -36,7 +36,8 @@ export function outputFilesOf(run: Run): OutputFiles | undefined {
 export function fileNameOf(pattern: string, { number, request, attempt, rank }: Run): string {
   const hostnames = (attempt.parts ?? [attempt]).map(({ hostname }) => hostname);
   const { index, value } = elementOf(request);
-  // One that is too long stays so, for the kernel to say, and still fits the order.
+  // Truncate to just above the limit: the kernel still rejects the name, and the launch message
+  // stays small.
   const cut = (text: string) => text.slice(0, limits.pathBytes + 1);
   const name = fillPattern(
     pattern,
@@ -45,13 +46,18 @@ export function fileNameOf(pattern: string, { number, request, attempt, rank }: 
   return cut(value === undefined ? name : withValue(name, cut(value).replaceAll('%', '%%')));
 }
 
-/** By its variables, which the retry of one element has too. */
+/**
+ * Reads index and value from the environment, so that this also works for a single retried element.
+ */
 function elementOf({ env }: TaskRequest): { index?: number; value?: string | undefined } {
   if (env.MESOZOO_ARRAY_ID === undefined) return {};
   return { index: Number(env.MESOZOO_INDEX), value: env.MESOZOO_VALUE };
 }
 
-/** Whoever shares a file with other parts or elements would wipe out what those have written. */
+/**
+ * A file that several ranks or elements share is opened for appending, because truncation would
+ * erase the others' output.
+ */
 function appends(pattern: string, { request, rank }: Run): boolean {
   const has = (letters: string) => lettersOf(pattern).some((letter) => letters.includes(letter));
   const isOfAllParts = (request.gang?.parts ?? 1) > 1 && !has('t');

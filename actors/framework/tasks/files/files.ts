@@ -1,11 +1,14 @@
-/** Who has the files of which task, and grants for them. The files themselves never come here (decision 30). */
+/**
+ * Locates the files of tasks and signs grants to read them. The files themselves never pass through
+ * the master (decision 30).
+ */
 
-import { machineOf } from '../../../../protocol/agents/agent-ids.ts';
+import { parseJoinedHost } from '../../../../protocol/agents/agent-ids.ts';
 import { LOCAL_USER } from '../../../../protocol/auth/owners.ts';
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { TaskId } from '../../../../protocol/core/ids.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
-import { machineOfInbox, type Subjects } from '../../../../protocol/nats/subjects.ts';
+import { parseInboxHost, type Subjects } from '../../../../protocol/nats/subjects.ts';
 import { IndexSet, parseIndices } from '../../../../protocol/tasks/arrays/index-ranges.ts';
 import type {
   FileAccess,
@@ -19,31 +22,31 @@ import {
   dependenciesOf,
   SAME_ELEMENT,
 } from '../../../../protocol/tasks/task-request.ts';
+import type { BundledDeps } from '../../../client/system/bundled-framework.ts';
 import type { Clock } from '../../../ports/actor.ts';
 import type { Seal } from '../../../shared/auth/seal.ts';
-import type { BundledDeps } from '../../../shared/scheduler/bundled.ts';
-import type { TaskBook } from '../model/book.ts';
+import type { MadeByArray } from '../model/array-progress.ts';
 import { submittedAs, type Task } from '../model/task.ts';
+import type { TaskBook } from '../store/task-store.ts';
 import { fileNameOf, outputFilesOf, type Run } from './file-names.ts';
-import type { MadeByArray } from './makers.ts';
 
 export interface GrantDeps {
   readonly clock: Clock;
   readonly seal: Seal;
   readonly subjects: Subjects;
-  readonly accountOf: BundledDeps['accountOf'];
-  readonly passwordMarkOf: BundledDeps['passwordMarkOf'];
+  readonly accountOf: BundledDeps['getAccount'];
+  readonly getCredentialVersion: BundledDeps['getCredentialVersion'];
 }
 
 const PAGE_BYTES = 256 * 1024;
 
-/** For the user `name`, who wants to read its directory. Throws NO_OUTPUT and BAD_REQUEST. */
+/** Grants the user `name` access to the task's directory. Throws NO_OUTPUT or BAD_REQUEST. */
 export function accessTo(deps: GrantDeps, task: Task, rank: number, name: string): FileAccess {
   const { id, request, attempt, order: number } = task;
   if (task.array !== undefined)
     throw new MesozooError(
       'BAD_REQUEST',
-      `task ${id} is an array: name an element, ${id}_${task.array.elements.at(0)}`,
+      `task ${id} is an array: specify an element, ${id}_${task.array.elements.at(0)}`,
     );
   if (attempt === undefined)
     throw new MesozooError('NO_OUTPUT', `task ${id} has not started, so it has no files`);
@@ -54,7 +57,7 @@ export function accessTo(deps: GrantDeps, task: Task, rank: number, name: string
   const visitor = {
     name,
     asOperator: name !== task.owner,
-    passwordMark: deps.passwordMarkOf(name),
+    credentialVersion: deps.getCredentialVersion(name),
   };
   return access(deps, [part.agentId, part.hostname], {
     to: 'attempt',
@@ -66,7 +69,7 @@ export function accessTo(deps: GrantDeps, task: Task, rank: number, name: string
   });
 }
 
-/** What its agent is to keep. Of a gang the first part makes it. */
+/** Returns the artifacts that the agent must store. In a gang, rank 0 produces them. */
 export function promisedBy(task: Task, run: Run): Promised | undefined {
   const { makes } = task.request;
   if (makes === undefined || run.rank > 0) return undefined;
@@ -79,7 +82,7 @@ export function promisedBy(task: Task, run: Run): Promised | undefined {
   };
 }
 
-/** What the retry of an array takes over. */
+/** Returns the artifact locations that the retry of an array inherits. */
 export function madeBefore(task: Task): MadeByArray | undefined {
   const made = task.array?.made;
   if (made === undefined) return undefined;
@@ -87,10 +90,15 @@ export function madeBefore(task: Task): MadeByArray | undefined {
   return { ...made, earlier: { submission: submissionOf(task), indices } };
 }
 
-/** All elements of an array ask for the same, and each of its dependencies may be a read of the history. */
+/**
+ * Caches the producers per array: all its elements need them, and each lookup may read the history.
+ */
 const suppliersOfArrays = new WeakMap<Task, readonly Dependency[]>();
 
-/** Its dependencies that make files; an element also has those that its array has waited for. */
+/**
+ * Returns the task's dependencies that produce artifacts. An element also inherits those of its
+ * array.
+ */
 export function suppliersOf(book: TaskBook, { request, element }: Task): readonly Dependency[] {
   const own = dependenciesOf(request).filter(
     ({ taskId }) => book.findIfReadable(taskId as TaskId)?.request.makes !== undefined,
@@ -101,7 +109,10 @@ export function suppliersOf(book: TaskBook, { request, element }: Task): readonl
   return [...own, ...ofArray.filter(({ elements }) => elements !== SAME_ELEMENT)];
 }
 
-/** One page, for the agent that is to start the task. Throws NO_HISTORY and NO_FILE. */
+/**
+ * Returns one page of input sources for the agent that starts the task. Throws NO_HISTORY or
+ * NO_FILE.
+ */
 export function inputsOf(
   deps: GrantDeps,
   book: TaskBook,
@@ -124,9 +135,9 @@ export function inputsOf(
     if (indices.size > limits.inputFilesPerTask)
       throw new MesozooError(
         'NO_FILE',
-        `a task gets ${limits.inputFilesPerTask} files at most, and ${id} has made more; gather them in several steps`,
+        `a task can receive at most ${limits.inputFilesPerTask} files, and ${id} has produced more; collect them in several steps`,
       );
-    const granted = { to: 'made', submission: submissionOf(maker) } as const;
+    const granted = { to: 'artifacts', submission: submissionOf(maker) } as const;
     const source = {
       taskId: maker.id,
       name: byName.get(request.name)!.length === 1 ? request.name : id,
@@ -142,22 +153,25 @@ export function inputsOf(
   return { sources };
 }
 
-/** The answer goes to `inbox`, which one machine alone hears: the task must run there. Throws NO_AUTH. */
+/** Requires that the task runs on the host that owns the reply subject `inbox`. Throws NO_AUTH. */
 export function requireRunsThere(book: TaskBook, taskId: unknown, inbox = ''): void {
   const task = typeof taskId === 'string' ? book.get(taskId as TaskId) : undefined;
   const parts = task?.chart.isActive ? (task.attempt!.parts ?? [task.attempt!]) : [];
-  const machine = machineOfInbox(inbox);
-  if (machine === undefined || !parts.some(({ agentId }) => machineOf(agentId) === machine))
-    throw new MesozooError('NO_AUTH', 'a machine gets the inputs of the tasks that it runs');
+  const machine = parseInboxHost(inbox);
+  if (machine === undefined || !parts.some(({ agentId }) => parseJoinedHost(agentId) === machine))
+    throw new MesozooError('NO_AUTH', 'a host may request the inputs only of tasks that it runs');
 }
 
 function makerOf(book: TaskBook, id: string): Task {
   const maker = book.find(id as TaskId);
   if (maker !== undefined) return maker;
-  throw new MesozooError('NO_FILE', `the files of ${id} are not kept any more; run it again`);
+  throw new MesozooError('NO_FILE', `the artifacts of ${id} are no longer available; run it again`);
 }
 
-/** `choices`: indices, or undefined for all. */
+/**
+ * Returns the finished indices among `choices`, each of which is an index list, or undefined for
+ * all elements.
+ */
 function finishedOf(maker: Task, choices: readonly (string | undefined)[]): IndexSet {
   const { array } = maker;
   if (array === undefined)
@@ -171,7 +185,10 @@ function finishedOf(maker: Task, choices: readonly (string | undefined)[]): Inde
 
 type Agent = readonly [agentId: string, hostname: string];
 
-/** As few as is known: one that is gone must not stop those who need nothing of it. */
+/**
+ * Returns the smallest known set of agents that store these artifacts, so that an unrelated lost
+ * agent does not block the consumer.
+ */
 function keepersOf(book: TaskBook, maker: Task, indices: IndexSet): readonly Agent[] {
   const agents = new Map<string, string>();
   for (const index of indices) {
@@ -189,11 +206,14 @@ function access(
   granted: Granted,
 ): FileAccess {
   const untilMs = clock.wallMs() + limits.fileGrantMs;
-  const grant = seal.ofAgent(agentId).sign({ ...granted, agentId, untilMs });
+  const grant = seal.forAgent(agentId).sign({ ...granted, agentId, untilMs });
   return { agentId, hostname, subject: subjects.filesAt(agentId), grant };
 }
 
-/** Not its id, which an idempotency key makes again. */
+/**
+ * Identifies a submission. The task id is not unique enough, because reusing an idempotency key
+ * reproduces it.
+ */
 function submissionOf(task: Task): string {
   const { array, order, submittedAtMs } = submittedAs(task);
   return array?.made?.earlier?.submission ?? `${order}-${Math.floor(submittedAtMs)}`;

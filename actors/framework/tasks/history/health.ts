@@ -1,14 +1,18 @@
-/** Whether the leader's history is whole: what operators are told, and what it means for idempotency keys. */
+/**
+ * Checks whether the leader's history is complete. Produces warnings for operators, and guards
+ * idempotency keys against gaps.
+ */
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { HistoryView } from '../../../../protocol/tasks/history-api.ts';
 import type { KeyRecord } from '../../../ports/history-store.ts';
-import { idOfKey } from '../submit/identity.ts';
-import type { Archive, ArchiveDeps } from './archive.ts';
-import { type CopyState, reachOf } from './copy.ts';
+import { idOfKey } from '../model/identity.ts';
+import type { Archive, ArchiveDeps } from './archiver.ts';
 import { isLasting } from './records.ts';
+import { type CopyState, reachOf } from './replica.ts';
 
 const LOG_MS = 60_000;
-const REMEDY = 'start the master that has it, or go on without it: mesozoo history --accept-loss';
+const REMEDY =
+  'start the master that has it, or continue without it: mesozoo history --accept-loss';
 
 export class HistoryHealth {
   private readonly deps: ArchiveDeps;
@@ -21,8 +25,9 @@ export class HistoryHealth {
   }
 
   /**
-   * What a key has made before; undefined where it is new, or the book has its task. Throws where that cannot be
-   * known of a lasting key, or it could not be kept: UNAVAILABLE while the history is being fetched, else NO_HISTORY.
+   * Returns the archived record of an idempotency key, or undefined if the key is new or its task
+   * is still in memory. Throws if a user-chosen key cannot be checked or stored: UNAVAILABLE while
+   * the history is being fetched, otherwise NO_HISTORY.
    */
   recordOfKey(key: string | undefined, owner: string): KeyRecord | undefined {
     const { copy, book, retention } = this.deps;
@@ -38,7 +43,7 @@ export class HistoryHealth {
       throw this.isComing('keysUpTo')
         ? new MesozooError(
             'UNAVAILABLE',
-            'the leading master is fetching the history, which knows the idempotency keys: send again soon',
+            'the leading master is still fetching the history, which contains the idempotency keys: try again shortly',
           )
         : new MesozooError(
             'NO_HISTORY',
@@ -47,18 +52,18 @@ export class HistoryHealth {
     if (copy.problem !== undefined && book.endedCount >= 2 * retention.countMax)
       throw new MesozooError(
         'NO_HISTORY',
-        `no more idempotency keys can be kept; ${problemOf(copy.own())}`,
+        `cannot store more idempotency keys; ${problemOf(copy.own())}`,
       );
     return undefined;
   }
 
-  /** A loss stands in the log too, again and again. */
+  /** Periodically logs the warnings. */
   tick(): void {
     const { clock, log } = this.deps.bundled.ports;
     if (clock.monotonicMs() < this.logAtMs) return;
     this.logAtMs = clock.monotonicMs() + LOG_MS;
     const warnings = this.warnings();
-    if (warnings.length > 0) log.warn('history is not whole', { warnings });
+    if (warnings.length > 0) log.warn('history is incomplete', { warnings });
   }
 
   warnings(): string[] {
@@ -72,7 +77,7 @@ export class HistoryHealth {
         `the leading master lacks a part of the history, up to ${missing} tasks; ${this.isComing('upTo') ? 'it is being fetched' : REMEDY}`,
       );
     if (dropped > 0 && own.problem !== undefined)
-      warnings.push(`${dropped} ended tasks have been forgotten for that`);
+      warnings.push(`as a result, ${dropped} ended tasks have been dropped`);
     return warnings;
   }
 
@@ -95,7 +100,7 @@ export class HistoryHealth {
     return copy.problem === undefined && this.missing([copy.own(), ...copy.others()], owed) === 0;
   }
 
-  /** How many records none of the copies has. */
+  /** Counts the required records that none of these replicas has. */
   private missing(copies: readonly CopyState[], owed: 'upTo' | 'keysUpTo'): number {
     const wallMs = this.deps.bundled.ports.clock.wallMs();
     let count = 0;
@@ -108,5 +113,5 @@ export class HistoryHealth {
 }
 
 function problemOf({ from, problem }: CopyState): string {
-  return `${from} cannot write its history (${problem}): make room on its disk, or mend it`;
+  return `${from} cannot write its history (${problem}): free space on its disk, or repair it`;
 }

@@ -1,9 +1,9 @@
-/** The history in memory: for simulations, and for a master that was given no directory. */
-import type { Saved } from '../../../ports/actor.ts';
+/** An in-memory history store, for simulations and for a master without a data directory. */
+import type { SaveCallback } from '../../../ports/actor.ts';
 import {
-  bytesOf,
   type Columns,
   comparisons,
+  estimateRecordBytes,
   type HistoryChange,
   type HistoryQuery,
   type HistoryRecord,
@@ -11,20 +11,20 @@ import {
   type HistorySummary,
   isLater,
   type KeyRecord,
-  type Mark,
-  type Place,
+  type ListPosition,
   type TaskRecord,
+  type Watermark,
 } from '../../../ports/history-store.ts';
-import { matcherOf } from '../api/filter.ts';
+import { matcherOf } from '../store/filter.ts';
 
 export class MemoryHistory implements HistoryStore {
   private readonly tasks = new Map<string, TaskRecord>();
   private readonly keys = new Map<string, KeyRecord>();
-  private readonly marks = new Map<number, Mark>();
+  private readonly marks = new Map<number, Watermark>();
   private readonly defer: (run: () => void) => void;
   private bytes = 0;
 
-  /** `defer` runs a function soon, never inside the call. */
+  /** `defer` must run its argument asynchronously. */
   constructor(defer: (run: () => void) => void) {
     this.defer = defer;
   }
@@ -37,7 +37,7 @@ export class MemoryHistory implements HistoryStore {
     return this.tasks.get(id) ?? this.keys.get(id);
   }
 
-  list(query: HistoryQuery): readonly Place[] {
+  list(query: HistoryQuery): readonly ListPosition[] {
     return [...this.tasks.values()]
       .filter(matcherOf(query))
       .sort(comparisons[query.order])
@@ -62,7 +62,7 @@ export class MemoryHistory implements HistoryStore {
       .map(({ id }) => id);
   }
 
-  write(change: HistoryChange, saved: Saved): void {
+  write(change: HistoryChange, saved: SaveCallback): void {
     const { records, mark } = change;
     for (const record of records) this.add(record);
     if (mark && mark.upTo > (this.marks.get(mark.epoch)?.upTo ?? 0))
@@ -77,12 +77,12 @@ export class MemoryHistory implements HistoryStore {
     if (before !== undefined) this.remove(before);
     if ('body' in record) {
       this.tasks.set(record.id, record);
-      this.bytes += bytesOf(record);
+      this.bytes += estimateRecordBytes(record);
     } else this.keys.set(record.id, record);
   }
 
   private remove(record: HistoryRecord): void {
-    if (this.tasks.delete(record.id)) this.bytes -= bytesOf(record);
+    if (this.tasks.delete(record.id)) this.bytes -= estimateRecordBytes(record);
     this.keys.delete(record.id);
   }
 

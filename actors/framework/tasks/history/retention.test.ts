@@ -1,15 +1,17 @@
-/** Which finished tasks leave the tree, and when. */
+/** Tests which ended tasks are archived, and when. */
 import { expect, test } from 'vitest';
 import type { TaskId } from '../../../../protocol/core/ids.ts';
 import { submitRequest } from '../../../../protocol/tasks/task-request.ts';
-import { TaskBook } from '../model/book.ts';
 import { taskChart } from '../model/chart.ts';
 import type { Task } from '../model/task.ts';
+import { TaskBook } from '../store/task-store.ts';
 import { dueTasks } from './retention.ts';
 
 const NOW = 1_000_000;
 
-/** Ended 1, 2, 3, … seconds ago, the oldest first; `-` runs, `+` is one that a blocked task depends on. */
+/**
+ * Tasks ended one second apart, oldest first. `-` is running; `+` is pinned by a blocked dependent.
+ */
 function bookOf(tasks: string): TaskBook {
   const book = new TaskBook();
   [...tasks].forEach((kind, index) => {
@@ -47,7 +49,7 @@ test.each([
   expect([...book.all()].map(({ id }) => id).join(' ')).toBe(left);
 });
 
-test('a great many leave a batch at a time', () => {
+test('many tasks are archived one batch at a time', () => {
   const { tasks, more } = dueTasks(bookOf('f'.repeat(500)), { timeMs: 0, count: 0 }, NOW);
   expect([tasks.length, more]).toEqual([300, true]);
 });

@@ -1,15 +1,19 @@
-/** Which ended tasks leave the tree next, oldest first. */
-import type { TaskBook } from '../model/book.ts';
-import type { Task } from '../model/task.ts';
-import type { Retention } from '../options.ts';
+/** Selects the ended tasks to archive next, oldest first. */
 
-/** Their removal, with a day's usage for each at worst, fits one multi; their records do not fill a turn. */
+import type { Task } from '../model/task.ts';
+import type { TaskBook } from '../store/task-store.ts';
+import type { Retention } from './options.ts';
+
+/**
+ * The batch size. Removing this many tasks, with one usage write each at worst, fits into one
+ * transaction and a short turn.
+ */
 const DUE_MAX = 300;
 const DUE_BYTES_MAX = 4 * 1024 * 1024;
-/** A guess, for a variable or a value of an array. */
+/** The estimated size of an environment variable or an array value. */
 const WORD_BYTES = 64;
 
-/** One batch, and whether `more` are due. */
+/** Returns one batch, and whether more tasks are due. */
 export function dueTasks(
   book: TaskBook,
   retention: Pick<Retention, 'timeMs' | 'count'>,
@@ -31,7 +35,9 @@ export function dueTasks(
   return { tasks, more: false };
 }
 
-/** Not while a blocked task depends on it, and no array before its elements. */
+/**
+ * A task stays in the tree while it is pinned, and an array stays until its elements are archived.
+ */
 export function mayLeave({ pins, array }: Task): boolean {
   return pins === 0 && (array?.kept ?? 0) === 0;
 }

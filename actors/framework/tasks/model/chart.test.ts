@@ -1,4 +1,4 @@
-/** The remembered transitions are those of the chart itself. */
+/** Checks that the memoized transitions match those of the statechart. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { createActor } from 'xstate';
@@ -27,7 +27,7 @@ const events: TaskEventType[] = [
   'AGENT_UNREACHABLE',
 ];
 
-test('any sequence of events leads where a running chart goes, through the tree or not', () => {
+test('any event sequence gives the same state as a running statechart, also when restored at each step', () => {
   fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 3 }),
@@ -38,7 +38,7 @@ test('any sequence of events leads where a running chart goes, through the tree 
         for (const type of sequence) {
           const { value, context } = chart;
           chart = taskChart.restore({ value, context });
-          if (!taskChart.knows(chart, type)) {
+          if (!taskChart.canHandle(chart, type)) {
             expect(actor.getSnapshot().can({ type })).toBe(false);
             continue;
           }
@@ -56,7 +56,7 @@ test('any sequence of events leads where a running chart goes, through the tree 
   );
 });
 
-test('an event that the state does not know is our fault', () => {
+test('an event that the state does not accept is an invariant violation', () => {
   expect(() => taskChart.advance(newTaskChart(1), 'ATTEMPT_RUNNING')).toThrow(
     'task: event ATTEMPT_RUNNING is not possible in state blocked',
   );
@@ -68,7 +68,7 @@ test('tasks in the same state share one snapshot', () => {
   expect(second).toBe(first);
 });
 
-test.each(taskChart.phases)('%s is restored as it was kept', (value) => {
+test.each(taskChart.phases)('%s is restored as it was stored', (value) => {
   const context = { attemptsLeft: 2, killRequested: false, held: false };
   expect(taskChart.restore({ value, context })).toMatchObject({ value, context });
 });

@@ -1,4 +1,4 @@
-/** The chart of machines/scheduling/task.ts, run for very many tasks. */
+/** Runs the task statechart (machines/scheduling/task.ts) with snapshots that all tasks share. */
 import type { EventFromLogic } from 'xstate';
 import { taskMachine } from '../../../../machines/scheduling/task.ts';
 import { assert } from '../../../../protocol/core/errors.ts';
@@ -7,16 +7,16 @@ import { type ChartSnapshot, SharedChart } from '../../../core/shared-chart.ts';
 
 export type TaskEventType = EventFromLogic<typeof taskMachine>['type'];
 
-/** Names of the chart's actions that have an effect outside of it. */
+/** The statechart actions that have side effects. */
 const taskActions = [
-  'joinLine',
-  'leaveLine',
+  'enqueue',
+  'dequeue',
   'scheduleRetry',
   'cancelRetry',
-  'orderLaunch',
-  'orderKill',
+  'launchAttempt',
+  'killAttempt',
   'freeResources',
-  'concludeTask',
+  'completeTask',
 ] as const;
 export type TaskAction = (typeof taskActions)[number];
 

@@ -1,19 +1,22 @@
 /**
- * Tasks as a search goes through them: column by column, each in one piece of memory. To look into a hundred thousand
- * objects that lie all over the heap takes several times as long.
+ * Columnar storage for searches. Each column of a block is contiguous in memory, which scans
+ * several times faster than 100,000 objects on the heap.
  */
 import type { Columns } from '../../../ports/history-store.ts';
 
 export const ROWS_A_BLOCK = 1024;
 
-/** What many tasks have in common: it is judged once for all of them. */
+/**
+ * The low-cardinality columns. They are dictionary-encoded, so a predicate is evaluated once per
+ * distinct combination.
+ */
 export type Kind = Pick<Columns, 'state' | 'queue' | 'owner' | 'agentId' | 'array'>;
 
-/** Never changes, so a search that has it sees one moment. */
+/** An immutable block of rows, so a search sees a consistent snapshot. */
 export class Block {
   readonly rows: readonly Columns[];
   readonly kinds: Kind[] = [];
-  /** For each row: its place in `kinds`. */
+  /** For each row, its index in `kinds`. */
   readonly kindOf: Uint16Array;
   readonly numbers: Float64Array;
   readonly positions: Uint32Array;
@@ -36,7 +39,7 @@ export class Block {
     });
   }
 
-  /** In small letters. */
+  /** The task names in lower case. */
   get names(): Texts {
     this.madeNames ??= new Texts(this.rows.map(({ name }) => name.toLowerCase()));
     return this.madeNames;
@@ -47,7 +50,10 @@ export class Block {
     return this.madeIds;
   }
 
-  /** `places`: by agent, or else by queue. A key of all five fields would take longer to make than the rest of a block. */
+  /**
+   * Dictionary-encodes a row. The lookup key is only the agent or queue: building a key from all
+   * five fields would dominate the cost of a block.
+   */
   private placeOfKind(task: Kind, places: Map<string, number[]>): number {
     const { kinds } = this;
     const key = task.agentId || task.queue;
@@ -69,10 +75,10 @@ function isSameKind(one: Kind, other: Kind): boolean {
   );
 }
 
-/** One text for each row, all in one string. */
+/** A string column, stored as one concatenated string. */
 export class Texts {
   private readonly joined: string;
-  /** Of each, and of what would come behind the last. */
+  /** The start offset of each row, plus the end offset. */
   private readonly starts: Uint32Array;
 
   constructor(texts: readonly string[]) {
@@ -87,7 +93,7 @@ export class Texts {
     return this.joined.slice(this.starts[row], this.starts[row + 1]! - 1);
   }
 
-  /** `piece` has no line break. */
+  /** Returns the rows that contain `piece`, which must not contain a newline. */
   rowsWith(piece: string): number[] {
     const { joined, starts } = this;
     const rows: number[] = [];
@@ -101,12 +107,12 @@ export class Texts {
   }
 }
 
-/** Rows that come, change and go. Only a block in which something has changed is made again. */
+/** A mutable table of rows. Only the blocks that have changed are rebuilt. */
 export class Blocks {
   private readonly rows: (Columns | undefined)[] = [];
   private readonly made: ((() => Block) | undefined)[] = [];
 
-  /** With the places of those that have gone. */
+  /** Includes the slots of deleted rows. */
   get length(): number {
     return this.rows.length;
   }
@@ -120,7 +126,7 @@ export class Blocks {
     this.made[Math.floor(place / ROWS_A_BLOCK)] = undefined;
   }
 
-  /** Of the rows as they are now; each is made when it is first asked for, which takes a step's time. */
+  /** Returns a snapshot of the rows as lazy blocks. Building one takes about one time slice. */
   blocks(): readonly (() => Block)[] {
     return Array.from(this.made, (made, at) => {
       this.made[at] = made ?? this.later(at * ROWS_A_BLOCK);

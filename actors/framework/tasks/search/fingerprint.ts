@@ -1,11 +1,11 @@
-/** Tells in one number whether two searches have found the same. */
+/** An order-independent hash of a search result, used to detect that the result has changed. */
 import { groupOfState, stateGroups } from '../../../../protocol/tasks/task-groups.ts';
 import type { SearchSort } from '../../../../protocol/tasks/task-search.ts';
 import { type TaskState, taskStates } from '../../../../protocol/tasks/task-states.ts';
 
 const ranks = new Map(taskStates.map((state) => [state, stateGroups.indexOf(groupOfState[state])]));
 
-/** What needs a look first has the least. */
+/** The sort rank of a state. States that need attention come first. */
 export const rankOf = ({ state }: { readonly state: TaskState }) => ranks.get(state)!;
 
 export class Fingerprint {
@@ -20,7 +20,7 @@ export class Fingerprint {
     this.add(-1 - number * 1021 - position, 0);
   }
 
-  /** Differs where other lines are found, or where what they are sorted by has changed. */
+  /** Changes when the matched rows or their sort keys change. */
   sumFor(sort: SearchSort): number {
     return sort === 'state' || sort === 'ended' ? this.sumWithStates : this.sum;
   }

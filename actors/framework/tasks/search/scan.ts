@@ -1,39 +1,39 @@
-/** Goes through book and history once, in steps: the one place that says which tasks a search means. */
+/** Scans the live and history indexes in time slices, and decides which tasks match a query. */
 import type { Steps } from '../../../../protocol/mesos/codec/long-messages.ts';
 import { groupOfState, type StateGroup } from '../../../../protocol/tasks/task-groups.ts';
 import { isFinal, type TaskState } from '../../../../protocol/tasks/task-states.ts';
-import { inSteps } from '../../../core/sliced-work.ts';
+import { forEachInSteps } from '../../../core/time-slicer.ts';
 import type { Columns } from '../../../ports/history-store.ts';
-import { columnsOf } from '../api/filter.ts';
-import { toBeMade } from '../model/arrays.ts';
+import { toBeMade } from '../model/array-progress.ts';
 import type { Task } from '../model/task.ts';
+import { columnsOf } from '../store/filter.ts';
 import { type Block, Blocks, type Kind } from './block.ts';
 import { Fingerprint, rankOf } from './fingerprint.ts';
-import { FoundLines, type Place } from './found-lines.ts';
-import type { Past } from './past.ts';
-import type { Present } from './present.ts';
-import type { Search } from './words.ts';
+import type { Past } from './history-index.ts';
+import type { Present } from './live-index.ts';
+import { FoundLines, type Place } from './matched-rows.ts';
+import type { Search } from './query.ts';
 
 export interface FoundElements {
   readonly elements: Columns[];
-  /** Those whose turn has not come are no tasks yet, and have no lines. */
+  /** The number of matching elements that have not been created, and therefore have no rows. */
   toBeMade: number;
-  /** Of all for which the words hold but for their state. */
+  /** The state groups of the elements that match the query, ignoring `state:`. */
   readonly groups: Set<StateGroup>;
-  /** The words hold for the array itself, and no element that failed or was killed is left out for its state. */
+  /** The array itself matches, and `state:` excludes none of its failed or killed elements. */
   hasAllUnfinished: boolean;
 }
 
 export class Found {
-  /** Tasks, and arrays that have found elements, in no order. */
+  /** The matching tasks and the arrays with matching elements, unordered. */
   readonly lines = new FoundLines();
-  /** Lines before it are no arrays. */
+  /** Rows with a lower reference are not arrays. */
   firstArray: Place = Number.POSITIVE_INFINITY;
   readonly fingerprint = new Fingerprint();
-  /** By the id of their array. */
+  /** The matching elements, by array id. */
   readonly elements = new Map<string, FoundElements>();
   readonly counts = { failed: 0, running: 0, waiting: 0, killed: 0, finished: 0 };
-  /** Of `counts.waiting`, by role without those below it. */
+  /** `counts.waiting` by role, excluding subroles. */
   readonly waiting = new Map<string, number>();
   count = 0;
   private readonly search: Search;
@@ -42,7 +42,7 @@ export class Found {
     this.search = search;
   }
 
-  /** Of tasks and elements. */
+  /** Adds the matches of a block of tasks and elements. */
   addBlock(block: Block): void {
     const { rows, kinds, kindOf, numbers, positions } = block;
     const marks = this.search.marksIn(block);
@@ -68,7 +68,10 @@ export class Found {
     this.lines.add(block, lines.subarray(0, count));
   }
 
-  /** After all tasks. `liveAt`: the array of that row, where the book has it. */
+  /**
+   * Must be called after all `addBlock` calls. `liveAt` returns a row's array if it is in the task
+   * store.
+   */
   addArrays(block: Block, liveAt: (row: number) => Task | undefined): void {
     const marks = this.search.marksIn(block);
     const lines: number[] = [];
@@ -81,7 +84,7 @@ export class Found {
     this.lines.add(block, Uint16Array.from(lines));
   }
 
-  /** `isMeant`: the words hold for the array itself. Says whether it has a line. */
+  /** `isMatch` is true if the array itself matches. Returns whether the array gets a row. */
   private addArray(array: Columns, isMeant: boolean, live: Task | undefined): boolean {
     const { id, state } = array;
     const ofArray = this.elementsOf(id);
@@ -92,7 +95,8 @@ export class Found {
         ofArray.toBeMade = rest;
         isFound = true;
       }
-      // Killed before its elements were made, or they are forgotten: it is counted in their place.
+      // The array was killed before its elements were created, or they were pruned, so count the
+      // array itself.
       if (
         isFinal(state) &&
         !ofArray.groups.has(groupOfState[state]) &&
@@ -103,7 +107,9 @@ export class Found {
     return isFound;
   }
 
-  /** Of so many for which the words hold; says whether their state is wanted too. */
+  /**
+   * Counts rows that match the query apart from `state:`. Returns whether their state matches too.
+   */
   private addKind(kind: Kind, count: number): boolean {
     const isFound = this.countAs(kind.state, count, kind);
     if (kind.array === '') return isFound;
@@ -134,7 +140,10 @@ export class Found {
   }
 }
 
-/** Which tasks there are is taken at the first step, so that one that moves into the history meanwhile counts once. */
+/**
+ * Snapshots both indexes in the first step, so that a task that is archived during the scan is
+ * counted once.
+ */
 export function* scan(present: Present, past: Past, search: Search): Steps<Found> {
   const pastArrays = [...past.arrays];
   const found = new Found(search);
@@ -143,8 +152,8 @@ export function* scan(present: Present, past: Past, search: Search): Steps<Found
     yield;
   }
   const arrays = new Blocks();
-  yield* inSteps(pastArrays, (array) => arrays.push(array));
-  yield* inSteps(present.arrays, (array) => arrays.push(columnsOf(array)));
+  yield* forEachInSteps(pastArrays, (array) => arrays.push(array));
+  yield* forEachInSteps(present.arrays, (array) => arrays.push(columnsOf(array)));
   let at = -pastArrays.length;
   for (const made of arrays.blocks()) {
     const block = made();

@@ -1,28 +1,32 @@
 /**
- * Tasks that start in one certain directory, and the agents that have it. These are found by the mark that the submitter has
- * left there, before the task is accepted, and stand in its znode: a new leader knows them. The mark is gone soon. Agents
- * that come later are compared with those that are known to have the directory (master/requests/directories.ts).
+ * Finds the agents that share a task's working directory. The submitter creates a temporary marker
+ * file there, and agents probe for it before the task is accepted. The result is stored in the
+ * task's znode, so it survives a failover. Agents that join later are compared with the agents
+ * known to have the directory.
  */
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { AgentId } from '../../../../protocol/core/ids.ts';
+import type { DirectoryFound, DirectorySearch } from '../../../client/system/bundled-framework.ts';
 import type { Clock } from '../../../ports/actor.ts';
-import type { DirectoryFound, DirectorySearch } from '../../../shared/scheduler/bundled.ts';
 import { submittedAs, type Task } from '../model/task.ts';
 
 export interface DirectoriesDeps {
   readonly clock: Clock;
   readonly search: DirectorySearch;
-  /** With whose rights agents look for an owner's directory; undefined: with their own. */
+  /**
+   * Returns the account under which agents probe an owner's directory; undefined means the agent's
+   * own account.
+   */
   readonly accountOf: (owner: string) => string | undefined;
-  /** More agents have the directory of this waiting task. */
+  /** Called when more agents turn out to have a waiting task's directory. */
   readonly spread: (task: Task) => void;
 }
 
-/** Many tasks may come from one directory, with one mark. */
+/** How long a probe result is cached. Many tasks may be submitted with the same marker file. */
 const REMEMBERED_MS = 60_000;
-/** Between two looks at what has come since. */
+/** The interval between probes of newly joined agents. */
 const AGAIN_MS = 5_000;
-/** At each look: the directories of those that wait longest. */
+/** The number of directories probed per interval, those of the longest-waiting tasks first. */
 const DIRECTORIES_PER_LOOK = 16;
 
 export class TaskDirectories {
@@ -36,20 +40,21 @@ export class TaskDirectories {
   }
 
   /**
-   * `found` is called at once without agents where any will do, else with those that have the directory, at once or later, and
-   * with how many were asked; then an error that it throws is for `refuse`.
+   * Calls `found` with the agents that have the task's directory and the number of agents probed,
+   * or without arguments if any agent will do. If `found` runs asynchronously, an error that it
+   * throws is passed to `refuse`.
    */
   whoHas(
-    { request: { cwd, cwdMark }, owner }: Pick<Task, 'request' | 'owner'>,
+    { request: { cwd, cwdMarker }, owner }: Pick<Task, 'request' | 'owner'>,
     found: (agents?: readonly AgentId[], asked?: number, problem?: string) => void,
     refuse: (error: MesozooError) => void,
   ): void {
-    if (cwd === undefined || cwdMark === undefined) {
+    if (cwd === undefined || cwdMarker === undefined) {
       found();
       return;
     }
     const nowMs = this.deps.clock.monotonicMs();
-    const key = `${owner} ${cwdMark} ${cwd}`;
+    const key = `${owner} ${cwdMarker} ${cwd}`;
     const before = this.known.get(key);
     if (before !== undefined) {
       before.usedMs = nowMs;
@@ -72,14 +77,14 @@ export class TaskDirectories {
     const all = [tell];
     this.asked.set(key, all);
     const directory = { path: cwd, account: this.deps.accountOf(owner) };
-    this.deps.search.find(directory, cwdMark, (agents, asked, problem) => {
+    this.deps.search.find(directory, cwdMarker, (agents, asked, problem) => {
       this.asked.delete(key);
       if (agents.length > 0) this.known.set(key, { agents, usedMs: nowMs });
       for (const each of all) each(agents, asked, problem);
     });
   }
 
-  /** `inLine`: tasks that wait for an agent. */
+  /** Probes new agents for the directories of the queued tasks. */
   tick(inLine: Iterable<Task>): void {
     const nowMs = this.deps.clock.monotonicMs();
     if (nowMs - this.lookedMs < AGAIN_MS) return;
@@ -111,7 +116,10 @@ export class TaskDirectories {
   }
 }
 
-/** Throws NO_DIRECTORY; UNAVAILABLE where there was nobody to ask, so that clients try again. */
+/**
+ * Throws NO_DIRECTORY if no agent has the directory, or UNAVAILABLE, which clients retry, if there
+ * was no agent to probe.
+ */
 export function checkFound(
   path: string | undefined,
   agents?: readonly AgentId[],
@@ -122,7 +130,7 @@ export function checkFound(
   if (asked === 0)
     throw new MesozooError(
       'UNAVAILABLE',
-      `no agent is there yet that could have the directory ${path}`,
+      `no agent is connected yet that could have the directory ${path}`,
     );
   if (problem !== undefined)
     throw new MesozooError(
@@ -131,6 +139,6 @@ export function checkFound(
     );
   throw new MesozooError(
     'NO_DIRECTORY',
-    `no agent has the directory ${path}: --include FILE sends along what is needed, --cwd DIR names a directory that agents have, --no-cwd does without`,
+    `no agent has the directory ${path}: send the files with --include FILE, choose a directory that the agents have with --cwd DIR, or use --no-cwd`,
   );
 }

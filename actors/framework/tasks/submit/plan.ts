@@ -2,10 +2,10 @@ import type { AgentId } from '../../../../protocol/core/ids.ts';
 import type { PlanReply } from '../../../../protocol/tasks/task-api.ts';
 import type { Clock } from '../../../ports/actor.ts';
 import type { Scheduler } from '../../sdk/scheduler.ts';
-import type { TaskBook } from '../model/book.ts';
-import { checkDependencies, tellDependencies } from '../model/dependencies.ts';
+import { whenAndWhere } from '../lifecycle/translation.ts';
 import type { Task } from '../model/task.ts';
-import { whenAndWhere } from './translation.ts';
+import { checkDependencies, tellDependencies } from '../store/dependencies.ts';
+import type { TaskBook } from '../store/task-store.ts';
 
 export interface PlanDeps {
   readonly clock: Clock;
@@ -13,7 +13,7 @@ export interface PlanDeps {
   readonly scheduler: Scheduler;
 }
 
-/** Throws NO_DEPENDENCY. */
+/** Dry run: reports whether and where a request would run now. Throws NO_DEPENDENCY. */
 export function planTask(
   { book, scheduler, clock }: PlanDeps,
   { request, owner }: Pick<Task, 'request' | 'owner'>,
@@ -37,10 +37,14 @@ export function planTask(
       respond({
         runsNow: false,
         waitingFor: 'begin',
-        why: `it would wait for its begin; now ${why}`,
+        why: `it would wait for its begin time; now ${why}`,
       });
     else if (request.held === true)
-      respond({ runsNow: false, waitingFor: 'release', why: `it would be held; released, ${why}` });
+      respond({
+        runsNow: false,
+        waitingFor: 'release',
+        why: `it would be held; once released, ${why}`,
+      });
     else respond({ runsNow: place !== undefined, why, ...place, ...rest });
   });
 }

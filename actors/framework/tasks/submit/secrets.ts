@@ -1,4 +1,7 @@
-/** The secrets of a request go to the masters' disks, and the task keeps their names and the id of their set. */
+/**
+ * Stores a request's secrets on the masters' disks. The task keeps only their names and the id of
+ * the set.
+ */
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
 import {
@@ -6,12 +9,14 @@ import {
   SECRET_RECOGNISED_LENGTH,
 } from '../../../../protocol/tasks/spec/task-secrets.ts';
 import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
-import type { BundledDeps } from '../../../shared/scheduler/bundled.ts';
-import { type SealedBrought, type Unpacked, unpack } from './brought.ts';
+import type { BundledDeps } from '../../../client/system/bundled-framework.ts';
+import type { SealedPayload, Unpacked } from '../model/submission.ts';
+import { unpack } from './payload.ts';
 
 /**
- * `goOn` gets the request without all that it brings along: at once where it has no secrets, else later, and then what
- * it throws is for `refuse`. Throws BAD_REQUEST, PAYLOAD_TOO_LARGE, TOO_MANY_REQUESTS.
+ * Seals the payload, stores the secrets, and calls `next` with the result: synchronously if there
+ * are no secrets. If `next` runs asynchronously, an error that it throws is passed to `refuse`.
+ * Throws BAD_REQUEST, PAYLOAD_TOO_LARGE or TOO_MANY_REQUESTS.
  */
 export function unpackWithSecrets(
   { seal, secrets: keeper, ports }: BundledDeps,
@@ -45,14 +50,17 @@ export function unpackWithSecrets(
 }
 
 export function secretIdsOf(
-  all: Iterable<{ readonly brought?: SealedBrought | undefined }>,
+  all: Iterable<{ readonly brought?: SealedPayload | undefined }>,
 ): Set<string> {
   const ids = new Set<string>();
   for (const { brought } of all) if (brought?.secretsId !== undefined) ids.add(brought.secretsId);
   return ids;
 }
 
-/** The submitter's environment comes along too, and has the values as often as not: such variables are secrets as well. */
+/**
+ * Separates the secrets from a request. Inherited environment variables that contain a secret's
+ * value become secrets too.
+ */
 function apart({ secrets: named, ...request }: TaskRequest): {
   request: TaskRequest;
   secrets: Record<string, string>;
@@ -64,7 +72,7 @@ function apart({ secrets: named, ...request }: TaskRequest): {
   if (twice !== undefined)
     throw new MesozooError(
       'BAD_REQUEST',
-      `${twice} is a secret, and stands in env too: leave it out there`,
+      `${twice} is a secret and is also set in env: remove it from env`,
     );
   const inherited = Object.entries(sealedEnv);
   const secrets = {
@@ -79,7 +87,7 @@ function apart({ secrets: named, ...request }: TaskRequest): {
   if (Buffer.byteLength(JSON.stringify(all)) > limits.secretsBytes)
     throw new MesozooError(
       'PAYLOAD_TOO_LARGE',
-      `secrets: those of one task have ${limits.secretsBytes} bytes at most: let it fetch more with one of them`,
+      `secrets: a task can have at most ${limits.secretsBytes} bytes of secrets: pass one credential, and let the task fetch the rest`,
     );
   return { request: { ...request, sealedEnv: Object.fromEntries(open) }, secrets: all };
 }

@@ -1,27 +1,29 @@
 /**
- * A request that fits a message may grow: by sealing, by the escapes of JSON, by a value in many places, by the indices
- * of a retry. A write that the tree refuses ends the leadership, so what is kept is measured, not what was sent.
+ * Checks the size of a task as it will be stored. A request can grow through encryption, JSON
+ * escapes, value substitution and the indices of a retry, and a write that the tree rejects would
+ * make the leader step down.
  */
 
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
 import { placeholdersIn } from '../../../../protocol/tasks/arrays/array-values.ts';
 import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
-import { dependenciesOfElement } from '../model/dependencies.ts';
-import type { Submission } from './submit.ts';
+import { dependenciesOfElement } from '../model/request.ts';
+import type { Submission } from '../model/submission.ts';
 
 /** Throws PAYLOAD_TOO_LARGE. */
 export function checkSize(submission: Submission): void {
   const { request } = submission;
-  // What was made before shares its znode with a state that grows.
+  // Inherited artifact locations count twice, because they are also stored in the growing state
+  // znode.
   const bytes = bytesOf(submission) + bytesOf(submission.made ?? {});
-  if (bytes > limits.keptTaskBytes)
+  if (bytes > limits.storedTaskBytes)
     throw new MesozooError(
       'PAYLOAD_TOO_LARGE',
-      `the task would be kept in ${bytes} bytes, more than ${limits.keptTaskBytes}: ${
+      `the task would be kept in ${bytes} bytes, more than ${limits.storedTaskBytes}: ${
         request.labels?.retryOf === undefined
-          ? 'send fewer files, variables or values along'
-          : 'run its elements again range by range'
+          ? 'send fewer files, variables or values'
+          : 'retry its elements in smaller ranges'
       }`,
     );
   if (request.array !== undefined || request.gang !== undefined) checkCopies(request, bytes);
@@ -32,17 +34,17 @@ function checkCopies(request: TaskRequest, bytes: number): void {
   if (Object.keys(request.env).length > limits.copiedVariables)
     throw new MesozooError(
       'PAYLOAD_TOO_LARGE',
-      `env: an array or a gang has ${limits.copiedVariables} variables at most: export the others (sealedEnv)`,
+      `env: an array or a gang can have at most ${limits.copiedVariables} variables: export the others (sealedEnv)`,
     );
-  if (dependenciesOfElement(request, 0).length > limits.arraysFollowed)
+  if (dependenciesOfElement(request, 0).length > limits.arrayDependencies)
     throw new MesozooError(
       'PAYLOAD_TOO_LARGE',
-      `dependsOn: ${limits.arraysFollowed} arrays at most are waited for element by element: name whole ones`,
+      `dependsOn: at most ${limits.arrayDependencies} element-wise dependencies are allowed: depend on whole arrays instead`,
     );
   if (bytes * (request.gang?.parts ?? 1) > limits.gangBytes)
     throw new MesozooError(
       'PAYLOAD_TOO_LARGE',
-      `gang: ${bytes} bytes for each part are more than ${limits.gangBytes}: put large files where agents see them`,
+      `gang: ${bytes} bytes for each part exceed the total of ${limits.gangBytes}: put large files on a shared file system`,
     );
 }
 
@@ -51,10 +53,10 @@ function checkValues({ command, argv = [], output, makes = [], array }: TaskRequ
   const words = [command, ...argv, ...makes, output?.stdout, output?.stderr];
   const places = placeholdersIn(words.join(' ')).length;
   const longest = array.values.reduce((most, { length }) => Math.max(most, length), 0);
-  if (places > limits.placesOfValue || places * longest > limits.taskRequestBytes)
+  if (places > limits.placeholdersPerRequest || places * longest > limits.taskRequestBytes)
     throw new MesozooError(
       'PAYLOAD_TOO_LARGE',
-      `a value of ${longest} characters in ${places} places is too much: read it from $MESOZOO_VALUE`,
+      `a value of ${longest} characters in ${places} placeholders is too large: read it from $MESOZOO_VALUE`,
     );
 }
 

@@ -1,15 +1,15 @@
-/** The bound on tasks that wait or run, and what makes two requests the same. */
+/** Tests the limit on live tasks, and the equality of requests. */
 import { expect, test } from 'vitest';
 import { limits } from '../../../../protocol/core/limits.ts';
 import { type SubmitInput, submitRequest } from '../../../../protocol/tasks/task-request.ts';
-import type { TaskBook } from '../model/book.ts';
-import { idOfKey, isSameRequest } from './identity.ts';
+import { idOfKey, isSameRequest } from '../model/identity.ts';
+import type { TaskBook } from '../store/task-store.ts';
 import { type SubmitDeps, submitTask } from './submit.ts';
 
 const request = (more: Partial<SubmitInput> = {}) =>
   submitRequest.parse({ name: 'n', command: 'true', ...more });
 
-test('a master that is full refuses a new task, but still finds an old one', () => {
+test('at the limit, a new task is rejected but a repeated submission succeeds', () => {
   const old = { id: idOfKey('old', 'local'), request: request({ idempotencyKey: 'old' }) };
   const book = {
     liveCount: limits.tasksLive,
@@ -36,7 +36,7 @@ test.each([
   expect(isSameRequest(parsed(a), parsed(b))).toBe(same);
 });
 
-test('a key makes a short id, always the same, that another key does not have', () => {
+test('a key gives a short, stable id that differs from that of other keys and owners', () => {
   expect(idOfKey('nightly', 'local')).toMatch(/^key-[0-9a-f]{16}$/);
   expect(idOfKey('nightly', 'local')).toBe(idOfKey('nightly', 'local'));
   expect(idOfKey('nightly', 'local')).not.toBe(idOfKey('daily', 'local'));

@@ -1,21 +1,22 @@
-/** Takes a task request into the book: everything that can be wrong with it beyond its form is said here. */
+/**
+ * Admits a task: performs the validation that the schema cannot, creates the record and starts its
+ * lifecycle.
+ */
 
 import { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { AgentId } from '../../../../protocol/core/ids.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
 import { dependenciesOf, type TaskRequest } from '../../../../protocol/tasks/task-request.ts';
+import type { BundledDeps } from '../../../client/system/bundled-framework.ts';
 import type { Clock, Random } from '../../../ports/actor.ts';
-import type { BundledDeps } from '../../../shared/scheduler/bundled.ts';
-import { checkTimes } from '../actions/change.ts';
-import type { MadeByArray } from '../files/makers.ts';
-import { ArrayProgress } from '../model/arrays.ts';
-import type { TaskBook } from '../model/book.ts';
+import type { TaskLife } from '../lifecycle/task-lifecycle.ts';
+import { ArrayProgress } from '../model/array-progress.ts';
 import { newTaskChart } from '../model/chart.ts';
-import { checkDependencies } from '../model/dependencies.ts';
-import type { TaskLife } from '../model/life.ts';
+import { digestOf, taskIdOf } from '../model/identity.ts';
+import { checkTimes } from '../model/request.ts';
+import type { Submission, Unpacked } from '../model/submission.ts';
 import type { Task } from '../model/task.ts';
-import type { Unpacked } from './brought.ts';
-import { digestOf, taskIdOf } from './identity.ts';
+import { checkDependencies } from '../store/dependencies.ts';
+import type { TaskBook } from '../store/task-store.ts';
 import { checkSize } from './size.ts';
 
 export interface SubmitDeps {
@@ -23,24 +24,18 @@ export interface SubmitDeps {
   readonly random: Random;
   readonly book: TaskBook;
   readonly life: TaskLife;
-  /** Throws where one is missing. Without it such a task fails at its launch. */
+  /** Throws if a volume does not exist. Without this check, such a task fails at launch. */
   readonly checkVolumes?: BundledDeps['checkVolumes'];
-  /** Why the agents could not run a gang if nothing else ran; undefined where they could, as far as is known. */
+  /**
+   * Returns the reason why a gang would not fit even on an idle cluster, or undefined if it would.
+   */
   readonly whyNever: (request: TaskRequest) => string | undefined;
 }
 
-export interface Submission extends Unpacked {
-  readonly owner: string;
-  /** Of the retry of an array. */
-  readonly made?: MadeByArray | undefined;
-  /** Those that have the directory of its mark; undefined where any agent will do. */
-  readonly directoryAgents?: readonly AgentId[] | undefined;
-}
-
 /**
- * The task, new or, for a key that was used before, the one it made.
- * Throws GANG_TOO_LARGE, IDEMPOTENCY_CONFLICT, DEPENDENCY_CYCLE, NO_DEPENDENCY, NO_VOLUME, PAYLOAD_TOO_LARGE,
- * TOO_MANY_REQUESTS; nothing is changed then.
+ * Returns the new task, or the existing one if the idempotency key was used before. Throws
+ * GANG_TOO_LARGE, IDEMPOTENCY_CONFLICT, DEPENDENCY_CYCLE, NO_DEPENDENCY, NO_VOLUME,
+ * PAYLOAD_TOO_LARGE or TOO_MANY_REQUESTS before changing anything.
  */
 export function submitTask(
   deps: SubmitDeps,
@@ -53,7 +48,8 @@ export function submitTask(
     checkRepeat({ id, digest: digestOf(before) }, { request, brought });
     return before;
   }
-  // A task can only depend on tasks that exist, so the only circle is a key's own derived id.
+  // A task can depend only on existing tasks, so the only possible cycle is through the id derived
+  // from its own key.
   if (dependenciesOf(request).some(({ taskId }) => taskId === id))
     throw new MesozooError('DEPENDENCY_CYCLE', `the task ${id} would depend on itself`);
   checkSize({ owner, request, brought, directoryAgents, made });
@@ -62,7 +58,7 @@ export function submitTask(
   if (book.liveCount >= limits.tasksLive)
     throw new MesozooError(
       'TOO_MANY_REQUESTS',
-      `${limits.tasksLive} tasks wait or run: send again when some have ended`,
+      `${limits.tasksLive} tasks are already waiting or running: try again when some have ended`,
     );
   const whyNever = request.gang && deps.whyNever(request);
   if (whyNever !== undefined) throw new MesozooError('GANG_TOO_LARGE', `gang: ${whyNever}`);
@@ -76,7 +72,7 @@ export function submitTask(
     request,
     brought,
     directoryAgents,
-    // Of an array each element is tried so often.
+    // For an array, the retry limit applies to each element.
     chart: request.array ? newTaskChart(1) : newTaskChart(request.retry.attempts, request.held),
     array: request.array && new ArrayProgress(request),
     attempts: 0,
@@ -89,7 +85,9 @@ export function submitTask(
   return task;
 }
 
-/** Throws IDEMPOTENCY_CONFLICT unless it asks for the same as the task that its key has made. */
+/**
+ * Throws IDEMPOTENCY_CONFLICT unless the repeated request equals the one that first used the key.
+ */
 export function checkRepeat(
   before: { readonly id: string; readonly digest: string },
   repeat: Unpacked,

@@ -1,0 +1,202 @@
+/**
+ * Access to a task's processes: read or follow the output, attach, and exec. The master forwards
+ * each request to the task's agent.
+ */
+
+import { toJsonData } from '../../../../protocol/core/codec.ts';
+import { MesozooError } from '../../../../protocol/core/errors.ts';
+import { limits } from '../../../../protocol/core/limits.ts';
+import { outputTopic } from '../../../../protocol/nats/subjects.ts';
+import type { ExecFields } from '../../../../protocol/tasks/exec-api.ts';
+import type { AttemptView, TaskReplies } from '../../../../protocol/tasks/task-api.ts';
+import type { Clock } from '../../../ports/actor.ts';
+import type { Respond } from '../../../shared/scheduler/handlers.ts';
+import type { Scheduler } from '../../sdk/scheduler.ts';
+import { tryOf } from '../model/earlier-attempts.ts';
+import type { Task } from '../model/task.ts';
+
+type Refuse = (error: MesozooError) => void;
+
+interface Lease {
+  readonly rank: number;
+  readonly follower: string;
+  readonly untilMs: number;
+}
+
+/** The user who attaches or executes a command, and the target rank. */
+interface Visit {
+  readonly rank: number;
+  readonly visitor: string;
+}
+
+export class Output {
+  private readonly clock: Clock;
+  private readonly scheduler: Scheduler;
+  /**
+   * Active follow leases by task. An attempt that is launched during a lease is followed from its
+   * start.
+   */
+  private readonly leases = new Map<Task, Map<string, Lease>>();
+
+  constructor(clock: Clock, scheduler: Scheduler) {
+    this.clock = clock;
+    this.scheduler = scheduler;
+  }
+
+  /** Fails with NO_OUTPUT if the task has no output or its agent is gone. */
+  read(
+    task: Task,
+    piece: {
+      stream: 'stdout' | 'stderr';
+      offset: number;
+      length: number;
+      rank: number;
+      attempt?: number;
+    },
+    respond: Respond,
+    refuse: Refuse,
+  ): void {
+    const { stream, offset, length, rank } = piece;
+    checkRank(task, rank);
+    const attempt = piece.attempt === undefined ? task.attempt : tryOf(task, piece.attempt);
+    if (attempt === undefined) throw noOutput(task);
+    const of = { ...whose(attempt, rank), stream, offset, length };
+    this.scheduler.readOutput(of, (result) => {
+      if (!result.ok) refuse(result.error);
+      else respond(inForm(result.reply, respond.form));
+    });
+  }
+
+  /**
+   * A waiting task is followed as soon as it starts. Fails with NO_OUTPUT if the task has ended and
+   * its agent is gone.
+   */
+  follow(
+    task: Task,
+    { rank, follower }: Omit<Lease, 'untilMs'>,
+    respond: Respond,
+    refuse: Refuse,
+  ): void {
+    checkRank(task, rank);
+    const leaseMs = limits.followLeaseMs;
+    const { isFinal, isActive } = task.chart;
+    const answer = (stdoutOffset: number, stderrOffset: number) => {
+      const reply: TaskReplies['follow'] = {
+        taskId: task.id,
+        leaseMs,
+        stdoutOffset,
+        stderrOffset,
+      };
+      respond(reply);
+    };
+    if (!isFinal) {
+      const ofTask = this.leases.get(task) ?? new Map<string, Lease>();
+      const untilMs = this.clock.monotonicMs() + leaseMs;
+      this.leases.set(task, ofTask.set(`${rank} ${follower}`, { rank, follower, untilMs }));
+    }
+    if (task.attempt === undefined || (!isActive && !isFinal)) {
+      if (isFinal) throw noOutput(task);
+      answer(0, 0);
+      return;
+    }
+    this.scheduler.followOutput(followed(task, rank, follower), (result) => {
+      if (result.ok) answer(result.reply.stdout_offset, result.reply.stderr_offset);
+      // The attempt was just launched; the lease will cover it.
+      else if (result.error.code === 'NO_OUTPUT' && task.chart.value === 'staging') answer(0, 0);
+      else refuse(result.error);
+    });
+  }
+
+  /** Returns the subject for the task's input. Fails with NO_OUTPUT unless the task is running. */
+  attach(
+    task: Task,
+    { rank, visitor }: Visit,
+    respond: (reply: TaskReplies['attach']) => void,
+    refuse: Refuse,
+  ): void {
+    checkRank(task, rank);
+    if (task.chart.isFinal)
+      throw new MesozooError('TASK_ENDED', `task ${task.id} has ended as ${task.chart.state}`);
+    if (task.attempt === undefined || !task.chart.isActive)
+      throw new MesozooError('NO_OUTPUT', `task ${task.id} is not running yet`);
+    const of = whose(task.attempt, rank);
+    this.scheduler.attach({ ...of, visitor }, (result) => {
+      if (!result.ok) refuse(result.error);
+      else respond({ taskId: task.id, attemptId: of.taskId.value, ...result.reply });
+    });
+  }
+
+  /** Throws TASK_ENDED, NOT_RUNNING, or BAD_REQUEST for a whole array. */
+  exec(
+    task: Task,
+    { rank, ...what }: ExecFields & Visit,
+    respond: (reply: TaskReplies['exec']) => void,
+    refuse: Refuse,
+  ): void {
+    const { id, chart, attempt, array } = task;
+    checkRank(task, rank);
+    if (chart.isFinal)
+      throw new MesozooError('TASK_ENDED', `task ${id} has ended as ${chart.state}`);
+    if (array !== undefined)
+      throw new MesozooError('BAD_REQUEST', `${id} is an array: specify an element, ${id}_INDEX`);
+    if (attempt === undefined || !chart.isActive)
+      throw new MesozooError(
+        'NOT_RUNNING',
+        `task ${id} is not running yet: mesozoo explain shows why`,
+      );
+    const { taskId } = whose(attempt, rank);
+    this.scheduler.exec(taskId, what, (result) => {
+      if (result.ok) respond({ taskId: id, attemptId: taskId.value, ...result.reply });
+      else refuse(result.error);
+    });
+  }
+
+  /** Applies the active leases to the task's new attempt. */
+  launched(task: Task): void {
+    for (const { rank, follower, untilMs } of this.leases.get(task)?.values() ?? [])
+      if (untilMs > this.clock.monotonicMs())
+        this.scheduler.followOutput(followed(task, rank, follower), () => undefined);
+  }
+
+  tick(): void {
+    const nowMs = this.clock.monotonicMs();
+    for (const [task, ofTask] of this.leases) {
+      for (const [key, { untilMs }] of ofTask) if (untilMs <= nowMs) ofTask.delete(key);
+      if (ofTask.size === 0 || task.chart.isFinal) this.leases.delete(task);
+    }
+  }
+}
+
+function checkRank({ id, request }: Task, rank: number): void {
+  const parts = request.gang?.parts ?? 1;
+  if (rank >= parts)
+    throw new MesozooError(
+      'BAD_REQUEST',
+      `rank: task ${id} has ${parts} part${parts === 1 ? '' : 's'}, counted from 0`,
+    );
+}
+
+function whose(attempt: AttemptView, rank: number) {
+  const { attemptId, agentId } = attempt.parts?.[rank] ?? attempt;
+  return { taskId: { value: attemptId }, agentId: { value: agentId } };
+}
+
+/**
+ * A role manager cannot subscribe to the owner's subjects, so the output is also published for the
+ * follower.
+ */
+function followed({ id, owner, attempt }: Task, rank: number, follower: string) {
+  const listeners = follower === owner ? [owner] : [owner, follower];
+  return { ...whose(attempt!, rank), topic: outputTopic(id, rank), listeners };
+}
+
+function noOutput(task: Task): MesozooError {
+  return new MesozooError('NO_OUTPUT', `no output of task ${task.id} is available`);
+}
+
+/** Encodes the output for JSON clients: as text if it is valid UTF-8, otherwise as base64. */
+function inForm(reply: TaskReplies['output'], form: Respond['form']): TaskReplies['output'] {
+  const { data, offset, size } = reply;
+  if (form === 'msgpack' || !(data instanceof Uint8Array)) return reply;
+  return { ...toJsonData(data), offset, size };
+}

@@ -1,0 +1,84 @@
+/**
+ * Builds the task that sends a completion webhook. It runs on an agent under the account of the
+ * completed task, so it can reach only what that task could reach, and nothing private to the
+ * masters (decision 32).
+ */
+
+import type { NotificationBody, TaskSummary } from '../../../../protocol/tasks/task-completion.ts';
+import { submitRequest, type TaskRequest } from '../../../../protocol/tasks/task-request.ts';
+import { endInWords } from '../../../../protocol/tasks/text/format-result.ts';
+
+/** The submitter's proxy and CA variables. */
+const OF_THE_WEB =
+  /^((https?|all|no)_proxy|SSL_CERT_(FILE|DIR)|CURL_CA_BUNDLE|NODE_EXTRA_CA_CERTS)$/i;
+
+/**
+ * Uses curl, or Node.js where curl is missing, as in our image. Both print the HTTP status and do
+ * not follow redirects. The URL never appears in the output or in arguments, which every user on
+ * the host could read.
+ */
+const SCRIPT = `# POSTs a notification
+PATH=$PATH:$NOTIFY_PATH
+export no_proxy="localhost,127.0.0.1,::1,$no_proxy,$NO_PROXY"
+if command -v curl >/dev/null; then post() {
+  printf 'url = "%s"\\n' "$NOTIFY_URL" | curl -q -gs -K - -m 10 -o /dev/null -w '%{http_code}' \\
+    -H 'Content-Type: application/json' --data-raw "$NOTIFY_BODY" || echo " (curl's error $?)"
+}; elif command -v node >/dev/null; then post() {
+  NODE_USE_ENV_PROXY=1 node -e 'const { env, exit, stdout } = process, url = new URL(env.NOTIFY_URL);
+    const end = (status) => stdout.write(String(status), () => exit());
+    require(url.protocol.slice(0, -1))
+      .request(url, { method: "POST", headers: { "Content-Type": "application/json" }, signal: AbortSignal.timeout(10000) })
+      .on("response", (answer) => end(answer.statusCode)).on("error", (error) => end("000 " + error.code))
+      .end(env.NOTIFY_BODY)'
+}; else echo 'not sent: install curl on this agent'; exit 1; fi
+for seconds in 0 1 2 4 8 16 32 64 128 256; do
+  sleep $seconds
+  status=$(post)
+  case $status in
+    2*) echo "delivered: HTTP $status"; exit 0 ;;
+    408*|425*|429*|5*) echo "not taken: HTTP $status" ;;
+    3*|4*) echo "refused: HTTP $status"; exit 1 ;;
+    *) echo "no answer\${status#000}" ;;
+  esac
+done
+echo 'given up'; exit 1`;
+
+/**
+ * Returns the variables that are encrypted for the sender task. `env` is the environment of the
+ * completed task.
+ */
+export function senderVariables(
+  url: string,
+  env: Readonly<Record<string, string>>,
+): Record<string, string> {
+  const web = Object.entries(env).filter(([name]) => OF_THE_WEB.test(name));
+  return {
+    ...Object.fromEntries(web),
+    NOTIFY_URL: new URL(url).href,
+    NOTIFY_PATH: env.PATH ?? '/bin',
+  };
+}
+
+/**
+ * The sender requests no resources and has its own queue, so that a full cluster does not delay
+ * notifications.
+ */
+export function senderRequest(
+  summary: TaskSummary,
+  user: string | undefined,
+  idempotencyKey: string,
+): TaskRequest {
+  const { name, taskId, state, message } = summary;
+  const how = endInWords(summary) ?? message;
+  const text = `${name} (${taskId}) has ended as ${state}${how === undefined ? '' : `: ${how}`}`;
+  return submitRequest.parse({
+    name: `notify.${summary.number}`,
+    command: SCRIPT,
+    env: { NOTIFY_BODY: JSON.stringify({ ...summary, text } satisfies NotificationBody) },
+    resources: { cpus: 0, mem: 0 },
+    queue: 'notifications',
+    priority: 1_000_000,
+    user,
+    idempotencyKey,
+  });
+}

@@ -1,0 +1,24 @@
+/** Builds the summary of a task that `wait` returns and webhooks receive. */
+import type { TaskView } from '../../../../protocol/tasks/task-api.ts';
+import type { TaskSummary } from '../../../../protocol/tasks/task-completion.ts';
+
+/** Messages are truncated so that all summaries of one `wait` reply fit into a NATS message. */
+const MESSAGE_CHARACTERS_MAX = 300;
+
+export function summaryOf(view: TaskView): TaskSummary {
+  const { taskId, number, name, state, attempts, endedAtMs, exitCode, signal, reason, array } =
+    view;
+  return {
+    taskId,
+    number,
+    name,
+    state,
+    attempts,
+    endedAtMs,
+    exitCode,
+    signal,
+    reason,
+    array,
+    message: view.message?.slice(0, MESSAGE_CHARACTERS_MAX),
+  };
+}

@@ -1,0 +1,54 @@
+/** Publishes task events on the subjects of the task's owner. */
+
+import { encode } from '../../../../protocol/core/codec.ts';
+import type { TaskId } from '../../../../protocol/core/ids.ts';
+import { createSubjects, type Subjects } from '../../../../protocol/nats/subjects.ts';
+import type { TaskEvent } from '../../../../protocol/tasks/task-api.ts';
+import type { BundledDeps } from '../../../client/system/bundled-framework.ts';
+import type { Fact, Task } from '../model/task.ts';
+
+type PublisherDeps = Pick<BundledDeps, 'cluster' | 'ports' | 'afterwards'>;
+
+export class TaskEventPublisher {
+  private readonly deps: PublisherDeps;
+  /** Caches the subjects of the last event, because the next one usually has the same owner. */
+  private cached: { readonly owner: string; readonly subjects: Subjects } | undefined;
+
+  constructor(deps: PublisherDeps) {
+    this.deps = deps;
+  }
+
+  publishNow(event: TaskEvent, owner: string): void {
+    this.deps.ports.transport.publish(this.getSubject(event, owner), encode(event, 'json'));
+  }
+
+  /** Publishes the task's current state once all changes so far are committed. */
+  publishState(task: Task, fact: Fact, attemptId: string | undefined): void {
+    const { healthy, ready } = (attemptId && task.attempt) || {};
+    const event: TaskEvent = {
+      taskId: task.id,
+      number: task.order,
+      name: task.request.name,
+      state: task.chart.state,
+      healthy,
+      ready,
+      atMs: fact.atMs,
+      reason: fact.reason,
+      message: fact.message,
+      attemptId,
+      agentId: attemptId && task.attempt?.agentId,
+      exitCode: fact.exitCode,
+      signal: fact.signal,
+      used: task.chart.isFinal ? task.attempt?.used : undefined,
+    };
+    const bytes = encode(event, 'json');
+    const subject = this.getSubject(event, task.owner);
+    this.deps.afterwards(() => this.deps.ports.transport.publish(subject, bytes));
+  }
+
+  private getSubject({ taskId }: TaskEvent, owner: string): string {
+    if (this.cached?.owner !== owner)
+      this.cached = { owner, subjects: createSubjects(this.deps.cluster, owner) };
+    return this.cached.subjects.taskEvents(taskId as TaskId);
+  }
+}

@@ -1,0 +1,242 @@
+/**
+ * Task metrics, maintained incrementally. A new leader rebuilds them from the timestamps of the
+ * recovered tasks.
+ *
+ * The task scheduling delay (TSD) is reported as a ratio: execution time ÷ time since submission,
+ * summed over the tasks that ran and ended (1 means that no task waited). It is also reported in
+ * seconds from submission to start, with percentiles over the most recently started tasks.
+ */
+
+import { add, type Tally } from '../../../../protocol/resources/quantities.ts';
+import type { Resources } from '../../../../protocol/resources/resources.ts';
+import { listRolePath } from '../../../../protocol/resources/role-names.ts';
+import { groupOfState } from '../../../../protocol/tasks/task-groups.ts';
+import type { TaskState } from '../../../../protocol/tasks/task-states.ts';
+import type { Outcomes, TaskMetrics } from '../../../client/system/bundled-framework.ts';
+import type { Clock } from '../../../ports/actor.ts';
+import {
+  addTo,
+  SlidingWindowSums,
+  type Sums,
+  type TimeWindow,
+} from '../../../shared/sliding-window.ts';
+import type { Task } from '../model/task.ts';
+
+/** The number of recent delays kept for the percentiles. */
+const DELAYS_MAX = 4096;
+
+interface QueueCounts {
+  tasks: number;
+  allocatedCpus: number;
+  allocatedMem: number;
+  waiting: number;
+  running: number;
+  readonly outcomes: Tally;
+}
+
+/** Counts the elements of an array, not the array itself. */
+export class MetricsKeeper {
+  private readonly counters = new Map<string, number>();
+  private readonly queues = new Map<string, QueueCounts>();
+  private readonly delays: number[] = [];
+  private delayNext = 0;
+  /** Includes queues that no longer exist. */
+  private readonly outcomesOfAll: Tally = {};
+  /** Recent outcomes by queue. */
+  private readonly recent = new SlidingWindowSums();
+  private readonly clock: Pick<Clock, 'wallMs'>;
+
+  constructor(clock: Pick<Clock, 'wallMs'>) {
+    this.clock = clock;
+  }
+
+  count(name: string, by = 1): void {
+    this.counters.set(name, (this.counters.get(name) ?? 0) + by);
+  }
+
+  added(task: Task): void {
+    if (task.array !== undefined) return;
+    const queue = this.queueOf(task);
+    queue.tasks += 1;
+    this.classify(queue, task.chart.state, 1);
+  }
+
+  recovered(task: Task): void {
+    if (task.array !== undefined) return;
+    this.added(task);
+    if (task.chart.isActive && task.attempt !== undefined)
+      this.allocated(task, task.attempt.resources);
+    // A short task may end without ever reporting TASK_RUNNING, so its state history lacks the
+    // start time.
+    const startedAtMs =
+      (task.attempts === 1 ? task.attempt?.startedAtMs : undefined) ??
+      task.history.find(({ state }) => state === 'TASK_RUNNING')?.atMs;
+    if (startedAtMs !== undefined) this.taskStarted(task, startedAtMs);
+    if (task.chart.isFinal) this.concluded(task);
+  }
+
+  removed(task: Task): void {
+    if (task.array !== undefined) return;
+    const queue = this.queueOf(task);
+    queue.tasks -= 1;
+    if (queue.tasks === 0) this.queues.delete(task.request.queue);
+  }
+
+  /** Records that a waiting task has moved from the queue `from`. */
+  moved(task: Task, from: string): void {
+    if (task.array !== undefined || from === task.request.queue) return;
+    const before = { ...task, request: { ...task.request, queue: from } };
+    this.classify(this.queueOf(before), task.chart.state, -1);
+    this.removed(before);
+    this.added(task);
+  }
+
+  stateChanged(task: Task, before: TaskState): void {
+    if (task.array !== undefined) return;
+    const queue = this.queueOf(task);
+    this.classify(queue, before, -1);
+    this.classify(queue, task.chart.state, 1);
+    this.count(task.chart.state);
+  }
+
+  allocated(task: Task, resources: Resources): void {
+    const queue = this.queueOf(task);
+    queue.allocatedCpus += resources.cpus;
+    queue.allocatedMem += resources.mem;
+  }
+
+  freed(task: Task, resources: Resources): void {
+    const queue = this.queueOf(task);
+    queue.allocatedCpus -= resources.cpus;
+    queue.allocatedMem -= resources.mem;
+  }
+
+  /** Records the start of the task's first attempt. */
+  taskStarted(task: Task, atMs: number): void {
+    // The times come from different hosts, so clamp negative delays to zero.
+    const seconds = Math.max(0, atMs - task.submittedAtMs) / 1000;
+    this.happened(task, { started: 1, delaySeconds: seconds }, atMs);
+    this.delays[this.delayNext] = seconds;
+    this.delayNext = (this.delayNext + 1) % DELAYS_MAX;
+  }
+
+  concluded(task: Task): void {
+    if (task.array !== undefined) return;
+    const { startedAtMs, endedAtMs } = task.attempt ?? {};
+    const hasRun = startedAtMs !== undefined && endedAtMs !== undefined;
+    this.happened(
+      task,
+      {
+        ended: 1,
+        finished: task.chart.state === 'TASK_FINISHED' ? 1 : 0,
+        failed: groupOfState[task.chart.state] === 'failed' ? 1 : 0,
+        ...(hasRun && {
+          runSeconds: Math.max(0, endedAtMs - startedAtMs) / 1000,
+          sinceSubmissionSeconds: Math.max(0, endedAtMs - task.submittedAtMs) / 1000,
+        }),
+      },
+      task.endedAtMs ?? this.clock.wallMs(),
+    );
+  }
+
+  report(): TaskMetrics {
+    const sorted = [...this.delays].sort((a, b) => a - b);
+    const all = this.outcomesOfAll;
+    return {
+      taskSchedulingDelay: {
+        ratio: ratio(all.runSeconds, all.sinceSubmissionSeconds),
+        secondsMean: ratio(all.delaySeconds, all.started),
+        secondsP50: percentile(sorted, 0.5),
+        secondsP99: percentile(sorted, 0.99),
+      },
+      taskSuccessRate: ratio(all.finished, all.ended),
+      counters: Object.fromEntries(this.counters),
+      queues: Object.fromEntries(
+        [...this.queues].map(([name, { outcomes, ...queue }]) => [
+          name,
+          {
+            allocatedCpus: round(queue.allocatedCpus),
+            allocatedMem: round(queue.allocatedMem),
+            waiting: queue.waiting,
+            running: queue.running,
+            successRate: ratio(outcomes.finished, outcomes.ended),
+            delaySecondsMean: ratio(outcomes.delaySeconds, outcomes.started),
+          },
+        ]),
+      ),
+    };
+  }
+
+  /**
+   * Returns the outcomes by role, including subroles, with the total under `''`. Without a window,
+   * covers all known tasks.
+   */
+  outcomes(span?: TimeWindow): Sums {
+    const ofQueues =
+      span === undefined
+        ? [...this.queues].map(([name, { outcomes }]) => [name, outcomes] as const)
+        : this.recent.over(span, this.clock.wallMs());
+    const sums = new Map<string, Tally>();
+    for (const [queue, outcomes] of ofQueues)
+      for (const role of ['', ...listRolePath(queue)]) addTo(sums, role, outcomes);
+    return sums;
+  }
+
+  outcomesByMinute(): readonly Partial<Outcomes>[] {
+    return this.recent.minutes(this.clock.wallMs()).map((byQueue) => {
+      const sum: Tally = {};
+      for (const outcomes of byQueue.values()) add(sum, outcomes);
+      return sum;
+    });
+  }
+
+  private happened(task: Task, outcomes: Partial<Outcomes>, atMs: number): void {
+    add(this.queueOf(task).outcomes, outcomes);
+    add(this.outcomesOfAll, outcomes);
+    this.recent.add(task.request.queue, outcomes, atMs, this.clock.wallMs());
+  }
+
+  private classify(queue: QueueCounts, state: TaskState, change: number): void {
+    const kind = kinds.get(state);
+    if (kind !== undefined) queue[kind] += change;
+  }
+
+  private queueOf(task: Task): QueueCounts {
+    let queue = this.queues.get(task.request.queue);
+    if (queue === undefined) {
+      queue = {
+        tasks: 0,
+        allocatedCpus: 0,
+        allocatedMem: 0,
+        waiting: 0,
+        running: 0,
+        outcomes: {},
+      };
+      this.queues.set(task.request.queue, queue);
+    }
+    return queue;
+  }
+}
+
+const kinds: ReadonlyMap<TaskState, 'waiting' | 'running'> = new Map([
+  ['TASK_BLOCKED', 'waiting'],
+  ['TASK_QUEUED', 'waiting'],
+  ['TASK_STAGING', 'running'],
+  ['TASK_STARTING', 'running'],
+  ['TASK_RUNNING', 'running'],
+  ['TASK_KILLING', 'running'],
+  ['TASK_UNREACHABLE', 'running'],
+]);
+
+function ratio(part = 0, whole = 0): number | null {
+  return whole === 0 ? null : round(part / whole);
+}
+
+function round(value: number): number {
+  return Math.round(value * 1e6) / 1e6;
+}
+
+/** Uses the nearest-rank method. */
+function percentile(sorted: readonly number[], share: number): number | null {
+  return sorted[Math.max(0, Math.ceil(sorted.length * share) - 1)] ?? null;
+}

@@ -1,0 +1,60 @@
+/** Maps the master's status updates to events of the task statechart. */
+
+import { limits } from '../../../../protocol/core/limits.ts';
+import type { TaskStatus } from '../../../../protocol/frameworks/framework-api.ts';
+import { HEALTH_REASON } from '../../../../protocol/tasks/check-results.ts';
+import {
+  agentLossReasons,
+  refusalReasons,
+  type TaskState,
+} from '../../../../protocol/tasks/task-states.ts';
+import type { TaskEventType } from '../model/chart.ts';
+import type { Fact, Task } from '../model/task.ts';
+
+const eventOf: Readonly<Partial<Record<TaskState, TaskEventType>>> = {
+  TASK_STAGING: 'ATTEMPT_STAGING',
+  TASK_STARTING: 'ATTEMPT_STARTING',
+  TASK_RUNNING: 'ATTEMPT_RUNNING',
+  /** An unreachable attempt has returned, and is still being killed. */
+  TASK_KILLING: 'ATTEMPT_RUNNING',
+  TASK_UNREACHABLE: 'AGENT_UNREACHABLE',
+  TASK_FINISHED: 'ATTEMPT_FINISHED',
+  TASK_FAILED: 'ATTEMPT_FAILED',
+  TASK_KILLED: 'ATTEMPT_KILLED',
+  TASK_ERROR: 'ATTEMPT_FAILED',
+  TASK_LOST: 'ATTEMPT_LOST',
+};
+
+export function eventOfStatus(
+  { request, losses = 0 }: Task,
+  { state, reason }: TaskStatus,
+): TaskEventType {
+  const isRefused = reason !== undefined && refusalReasons.includes(reason);
+  // TASK_UNKNOWN: the attempt was recorded, but the leader failed before launching it.
+  if (state === 'TASK_LOST' && (isRefused || reason === 'REASON_TASK_UNKNOWN'))
+    return 'ATTEMPT_REFUSED';
+  const isTakenBack = reason === 'REASON_AGENT_DRAINING' || reason === 'REASON_CONTAINER_PREEMPTED';
+  if (state === 'TASK_KILLED' && isTakenBack) return 'ATTEMPT_DRAINED';
+  // Mesos reports a failed health check as TASK_KILLED. Treat it as a failure, so that the task can
+  // be retried.
+  if (state === 'TASK_KILLED' && reason === HEALTH_REASON) return 'ATTEMPT_FAILED';
+  const isLostWithAgent =
+    state === 'TASK_LOST' && reason !== undefined && agentLossReasons.includes(reason);
+  if (isLostWithAgent && request.requeue !== false && losses < limits.lossesPerTask)
+    return 'AGENT_LOST';
+  return eventOf[state]!;
+}
+
+export function factOf({ timestamp, reason, message, exit_code, signal }: TaskStatus): Fact {
+  return { atMs: timestamp * 1000, reason, message, exitCode: exit_code, signal };
+}
+
+export function isLive({ state }: Pick<TaskStatus, 'state'>): boolean {
+  return (
+    state === 'TASK_STAGING' ||
+    state === 'TASK_STARTING' ||
+    state === 'TASK_RUNNING' ||
+    state === 'TASK_KILLING' ||
+    state === 'TASK_UNREACHABLE'
+  );
+}

@@ -1,0 +1,132 @@
+/**
+ * Translates a task request into the two messages of the scheduler API: a resource request (when
+ * and where to run) for REQUEST, and a `TaskInfo` (what to run) for ACCEPT.
+ */
+
+import { parseJoinedHost } from '../../../../protocol/agents/agent-ids.ts';
+import type { AgentId } from '../../../../protocol/core/ids.ts';
+import type { Offer } from '../../../../protocol/frameworks/framework-api.ts';
+import { EVERYWHERE } from '../../../../protocol/resources/constraints.ts';
+import { DEFAULT_CPUS } from '../../../../protocol/resources/defaults.ts';
+import { toMesos } from '../../../../protocol/resources/mesos-resources.ts';
+import { NOTHING } from '../../../../protocol/resources/resources.ts';
+import {
+  containerConstraints,
+  portCountOf,
+} from '../../../../protocol/tasks/spec/container-request.ts';
+import { UNLIMITED } from '../../../../protocol/tasks/spec/task-limits.ts';
+import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
+import { MISSING_DIRECTORY } from '../../../client/system/bundled-framework.ts';
+import type { RequestInput, TaskInfoInput } from '../../sdk/scheduler.ts';
+import { taskInfo } from '../../sdk/task-info.ts';
+import { outputFilesOf } from '../files/file-names.ts';
+import { promisedBy } from '../files/files.ts';
+import { type Attempt, type Gang, isGang, submittedAs, type Task } from '../model/task.ts';
+
+/**
+ * Builds the `TaskInfo` for one rank of an attempt. `inputs` is true if the task receives artifacts
+ * of its dependencies.
+ */
+export function whatRuns(
+  task: Task,
+  attempt: Attempt,
+  offer: Offer,
+  rank: number,
+  inputs = false,
+): TaskInfoInput {
+  const { request } = task;
+  const { attemptId, resources } = attempt.parts?.[rank] ?? attempt;
+  // Only rank 0 of a gang gets the client's input.
+  const { stdin, terminal } = rank === 0 ? request : {};
+  const { sealed, secretsId } = submittedAs(task).brought ?? {};
+  const run = { number: task.order, request, attempt, rank };
+  return taskInfo({
+    // The execution fields pass through unchanged, except for those overridden below.
+    ...request,
+    id: attemptId,
+    on: offer,
+    resources,
+    labels: undefined,
+    output: outputFilesOf(run),
+    makes: promisedBy(task, run),
+    inputs,
+    stdin,
+    terminal,
+    sealed,
+    secretsId,
+    limits: limitsOf(request),
+    env: {
+      ...request.env,
+      MESOZOO_TASK_NUMBER: String(task.order),
+      ...(task.attempts > 1 && { MESOZOO_RESTARTS: String(task.attempts - 1) }),
+      ...(isGang(attempt) && variablesOf(attempt, rank)),
+    },
+  });
+}
+
+/** If the request does not specify memory, a default amount is allocated but not enforced. */
+function limitsOf({ resources, limits }: TaskRequest): TaskRequest['limits'] {
+  return resources.mem === undefined ? { ...limits, mem: limits?.mem ?? UNLIMITED } : limits;
+}
+
+/**
+ * Builds the resource request. `directoryAgents` restricts it to the agents that have the working
+ * directory.
+ */
+export function whenAndWhere(
+  { request, owner }: Pick<Task, 'request' | 'owner'>,
+  directoryAgents?: readonly AgentId[],
+): RequestInput {
+  const { resources, queue, priority, placement, name, gang, singleton, cwd = '' } = request;
+  const constraints = [...containerConstraints(request), ...request.constraints];
+  if (singleton) constraints.push({ attribute: EVERYWHERE, unique: true });
+  if (directoryAgents !== undefined)
+    constraints.push({
+      attribute: 'agentId',
+      in: [...directoryAgents],
+      because: missingDirectory(cwd),
+    });
+  // A default allocation must not exceed the task's limit.
+  const { cpus: cpusMax = UNLIMITED, mem: memMax = UNLIMITED } = request.limits ?? {};
+  const cpus = resources.cpus ?? Math.min(DEFAULT_CPUS, Number(cpusMax));
+  const mem = resources.mem ?? (memMax === UNLIMITED ? 0 : memMax);
+  const unnamed = { cpus: resources.cpus === undefined, mem: resources.mem === undefined };
+  return {
+    resources: toMesos({ ...NOTHING, ...resources, cpus, mem, ports: [] }),
+    unnamed: unnamed.cpus || unnamed.mem ? unnamed : undefined,
+    port_count: portCountOf(request),
+    queue,
+    priority,
+    constraints,
+    user: owner,
+    account: request.user,
+    kind: name,
+    volumes: request.volumes?.map((one) => one.name),
+    placement,
+    exclusive: request.exclusive,
+    gang: gang && { parts: gang.parts, perAgent: gang.perAgent },
+  };
+}
+
+/** The reason given for an agent that lacks the working directory. */
+export function missingDirectory(path: string): string {
+  return `${MISSING_DIRECTORY} ${path}`;
+}
+
+/**
+ * Returns the variables by which ranks find each other. MESOZOO_HOSTS has one entry per rank, even
+ * if ranks share a host.
+ */
+function variablesOf({ parts }: Gang, rank: number): Readonly<Record<string, string>> {
+  return {
+    MESOZOO_RANK: String(rank),
+    MESOZOO_PARTS: String(parts.length),
+    MESOZOO_HOSTS: parts.map(({ hostname }) => hostname).join(','),
+    // On a joined host, rank 0 has no credentials to query the ports of the other ranks.
+    ...(parseJoinedHost(parts[0]!.agentId) !== undefined && {
+      MESOZOO_PART_PORTS: parts
+        .map(({ resources }) => resources.ports.map((range) => range.join('-')).join(','))
+        .join(';'),
+    }),
+  };
+}

@@ -1,0 +1,103 @@
+/**
+ * Task ids, attempt ids and request digests. A task id is derived from the idempotency key if there
+ * is one, otherwise from the name.
+ */
+import { createHash } from 'node:crypto';
+import { LOCAL_USER } from '../../../../protocol/auth/owners.ts';
+import type { AttemptId, TaskId } from '../../../../protocol/core/ids.ts';
+import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
+import type { Random } from '../../../ports/actor.ts';
+import type { Task } from './task.ts';
+
+/**
+ * Derives a task id from owner and key, deterministically on every leader. 64 bits suffice for the
+ * retained tasks; a collision is reported as an idempotency conflict.
+ */
+export function idOfKey(idempotencyKey: string, owner: string): TaskId {
+  const key = owner === LOCAL_USER ? idempotencyKey : `${owner}\0${idempotencyKey}`;
+  const hash = createHash('sha256').update(key).digest('hex');
+  return `key-${hash.slice(0, 16)}` as TaskId;
+}
+
+/** Generates an id from the name and 40 random bits. It must be unique, but need not be secret. */
+export function freshId(name: string, random: Random): TaskId {
+  const suffix = Math.floor(random.next() * 2 ** 40)
+    .toString(16)
+    .padStart(10, '0');
+  return `${name.replaceAll('.', '-')}-${suffix}` as TaskId;
+}
+
+/** A cheap test that is false if the text cannot be a task or element id. */
+export function mayBeId(text: string): boolean {
+  return /-[0-9a-f]{10}/.test(text);
+}
+
+export function taskIdOf(
+  { request, owner }: Pick<Task, 'request' | 'owner'>,
+  random: Random,
+  isTaken: (id: TaskId) => boolean,
+): TaskId {
+  if (request.idempotencyKey !== undefined) return idOfKey(request.idempotencyKey, owner);
+  for (;;) {
+    const id = freshId(request.name, random);
+    if (!isTaken(id)) return id;
+  }
+}
+
+/** A base-36 timestamp has this many digits until the year 2059. */
+const TIME_DIGITS = 8;
+
+/**
+ * Builds the id of a task's attempt. It includes the submission time and task number: reusing an
+ * idempotency key reproduces the task id, and agents may still remember the earlier task's
+ * attempts.
+ */
+export function attemptIdOf(
+  task: { readonly id: TaskId; readonly submittedAtMs: number; readonly order: number },
+  number: number,
+): AttemptId {
+  const time = Math.floor(task.submittedAtMs).toString(36).padStart(TIME_DIGITS, '0');
+  return `${task.id}.${time}${task.order.toString(36)}.${number}` as AttemptId;
+}
+
+/** Builds the id of one rank of a gang's attempt. */
+export function partIdOf(attemptId: AttemptId, rank: number): AttemptId {
+  return `${attemptId}r${rank}` as AttemptId;
+}
+
+/**
+ * Compares two requests with their defaults applied. Ignores the order of fields, and the fields
+ * that depend on where and when a request was made ("in two hours" differs on each repetition).
+ */
+export function isSameRequest(a: TaskRequest, b: TaskRequest): boolean {
+  return compared(a) === compared(b);
+}
+
+/** Hashes everything that an idempotency key compares: the request as submitted, and its files. */
+export function digestOf({
+  request,
+  changed,
+  brought,
+}: Pick<Task, 'request' | 'changed' | 'brought'>): string {
+  const all = compared(changed?.from ?? request) + canonical(brought?.files ?? []);
+  return createHash('sha256').update(all).digest('base64url').slice(0, 22);
+}
+
+function compared(request: TaskRequest): string {
+  return canonical({
+    ...request,
+    umask: undefined,
+    stdin: undefined,
+    terminal: undefined,
+    beginAtMs: undefined,
+    deadlineAtMs: undefined,
+  });
+}
+
+export function canonical(value: unknown): string {
+  return JSON.stringify(value, (_, inner: unknown) =>
+    typeof inner === 'object' && inner !== null && !Array.isArray(inner)
+      ? Object.fromEntries(Object.entries(inner).sort(([x], [y]) => (x < y ? -1 : 1)))
+      : inner,
+  );
+}

@@ -1,0 +1,72 @@
+/** Derives and validates task requests: after a change, and for the elements of an array. */
+
+import { MesozooError } from '../../../../protocol/core/errors.ts';
+import { lineWithValue, withValue } from '../../../../protocol/tasks/arrays/array-values.ts';
+import {
+  type Dependency,
+  SAME_ELEMENT,
+  type TaskChanges,
+  type TaskRequest,
+} from '../../../../protocol/tasks/task-request.ts';
+import type { Task } from './task.ts';
+
+export function withChanges(request: TaskRequest, changes: TaskChanges): TaskRequest {
+  const { resources, atOnce, ...fields } = changes;
+  return {
+    ...request,
+    ...Object.fromEntries(
+      Object.entries(fields).map(([name, value]) => [name, value ?? undefined]),
+    ),
+    resources: { ...request.resources, ...resources },
+    ...(atOnce !== undefined && { array: { ...request.array, atOnce } }),
+  };
+}
+
+/**
+ * Throws BAD_REQUEST if the deadline is not later than both the current time and the begin time.
+ */
+export function checkTimes({ beginAtMs = 0, deadlineAtMs }: TaskRequest, nowMs: number): void {
+  if (deadlineAtMs === undefined || deadlineAtMs > Math.max(beginAtMs, nowMs)) return;
+  const problem = deadlineAtMs <= nowMs ? 'has passed' : 'is not after the begin time';
+  throw new MesozooError(
+    'BAD_REQUEST',
+    `deadlineAtMs: the deadline ${problem}; choose a later one`,
+  );
+}
+
+/** Builds an element's request from its array's request, with the element's index and value. */
+export function requestOf({ id, request, array: progress }: Task, position: number): TaskRequest {
+  const { array, idempotencyKey, held, ...common } = request;
+  const index = progress!.elements.at(position);
+  const value = array!.values?.[position];
+  const fill = (word: string) => (value === undefined ? word : withValue(word, value));
+  const line =
+    value === undefined || common.command === undefined
+      ? undefined
+      : lineWithValue(common.command, value);
+  return {
+    ...common,
+    dependsOn: dependenciesOfElement(request, index),
+    ...(common.argv !== undefined && { argv: common.argv.map(fill) }),
+    ...(line && { command: line.command }),
+    env: {
+      ...common.env,
+      ...line?.env,
+      MESOZOO_ARRAY_ID: id,
+      MESOZOO_INDEX: String(index),
+      ...(value !== undefined && { MESOZOO_VALUE: value }),
+    },
+  };
+}
+
+/**
+ * Returns the element-wise dependencies of one element. The array itself has waited for all other
+ * dependencies.
+ */
+export function dependenciesOfElement({ dependsOn }: TaskRequest, index: number): Dependency[] {
+  return dependsOn.flatMap((one) =>
+    typeof one !== 'string' && one.elements === SAME_ELEMENT
+      ? [{ ...one, elements: String(index) }]
+      : [],
+  );
+}

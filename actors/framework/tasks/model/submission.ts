@@ -1,0 +1,50 @@
+/** A submitted request with its encrypted payload: the environment, files and webhook URL. */
+
+import type { AgentId } from '../../../../protocol/core/ids.ts';
+import type { PayloadView } from '../../../../protocol/tasks/task-api.ts';
+import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
+import type { MadeByArray } from './array-progress.ts';
+
+export interface SealedPayload extends PayloadView {
+  /**
+   * The encrypted environment and files, in base64. Dropped from memory when the task ends; its
+   * znode keeps them.
+   */
+  readonly sealed?: string;
+  /**
+   * The encrypted webhook URL. It is sealed separately, because only the sender task may read it.
+   */
+  readonly notify?: string;
+  /** Identifies the task's secret values, which the masters store. */
+  readonly secretsId?: string;
+}
+
+/**
+ * A request split into its public part, which is stored, shown and compared, and its encrypted
+ * payload.
+ */
+export interface Unpacked {
+  readonly request: TaskRequest;
+  readonly brought?: SealedPayload;
+}
+
+export interface Submission extends Unpacked {
+  readonly owner: string;
+  /** For the retry of an array: the inherited artifact locations. */
+  readonly made?: MadeByArray | undefined;
+  /** The agents that found the marker file; undefined if the task can run on any agent. */
+  readonly directoryAgents?: readonly AgentId[] | undefined;
+}
+
+export function toPayloadView({ variables, files, secrets }: SealedPayload): PayloadView {
+  return { variables, files, ...(secrets && { secrets }) };
+}
+
+/** Whether the encrypted content has been dropped from memory and must be read from the znode. */
+export function lacksContent({ sealed, variables, files }: SealedPayload): boolean {
+  return sealed === undefined && variables.length + files.length > 0;
+}
+
+export function withoutContent({ sealed, ...rest }: SealedPayload): SealedPayload {
+  return rest;
+}

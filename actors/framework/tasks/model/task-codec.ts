@@ -1,0 +1,191 @@
+/** Encodes a task as two znodes, an immutable one and one for its state, and decodes them. */
+
+import { LOCAL_USER } from '../../../../protocol/auth/owners.ts';
+import type { AgentId, TaskId } from '../../../../protocol/core/ids.ts';
+import { limits } from '../../../../protocol/core/limits.ts';
+import type { HistoryEntry } from '../../../../protocol/tasks/task-api.ts';
+import type { NotificationView } from '../../../../protocol/tasks/task-completion.ts';
+import type { TaskChanges, TaskRequest } from '../../../../protocol/tasks/task-request.ts';
+import type { TaskReason, TaskState } from '../../../../protocol/tasks/task-states.ts';
+import type { AclEntry } from '../../../../protocol/znodes/operations.ts';
+import { treePaths } from '../../../../protocol/znodes/paths.ts';
+import type { WriteGroup } from '../../../client/system/bundled-framework.ts';
+import { type ArrayNode, ArrayProgress } from './array-progress.ts';
+import { type TaskPhase, taskChart } from './chart.ts';
+import { requestOf, withChanges } from './request.ts';
+import type { SealedPayload } from './submission.ts';
+import type { Attempt, EarlierTries, Task } from './task.ts';
+
+/** The data of `/mesozoo/tasks/<bucket>/<id>`, written once. */
+export interface TaskNode {
+  readonly order: number;
+  readonly submittedAtMs: number;
+  /** Omitted for an element, which shares its array's request, owner, payload and directory. */
+  readonly request?: TaskRequest;
+  /** Omitted for the user `local`. */
+  readonly owner?: string | undefined;
+  readonly element?: { readonly array: TaskId; readonly position: number };
+  readonly brought?: SealedPayload;
+  /** As found at submission. A new leader searches for further agents itself. */
+  readonly directoryAgents?: readonly AgentId[];
+}
+
+/** The data of `/mesozoo/tasks/<bucket>/<id>/state`, rewritten at each change. */
+export interface TaskStateNode {
+  readonly state: TaskState;
+  readonly chart: {
+    readonly value: TaskPhase;
+    readonly attemptsLeft: number;
+    readonly killRequested: boolean;
+    readonly held: boolean;
+  };
+  readonly attempts: number;
+  readonly losses?: number;
+  readonly changes?: TaskChanges;
+  readonly attempt?: Attempt;
+  readonly earlier?: EarlierTries;
+  readonly history: readonly HistoryEntry[];
+  readonly retryAtMs?: number;
+  readonly endedAtMs?: number;
+  readonly reason?: TaskReason;
+  readonly message?: string;
+  readonly exitCode?: number;
+  readonly signal?: string;
+  readonly array?: ArrayNode;
+  readonly notification?: NotificationView;
+  /** For an ended task: a copy of its TaskNode, so that recovery needs only one read. */
+  readonly task?: TaskNode;
+}
+
+const textEncoder = new TextEncoder();
+
+const textDecoder = new TextDecoder();
+
+function encodeTaskNode(task: Task): Uint8Array {
+  return textEncoder.encode(JSON.stringify(nodeOf(task)));
+}
+
+export function nodeOf(task: Task): TaskNode {
+  const { order, submittedAtMs, element, brought, directoryAgents } = task;
+  const request = task.changed?.from ?? task.request;
+  const owner = task.owner === LOCAL_USER ? undefined : task.owner;
+  if (element === undefined)
+    return { order, submittedAtMs, request, owner, brought, directoryAgents };
+  const { array, position } = element;
+  return { order, submittedAtMs, element: { array: array.id, position } };
+}
+
+function encodeTaskState(task: Task): Uint8Array {
+  const state = stateNodeOf(task);
+  const whole = textEncoder.encode(JSON.stringify(state));
+  if (state.task === undefined || whole.length <= limits.taskRequestBytes) return whole;
+  // Two copies of a large request would not fit into one write.
+  return textEncoder.encode(JSON.stringify({ ...state, task: undefined }));
+}
+
+export function stateNodeOf(task: Task): TaskStateNode {
+  const { value, context } = task.chart;
+  return {
+    state: task.chart.state,
+    chart: { value, ...context },
+    attempts: task.attempts,
+    losses: task.losses,
+    changes: task.changed?.changes,
+    attempt: task.attempt,
+    earlier: task.earlier,
+    history: task.history,
+    retryAtMs: task.retryAtMs,
+    endedAtMs: task.endedAtMs,
+    reason: task.reason,
+    message: task.message,
+    exitCode: task.exitCode,
+    signal: task.signal,
+    notification: task.notification,
+    array: task.array && {
+      ...(task.array.held && { held: true }),
+      next: task.array.next,
+      made: task.array.made,
+      used: task.array.used,
+      unfinished: task.array.unfinished.pack(),
+    },
+    // The values of an array may already fill a znode.
+    task: task.chart.isFinal && task.array === undefined ? nodeOf(task) : undefined,
+  };
+}
+
+/** Throws SyntaxError if the data is corrupt. */
+export function decodeTaskState(state: Uint8Array): TaskStateNode {
+  return JSON.parse(textDecoder.decode(state)) as TaskStateNode;
+}
+
+/** Throws SyntaxError if the data is corrupt. */
+export function decodeTaskNode(node: Uint8Array): TaskNode {
+  return JSON.parse(textDecoder.decode(node)) as TaskNode;
+}
+
+/**
+ * Rebuilds a task from its znodes. `array` is the parent of an element. Throws InvariantError for
+ * an unknown statechart state.
+ */
+export function recoveredTask(
+  id: TaskId,
+  node: TaskNode,
+  kept: TaskStateNode,
+  array: Task | undefined,
+): Task {
+  const { order, submittedAtMs, element, brought, directoryAgents } = node;
+  const request = array === undefined ? node.request! : requestOf(array, element!.position);
+  const { value, attemptsLeft, killRequested, held } = kept.chart;
+  return {
+    id,
+    owner: array?.owner ?? node.owner ?? LOCAL_USER,
+    order,
+    submittedAtMs,
+    request: kept.changes ? withChanges(request, kept.changes) : request,
+    changed: kept.changes && { from: request, changes: kept.changes },
+    array: request.array && new ArrayProgress(request, kept.array),
+    element: array && { array, position: element!.position },
+    brought,
+    directoryAgents,
+    chart: taskChart.restore({ value, context: { attemptsLeft, killRequested, held } }),
+    attempts: kept.attempts,
+    losses: kept.losses,
+    attempt: kept.attempt,
+    earlier: kept.earlier,
+    history: [...kept.history],
+    retryAtMs: kept.retryAtMs,
+    endedAtMs: kept.endedAtMs,
+    reason: kept.reason,
+    message: kept.message,
+    exitCode: kept.exitCode,
+    signal: kept.signal,
+    notification: kept.notification,
+    openDependencies: 0,
+    pins: 0,
+  };
+}
+
+export function creationOf(task: Task, acl: AclEntry[]): WriteGroup {
+  return [
+    { op: 'create', path: treePaths.task(task.id), data: encodeTaskNode(task), acl },
+    { op: 'create', path: treePaths.taskState(task.id), data: encodeTaskState(task), acl },
+  ];
+}
+
+export function replacementOf(task: Task): WriteGroup {
+  return [
+    { op: 'set', path: treePaths.task(task.id), data: encodeTaskNode(task) },
+    { op: 'set', path: treePaths.taskState(task.id), data: encodeTaskState(task) },
+  ];
+}
+
+export function updateOf(task: Task): WriteGroup {
+  return [{ op: 'set', path: treePaths.taskState(task.id), data: encodeTaskState(task) }];
+}
+
+export function removalOf(id: TaskId): WriteGroup {
+  return [
+    { op: 'delete', path: treePaths.taskState(id) },
+    { op: 'delete', path: treePaths.task(id) },
+  ];
+}

@@ -1,0 +1,34 @@
+/** Builds the public view of a task. */
+
+import type { TaskView } from '../../../../protocol/tasks/task-api.ts';
+import { arrayViewOf } from './array-progress.ts';
+import { attemptViewOf } from './earlier-attempts.ts';
+import { toPayloadView } from './submission.ts';
+import type { Task } from './task.ts';
+
+export function viewOf(task: Task): TaskView {
+  return {
+    taskId: task.id,
+    number: task.order,
+    owner: task.owner,
+    name: task.request.name,
+    state: task.chart.state,
+    request: task.request,
+    ...(task.chart.context.held && !task.chart.isFinal && !task.array && { held: true }),
+    brought: task.brought && toPayloadView(task.brought),
+    ...(task.brought?.notify !== undefined && {
+      notification: task.chart.isFinal ? task.notification : { state: 'waiting' },
+    }),
+    submittedAtMs: task.submittedAtMs,
+    endedAtMs: task.endedAtMs,
+    reason: task.reason,
+    message: task.message,
+    exitCode: task.exitCode,
+    signal: task.signal,
+    attempt: task.attempt && attemptViewOf(task.attempt),
+    ...(task.earlier && { earlierAttempts: task.earlier.attempts }),
+    attempts: task.attempts,
+    history: task.history,
+    ...(task.array !== undefined && { array: arrayViewOf(task.array) }),
+  };
+}

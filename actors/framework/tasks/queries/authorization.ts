@@ -1,0 +1,155 @@
+/**
+ * Authorization for tasks: who may submit and control them, and which fields other users see
+ * (decision 46).
+ */
+
+import { isRoot } from '../../../../protocol/auth/accounts.ts';
+import { LOCAL_USER } from '../../../../protocol/auth/owners.ts';
+import { MesozooError } from '../../../../protocol/core/errors.ts';
+import type { TaskId } from '../../../../protocol/core/ids.ts';
+import type { AttemptView, TaskView } from '../../../../protocol/tasks/task-api.ts';
+import {
+  dependenciesOf,
+  type TaskChanges,
+  type TaskRequest,
+} from '../../../../protocol/tasks/task-request.ts';
+import type { BundledDeps } from '../../../client/system/bundled-framework.ts';
+import {
+  type Caller,
+  mayManage,
+  requireManagePermission,
+  requirePermission,
+} from '../../../shared/auth/caller.ts';
+import type { Task } from '../model/task.ts';
+import { viewOf } from '../model/task-view.ts';
+import type { TaskBook } from '../store/task-store.ts';
+
+type Owned = Pick<Task, 'owner' | 'request'>;
+
+/** Whether the caller may see the task's command and output, and control the task. */
+export function mayLookInto(caller: Caller, { owner, request }: Owned): boolean {
+  return mayManage(caller, owner, request.queue);
+}
+
+/** Returns the task if the caller may control it. Throws NOT_ALLOWED otherwise. */
+export function openTo(caller: Caller, task: Task): Task {
+  if (caller.name !== task.owner)
+    requireManagePermission(caller, task.owner, task.request.queue, `task ${task.id}`);
+  return task;
+}
+
+/**
+ * Returns the task if the caller may exec in it, attach to it and read its directory. These run
+ * under the owner's account, so managing the task's role is not sufficient. Throws NOT_ALLOWED.
+ */
+export function enteredBy(caller: Caller, task: Task): Task {
+  if (caller.name === task.owner || caller.may('operate')) return task;
+  throw new MesozooError(
+    'NOT_ALLOWED',
+    `task ${task.id} belongs to ${task.owner}: only its owner and operators may access its processes and files`,
+  );
+}
+
+/**
+ * Authorizes a submission against the owner's current permissions, even if a schedule or a role
+ * manager's retry triggers it. Throws NOT_ALLOWED.
+ */
+export function checkSubmission(
+  { getCaller, getAccount }: Pick<BundledDeps, 'getCaller' | 'getAccount'>,
+  book: TaskBook,
+  { owner, request }: Owned,
+): void {
+  if (owner === LOCAL_USER) return;
+  const caller = getCaller(owner);
+  requirePermission(caller, 'submit', request.queue);
+  const account = getAccount(owner)!;
+  if ((request.user ?? account) !== account && !isRoot(account))
+    throw new MesozooError(
+      'NOT_ALLOWED',
+      `user: the tasks of ${owner} run as the account ${account}, and only root may choose another: omit this field`,
+    );
+  // Depending on another user's task reveals only public information, unless that task passes on
+  // its artifacts.
+  for (const { taskId } of dependenciesOf(request)) {
+    const maker = book.find(taskId as TaskId);
+    if (maker?.request.makes === undefined) continue;
+    const what = `dependsOn: task ${taskId} would pass on its artifacts, and`;
+    requireManagePermission(caller, maker.owner, maker.request.queue, what);
+  }
+}
+
+/**
+ * Moving a task to a queue requires permission to submit to that queue or to manage it. Throws
+ * NOT_ALLOWED.
+ */
+export function checkMove(caller: Caller, { queue }: TaskChanges = {}): void {
+  if (queue !== undefined && !caller.may('manage', queue))
+    requirePermission(caller, 'submit', queue);
+}
+
+/**
+ * Returns the task as the caller may see it. Redaction also removes messages, which can quote
+ * commands, paths and output.
+ */
+export function viewFor(caller: Caller, task: Task): TaskView {
+  const view = viewOf(task);
+  if (mayLookInto(caller, task)) return view;
+  const { taskId, number, owner, name, state, submittedAtMs, endedAtMs } = view;
+  const { reason, exitCode, signal, attempts, array, held } = view;
+  return {
+    taskId,
+    number,
+    owner,
+    name,
+    state,
+    submittedAtMs,
+    endedAtMs,
+    reason,
+    exitCode,
+    signal,
+    attempts,
+    array,
+    held,
+    withheld: true,
+    request: whatItHolds(view.request),
+    attempt: view.attempt && withoutMessages(view.attempt),
+    earlierAttempts: view.earlierAttempts?.map(withoutMessages),
+    history: view.history.map(({ message, ...entry }) => entry),
+  };
+}
+
+/**
+ * Keeps only the scheduling fields of a request. This is an allowlist: a new field is redacted
+ * until it is added here.
+ */
+export function whatItHolds(request: TaskRequest): TaskRequest {
+  const { name, queue, priority, resources, constraints, placement, exclusive, gang } = request;
+  const { dependsOn, beginAtMs, deadlineAtMs, held, singleton, retry, requeue } = request;
+  const { timeoutSeconds, killGraceSeconds, volumes, array } = request;
+  return {
+    name,
+    queue,
+    priority,
+    resources,
+    constraints,
+    placement,
+    exclusive,
+    gang,
+    dependsOn,
+    beginAtMs,
+    deadlineAtMs,
+    held,
+    singleton,
+    retry,
+    requeue,
+    timeoutSeconds,
+    killGraceSeconds,
+    volumes: volumes?.map((volume) => ({ name: volume.name })),
+    array: array && { indices: array.indices ?? `1-${array.values!.length}`, atOnce: array.atOnce },
+    env: {},
+  };
+}
+
+function withoutMessages({ checkMessage, parts, ...attempt }: AttemptView): AttemptView {
+  return { ...attempt, parts: parts?.map(({ checkMessage: _, ...part }) => part) };
+}

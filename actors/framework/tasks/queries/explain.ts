@@ -1,0 +1,178 @@
+import { containerConstraints } from '../../../../protocol/tasks/spec/container-request.ts';
+import type { ExplainReply } from '../../../../protocol/tasks/task-api.ts';
+import type { Clock } from '../../../ports/actor.ts';
+import type { Caller } from '../../../shared/auth/caller.ts';
+import type { Scheduler } from '../../sdk/scheduler.ts';
+import { missingDirectory } from '../lifecycle/translation.ts';
+import { arrayViewOf } from '../model/array-progress.ts';
+import { checksInWords } from '../model/checks.ts';
+import { submittedAs, type Task } from '../model/task.ts';
+import { tellDependencies } from '../store/dependencies.ts';
+import type { TaskBook } from '../store/task-store.ts';
+import { mayLookInto } from './authorization.ts';
+
+export interface ExplainDeps {
+  readonly book: TaskBook;
+  readonly scheduler: Scheduler;
+  readonly clock: Clock;
+  readonly caller: Caller;
+  /** Skips computing the queue position, which is expensive. */
+  readonly skipQueuePosition?: boolean;
+}
+type Explanation = Omit<ExplainReply, 'taskId' | 'state'>;
+
+export function explainTask(
+  deps: ExplainDeps,
+  task: Task,
+  respond: (reply: ExplainReply) => void,
+): void {
+  if (task.array !== undefined && !task.chart.isFinal && task.chart.state !== 'TASK_BLOCKED') {
+    explainArray(deps, task, respond);
+    return;
+  }
+  const known = explanationOf(deps, task);
+  const { chart } = task;
+  const { directoryAgents } = submittedAs(task);
+  const path = task.request.cwd ?? '';
+  const isToStart = directoryAgents !== undefined && !chart.isFinal && !chart.isActive;
+  const directory = isToStart ? { path, agents: directoryAgents } : undefined;
+  const isOpen = mayLookInto(deps.caller, task);
+  const common = { taskId: task.id, state: chart.state, ...(isOpen && directory && { directory }) };
+  const of =
+    task.chart.value === 'queued'
+      ? { requestId: task.id, skipQueuePosition: deps.skipQueuePosition }
+      : task.chart.isActive
+        ? { taskId: { value: task.attempt!.attemptId } }
+        : undefined;
+  if (of === undefined) respond({ ...common, ...known });
+  else
+    deps.scheduler.explain(of, (result) =>
+      respond({
+        ...common,
+        ...known,
+        ...(result.ok && (isOpen ? result.reply : withoutPath(result.reply, path))),
+        ...(directory &&
+          result.ok &&
+          isNowhere(missingDirectory(path), result.reply) && {
+            why: `no connected agent has the directory ${isOpen ? `${path}, ` : ''}in which it was submitted`,
+          }),
+        ...(result.ok && withoutExecutor(task, result.reply)),
+      }),
+    );
+}
+
+/** Summarizes the states of the array's elements, and explains why the next one is waiting. */
+function explainArray(
+  deps: ExplainDeps,
+  array: Task,
+  respond: (reply: ExplainReply) => void,
+): void {
+  const { elements, running, finished, unfinished, waiting } = arrayViewOf(array.array!);
+  const numbers = `${elements} elements: ${finished} finished, ${unfinished} failed or killed, ${running} running, ${waiting} waiting`;
+  const common = { taskId: array.id, state: array.chart.state };
+  const next = [...array.array!.live.values()].find(({ attempts }) => attempts === 0);
+  if (array.array!.held)
+    respond({
+      ...common,
+      why: `${numbers}; it is held until it is released`,
+      waitingFor: 'release',
+    });
+  else if (next === undefined) respond({ ...common, why: numbers, waitingFor: 'end' });
+  else
+    explainTask(deps, next, ({ taskId, state, why, ...reply }) =>
+      respond({ ...reply, ...common, why: `${numbers}; next element: ${why}` }),
+    );
+}
+
+/**
+ * Redacts the directory path, which the master repeats from the reason of the directory constraint.
+ */
+function withoutPath(reply: Partial<ExplainReply>, path: string): Partial<ExplainReply> {
+  const plain = (words: string) =>
+    words.replaceAll(missingDirectory(path), 'it does not have its directory');
+  const { why, ruledOut, agents } = reply;
+  return {
+    ...reply,
+    ...(why !== undefined && { why: plain(why) }),
+    ...(ruledOut && { ruledOut: ruledOut.map((one) => ({ ...one, reason: plain(one.reason) })) }),
+    ...(agents && { agents: agents.map((one) => ({ ...one, lacks: one.lacks.map(plain) })) }),
+  };
+}
+
+function withoutExecutor({ request }: Task, reply: Partial<ExplainReply>) {
+  const [needed] = containerConstraints(request);
+  if (needed === undefined || !isNowhere(needed.because!, reply)) return undefined;
+  const what = request.image === undefined ? 'bubblewrap' : 'Docker engine';
+  return {
+    why: `there is no ${what} on any agent`,
+    remedy: `an agent that has it installed; each agent logs at startup why it lacks ${needed.attribute}`,
+  };
+}
+
+function isNowhere(because: string, { ruledOut = [], agentsSeen }: Partial<ExplainReply>): boolean {
+  const lacking = ruledOut.find(({ reason }) => reason.endsWith(because));
+  return lacking !== undefined && lacking.agents === agentsSeen;
+}
+
+function explanationOf(deps: ExplainDeps, task: Task): Explanation {
+  const { attempt } = task;
+  const isOpen = mayLookInto(deps.caller, task);
+  const where =
+    attempt && `attempt ${task.attempts} on agent ${attempt.agentId} (${attempt.hostname})`;
+  switch (task.chart.value) {
+    case 'blocked':
+      return explainBlocked(deps, task);
+    case 'scheduled': {
+      const seconds = Math.max(
+        0,
+        Math.ceil((task.request.beginAtMs! - deps.clock.wallMs()) / 1000),
+      );
+      const left =
+        seconds < 120
+          ? `${seconds} s`
+          : seconds < 7200
+            ? `${Math.round(seconds / 60)} minutes`
+            : `${Math.round(seconds / 3600)} hours`;
+      return { why: `it is scheduled to begin in ${left}`, waitingFor: 'begin' };
+    }
+    case 'requeueing':
+      return { why: `${where} is being killed, and the task will be requeued`, waitingFor: 'end' };
+    case 'held':
+      return { why: 'it is held until it is released', waitingFor: 'release' };
+    case 'queued':
+      return { why: 'it waits for its turn', waitingFor: 'turn' };
+    case 'retrying': {
+      const seconds = Math.max(0, Math.ceil(((task.retryAtMs ?? 0) - deps.clock.wallMs()) / 1000));
+      const why = `attempt ${task.attempts} of ${task.request.retry.attempts} did not finish; the next is due in ${seconds} s`;
+      return { why, waitingFor: 'retry' };
+    }
+    case 'staging':
+      return {
+        why: `${where} was launched; the agent has not reported its start yet`,
+        waitingFor: 'agent',
+      };
+    case 'starting':
+      return {
+        why: `${where} is starting; the artifacts of its dependencies are fetched first`,
+        waitingFor: 'agent',
+      };
+    case 'running':
+      return { why: `${where} is running${isOpen ? checksInWords(task) : ''}`, waitingFor: 'end' };
+    case 'killing':
+      return { why: `${where} is being killed`, waitingFor: 'end' };
+    case 'unreachable':
+      return {
+        why: `agent ${attempt?.agentId} is unreachable; the attempt is lost unless the agent reconnects`,
+        waitingFor: 'agent',
+      };
+    default: {
+      const reason = (isOpen ? task.message : undefined) ?? task.reason;
+      return { why: `it has ended${reason === undefined ? '' : `: ${reason}`}` };
+    }
+  }
+}
+
+function explainBlocked({ book }: ExplainDeps, { request }: Task): Explanation {
+  const { why, dependencies } = tellDependencies(book, request);
+  return { why, waitingFor: 'dependencies', dependencies };
+}

@@ -1,0 +1,56 @@
+import { expect, test } from 'vitest';
+import type { Steps } from '../../../../protocol/mesos/codec/long-messages.ts';
+import { searchRequest } from '../../../../protocol/tasks/task-search.ts';
+import type { Columns } from '../../../ports/history-store.ts';
+import { Blocks } from './block.ts';
+import { readSearch } from './query.ts';
+import { SearchList } from './result-list.ts';
+import { Found } from './scan.ts';
+
+function finish<Result>(steps: Steps<Result>): { result: Result; count: number } {
+  for (let count = 0; ; count++) {
+    const step = steps.next();
+    if (step.done) return { result: step.value, count };
+  }
+}
+
+const all = Array.from({ length: 20_000 }, (_, index): Columns => {
+  const scattered = (index * 7919) % 20_000;
+  return {
+    id: `t${index}`,
+    number: (index * 13) % 20_000,
+    position: 0,
+    array: '',
+    name: `n${scattered % 900}`,
+    queue: 'q',
+    owner: 'ada',
+    agentId: '',
+    state: 'TASK_FINISHED',
+    endedAtMs: scattered,
+  };
+});
+
+test.each([
+  ['age', (a: Columns, b: Columns) => b.number - a.number],
+  ['ended', (a: Columns, b: Columns) => b.endedAtMs - a.endedAtMs],
+  [
+    'name',
+    (a: Columns, b: Columns) => +(a.name > b.name) - +(a.name < b.name) || b.number - a.number,
+  ],
+])('a long list by %s is sorted in many steps, and equals a plain sort', (sort, compare) => {
+  // Sparse task numbers force the comparison sort.
+  const tasks = all.map((task) => ({
+    ...task,
+    number: task.number * (sort === 'name' ? 100 : 1),
+  }));
+  const found = new Found(readSearch('', { me: 'ada', nowMs: 0 }));
+  const blocks = new Blocks();
+  for (const task of tasks) blocks.push(task);
+  for (const block of blocks.blocks()) found.addBlock(block());
+  const request = searchRequest.parse({ sort });
+  const { result: list, count } = finish(SearchList.of(found, request));
+  expect(count).toBeGreaterThan(4);
+  expect(finish(list.window({ ...request, limit: tasks.length })).result.ids).toEqual(
+    tasks.toSorted(compare).map(({ id }) => id),
+  );
+});

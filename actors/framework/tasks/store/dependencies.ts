@@ -1,0 +1,119 @@
+/** Resolves, validates and describes a task's dependencies on other tasks and on array elements. */
+import { MesozooError } from '../../../../protocol/core/errors.ts';
+import type { TaskId } from '../../../../protocol/core/ids.ts';
+import { indicesOf, parseIndices } from '../../../../protocol/tasks/arrays/index-ranges.ts';
+import type { ExplainReply } from '../../../../protocol/tasks/task-api.ts';
+import {
+  type DependencyEnd,
+  dependenciesOf,
+  SAME_ELEMENT,
+  type TaskRequest,
+} from '../../../../protocol/tasks/task-request.ts';
+import { Condition } from '../model/condition.ts';
+import { dependenciesOfElement } from '../model/request.ts';
+import type { TaskBook } from './task-store.ts';
+
+/** Resolves a request's dependencies, skipping tasks that no longer exist. */
+export function conditionsOf(book: TaskBook, request: Pick<TaskRequest, 'dependsOn'>): Condition[] {
+  return dependenciesOf(request).flatMap((dependency) => {
+    const on = book.findIfReadable(dependency.taskId as TaskId);
+    return on === undefined ? [] : [new Condition(on, dependency)];
+  });
+}
+
+/** The maximum number of elements in all dependencies of one request. */
+const ELEMENTS_MAX = 4_000_000;
+
+/**
+ * Throws NO_DEPENDENCY for an unknown task or element, and BAD_REQUEST for elements of a task that
+ * is not an array.
+ */
+export function checkDependencies(book: TaskBook, request: TaskRequest): void {
+  let count = 0;
+  for (const { taskId, elements } of dependenciesOf(request)) {
+    const task = book.find(taskId as TaskId);
+    if (task === undefined)
+      throw new MesozooError('NO_DEPENDENCY', `dependsOn: there is no task ${taskId}`);
+    if (elements === undefined) continue;
+    if (task.array === undefined)
+      throw new MesozooError(
+        'BAD_REQUEST',
+        `dependsOn: task ${taskId} is not an array: omit "elements"`,
+      );
+    const wanted =
+      elements === SAME_ELEMENT
+        ? request.array && indicesOf(request.array)
+        : parseIndices(elements);
+    if (wanted === undefined)
+      throw new MesozooError('BAD_REQUEST', 'dependsOn: only an array can wait element by element');
+    count += wanted.count;
+    if (count > ELEMENTS_MAX)
+      throw new MesozooError(
+        'BAD_REQUEST',
+        `dependsOn: more than ${ELEMENTS_MAX} elements: depend on whole arrays instead`,
+      );
+    for (const index of wanted)
+      if (task.array.elements.positionOf(index) === undefined)
+        throw new MesozooError(
+          'NO_DEPENDENCY',
+          `dependsOn: task ${taskId} has no element ${index}`,
+        );
+  }
+}
+
+/**
+ * Returns a predicate that is false for an element whose element-wise dependency ended in the wrong
+ * state or is no longer in the history.
+ */
+export function elementsThatCanRun(
+  book: TaskBook,
+  request: TaskRequest,
+): (index: number) => boolean {
+  const others = dependenciesOfElement(request, 0).map(({ taskId, when }) => ({
+    array: book.findIfReadable(taskId as TaskId)?.array,
+    when,
+  }));
+  return (index) =>
+    others.every(
+      ({ array, when }) =>
+        array !== undefined &&
+        (when === 'ended' || array.hasFinished(index) !== (when === 'failed')),
+    );
+}
+
+/** Limits the listed dependencies so that the reply fits into one message. */
+const TOLD_MAX = 100;
+const must: Readonly<Record<DependencyEnd, string>> = {
+  finished: 'must finish',
+  failed: 'must fail',
+  ended: 'must end',
+};
+
+export interface DependenciesTold {
+  /** Unresolved dependencies come first. */
+  readonly dependencies: NonNullable<ExplainReply['dependencies']>;
+  readonly open: number;
+  /** Describes the first unresolved dependency. */
+  readonly why: string;
+  /** Describes the first dependency that ended in the wrong state. */
+  readonly whyNever: string | undefined;
+}
+
+export function tellDependencies(book: TaskBook, request: TaskRequest): DependenciesTold {
+  const {
+    open = [],
+    met = [],
+    never = [],
+  } = Object.groupBy(conditionsOf(book, request), (condition) => condition.verdict());
+  const [first] = open;
+  const rest = open.length <= 1 ? '' : ` and ${open.length - 1} more`;
+  const words = first && `${first.name}${rest}, which ${must[first.dependency.when]} first`;
+  return {
+    dependencies: [...open, ...never, ...met]
+      .slice(0, TOLD_MAX)
+      .map(({ dependency, on }) => ({ ...dependency, state: on.chart.state })),
+    open: open.length,
+    why: `it depends on ${words ?? 'tasks that have ended'}`,
+    whyNever: never[0]?.whyNever(),
+  };
+}

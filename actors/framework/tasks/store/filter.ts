@@ -1,0 +1,46 @@
+/** Filters tasks by their index columns. Used for both in-memory and archived tasks. */
+import { type Columns, comparisons, type HistoryQuery } from '../../../ports/history-store.ts';
+import type { Task } from '../model/task.ts';
+import { namePattern } from './name-pattern.ts';
+
+export function columnsOf({
+  id,
+  owner,
+  order,
+  element,
+  request,
+  chart,
+  attempt,
+  endedAtMs,
+}: Task): Columns {
+  return {
+    id,
+    number: order,
+    position: element?.position ?? 0,
+    array: element?.array.id ?? '',
+    name: request.name,
+    queue: request.queue,
+    owner,
+    state: chart.state,
+    agentId: attempt?.agentId ?? '',
+    endedAtMs: chart.isFinal ? endedAtMs! : Number.POSITIVE_INFINITY,
+  };
+}
+
+export function matcherOf(query: HistoryQuery): (task: Columns) => boolean {
+  const { states, name, queue, owner, agentId, array = '', idPrefix, sinceMs, after } = query;
+  const isNamed = name === undefined ? undefined : namePattern(name);
+  const numbers = query.numbers && new Set(query.numbers);
+  const compare = comparisons[query.order];
+  return (task) =>
+    task.array === array &&
+    (states === undefined || states.includes(task.state)) &&
+    (numbers === undefined || numbers.has(task.number)) &&
+    (queue === undefined || task.queue === queue) &&
+    (owner === undefined || task.owner === owner) &&
+    (agentId === undefined || task.agentId === agentId) &&
+    (idPrefix === undefined || task.id.startsWith(idPrefix)) &&
+    (sinceMs === undefined || task.endedAtMs >= sinceMs) &&
+    (after === undefined || compare(task, after) > 0) &&
+    (isNamed === undefined || isNamed(task.name));
+}

@@ -1,0 +1,56 @@
+/**
+ * Removes environment and files from a task request and encrypts them. Znodes and replies show only
+ * their names.
+ */
+import { createHash } from 'node:crypto';
+import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
+import type { Random } from '../../../ports/actor.ts';
+import type { Seal } from '../../../shared/auth/seal.ts';
+import { senderVariables } from '../completion/sender.ts';
+import type { Unpacked } from '../model/submission.ts';
+
+export function unpack(
+  { notify: url, ...given }: TaskRequest,
+  seal: Seal,
+  random: Random,
+): Unpacked {
+  const unpacked = unpackWorld(given, seal, random);
+  if (url === undefined) return unpacked;
+  const variables = senderVariables(url, { ...given.sealedEnv, ...given.env });
+  const notify = seal.seal({ variables, files: [] }, random);
+  return { ...unpacked, brought: { variables: [], files: [], ...unpacked.brought, notify } };
+}
+
+function unpackWorld(given: TaskRequest, seal: Seal, random: Random): Unpacked {
+  const { sealedEnv = {}, files = [], cwdMarker, ...request } = given;
+  const variables = Object.keys(sealedEnv);
+  if (variables.length === 0 && files.length === 0) return { request };
+  const contents = files.map(({ path, data, dataBase64, executable = false }) => ({
+    path,
+    bytes: data === undefined ? Buffer.from(dataBase64 ?? '', 'base64') : Buffer.from(data),
+    executable,
+  }));
+  const sealed = seal.seal(
+    {
+      variables: sealedEnv,
+      files: contents.map(({ path, bytes, executable }) => ({
+        path,
+        dataBase64: bytes.toString('base64'),
+        executable,
+      })),
+    },
+    random,
+  );
+  return {
+    request,
+    brought: {
+      variables,
+      files: contents.map(({ path, bytes }) => ({
+        path,
+        bytes: bytes.length,
+        sha256: createHash('sha256').update(bytes).digest('hex'),
+      })),
+      sealed,
+    },
+  };
+}

@@ -1,0 +1,25 @@
+/**
+ * Settings of a task's process that pass through the cluster unchanged. A field added here is part
+ * of task requests, job files, the SDK, `TaskInfo.command` and the agent's `LaunchSpec`; only the
+ * code that starts the process has to apply it.
+ */
+
+import { z } from 'zod';
+
+export const processSettingFields = {
+  umask: z
+    .string()
+    .regex(/^0?[0-7]{3}$/, 'three octal digits, for example 022')
+    .optional()
+    .describe('The file mode creation mask, in octal: `022`'),
+};
+
+export type ProcessSettings = Readonly<z.output<z.ZodObject<typeof processSettingFields>>>;
+
+const names = Object.keys(processSettingFields) as (keyof ProcessSettings)[];
+
+/** Copies the process settings that are set in `source`, and no other fields. */
+export function pickProcessSettings(source: ProcessSettings): ProcessSettings {
+  const present = names.filter((name) => source[name] !== undefined);
+  return Object.fromEntries(present.map((name) => [name, source[name]]));
+}

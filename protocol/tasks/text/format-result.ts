@@ -1,0 +1,56 @@
+/** Formats a task's result for the CLI, job output and notifications. */
+import type { TaskSummary } from '../task-completion.ts';
+import { isFinal } from '../task-states.ts';
+
+type End = Pick<TaskSummary, 'reason' | 'message' | 'exitCode' | 'signal'>;
+
+/** For these reasons, the message is more informative than the signal that killed the task. */
+const TOLD_BY_MESSAGE = /^REASON_(CONTAINER_(LIMITATION|LAUNCH)|TASK_HEALTH|RESULTS_MISSING)/;
+
+/**
+ * Hints for the shell's conventional exit codes. They are questions, because a program may use
+ * these codes too.
+ */
+const HINTS: Readonly<Record<number, string>> = {
+  126: ' (a program that is not executable? Try chmod +x)',
+  127: ' (a program that was not found? Check its name and the PATH)',
+};
+
+/** Formats an exit code, with a hint if there is one: `3` or `126 (…)`. */
+export function exitCodeInWords(exitCode: number): string {
+  return `${exitCode}${HINTS[exitCode] ?? ''}`;
+}
+
+/**
+ * Formats a cause that the task's own output does not show: a limit, a failed check or a failed
+ * launch. Otherwise returns undefined.
+ */
+export function causeInWords({ reason, message }: End): string | undefined {
+  if (reason === 'REASON_MAX_COMPLETION_TIME_REACHED') return 'timed out';
+  if (reason === 'REASON_DEADLINE_REACHED') return 'its deadline has passed';
+  return TOLD_BY_MESSAGE.test(reason ?? '') ? (message ?? reason) : undefined;
+}
+
+/**
+ * Formats the cause, else the signal (`SIGKILL`), else the exit code (`exit code 3`). Returns
+ * undefined if none is known.
+ */
+export function endInWords(end: End): string | undefined {
+  const { signal, exitCode } = end;
+  const code = exitCode === undefined ? undefined : `exit code ${exitCodeInWords(exitCode)}`;
+  return causeInWords(end) ?? signal ?? code;
+}
+
+/**
+ * Formats why a task failed or was killed. Returns an empty string for a task that finished or has
+ * not ended.
+ */
+export function howItEnded(task: TaskSummary): string {
+  if (!isFinal(task.state) || task.state === 'TASK_FINISHED') return '';
+  if (task.array !== undefined && task.message !== undefined)
+    return causeInWords(task) ?? task.message;
+  const words = endInWords(task);
+  if (words !== undefined) return words;
+  if (task.state === 'TASK_KILLED' && task.attempts === 0) return 'before it was started';
+  return task.message ?? task.reason ?? '';
+}
