@@ -1,22 +1,22 @@
 /**
- * The id of an agent says whether it runs on a machine that has joined with a certificate, and on which. Subjects and keys
- * follow from the id alone, so nobody has to look anything up to know whom an agent may speak for (decision 50).
+ * An agent's id encodes whether it runs on a host that joined with a certificate, and on which.
+ * Subjects and keys are derived from the id alone, so authorizing an agent needs no lookup
+ * (decision 50).
  */
 import type { AgentId } from '../core/ids.ts';
 
-/** Of a joined machine. No name is given twice in a cluster: its key is derived from it. */
-export const machineNameForm = /^[A-Za-z0-9][A-Za-z0-9_-]{0,62}$/;
+const JOINED_HOST_AGENT_ID = /^([A-Za-z0-9][A-Za-z0-9_-]{0,62})-M[0-9a-f]{8}-S\d{1,4}$/;
 
-const OF_MACHINE = /^([A-Za-z0-9][A-Za-z0-9_-]{0,62})-M[0-9a-f]{8}-S\d{1,4}$/;
-
-/** Undefined for an agent that has the system's secret. */
-export function machineOf(agentId: string): string | undefined {
-  return OF_MACHINE.exec(agentId)?.[1];
+/**
+ * Returns the name of the agent's joined host. Undefined for an agent that has the system secret.
+ */
+export function parseJoinedHost(agentId: string): string | undefined {
+  return JOINED_HOST_AGENT_ID.exec(agentId)?.[1];
 }
 
 /**
- * `unique`: 16 hexadecimal digits. `name` is for people; the agent of a machine has that of its machine. Ids end as those
- * of Mesos do, in a number by which mesos-dns tells agents apart.
+ * `unique` is 16 hexadecimal digits. `name` is a readable prefix; an agent on a joined host uses
+ * the host's name. As in Mesos, an id ends in a number, by which mesos-dns distinguishes agents.
  */
 export function newAgentId(
   unique: string,
@@ -28,7 +28,10 @@ export function newAgentId(
   return `${readable ? `${readable}-` : ''}${unique}-${end}` as AgentId;
 }
 
-/** What people call it: its id without the random end. Agents that follow each other on one machine have the same. */
-export function agentNameOf(agentId: string): string {
+/**
+ * Returns the display name: the id without its random suffix. Successive agents on one host share
+ * it.
+ */
+export function getAgentName(agentId: string): string {
   return /^(.+)-(?:M[0-9a-f]{8}|[0-9a-f]{16})-S\d{1,4}$/.exec(agentId)?.[1] ?? agentId;
 }

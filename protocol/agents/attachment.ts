@@ -1,41 +1,47 @@
 /**
- * What a client that is attached to a task and the agent that runs it say to each other, in MessagePack: the client on
- * the subject that `task.attach` has told it, the agent into the inbox that `here` names. No master stands between them.
+ * The attach protocol: MessagePack messages between a client and the agent that runs a task,
+ * without a master in between. The client publishes to the subject that `task.attach` returned; the
+ * agent publishes to the inbox named in `clientHeartbeat`.
  *
- * Any message may be lost or repeated. Bytes go in channels, each byte at its offset, and are sent again until `taken`
- * says that they have arrived; all other messages say how things are, and do no harm when they come twice.
+ * Any message may be lost or duplicated. Data travels in channels, addressed by offset, and is
+ * retransmitted until `ack` covers it. All other messages carry state and are idempotent.
  */
 import {
   bytes,
   type Check,
+  createMessageReader,
   flag,
+  integer,
   type MessagesOf,
-  messageReader,
   numberIn,
   oneOf,
   optional,
   record,
-  such,
+  refine,
   text,
-  whole,
 } from '../core/checks.ts';
 
-/** The task's standard input; greater numbers are connections to its ports, which the client counts. */
+/**
+ * The task's stdin. Higher numbers, assigned by the client, are connections to the task's ports.
+ */
 export const INPUT_CHANNEL = 0;
 /**
- * On the subject that `task.exec` has told, the client is attached to that command instead: `here` starts it, `leave` or
- * silence kills it, and there are no connections but these.
+ * On a subject returned by `task.exec`, the client attaches to that command instead. The first
+ * `clientHeartbeat` starts it, `leave` or a timeout kills it, and these are its only output
+ * channels.
  */
 export const OUTPUT_CHANNELS = { stdout: 1, stderr: 2 } as const;
-/** Bytes of a channel that are under way or wait at the other end. */
+/** The maximum bytes of a channel that are in flight or buffered at the receiver. */
 export const CHANNEL_WINDOW_BYTES = 1024 * 1024;
-/** Who is not heard for so long is gone; each says something every second. */
-export const ATTACHED_SILENCE_MS = 10_000;
-export const ATTACHED_WORD_MS = 1_000;
+/**
+ * A peer that is silent for this long is considered gone. Both sides send a heartbeat every second.
+ */
+export const ATTACH_TIMEOUT_MS = 10_000;
+export const ATTACH_HEARTBEAT_MS = 1_000;
 
 const within = (least: number, most: number): Check<number> =>
-  such(whole(least), (value) => value <= most);
-const channel = whole();
+  refine(integer(least), (value) => value <= most);
+const channel = integer();
 
 export const terminalSize = record({ columns: within(1, 65_535), rows: within(1, 65_535) });
 export interface TerminalSize {
@@ -44,44 +50,46 @@ export interface TerminalSize {
 }
 
 const channelMessages = {
-  /** `end`: nothing comes behind these bytes. */
-  data: { channel, offset: whole(), data: bytes, end: flag },
-  /** All before `upTo` has arrived, the end counts as one more; `room` bytes may follow. */
-  taken: { channel, upTo: whole(), room: numberIn(0, CHANNEL_WINDOW_BYTES) },
-  /** Nobody reads there, nor will anything more come. */
+  /** `end` marks EOF after these bytes. */
+  data: { channel, offset: integer(), data: bytes, end: flag },
+  /**
+   * Acknowledges all bytes before `upTo` (EOF counts as one byte). `window` more bytes may be sent.
+   */
+  ack: { channel, upTo: integer(), window: numberIn(0, CHANNEL_WINDOW_BYTES) },
+  /** Aborts the channel in both directions. */
   gone: { channel },
 };
 
 const clientMessages = {
   ...channelMessages,
-  here: {
+  clientHeartbeat: {
     inbox: text(256),
-    /** It wants to write to the standard input: of several clients the one that came last does. */
+    /** The client wants to write to stdin. Of several such clients the most recent one wins. */
     input: flag,
-    /** How many SIGINTs it has asked for. */
-    interrupts: whole(),
-    /** Of its own terminal, where the task has one. */
+    /** The total number of SIGINTs that the client has requested. */
+    interrupts: integer(),
+    /** The size of the client's terminal, if the task has a terminal. */
     size: optional(terminalSize),
   },
-  /** To a port of the agent's machine, as the task sees it. */
+  /** Opens a connection to a port on the agent's host. */
   connect: { channel, port: within(1, 65_535) },
   leave: {},
 };
 
 /**
- * `none`: the task was given no input. `ended`: it has all, or reads no more. `replaced`: another client writes it.
- * `lost`: the agent was started again meanwhile, and what had arrived is not known.
+ * `none`: the task has no stdin. `ended`: stdin is closed. `replaced`: another client writes to it.
+ * `lost`: the agent was restarted and does not know how much had arrived.
  */
 const inputStates = ['none', 'open', 'ended', 'replaced', 'lost'] as const;
 export type InputState = (typeof inputStates)[number];
 
 const agentMessages = {
   ...channelMessages,
-  there: { input: oneOf<InputState>([...inputStates]) },
-  /** Of `task.exec`, behind all output: one of the two. */
-  exited: { exitCode: optional(whole()), failure: optional(text(64 * 1024)) },
-  /** Of `task.attach`: the client has lost the right to be there: the agent's last word. */
-  expelled: { why: text(1024) },
+  agentHeartbeat: { input: oneOf<InputState>([...inputStates]) },
+  /** Ends a `task.exec`, after all output. One of the two fields is set. */
+  exited: { exitCode: optional(integer()), failure: optional(text(64 * 1024)) },
+  /** Ends a `task.attach` because the client has lost its permission. */
+  revoked: { reason: text(1024) },
 };
 
 export type ChannelMessages = MessagesOf<typeof channelMessages>;
@@ -92,6 +100,6 @@ export type AttachedAgentMessages = MessagesOf<typeof agentMessages>;
 export type AttachedAgentMessage = AttachedAgentMessages[keyof AttachedAgentMessages];
 export type ExecEnd = Omit<AttachedAgentMessages['exited'], 'type'>;
 
-/** Both throw BAD_REQUEST for anything else. */
-export const readFromClient = messageReader(clientMessages, {});
-export const readFromAgent = messageReader(agentMessages, {});
+/** Both readers throw BAD_REQUEST for an invalid message. */
+export const readFromClient = createMessageReader(clientMessages, {});
+export const readFromAgent = createMessageReader(agentMessages, {});

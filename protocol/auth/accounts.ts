@@ -1,4 +1,4 @@
-/** Which accounts an agent can run tasks as. An account is named by its name or its number. */
+/** The Unix accounts that an agent can run tasks as. An account is identified by name or by uid. */
 
 export interface Account {
   readonly name: string;
@@ -9,8 +9,15 @@ export function isRoot(account: string): boolean {
   return account === 'root' || Number(account) === 0;
 }
 
-/** `own`: of the agent, where it is known. Only root can become another; `wanted` undefined: any will do. */
-export function canRunAs(own: Account | undefined, wanted: string | undefined): boolean {
-  if (own === undefined || wanted === undefined) return true;
-  return own.uid === 0 || wanted === own.name || wanted === String(own.uid);
+/**
+ * Only root can switch accounts. Returns true if the agent's account is unknown or no account is
+ * required.
+ */
+export function canRunAs(agentAccount: Account | undefined, required: string | undefined): boolean {
+  if (agentAccount === undefined || required === undefined) return true;
+  return (
+    agentAccount.uid === 0 ||
+    required === agentAccount.name ||
+    required === String(agentAccount.uid)
+  );
 }

@@ -1,31 +1,35 @@
-/** Under which name a user logs in at NATS, and whose a login is. No schemas here: every command loads this file. */
+/**
+ * Maps between user names and NATS logins. This file loads no schemas, because every command
+ * imports it.
+ */
 import { LOCAL_USER } from './owners.ts';
 
-/** The same holds for NATS and for HTTP Basic. */
+/** Valid for both NATS and HTTP Basic authentication. */
 export interface Login {
   readonly user: string;
   readonly password: string;
 }
 
-/** The login of connections without credentials, where there are such. */
+/** The login of connections without credentials, if they are allowed. */
 export const ANONYMOUS = 'anonymous';
 
-const TAKEN_NAMES: readonly string[] = ['coord', 'master', 'agent', 'client', ANONYMOUS];
+const RESERVED_NAMES: readonly string[] = ['coord', 'master', 'agent', 'client', ANONYMOUS];
 
-/** His name; with a `~` before it where the cluster has a login of that name itself. */
-export function loginNameOf(owner: string): string {
-  return TAKEN_NAMES.includes(owner) ? `~${owner}` : owner;
+/** Returns the user name, prefixed with `~` if it collides with one of the cluster's own logins. */
+export function toLoginName(owner: string): string {
+  return RESERVED_NAMES.includes(owner) ? `~${owner}` : owner;
 }
 
 /**
- * Whom a login claims to be, by the form of the passwords that the cluster makes (actors/shared/auth/user-password.ts). Undefined
- * for any other: a role's, or one of somebody else's server.
+ * Returns the user that a login claims to be, if its password has the format that the cluster
+ * generates (actors/shared/auth/user-password.ts). Returns undefined for a role's login or one of
+ * an external NATS server.
  */
-export function claimedOwnerOf({ user, password }: Login): string | undefined {
+export function getClaimedOwner({ user, password }: Login): string | undefined {
   return /^u_[0-9a-f]{40}$/.test(password) ? user.replace(/^~/, '') : undefined;
 }
 
-/** On whose subjects a connection asks. */
-export function ownerOfLogin(login: Login | undefined): string {
-  return (login && claimedOwnerOf(login)) ?? LOCAL_USER;
+/** Returns the owner whose subjects a connection with this login uses. */
+export function getLoginOwner(login: Login | undefined): string {
+  return (login && getClaimedOwner(login)) ?? LOCAL_USER;
 }

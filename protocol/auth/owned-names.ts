@@ -1,13 +1,19 @@
-/** Every owner has names of his own for schedules and volumes: `nightly` is the caller's, `nightly@anna` is anna's. */
+/**
+ * Schedule and volume names are scoped by owner: `nightly` is the caller's own, and `nightly@anna`
+ * belongs to anna.
+ */
 import { LOCAL_USER } from './owners.ts';
 
-/** As `reader` calls it. Without one: as it is kept, so that what `local` has made before there were owners keeps its place. */
-export function ownedName(name: string, owner: string, reader: string = LOCAL_USER): string {
+/**
+ * Returns the name as `reader` sees it. Without `reader`, returns the stored form, in which
+ * `local`'s names are unqualified.
+ */
+export function qualifyName(name: string, owner: string, reader: string = LOCAL_USER): string {
   return owner === reader ? name : `${name}@${owner}`;
 }
 
-/** The way back. No name has an `@` of its own. */
-export function readOwnedName(
+/** The inverse of `qualifyName`. The name itself never contains `@`. */
+export function parseQualifiedName(
   text: string,
   reader: string = LOCAL_USER,
 ): { readonly name: string; readonly owner: string } {
@@ -17,8 +23,8 @@ export function readOwnedName(
     : { name: text.slice(0, at), owner: text.slice(at + 1) };
 }
 
-/** How what `reader` calls so is kept. */
-export function keptName(text: string, reader: string): string {
-  const { name, owner } = readOwnedName(text, reader);
-  return ownedName(name, owner);
+/** Converts a name as `reader` writes it to its stored form. */
+export function toStoredName(text: string, reader: string): string {
+  const { name, owner } = parseQualifiedName(text, reader);
+  return qualifyName(name, owner);
 }

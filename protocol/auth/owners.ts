@@ -1,39 +1,50 @@
-/** Owners: who asks, as subjects and inboxes name him. No schemas here: every command loads this file. */
+/**
+ * How subjects and inboxes encode the calling user. This file loads no schemas, because every
+ * command imports it.
+ */
 
-/** The account that started the cluster. The plain subjects are his, and he may do everything. */
+/**
+ * The account that started the cluster. It uses the unprefixed subjects and has all permissions.
+ */
 export const LOCAL_USER = 'local';
 
-/** What Unix accounts are called, those of directory services too; it is also the name of a znode. */
+/**
+ * Accepts Unix account names, including those of directory services. A user name is also a znode
+ * name.
+ */
 export const USER_NAME = /^[A-Za-z0-9_][A-Za-z0-9._@$-]{0,63}$/;
 
-/** One token of a subject: `ada.l` is `ada~2el`. Only ASCII is kept. */
-export function tokenOf(text: string): string {
-  return text.replace(/[^A-Za-z0-9_-]/g, (sign) => {
-    const code = sign.charCodeAt(0);
+/** Escapes text as one subject token: `ada.l` becomes `ada~2el`. Non-ASCII characters are lost. */
+export function escapeToken(text: string): string {
+  return text.replace(/[^A-Za-z0-9_-]/g, (character) => {
+    const code = character.charCodeAt(0);
     return `~${(code > 0x20 && code < 0x7f ? code : 0x3f).toString(16)}`;
   });
 }
 
-export function textOfToken(token: string): string {
+export function unescapeToken(token: string): string {
   if (!token.includes('~')) return token;
   return token.replace(/~([2-7][0-9a-f])/g, (_, code) =>
     String.fromCharCode(Number.parseInt(code, 16)),
   );
 }
 
-/** Below it only this owner may listen. */
-export function inboxPrefixOf(owner: string): string {
-  return owner === LOCAL_USER ? '_INBOX' : `_MZ_INBOX.user.${tokenOf(owner)}`;
+/** Returns the inbox prefix to which only this user may subscribe. */
+export function getInboxPrefix(owner: string): string {
+  return owner === LOCAL_USER ? '_INBOX' : `_MZ_INBOX.user.${escapeToken(owner)}`;
 }
 
 const ORIGIN_LENGTH_MAX = 64;
 
-/** A token for a reply subject, by which the caller says where he is: NATS does not tell that. */
-export function originToken(place: string): string {
-  return `from=${tokenOf(place.slice(0, ORIGIN_LENGTH_MAX))}`;
+/**
+ * Returns a reply subject token in which a client reports its location for the audit log; NATS does
+ * not provide it.
+ */
+export function originToken(origin: string): string {
+  return `from=${escapeToken(origin.slice(0, ORIGIN_LENGTH_MAX))}`;
 }
 
-export function originIn(reply: string | undefined): string | undefined {
+export function parseOrigin(reply: string | undefined): string | undefined {
   const token = /from=([\w~-]+)/.exec(reply ?? '')?.[1];
-  return token && textOfToken(token).slice(0, ORIGIN_LENGTH_MAX);
+  return token && unescapeToken(token).slice(0, ORIGIN_LENGTH_MAX);
 }

@@ -1,103 +1,205 @@
-/** People (public): users, what they are granted, and the audit of what they did. */
+/** Users, grants and the audit log (public API): `mz.user.<name>`. */
+
 import { z } from 'zod';
-import { roleName } from '../cluster/role-api.ts';
+import {
+  auditFrequent,
+  auditSettings,
+  defineEndpoint,
+  type EndpointReplies,
+  replyType,
+  requestSchemas,
+} from '../core/endpoint.ts';
 import { limits } from '../core/limits.ts';
-import { accountName } from '../tasks/spec/task-info.ts';
+import { canonicalRoleName } from '../resources/mesos-resources.ts';
+import { accountName } from './account-name.ts';
 import { LOCAL_USER, USER_NAME } from './owners.ts';
 
 /**
- * `submit`: tasks, schedules and frameworks in a role. `manage`: looks into and steers those of others in a role.
- * `operate`: everything. What is granted for a role holds below it too.
+ * `submit`: create tasks, schedules and frameworks in a role. `manage`: inspect and control those
+ * of other users in a role. `operate`: everything. A grant for a role also covers its descendants.
  */
-export const rights = ['submit', 'manage', 'operate'] as const;
-export type Right = (typeof rights)[number];
+export const permissions = ['submit', 'manage', 'operate'] as const;
+export type Permission = (typeof permissions)[number];
 
-/** The group that every user is in. */
+/** The group that contains every user. */
 export const EVERYBODY = 'everybody';
 
 const NAME_FORM =
-  'letters, digits, ".", "_", "@", "$" and "-", at most 64, the first no sign but "_"';
-const anyName = z.string().regex(USER_NAME, `the name of a user: ${NAME_FORM}`);
+  'at most 64 letters, digits, ".", "_", "@", "$" and "-", beginning with a letter, a digit or "_"';
+const anyName = z.string().regex(USER_NAME, `expected a user name: ${NAME_FORM}`);
 const userName = anyName.refine(
   (name) => name !== LOCAL_USER,
-  `another name: "${LOCAL_USER}" is the account that started the cluster`,
+  `"${LOCAL_USER}" is reserved for the account that started the cluster`,
 );
-const groupName = z.string().regex(USER_NAME, `the name of a group: ${NAME_FORM}`);
+const groupName = z.string().regex(USER_NAME, `expected a group name: ${NAME_FORM}`);
 
 const grant = z
   .strictObject({
     to: z
       .string()
-      .refine((to) => USER_NAME.test(to.replace(/^@/, '')), 'a user, or "@" and a group')
+      .refine(
+        (to) => USER_NAME.test(to.replace(/^@/, '')),
+        'expected a user name, or "@" and a group name',
+      )
       .describe(`A user, \`@group\`, or \`@${EVERYBODY}\``),
-    right: z.enum(rights),
-    role: roleName.optional().describe('With those below it; without it all roles'),
+    right: z.enum(permissions),
+    role: canonicalRoleName.optional().describe('Includes its descendants; default: all roles'),
   })
   .refine(({ right, role }) => right !== 'operate' || role === undefined, {
     path: ['role'],
-    message: 'none with "operate", which holds for the whole cluster: "manage" is for one role',
+    message: '"operate" applies to the whole cluster and takes no role; use "manage" for one role',
   });
 export type Grant = z.output<typeof grant>;
 
 /** Data of `/mesozoo/grants`. */
 export const grantsRecord = z.array(grant);
 
-/** Data of `/mesozoo/users/<name>`. Everybody may read it: it holds no secret. */
+/** Data of `/mesozoo/users/<name>`. It is world-readable and contains no secret. */
 export const userRecord = z.object({
-  /** Of Unix: his tasks run as it. */
+  /** The Unix account that the user's tasks run as. */
   account: z.string(),
   groups: z.array(z.string()),
-  /** His password is derived from it and the system's secret (actors/shared/auth/user-password.ts). */
+  /**
+   * The password is derived from this nonce and the system secret
+   * (actors/shared/auth/user-password.ts).
+   */
   nonce: z.string(),
   /** Hexadecimal. */
   passwordSha256: z.string(),
-  /** Follows from the grants: for those who do not read them. */
+  /** Derived from the grants, for readers that do not load them. */
   isOperator: z.boolean(),
   addedAtMs: z.number(),
-  /** He may do nothing, and is not let in again by his account alone. */
+  /**
+   * A tombstone: the user has no permissions, and local authentication does not add the user again.
+   */
   isRemoved: z.boolean().optional(),
 });
 export type UserRecord = z.output<typeof userRecord>;
 
-const limit = z.int().min(1).max(limits.listPage).default(100).describe('In a page, at most');
+const limit = z
+  .int()
+  .min(1)
+  .max(limits.listPage)
+  .default(100)
+  .describe('Maximum number of entries in a page');
 
-/** By the last token of the subject. Unknown fields are refused by name. */
-export const userRequests = {
-  add: z.strictObject({
-    name: userName.describe('Of one who is there already, what is given is changed'),
-    account: accountName.optional().describe('That his tasks run as; at first his name'),
-    groups: z.array(groupName).max(limits.groupsPerUser).optional(),
+export const userEndpoints = {
+  'user.add': defineEndpoint({
+    description: 'Adds a user, or changes the account and groups of an existing one.',
+    request: z.strictObject({
+      name: userName.describe('If the user exists, the given fields are updated'),
+      account: accountName
+        .optional()
+        .describe('The Unix account that the tasks run as; default: the user name'),
+      groups: z.array(groupName).max(limits.groupsPerUser).optional(),
+    }),
+    /** Includes the password if the user is new. */
+    reply: replyType<UserView & { readonly password?: string }>(),
+    permission: 'operator',
+    audit: auditSettings,
+    webUi: false,
   }),
-  remove: z.strictObject({ name: userName }),
-  list: z.strictObject({
-    after: z.string().optional().describe('The last name of the page before'),
-    limit,
+  'user.remove': defineEndpoint({
+    description: "Removes a user; the user's tasks keep running.",
+    request: z.strictObject({ name: userName }),
+    reply: replyType<{ readonly name: string }>(),
+    permission: 'operator',
+    audit: auditSettings,
+    webUi: false,
   }),
-  get: z.strictObject({ name: anyName.optional().describe('Without it the one who asks') }),
-  password: z.strictObject({
-    name: userName.optional().describe('Without it the one who asks'),
-    renew: z.boolean().default(false).describe('Makes another one: the former holds no more'),
+  'user.list': defineEndpoint({
+    description: 'Lists users, in pages.',
+    request: z.strictObject({
+      after: z.string().optional().describe('The last name of the previous page'),
+      limit,
+    }),
+    reply: replyType<{ readonly users: readonly UserView[]; readonly more: boolean }>(),
+    permission: 'user',
+    audit: 'none',
+    webUi: false,
   }),
-  grant,
-  revoke: grant,
-  grants: z.strictObject({}),
-  audit: z.strictObject({
-    who: z.string().optional().describe('Only of this user; who is no operator sees only his own'),
-    what: z.string().optional().describe('Only this request, or these: `task.kill`, `role`'),
-    sinceMs: z.number().optional(),
-    before: z.int().min(0).optional().describe('The last `id` of the page before'),
-    limit,
+  'user.get': defineEndpoint({
+    description: 'Returns a user with all applicable grants.',
+    request: z.strictObject({ name: anyName.optional().describe('Default: the caller') }),
+    reply: replyType<UserView>(),
+    permission: 'user',
+    audit: 'none',
+    webUi: true,
   }),
-} as const;
+  'user.password': defineEndpoint({
+    description: "Returns or renews a user's password for NATS and HTTP.",
+    request: z.strictObject({
+      name: userName.optional().describe('Default: the caller'),
+      renew: z
+        .boolean()
+        .default(false)
+        .describe('Generate a new password and invalidate the old one'),
+    }),
+    reply: replyType<{ readonly name: string; readonly password: string }>(),
+    permission: ({ name }, user) => ((name ?? user) === user ? undefined : { right: 'operate' }),
+    audit: ({ renew }, { name }) => auditFrequent(`${name ?? ''}${renew ? ' renew' : ''}`),
+    webUi: false,
+  }),
+  'user.grant': defineEndpoint({
+    description: 'Grants a permission to a user or a group.',
+    request: grant,
+    /** `notes` are warnings about effects that the caller may not expect. */
+    reply: replyType<Grant & { readonly notes: readonly string[] }>(),
+    permission: 'operator',
+    audit: auditSettings,
+    webUi: false,
+  }),
+  'user.revoke': defineEndpoint({
+    description: 'Revokes a grant.',
+    request: grant,
+    reply: replyType<Grant & { readonly notes: readonly string[] }>(),
+    permission: 'operator',
+    audit: auditSettings,
+    webUi: false,
+  }),
+  'user.grants': defineEndpoint({
+    description: 'Lists all grants.',
+    request: z.strictObject({}),
+    reply: replyType<{ readonly grants: readonly Grant[] }>(),
+    permission: 'user',
+    audit: 'none',
+    webUi: false,
+  }),
+  'user.audit': defineEndpoint({
+    description: 'Returns the audit log in pages, newest first.',
+    request: z.strictObject({
+      user: z
+        .string()
+        .optional()
+        .describe('Only entries of this user; non-operators see only their own'),
+      action: z
+        .string()
+        .optional()
+        .describe('Only this request or group of requests: `task.kill`, `role`'),
+      sinceMs: z.number().optional(),
+      before: z.int().min(0).optional().describe('The last `id` of the previous page'),
+      limit,
+    }),
+    /** The newest first. */
+    reply: replyType<{ readonly entries: readonly AuditEntry[]; readonly more: boolean }>(),
+    permission: ({ user }, caller) =>
+      (user ?? caller) === caller ? undefined : { right: 'operate' },
+    audit: 'none',
+    webUi: false,
+  }),
+};
+
+export const userRequests = requestSchemas(userEndpoints);
+export type UserReplies = EndpointReplies<typeof userEndpoints>;
 export type UserRequestName = keyof typeof userRequests;
 
 export interface UserView {
   readonly name: string;
-  /** Missing for `local` where that is root. */
+  /** Missing for `local` if its account is root. */
   readonly account?: string;
   readonly groups: readonly string[];
   readonly isOperator: boolean;
-  /** Those that hold for him, his groups' too. */
+  /** The grants that apply to the user, directly or through a group. */
   readonly grants: readonly Grant[];
 }
 
@@ -105,52 +207,54 @@ export interface UserView {
 export interface AuditEntry {
   readonly id: number;
   readonly atMs: number;
-  readonly who: string;
-  /** `HTTP 10.0.0.7`; `NATS`, with the place that the client has named. */
+  readonly user: string;
+  /** `HTTP 10.0.0.7`, or `NATS` with the location that the client reported. */
   readonly from: string;
-  /** The subject without the cluster's name, or the call over HTTP. */
-  readonly what: string;
-  /** What it concerned; of many the first ones. */
+  /** The subject without the cluster name, or the HTTP call. */
+  readonly action: string;
+  /** The objects of the action; only the first few for an aggregated entry. */
   readonly targets: readonly string[];
-  /** What people do often is summed up by the minute. */
+  /** The number of events in this entry. Frequent actions are aggregated per minute. */
   readonly count: number;
-  /** Why it was not allowed. */
-  readonly refused?: string;
+  /** The reason, if the request was denied. */
+  readonly denied?: string;
 }
 
-export interface UserReplies {
-  /** With the password where he is new. */
-  add: UserView & { readonly password?: string };
-  remove: { readonly name: string };
-  list: { readonly users: readonly UserView[]; readonly more: boolean };
-  get: UserView;
-  password: { readonly name: string; readonly password: string };
-  /** `notes`: what one may not expect, in words. */
-  grant: Grant & { readonly notes: readonly string[] };
-  revoke: Grant & { readonly notes: readonly string[] };
-  grants: { readonly grants: readonly Grant[] };
-  /** The newest first. */
-  audit: { readonly entries: readonly AuditEntry[]; readonly more: boolean };
-}
-
-/** Who was let into a task, and by which right. */
-export interface Visitor {
+/**
+ * The user of an exec or attach session or a file grant, and the basis of that access. Agents
+ * re-authorize it periodically.
+ */
+export interface SessionUser {
   readonly name: string;
-  /** Of his password at that time. */
-  readonly passwordMark?: string | undefined;
-  /** Otherwise he reaches only what is his own. */
+  /** The version of the user's password when access was granted. */
+  readonly credentialVersion?: string | undefined;
+  /** If false, the user has access only as the task's owner. */
   readonly asOperator: boolean;
 }
 
-/** Of an agent, about somebody at its HTTP port. Without a hash he has shown a password of its credentials file. */
+/**
+ * An agent's request to authenticate an HTTP client. Without a hash, the client has already matched
+ * the agent's credentials file.
+ */
 export const agentLoginRequest = z.strictObject({
   name: z.string().max(256),
   passwordSha256: z.string().length(64).optional(),
 });
-/** Without `owner` he is nobody. */
+/** Authentication failed if `owner` is missing. */
 export type AgentLoginReply = {
   readonly owner?: string;
   readonly grants?: readonly Grant[];
-  /** Another with each password of a user; tells nothing of it. */
-  readonly passwordMark?: string | undefined;
+  /** Changes with the user's password, and reveals nothing about it. */
+  readonly credentialVersion?: string | undefined;
+};
+
+export const agentLoginEndpoints = {
+  'agent.ask.login': defineEndpoint({
+    description: "Authenticates a client of an agent's HTTP port and returns its grants.",
+    request: agentLoginRequest,
+    reply: replyType<AgentLoginReply>(),
+    permission: 'agent',
+    audit: 'none',
+    webUi: false,
+  }),
 };

@@ -1,7 +1,13 @@
+/** Cluster state and metrics (public API): `mz.cluster.state` and `mz.metrics.get`. */
+import { z } from 'zod';
+import { defineEndpoint, replyType } from '../core/endpoint.ts';
 import type { Resources } from '../resources/resources.ts';
 import type { TaskState } from '../tasks/task-states.ts';
 
-/** An operator wants nothing to run there. Wall times: since when, and when what still runs is killed. */
+/**
+ * A drain in progress. Wall-clock times of its start, and of the deadline at which remaining tasks
+ * are killed.
+ */
 export interface DrainView {
   readonly sinceMs: number;
   readonly untilMs?: number;
@@ -22,9 +28,9 @@ export interface FrameworkView {
   readonly owner: string;
   readonly frameworkId: string;
   readonly name: string;
-  /** Of its chart. */
+  /** The state of the framework's statechart. */
   readonly state: string;
-  /** Launched, and their end not acknowledged. */
+  /** Launched tasks whose terminal update has not been acknowledged. */
   readonly tasks: number;
   readonly offers: number;
   readonly allocated: Resources;
@@ -34,9 +40,9 @@ export interface ClusterState {
   readonly leader: { readonly masterId: string; readonly epoch: number; readonly since: number };
   readonly agents: readonly AgentView[];
   readonly frameworks: readonly FrameworkView[];
-  /** What an operator should see to. */
+  /** Conditions that need an operator's attention. */
   readonly warnings?: readonly string[];
-  /** Of the task requests. */
+  /** Submitted tasks by state. */
   readonly tasks: Readonly<Record<TaskState, number>>;
   readonly coords: readonly {
     readonly id: number;
@@ -46,32 +52,41 @@ export interface ClusterState {
     readonly zxid: number;
   }[];
 }
-/** By name of the resource; those beyond the first three where there are any. Null is 0 ÷ 0, here and below. */
+/**
+ * Ratios by resource name. Resources other than the first three appear only if the cluster has
+ * them. Null means 0 ÷ 0, here and below.
+ */
 export interface ResourceShares {
   readonly cpus: number | null;
   readonly mem: number | null;
   readonly disk: number | null;
   readonly [name: string]: number | null;
 }
-/** Of all, or of one role with those below it: at present, or on average over some time. */
+/**
+ * The ratios of the cluster, or of one role including its descendants: current, or averaged over a
+ * window.
+ */
 export interface Ratios {
-  /** RAR: held by tasks ÷ total of the agents that can be reached. */
+  /** RAR: allocated to tasks ÷ total of the reachable agents. */
   readonly resourceAllocationRatio: ResourceShares;
-  /** On offer ÷ the same total. */
+  /** Offered ÷ the same total. */
   readonly resourceOfferedRatio: ResourceShares;
-  /** Reserved for roles, and neither held nor offered. */
+  /** Reserved for roles but neither allocated nor offered ÷ the same total. */
   readonly resourceReservedRatio: ResourceShares;
   /** RU: used ÷ the same total, as the agents measure it. */
   readonly resourceUtilization: { readonly cpus: number | null; readonly mem: number | null };
-  /** TSD of the task requests: run time ÷ time from submission to end, and the mean time from submission to start. */
+  /**
+   * TSD of submitted tasks: run time ÷ time from submission to end, and the mean time from
+   * submission to start.
+   */
   readonly taskSchedulingDelay: {
     readonly ratio: number | null;
     readonly secondsMean: number | null;
   };
-  /** TSR of the task requests: finished ÷ ended. */
+  /** TSR of submitted tasks: finished ÷ ended. */
   readonly taskSuccessRate: number | null;
 }
-/** What counts tasks is at first of all that the tree still has. */
+/** The top-level task ratios cover all tasks that are still stored in znodes. */
 export interface RatiosOverTime extends Ratios {
   readonly lastMinute: Ratios;
   readonly lastHour: Ratios;
@@ -82,7 +97,7 @@ export interface Metrics extends RatiosOverTime {
     readonly secondsP99: number | null;
   };
   readonly counters: Readonly<Record<string, number>>;
-  /** Of the task requests, each queue for itself. */
+  /** Submitted tasks, per queue. */
   readonly queues: Readonly<
     Record<
       string,
@@ -96,8 +111,31 @@ export interface Metrics extends RatiosOverTime {
       }
     >
   >;
-  /** Each with those below it. */
+  /** Each role includes its descendants. */
   readonly roles: Readonly<Record<string, RatiosOverTime>>;
-  /** How many roles are left out, since they hold least and there are too many. */
+  /**
+   * The number of roles omitted because of `limits.rolesInMetrics`; those with the smallest
+   * allocations are omitted.
+   */
   readonly rolesLeftOut: number;
 }
+
+export const clusterEndpoints = {
+  'cluster.state': defineEndpoint({
+    description: 'Returns the agents, frameworks, leading master, coords and task counts.',
+    request: z.strictObject({}),
+    reply: replyType<ClusterState>(),
+    permission: 'user',
+    audit: 'none',
+    webUi: false,
+  }),
+  'metrics.get': defineEndpoint({
+    description:
+      'Returns allocation ratio (RAR), scheduling delay (TSD), utilization (RU), success rate (TSR) and counters.',
+    request: z.strictObject({}),
+    reply: replyType<Metrics>(),
+    permission: 'user',
+    audit: 'none',
+    webUi: true,
+  }),
+};

@@ -1,28 +1,35 @@
 /**
- * Inspection of statecharts as NATS clients ask for it (public): a request on `mz.inspect.start` is a lease, and while
- * it lasts every actor that it names is told of on `mz.inspect.<kind>.<id>`.
+ * Statechart inspection (public API). A request on `mz.inspect.start` takes a lease. While it
+ * lasts, the events of the selected actors are published on `mz.inspect.<kind>.<id>`.
  *
- * What is published has the form of `@statelyai/inspect` (`StatelyInspectionEvent` in its typings), in JSON, with some
- * fields more that are named here. A test holds the two together.
+ * Events are JSON in the format of `@statelyai/inspect` (`StatelyInspectionEvent`), with the
+ * additional fields defined here. A test checks that the two stay compatible.
  */
 import { z } from 'zod';
 
 export const actorKinds = [
   'coordinator',
+  'quiescence',
   'master',
   'agent',
+  'agent-status',
   'framework',
   'launch',
   'task',
   'attempt',
   'health',
   'executor',
+  'session',
+  'contender',
+  'host',
+  'child',
 ] as const;
 export type ActorKind = (typeof actorKinds)[number];
 
 /**
- * `full`: definition and context at the beginning, then each event with its payload and each snapshot.
- * `list`: no definition, no payloads and no contexts; each change tells state, status and since when.
+ * `full`: the definition and context first, then every event with its payload and every snapshot.
+ * `list`: no definitions, payloads or contexts; each change reports only state, status and entry
+ * time.
  */
 export const inspectionDetails = ['list', 'full'] as const;
 export type InspectionDetail = (typeof inspectionDetails)[number];
@@ -32,14 +39,14 @@ const ID_MAX = 512;
 
 export const inspectStart = z
   .strictObject({
-    /** Without one, actors of every kind. */
+    /** Default: all kinds. */
     kind: z.enum(actorKinds).optional(),
-    /** One actor of the kind; it need not be there yet. */
+    /** One actor of that kind. It need not exist yet. */
     id: z.string().min(1).max(ID_MAX).optional(),
     detail: z.enum(inspectionDetails).default('full'),
     /**
-     * Chosen by the listener. The same word again renews the lease without a new beginning; without one each request
-     * begins with every actor again.
+     * An id chosen by the subscriber. Repeating it renews the lease without resending the initial
+     * snapshots; a request without one always resends them.
      */
     lease: z
       .string()
@@ -47,17 +54,17 @@ export const inspectStart = z
       .optional(),
   })
   .refine((request) => request.id === undefined || request.kind !== undefined, {
-    message: 'an id needs its kind, for example {"kind":"master","id":"master-1"}',
+    message: '"id" requires "kind", for example {"kind":"master","id":"master-1"}',
   });
 export type InspectStart = z.output<typeof inspectStart>;
 export type InspectStartInput = z.input<typeof inspectStart>;
 
-/** What a listener looks at: `master` is a kind, `master.master-1` one actor. Undefined for what is neither. */
-export interface Inspected {
+/** The target of an inspection: `master` selects a kind, `master.master-1` one actor. */
+export interface InspectionTarget {
   readonly kind: ActorKind;
   readonly id?: string | undefined;
 }
-export function readInspected(text: string): Inspected | undefined {
+export function parseInspectionTarget(text: string): InspectionTarget | undefined {
   const dot = text.indexOf('.');
   const kind = actorKinds.find((each) => each === (dot < 0 ? text : text.slice(0, dot)));
   const id = dot < 0 ? undefined : text.slice(dot + 1);
@@ -65,26 +72,15 @@ export function readInspected(text: string): Inspected | undefined {
   return { kind, id };
 }
 
-/** Every process that hosts actors answers, also one that has none of those. */
-export interface InspectStartReply {
-  /** For example `master-1`: as in `process` of what it publishes. */
-  readonly process: string;
-  /** Another one after each start of the process: what its former run told of is gone. */
-  readonly run: string;
-  readonly leaseMs: number;
-  /** How many actors of this process the lease is for, at the moment; none while it rests after a fault of its own. */
-  readonly actors: number;
-}
-
 export interface InspectedSnapshot {
-  /** `done`: it has ended by itself; `stopped`: it is gone. */
+  /** `done`: reached a final state; `stopped`: was removed. */
   readonly status: 'active' | 'done' | 'error' | 'stopped';
-  /** A state's name, or names of inner states by outer ones. */
+  /** A state name, or a map from parent states to their child states. */
   readonly value: unknown;
   readonly context?: unknown;
   readonly tags?: readonly string[];
   readonly output?: unknown;
-  /** Ours: wall time in milliseconds at which the state was entered. */
+  /** Extension: the wall-clock time in milliseconds at which the state was entered. */
   readonly since: number;
 }
 
@@ -94,13 +90,15 @@ interface InspectionEventBase {
   readonly rootId: string;
   /** Milliseconds since 1970, in decimal digits. */
   readonly createdAt: string;
-  /** Of this event: `<run of the process>-<number>`, unique, and growing within the run. See `runOfEvent`. */
+  /**
+   * `<run of the process>-<number>`: unique, and increasing within the run. See `parseEventRun`.
+   */
   readonly id: string;
-  /** Of `@statelyai/inspect`. */
+  /** The version of `@statelyai/inspect`. */
   readonly _version: string;
-  // What follows is ours.
+  // The remaining fields are extensions.
   readonly process: string;
-  /** Values were left out: the event would have been larger than a message. */
+  /** Values were omitted because the event would not fit into a message. */
   readonly cut?: true;
 }
 
@@ -108,10 +106,13 @@ export interface ActorEvent extends InspectionEventBase {
   readonly type: '@xstate.actor';
   readonly name: string;
   readonly snapshot: InspectedSnapshot;
-  /** The machine's configuration as JSON text; in full detail. */
+  /** The statechart's configuration as JSON text. Only with the detail `full`. */
   readonly definition: string | undefined;
   readonly parentId: string | undefined;
-  /** So many events of this process were lost before: it was quicker than it could be told of. */
+  /**
+   * The number of earlier events that this process dropped because it could not publish them fast
+   * enough.
+   */
   readonly dropped?: number;
 }
 
@@ -119,13 +120,13 @@ export interface EventEvent extends InspectionEventBase {
   readonly type: '@xstate.event';
   readonly event: InspectedEvent;
   readonly sourceId: string | undefined;
-  /** Where a delay of the chart has passed: its name. */
+  /** The name of the delay, if the event comes from a delayed transition. */
   readonly delay?: string;
 }
 
 export interface SnapshotEvent extends InspectionEventBase {
   readonly type: '@xstate.snapshot';
-  /** In `list` detail its type alone. */
+  /** Only its type with the detail `list`. */
   readonly event: InspectedEvent;
   readonly snapshot: InspectedSnapshot;
   readonly delay?: string;
@@ -138,7 +139,7 @@ export interface InspectedEvent {
 
 export type InspectionEvent = ActorEvent | EventEvent | SnapshotEvent;
 
-const happened = z.looseObject({ type: z.string() });
+const chartEvent = z.looseObject({ type: z.string() });
 const common = {
   sessionId: z.string(),
   process: z.string(),
@@ -150,15 +151,15 @@ const snapshot = z.looseObject({
   value: z.union([z.string(), z.record(z.string(), z.unknown())]),
   since: z.number(),
 });
-/** What a listener relies on in a message from elsewhere; the rest is shown as it is. */
-export const inspectionEventForm = z.discriminatedUnion('type', [
+/** Validates the fields that a subscriber relies on. Other fields pass through unchanged. */
+export const inspectionEventSchema = z.discriminatedUnion('type', [
   z.looseObject({ type: z.literal('@xstate.actor'), ...common, snapshot }),
-  z.looseObject({ type: z.literal('@xstate.event'), ...common, event: happened }),
-  z.looseObject({ type: z.literal('@xstate.snapshot'), ...common, event: happened, snapshot }),
+  z.looseObject({ type: z.literal('@xstate.event'), ...common, event: chartEvent }),
+  z.looseObject({ type: z.literal('@xstate.snapshot'), ...common, event: chartEvent, snapshot }),
 ]);
 
-/** The run of the process that has published it; undefined where the id does not say. */
-export function runOfEvent({ id }: Pick<InspectionEvent, 'id'>): string | undefined {
+/** Returns the run id of the publishing process, or undefined if the event id has none. */
+export function parseEventRun({ id }: Pick<InspectionEvent, 'id'>): string | undefined {
   const end = id.lastIndexOf('-');
   return end < 0 ? undefined : id.slice(0, end);
 }

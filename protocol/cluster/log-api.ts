@@ -1,4 +1,7 @@
-/** How much running processes log (public): `mz.log.level`. Each process that is meant answers. */
+/**
+ * Reads or changes the log level of running processes (public API): `mz.log.level`. Every matching
+ * process replies.
+ */
 import { z } from 'zod';
 
 export const logLevels = ['debug', 'info', 'warn', 'error', 'fatal', 'silent'] as const;
@@ -10,19 +13,24 @@ export const logLevelRequest = z.strictObject({
     .min(1)
     .max(256)
     .optional()
-    .describe('A name, `agent-1`, or a kind: `coord`, `master`, `agent`; without it all'),
+    .describe('A process name (`agent-1`) or kind (`coord`, `master`, `agent`); default: all'),
   level: z
     .enum([...logLevels, 'reset'])
     .optional()
-    .describe('Without it nothing changes; `reset` is the level that it was started with'),
-  durationSeconds: z.number().gt(0).max(86_400).default(600).describe('Then it is reset'),
+    .describe('Omit to only read the level; `reset` restores the startup level'),
+  durationSeconds: z
+    .number()
+    .gt(0)
+    .max(86_400)
+    .default(600)
+    .describe('The level is reset after this time'),
 });
 export type LogLevelRequest = z.output<typeof logLevelRequest>;
 
 export interface LogLevelReply {
   readonly process: string;
   readonly level: LogLevel;
-  /** That it was started with, and returns to after `secondsLeft`. */
+  /** The startup level, which is restored after `secondsLeft`. */
   readonly usualLevel: LogLevel;
   readonly secondsLeft?: number;
 }

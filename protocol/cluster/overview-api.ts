@@ -1,14 +1,20 @@
 /**
- * The cluster at a glance (public): `mz.cluster.overview`, `search`, `frameworks` and `quorum`. Everybody may ask, and no
- * answer grows with the cluster. Times are milliseconds since 1970. Unknown fields are refused by name.
+ * Cluster summaries (public API): `mz.cluster.overview`, `search`, `frameworks` and `quorum`. The
+ * size of a reply does not grow with the cluster. Times are milliseconds since 1970.
  */
 import { z } from 'zod';
-import type { AgentEntry, AgentState } from '../agents/agent-api.ts';
+import {
+  defineEndpoint,
+  type EndpointReplies,
+  replyType,
+  requestSchemas,
+} from '../core/endpoint.ts';
 import { limits } from '../core/limits.ts';
+import type { AgentEntry, AgentState } from './agent-api.ts';
 import type { ClusterState, Ratios } from './cluster-api.ts';
 import type { Amounts } from './role-api.ts';
 
-/** What needs a look first. */
+/** In sort order: states that need attention come first. */
 export const agentStates: readonly AgentState[] = [
   'unreachable',
   'registering',
@@ -18,68 +24,120 @@ export const agentStates: readonly AgentState[] = [
   'gone',
 ];
 
-/** By the last token of the subject. */
-export const overviewRequests = {
-  overview: z.strictObject({}),
-  search: z.strictObject({
-    search: z
-      .string()
-      .max(limits.searchCharacters)
-      .default('')
-      .describe('Words that all are a part of the id, the host name or an attribute (`rack=r1`)'),
-    agentId: z.string().max(128).optional().describe('Only this one'),
-    states: z.array(z.enum(agentStates)).max(agentStates.length).optional().describe('Only these'),
-    sort: z
-      .enum(['state', 'name', 'cpus', 'mem', 'gpus', 'tasks'])
-      .default('state')
-      .describe('What needs a look, A, or the fullest comes first'),
-    offset: z.int().min(0).default(0).describe('The first that is told, from 0'),
-    limit: z.int().min(0).max(limits.listPage).default(100).describe('Agents, at most'),
+export const overviewEndpoints = {
+  'cluster.overview': defineEndpoint({
+    description: 'Returns cluster utilization, alerts, and per-minute statistics of the last hour.',
+    request: z.strictObject({}),
+    reply: replyType<Overview>(),
+    permission: 'user',
+    audit: 'none',
+    webUi: true,
   }),
-  frameworks: z.strictObject({
-    frameworkId: z.string().max(256).optional().describe('Only this one, with offers and tasks'),
-    after: z.string().max(256).optional().describe('The last id of the page before'),
-    limit: z
-      .int()
-      .min(1)
-      .max(limits.listPage)
-      .default(100)
-      .describe('Frameworks in a page, or offers and tasks of the one, at most'),
+  'cluster.search': defineEndpoint({
+    description: 'Searches, counts and sorts agents, with their allocated and used resources.',
+    request: z.strictObject({
+      search: z
+        .string()
+        .max(limits.searchCharacters)
+        .default('')
+        .describe(
+          'Terms that must each occur in the id, the host name or an attribute (`rack=r1`)',
+        ),
+      agentId: z.string().max(128).optional().describe('Only this agent'),
+      states: z
+        .array(z.enum(agentStates))
+        .max(agentStates.length)
+        .optional()
+        .describe('Only these'),
+      sort: z
+        .enum(['state', 'name', 'cpus', 'mem', 'gpus', 'tasks'])
+        .default('state')
+        .describe('Sorts agents that need attention first, by name, or the most allocated first'),
+      offset: z.int().min(0).default(0).describe('Index of the first agent to return, from 0'),
+      limit: z.int().min(0).max(limits.listPage).default(100).describe('Maximum number of agents'),
+    }),
+    /** `counts` ignores the `states` filter. */
+    reply: replyType<{ counts: AgentCounts; found: number; agents: readonly AgentRow[] }>(),
+    permission: 'user',
+    audit: 'none',
+    webUi: true,
   }),
-  quorum: z.strictObject({}),
-} as const;
+  'cluster.frameworks': defineEndpoint({
+    description: 'Lists frameworks in pages, or returns one with its offers and tasks.',
+    request: z.strictObject({
+      frameworkId: z
+        .string()
+        .max(256)
+        .optional()
+        .describe('Only this framework, with its offers and tasks'),
+      after: z.string().max(256).optional().describe('The last id of the previous page'),
+      limit: z
+        .int()
+        .min(1)
+        .max(limits.listPage)
+        .default(100)
+        .describe('Maximum number of frameworks, or of offers and tasks of a single framework'),
+    }),
+    reply: replyType<{
+      frameworks: readonly FrameworkRow[];
+      more: boolean;
+      details?: FrameworkDetails;
+    }>(),
+    permission: 'user',
+    audit: 'none',
+    webUi: true,
+  }),
+  'cluster.quorum': defineEndpoint({
+    description: 'Returns the leading master and the status of each coord.',
+    request: z.strictObject({}),
+    /** `coords` lists only the coords that replied. */
+    reply: replyType<Pick<ClusterState, 'leader' | 'coords'>>(),
+    permission: 'user',
+    audit: 'none',
+    webUi: true,
+  }),
+};
+
+export const overviewRequests = requestSchemas(overviewEndpoints);
+export type OverviewReplies = EndpointReplies<typeof overviewEndpoints>;
 export type OverviewRequestName = keyof typeof overviewRequests;
 
-/** `held`: by tasks and offers. `used`: as measured, of cpus and mem. */
-export interface Fill {
+/** `held`: allocated to tasks and offers. `used`: measured usage of cpus and mem. */
+export interface ResourceSummary {
   readonly total: Amounts;
-  readonly held: Amounts;
+  readonly allocated: Amounts;
   readonly used: Amounts;
 }
 
-export interface AgentLine
-  extends Fill,
+export interface AgentRow
+  extends ResourceSummary,
     Pick<AgentEntry, 'agentId' | 'hostname' | 'state' | 'attributes' | 'attempts'>,
     Pick<AgentEntry, 'drain' | 'goneSinceMs' | 'reserved'> {
   readonly registeredAtMs?: number | undefined;
-  /** Of one that is unreachable: when it was last heard, and from when on its tasks are lost. */
-  readonly silence?: {
+  /**
+   * For an unreachable agent: the time of its last heartbeat, and the time at which its tasks will
+   * be declared lost.
+   */
+  readonly unreachable?: {
     readonly sinceMs?: number | undefined;
     readonly untilMs?: number | undefined;
   };
 }
 
-/** One agent, or one of many that are about as full. Parts of what it has, from 0 to 1. */
+/**
+ * One agent, or a sample of many with a similar allocation. Values are fractions of its capacity,
+ * from 0 to 1.
+ */
 export interface Column {
   readonly agentId?: string;
   readonly state?: AgentState;
-  readonly held: number;
+  readonly allocated: number;
   readonly used: number;
 }
 
 export interface Minute extends Ratios {
   readonly atMs: number;
-  /** Task requests that have ended in it. */
+  /** Submitted tasks that ended in this minute. */
   readonly finished: number;
   readonly failed: number;
 }
@@ -88,40 +146,45 @@ export type AgentCounts = Readonly<Partial<Record<AgentState, number>>>;
 
 export interface Overview {
   readonly agents: AgentCounts;
-  /** Of the agents that can be reached, together. */
-  readonly fill: Fill;
+  /** The sum over all reachable agents. */
+  readonly resources: ResourceSummary;
   /**
-   * For cpus, mem and gpus. Of up to `limits.overviewColumns` agents one each, by name, null where it has none of that;
-   * of more so many, the fullest first.
+   * For cpus, mem and gpus. Up to `limits.overviewColumns` agents: one column per agent, by name,
+   * null if it lacks the resource. With more agents: that many samples, the most allocated first.
    */
   readonly columns: Readonly<Record<string, readonly (Column | null)[]>>;
-  /** The first of those that are unreachable or draining. */
-  readonly unusual: readonly AgentLine[];
-  /** The last of those that fell silent and were given up under this leader. */
-  readonly vanished: readonly { agentId: string; hostname: string; heardAtMs: number }[];
-  /** The first of the requests that none of the agents could take even if it were empty, each with how many are like it. */
-  readonly stuck: readonly {
+  /** The first few unreachable or draining agents. */
+  readonly unavailableAgents: readonly AgentRow[];
+  /** The most recent agents that this leader removed because they were unreachable. */
+  readonly removedAgents: readonly { agentId: string; hostname: string; lastHeartbeatMs: number }[];
+  /**
+   * The first few requests that would not fit on any agent even if it were empty, each with the
+   * number of equivalent requests.
+   */
+  readonly unschedulable: readonly {
     readonly frameworkId: string;
-    /** Where it is a task request. */
+    /** Set if the request belongs to a submitted task. */
     readonly taskId?: string | undefined;
     readonly role: string;
     readonly resources: Amounts;
     readonly count: number;
   }[];
-  /** The first of the frameworks that have tasks, and are not connected. */
-  readonly absent: readonly FrameworkLine[];
+  /** The first few disconnected frameworks that still have tasks. */
+  readonly disconnectedFrameworks: readonly FrameworkRow[];
   readonly warnings: readonly string[];
-  /** The last hour, the oldest first; the last has only begun. Null in it is not known, or 0 ÷ 0. */
+  /**
+   * The last hour, oldest first; the last minute is incomplete. Null values are unknown, or 0 ÷ 0.
+   */
   readonly minutes: readonly Minute[];
 }
 
-export interface FrameworkLine {
+export interface FrameworkRow {
   readonly frameworkId: string;
   readonly name: string;
   readonly owner: string;
-  /** Of its chart: `subscribed.active`. */
+  /** The state of the framework's statechart, such as `subscribed.active`. */
   readonly state: string;
-  /** It runs the task requests. */
+  /** True for the framework that runs submitted tasks. */
   readonly isBundled: boolean;
   readonly roles: readonly string[];
   readonly subscribedAtMs: number;
@@ -129,12 +192,12 @@ export interface FrameworkLine {
   readonly tasks: number;
   readonly requests: number;
   readonly offers: number;
-  /** By its tasks and offers. */
-  readonly held: Amounts;
+  /** Resources allocated to its tasks and offers. */
+  readonly allocated: Amounts;
 }
 
 export interface FrameworkDetails {
-  /** That it has not answered, the oldest first. */
+  /** Outstanding offers, oldest first. */
   readonly offers: readonly (Placed & { readonly offerId: string })[];
   readonly tasks: readonly (Placed & {
     readonly taskId: string;
@@ -149,13 +212,4 @@ interface Placed {
   readonly role: string;
   readonly resources: Amounts;
   readonly sinceMs: number;
-}
-
-export interface OverviewReplies {
-  overview: Overview;
-  /** `counts`: of those for which all but `states` holds. */
-  search: { counts: AgentCounts; found: number; agents: readonly AgentLine[] };
-  frameworks: { frameworks: readonly FrameworkLine[]; more: boolean; details?: FrameworkDetails };
-  /** Of the coords those that have answered. */
-  quorum: Pick<ClusterState, 'leader' | 'coords'>;
 }

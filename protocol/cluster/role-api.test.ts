@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { problemOf } from '../core/problem.ts';
+import { toValidationError } from '../core/validation.ts';
 import { policyRequests, roleRequests } from './role-api.ts';
 
-test('a role is set by what is given; null takes a setting away', () => {
+test('role.set accepts the given fields, and null to reset a setting', () => {
   const given = {
     role: 'team/a',
     weight: 2,
@@ -13,7 +13,7 @@ test('a role is set by what is given; null takes a setting away', () => {
   expect(roleRequests.set.parse(given)).toEqual({
     role: 'team/a',
     weight: 2,
-    guarantee: { part: 0.25 },
+    guarantee: { fraction: 0.25 },
     maximum: { amounts: { cpus: 4000 } },
     tasksMax: null,
     force: false,
@@ -30,7 +30,7 @@ test.each([
   [{ role: 'a/../b' }, /"role" is not valid: no part of a role is "\." or "\.\."/],
   [{ role: 'a/a' }, /"role" is not valid: the role "a" would lie under itself/],
   [{ role: 'x/a/b/a' }, /"role" is not valid: the role "a" would lie under itself/],
-  // A legal role for a framework, and no legal path of a znode: it would end the leadership that writes it.
+  // Valid as a framework's role but not as a znode path: writing it would end the leadership.
   [{ role: '😀' }, /"role" is not valid: the path has the character U\+d83d/],
   [{ role: 'a', weight: 0 }, weight],
   [{ role: 'a', weight: -1 }, weight],
@@ -51,9 +51,9 @@ test.each([
     { role: 'a', maximum: 'cpu=4' },
     /"maximum" is not valid: there is no resource "cpu": write "cpus"/,
   ],
-])('%j is refused', (request, message) => {
+])('%j is rejected', (request, message) => {
   const { error } = roleRequests.set.safeParse(request);
-  expect(problemOf(error!, request).message).toMatch(message);
+  expect(toValidationError(error!, request).message).toMatch(message);
 });
 
 test.each([
@@ -63,7 +63,7 @@ test.each([
   ],
   [{}, /"policy" is missing: expected one of fcfs, lrf, capacity, drf/],
   [{ policy: 'drf', strict: true }, /"strict" is not valid: only fcfs can be strict/],
-])('the policy %j is refused', (request, message) => {
+])('the policy %j is rejected', (request, message) => {
   const { error } = policyRequests.set.safeParse(request);
-  expect(problemOf(error!, request).message).toMatch(message);
+  expect(toValidationError(error!, request).message).toMatch(message);
 });

@@ -1,12 +1,17 @@
-/**
- * What operators ask about roles and the policy (public): `mz.role.<name>` and `mz.policy.<name>`. Unknown fields are
- * refused by name.
- */
+/** Roles and the scheduling policy (public API): `mz.role.<name>` and `mz.policy.<name>`. */
+
 import { z } from 'zod';
+import {
+  auditSettings,
+  defineEndpoint,
+  type EndpointReplies,
+  replyType,
+  requestSchemas,
+} from '../core/endpoint.ts';
 import { limits } from '../core/limits.ts';
-import { pathProblem, treePaths } from '../znodes/paths.ts';
-import { BOUND_EXAMPLES, readBound } from './role-bounds.ts';
-import { DEFAULT_ROLE, roleProblem } from './role-names.ts';
+import { canonicalRoleName } from '../resources/mesos-resources.ts';
+import { parseQuota, QUOTA_EXAMPLES } from '../resources/role-quota.ts';
+import { treePaths, validatePath } from '../znodes/paths.ts';
 
 export const policyNames = ['fcfs', 'lrf', 'capacity', 'drf'] as const;
 export type PolicyName = (typeof policyNames)[number];
@@ -15,16 +20,16 @@ const WEIGHT_MIN = 0.001;
 const NUMBER_MAX = 1_000_000;
 const weightExpected = `expected a number from ${WEIGHT_MIN} to ${NUMBER_MAX}`;
 const priorityExpected = `expected a whole number from ${-NUMBER_MAX} to ${NUMBER_MAX}`;
-const countExpected = 'expected how many tasks: a whole number that is not negative';
+const countExpected = 'expected a number of tasks: a non-negative integer';
 
-const bound = z
+const quota = z
   .union(
     [z.string().max(4096), z.record(z.string(), z.number())],
-    `expected ${BOUND_EXAMPLES}, or {"cpus":4,"mem":8192}`,
+    `expected ${QUOTA_EXAMPLES}, or {"cpus":4,"mem":8192}`,
   )
-  .transform((given, context) => {
+  .transform((input, context) => {
     try {
-      return readBound(given);
+      return parseQuota(input);
     } catch (error) {
       if (!(error instanceof SyntaxError)) throw error;
       context.addIssue({ code: 'custom', message: error.message });
@@ -33,7 +38,7 @@ const bound = z
   });
 const count = z.int(countExpected).min(0, countExpected);
 
-/** What is not given stays as it is; null takes it away. */
+/** An omitted field keeps its value; null resets it to the default. */
 export const roleSettingFields = {
   weight: z
     .number(weightExpected)
@@ -41,86 +46,162 @@ export const roleSettingFields = {
     .max(NUMBER_MAX, weightExpected)
     .nullable()
     .optional()
-    .describe('Of its share, beside its siblings: 1 where nothing is said'),
-  guarantee: bound
+    .describe('Weight of its share relative to its siblings; default 1'),
+  guarantee: quota
     .nullable()
     .optional()
-    .describe('What it can have whenever it asks for it: `cpus=4,mem=8G`, or `25%` of its parent'),
-  maximum: bound.nullable().optional().describe('What it never passes, in the same form'),
+    .describe('Resources it can always get: `cpus=4,mem=8G`, or `25%` of its parent'),
+  maximum: quota
+    .nullable()
+    .optional()
+    .describe('Resources it can never exceed, in the same format'),
   priority: z
     .int(priorityExpected)
     .min(-NUMBER_MAX, priorityExpected)
     .max(NUMBER_MAX, priorityExpected)
     .nullable()
     .optional()
-    .describe('Greater goes first: 0 where nothing is said'),
-  tasksMax: count.nullable().optional().describe('Tasks that run at one time, with those below it'),
-  tasksPerUserMax: count.nullable().optional().describe('The same of each user'),
+    .describe('Higher goes first; default 0'),
+  tasksMax: count
+    .nullable()
+    .optional()
+    .describe('Maximum number of running tasks, including descendant roles'),
+  tasksPerUserMax: count.nullable().optional().describe('The same limit per user'),
 } as const;
-/** What the tree keeps of a role, in the same words. */
+/** The settings as they are stored in the role's znode. */
 export const roleSettings = z.strictObject(roleSettingFields);
-export type GivenRoleSettings = z.output<typeof roleSettings>;
+export type RoleSettingsUpdate = z.output<typeof roleSettings>;
 
-export const roleName = z
-  .string()
-  .superRefine((name, context) => {
-    const problem = name === '*' ? undefined : roleProblem(name);
-    if (problem !== undefined) context.addIssue({ code: 'custom', message: problem });
-  })
-  .transform((name) => (name === '*' ? DEFAULT_ROLE : name));
-/** It is also the path of a znode. */
-const settableRole = roleName.superRefine((name, context) => {
+/** A role with settings must also be a valid znode path. */
+const settableRole = canonicalRoleName.superRefine((name, context) => {
   const parts = name.split('/');
-  const twice = parts.find((part, index) => parts.indexOf(part) !== index);
+  const repeated = parts.find((part, index) => parts.indexOf(part) !== index);
   const message =
-    twice === undefined
-      ? pathProblem(treePaths.role(name))
-      : `the role ${JSON.stringify(twice)} would lie under itself`;
+    repeated === undefined
+      ? validatePath(treePaths.role(name))
+      : `the role ${JSON.stringify(repeated)} cannot be nested under itself`;
   if (message !== undefined) context.addIssue({ code: 'custom', message });
 });
 
-export const policyRequests = {
-  get: z.strictObject({}),
-  set: z
-    .strictObject({
-      policy: z.enum(policyNames, `expected one of ${policyNames.join(', ')}`),
-      strict: z.boolean().default(false).describe('fcfs: nobody passes the first that waits'),
-    })
-    .refine(({ policy, strict }) => policy === 'fcfs' || !strict, {
-      path: ['strict'],
-      message: 'only fcfs can be strict',
-    }),
-} as const;
+export const policyEndpoints = {
+  'policy.get': defineEndpoint({
+    description: 'Returns the scheduling policy.',
+    request: z.strictObject({}),
+    reply: replyType<PolicySetting & { readonly policies: readonly PolicyName[] }>(),
+    permission: 'user',
+    audit: 'none',
+    webUi: true,
+  }),
+  'policy.set': defineEndpoint({
+    description: 'Changes the scheduling policy; existing tasks, requests and offers are kept.',
+    request: z
+      .strictObject({
+        policy: z.enum(policyNames, `expected one of ${policyNames.join(', ')}`),
+        strict: z
+          .boolean()
+          .default(false)
+          .describe('fcfs only: no request overtakes the head of the queue'),
+      })
+      .refine(({ policy, strict }) => policy === 'fcfs' || !strict, {
+        path: ['strict'],
+        message: 'only fcfs can be strict',
+      }),
+    reply: replyType<PolicySetting>(),
+    permission: 'operator',
+    audit: auditSettings,
+    webUi: false,
+  }),
+};
+
+export const policyRequests = requestSchemas(policyEndpoints);
+export type PolicyReplies = EndpointReplies<typeof policyEndpoints>;
 export type PolicyRequestName = keyof typeof policyRequests;
 
 const setRole = z.strictObject({
-  role: settableRole.describe('Parts between slashes: `team/a` lies in `team`'),
+  role: settableRole.describe('A path: `team/a` is a child of `team`'),
   ...roleSettingFields,
   force: z
     .boolean()
     .default(false)
-    .describe('Also a guarantee that the agents known now could not keep'),
+    .describe('Accept a guarantee that the current agents cannot satisfy'),
 });
 const roleChanges = z.strictObject({
-  roles: z.array(setRole).max(limits.rolesPerChange).default([]).describe('Judged together'),
+  roles: z.array(setRole).max(limits.rolesPerChange).default([]).describe('Validated together'),
   policy: policyRequests.set.optional(),
 });
 export type RoleChanges = z.output<typeof roleChanges>;
 
-export const roleRequests = {
-  set: setRole,
-  remove: z.strictObject({ role: roleName }),
-  list: z.strictObject({
-    after: z.string().optional().describe('The last role of the page before'),
-    limit: z.int().min(1).max(limits.listPage).default(100).describe('Roles in a page, at most'),
+/** `notes` in a reply are warnings, for example about a setting that the current policy ignores. */
+export const roleEndpoints = {
+  'role.set': defineEndpoint({
+    description: 'Changes the settings of a role, creating the role if necessary.',
+    request: setRole,
+    reply: replyType<{
+      readonly role: string;
+      readonly settings: RoleSettingsView;
+      readonly notes: readonly string[];
+    }>(),
+    permission: 'operator',
+    audit: auditSettings,
+    webUi: false,
   }),
-} as const;
-/** Of several roles and the policy at once. */
-export const roleChangeRequests = { preview: roleChanges, apply: roleChanges } as const;
-export type RoleRequestName = keyof typeof roleRequests | keyof typeof roleChangeRequests;
+  'role.remove': defineEndpoint({
+    description: 'Removes the settings of a role.',
+    request: z.strictObject({ role: canonicalRoleName }),
+    reply: replyType<{ readonly role: string }>(),
+    permission: 'operator',
+    audit: auditSettings,
+    webUi: false,
+  }),
+  'role.list': defineEndpoint({
+    description: 'Lists roles in pages, with settings, guarantee, allocation and task counts.',
+    request: z.strictObject({
+      after: z.string().optional().describe('The last role of the previous page'),
+      limit: z
+        .int()
+        .min(1)
+        .max(limits.listPage)
+        .default(100)
+        .describe('Maximum number of roles in a page'),
+    }),
+    reply: replyType<{ readonly roles: readonly RoleView[]; readonly more: boolean }>(),
+    permission: 'user',
+    audit: 'none',
+    webUi: true,
+  }),
+  'role.preview': defineEndpoint({
+    description: 'Dry run of `role.apply`: returns the effect of the changes.',
+    request: roleChanges,
+    /** The roles named in the request, followed by the other affected roles. */
+    reply: replyType<{
+      readonly roles: readonly {
+        readonly role: string;
+        readonly settings: RoleSettingsView;
+        readonly before: RoleForecast;
+        readonly after: RoleForecast;
+      }[];
+      readonly notes: readonly string[];
+    }>(),
+    permission: 'user',
+    audit: 'none',
+    webUi: true,
+  }),
+  'role.apply': defineEndpoint({
+    description: 'Changes several roles and the policy atomically.',
+    request: roleChanges,
+    reply: replyType<{ readonly notes: readonly string[] }>(),
+    permission: 'operator',
+    audit: auditSettings,
+    webUi: true,
+  }),
+};
+
+export const roleRequests = requestSchemas(roleEndpoints);
+export type RoleReplies = EndpointReplies<typeof roleEndpoints>;
+export type RoleRequestName = keyof typeof roleRequests;
 export type SetRole = z.output<typeof roleRequests.set>;
 
-/** Bounds are texts that can be given back as they are. */
+/** `guarantee` and `maximum` are in the format that `role.set` accepts. */
 export interface RoleSettingsView {
   readonly weight: number;
   readonly guarantee?: string;
@@ -129,56 +210,34 @@ export interface RoleSettingsView {
   readonly tasksMax?: number;
   readonly tasksPerUserMax?: number;
 }
-/** Amounts by the name of the resource: cpus, mem and disk in MiB, how many gpus and ports. */
+/** Amounts by resource name: cpus, mem and disk in MiB, and the number of gpus and ports. */
 export type Amounts = Readonly<Record<string, number>>;
-/** Each sum is that of the role and of all below it. */
+/** All sums include the role's descendants. */
 export interface RoleView {
   readonly role: string;
-  /** False: it is there because somebody uses it, or for those below it. */
+  /** False if the role has no settings, and exists only because it or a descendant is in use. */
   readonly isSet: boolean;
   readonly settings: RoleSettingsView;
-  /** What its guarantee, or else its share of what nobody is guaranteed, comes to with the agents of now. */
+  /**
+   * Its guarantee, or else its share of the unguaranteed resources, computed for the current
+   * agents.
+   */
   readonly guaranteed: Amounts;
-  readonly held: Amounts;
-  /** Started for task requests. */
+  readonly allocated: Amounts;
+  /** Running submitted tasks. */
   readonly tasks: number;
-  /** Requests for resources. */
+  /** Pending resource requests. */
   readonly waiting: number;
 }
-export interface RoleOutlook {
+export interface RoleForecast {
   readonly guaranteed: Amounts;
   /**
-   * An estimate of what it would hold in the end, if all went on wanting what they hold and wait for now. Missing under
-   * fcfs and lrf, which do not rank roles, and with hundreds of busy roles.
+   * The estimated steady-state allocation if demand stayed as it is now. Missing under fcfs and
+   * lrf, which do not rank roles, and with hundreds of active roles.
    */
   readonly settled?: Amounts | undefined;
-}
-/** `notes`: what to know of it, such as a setting that the present policy does not look at. */
-export interface RoleReplies {
-  set: {
-    readonly role: string;
-    readonly settings: RoleSettingsView;
-    readonly notes: readonly string[];
-  };
-  /** The roles that are named, and then those for which something would be otherwise. */
-  preview: {
-    readonly roles: readonly {
-      readonly role: string;
-      readonly settings: RoleSettingsView;
-      readonly before: RoleOutlook;
-      readonly after: RoleOutlook;
-    }[];
-    readonly notes: readonly string[];
-  };
-  apply: { readonly notes: readonly string[] };
-  remove: { readonly role: string };
-  list: { readonly roles: readonly RoleView[]; readonly more: boolean };
 }
 export interface PolicySetting {
   readonly policy: PolicyName;
   readonly strict: boolean;
-}
-export interface PolicyReplies {
-  get: PolicySetting & { readonly policies: readonly PolicyName[] };
-  set: PolicySetting;
 }

@@ -1,4 +1,7 @@
-/** A statechart's state as a path: `leading`, `elected.leading.serving`; parallel ones with commas between them. */
+/**
+ * Formats a statechart's state as a path, such as `elected.leading.serving`. Parallel states are
+ * separated by commas.
+ */
 export function statePath(value: unknown): string {
   if (typeof value === 'string') return value;
   if (typeof value !== 'object' || value === null) return '';

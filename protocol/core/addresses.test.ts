@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { isWithin, rangeOf } from './addresses.ts';
+import { isWithin, parseAddressRange } from './addresses.ts';
 
 test.each([
   ['10.1.2.3', '10.1.2.3', true],
@@ -41,6 +41,6 @@ test.each([
   '::12345',
   '::/129',
   'host',
-])('"%s" is no address or range', (text) => {
-  expect(rangeOf(text)).toBeUndefined();
+])('"%s" is not an address or range', (text) => {
+  expect(parseAddressRange(text)).toBeUndefined();
 });

@@ -1,78 +1,58 @@
-/** Addresses of IPv4 and IPv6, and ranges of them as ACLs name them: an address, or address/bits. */
+/** IPv4 and IPv6 addresses and CIDR ranges, as `ip` ACLs specify them: `address` or `address/bits`. */
+import ipaddr from 'ipaddr.js';
+
+type Address = ipaddr.IPv4 | ipaddr.IPv6;
 
 interface Range {
-  readonly bytes: readonly number[];
-  /** So many at the beginning must be equal. */
-  readonly bits: number;
+  readonly address: Address;
+  readonly prefixBits: number;
 }
 
-/** Requests of one client come from the same address again and again; nothing depends on what is in it. */
-const REMEMBERED_MAX = 1024;
-const remembered = new Map<string, Range | null>();
+/** ACL checks parse the same few addresses again and again. The cache never affects a result. */
+const CACHE_SIZE_MAX = 1024;
+const cache = new Map<string, Range | undefined>();
 
-/** Undefined for what is no address or range. */
-export function rangeOf(text: string): Range | undefined {
-  const known = remembered.get(text);
-  if (known !== undefined) return known ?? undefined;
-  const range = readRange(text);
-  if (remembered.size >= REMEMBERED_MAX) remembered.clear();
-  remembered.set(text, range ?? null);
-  return range;
-}
-
-/** False as well for what is no address. */
-export function isWithin(address: string, range: string): boolean {
-  const own = rangeOf(address);
-  const wanted = rangeOf(range);
-  if (own === undefined || wanted === undefined) return false;
-  if (own.bytes.length !== wanted.bytes.length || own.bits !== own.bytes.length * 8) return false;
-  return own.bytes.every((byte, index) => {
-    const bits = Math.min(8, Math.max(0, wanted.bits - index * 8));
-    return (byte ^ wanted.bytes[index]!) >> (8 - bits) === 0;
-  });
-}
-
-function readRange(text: string): Range | undefined {
-  const [address = '', bitsText, ...rest] = text.split('/');
-  const bytes = readIpv4(address) ?? readIpv6(address);
-  if (bytes === undefined || rest.length > 0) return undefined;
-  if (bitsText === undefined) return { bytes, bits: bytes.length * 8 };
-  const bits = Number(bitsText);
-  return /^\d{1,3}$/.test(bitsText) && bits <= bytes.length * 8 ? { bytes, bits } : undefined;
-}
-
-function readIpv4(text: string): number[] | undefined {
-  const parts = text.split('.');
-  if (parts.length !== 4 || !parts.every((part) => /^\d{1,3}$/.test(part))) return undefined;
-  const bytes = parts.map(Number);
-  return bytes.every((byte) => byte <= 255) ? bytes : undefined;
-}
-
-/** An address of IPv4 that is written as one of IPv6 (`::ffff:10.0.0.1`) is the one of IPv4. */
-function readIpv6(text: string): number[] | undefined {
-  const halves = text.split('::');
-  if (halves.length > 2) return undefined;
-  const [head, tail] = halves.map(readGroups);
-  if (head === undefined || (halves.length === 2 && tail === undefined)) return undefined;
-  const missing = 16 - head.length - (tail?.length ?? 0);
-  if (halves.length === 1 ? missing !== 0 : missing < 2) return undefined;
-  const bytes = [...head, ...Array<number>(missing).fill(0), ...(tail ?? [])];
-  const isMapped = bytes.slice(0, 10).every((byte) => byte === 0) && bytes[10] === 0xff;
-  return isMapped && bytes[11] === 0xff ? bytes.slice(12) : bytes;
-}
-
-/** Groups of four digits between colons; the last may be an address of IPv4. */
-function readGroups(text: string): number[] | undefined {
-  if (text === '') return [];
-  const bytes: number[] = [];
-  const groups = text.split(':');
-  for (const [index, group] of groups.entries()) {
-    const last = index === groups.length - 1 ? readIpv4(group) : undefined;
-    if (last !== undefined) bytes.push(...last);
-    else if (/^[0-9a-f]{1,4}$/i.test(group)) {
-      const value = Number.parseInt(group, 16);
-      bytes.push(value >> 8, value & 0xff);
-    } else return undefined;
+/** Returns undefined if the text is neither an address nor a range. */
+export function parseAddressRange(text: string): Range | undefined {
+  if (!cache.has(text)) {
+    if (cache.size >= CACHE_SIZE_MAX) cache.clear();
+    cache.set(text, parseUncached(text));
   }
-  return bytes;
+  return cache.get(text);
+}
+
+/** Returns false if either argument is malformed, or if the address families differ. */
+export function isWithin(address: string, range: string): boolean {
+  const host = parseAddressRange(address);
+  const network = parseAddressRange(range);
+  if (host === undefined || network === undefined) return false;
+  return (
+    host.prefixBits === countBits(host.address) &&
+    host.address.kind() === network.address.kind() &&
+    host.address.match(network.address, network.prefixBits)
+  );
+}
+
+function parseUncached(text: string): Range | undefined {
+  const [, addressText = '', bits] = /^([0-9a-f:.]+)(?:\/(\d{1,3}))?$/i.exec(text) ?? [];
+  const address = parseAddress(addressText);
+  if (address === undefined) return undefined;
+  const prefixBits = Number(bits ?? countBits(address));
+  return prefixBits <= countBits(address) ? { address, prefixBits } : undefined;
+}
+
+/** An IPv4-mapped IPv6 address (`::ffff:10.0.0.1`) is returned as IPv4. */
+function parseAddress(text: string): Address | undefined {
+  const dottedQuad = /(?<=^|:)\d{1,3}(\.\d{1,3}){3}$/;
+  if (text.includes('.') && !dottedQuad.test(text)) return undefined;
+  // ZooKeeper reads `010` as decimal, and ipaddr.js would read it as octal.
+  const decimal = text.replace(dottedQuad, (quad) => quad.split('.').map(Number).join('.'));
+  if (ipaddr.IPv4.isValidFourPartDecimal(decimal)) return ipaddr.IPv4.parse(decimal);
+  // ipaddr.js would treat `::10.0.0.1` as IPv4-mapped.
+  const ipv6 = decimal.replace(/^::(?=\d+\.)/, '::0:');
+  return ipaddr.IPv6.isValid(ipv6) ? ipaddr.process(ipv6) : undefined;
+}
+
+function countBits(address: Address): number {
+  return address.kind() === 'ipv4' ? 32 : 128;
 }

@@ -1,42 +1,46 @@
 /**
- * Checks of what another process says, for messages of which there are thousands a second: they are quick, and name the
- * place of a mistake only when there is one. The type of a message follows from its checks, so that it is declared once.
+ * Lightweight validators for internal messages, which arrive thousands of times a second. They are
+ * faster than zod, and compute the path of an invalid field only on failure. A message's type is
+ * inferred from its validators, so it is declared once.
  */
 import { unpack } from './codec.ts';
 import { MesozooError } from './errors.ts';
 
-/** Says whether a value is what it is there for. */
+/** A type guard for one value. */
 export interface Check<Value> {
   (value: unknown): value is Value;
-  /** What the value consists of, each with its name and its own check: to find the place of a mistake. */
-  readonly parts?: (value: unknown) => Iterable<Part>;
+  /**
+   * The children of the value, each with its name and validator. Used only to locate an invalid
+   * field.
+   */
+  readonly parts?: (value: unknown) => Iterable<Child>;
 }
-type Part = readonly [name: string, value: unknown, check: Check<unknown>];
+type Child = readonly [name: string, value: unknown, check: Check<unknown>];
 
 type Fields = Readonly<Record<string, Check<unknown>>>;
-/** The type that a check stands for. */
-export type Checked<Of> = Of extends Check<infer Value> ? Value : never;
-type OptionalNames<Of> = {
-  [Name in keyof Of]: undefined extends Checked<Of[Name]> ? Name : never;
-}[keyof Of];
-/** The record that has these fields, and perhaps others. */
-export type RecordOf<Of> = {
-  readonly [Name in Exclude<keyof Of, OptionalNames<Of>>]: Checked<Of[Name]>;
-} & { readonly [Name in OptionalNames<Of>]?: Checked<Of[Name]> };
+/** The type that a validator accepts. */
+export type Checked<Spec> = Spec extends Check<infer Value> ? Value : never;
+type OptionalNames<Spec> = {
+  [Name in keyof Spec]: undefined extends Checked<Spec[Name]> ? Name : never;
+}[keyof Spec];
+/** A record with at least these fields. */
+export type RecordOf<Spec> = {
+  readonly [Name in Exclude<keyof Spec, OptionalNames<Spec>>]: Checked<Spec[Name]>;
+} & { readonly [Name in OptionalNames<Spec>]?: Checked<Spec[Name]> };
 
-export function check<Value>(isSo: (value: unknown) => boolean): Check<Value> {
-  return isSo as Check<Value>;
+export function check<Value>(isValid: (value: unknown) => boolean): Check<Value> {
+  return isValid as Check<Value>;
 }
 
 export const flag = check<boolean>((value) => typeof value === 'boolean');
 export const bytes = check<Uint8Array>((value) => value instanceof Uint8Array);
 
-/** A whole number, not below `least`. */
-export function whole<Value extends number = number>(least = 0): Check<Value> {
-  return check((value) => Number.isSafeInteger(value) && (value as number) >= least);
+/** Accepts safe integers of at least `min`. */
+export function integer<Value extends number = number>(min = 0): Check<Value> {
+  return check((value) => Number.isSafeInteger(value) && (value as number) >= min);
 }
 
-/** Not NaN either. */
+/** Accepts numbers in the inclusive range; rejects NaN. */
 export function numberIn(from: number, to: number): Check<number> {
   return check((value) => typeof value === 'number' && value >= from && value <= to);
 }
@@ -45,7 +49,7 @@ export function text(charactersMax: number): Check<string> {
   return check((value) => typeof value === 'string' && value.length <= charactersMax);
 }
 
-export function like<Value extends string>(form: RegExp): Check<Value> {
+export function matching<Value extends string>(form: RegExp): Check<Value> {
   return check((value) => typeof value === 'string' && form.test(value));
 }
 
@@ -55,73 +59,80 @@ export function oneOf<Value extends string>(values: readonly Value[]): Check<Val
 }
 
 export function optional<Value>(inner: Check<Value>): Check<Value | undefined> {
-  const isSo = (value: unknown) => value === undefined || inner(value);
-  return Object.assign(check<Value | undefined>(isSo), { parts: inner.parts });
+  const isValid = (value: unknown) => value === undefined || inner(value);
+  return Object.assign(check<Value | undefined>(isValid), { parts: inner.parts });
 }
 
 export function list<Item>(item: Check<Item>): Check<readonly Item[]> {
-  const isSo = (value: unknown) => Array.isArray(value) && value.every((one) => item(one));
-  return Object.assign(check<readonly Item[]>(isSo), {
+  const isValid = (value: unknown) =>
+    Array.isArray(value) && value.every((element) => item(element));
+  return Object.assign(check<readonly Item[]>(isValid), {
     parts: (value: unknown) =>
-      Array.isArray(value) ? value.map((one, at): Part => [String(at), one, item]) : [],
+      Array.isArray(value) ? value.map((element, at): Child => [String(at), element, item]) : [],
   });
 }
 
-/** Names are free. */
+/** Accepts a map with arbitrary keys. */
 export function table<Value>(item: Check<Value>): Check<Readonly<Record<string, Value>>> {
-  return check((value) => isMap(value) && Object.values(value).every((one) => item(one)));
+  return check((value) => isMap(value) && Object.values(value).every((element) => item(element)));
 }
 
-/** Other fields are let pass: a later version may say more. */
-export function record<Of extends Fields>(fields: Of): Check<RecordOf<Of>> {
+/** Unknown fields are accepted, because a later version may add some. */
+export function record<Spec extends Fields>(fields: Spec): Check<RecordOf<Spec>> {
   const names = Object.keys(fields);
   const checks = Object.values(fields);
-  const isSo = (value: unknown) => {
+  const isValid = (value: unknown) => {
     if (!isMap(value)) return false;
     for (let at = 0; at < names.length; at++) if (!checks[at]!(value[names[at]!])) return false;
     return true;
   };
-  return Object.assign(check<RecordOf<Of>>(isSo), {
+  return Object.assign(check<RecordOf<Spec>>(isValid), {
     parts: (value: unknown) =>
-      isMap(value) ? names.map((name, at): Part => [name, value[name], checks[at]!]) : [],
+      isMap(value) ? names.map((name, at): Child => [name, value[name], checks[at]!]) : [],
   });
 }
 
-/** With a rule between its parts. */
-export function such<Value>(inner: Check<Value>, rule: (value: Value) => boolean): Check<Value> {
-  const isSo = (value: unknown) => inner(value) && rule(value);
-  return Object.assign(check<Value>(isSo), { parts: inner.parts });
+/** Adds a rule that spans several fields. */
+export function refine<Value>(inner: Check<Value>, rule: (value: Value) => boolean): Check<Value> {
+  const isValid = (value: unknown) => inner(value) && rule(value);
+  return Object.assign(check<Value>(isValid), { parts: inner.parts });
 }
 
 export function isMap(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-/** Of the first mistake: `update.state`; empty where it is the value as a whole. */
-function placeOfMistake(whole: Check<unknown>, value: unknown): string {
-  for (const [name, part, inner] of whole.parts?.(value) ?? []) {
-    if (inner(part)) continue;
-    const place = placeOfMistake(inner, part);
-    return place === '' ? name : `${name}.${place}`;
+/**
+ * Returns the path of the first invalid field, such as `update.state`, or '' if the value itself is
+ * invalid.
+ */
+function findInvalidPath(validator: Check<unknown>, value: unknown): string {
+  for (const [name, child, inner] of validator.parts?.(value) ?? []) {
+    if (inner(child)) continue;
+    const path = findInvalidPath(inner, child);
+    return path === '' ? name : `${name}.${path}`;
   }
   return '';
 }
 
 // ── Messages ────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** By their type: the fields that each has of its own. */
+/** The fields of each message type. */
 type MessageTable = Readonly<Record<string, Fields>>;
-/** The messages of a table by their type. `Common` is in all of them. */
+/** The message types of a table, keyed by type name. Each includes `Common`. */
 export type MessagesOf<Table, Common = unknown> = {
   readonly [Type in keyof Table]: { readonly type: Type } & Common & RecordOf<Table[Type]>;
 };
-/** One for each kind of message. */
+/** One handler per message type. */
 export type Handlers<Messages, More extends readonly unknown[] = []> = {
-  readonly [Type in keyof Messages]: (message: Messages[Type], ...more: More) => void;
+  readonly [Type in keyof Messages]: (message: Messages[Type], ...args: More) => void;
 };
 
-/** The reader throws MesozooError BAD_REQUEST, with the place of the mistake, for anything but one of these messages. */
-export function messageReader<Table extends MessageTable, Common extends Fields>(
+/**
+ * Returns a decoder for these messages. It throws BAD_REQUEST, naming the invalid field, for any
+ * other input.
+ */
+export function createMessageReader<Table extends MessageTable, Common extends Fields>(
   messages: Table,
   common: Common,
 ): (payload: Uint8Array) => MessagesOf<Table, RecordOf<Common>>[keyof Table] {
@@ -133,13 +144,13 @@ export function messageReader<Table extends MessageTable, Common extends Fields>
     try {
       message = unpack(payload);
     } catch (cause) {
-      throw new MesozooError('BAD_REQUEST', 'it is no MessagePack', { cause });
+      throw new MesozooError('BAD_REQUEST', 'the message is not valid MessagePack', { cause });
     }
     const type = isMap(message) ? message.type : undefined;
     const isMessage = checks.get(type as string);
-    if (isMessage === undefined) throw new MesozooError('BAD_REQUEST', 'no message of this type');
+    if (isMessage === undefined) throw new MesozooError('BAD_REQUEST', 'unknown message type');
     if (!isMessage(message))
-      throw new MesozooError('BAD_REQUEST', `${type}: ${placeOfMistake(isMessage, message)}`);
+      throw new MesozooError('BAD_REQUEST', `${type}: ${findInvalidPath(isMessage, message)}`);
     return message as MessagesOf<Table, RecordOf<Common>>[keyof Table];
   };
 }

@@ -1,18 +1,26 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { dataForJson, decode, encode, pack, textOf, unpack, wholeCharacters } from './codec.ts';
+import {
+  countCompleteUtf8Bytes,
+  decode,
+  decodeUtf8,
+  encode,
+  pack,
+  toJsonData,
+  unpack,
+} from './codec.ts';
 
 const text = (value: string) => new TextEncoder().encode(value);
 const hex = (value: string) => new Uint8Array(Buffer.from(value.replaceAll(' ', ''), 'hex'));
 
 describe('decode', () => {
-  test('tells JSON and MessagePack apart by the first byte', () => {
+  test('distinguishes JSON and MessagePack by the first byte', () => {
     expect(decode(text('{"a":1}'))).toEqual({ form: 'json', value: { a: 1 } });
     expect(decode(text(' \n{"a":1}'))).toEqual({ form: 'json', value: { a: 1 } });
     expect(decode(encode({ a: 1 }, 'msgpack'))).toEqual({ form: 'msgpack', value: { a: 1 } });
   });
 
-  test('takes an empty payload for an empty object', () => {
+  test('treats an empty payload as an empty object', () => {
     expect(decode(new Uint8Array())).toEqual({ form: 'json', value: {} });
   });
 
@@ -26,7 +34,7 @@ describe('decode', () => {
     ['a MessagePack map that ends early', new Uint8Array([0x81, 0xa1])],
     ['a MessagePack map with bytes after it', new Uint8Array([0x80, 0x01, 0x02])],
     ['a MessagePack array', pack([1, 2])],
-    // As older MessagePack writes bytes.
+    // Older MessagePack encoders write bytes as strings.
     ['bytes as a MessagePack text', hex('81 a161 a2fffe')],
     ['bytes as the name of a field', hex('81 a2c328 01')],
     ['bytes as a long text in a list', hex(`81 a161 91 d928 ${'61'.repeat(38)}c328`)],
@@ -37,7 +45,7 @@ describe('decode', () => {
     ],
     ['half a surrogate pair', text('{"a":["\\ud800"]}')],
     ['half a surrogate pair in a name', text('{"a":{"\\uDFFFx":1}}')],
-  ])('refuses %s with BAD_REQUEST', (_, bytes) => {
+  ])('rejects %s with BAD_REQUEST', (_, bytes) => {
     expect(() => decode(bytes)).toThrow(expect.objectContaining({ code: 'BAD_REQUEST' }));
   });
 
@@ -45,7 +53,7 @@ describe('decode', () => {
     ['an escaped pair', text('{"a":"\\ud83d\\ude00"}'), '😀'],
     ['an escaped replacement character', text('{"a":"\\ufffd"}'), '\ufffd'],
     ['a replacement character in MessagePack', hex('81 a161 a4 61efbfbd'), 'a\ufffd'],
-  ])('takes %s for what it is', (_, bytes, expected) => {
+  ])('accepts %s unchanged', (_, bytes, expected) => {
     expect(decode(bytes).value).toEqual({ a: expected });
   });
 
@@ -78,7 +86,7 @@ test('MessagePack is plain: maps with string keys, which other languages read', 
   ]);
 });
 
-describe('answers in MessagePack are read by typed languages', () => {
+describe('MessagePack replies can be read by statically typed languages', () => {
   test.each([
     ['a wall time as an integer', 1_797_562_129_859, 'd3000001a2870d5dc3'],
     ['a zxid beyond 32 bits', 2 ** 32, 'd30000000100000000'],
@@ -93,11 +101,11 @@ describe('answers in MessagePack are read by typed languages', () => {
   });
 });
 
-test('what is packed is read back equal, in both forms', () => {
+test('values round-trip in both formats', () => {
   fc.assert(
     fc.property(
       fc.dictionary(
-        // The one name that the reader changes, so that nobody gets at a prototype.
+        // The decoder renames this one key, to prevent prototype pollution.
         fc.string().filter((name) => name !== '__proto__'),
         fc.oneof(
           fc.string(),
@@ -127,22 +135,22 @@ describe('dataForJson', () => {
     ['a byte order mark and text', new Uint8Array([0xef, 0xbb, 0xbf, 0x61]), { data: '\ufeffa' }],
     ['bytes that are not UTF-8', new Uint8Array([0xff, 0x00]), { dataBase64: '/wA=' }],
   ])('%s', (_, bytes, expected) => {
-    expect(dataForJson(bytes)).toEqual(expected);
+    expect(toJsonData(bytes)).toEqual(expected);
   });
 });
 
-describe('a piece of text ends with a whole character', () => {
+describe('a text chunk ends with a complete character', () => {
   const all = new TextEncoder().encode('aé€😀b');
   test.each(Array.from({ length: all.length + 1 }, (_, end) => end))('cut at %i', (end) => {
-    const whole = wholeCharacters(all.subarray(0, end));
+    const whole = countCompleteUtf8Bytes(all.subarray(0, end));
     expect(end - whole).toBeLessThan(4);
-    expect(textOf(all.subarray(0, whole))).toBeDefined();
+    expect(decodeUtf8(all.subarray(0, whole))).toBeDefined();
   });
 
   test.each([[[0x80, 0x80, 0x80, 0x80]], [[0xe2]], [[0xf0, 0x9f]]])(
-    '%j is no text, or nothing but a beginning: all of it goes',
+    '%j is invalid or only the start of a character, and is sent in full',
     (bytes) => {
-      expect(wholeCharacters(Uint8Array.from(bytes))).toBe(bytes.length);
+      expect(countCompleteUtf8Bytes(Uint8Array.from(bytes))).toBe(bytes.length);
     },
   );
 });

@@ -1,71 +1,85 @@
 /**
- * Payloads are JSON or MessagePack, told apart by the first byte: a MessagePack map begins with
- * 0x80–0x8f, 0xde or 0xdf, which no JSON text does. Answers come in the form of the question.
- * `useRecords: false` keeps the MessagePack plain, so that every other language reads it; what typed languages want
- * beyond that stands at `encode`.
+ * Encodes and decodes payloads. They are JSON or MessagePack, distinguished by the first byte: a
+ * MessagePack map begins with 0x80–0x8f, 0xde or 0xdf, which no JSON text does. A reply uses the
+ * format of its request. `useRecords: false` keeps the MessagePack standard, so that other
+ * languages can read it; see also `encode`.
  */
 import { Packr } from 'msgpackr';
 import { MesozooError } from './errors.ts';
-import { textsIn } from './packed-texts.ts';
+import { findStrings } from './msgpack-strings.ts';
 
-export type Form = 'json' | 'msgpack';
+export type PayloadFormat = 'json' | 'msgpack';
 
 const packr = new Packr({ useRecords: false, moreTypes: false, int64AsType: 'number' });
 const textEncoder = new TextEncoder();
 const textDecoder = new TextDecoder('utf-8', { fatal: true });
 
-/** The bytes are a copy of their own and may be kept. */
+/** The result does not share a buffer with later calls, so callers may keep it. */
 export function pack(value: unknown): Uint8Array {
   return packr.pack(value);
 }
 
-/** Throws what msgpackr throws: for bytes of our own making. Byte strings in the result are views of `bytes`. */
+/**
+ * For trusted bytes only: throws msgpackr's errors. Byte strings in the result are views of
+ * `bytes`.
+ */
 export function unpack(bytes: Uint8Array): unknown {
   return packr.unpack(bytes);
 }
 
-/** For anybody: fields that are undefined are left out, and whole numbers are integers, in both forms. */
-export function encode(value: unknown, form: Form): Uint8Array {
-  return form === 'json' ? textEncoder.encode(JSON.stringify(value)) : packr.pack(typed(value));
+/**
+ * Encodes a value for clients in any language: undefined fields are omitted, and whole numbers are
+ * encoded as integers.
+ */
+export function encode(value: unknown, form: PayloadFormat): Uint8Array {
+  return form === 'json'
+    ? textEncoder.encode(JSON.stringify(value))
+    : packr.pack(toPortable(value));
 }
 
-/** msgpackr writes whole numbers beyond 32 bits as floats, and undefined as an extension of its own. */
-function typed(value: unknown): unknown {
+/**
+ * Works around msgpackr, which writes integers beyond 32 bits as floats and undefined as an
+ * extension type.
+ */
+function toPortable(value: unknown): unknown {
   if (typeof value === 'number') {
     const fits = value >= -0x8000_0000 && value <= 0xffff_ffff;
     return fits || !Number.isSafeInteger(value) ? value : BigInt(value);
   }
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return value;
-  if (Array.isArray(value)) return value.map((item) => typed(item ?? null));
-  const given = value as Record<string, unknown>;
-  // Assigned to an ordinary object, a field of this name would become its prototype.
-  const fields: Record<string, unknown> = Object.hasOwn(given, '__proto__')
+  if (Array.isArray(value)) return value.map((item) => toPortable(item ?? null));
+  const source = value as Record<string, unknown>;
+  // Assigning `__proto__` to an ordinary object would set its prototype instead of a field.
+  const fields: Record<string, unknown> = Object.hasOwn(source, '__proto__')
     ? { ['__proto__']: null }
     : {};
-  for (const name of Object.keys(given))
-    if (given[name] !== undefined) fields[name] = typed(given[name]);
+  for (const name of Object.keys(source))
+    if (source[name] !== undefined) fields[name] = toPortable(source[name]);
   return fields;
 }
 
 export interface Decoded {
-  readonly form: Form;
+  readonly form: PayloadFormat;
   readonly value: Record<string, unknown>;
 }
 
-/** By the first byte; empty bytes are JSON. */
-export function formOf([first = 0]: Uint8Array): Form {
+/** Detects the format from the first byte. An empty payload counts as JSON. */
+export function detectFormat([first = 0]: Uint8Array): PayloadFormat {
   return (first >= 0x80 && first <= 0x8f) || first === 0xde || first === 0xdf ? 'msgpack' : 'json';
 }
 
-/** Reads a request of a client. Throws BAD_REQUEST for anything but one JSON or MessagePack object; empty means `{}`. */
+/**
+ * Decodes a client request. Throws BAD_REQUEST unless it is one JSON or MessagePack object. An
+ * empty payload is `{}`.
+ */
 export function decode(bytes: Uint8Array): Decoded {
   if (bytes.length === 0) return { form: 'json', value: {} };
-  const form = formOf(bytes);
+  const form = detectFormat(bytes);
   let value: unknown;
   try {
     value = form === 'msgpack' ? packr.unpack(bytes) : JSON.parse(textDecoder.decode(bytes));
-    if (!areTextsAsSent(value, form, bytes))
-      throw new TypeError('a text in it is not UTF-8: send bytes as the type "bin"');
+    if (!areStringsValid(value, form, bytes))
+      throw new TypeError('a string is not valid UTF-8: send binary data as the type "bin"');
   } catch (cause) {
     throw new MesozooError(
       'BAD_REQUEST',
@@ -87,25 +101,30 @@ export function decode(bytes: Uint8Array): Decoded {
   return { form, value: value as Record<string, unknown> };
 }
 
-/** msgpackr reads bytes that are no UTF-8 as U+FFFD. JSON can name half a surrogate pair, which no UTF-8 holds. */
-function areTextsAsSent(value: unknown, form: Form, payload: Uint8Array): boolean {
-  if (form === 'json') return everyText(value, (text) => text.isWellFormed());
-  if (everyText(value, (text) => !text.includes('\ufffd'))) return true;
-  return textsIn(payload).every((bytes) => textOf(bytes) !== undefined);
+/**
+ * Detects invalid strings: msgpackr decodes invalid UTF-8 as U+FFFD, and JSON can contain unpaired
+ * surrogates.
+ */
+function areStringsValid(value: unknown, form: PayloadFormat, payload: Uint8Array): boolean {
+  if (form === 'json') return everyString(value, (text) => text.isWellFormed());
+  if (everyString(value, (text) => !text.includes('\ufffd'))) return true;
+  return findStrings(payload).every((bytes) => decodeUtf8(bytes) !== undefined);
 }
 
-function everyText(value: unknown, holds: (text: string) => boolean): boolean {
-  if (typeof value === 'string') return holds(value);
+function everyString(value: unknown, isValid: (text: string) => boolean): boolean {
+  if (typeof value === 'string') return isValid(value);
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return true;
-  if (Array.isArray(value)) return value.every((item) => everyText(item, holds));
-  return Object.entries(value).every(([name, field]) => holds(name) && everyText(field, holds));
+  if (Array.isArray(value)) return value.every((item) => everyString(item, isValid));
+  return Object.entries(value).every(
+    ([name, field]) => isValid(name) && everyString(field, isValid),
+  );
 }
 
-/** A byte order mark is part of the data, and stays. */
+/** A byte order mark is part of the data, so the decoder keeps it. */
 const dataDecoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
-/** The bytes as text; undefined where they are not UTF-8. */
-export function textOf(bytes: Uint8Array): string | undefined {
+/** Returns undefined if the bytes are not valid UTF-8. */
+export function decodeUtf8(bytes: Uint8Array): string | undefined {
   try {
     return dataDecoder.decode(bytes);
   } catch (error) {
@@ -114,24 +133,28 @@ export function textOf(bytes: Uint8Array): string | undefined {
   }
 }
 
-/** How bytes stand in JSON, here and in the public API: as text where they are UTF-8, else in base 64. */
-export function dataForJson(bytes: Uint8Array): { data: string } | { dataBase64: string } {
-  const data = textOf(bytes);
+/**
+ * The JSON representation of bytes in the public API: text if they are valid UTF-8, otherwise
+ * base64.
+ */
+export function toJsonData(bytes: Uint8Array): { data: string } | { dataBase64: string } {
+  const data = decodeUtf8(bytes);
   return data === undefined ? { dataBase64: Buffer.from(bytes).toString('base64') } : { data };
 }
 
 /**
- * How many of the bytes can go as text when more follow: the beginning of a character whose rest is missing stays for
- * the next piece. Of bytes that are no UTF-8 up to three may stay too, but never all.
+ * Returns how many bytes of a stream's chunk can be sent without splitting a UTF-8 character; the
+ * rest belongs to the next chunk. For invalid UTF-8 up to three bytes may be held back as well, but
+ * never the whole chunk.
  */
-export function wholeCharacters(bytes: Uint8Array): number {
+export function countCompleteUtf8Bytes(bytes: Uint8Array): number {
   for (let back = 1; back <= Math.min(3, bytes.length); back++) {
     const byte = bytes[bytes.length - back]!;
     if (byte < 0x80) return bytes.length;
-    if (byte < 0xc0) continue; // goes on with an earlier one
+    if (byte < 0xc0) continue; // continuation byte
     const length = byte >= 0xf0 ? 4 : byte >= 0xe0 ? 3 : 2;
-    const isBroken = length > back && bytes.length > back;
-    return isBroken ? bytes.length - back : bytes.length;
+    const isIncomplete = length > back && bytes.length > back;
+    return isIncomplete ? bytes.length - back : bytes.length;
   }
   return bytes.length;
 }

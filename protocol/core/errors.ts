@@ -1,7 +1,8 @@
 /**
- * The catalogue of errors: code, meaning, and whether the outcome is definite.
- * A definite error says that nothing was changed; after an indefinite one the write may have happened.
- * Those that ZooKeeper knows too carry its number (KeeperException.Code).
+ * The error catalogue. `meaning` is the default message, and appears in docs/reference/errors.md.
+ *
+ * A definite error guarantees that nothing was changed; after an indefinite one the write may have
+ * been applied. `zookeeper` is the matching number of ZooKeeper's KeeperException.Code.
  */
 export interface ErrorKind {
   readonly definite: boolean;
@@ -13,47 +14,62 @@ export const errorCatalogue = {
   // requests
   BAD_REQUEST: {
     definite: true,
-    meaning: 'the request is not readable or a field has a wrong type or value',
+    meaning: 'the request is malformed, or a field has an invalid type or value',
     zookeeper: -8,
   },
   UNKNOWN_FIELD: {
     definite: true,
-    meaning: 'the request has a field that does not exist',
+    meaning: 'the request has an unknown field; check its spelling',
     zookeeper: -8,
   },
   PAYLOAD_TOO_LARGE: {
     definite: true,
-    meaning: 'the request is larger than the limit',
+    meaning: 'the request or its reply exceeds the size limit',
     zookeeper: -8,
   },
-  TOO_MANY_REQUESTS: { definite: true, meaning: 'a queue is full: send again later' },
-  NOT_LEADER: { definite: true, meaning: 'this member or master does not lead: send again' },
+  TOO_MANY_REQUESTS: { definite: true, meaning: 'a request queue is full; retry later' },
+  NOT_LEADER: {
+    definite: true,
+    meaning: 'this coord or master is not the leader; retry the request',
+  },
   UNAVAILABLE: {
     definite: true,
-    meaning: 'no majority of coords, or no leading master, at the moment',
+    meaning: 'there is currently no quorum of coords or no leading master; retry later',
   },
   TIMEOUT: {
     definite: false,
-    meaning: 'no answer within the deadline: the request may have been carried out',
+    meaning: 'no reply before the deadline; the request may have been applied',
     zookeeper: -7,
   },
   CONNECTION_LOST: {
     definite: false,
-    meaning: 'the connection broke before the answer: the request may have been carried out',
+    meaning: 'the connection was lost before the reply; the request may have been applied',
     zookeeper: -4,
   },
-  INTERNAL: { definite: false, meaning: 'a fault of ours: see the log', zookeeper: -1 },
+  INTERNAL: { definite: false, meaning: 'internal error; see the server log', zookeeper: -1 },
   // znodes
   NO_NODE: { definite: true, meaning: 'the znode does not exist', zookeeper: -101 },
-  NO_AUTH: { definite: true, meaning: 'the ACL of the znode does not allow this', zookeeper: -102 },
-  BAD_VERSION: { definite: true, meaning: 'the znode has another version', zookeeper: -103 },
+  NO_AUTH: {
+    definite: true,
+    meaning: 'the ACL of the znode does not permit this operation',
+    zookeeper: -102,
+  },
+  BAD_VERSION: {
+    definite: true,
+    meaning: 'the version of the znode does not match the expected version',
+    zookeeper: -103,
+  },
   NO_CHILDREN_FOR_EPHEMERALS: {
     definite: true,
     meaning: 'an ephemeral znode cannot have children',
     zookeeper: -108,
   },
-  NODE_EXISTS: { definite: true, meaning: 'the znode exists already', zookeeper: -110 },
-  NOT_EMPTY: { definite: true, meaning: 'the znode has children', zookeeper: -111 },
+  NODE_EXISTS: { definite: true, meaning: 'the znode already exists', zookeeper: -110 },
+  NOT_EMPTY: {
+    definite: true,
+    meaning: 'the znode has children; delete them first',
+    zookeeper: -111,
+  },
   INVALID_ACL: {
     definite: true,
     meaning: 'the ACL is empty or has an unknown scheme, id or permission',
@@ -61,162 +77,200 @@ export const errorCatalogue = {
   },
   QUOTA_EXCEEDED: {
     definite: true,
-    meaning: 'a hard limit of the quota leaves no room for this',
+    meaning: 'the write would exceed a hard quota limit',
     zookeeper: -125,
   },
-  BAD_PATH: { definite: true, meaning: 'the path is not a legal znode path', zookeeper: -8 },
+  BAD_PATH: { definite: true, meaning: 'the path is not a valid znode path', zookeeper: -8 },
   RUNTIME_INCONSISTENCY: {
     definite: true,
-    meaning: 'not tried, because an earlier operation of the multi failed',
+    meaning: 'not attempted, because an earlier operation of the multi failed',
     zookeeper: -2,
   },
   // sessions
   SESSION_EXPIRED: {
     definite: true,
-    meaning: 'the session does not exist or has expired: open a new one',
+    meaning: 'the session does not exist or has expired; open a new session',
     zookeeper: -112,
   },
   SESSION_MOVED: {
     definite: true,
-    meaning: 'the session is attached to another member',
+    meaning: 'the session has moved to another coord',
     zookeeper: -118,
   },
   SEQUENCE_GAP: {
     definite: true,
-    meaning: 'an earlier write of the session is missing: send it again first',
+    meaning: 'an earlier write of the session is missing; resend that write first',
   },
-  REPLY_FORGOTTEN: {
+  REPLY_EXPIRED: {
     definite: false,
-    meaning: 'the write was carried out, its reply is no longer kept',
+    meaning: 'the write was applied, but its reply is no longer stored',
   },
-  AUTH_FAILED: { definite: true, meaning: 'the credentials are not valid', zookeeper: -115 },
-  // what only ZooKeeper's clients ask
+  AUTH_FAILED: {
+    definite: true,
+    meaning: 'authentication failed: the credentials are not valid',
+    zookeeper: -115,
+  },
+  // ZooKeeper protocol only
   MARSHALLING_ERROR: {
     definite: true,
-    meaning: 'the bytes of the request are not what its type says',
+    meaning: 'the request cannot be decoded as its declared type',
     zookeeper: -5,
   },
   UNIMPLEMENTED: {
     definite: true,
-    meaning: 'there is no such request, or it is switched off here',
+    meaning: 'the request type is unknown or disabled on this server',
     zookeeper: -6,
   },
   SESSION_REQUIRES_AUTH: {
     definite: true,
-    meaning: 'the member serves only sessions that have proven who they are',
+    meaning: 'this coord serves only authenticated sessions',
     zookeeper: -124,
   },
   NOT_READ_ONLY: {
     definite: true,
-    meaning: 'the member has lost the quorum and serves reads alone: ask another one',
+    meaning: 'this coord has lost the quorum and is read-only; connect to another coord',
     zookeeper: -119,
   },
   RECONFIG_DISABLED: {
     definite: true,
-    meaning: 'the members are changed only where zoo.cfg has reconfigEnabled',
+    meaning: 'reconfiguration is disabled; set reconfigEnabled in zoo.cfg',
     zookeeper: -123,
   },
   RECONFIG_IN_PROGRESS: {
     definite: true,
-    meaning: 'the members are being changed already: send again',
+    meaning: 'another reconfiguration is in progress; retry later',
     zookeeper: -14,
   },
   NEW_CONFIG_NO_QUORUM: {
     definite: true,
-    meaning: 'not most of the new members, or not all that join, are connected and up to date',
+    meaning:
+      'a majority of the new members, and every joining member, must be connected and up to date',
     zookeeper: -13,
   },
-  NO_WATCHER: { definite: true, meaning: 'there is no such watch', zookeeper: -121 },
-  // people
-  NOT_ALLOWED: { definite: true, meaning: 'the one who asks lacks the right for this' },
-  NO_USER: { definite: true, meaning: 'there is no such user' },
-  NO_GRANT: { definite: true, meaning: 'no such right was granted' },
+  NO_WATCHER: { definite: true, meaning: 'the watch does not exist', zookeeper: -121 },
+  // users and permissions
+  NOT_ALLOWED: {
+    definite: true,
+    meaning:
+      'permission denied: the user lacks a permission; an operator can add it with "mesozoo grant"',
+  },
+  NO_USER: { definite: true, meaning: 'the user does not exist' },
+  NO_GRANT: {
+    definite: true,
+    meaning: 'the grant does not exist; "mesozoo grant" lists all grants',
+  },
   // tasks
-  NO_TASK: { definite: true, meaning: 'there is no such task' },
+  NO_TASK: { definite: true, meaning: 'the task does not exist' },
   NO_HISTORY: {
     definite: true,
-    meaning: 'the leading master lacks the history of ended tasks, or its disk fails',
+    meaning:
+      'the task history on the leading master is incomplete or its disk is failing; see "mesozoo history"',
   },
   NO_DEPENDENCY: { definite: true, meaning: 'a task in dependsOn does not exist' },
   NO_DIRECTORY: {
     definite: true,
-    meaning: 'no agent has the directory in which the task is to start',
+    meaning: "the task's working directory does not exist on any agent",
   },
-  NO_SCHEDULE: { definite: true, meaning: 'there is no such schedule' },
-  SCHEDULE_EXISTS: { definite: true, meaning: 'another schedule has this name' },
-  TOO_MANY_SCHEDULES: { definite: true, meaning: 'the cluster takes no more schedules' },
-  DEPENDENCY_CYCLE: { definite: true, meaning: 'the dependencies make a circle' },
+  NO_SCHEDULE: { definite: true, meaning: 'the schedule does not exist' },
+  SCHEDULE_EXISTS: {
+    definite: true,
+    meaning: 'a different schedule with this name already exists',
+  },
+  TOO_MANY_SCHEDULES: {
+    definite: true,
+    meaning: 'the maximum number of schedules has been reached; remove one first',
+  },
+  DEPENDENCY_CYCLE: { definite: true, meaning: 'the task dependencies form a cycle' },
   IDEMPOTENCY_CONFLICT: {
     definite: true,
-    meaning: 'the idempotency key was used with a different request',
+    meaning: 'the idempotency key was already used for a different request',
   },
   GANG_TOO_LARGE: {
     definite: true,
-    meaning: 'the agents that there are could never run all parts at the same time',
+    meaning: 'the current agents could never run all ranks of the gang at the same time',
   },
   TASK_ENDED: { definite: true, meaning: 'the task has already ended' },
-  NOT_RUNNING: { definite: true, meaning: 'the task has no process at present' },
-  NO_OUTPUT: { definite: true, meaning: 'the task has no output yet, or it has been cleared away' },
-  NO_FILE: { definite: true, meaning: 'the task has no such file, or its account may not read it' },
+  NOT_RUNNING: { definite: true, meaning: 'the task is not running' },
+  NO_OUTPUT: {
+    definite: true,
+    meaning: 'the task has no output yet, or its output has been deleted',
+  },
+  NO_FILE: {
+    definite: true,
+    meaning: "the file does not exist, or the task's account may not read it",
+  },
   // frameworks
   NO_FRAMEWORK: {
     definite: true,
-    meaning: 'there is no such framework, or it was torn down: its id can never subscribe again',
+    meaning: 'the framework does not exist or was torn down; a torn-down id cannot subscribe again',
   },
   NOT_SUBSCRIBED: {
     definite: true,
     meaning:
-      'the stream id is not that of the present subscription: subscribe again under the same framework id',
+      'the stream id does not match the current subscription; subscribe again with the same framework id',
   },
   FAILED_OVER: {
     definite: true,
-    meaning: 'another instance of the framework has subscribed under its id since',
+    meaning: 'another instance of the framework has subscribed with the same id',
   },
-  NO_ROLE: { definite: true, meaning: 'nobody uses such a role, and nobody has set it' },
-  NO_REQUEST: { definite: true, meaning: 'no request of this id waits for resources' },
+  NO_ROLE: {
+    definite: true,
+    meaning: 'the role does not exist: it has no settings and is not in use',
+  },
+  NO_REQUEST: { definite: true, meaning: 'no pending resource request has this id' },
   // agents
-  NO_VOLUME: { definite: true, meaning: 'there is no such volume' },
-  VOLUME_EXISTS: { definite: true, meaning: 'a volume of another size or agent has this name' },
-  VOLUME_IN_USE: { definite: true, meaning: 'a task that waits or runs needs the volume' },
-  NO_ROOM_FOR_VOLUME: { definite: true, meaning: 'no agent has room for the volume' },
-  NO_EXECUTOR: { definite: true, meaning: 'the agent runs no such executor' },
-  NO_AGENT: { definite: true, meaning: 'no agent of this id is known' },
+  NO_VOLUME: { definite: true, meaning: 'the volume does not exist' },
+  VOLUME_EXISTS: {
+    definite: true,
+    meaning: 'a volume with this name already exists with a different size or agent',
+  },
+  VOLUME_IN_USE: { definite: true, meaning: 'the volume is needed by a waiting or running task' },
+  NO_SPACE_FOR_VOLUME: { definite: true, meaning: 'no agent has enough free disk for the volume' },
+  NO_EXECUTOR: { definite: true, meaning: 'the executor is not running on this agent' },
+  NO_AGENT: { definite: true, meaning: 'the agent is unknown' },
   AGENT_GONE: {
     definite: true,
-    meaning: 'the agent is gone for good: its id can never register again',
+    meaning: 'the agent was marked as gone; its id cannot register again',
   },
-  NO_MACHINE: { definite: true, meaning: 'the cluster has no such machine' },
-  INVITATION_REFUSED: { definite: true, meaning: 'the invitation is unknown, used or too old' },
+  NO_HOST: { definite: true, meaning: 'the host is not part of the cluster' },
+  JOIN_TOKEN_REJECTED: {
+    definite: true,
+    meaning:
+      'the join token is unknown, already used or expired; create a new one with "mesozoo invite"',
+  },
   WRONG_CLUSTER_KEY: {
     definite: true,
-    meaning: 'who answers there has not the key that the invitation names; nothing was sent',
+    meaning: "the server's key does not match the join token; no credentials were sent",
   },
   LAUNCH_FAILED: { definite: true, meaning: 'the process could not be started' },
   // disks
   DISK_FULL: {
     definite: false,
-    meaning: 'no space left on the device: free some and start the member again',
+    meaning: 'no space left on the device; free some space and restart the process',
   },
-  DISK_FAILED: { definite: false, meaning: 'a write or fdatasync failed: the member has stopped' },
-  LOG_DAMAGED: { definite: false, meaning: 'a record that had been synced is damaged or missing' },
+  DISK_FAILED: {
+    definite: false,
+    meaning: 'a write or fdatasync failed, and the process has stopped; check the disk',
+  },
+  LOG_DAMAGED: { definite: false, meaning: 'a synced log record is corrupt or missing' },
   STATE_DIVERGED: {
     definite: false,
     meaning:
-      "the member's tree is not that of the majority: if it stops again, move its data away and start it empty",
+      "this coord's znode tree differs from the majority's; if it stops again, move its data directory away and restart it empty",
   },
   WRONG_DATA_DIRECTORY: {
     definite: true,
-    meaning: 'the data belong to another cluster, member or version',
+    meaning: 'the data directory belongs to another cluster, member or version',
   },
-  // start
+  // startup
   PORT_TAKEN: { definite: true, meaning: 'the port is in use' },
-  MISSING_PROGRAM: { definite: true, meaning: 'a program that is needed is not installed' },
-  BAD_ARGUMENT: { definite: true, meaning: 'a command line argument is wrong' },
+  MISSING_PROGRAM: { definite: true, meaning: 'a required program is not installed' },
+  BAD_ARGUMENT: { definite: true, meaning: 'a command line argument is invalid' },
 } as const satisfies Record<string, ErrorKind>;
 
 export type ErrorCode = keyof typeof errorCatalogue;
 
-/** The form in which an error travels: `{"error": {...}}`. */
+/** The wire format of an error: `{"error": {...}}`. */
 export interface ErrorBody {
   readonly code: ErrorCode;
   readonly message: string;
@@ -246,7 +300,7 @@ export class MesozooError extends Error {
   }
 }
 
-/** A broken invariant is our bug: it stops the process (the host turns it into an exit with the log's last word). */
+/** A violated invariant, which is always a bug. The actor's host logs it and exits the process. */
 export class InvariantError extends Error {
   override readonly name = 'InvariantError';
 }

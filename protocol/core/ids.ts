@@ -1,4 +1,4 @@
-/** Branded identifiers: values of different meaning that must never be mixed up. */
+/** Branded identifier types, so that the compiler rejects mixing up values of different meaning. */
 
 declare const brand: unique symbol;
 type Brand<Base, Name extends string> = Base & { readonly [brand]: Name };
@@ -7,30 +7,41 @@ type Brand<Base, Name extends string> = Base & { readonly [brand]: Name };
 export type MemberId = Brand<number, 'MemberId'>;
 /** Position in the replicated log; the first entry has slot 1, 0 means "nothing yet". */
 export type Slot = Brand<number, 'Slot'>;
-/** Number of a znode operation, growing by one for each; 0 before the first. */
+/** The number of a znode operation. It increases by one per operation and is 0 before the first. */
 export type Zxid = Brand<number, 'Zxid'>;
 /** `counter * 256 + memberId`: greater than every ballot with a smaller counter, unique to its member; 0 is none. */
 export type Ballot = Brand<number, 'Ballot'>;
-/** Session of a client with the quorum: 16 hexadecimal digits. */
+/** The id of a client session: 16 hexadecimal digits. */
 export type SessionId = Brand<string, 'SessionId'>;
-/** Grows each time a session is attached to a member; operations of an older incarnation have no effect. */
+/**
+ * Increases each time a session attaches to a member. Operations of an older incarnation are
+ * ignored.
+ */
 export type SessionIncarnation = Brand<number, 'SessionIncarnation'>;
-/** Identity of one disk of a member: an emptied disk gets a new one and may not vote until re-admitted. */
+/**
+ * Identifies a member's disk. A wiped disk gets a new id and may not vote until it is readmitted.
+ */
 export type DiskId = Brand<string, 'DiskId'>;
 export type MasterId = Brand<string, 'MasterId'>;
 export type AgentId = Brand<string, 'AgentId'>;
 export type FrameworkId = Brand<string, 'FrameworkId'>;
 export type TaskId = Brand<string, 'TaskId'>;
-/** A request of a framework for resources: `<framework>/<id>`, of a bundled framework its own id. */
+/** A framework's resource request: `<framework>/<id>`, or the plain id for a bundled framework. */
 export type RequestId = Brand<string, 'RequestId'>;
-/** One try of a task: `<taskId>.<submission>.<number>`; the submission tells two uses of one idempotency key apart. */
+/**
+ * One attempt of a task: `<taskId>.<submission>.<number>`. The submission distinguishes two uses of
+ * one idempotency key.
+ */
 export type AttemptId = Brand<string, 'AttemptId'>;
-/** The czxid of the leading master's election znode: later leaders have greater ones. */
+/**
+ * The fencing token of a leading master: the czxid of its election znode, which is greater for
+ * every later leader.
+ */
 export type Epoch = Brand<number, 'Epoch'>;
 
 const BALLOT_MEMBERS = 256;
 
-export function ballotOf(counter: number, member: MemberId): Ballot {
+export function makeBallot(counter: number, member: MemberId): Ballot {
   return (counter * BALLOT_MEMBERS + member) as Ballot;
 }
 

@@ -1,253 +1,363 @@
 /**
- * The bounds that users meet or that more than one file must agree on; what bounds a single file stands in it. Names
- * say the unit, where it is not a count.
+ * Limits that users can hit or that several files must agree on. A limit that concerns one file is
+ * defined there. Names end in the unit, unless the value is a count.
  */
 export const limits = {
   /** nats-server's `max_payload` in infra/nats.conf: no message may be larger. */
   natsPayloadBytes: 2 * 1024 * 1024,
-  /** Values are cut well below the payload so that headers and framing always fit. */
+  /**
+   * Consensus messages stay well below the payload limit, so that headers and framing always fit.
+   */
   quorumMessageBytes: 1280 * 1024,
-  /** A znode's data: more than fits into a frame of ZooKeeper's default jute.maxbuffer, which is the bound there. */
+  /**
+   * The data of one znode. Slightly more than fits into a frame of ZooKeeper's default
+   * jute.maxbuffer.
+   */
   znodeDataBytes: 1024 * 1024,
-  /** As Linux bounds the paths of files: longer ones are mistakes, and paths stand in every message. */
+  /**
+   * Like Linux' PATH_MAX. Paths appear in every message, and a longer one is almost certainly a
+   * mistake.
+   */
   pathBytes: 4096,
-  /** Each is looked at on every access. */
+  /** Entries of one ACL; each is checked on every access. */
   aclEntries: 64,
-  /** Of a multi over NATS, whose answer must fit a message. */
+  /** Operations of a multi over NATS, whose reply must fit into one message. */
   multiOperations: 1000,
-  /** Of a multi over TCP: more than fit into a frame of the default jute.maxbuffer, which is the bound there. */
+  /**
+   * Operations of a multi over TCP: more than fit into a frame of ZooKeeper's default
+   * jute.maxbuffer.
+   */
   tcpMultiOperations: 60_000,
-  /** Of any one operation: the largest data, with a path, an ACL and the identities of who asks. */
+  /**
+   * The size of any one operation: the largest data, plus a path, an ACL and the caller's
+   * identities.
+   */
   multiBytes: 1152 * 1024,
-  /** Operations gathered into one slot in one turn; a larger one has a slot to itself. */
+  /** The batch of operations in one slot. An operation above `batchBytes` gets a slot to itself. */
   batchOperations: 4096,
   batchBytes: 640 * 1024,
-  /** Slots proposed and not yet decided: bounds memory and what a new leader must re-propose. */
+  /**
+   * Slots proposed but not yet decided. Limits memory, and what a new leader must propose again.
+   */
   slotsInFlight: 64,
-  /** Operations that wait at a holder for a leader: beyond it requests are refused with TOO_MANY_REQUESTS. */
+  /**
+   * Operations that a coord queues for the leader. Further requests fail with TOO_MANY_REQUESTS.
+   */
   operationsWaiting: 50_000,
-  /** Bytes of them. */
+  /** The total size of those operations. */
   waitingBytes: 64 * 1024 * 1024,
-  /** Writes of one session without an answer; also how many last replies the tree keeps for repeats. */
+  /**
+   * Unanswered writes of one session; also the number of replies stored per session for
+   * deduplication.
+   */
   sessionOutstanding: 1024,
-  /** Bytes of those replies: only sessions with large multis reach it; the oldest replies are then forgotten first. */
+  /**
+   * The size of one session's stored replies. Only large multis reach it; the oldest replies are
+   * dropped first.
+   */
   sessionReplyBytes: 2 * 1024 * 1024,
-  /** Bytes of the replies of all sessions: above it the session that writes keeps only its last one. */
+  /**
+   * The size of all sessions' stored replies. Above it a writing session keeps only its last reply.
+   */
   replyBytes: 256 * 1024 * 1024,
-  /** Sessions that the tree holds: beyond it openings are refused with TOO_MANY_REQUESTS. */
+  /** Open sessions. Opening another fails with TOO_MANY_REQUESTS. */
   sessions: 50_000,
-  /** Openings and attachments of a session whose repeats the tree knows for what they are. */
-  sessionBeginnings: 16,
-  /** Requests of one session that wait in its client: beyond it they are refused with TOO_MANY_REQUESTS. */
+  /** Recent open and attach operations that are remembered per session, to recognize duplicates. */
+  sessionAttachHistory: 16,
+  /** Requests of one session that its client queues. Further ones fail with TOO_MANY_REQUESTS. */
   clientWaiting: 16_384,
-  /** Data in them: what a client may hold for a quorum that does not answer. */
+  /** The data in those requests: limits a client's memory while the quorum is unavailable. */
   clientWaitingBytes: 64 * 1024 * 1024,
-  /** A shorter one would end sessions in an election; a longer one would keep dead clients' ephemeral znodes. */
+  /**
+   * A shorter timeout would expire sessions during an election; a longer one would keep dead
+   * clients' ephemeral znodes.
+   */
   sessionTimeoutMinMs: 2_000,
   sessionTimeoutMaxMs: 60_000,
   sessionTimeoutDefaultMs: 10_000,
-  /** Some 350 bytes each; ZooKeeper has no bound, and clients of large clusters have hundreds of thousands. */
+  /**
+   * A watch costs about 350 bytes. ZooKeeper has no limit, and clients of large clusters set
+   * hundreds of thousands.
+   */
   watchesPerSession: 500_000,
-  /** Names of children in one answer: cut below the payload, with `more`. */
+  /** Child names in one reply. A longer list is paged, with `more` set. */
   childrenPerPage: 10_000,
-  /** Znodes whose data one request asks for. */
+  /** Znodes that one `get.many` request reads. */
   pathsPerGet: 1000,
-  /** Reads or pings that one member answers late rather than never. */
+  /** How long a member keeps trying to answer a read or a ping. */
   requestDeadlineMs: 10_000,
   taskRequestBytes: 64 * 1024,
-  /** Of a task request with the environment and the files that it brings along: what the tree keeps of it fits a znode. */
+  /**
+   * A task request including its payload (environment and files). The stored task must fit into a
+   * znode.
+   */
   submissionBytes: 512 * 1024,
   filesPerTask: 256,
   /** Entries of `makes`: each may be a directory or a pattern. */
-  promisesPerTask: 64,
-  /** Files and directories that one task or element makes: one answer lists them. */
-  madeFilesPerTask: 10_000,
-  /** That one task gets of its dependencies: its agent has the list in memory. */
+  artifactPatternsPerTask: 64,
+  /** Artifact files and directories of one task or array element; one reply lists them all. */
+  artifactFilesPerTask: 10_000,
+  /** Files that one task receives from its dependencies; its agent keeps the list in memory. */
   inputFilesPerTask: 100_000,
-  /** Of a file, in one answer over HTTP: so much is sent again after a loss. */
-  filePieceBytes: 2 * 1024 * 1024,
-  /** Fits a message also as JSON text, where a byte may take six. */
-  filePieceOverNatsBytes: 256 * 1024,
-  /** That one agent works on, each with a piece in memory. */
-  fileRequestsAtOnce: 32,
-  /** So long a grant for files holds, and one transfer may take. */
+  /** One chunk of a file over HTTP, which is also the most that is resent after a failure. */
+  fileChunkBytes: 2 * 1024 * 1024,
+  /** Fits into a message even as JSON text, where one byte may take six characters. */
+  fileChunkOverNatsBytes: 256 * 1024,
+  /** Concurrent file requests at one agent; each holds a chunk in memory. */
+  concurrentFileRequests: 32,
+  /** The lifetime of a file access grant, and the longest that a transfer may take. */
   fileGrantMs: 86_400_000,
-  /** A call of a framework: it may launch many tasks at once. */
+  /** One scheduler call, which may launch many tasks. */
   frameworkCallBytes: 512 * 1024,
-  /** A request over HTTP: such a call as indented JSON, or the reconciliation of some 30,000 tasks. */
+  /**
+   * An HTTP request body: enough for such a call as indented JSON, or to reconcile about 30,000
+   * tasks.
+   */
   httpBodyBytes: 4 * 1024 * 1024,
-  /** Of one process: two for each framework, and the operators' streams. One more displaces another (runtime/net/http/bounds.ts). */
+  /**
+   * HTTP connections of one process: two per framework, plus operator streams. A further one evicts
+   * another (decision 41).
+   */
   httpConnections: 4096,
-  /** Of all requests that are on their way in. */
+  /** The total size of partly received HTTP requests. */
   httpArrivingBytes: 64 * 1024 * 1024,
-  /** Of all answers and events that clients have not read: the `/state` of a large cluster has tens of megabytes. */
+  /**
+   * The total size of responses and events that clients have not read yet. `/state` of a large
+   * cluster has tens of megabytes.
+   */
   httpUnreadBytes: 512 * 1024 * 1024,
-  /** WebSockets of the page at one master. */
-  pagesOpen: 256,
-  /** Of one request of a page: a submission fits. */
-  pageRequestBytes: 1024 * 1024,
-  /** Of one page at a time. */
-  pageRequestsUnderWay: 64,
-  /** A page that lets so much wait is cut off, and connects again. */
-  pageUnreadBytes: 8 * 1024 * 1024,
+  /** WebSocket connections of the web UI at one master. */
+  webUiConnections: 256,
+  /** One request of the web UI; large enough for a submission. */
+  webUiRequestBytes: 1024 * 1024,
+  /** Concurrent requests on one web UI connection. */
+  webUiRequestsInFlight: 64,
+  /** A web UI connection with this much unread data is closed; the browser reconnects. */
+  webUiUnreadBytes: 8 * 1024 * 1024,
   launchesPerAccept: 1000,
-  /** Of one LAUNCH_GROUP: each names all others, and the tree gets them in one write. */
+  /** Tasks of one LAUNCH_GROUP. Each refers to all others, and all are persisted in one write. */
   tasksPerGroup: 64,
-  /** Of the base64 of one message between a framework and its executor. */
+  /** One message between a framework and its executor, in base64. */
   executorMessageBytes: 256 * 1024,
-  /** Of `data` and `labels` in a status of an executor: the tree keeps five statuses with the task. */
+  /**
+   * `data` and `labels` of an executor's status update. Five statuses are persisted with the task.
+   */
   statusDetailsBytes: 16 * 1024,
-  /** All stand in one znode, also destroyed ones whose directory is still there. */
+  /**
+   * All volumes of an agent are stored in one znode, including destroyed ones whose directory still
+   * exists.
+   */
   volumesPerAgent: 128,
-  /** What is reserved on one agent, also as volumes: it is one znode, and each has books of its own. */
+  /**
+   * Reservations on one agent, including volumes. They share one znode, and each is accounted
+   * separately.
+   */
   reservationsPerAgent: 128,
   reservationBytesPerAgent: 128 * 1024,
   volumesPerTask: 16,
-  /** Frameworks that the tree knows, and those that were torn down: their ids never subscribe again. */
+  /** Persisted frameworks, including torn-down ones, whose ids can never subscribe again. */
   frameworks: 1000,
-  /** With those that were removed: each stands in the configuration of every NATS server. */
+  /** Users, including removed ones. Each appears in the configuration of every NATS server. */
   users: 2000,
   groupsPerUser: 64,
-  /** They lie in one znode. */
+  /** All grants are stored in one znode. */
   grants: 2000,
-  /** The oldest make room; the masters' logs have them too. */
+  /** The oldest entries are dropped first. The masters' logs contain them too. */
   auditEntries: 20_000,
-  /** Roles that operators have given settings. */
+  /** Roles with explicit settings. */
   roles: 1000,
-  /** Of which the metrics tell, in one message: those that hold most. */
+  /** Roles in one metrics reply; those with the largest allocations are chosen. */
   rolesInMetrics: 300,
-  /** Agents that operators drain, and those that are gone for good: their ids never register again. */
+  /** Agents that are being drained or were marked as gone. */
   agentsInMaintenance: 10_000,
-  /** The schedule stands in one znode, with the machines that are down: some 5,000 machines. */
+  /** The maintenance schedule is stored in one znode; this is enough for about 5,000 hosts. */
   maintenanceScheduleBytes: 256 * 1024,
-  /** Event streams of Mesos' operator API, as there; the oldest is ended for one more. */
+  /** Event streams of the operator API, as in Mesos. A further one evicts the oldest. */
   operatorStreams: 1_000,
-  /** Ended tasks that Mesos' endpoints show of each framework, as there; fewer where their labels are long. */
+  /** Completed tasks shown per framework, as in Mesos; fewer if their labels are long. */
   completedTasks: 1_000,
   completedTaskCharacters: 2 * 1024 * 1024,
-  /** Offers that one framework has not answered. */
+  /** Outstanding offers of one framework. */
   offersPerFramework: 10_000,
-  /** Calls of one framework, a sixth of what a master can do; of those that name many tasks or requests each counts as one. */
+  /**
+   * The rate limit of one framework, a sixth of a master's capacity. Each task or request that a
+   * call names counts as one call.
+   */
   callsPerSecond: 5_000,
-  /** Requests of one framework that wait for resources: each may be unlike all others, and is looked at by itself. */
+  /**
+   * Pending resource requests of one framework. In the worst case the allocator examines each
+   * separately.
+   */
   requestsPerFramework: 10_000,
-  /** Requests of all that wait, tasks included: beyond it frameworks are refused new ones, and tasks are not. */
+  /**
+   * Pending resource requests overall, including tasks. Above it, frameworks' new requests are
+   * rejected; tasks are not.
+   */
   requestsWaiting: 300_000,
-  /** Ended tasks of one framework whose end it has not acknowledged: the tree keeps them, and it is told again. */
-  endsPerFramework: 10_000,
-  /** Questions of one framework about output that agents have not answered yet. */
-  outputQuestionsPerFramework: 1000,
-  /** Tasks that wait or run at one time: bounds the master's memory. */
+  /** Unacknowledged terminal updates of one framework, which stay persisted and are resent. */
+  terminalUpdatesPerFramework: 10_000,
+  /** Output requests of one framework that agents have not answered yet. */
+  outputRequestsPerFramework: 1000,
+  /** Waiting and running tasks. Limits the master's memory. */
   tasksLive: 200_000,
   dependenciesPerTask: 10_000,
-  /** Attempts of one task that were lost with their machines and do not count: it may be what ends them. */
+  /**
+   * Attempts of one task that may be lost with their hosts without counting as failures. Limited
+   * because the task may be the cause.
+   */
   lossesPerTask: 5,
-  /** Of one job file; more of a kind are an array. */
+  /** Tasks in one job file. Use an array for more. */
   tasksPerJob: 10_000,
-  /** Named in one `wait`: the answer tells of each. */
+  /** Tasks named in one `task.wait`; the reply describes each. */
   tasksPerWait: 1000,
-  /** Unanswered at one time: well below `operationsWaiting`, so that they keep no other request out. */
+  /**
+   * Concurrent `task.wait` requests. Well below `operationsWaiting`, so that they cannot starve
+   * other requests.
+   */
   waits: 10_000,
-  /** Each is looked at four times a second, and holds a whole submission. */
+  /** Each schedule is checked four times a second and holds a whole submission. */
   schedules: 1000,
-  /** Tasks that one request runs again: all are submitted in one turn. */
+  /** Tasks that one request retries; all are submitted in one turn. */
   retriesPerRequest: 5_000,
-  /** Elements of one array: each costs a task when it runs. */
+  /** Elements of one array. Each becomes a task when it runs. */
   arrayElements: 1_000_000,
-  /** Of a request with the values of an array: it must fit a znode. */
+  /** A request including the values of an array. It must fit into a znode. */
   arrayRequestBytes: 800 * 1024,
-  /** Of all secrets of one task, as JSON: they are variables, and travel with each launch. */
+  /**
+   * All secrets of one task, as JSON. They are environment variables and are sent with each launch.
+   */
   secretsBytes: 64 * 1024,
-  /** Different sets of secrets, and their sealed size: every master has all in memory, and names all in one message. */
+  /**
+   * Distinct secret sets and their sealed size. Every master keeps all in memory and lists all ids
+   * in one message.
+   */
   secretSets: 10_000,
   secretSetsBytes: 32 * 1024 * 1024,
-  /** One joined machine runs one agent; a new data directory makes another, while the former is still waited for. */
-  agentsPerMachine: 16,
-  /** What the agent of a joined machine says of itself, as JSON: it is repeated in every offer and list of agents. */
+  /**
+   * A joined host runs one agent, but a new data directory creates a new agent id while the old one
+   * is still registered.
+   */
+  agentsPerHost: 16,
+  /**
+   * The self-description of a joined host's agent, as JSON. It is repeated in every offer and agent
+   * list.
+   */
   agentInfoBytes: 16 * 1024,
-  /** Of a task as the tree keeps it, with sealed files and variables: it is written together with its first state. */
-  keptTaskBytes: 960 * 1024,
-  /** How often `{}` stands in one request: each is filled in for each element. */
-  placesOfValue: 1000,
-  /** Of `env` of an array or a gang, which is copied for hundreds of elements or parts in one turn. */
+  /**
+   * A stored task, including sealed files and variables. It is written together with its first
+   * state.
+   */
+  storedTaskBytes: 960 * 1024,
+  /** Occurrences of the placeholder `{}` in one request; each is substituted for each element. */
+  placeholdersPerRequest: 1000,
+  /**
+   * Entries in `env` of an array or gang, which is copied for hundreds of elements or ranks in one
+   * turn.
+   */
   copiedVariables: 500,
-  /** Arrays that one array waits for element by element: each of its elements has so many dependencies. */
-  arraysFollowed: 100,
-  /** Of the launches of a gang, which go out in one turn, each with all files and variables. */
+  /**
+   * Arrays that one array depends on element by element; each of its elements has that many
+   * dependencies.
+   */
+  arrayDependencies: 100,
+  /** All launches of a gang, which are sent in one turn, each with all files and variables. */
   gangBytes: 32 * 1024 * 1024,
-  /** Parts of one task that run at the same time: its znode lists them all, and each is told of all hosts. */
-  partsPerTask: 256,
-  /** Attempts that one agent knows: its registration lists them all, in one message, with the longest ids there are. */
+  /** Ranks of one gang. Its znode lists them all, and each rank receives the list of all hosts. */
+  ranksPerTask: 256,
+  /**
+   * Attempts on one agent. Its registration lists them all in one message, even with ids of maximum
+   * length.
+   */
   attemptsPerAgent: 2000,
-  /** Resources above these are taken for a mistake in units. */
+  /** Larger amounts are assumed to be a mistake in units. */
   cpusMax: 1_000_000,
   memMiBMax: 1_000_000_000,
-  /** Linux' own default of fs.nr_open. */
+  /** The Linux default of fs.nr_open. */
   openFilesMax: 1_048_576,
   listPage: 500,
-  /** Of the drawing of agents in `cluster.overview`. */
+  /** Columns of the agent chart in `cluster.overview`. */
   overviewColumns: 120,
   /** In one `role.apply`. */
   rolesPerChange: 64,
-  /** Of a search: enough to name a page of tasks by their ids. */
+  /** The length of a search query: enough to name a page of tasks by id. */
   searchCharacters: 48_000,
-  /** Each is tested against every task. */
-  searchWords: 16,
-  /** In one list at a time. */
+  /** Terms of a search query; each is tested against every task. */
+  searchTerms: 16,
+  /** Expanded arrays in one search result. */
   openArrays: 50,
-  /** Searches take turns, and each may go through half a million tasks. */
-  searchesUnderWay: 64,
-  /** Lists that the leader keeps for those who scroll, and the lines of all of them: some 30 MB. */
-  searchLists: 200,
-  searchListLines: 2_000_000,
-  /** As many as fit a request. */
+  /** Concurrent searches. They are time-sliced, and each may scan half a million tasks. */
+  concurrentSearches: 64,
+  /** Search results that the leader caches for scrolling, and their total rows: about 30 MB. */
+  cachedSearches: 200,
+  cachedSearchRows: 2_000_000,
+  /** Task numbers in one filter: as many as fit into a request. */
   numbersPerList: 5000,
   /** History entries kept in a task's znode. */
   taskHistory: 32,
   outputChunkBytes: 64 * 1024,
-  /** Of each output in the answer to `mz.task.exec`: both fit a message, whatever JSON makes of them. */
+  /**
+   * Each output stream in the reply to `mz.task.exec`. Both fit into a message even after JSON
+   * escaping.
+   */
   execOutputBytes: 64 * 1024,
-  /** Commands of `exec` at one time; each may keep three windows of bytes. */
+  /** Concurrent `exec` commands on one agent; each may buffer three flow-control windows. */
   execsPerAgent: 128,
-  /** Tasks that have ended and that an agent still shows over HTTP; as many ends of nested containers are kept. */
+  /**
+   * Completed tasks that an agent shows over HTTP, and exit statuses of nested containers that it
+   * keeps.
+   */
   completedPerAgent: 500,
-  /** Clients that read or write containers, or download files, at one agent; each may keep a window of bytes. */
+  /**
+   * Container I/O streams and file downloads at one agent; each may buffer one flow-control window.
+   */
   streamsPerAgent: 512,
-  /** Directories that are being listed and pieces that are being read for Mesos' endpoints of one agent. */
-  sandboxReadsAtOnce: 128,
-  /** Of a directory that is listed by Mesos' endpoints, which have no pages. */
+  /** Concurrent directory listings and file reads for the Mesos endpoints of one agent. */
+  concurrentSandboxReads: 128,
+  /** Entries of one directory listing by the Mesos endpoints, which have no paging. */
   directoryEntriesListed: 20_000,
-  /** Of one whose answer is waited for, where it names no time. */
+  /** The default timeout of a non-streaming `exec`. */
   execSeconds: 30,
   followLeaseMs: 10_000,
-  /** Of messages and lists in a call to Mesos' API: the schema needs 20, the rest is for containers in containers. */
+  /**
+   * Nesting depth of a call to the Mesos API. The schema needs 20; the rest is for nested
+   * containers.
+   */
   mesosNesting: 64,
-  /** In one such call: each costs time and memory, however short it is. A RECONCILE of 25,000 tasks fits. */
+  /**
+   * Values in one such call, since each costs time and memory however short it is. A RECONCILE of
+   * 25,000 tasks fits.
+   */
   mesosValues: 128_000,
-  /** Characters of a bad input that its refusal repeats, and missing fields after which it looks for no more. */
+  /** How much of an invalid input an error message quotes, and how many missing fields it lists. */
   mesosExcerptLength: 1024,
   mesosMissingNamed: 100,
-  /** Of events that a client over HTTP has not read, beside the largest: beyond it he is cut off. */
+  /**
+   * Unread events of an HTTP subscriber, not counting the largest. Above it the connection is
+   * closed.
+   */
   mesosUnreadBytes: 8 * 1024 * 1024,
-  /** Each may be a descriptor of the agent, or a znode in its memory. */
+  /** Each URI may cost the agent a file descriptor, or the memory for a znode. */
   urisPerTask: 64,
-  /** Out of all archives of one task: a disk has only so many inodes. */
+  /** Files extracted from all archives of one task. Protects the disk's inodes. */
   fetchedFilesPerTask: 1_000_000,
-  /** On one agent; each is a process. Who waits for the cache is none. */
-  fetchesAtOnce: 16,
-  /** Of a cluster, and open invitations: all of them are one znode. */
-  machines: 1000,
-  /** So long an invitation holds, by the cluster's clock. */
-  invitationMs: 60 * 60 * 1000,
-  /** The first invitation packs what the other machine will install. */
+  /** Fetcher processes on one agent. A fetch that waits for the cache does not count. */
+  concurrentFetches: 16,
+  /** Hosts and unused join tokens of a cluster; all are stored in one znode. */
+  hosts: 1000,
+  /** The lifetime of a join token, by the cluster's clock. */
+  joinTokenMs: 60 * 60 * 1000,
+  /** The first `invite` is slow, because it builds the package that the new host will install. */
   inviteDeadlineMs: 120_000,
   inspectLeaseMs: 10_000,
-  /** Leases that one process holds at a time: each is looked at when another begins or ends. */
+  /** Concurrent inspection leases of one process. All are scanned whenever one begins or ends. */
   inspectLeases: 512,
-  /** A request has four short fields. */
+  /** An inspection request has only four short fields. */
   inspectRequestBytes: 4096,
-  /** Of one published inspection event: values are left out above it. */
+  /** One published inspection event. Larger ones are sent without their values. */
   inspectEventBytes: 256 * 1024,
-  /** Events that wait to be published: beyond it they are lost, and every actor is begun again. */
+  /**
+   * Queued inspection events. On overflow they are dropped, and a new snapshot of every actor is
+   * sent.
+   */
   inspectWaiting: 20_000,
 } as const;

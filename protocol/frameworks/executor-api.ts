@@ -11,7 +11,7 @@ import {
   mesosResources,
 } from '../resources/mesos-resources.ts';
 import { type CheckStatus, checkStatus } from '../tasks/check-results.ts';
-import { imageOf } from '../tasks/spec/container-info.ts';
+import { getImage } from '../tasks/spec/container-info.ts';
 import { id, nanoseconds, type TaskInfo, taskInfo } from '../tasks/spec/task-info.ts';
 import { taskReasons } from '../tasks/task-states.ts';
 import type { FrameworkInfo } from './framework-info.ts';
@@ -45,7 +45,7 @@ export const executorInfo = z
   })
   .refine(
     ({ type, command, container }) =>
-      type === 'CUSTOM' ? Boolean(command && (command.value || imageOf(container))) : !command,
+      type === 'CUSTOM' ? Boolean(command && (command.value || getImage(container))) : !command,
     {
       path: ['command'],
       message: 'a CUSTOM executor requires a command, and a DEFAULT executor must not have one',

@@ -44,7 +44,7 @@ import {
 import { type OperationStatus, operation } from './operation-api.ts';
 
 export { type TaskInfo, taskInfo } from '../tasks/spec/task-info.ts';
-export { type FrameworkInfo, frameworkInfo, rolesOf } from './framework-info.ts';
+export { type FrameworkInfo, frameworkInfo, getFrameworkRoles } from './framework-info.ts';
 
 /** A framework capability: the framework is offered only what it has requested with REQUEST. */
 export const REQUESTED_OFFERS = 'REQUESTED_OFFERS';
@@ -100,7 +100,7 @@ export type ResourcesRequest = z.output<typeof request>;
 /**
  * No roles means all roles of the framework. Mesos' documentation writes a single one as `role`.
  */
-const someRoles = z
+const roleSelection = z
   .object({ role: roleName.optional(), roles: roleNames.optional() })
   .refine(({ role, roles }) => role === undefined || roles === undefined, NOT_BOTH)
   .transform(({ role, roles }) => ({ roles: role === undefined ? roles : [role] }));
@@ -162,8 +162,8 @@ export const frameworkCall = z.discriminatedUnion('type', [
     ...subscribed,
     decline_inverse_offers: inverseAnswer,
   }),
-  z.object({ type: z.literal('REVIVE'), ...subscribed, revive: someRoles.optional() }),
-  z.object({ type: z.literal('SUPPRESS'), ...subscribed, suppress: someRoles.optional() }),
+  z.object({ type: z.literal('REVIVE'), ...subscribed, revive: roleSelection.optional() }),
+  z.object({ type: z.literal('SUPPRESS'), ...subscribed, suppress: roleSelection.optional() }),
   z.object({
     type: z.literal('KILL'),
     ...subscribed,
@@ -272,8 +272,8 @@ export type FrameworkCall = z.output<typeof frameworkCall>;
 /** A call in which fields with defaults may be omitted. */
 export type FrameworkCallInput = z.input<typeof frameworkCall>;
 export type CallType = FrameworkCall['type'];
-type CallOf<Type extends CallType> = Extract<FrameworkCall, { type: Type }>;
-export type AcceptCall = CallOf<'ACCEPT'>;
+type CallByType<Type extends CallType> = Extract<FrameworkCall, { type: Type }>;
+export type AcceptCall = CallByType<'ACCEPT'>;
 
 /**
  * The reply to each call. Other calls return `{}` when accepted, and their outcome arrives as

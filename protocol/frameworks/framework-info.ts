@@ -37,13 +37,13 @@ export const roleNames = z
   });
 export const NOT_BOTH = { path: ['role'], message: 'give either "role" or "roles", not both' };
 
-const leastAmounts = z.object({
+const minQuantities = z.object({
   quantities: z.record(z.string().max(64), z.object({ value: z.number().min(0) })),
 });
 /** The framework wants only offers that contain all quantities of at least one entry. */
 const offerFilters = z.object({
   min_allocatable_resources: z
-    .object({ quantities: z.array(leastAmounts).max(32).default([]) })
+    .object({ quantities: z.array(minQuantities).max(32).default([]) })
     .optional(),
 });
 
@@ -79,7 +79,7 @@ export type FrameworkInfo = z.output<typeof frameworkInfo>;
 export type FrameworkInfoInput = z.input<typeof frameworkInfo>;
 
 /** As in Mesos, a MULTI_ROLE framework that lists no roles has none, and receives no offers. */
-export function rolesOf({
+export function getFrameworkRoles({
   role,
   roles = [],
   capabilities = [],
@@ -98,7 +98,7 @@ export const frameworkDescription = z
     offer_constraints: offerConstraints.optional(),
   })
   .superRefine(({ framework_info, suppressed_roles = [], offer_constraints }, context) => {
-    const roles = rolesOf(framework_info);
+    const roles = getFrameworkRoles(framework_info);
     const message = `the framework is not in this role: it is in ${roles.join(', ') || 'none'}`;
     const check = (name: string, ...path: PropertyKey[]) => {
       if (!roles.includes(normalizeRole(name))) context.addIssue({ code: 'custom', path, message });

@@ -7,17 +7,17 @@ import type { AttemptId } from '../core/ids.ts';
 
 const LATEST = '.latest';
 
-export function latestAttemptOf(task: string): AttemptId {
+export function buildLatestAttemptId(task: string): AttemptId {
   return `${task}${LATEST}` as AttemptId;
 }
 
 /** Resolves the alias among the known attempt ids. Any other id is returned unchanged. */
-export function findAttempt(asked: AttemptId, known: Iterable<string>): AttemptId {
-  if (!asked.endsWith(LATEST)) return asked;
-  const beginning = asked.slice(0, 1 - LATEST.length);
-  let latest: string = asked;
+export function findAttempt(requested: AttemptId, known: Iterable<string>): AttemptId {
+  if (!requested.endsWith(LATEST)) return requested;
+  const prefix = requested.slice(0, 1 - LATEST.length);
+  let latest: string = requested;
   // String comparison works, because the time has a fixed width.
   for (const id of known)
-    if (id.startsWith(beginning) && (latest === asked || id > latest)) latest = id;
+    if (id.startsWith(prefix) && (latest === requested || id > latest)) latest = id;
   return latest as AttemptId;
 }

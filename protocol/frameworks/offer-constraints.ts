@@ -52,12 +52,12 @@ export const offerConstraints = z
     // Do not compile patterns that already failed the length check.
     if (context.issues.length > 0) return;
     const groups = Object.values(role_constraints).flatMap((one) => one.groups);
-    const problem = problemOf(groups.flatMap((one) => one.attribute_constraints));
-    if (problem !== undefined) context.addIssue(problem);
+    const error = validateConstraints(groups.flatMap((one) => one.attribute_constraints));
+    if (error !== undefined) context.addIssue(error);
   });
 export type OfferConstraints = z.output<typeof offerConstraints>;
 
-function problemOf(all: readonly AttributeConstraint[]): string | undefined {
+function validateConstraints(all: readonly AttributeConstraint[]): string | undefined {
   const patterns = all.flatMap(
     ({ predicate }) => predicate.text_matches ?? predicate.text_not_matches ?? [],
   );

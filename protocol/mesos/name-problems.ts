@@ -1,5 +1,5 @@
 /** What is wrong with an id or the name of a role, in the words that clients of Mesos know; undefined if nothing is. */
-import { roleProblem } from '../cluster/role-names.ts';
+import { validateRoleName } from '../resources/role-names.ts';
 
 export function idProblem(id: string): string | undefined {
   if (id === '') return 'ID must not be empty';
@@ -22,5 +22,5 @@ export function roleNameProblem(role: string): string | undefined {
     if (part.startsWith('-')) return because('starts with a dash');
     if (/[\s\x7f]/.test(part)) return because('contains backspace or whitespace');
   }
-  return roleProblem(role);
+  return validateRoleName(role);
 }

@@ -1,7 +1,7 @@
 /** Resources as Mesos shows them: in the form that the reader understands, and as text in its messages. */
 
-import { DEFAULT_ROLE } from '../cluster/role-names.ts';
-import { type MesosResource, reservationOf } from '../resources/entries.ts';
+import { getReservation, type MesosResource } from '../resources/mesos-resources.ts';
+import { DEFAULT_ROLE } from '../resources/role-names.ts';
 
 export type ShownResource = MesosResource & {
   readonly allocation_info?: { readonly role: string };
@@ -29,7 +29,7 @@ export function resourcesInForm(
       entry.type === 'SCALAR'
         ? { name, type: entry.type, scalar: entry.scalar }
         : { name, type: entry.type, ranges: entry.ranges };
-    const reserved = reservationOf(entry);
+    const reserved = getReservation(entry);
     if (!isRefined) shown.role = reserved?.role ?? '*';
     if (allocatedTo !== undefined) shown.allocation_info = { role: mesosRole(allocatedTo) };
     if (reserved === undefined) return shown;
@@ -61,7 +61,7 @@ export function resourcesText(entries: readonly MesosResource[], allocatedTo?: s
 }
 
 function reservationText(entry: MesosResource): string {
-  const reserved = reservationOf(entry);
+  const reserved = getReservation(entry);
   if (reserved === undefined) return '';
   const { role, principal, labels, volume } = reserved;
   const pairs = labels?.labels.map(({ key, value }) => (value ? `${key}: ${value}` : key));

@@ -1,36 +1,43 @@
-/** What NATS lets the agent of one joined machine say and hear (decision 50). tests/cluster/hostile-agent.test.ts tries the rest. */
-import { ANY_MACHINE, inboxOfMachine, subjectsOf } from './subjects.ts';
+/**
+ * The NATS permissions of a joined host's agent (decision 50). tests/cluster/hostile-agent.test.ts
+ * checks that everything else is denied.
+ */
+import { ANY_HOST, createSubjects, hostInboxPrefix } from './subjects.ts';
 
-/** Of every connection there is: `_INBOX.<id>`, `_MZ_INBOX.<role>.<id>`, `_MZ_INBOX.<user or machine>.<name>.<id>`. */
+/**
+ * Matches the inbox of every connection: `_INBOX.<id>`, `_MZ_INBOX.<role>.<id>`, `_MZ_INBOX.<user
+ * or machine>.<name>.<id>`.
+ */
 const inboxes = ['_INBOX.*', '_MZ_INBOX.*.*', '_MZ_INBOX.*.*.*'];
 
 /**
- * Allow lists. Never to be given together with `allow_responses`: whoever asks the agent would then choose a subject on
- * which it may publish.
+ * Returns the allow lists. Never combine them with `allow_responses`: any requester could then
+ * choose a subject on which the agent may publish.
  */
 export function agentPermissions(
   cluster: string,
-  machine: string,
+  host: string,
 ): { publish: string[]; subscribe: string[] } {
-  const subjects = subjectsOf(cluster);
+  const subjects = createSubjects(cluster);
   return {
     publish: [
-      `${subjects.ofMachine(machine)}.>`,
-      subjects.agentAsks('*'),
-      // Files of other agents, which want to see a grant. The other subjects there have tokens that cannot be guessed.
-      subjects.atMachine(undefined),
-      subjects.atMachine('*'),
-      // `uris` of tasks name znodes that everybody may read.
+      `${subjects.ofMachine(host)}.>`,
+      subjects.agentRequest('*'),
+      // For the files of other agents, which require a grant. The other subjects here contain
+      // unguessable tokens.
+      subjects.atHost(undefined),
+      subjects.atHost('*'),
+      // A task's `uris` may name world-readable znodes.
       subjects.znode('get'),
-      ...inboxes.flatMap((inbox) => [`${inbox}.at.${machine}.>`, `${inbox}.at.${ANY_MACHINE}.>`]),
+      ...inboxes.flatMap((inbox) => [`${inbox}.at.${host}.>`, `${inbox}.at.${ANY_HOST}.>`]),
     ],
     subscribe: [
-      subjects.toMachine(machine),
-      subjects.whoLeads(),
-      subjects.atMachine(machine),
+      subjects.toHost(host),
+      subjects.leaderAnnouncement(),
+      subjects.atHost(host),
       subjects.logLevel(),
       subjects.inspectStart(),
-      `${inboxOfMachine(machine)}.>`,
+      `${hostInboxPrefix(host)}.>`,
     ],
   };
 }

@@ -1,28 +1,32 @@
-/** What each login may publish and listen to on NATS, derived from the table of subjects. */
-import { inboxPrefixOf, tokenOf } from '../auth/owners.ts';
-import { inboxPrefixes, type Role, type SubjectRow, subjectsOf, subjectTable } from './subjects.ts';
+/** Derives the NATS permissions of each login from the subject table. */
+import { escapeToken, getInboxPrefix } from '../auth/owners.ts';
+import { type SubjectRow, subjectTable } from './subject-table.ts';
+import { createSubjects, inboxPrefixes, type Role } from './subjects.ts';
 
 export interface Permissions {
   /** Subjects, with NATS' wildcards. */
   readonly publish: readonly string[];
   readonly subscribe: readonly string[];
-  /** Of what `publish` allows. */
-  readonly neverPublish?: readonly string[];
-  /** A framework answers heartbeats, on the subject that each names: one answer, and soon. */
-  readonly mayAnswer?: boolean;
+  /** Exceptions from `publish`. */
+  readonly denyPublish?: readonly string[];
+  /**
+   * Allows one prompt reply on the reply subject of a message. Frameworks need this to answer
+   * heartbeats.
+   */
+  readonly allowResponses?: boolean;
 }
 
 const ALL_INBOXES = ['_INBOX.>', '_MZ_INBOX.>'];
-/** Discovery of the services: clients ask, actors answer. */
+/** Service discovery: clients send requests, and actors reply. */
 const SERVICES = '$SRV.>';
-/** No master stands behind these to judge who asks. */
-const FOR_OPERATORS = /^(znode\.reconfig|log\.level|inspect\.)/;
+/** Operator-only subjects. No master authorizes these requests, so NATS has to. */
+const OPERATOR_ONLY = /^(znode\.reconfig|log\.level|inspect\.)/;
 
 /** `cluster`: the first token of every subject. */
 export function rolePermissions(role: Role, cluster: string): Permissions {
   const publishes = subjectTable.filter((row) => row.publishes.includes(role));
   const listens = subjectTable.filter((row) => row.listens.includes(role));
-  // A master asks for whoever has logged in at its page; nobody else speaks in another's name.
+  // Only a master may publish on behalf of a user, which it does for the web UI.
   const publishesForOwners = publishes.filter(
     (row) => isOwned(row) && (row.kind === 'event' || role === 'master'),
   );
@@ -30,82 +34,95 @@ export function rolePermissions(role: Role, cluster: string): Permissions {
   const isClient = role === 'client';
   return {
     publish: [
-      ...patternsOf(publishes, cluster),
-      ...patternsOf(publishesForOwners, anyOwner),
+      ...toPatterns(publishes, cluster),
+      ...toPatterns(publishesForOwners, anyOwner),
       ...(isClient ? [] : ALL_INBOXES),
       SERVICES,
     ],
     subscribe: [
-      ...heardPatternsOf(listens, cluster),
-      ...heardPatternsOf(isClient || role === 'master' ? listens.filter(isOwned) : [], anyOwner),
+      ...toSubscribePatterns(listens, cluster),
+      ...toSubscribePatterns(
+        isClient || role === 'master' ? listens.filter(isOwned) : [],
+        anyOwner,
+      ),
       `${inboxPrefixes[role]}.>`,
       ...(isClient ? [] : [SERVICES]),
     ],
-    ...(isClient && { mayAnswer: true }),
+    ...(isClient && { allowResponses: true }),
   };
 }
 
 /**
- * Of one who is not `local`. He may not answer: a subject that he is given for an answer may be anybody's. For the same
- * reason he hears nothing on which he may publish.
+ * Returns the permissions of a user other than `local`. Users may not send replies, because a reply
+ * subject could be anyone's subject. For the same reason they cannot subscribe to subjects on which
+ * they may publish.
  */
 export function userPermissions(cluster: string, user: string, isOperator: boolean): Permissions {
-  const isHis = (row: SubjectRow) => isOperator || !FOR_OPERATORS.test(row.pattern);
-  const publishes = subjectTable.filter((row) => row.publishes.includes('client') && isHis(row));
+  const isPermitted = (row: SubjectRow) => isOperator || !OPERATOR_ONLY.test(row.pattern);
+  const publishes = subjectTable.filter(
+    (row) => row.publishes.includes('client') && isPermitted(row),
+  );
   const listens = subjectTable.filter((row) => row.listens.includes('client'));
-  const own = `${cluster}.as.${tokenOf(user)}`;
-  const heard = isOperator
+  const userPrefix = `${cluster}.as.${escapeToken(user)}`;
+  const subscribable = isOperator
     ? [
-        ...heardPatternsOf(listens, cluster),
-        ...heardPatternsOf(listens.filter(isOwned), `${cluster}.as.*`),
+        ...toSubscribePatterns(listens, cluster),
+        ...toSubscribePatterns(listens.filter(isOwned), `${cluster}.as.*`),
       ]
-    : heardPatternsOf(listens.filter(isOwned), own);
+    : toSubscribePatterns(listens.filter(isOwned), userPrefix);
   return {
     publish: [
-      ...patternsOf(publishes.filter(isOwned), own),
-      ...patternsOf(
+      ...toPatterns(publishes.filter(isOwned), userPrefix),
+      ...toPatterns(
         publishes.filter((row) => !isOwned(row)),
         cluster,
       ),
       SERVICES,
     ],
-    ...(!isOperator && { neverPublish: [subjectsOf(cluster).atAnyHolder('reconfig')] }),
-    subscribe: [...heard, `${inboxPrefixOf(user)}.>`],
+    ...(!isOperator && { denyPublish: [createSubjects(cluster).atAnySessionOwner('reconfig')] }),
+    subscribe: [...subscribable, `${getInboxPrefix(user)}.>`],
   };
 }
 
-/** Whether it travels below `as.<token>` for a user: what clients ask of masters, and the events and logs of tasks. */
+/**
+ * Whether the subject is prefixed with `as.<owner>` for users: true for requests to the master, and
+ * for task events and logs.
+ */
 function isOwned({ kind, pattern, publishes, listens }: SubjectRow): boolean {
   if (kind === 'event') return pattern.startsWith('task.');
   return publishes.includes('client') && listens.join() === 'master';
 }
 
 /**
- * Who has all of a family gets `task.*`: a misspelt request is then told that nobody listens. `znode.get` is named beside
- * it, since `znode.get.many` begins with it: nats-server 2.10.27 refuses it otherwise.
+ * A login that may use a whole family of subjects gets a wildcard (`task.*`), so that a misspelled
+ * request fails with "no responders". `znode.get` is also listed explicitly because it is a prefix
+ * of `znode.get.many`; nats-server 2.10.27 denies it otherwise.
  */
-function patternsOf(rows: readonly SubjectRow[], prefix: string): string[] {
-  const given = new Set(rows);
-  const incomplete = new Set(subjectTable.filter((row) => !given.has(row)).map(familyOf));
-  const families = rows.map(familyOf);
+function toPatterns(rows: readonly SubjectRow[], prefix: string): string[] {
+  const permitted = new Set(rows);
+  const incomplete = new Set(subjectTable.filter((row) => !permitted.has(row)).map(getFamily));
+  const families = rows.map(getFamily);
   const patterns = rows.map(({ pattern }, index) => {
     const family = families[index];
-    const isWhole = family !== undefined && !incomplete.has(family);
+    const isComplete = family !== undefined && !incomplete.has(family);
     const hasSeveral = families.indexOf(family) !== families.lastIndexOf(family);
     const beginsAnother = rows.some((other) => other.pattern.startsWith(`${pattern}.`));
-    return `${prefix}.${isWhole && hasSeveral && !beginsAnother ? `${family}.*` : pattern}`;
+    return `${prefix}.${isComplete && hasSeveral && !beginsAnother ? `${family}.*` : pattern}`;
   });
   return [...new Set(patterns)];
 }
 
-/** Of a subject of two tokens its first. */
-function familyOf({ pattern }: SubjectRow): string | undefined {
+/** Returns the first token of a two-token subject. */
+function getFamily({ pattern }: SubjectRow): string | undefined {
   return /^([^.]+)\.[^.]+$/.exec(pattern)?.[1];
 }
 
-/** The server compares a subscription's wildcards as words: `task.logs.>` is not within `task.logs.*.stdout`. */
-function heardPatternsOf(rows: readonly SubjectRow[], prefix: string): string[] {
-  const widened = patternsOf(rows, prefix).map((pattern) =>
+/**
+ * The server compares a subscription's wildcards literally: `task.logs.>` is not covered by
+ * `task.logs.*.stdout`.
+ */
+function toSubscribePatterns(rows: readonly SubjectRow[], prefix: string): string[] {
+  const widened = toPatterns(rows, prefix).map((pattern) =>
     pattern.replace(/(\.task\.(events|logs))\..*$/, '$1.>'),
   );
   return [...new Set(widened)];

@@ -1,28 +1,31 @@
-/** What resources may be called: the five of every agent, and names of one's own. */
+/** Resource names: the five standard ones, and custom ones. */
 export type ScalarName = 'cpus' | 'mem' | 'disk' | 'gpus';
 export const scalarNames: readonly ScalarName[] = ['cpus', 'mem', 'disk', 'gpus'];
 
 export const standardNames: ReadonlySet<string> = new Set([...scalarNames, 'ports']);
-const OWN_NAME = /^[A-Za-z][A-Za-z0-9._-]{0,62}$/;
+const CUSTOM_NAME = /^[A-Za-z][A-Za-z0-9._-]{0,62}$/;
 
-export function isOwnName(name: string): boolean {
+export function isCustomName(name: string): boolean {
   return (
-    OWN_NAME.test(name) &&
+    CUSTOM_NAME.test(name) &&
     !standardNames.has(name) &&
-    !Object.hasOwn(mistaken, name) &&
-    // `constructor`: every sum has that already.
+    !Object.hasOwn(misspellings, name) &&
+    // Names such as `constructor` would collide with inherited properties.
     !(name in Object.prototype)
   );
 }
 
-/** What is wrong with the name of a resource, in words, or undefined. */
-export function resourceNameProblem(name: string): string | undefined {
-  if (standardNames.has(name) || isOwnName(name)) return undefined;
-  return `there is no resource ${JSON.stringify(name)}: ${problemOfName(name)}`;
+/** Returns an error message, or undefined if the name is valid. */
+export function validateResourceName(name: string): string | undefined {
+  if (standardNames.has(name) || isCustomName(name)) return undefined;
+  return `unknown resource ${JSON.stringify(name)}: ${explainInvalidName(name)}`;
 }
 
-/** Names that somebody writes who means one of ours: a task that waits for a resource called `cpu` waits for ever. */
-const mistaken: Readonly<Record<string, string>> = {
+/**
+ * Common misspellings of the standard names. They are rejected, because a task that requests `cpu`
+ * would wait forever.
+ */
+const misspellings: Readonly<Record<string, string>> = {
   cpu: 'cpus',
   core: 'cpus',
   cores: 'cpus',
@@ -34,10 +37,10 @@ const mistaken: Readonly<Record<string, string>> = {
   port: 'ports',
 };
 
-export function problemOfName(name: string): string {
-  const meant = Object.hasOwn(mistaken, name) ? mistaken[name] : undefined;
-  if (meant !== undefined) return `write ${JSON.stringify(meant)}`;
-  return OWN_NAME.test(name)
+export function explainInvalidName(name: string): string {
+  const intended = Object.hasOwn(misspellings, name) ? misspellings[name] : undefined;
+  if (intended !== undefined) return `write ${JSON.stringify(intended)}`;
+  return CUSTOM_NAME.test(name)
     ? 'the name is reserved'
-    : 'names of resources are letters, digits, ".", "_" and "-"';
+    : 'resource names consist of letters, digits, ".", "_" and "-"';
 }

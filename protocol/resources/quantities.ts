@@ -1,26 +1,27 @@
 /**
- * How much there is of each name, for fit and shares: whole thousandths, so that sums of fractions never drift. Of ports
- * only the number counts. A name that is missing is nothing of it; as a bound, no bound.
+ * Scalar resource quantities for fit and share calculations, like Mesos' ResourceQuantities. Values
+ * are integer thousandths, so sums never drift. Ports are only counted. A missing name means zero,
+ * or "unlimited" in a limit.
  */
 import {
-  amountOf,
   countPorts,
-  ownNames,
+  getAmount,
+  listCustomNames,
   type ResourceRequest,
   type Resources,
   type ScalarName,
 } from './resources.ts';
 
 export type Quantities = Readonly<Record<string, number>>;
-/** A sum that its owner keeps up. */
+/** A mutable sum of quantities. */
 export type Tally = Record<string, number>;
-/** With all five standard names, as `quantitiesOf` and `tally` make them. */
+/** Has all five standard names. */
 export type FullTally = Tally & Record<ScalarName | 'ports', number>;
 export type FullQuantities = Readonly<FullTally>;
 
 const UNIT = 1000;
 
-export function quantitiesOf(resources: Resources | ResourceRequest): FullQuantities {
+export function toQuantities(resources: Resources | ResourceRequest): FullQuantities {
   const { ports } = resources;
   const quantities: FullTally = {
     cpus: Math.round(resources.cpus * UNIT),
@@ -29,25 +30,25 @@ export function quantitiesOf(resources: Resources | ResourceRequest): FullQuanti
     gpus: Math.round(resources.gpus * UNIT),
     ports: (typeof ports === 'number' ? ports : countPorts(ports)) * UNIT,
   };
-  for (const name of ownNames(resources))
-    quantities[name] = Math.round(amountOf(resources, name) * UNIT);
+  for (const name of listCustomNames(resources))
+    quantities[name] = Math.round(getAmount(resources, name) * UNIT);
   return quantities;
 }
 
-/** In the units of resources, without what is 0. */
-export function amountsOf(quantities: Quantities): Record<string, number> {
+/** Converts to resource units and omits zeros. */
+export function toAmounts(quantities: Quantities): Record<string, number> {
   const amounts: Record<string, number> = {};
   for (const name in quantities)
     if (quantities[name] !== 0) amounts[name] = inUnits(quantities[name]!);
   return amounts;
 }
 
-/** One quantity in the unit of its resource. */
+/** Converts one quantity to the unit of its resource. */
 export function inUnits(quantity: number): number {
   return quantity / UNIT;
 }
 
-export function ofAmounts(amounts: Readonly<Record<string, number>>): Quantities {
+export function fromAmounts(amounts: Readonly<Record<string, number>>): Quantities {
   const quantities: Tally = {};
   for (const name in amounts) quantities[name] = Math.round(amounts[name]! * UNIT);
   return quantities;
@@ -65,14 +66,17 @@ export function subtract(sum: Tally, less: Quantities): void {
   for (const name in less) sum[name] = (sum[name] ?? 0) - less[name]!;
 }
 
-/** `add` or `subtract` for what each placement changes: those look each name up, which is slower. */
+/**
+ * A faster `add` or `subtract` for the allocator's hot path: it accesses the standard names
+ * directly.
+ */
 export function change(sum: FullTally, by: FullQuantities, sign: 1 | -1): void {
   sum.cpus += sign * by.cpus;
   sum.mem += sign * by.mem;
   sum.disk += sign * by.disk;
   sum.gpus += sign * by.gpus;
   sum.ports += sign * by.ports;
-  for (const name of ownNames(by)) sum[name] = (sum[name] ?? 0) + sign * by[name]!;
+  for (const name of listCustomNames(by)) sum[name] = (sum[name] ?? 0) + sign * by[name]!;
 }
 
 export function times<Some extends Quantities>(quantities: Some, count: number): Some {
@@ -82,11 +86,11 @@ export function times<Some extends Quantities>(quantities: Some, count: number):
   return all as Some;
 }
 
-/** How many of `one` there is room for. */
-export function countIn(room: Quantities, one: Quantities): number {
+/** Returns how many copies of `one` fit into `available`. */
+export function countFitting(available: Quantities, one: Quantities): number {
   let count = Number.POSITIVE_INFINITY;
   for (const name in one)
-    if (one[name]! > 0) count = Math.min(count, Math.floor((room[name] ?? 0) / one[name]!));
+    if (one[name]! > 0) count = Math.min(count, Math.floor((available[name] ?? 0) / one[name]!));
   return count;
 }
 
@@ -95,33 +99,40 @@ export function isNothing(quantities: Quantities): boolean {
   return true;
 }
 
-/** The first name of which `held` and `more` together pass the bound. */
-export function passes(held: Quantities, more: Quantities, bound: Quantities): string | undefined {
-  for (const name in bound)
-    if ((more[name] ?? 0) > 0 && (held[name] ?? 0) + more[name]! > bound[name]!) return name;
+/** Returns the first resource for which `held` plus `more` exceeds the limit. */
+export function findExceeded(
+  held: Quantities,
+  more: Quantities,
+  limit: Quantities,
+): string | undefined {
+  for (const name in limit)
+    if ((more[name] ?? 0) > 0 && (held[name] ?? 0) + more[name]! > limit[name]!) return name;
   return undefined;
 }
 
-/** Of those names that shares are made of, the greatest part of `whole` that is held; 0 where there is none of it. */
-export function dominantShare(held: Quantities, whole: Quantities): number {
-  return greatestPart(held, whole, shareOf);
+/**
+ * Returns the dominant share as in DRF: the largest fraction of cpus, mem, disk or gpus. Resources
+ * with a zero total are ignored.
+ */
+export function dominantShare(held: Quantities, total: Quantities): number {
+  return maxRatio(held, total, divide);
 }
 
-/** Of those names that shares are made of, the greatest that `part` gives; at least 0. */
-export function greatestPart(
+/** Returns the maximum of `ratio` over cpus, mem, disk and gpus; at least 0. */
+export function maxRatio(
   held: Quantities,
-  whole: Quantities,
-  part: (held: number, whole: number) => number,
+  total: Quantities,
+  ratio: (held: number, total: number) => number,
 ): number {
   return Math.max(
     0,
-    part(held.cpus ?? 0, whole.cpus ?? 0),
-    part(held.mem ?? 0, whole.mem ?? 0),
-    part(held.disk ?? 0, whole.disk ?? 0),
-    part(held.gpus ?? 0, whole.gpus ?? 0),
+    ratio(held.cpus ?? 0, total.cpus ?? 0),
+    ratio(held.mem ?? 0, total.mem ?? 0),
+    ratio(held.disk ?? 0, total.disk ?? 0),
+    ratio(held.gpus ?? 0, total.gpus ?? 0),
   );
 }
 
-function shareOf(held: number, whole: number): number {
-  return whole > 0 ? held / whole : 0;
+function divide(held: number, total: number): number {
+  return total > 0 ? held / total : 0;
 }

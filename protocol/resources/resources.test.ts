@@ -48,13 +48,13 @@ describe('takeRequested', () => {
   });
 });
 
-test('thousand times a tenth is a hundred, exactly: three decimals, as in Mesos', () => {
+test('a thousand tenths add up to exactly a hundred: three decimals, as in Mesos', () => {
   let sum = NOTHING;
   for (let index = 0; index < 1000; index++) sum = addResources(sum, some({ cpus: 0.1 }));
   expect(sum.cpus).toBe(100);
 });
 
-test('what was taken and given back leaves what was there', () => {
+test('subtracting and adding back restores the original resources', () => {
   const ranges = fc
     .uniqueArray(fc.integer({ min: 1, max: 60 }), { maxLength: 30 })
     .map(
@@ -101,11 +101,11 @@ test.each([
   ['a fraction of a gpu', { gpus: 0.5 }],
   ['a string', { cpus: '1' }],
   ['an unknown resource', { cpu: 1 }],
-])('a request with %s is refused', (_, request) => {
+])('a request with %s is rejected', (_, request) => {
   expect(resourceRequest.safeParse(request).success).toBe(false);
 });
 
-test('ranges of ports are subtracted and compared as sets of numbers are', () => {
+test('port ranges are subtracted and compared like sets of numbers', () => {
   const numbers = fc.subarray(Array.from({ length: 20 }, (_, index) => index));
   const of = (ports: number[]) => some({ ports: orderedPorts(ports.map((port) => [port, port])) });
   fc.assert(

@@ -1,19 +1,19 @@
 /**
- * What an agent has and a task holds: cpus (fractions), mem and disk in MiB, gpus (whole), ports (ranges), and scalars
- * under names of one's own, such as `licence`.
+ * Resource arithmetic: cpus (fractional), mem and disk in MiB, gpus (integer), ports (ranges), and
+ * custom scalars such as `licence`.
  */
 import { z } from 'zod';
 import { limits } from '../core/limits.ts';
 import {
-  isOwnName,
-  problemOfName,
-  resourceNameProblem,
+  explainInvalidName,
+  isCustomName,
   type ScalarName,
   scalarNames,
   standardNames,
+  validateResourceName,
 } from './names.ts';
 
-export { isOwnName, resourceNameProblem, type ScalarName, scalarNames };
+export { isCustomName, type ScalarName, scalarNames, validateResourceName };
 
 /** Inclusive, as Mesos writes them: [31000, 32000]. */
 export type PortRange = readonly [first: number, last: number];
@@ -26,12 +26,14 @@ export interface StandardResources {
   /** Sorted, not overlapping, not adjacent. */
   readonly ports: readonly PortRange[];
 }
-/** Other names are there only with more than nothing. */
+/** A custom resource is present only if its amount is not zero. */
 export type Resources = StandardResources & {
-  readonly [own: string]: number | readonly PortRange[];
+  readonly [custom: string]: number | readonly PortRange[];
 };
 
-/** What a task asks for: `ports` is how many; which ones is decided at the launch. */
+/**
+ * The resources that a task requests. `ports` is a count; the port numbers are chosen at launch.
+ */
 export const resourceRequest = z
   .object({
     cpus: z.number().min(0).max(limits.cpusMax).optional(),
@@ -42,32 +44,33 @@ export const resourceRequest = z
   })
   .catchall(z.number().min(0).max(limits.memMiBMax))
   .superRefine((request, context) => {
-    for (const name of ownNames({ cpus: 0, mem: 0, ...request }))
-      if (!isOwnName(name))
+    for (const name of listCustomNames({ cpus: 0, mem: 0, ...request }))
+      if (!isCustomName(name))
         context.addIssue({
           code: 'unrecognized_keys',
           keys: [name],
           input: request,
-          message: problemOfName(name),
+          message: explainInvalidName(name),
         });
   });
-/** The same with all amounts: unnamed.ts says what those are that were left out. */
+/** A request with all amounts filled in; defaults.ts defines the defaults. */
 export type ResourceRequest = Record<ScalarName | 'ports', number> & Record<string, number>;
 
 export const NOTHING: Resources = { cpus: 0, mem: 0, disk: 0, gpus: 0, ports: [] };
 const NO_NAMES: readonly string[] = [];
 
-/** Names beside the standard ones, which are always there. */
-export function ownNames(resources: Resources | ResourceRequest): readonly string[] {
-  // Asked at each change of the ledger, and nearly always without any: a list of the names would be made for nothing.
+/** Returns the names of the custom resources. */
+export function listCustomNames(resources: Resources | ResourceRequest): readonly string[] {
+  // Called on every ledger change, and nearly always finds none, so count first to avoid allocating
+  // an array.
   let count = 0;
   for (const _ in resources) count += 1;
   if (count <= standardNames.size) return NO_NAMES;
   return Object.keys(resources).filter((name) => !standardNames.has(name));
 }
 
-/** Of any scalar name; 0 where there is none of it. */
-export function amountOf(resources: Resources | ResourceRequest, name: string): number {
+/** Returns the amount of a scalar resource, or 0 if it is absent. */
+export function getAmount(resources: Resources | ResourceRequest, name: string): number {
   const amount = Object.hasOwn(resources, name) ? resources[name] : 0;
   return typeof amount === 'number' ? amount : 0;
 }
@@ -85,10 +88,12 @@ export function addResources(a: Resources, b: Resources): Resources {
     gpus: roundScalar(a.gpus + b.gpus),
     ports: mergePorts(a.ports, b.ports),
   };
-  return withSums(standard, a, b, 1);
+  return withCustomSums(standard, a, b, 1);
 }
 
-/** `a` must contain `b`: otherwise a bug of ours, which shows as a negative scalar (see `isNegative`). */
+/**
+ * `a` must contain `b`. A violation is a bug, and shows up as a negative scalar (see `isNegative`).
+ */
 export function subtractResources(a: Resources, b: Resources): Resources {
   const standard = {
     cpus: roundScalar(a.cpus - b.cpus),
@@ -97,21 +102,21 @@ export function subtractResources(a: Resources, b: Resources): Resources {
     gpus: roundScalar(a.gpus - b.gpus),
     ports: subtractPorts(a.ports, b.ports),
   };
-  return withSums(standard, a, b, -1);
+  return withCustomSums(standard, a, b, -1);
 }
 
-/** What both have. */
-export function commonPart(a: Resources, b: Resources): Resources {
-  const least = (name: string) => Math.min(amountOf(a, name), amountOf(b, name));
+/** Returns the intersection. */
+export function intersectResources(a: Resources, b: Resources): Resources {
+  const min = (name: string) => Math.min(getAmount(a, name), getAmount(b, name));
   const ports = subtractPorts(a.ports, subtractPorts(a.ports, b.ports));
   const standard = {
-    cpus: least('cpus'),
-    mem: least('mem'),
-    disk: least('disk'),
-    gpus: least('gpus'),
+    cpus: min('cpus'),
+    mem: min('mem'),
+    disk: min('disk'),
+    gpus: min('gpus'),
     ports,
   };
-  return withOwn(standard, ownNames(a), least);
+  return withCustom(standard, listCustomNames(a), min);
 }
 
 export function contains(a: Resources, b: Resources): boolean {
@@ -120,14 +125,15 @@ export function contains(a: Resources, b: Resources): boolean {
     a.mem >= b.mem &&
     a.disk >= b.disk &&
     a.gpus >= b.gpus &&
-    hasOwnNamesOf(a, b) &&
+    containsCustom(a, b) &&
     subtractPorts(b.ports, a.ports).length === 0
   );
 }
 
 export function isNegative(a: Resources): boolean {
   return (
-    Math.min(a.cpus, a.mem, a.disk, a.gpus) < 0 || ownNames(a).some((name) => amountOf(a, name) < 0)
+    Math.min(a.cpus, a.mem, a.disk, a.gpus) < 0 ||
+    listCustomNames(a).some((name) => getAmount(a, name) < 0)
   );
 }
 
@@ -148,17 +154,20 @@ export function fits(available: Resources, request: ResourceRequest): boolean {
     available.disk >= request.disk &&
     available.gpus >= request.gpus &&
     (request.ports === 0 || countPorts(available.ports) >= request.ports) &&
-    hasOwnNamesOf(available, request)
+    containsCustom(available, request)
   );
 }
 
-function hasOwnNamesOf(available: Resources, wanted: Resources | ResourceRequest): boolean {
-  for (const name of ownNames(wanted))
-    if (amountOf(available, name) < amountOf(wanted, name)) return false;
+function containsCustom(available: Resources, required: Resources | ResourceRequest): boolean {
+  for (const name of listCustomNames(required))
+    if (getAmount(available, name) < getAmount(required, name)) return false;
   return true;
 }
 
-/** The first resources that the request names, taken from `available`; undefined where it does not fit. */
+/**
+ * Picks the requested resources from `available`, lowest ports first. Returns undefined if the
+ * request does not fit.
+ */
 export function takeRequested(
   available: Resources,
   request: ResourceRequest,
@@ -172,7 +181,7 @@ export function takeRequested(
     ports.push([first, first + taken - 1]);
     missing -= taken;
   }
-  return withOwn(
+  return withCustom(
     {
       cpus: roundScalar(request.cpus),
       mem: roundScalar(request.mem),
@@ -180,29 +189,29 @@ export function takeRequested(
       gpus: request.gpus,
       ports,
     },
-    ownNames(request),
-    (name) => amountOf(request, name),
+    listCustomNames(request),
+    (name) => getAmount(request, name),
   );
 }
 
-/** Of names of one's own, which most agents have none of. */
-function withSums(standard: StandardResources, a: Resources, b: Resources, sign: 1 | -1) {
-  const ofA = ownNames(a);
-  const ofB = ownNames(b);
+/** Adds the sums of the custom resources, which most agents do not have. */
+function withCustomSums(standard: StandardResources, a: Resources, b: Resources, sign: 1 | -1) {
+  const ofA = listCustomNames(a);
+  const ofB = listCustomNames(b);
   if (ofA.length === 0 && ofB.length === 0) return standard as Resources;
-  const sum = (name: string) => amountOf(a, name) + sign * amountOf(b, name);
-  return withOwn(standard, new Set([...ofA, ...ofB]), sum);
+  const sum = (name: string) => getAmount(a, name) + sign * getAmount(b, name);
+  return withCustom(standard, new Set([...ofA, ...ofB]), sum);
 }
 
-function withOwn(
+function withCustom(
   standard: StandardResources,
   names: Iterable<string>,
   amount: (name: string) => number,
 ): Resources {
   const all: Record<string, number | readonly PortRange[]> & StandardResources = { ...standard };
   for (const name of names) {
-    const own = roundScalar(amount(name));
-    if (own !== 0) all[name] = own;
+    const custom = roundScalar(amount(name));
+    if (custom !== 0) all[name] = custom;
   }
   return all;
 }
@@ -212,7 +221,7 @@ function mergePorts(one: readonly PortRange[], other: readonly PortRange[]): rea
   return other.length === 0 ? one : orderedPorts([...one, ...other]);
 }
 
-/** Ranges in any order, which may overlap, as `Resources` must have them. */
+/** Sorts and merges arbitrary ranges into the form that `Resources` requires. */
 export function orderedPorts(ranges: readonly PortRange[]): readonly PortRange[] {
   if (ranges.length < 2) return ranges;
   const merged: [number, number][] = [];
@@ -225,7 +234,10 @@ export function orderedPorts(ranges: readonly PortRange[]): readonly PortRange[]
   return merged;
 }
 
-/** In one pass over both: tasks and reservations can cut an agent's ports into thousands of ranges. */
+/**
+ * Uses a single pass, because tasks and reservations can split an agent's ports into thousands of
+ * ranges.
+ */
 function subtractPorts(
   from: readonly PortRange[],
   taken: readonly PortRange[],
@@ -239,7 +251,7 @@ function subtractPorts(
       if (high < first) break;
       if (low < first) left.push([low, first - 1]);
       low = Math.max(low, last + 1);
-      // It may reach into the next range too.
+      // The removed range may extend into the next range.
       if (high < low) break;
     }
     if (low <= high) left.push([low, high]);

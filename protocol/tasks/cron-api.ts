@@ -24,7 +24,7 @@ const id = z
   .describe("The schedule's name; NAME@OWNER for another user's");
 
 /** Request fields that make sense only for a single submission. */
-const OF_ONE_RUN = [
+const SINGLE_RUN_FIELDS = [
   'idempotencyKey',
   'dependsOn',
   'stdin',
@@ -62,11 +62,11 @@ const add = z
         'Lets a run start while the previous one is still running; otherwise it is skipped',
       ),
     replace: z.boolean().default(false).describe('Replaces an existing schedule of this name'),
-    task: submitRequest.describe(`As for \`task.submit\`, without ${OF_ONE_RUN.join(', ')}`),
+    task: submitRequest.describe(`As for \`task.submit\`, without ${SINGLE_RUN_FIELDS.join(', ')}`),
   })
   .superRefine(({ task }, context) => {
     for (const [field, value] of Object.entries(task))
-      if (OF_ONE_RUN.includes(field) && [value ?? []].flat().length > 0)
+      if (SINGLE_RUN_FIELDS.includes(field) && [value ?? []].flat().length > 0)
         context.addIssue({
           code: 'custom',
           message: `task.${field} applies to a single run and cannot be used in a schedule: remove it`,
@@ -154,8 +154,8 @@ export interface ScheduleView
   readonly owner: string;
   readonly task: TaskRequest;
   /** Set for another user's schedule: `task` has only the scheduling fields. */
-  readonly withheld?: true;
-  readonly brought?: PayloadView;
+  readonly redacted?: true;
+  readonly payload?: PayloadView;
   readonly addedAtMs: number;
   readonly paused: boolean;
   /** Absent while the schedule is paused, or if it will never be due again. */

@@ -52,7 +52,7 @@ export const DAY_MS = 86_400_000;
 export const AUTOMATIC_KEY_PREFIX = 'mesozoo-auto/';
 
 /** Adds two usage records field by field. */
-export function sumOf<Sums extends Spent>(before: Sums | undefined, more: Sums): Sums {
+export function addUsageRecords<Sums extends Spent>(before: Sums | undefined, more: Sums): Sums {
   if (before === undefined) return more;
   const sum = { ...before } as Record<keyof Spent, number>;
   for (const field of Object.keys(more) as (keyof Spent)[]) sum[field] += more[field];

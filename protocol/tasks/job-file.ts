@@ -32,7 +32,7 @@ export const jobSecrets = z
 /** Top-level keys that are ignored, to hold YAML anchors as in Docker Compose. */
 export const extensionKey = /^x-/;
 
-export function jobFileOf<Task extends z.ZodType>(task: Task) {
+export function buildJobFileSchema<Task extends z.ZodType>(task: Task) {
   return z.strictObject({
     $schema: z.string().optional().describe('The location of this schema, for editors'),
     tasks: z.array(task).min(1).max(limits.tasksPerJob),
@@ -51,7 +51,11 @@ export function jobJsonSchema(): object {
     .meta(submitRequest.meta()!);
   return {
     title: 'A job for mesozoo submit -f',
-    ...z.toJSONSchema(jobFileOf(task), { io: 'input', target: 'draft-7', unrepresentable: 'any' }),
+    ...z.toJSONSchema(buildJobFileSchema(task), {
+      io: 'input',
+      target: 'draft-7',
+      unrepresentable: 'any',
+    }),
     patternProperties: { [extensionKey.source]: {} },
   };
 }

@@ -34,7 +34,7 @@ import {
   type TaskRequest,
   taskId,
 } from './task-request.ts';
-import { type SearchReply, searchRequest, searchWords } from './task-search.ts';
+import { type SearchReply, searchQuery, searchRequest } from './task-search.ts';
 import { type TaskReason, type TaskState, taskStates } from './task-states.ts';
 
 const namePattern = z.string().min(1).max(128);
@@ -159,7 +159,7 @@ export const taskEndpoints = {
       .strictObject({
         do: z.enum(['kill', 'hold', 'release', 'change', 'retry']),
         ...taskFilter,
-        search: searchWords
+        search: searchQuery
           .optional()
           .describe('A search query instead of the filter; array elements then count individually'),
         dryRun: z.boolean().optional().describe('Only counts the matching tasks'),
@@ -462,9 +462,9 @@ export interface AttemptView extends HealthView {
   readonly signal?: string;
   readonly used?: Used | undefined;
   /** For a gang, by rank. The fields above then cover all ranks, and name the agent of rank 0. */
-  readonly parts?: readonly PartView[];
+  readonly parts?: readonly RankView[];
 }
-export interface PartView extends HealthView {
+export interface RankView extends HealthView {
   readonly attemptId: string;
   readonly agentId: string;
   readonly hostname: string;
@@ -526,10 +526,10 @@ export interface TaskView {
    * Set for another user's task: `request` has only the scheduling fields, and messages are
    * omitted.
    */
-  readonly withheld?: true;
+  readonly redacted?: true;
   /** The task does not start until it is released. For an array, see `array.held`. */
   readonly held?: true;
-  readonly brought?: PayloadView;
+  readonly payload?: PayloadView;
   /** Set if the task was submitted with `notify`. */
   readonly notification?: NotificationView;
   readonly submittedAtMs: number;

@@ -27,7 +27,7 @@ export const groupOfState: Readonly<Record<TaskState, StateGroup>> = {
  * Resolves a group name (`waiting`) or a state name (`blocked`, `TASK_LOST`) to states. Returns
  * none for an unknown name.
  */
-export function statesCalled(word: string): readonly TaskState[] {
+export function resolveStates(word: string): readonly TaskState[] {
   const name = word.toUpperCase();
   return taskStates.filter(
     (state) => groupOfState[state] === word.toLowerCase() || [name, `TASK_${name}`].includes(state),

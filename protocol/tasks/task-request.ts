@@ -6,13 +6,13 @@ import { constraints } from '../resources/constraints.ts';
 import { resourceRequest } from '../resources/resources.ts';
 import { validateRoleName } from '../resources/role-names.ts';
 import { parseIndices } from './arrays/index-ranges.ts';
-import { containerProblem, portCountOf } from './spec/container-request.ts';
+import { countPorts, validateContainerRequest } from './spec/container-request.ts';
 import { executionFields } from './spec/execution-settings.ts';
-import { NO_NETWORK, portsNeededBy, usesNetwork } from './spec/health.ts';
+import { countCheckPorts, NO_NETWORK, usesNetwork } from './spec/health.ts';
 import { text } from './spec/process-text.ts';
 import { makesRequest, outputRequest } from './spec/task-files.ts';
 import { directoryFingerprintPattern, markerFilePattern, variableName } from './spec/task-info.ts';
-import { limitProblem } from './spec/task-limits.ts';
+import { validateLimits } from './spec/task-limits.ts';
 import { notifyUrl } from './task-completion.ts';
 
 export const taskId = z
@@ -125,7 +125,7 @@ export const submitRequest = z
     cwdMarker: z
       .string()
       .refine(
-        (mark) => markerFilePattern.test(mark) || directoryFingerprintPattern.test(mark),
+        (marker) => markerFilePattern.test(marker) || directoryFingerprintPattern.test(marker),
         'the name of a file, ".mesozoo-" and 32 hexadecimal digits',
       )
       .optional()
@@ -255,7 +255,7 @@ export const submitRequest = z
     },
   )
   .superRefine((request, context) => {
-    const message = containerProblem(request);
+    const message = validateContainerRequest(request);
     if (message !== undefined) context.addIssue({ code: 'custom', message });
   })
   .refine(({ array, stdin, terminal }) => !array || !(stdin ?? terminal), {
@@ -266,7 +266,7 @@ export const submitRequest = z
       container?.network !== 'none' || !usesNetwork(healthCheck, readinessCheck),
     NO_NETWORK,
   )
-  .refine((request) => portsNeededBy(request) <= portCountOf(request), {
+  .refine((request) => countCheckPorts(request) <= countPorts(request), {
     message:
       'a check needs a port that the task does not have: request ports (resources.ports, --ports), or give a port number',
   })
@@ -277,7 +277,7 @@ export const submitRequest = z
     message: 'cwdMarker: requires cwd',
   })
   .superRefine((request, context) => {
-    const message = limitProblem(request.resources, request.limits);
+    const message = validateLimits(request.resources, request.limits);
     if (message !== undefined) context.addIssue({ code: 'custom', path: ['limits'], message });
   })
   // Repeats the first refinement for consumers of the JSON Schema.
@@ -292,7 +292,9 @@ export const submitRequest = z
 export type TaskRequest = z.output<typeof submitRequest>;
 
 /** Returns the dependencies in their long form. */
-export function dependenciesOf({ dependsOn = [] }: Pick<SubmitInput, 'dependsOn'>): Dependency[] {
+export function normalizeDependencies({
+  dependsOn = [],
+}: Pick<SubmitInput, 'dependsOn'>): Dependency[] {
   return dependsOn.map((one) =>
     typeof one === 'string'
       ? { taskId: one, when: 'finished' }
@@ -300,13 +302,13 @@ export function dependenciesOf({ dependsOn = [] }: Pick<SubmitInput, 'dependsOn'
   );
 }
 
-const asked = submitRequest.shape;
+const requestFields = submitRequest.shape;
 const amounts = resourceRequest.shape;
 /** Omitted fields keep their value; null clears a time. */
 export const changes = z
   .strictObject({
-    queue: asked.queue.unwrap(),
-    priority: asked.priority.unwrap(),
+    queue: requestFields.queue.unwrap(),
+    priority: requestFields.priority.unwrap(),
     resources: z
       .strictObject({
         cpus: amounts.cpus.unwrap(),
@@ -316,13 +318,13 @@ export const changes = z
       })
       .partial(),
     constraints: constraints.unwrap(),
-    timeoutSeconds: asked.timeoutSeconds.nullable(),
+    timeoutSeconds: requestFields.timeoutSeconds.nullable(),
     beginAtMs: wallMs.nullable(),
     deadlineAtMs: wallMs.nullable(),
     atOnce: array.shape.atOnce,
   })
   .partial()
-  .refine((given) => Object.keys(given).length > 0, 'give at least one field to change')
+  .refine((fields) => Object.keys(fields).length > 0, 'give at least one field to change')
   .describe('Fields of the request, and `atOnce` of an array; null clears a time');
 export type TaskChanges = z.output<typeof changes>;
 export type ProcessLimits = NonNullable<TaskRequest['limits']>;

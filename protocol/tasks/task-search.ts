@@ -9,7 +9,7 @@ import type { StateGroup } from './task-groups.ts';
 import { type TaskRequest, taskId } from './task-request.ts';
 import type { TaskState } from './task-states.ts';
 
-export const searchWords = z
+export const searchQuery = z
   .string()
   .max(limits.searchCharacters)
   .describe(
@@ -20,7 +20,7 @@ export const searchSorts = ['age', 'name', 'state', 'role', 'owner', 'ended'] as
 export type SearchSort = (typeof searchSorts)[number];
 
 export const searchRequest = z.strictObject({
-  search: searchWords.default(''),
+  search: searchQuery.default(''),
   sort: z
     .enum(searchSorts)
     .default('age')
@@ -54,7 +54,7 @@ export const searchRequest = z.strictObject({
 export type SearchRequest = z.output<typeof searchRequest>;
 
 /** The public summary of a task's current state. */
-export interface TaskLine {
+export interface TaskRow {
   readonly taskId: string;
   readonly number: number;
   readonly name: string;
@@ -98,7 +98,7 @@ export interface SearchReply {
   /** The number of rows in the whole list. */
   readonly lineCount: number;
   /** The rows starting at `offset`. */
-  readonly lines: readonly (TaskLine | PrunedRow)[];
+  readonly lines: readonly (TaskRow | PrunedRow)[];
   /**
    * Set if a fresh search would give a different list; counts its rows for tasks that were
    * submitted since.

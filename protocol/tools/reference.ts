@@ -1,21 +1,16 @@
 /**
- * Writes `docs/reference/*.md` from the definitions: `npm run docs`. `referencePages` is compared with the files by a
- * test, so that the pages never fall behind the code.
+ * Generates `docs/reference/*.md` from the protocol definitions (`npm run docs`). A test compares
+ * the result with the files, so they cannot become outdated.
  */
+
 import { z } from 'zod';
-import { agentRequests } from '../agents/agent-api.ts';
-import { volumeRequests } from '../agents/volume-api.ts';
-import { userRequests } from '../auth/user-api.ts';
 import { inspectStart } from '../cluster/inspection-api.ts';
 import { logLevelRequest } from '../cluster/log-api.ts';
-import { overviewRequests } from '../cluster/overview-api.ts';
-import { policyRequests, roleChangeRequests, roleRequests } from '../cluster/role-api.ts';
 import { errorCatalogue } from '../core/errors.ts';
 import { limits } from '../core/limits.ts';
-import { subjectTable } from '../nats/subjects.ts';
-import { cronRequests } from '../tasks/cron-api.ts';
+import { type MasterEndpoint, masterEndpointList } from '../nats/endpoints.ts';
+import { subjectTable } from '../nats/subject-table.ts';
 import { jobJsonSchema } from '../tasks/job-file.ts';
-import { taskRequests } from '../tasks/task-api.ts';
 import { sessionRequests, znodeRequests } from '../znodes/znode-api.ts';
 
 interface JsonSchema {
@@ -55,32 +50,14 @@ function subjectsPage(): string {
       `| \`mz.${row.pattern}\` | ${row.kind} | ${row.publishes.join(', ')} | ${row.listens.join(', ')} | ${row.description} |`,
   );
   const requests = [
-    ...Object.entries(taskRequests).map(([name, schema]) =>
-      requestSection(`mz.task.${name}`, schema),
-    ),
-    ...Object.entries(cronRequests).map(([name, schema]) =>
-      requestSection(`mz.cron.${name}`, schema),
+    ...masterEndpointList.map((endpoint) =>
+      requestSection(`mz.${endpoint.name}`, endpoint.request, summarizeAccess(endpoint)),
     ),
     ...Object.entries(znodeRequests).map(([name, schema]) =>
       requestSection(`mz.znode.${name}`, schema),
     ),
     ...Object.entries(sessionRequests).map(([name, schema]) =>
       requestSection(`mz.session.${name}`, schema),
-    ),
-    ...Object.entries({ ...roleRequests, ...roleChangeRequests }).map(([name, schema]) =>
-      requestSection(`mz.role.${name}`, schema),
-    ),
-    ...Object.entries(volumeRequests).map(([name, schema]) =>
-      requestSection(`mz.volume.${name}`, schema),
-    ),
-    ...Object.entries(policyRequests).map(([name, schema]) =>
-      requestSection(`mz.policy.${name}`, schema),
-    ),
-    ...Object.entries({ ...agentRequests, ...overviewRequests }).map(([name, schema]) =>
-      requestSection(`mz.cluster.${name}`, schema),
-    ),
-    ...Object.entries(userRequests).map(([name, schema]) =>
-      requestSection(`mz.user.${name}`, schema),
     ),
     requestSection('mz.log.level', logLevelRequest),
     requestSection('mz.inspect.start', inspectStart),
@@ -89,22 +66,35 @@ function subjectsPage(): string {
     '# Subjects',
     generated,
     '',
-    'The first token is the name of the cluster, `mz` by default. Payloads are JSON or MessagePack, and the answer comes in the form of the question.',
-    'An error is `{"error": {"code", "message", "definite"}}`; see [errors](errors.md). Bounds are in [limits](limits.md).',
+    'The first token is the name of the cluster, `mz` by default. Payloads are JSON or MessagePack, and a reply uses the format of its request.',
+    'An error is `{"error": {"code", "message", "definite"}}`; see [errors](errors.md). See also [limits](limits.md).',
     '',
-    '| subject | kind | published by | read by | what |',
+    '| subject | kind | publishers | subscribers | description |',
     '| --- | --- | --- | --- | --- |',
     ...rows,
     '',
     '## Requests',
     '',
-    'Fields without a default are required unless marked optional. A field that is not listed is refused by name.',
+    'Fields without a default are required unless marked optional. An unknown field is rejected with `UNKNOWN_FIELD`.',
     '',
     ...requests,
   ].join('\n');
 }
 
-function requestSection(subject: string, schema: z.ZodType): string {
+const permissionTexts = {
+  user: 'every user',
+  operator: 'operators',
+  agent: 'agents',
+  object: "depends on the object's owner and role",
+} as const;
+
+function summarizeAccess({ permission, audit, webUi }: MasterEndpoint): string {
+  const allowed =
+    typeof permission === 'function' ? 'depends on the request' : permissionTexts[permission];
+  return `Permission: ${allowed}. Audited: ${audit === 'none' ? 'no' : 'yes'}. Web UI: ${webUi ? 'yes' : 'no'}.`;
+}
+
+function requestSection(subject: string, schema: z.ZodType, access?: string): string {
   const json = z.toJSONSchema(schema, { io: 'input', unrepresentable: 'any' }) as JsonSchema;
   const properties = Object.entries(json.properties ?? {});
   const described = properties.some(([, { description }]) => description !== undefined);
@@ -119,6 +109,7 @@ function requestSection(subject: string, schema: z.ZodType): string {
   return [
     `### \`${subject}\``,
     '',
+    ...(access === undefined ? [] : [access, '']),
     `| field | type | |${described ? ' |' : ''}`,
     `| --- | --- | --- |${described ? ' --- |' : ''}`,
     ...fields,
@@ -126,7 +117,7 @@ function requestSection(subject: string, schema: z.ZodType): string {
   ].join('\n');
 }
 
-/** One line a person can read, for example `array of string, at most 256`. */
+/** Describes a type in one line, for example `array of string at most 256`. */
 function describe(schema: JsonSchema): string {
   const alternatives = schema.anyOf ?? schema.oneOf;
   if (alternatives !== undefined) return alternatives.map(describe).join(' or ');
@@ -134,7 +125,7 @@ function describe(schema: JsonSchema): string {
     return schema.enum.map((value) => `\`${String(value)}\``).join(', ');
   if (schema.const !== undefined) return `\`${String(schema.const)}\``;
   if (schema.type === 'array')
-    return `array of ${schema.items === undefined ? 'values' : describe(schema.items)}${bound(schema.maxItems, 'at most')}`;
+    return `array of ${schema.items === undefined ? 'values' : describe(schema.items)}${formatLimit(schema.maxItems, 'at most')}`;
   if (schema.type === 'object') {
     if (schema.properties !== undefined) return `{ ${Object.keys(schema.properties).join(', ')} }`;
     return typeof schema.additionalProperties === 'object'
@@ -144,12 +135,12 @@ function describe(schema: JsonSchema): string {
   if (schema.type === undefined) return 'bytes (MessagePack)';
   const low =
     schema.exclusiveMinimum === undefined
-      ? bound(schema.minimum, 'from')
-      : bound(schema.exclusiveMinimum, 'above');
-  return `${schema.type}${low}${bound(schema.maximum, 'to')}${bound(schema.maxLength, 'at most')}`;
+      ? formatLimit(schema.minimum, 'from')
+      : formatLimit(schema.exclusiveMinimum, 'above');
+  return `${schema.type}${low}${formatLimit(schema.maximum, 'to')}${formatLimit(schema.maxLength, 'at most')}`;
 }
 
-function bound(value: number | undefined, word: string): string {
+function formatLimit(value: number | undefined, word: string): string {
   return value === undefined ? '' : ` ${word} ${value}`;
 }
 
@@ -162,7 +153,7 @@ function errorsPage(): string {
     '# Errors',
     generated,
     '',
-    'Definite: nothing was changed. Otherwise the request may have been carried out.',
+    'After a definite error nothing was changed. After any other error the request may have been applied.',
     '',
     '| code | definite | ZooKeeper | meaning |',
     '| --- | --- | --- | --- |',
@@ -177,7 +168,7 @@ function limitsPage(): string {
     '# Limits',
     generated,
     '',
-    'What each is for stands in `protocol/core/limits.ts`.',
+    '`protocol/core/limits.ts` explains each limit.',
     '',
     '| name | value |',
     '| --- | --- |',

@@ -1,10 +1,10 @@
-/** `npm run docs`. */
+/** The entry point of `npm run docs`. */
 import { mkdirSync, writeFileSync } from 'node:fs';
-import { natsConfigForOthers } from '../nats/nats-config.ts';
+import { formatStandaloneNatsConfig } from '../nats/nats-config.ts';
 import { referencePages } from './reference.ts';
 
 const directory = new URL('../../docs/reference/', import.meta.url);
 mkdirSync(directory, { recursive: true });
 for (const [name, content] of Object.entries(referencePages()))
   writeFileSync(new URL(name, directory), content);
-writeFileSync(new URL('../../infra/nats.conf', import.meta.url), natsConfigForOthers('mz'));
+writeFileSync(new URL('../../infra/nats.conf', import.meta.url), formatStandaloneNatsConfig('mz'));

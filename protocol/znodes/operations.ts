@@ -1,8 +1,9 @@
 /**
- * What the replicated log carries: operations on the znode tree and on sessions, gathered into entries.
+ * The contents of the replicated log: operations on the znode tree and on sessions, batched into
+ * entries.
  *
- * An operation is encoded once, where it enters (at the member that holds the session), and decoded by `apply`
- * only. An entry is what one slot holds: the leader's wall time and the operations' bytes, one after another.
+ * An operation is encoded once, by the session owner, and decoded only by `apply`. An entry is the
+ * value of one slot: the leader's wall time followed by the encoded operations.
  */
 
 import type { ErrorBody } from '../core/errors.ts';
@@ -10,10 +11,7 @@ import type { DiskId, MemberId, SessionId, SessionIncarnation, Zxid } from '../c
 
 export const permissions = { read: 1, write: 2, create: 4, delete: 8, admin: 16, all: 31 } as const;
 
-/**
- * As ZooKeeper stores it: scheme `world` with id `anyone`, `digest` with `user:base64(SHA1("user:password"))`, `ip` with
- * an address or address/bits, `x509` with a distinguished name, `sasl` with a principal.
- */
+/** A ZooKeeper ACL entry. See acl.ts for the schemes and their ids. */
 export interface AclEntry {
   readonly permissions: number;
   readonly scheme: string;
@@ -21,15 +19,18 @@ export interface AclEntry {
 }
 
 /**
- * Who asks: identities proven to the member that holds the session, for example `digest` `user:hash`. The scheme
- * `super` passes every check.
+ * An identity of the caller, authenticated by the session owner, for example scheme `digest` with
+ * id `user:hash`. The scheme `super` bypasses all checks.
  */
 export interface Identity {
   readonly scheme: string;
   readonly id: string;
 }
 
-/** ZooKeeper's Stat; times are wall milliseconds, `ephemeralOwner` is '' for what is not ephemeral. */
+/**
+ * ZooKeeper's Stat. Times are Unix milliseconds. `ephemeralOwner` is '' unless the znode is
+ * ephemeral.
+ */
 export interface Stat {
   readonly czxid: Zxid;
   readonly mzxid: Zxid;
@@ -51,20 +52,33 @@ export type ZnodeOperation =
   | {
       readonly kind: 'create';
       readonly path: string;
-      /** Null, which only ZooKeeper's clients can say, is kept and read back as null. */
+      /** Only ZooKeeper clients can write null. It is preserved and read back as null. */
       readonly data: Uint8Array | null;
       readonly acl: readonly AclEntry[];
       readonly ephemeral: boolean;
       /** The parent's counter is appended to the path as %010d. */
       readonly sequential: boolean;
-      /** Goes by itself once it has had children and has none. Neither ephemeral, sequential nor with a `ttlMs`. */
+      /**
+       * A container is deleted automatically after its last child. It cannot be ephemeral or
+       * sequential, or have a `ttlMs`.
+       */
       readonly container?: boolean;
-      /** 1 to `TTL_MS_MAX`: it goes by itself when it was not changed for so long and has no children. Not ephemeral. */
+      /**
+       * 1 to `TTL_MS_MAX`. The znode is deleted automatically if it has no children and was not
+       * modified for this long. It cannot be ephemeral.
+       */
       readonly ttlMs?: number;
-      /** Refused with QUOTA_EXCEEDED where a hard limit leaves no room; as long as it is not set, limits refuse nothing. */
+      /**
+       * If set, exceeding a hard quota fails with QUOTA_EXCEEDED. Otherwise quotas are not
+       * enforced.
+       */
       readonly enforceQuota?: boolean;
     }
-  | { readonly kind: 'delete'; readonly path: string /** -1: any */; readonly version: number }
+  | {
+      readonly kind: 'delete';
+      readonly path: string /** -1 matches any version. */;
+      readonly version: number;
+    }
   | {
       readonly kind: 'set';
       readonly path: string;
@@ -81,43 +95,58 @@ export type ZnodeOperation =
       readonly acl: readonly AclEntry[];
       readonly aversion: number;
     }
-  /** Of the leader: a container or a node with a `ttlMs` that is no longer needed goes; any other node stays (`checked`). */
+  /**
+   * Proposed by the leader to delete an empty container or an expired TTL znode. Any other znode is
+   * kept, with the result `checked`.
+   */
   | {
       readonly kind: 'removeStale';
       readonly path: string;
-      /** A container that never had a child goes as well, when it was not changed for longer than this. */
+      /**
+       * Also deletes a container that never had a child, if it was not modified for longer than
+       * this.
+       */
       readonly unusedMs?: number | undefined;
     };
 
-/** A write of a session: `apply` takes exactly the number after the last one of this incarnation. */
+/** A write in a session. `apply` accepts only the next write number of the current incarnation. */
 export type WriteOperation =
   | ZnodeOperation
-  /** All or nothing, one zxid. */
+  /** Atomic, with a single zxid. */
   | { readonly kind: 'multi'; readonly operations: readonly ZnodeOperation[] };
 
 /**
- * Operations on sessions. Numbers begin again at 1 with each incarnation for a session whose holder numbers the
- * writes; a session whose client numbers them (`clientNumbered`) goes on across incarnations.
+ * Operations on sessions. If the owner numbers a session's writes, the numbers restart at 1 with
+ * each incarnation. If the client does (`clientNumbered`), they continue across incarnations.
  */
 export type SessionOperation =
   | {
       readonly kind: 'openSession';
       readonly password: Uint8Array;
       readonly timeoutMs: number;
-      readonly holder: MemberId;
+      readonly owner: MemberId;
       readonly clientNumbered: boolean;
     }
-  /** Attaches to another (or the same) member: incarnation + 1. Refused with SESSION_EXPIRED for a wrong password. */
+  /**
+   * Attaches the session to a new (or the same) owner and increments its incarnation. A wrong
+   * password fails with SESSION_EXPIRED.
+   */
   | {
       readonly kind: 'attachSession';
       readonly password: Uint8Array;
       readonly timeoutMs: number;
-      readonly holder: MemberId;
+      readonly owner: MemberId;
     }
-  /** `incarnation` of the envelope must be the session's own; of a client, or of the leader when it has expired. */
+  /**
+   * Proposed for the client, or by the leader on expiry. The operation's `incarnation` must be the
+   * session's current one.
+   */
   | { readonly kind: 'closeSession'; readonly expired: boolean }
-  /** The session of a member itself, for requests without a session: made or given a new incarnation; never expires. */
-  | { readonly kind: 'memberSession'; readonly holder: MemberId };
+  /**
+   * Creates a coord's own session, used for requests without a session, or starts its next
+   * incarnation. It never expires.
+   */
+  | { readonly kind: 'memberSession'; readonly owner: MemberId };
 
 export interface Operation {
   readonly session: SessionId;
@@ -125,7 +154,10 @@ export interface Operation {
   readonly incarnation: SessionIncarnation;
   /** 1, 2, … for writes; 0 for session operations. */
   readonly number: number;
-  /** Tells the holder which of its requests this was; for session operations it stands in for the number. Random, 0..2^32-1. */
+  /**
+   * Lets the owner match the result to its request, and identifies duplicates of session
+   * operations. Random, 0 to 2^32-1.
+   */
   readonly tag: number;
   readonly identities: readonly Identity[];
   readonly body: WriteOperation | SessionOperation;
@@ -137,7 +169,10 @@ export type OperationResult =
   | { readonly kind: 'stat'; readonly stat: Stat }
   | { readonly kind: 'checked' }
   | { readonly kind: 'multi'; readonly results: readonly OperationResult[] }
-  /** A failed multi: each operation's own error, RUNTIME_INCONSISTENCY for those after the bad one, undefined before it. */
+  /**
+   * For a failed multi, `failures` has undefined for the operations before the failing one, its
+   * error, and RUNTIME_INCONSISTENCY for the rest.
+   */
   | {
       readonly kind: 'error';
       readonly error: ErrorBody;
@@ -146,38 +181,50 @@ export type OperationResult =
   | {
       readonly kind: 'session';
       readonly incarnation: SessionIncarnation;
-      readonly timeoutMs: number /** last write number taken */;
+      readonly timeoutMs: number /** Number of the last applied write. */;
       readonly number: number;
     }
   | { readonly kind: 'closed' };
 
-/** What happened to a path, before it is known who watches it. */
+/** A change to a path, before it is matched against watches. */
 export interface TreeEvent {
   readonly type: 'created' | 'deleted' | 'dataChanged' | 'childrenChanged';
   readonly path: string;
-  /** Of the node when it happened, where not everybody may read it: who may not is not told. */
+  /**
+   * The znode's ACL at the time of the change, unless everyone may read it. Watchers without read
+   * permission get no event.
+   */
   readonly acl?: readonly AclEntry[];
 }
 
-/** Who votes. An entry of its own; `disk` is what makes a vote of an emptied disk void. */
+/** A voting member. `disk` identifies its storage, so that votes from a wiped disk do not count. */
 export interface QuorumMember {
   readonly id: MemberId;
   readonly disk: DiskId;
-  /** What ZooKeeper's clients are told of it, as `HOST:2888:3888;HOST:PORT`; absent while nobody knows it. */
+  /**
+   * The address shown to ZooKeeper clients, as `HOST:2888:3888;HOST:PORT`. Absent until it is
+   * known.
+   */
   readonly address?: string;
 }
-/** Learns and serves without a vote: so its disk, which may be emptied at any time, is of no account. */
+/** A non-voting replica. It needs no disk id, because wiping its disk cannot affect safety. */
 export interface QuorumObserver {
   readonly id: MemberId;
-  /** As of a member. */
+  /** See `QuorumMember.address`. */
   readonly address?: string;
 }
 export interface Configuration {
   readonly members: readonly QuorumMember[];
-  /** Absent where there are none. None of them is a member. */
+  /** Absent if there are none. An observer is never also a member. */
   readonly observers?: readonly QuorumObserver[];
-  /** When it was proposed, of one that clients are told; not kept beyond the entry. */
+  /**
+   * The time of the proposal, for a configuration that is shown to clients. Stored only in the log
+   * entry.
+   */
   readonly wallMs?: number;
-  /** The request that asked for it, which its caller knows it by; not kept beyond the entry. */
+  /**
+   * Id of the request that caused the change, by which its caller recognizes it. Stored only in the
+   * log entry.
+   */
   readonly request?: string;
 }

@@ -1,9 +1,12 @@
 /**
- * The tree and sessions as NATS clients see them (public). Requests on `mz.znode.<name>` are for one call;
- * in a session the same requests, with `sessionId`, go to the holder's subject that `open` returned, followed by
- * `.<name>`. Data are a string (UTF-8) or, in MessagePack, bytes; `dataBase64` carries bytes in JSON.
- * Replies give `data` as a string where the bytes are UTF-8 and the form is JSON, else `dataBase64`; in MessagePack
- * always bytes in `data`. Data that a client of ZooKeeper has written as null read as no bytes.
+ * The public NATS API for znodes and sessions. A request without a session goes to
+ * `mz.znode.<name>`. In a session the same request, with `sessionId`, goes to
+ * `<ownerSubject>.<name>`, where `ownerSubject` is returned by `open`.
+ *
+ * In requests, `data` is a UTF-8 string or, in MessagePack, bytes; `dataBase64` carries bytes in
+ * JSON. JSON replies use `data` if the bytes are valid UTF-8 and `dataBase64` otherwise.
+ * MessagePack replies always have bytes in `data`. Null data written by a ZooKeeper client is read
+ * as empty.
  */
 import { z } from 'zod';
 import { limits } from '../core/limits.ts';
@@ -22,27 +25,31 @@ const aclEntry = z.strictObject({
   id: z.string().max(512),
 });
 const acl = z.array(aclEntry).min(1).max(limits.aclEntries);
-/** `user:password` in clear for the scheme digest: it goes no further than the member that is asked. */
+/**
+ * Digest credentials as plaintext `user:password`. Only their hash leaves the coord that receives
+ * the request.
+ */
 const auth = z
   .array(z.strictObject({ scheme: z.literal('digest'), auth: z.string().min(1).max(1024) }))
   .max(16);
 
-/** In each request on the tree. */
+/** Fields of every znode request. */
 const common = {
   sessionId: z
     .string()
     .regex(/^[0-9a-f]{16}$/)
     .optional(),
-  /** The client's own number of this write (1, 2, …), in a session that was opened with `numbered`. */
+  /** The client's write number (1, 2, …), in a session that was opened with `numbered`. */
   number: z.int().min(1).optional(),
-  /** For a request without a session; a session's credentials are given when it is opened. */
+  /** Only for requests without a session. A session's credentials are passed to `open`. */
   auth: auth.optional(),
 };
 const watch = z.boolean().default(false);
 /**
- * Linearizable: the leader confirms its ballot with a majority after the request has arrived. By default true for a
- * request without a session, which any member may answer, and false in a session, which sees its own writes anyway;
- * false is the fast read of the state of the member that answers.
+ * If true, the read waits for a read index: the leader confirms its leadership with a majority
+ * after the request has arrived. If false, it is served from the local state, which is faster but
+ * may be stale. The default is true without a session, where any coord may answer, and false in a
+ * session, which sees its own writes anyway.
  */
 const linearizable = z.boolean().optional();
 
@@ -53,9 +60,15 @@ const createFields = {
   acl: acl.optional(),
   ephemeral: z.boolean().default(false),
   sequential: z.boolean().default(false),
-  /** Goes by itself once it has had children and has none; neither ephemeral nor sequential, without `ttlMs`. */
+  /**
+   * A container is deleted automatically after its last child. It cannot be ephemeral or
+   * sequential, or have a `ttlMs`.
+   */
   container: z.boolean().default(false),
-  /** Goes by itself when it was not changed for so long and has no children; not ephemeral. */
+  /**
+   * The znode is deleted automatically if it has no children and was not modified for this long. It
+   * cannot be ephemeral.
+   */
   ttlMs: z.int().min(1).max(TTL_MS_MAX).optional(),
 };
 const setFields = { path, data: bytes.optional(), dataBase64: z.base64().optional(), version };
@@ -68,11 +81,14 @@ export const multiOperation = z.discriminatedUnion('op', [
   z.strictObject({ op: z.literal('check'), path, version }),
 ]);
 
-/** Name of the request → its schema. The last token of the subject is the name. */
+/** Request schemas by name. The subject ends with the name. */
 export const znodeRequests = {
   create: z.strictObject({ ...common, ...createFields }),
   get: z.strictObject({ ...common, path, watch, linearizable }),
-  /** Data of several znodes, without their Stats: of the first ones, as many as fit a message. */
+  /**
+   * Reads the data of several znodes, without Stats. The reply covers as many of the first paths as
+   * fit into a message.
+   */
   'get.many': z.strictObject({
     ...common,
     paths: z.array(z.string()).min(1).max(limits.pathsPerGet),
@@ -81,7 +97,10 @@ export const znodeRequests = {
   set: z.strictObject({ ...common, ...setFields }),
   delete: z.strictObject({ ...common, ...deleteFields }),
   exists: z.strictObject({ ...common, path, watch, linearizable }),
-  /** In pages: names after `after`, in byte order. With `changedSince`, the zxid of an earlier answer, also which have changed. */
+  /**
+   * Paginated: returns the names after `after`, in byte order. With `changedSince`, the zxid of an
+   * earlier reply, it also reports which children have changed.
+   */
   children: z.strictObject({
     ...common,
     path,
@@ -99,10 +118,11 @@ export const znodeRequests = {
   'acl.get': z.strictObject({ ...common, path, linearizable }),
   'acl.set': z.strictObject({ ...common, path, acl, version }),
   /**
-   * Other members, in ZooKeeper's words: either `joining` (`server.4=HOST:PORT:PORT;HOST:PORT`, commas between) and
-   * `leaving` (numbers, commas between), or all `newMembers`; with none of them the same members get a new version.
-   * `version` is the zxid of the members that are to be changed, as the data of /zookeeper/config and its mzxid tell
-   * it; -1 for any.
+   * Changes the membership, in ZooKeeper's syntax. Pass either `joining` (comma-separated
+   * `server.4=HOST:PORT:PORT;HOST:PORT`) and `leaving` (comma-separated ids), or the complete
+   * `newMembers`. With none of them, the membership only gets a new version. `version` is the
+   * expected current version, which is the mzxid of /zookeeper/config and also appears in its data;
+   * -1 matches any.
    */
   reconfig: z.strictObject({
     ...common,
@@ -118,12 +138,15 @@ export type ZnodeRequest<Name extends ZnodeRequestName> = z.input<(typeof znodeR
 export const sessionRequests = {
   open: z.strictObject({
     timeoutMs: z.int().min(1).max(86_400_000).default(limits.sessionTimeoutDefaultMs),
-    /** Subject that watch events are published to; a client's own inbox. */
+    /** The subject for watch events. Must be an inbox of the client. */
     eventsTo: z.string().min(1).max(256).optional(),
     auth: auth.optional(),
-    /** The client numbers its writes, so that a repeat after a reconnect gets its own reply. */
+    /**
+     * The client numbers its writes, so that a write resent after a reconnect is applied once and
+     * gets its original reply.
+     */
     numbered: z.boolean().default(false),
-    /** To attach an existing session to the member that answers. */
+    /** With `password`, attaches an existing session to the coord that answers. */
     sessionId: z
       .string()
       .regex(/^[0-9a-f]{16}$/)
@@ -142,13 +165,14 @@ export const sessionRequests = {
     password: z.string().regex(/^[0-9a-f]{32}$/),
   }),
 } as const;
-/** Of `<holder>.ping`: who knows the holder's subject need not show the password. */
-export const holderPing = sessionRequests.ping.omit({ password: true });
+/** The body of `<ownerSubject>.ping`. The subject is itself a secret, so no password is needed. */
+export const ownerPing = sessionRequests.ping.omit({ password: true });
 
 /**
- * Answers. Each also may be `{error}`. `zxid` is the write's own, or the last applied one for a read. In a session that
- * has `eventsTo`, each also has `events`, the number of the last event published to it (see SessionEvent): a client
- * that has not had that event knows before it shows the answer.
+ * The replies below may each be `{error}` instead. `zxid` is that of the write, or the last applied
+ * one for a read. In a session with `eventsTo`, each reply also has `events`, the number of the
+ * last published event (see SessionEvent), so that the client can detect a missed event before it
+ * uses the reply.
  */
 export interface StatBody {
   readonly czxid: number;
@@ -166,7 +190,10 @@ export interface StatBody {
 export interface ZnodeReplies {
   create: { path: string; stat: StatBody; zxid: number };
   get: { data?: string | Uint8Array; dataBase64?: string; stat: StatBody; zxid: number };
-  /** In the order of the paths, one at least: data, in JSON as text or in base 64; null for a znode that does not exist. */
+  /**
+   * At least one entry, in the order of the paths: the data (in JSON as text or base64), or null if
+   * the znode does not exist.
+   */
   'get.many': {
     found: (string | Uint8Array | { dataBase64: string } | null)[];
     zxid: number;
@@ -175,9 +202,10 @@ export interface ZnodeReplies {
   delete: { zxid: number };
   exists: { exists: boolean; stat?: StatBody; zxid: number };
   /**
-   * `changed`: positions in `children`, rising. Of the others nothing was made, set or removed after `changedSince`,
-   * neither they nor what lies below them. One with more than 16 znodes below it, or one that cannot be read, is always named;
-   * so is one with an ACL beyond the first 1,000 different ones of the page.
+   * `changed` lists ascending indexes into `children`. In the subtrees of the other children,
+   * nothing was created, modified or deleted after `changedSince`. A child is always listed if it
+   * has more than 16 descendants, is not readable, or has an ACL beyond the first 1,000 distinct
+   * ones on the page.
    */
   children: { children: string[]; changed?: number[]; stat: StatBody; more: boolean; zxid: number };
   multi: {
@@ -196,20 +224,23 @@ export interface ZnodeReplies {
     zxid: number;
   };
   'acl.set': { stat: StatBody; zxid: number };
-  /** As `get` of /zookeeper/config: most of the new members have stored that they are. */
+  /**
+   * Like `get` of /zookeeper/config. Sent once a majority of the new members has stored the change.
+   */
   reconfig: ZnodeReplies['get'];
 }
 export interface SessionReplies {
   /**
-   * `holder`: subject prefix for the session's requests, a secret of its client, new with each attachment; `number`: last write taken, where the client numbers;
-   * `events`: number after which the events of this holder go on (see SessionEvent); `reportIntervalMs`: how often the
-   * quorum hears which sessions live: to ping more often tells nobody more.
+   * `ownerSubject` is the subject prefix for the session's requests. It is a secret, and changes
+   * with each attach. `number` is the last applied write, if the client numbers its writes. Event
+   * numbers from this owner continue after `events` (see SessionEvent). `reportIntervalMs` is how
+   * often the leader learns which sessions are alive; pinging more often has no effect.
    */
   open: {
     sessionId: string;
     password: string;
     timeoutMs: number;
-    holder: string;
+    ownerSubject: string;
     member: number;
     incarnation: number;
     number: number;
@@ -217,19 +248,23 @@ export interface SessionReplies {
     reportIntervalMs: number;
   };
   /**
-   * `confirmedAgoMs`: so long before the ping came a majority knew that the session lives, 0 where it knows of this very
-   * ping, as in a quiet cluster; absent where it was only just opened or attached here. The session is given away no sooner
-   * than its timeout after that: who holds a lock counts from the moment at which the ping was sent, less this.
-   * The answer itself is worth nothing, since the member may be cut off from the others.
-   * `events`: number of the last event that was published to this session by its present holder (see SessionEvent).
+   * `confirmedAgoMs` is how long before the ping arrived a majority had confirmed the session. It
+   * is 0 if the ping itself is confirmed, as in a quiescent cluster, and absent just after an open
+   * or attach. The session cannot expire until one timeout after that confirmation, so a lock
+   * holder's lease starts at the ping's send time minus this value. The reply alone proves nothing,
+   * because the coord may be partitioned.
+   *
+   * `events` is the number of the last event that the current owner has published (see
+   * SessionEvent).
    */
   ping: { zxid: number; confirmedAgoMs?: number; events?: number };
   close: Record<string, never>;
 }
 /**
- * Published to `eventsTo`, in MessagePack or JSON as the session was opened. Events come before a reply that shows what
- * caused them. `number` counts the events of a session at one holder, one by one; answers tell the last one, and one that
- * was left out says that watches were lost: a client that has missed one reads again what it watches.
+ * Published to `eventsTo`, in the encoding of the `open` request. An event precedes any reply that
+ * shows its change. `number` counts a session's events at one owner, and replies carry the latest
+ * number. A gap means that events or watches were lost, and the client must read its watched znodes
+ * again.
  */
 export type SessionEvent =
   | {

@@ -1,17 +1,20 @@
-/** Every path and call at the master's HTTP door, by one who has no business with it, and by one without a password. */
+/**
+ * Checks every path and call of the master's HTTP API against unauthorized and unauthenticated
+ * callers.
+ */
 import { describe, expect, test } from 'vitest';
 import { shapeOf } from '../../protocol/mesos/codec/shapes.ts';
 import type { Json, Request } from '../mesos/answer.ts';
 import { machines, reserved, schedule, volume } from '../mesos/operator/calls.ts';
 import { group, launch, task } from '../mesos/scheduler/frameworks.ts';
-import { MESSAGE, People, SECRET, thingsOfAda } from './multi-user-cluster.ts';
+import { createObjectsOfAda, MESSAGE, MultiUserCluster, SECRET } from './multi-user-cluster.ts';
 
 type Rule = 'open' | 'everybody' | 'owner' | 'operators';
 type Row = readonly [name: string, rule: Rule, request: Request];
 
-const people = new People({ master: { http: { host: '127.0.0.1', anonymous: 'none' } } });
-thingsOfAda(people);
-const web = people.framework('ada', 'web');
+const users = new MultiUserCluster({ master: { http: { host: '127.0.0.1', anonymous: 'none' } } });
+createObjectsOfAda(users);
+const web = users.framework('ada', 'web');
 const { agent_id } = web.offers[0];
 const labels = { labels: [{ key: 'note', value: SECRET }] };
 const personal = (id: string, value: string) =>
@@ -34,14 +37,14 @@ const call = (type: string, rule: Rule, payload?: object): Row => [
   rule,
   { path: '/api/v1', body: { type, [type.toLowerCase()]: payload } },
 ];
-const typesOf = (name: 'master.Call' | 'scheduler.Call') =>
+const listCallTypes = (name: 'master.Call' | 'scheduler.Call') =>
   Object.keys(shapeOf(name).byName.get('type')!.values!);
 const none = { agent_id: { value: 'none' } };
 
 /** A new path or call needs a row here. */
 const paths: readonly Row[] = [
   ...['/', '/help', '/health', '/version', '/redirect'].map((path) => get(path, 'open')),
-  // Sums for Prometheus, as without users.
+  // Aggregates for Prometheus, open as in a single-user cluster.
   get('/metrics', 'open'),
   ...[
     ...['/state', '/state-summary', '/slaves', '/frameworks', '/tasks', '/roles', '/flags'],
@@ -59,7 +62,7 @@ const paths: readonly Row[] = [
   ].map((path) => change('POST', path)),
 ];
 const calls: readonly Row[] = [
-  ...typesOf('master.Call')
+  ...listCallTypes('master.Call')
     .filter((type) => type.startsWith('GET_'))
     .map((type) => call(type, 'everybody', type === 'GET_METRICS' ? {} : undefined)),
   call('SUBSCRIBE', 'everybody'),
@@ -92,68 +95,72 @@ const teardowns: readonly Row[] = [
   call('TEARDOWN', 'owner', { framework_id: { value: 'web' } }),
 ];
 
-test('every path and every call of operators has a rule', () => {
-  const there = [...people.cluster.ask({ path: '/help' }).text.matchAll(/href="(.*?)"/g)];
+test('every path and every operator call has a rule', () => {
+  const listed = [...users.cluster.ask({ path: '/help' }).text.matchAll(/href="(.*?)"/g)];
   const names = [...paths, ...calls, ...teardowns].map(([name]) => name);
   expect(new Set([...names, '/api/v1', '/api/v1/scheduler'])).toEqual(
-    new Set([...there.map(([, path]) => path), ...typesOf('master.Call')]),
+    new Set([...listed.map(([, path]) => path), ...listCallTypes('master.Call')]),
   );
 });
 
-test('what is withheld is there for its owner and her manager, also in an answer at the same moment', () => {
-  for (const asked of [{ path: '/state' }, { path: '/tasks' }, call('GET_STATE', 'everybody')[2]]) {
-    const answers = ['ada', 'eve', 'mia'].map((who) =>
-      people.cluster.send({
-        ...asked,
-        headers: { 'Content-Type': 'application/json', ...people.authorization(who) },
+test('redacted fields are visible to the owner and the role manager, even in concurrent responses', () => {
+  for (const payload of [
+    { path: '/state' },
+    { path: '/tasks' },
+    call('GET_STATE', 'everybody')[2],
+  ]) {
+    const answers = ['ada', 'eve', 'mia'].map((user) =>
+      users.cluster.send({
+        ...payload,
+        headers: { 'Content-Type': 'application/json', ...users.authorization(user) },
       }),
     );
-    people.cluster.until(() => answers.every(({ isEnded }) => isEnded));
+    users.cluster.until(() => answers.every(({ isEnded }) => isEnded));
     expect(answers.map(({ text }) => text.includes(SECRET))).toEqual([true, false, true]);
   }
-  const { tasks } = people.http('eve', { path: '/tasks' }).json;
+  const { tasks } = users.http('eve', { path: '/tasks' }).json;
   expect(new Set(tasks.map(({ user }: Json) => user))).toEqual(new Set(['ada']));
 });
 
-test('events of tasks are told to each as he may see them, and to a removed user no more', () => {
-  const streams = ['ada', 'eve'].map((who) => people.http(who, call('SUBSCRIBE', 'everybody')[2]));
+test('task events are redacted per subscriber, and end when the user is removed', () => {
+  const streams = ['ada', 'eve'].map((user) => users.http(user, call('SUBSCRIBE', 'everybody')[2]));
   web.run(1_000);
   web.accept(web.offers, launch({ ...personal('later', SECRET), ...small }));
   expect(streams.map((stream) => stream.events('TASK_ADDED').length)).toEqual([1, 1]);
   const later = streams.map((stream) => JSON.stringify(stream.events().slice(1)));
   expect(later.map((text) => text.includes(SECRET))).toEqual([true, false]);
-  const { password } = people.do('local', 'user.add', { name: 'tom' });
-  people.cluster.run(500);
-  const toms = people.cluster.ask({
+  const { password } = users.do('local', 'user.add', { name: 'tom' });
+  users.cluster.run(500);
+  const toms = users.cluster.ask({
     ...call('SUBSCRIBE', 'everybody')[2],
     headers: {
       'Content-Type': 'application/json',
       Authorization: `Basic ${btoa(`tom:${password}`)}`,
     },
   });
-  people.do('local', 'user.remove', { name: 'tom' });
+  users.do('local', 'user.remove', { name: 'tom' });
   web.accept(web.offers, launch({ ...personal('last', 'true'), ...small }));
   expect(toms).toMatchObject({ status: 200, isEnded: true });
 });
 
 test.each([...paths, ...calls].filter(([, rule]) => rule !== 'operators'))(
-  '%s tells a stranger no secret',
-  (_, rule, asked) => {
-    const answer = people.http('nil', asked);
-    people.cluster.run(100);
+  '%s reveals no secret to another user',
+  (_, rule, payload) => {
+    const answer = users.http('nil', payload);
+    users.cluster.run(100);
     expect([401, 403]).not.toContain(answer.status);
     expect(answer.text).not.toMatch(new RegExp(`${SECRET}|${MESSAGE}`));
-    expect(people.cluster.ask(asked).status === 401).toBe(rule !== 'open');
+    expect(users.cluster.ask(payload).status === 401).toBe(rule !== 'open');
   },
 );
 
 test('GET changes nothing', () => {
-  const entries = () => people.do('local', 'user.audit').entries;
+  const entries = () => users.do('local', 'user.audit').entries;
   const before = entries();
-  for (const [, rule, asked] of [...paths, ...calls, ...teardowns])
-    if (rule === 'operators' || rule === 'owner') people.http('oli', { ...asked, method: 'GET' });
+  for (const [, rule, payload] of [...paths, ...calls, ...teardowns])
+    if (rule === 'operators' || rule === 'owner') users.http('oli', { ...payload, method: 'GET' });
   expect(entries()).toEqual(before);
-  expect(people.http('oli', { path: '/logging/toggle?level=1&duration=1secs' }).status).toBe(405);
+  expect(users.http('oli', { path: '/logging/toggle?level=1&duration=1secs' }).status).toBe(405);
 });
 
 describe('the scheduler API', () => {
@@ -180,48 +187,50 @@ describe('the scheduler API', () => {
     UPDATE_FRAMEWORK: { framework_info },
   };
 
-  test.each(typesOf('scheduler.Call').filter((type) => type !== 'SUBSCRIBE'))(
-    "%s is its owner's alone, even for who knows its stream",
+  test.each(listCallTypes('scheduler.Call').filter((type) => type !== 'SUBSCRIBE'))(
+    "%s is allowed only for the framework's owner, even with the stream id",
     (type) => {
       expect(payloads).toHaveProperty(type);
       const headers = { 'Mesos-Stream-Id': web.stream.headers['mesos-stream-id']! };
-      const asked = { path, body: web.bodyOf(type, payloads[type]) };
-      for (const who of ['eve', 'mia', 'oli'])
-        expect(people.http(who, { ...asked, headers }).text).toBe('Framework web belongs to ada');
-      expect(people.cluster.ask(asked).status).toBe(401);
+      const payload = { path, body: web.bodyOf(type, payloads[type]) };
+      for (const user of ['eve', 'mia', 'oli'])
+        expect(users.http(user, { ...payload, headers }).text).toBe('Framework web belongs to ada');
+      expect(users.cluster.ask(payload).status).toBe(401);
     },
   );
 
-  test('nobody subscribes in its place, or in a role that is not his', () => {
-    const refusalOf = (...own: Parameters<People['framework']>) =>
-      people.framework(...own).heard('ERROR')[0]?.message;
-    const noted = () =>
-      people
-        .do('local', 'user.audit', { who: 'eve', what: 'framework' })
+  test("a user cannot subscribe as another user's framework, or in a role without a grant", () => {
+    const getRejection = (...own: Parameters<MultiUserCluster['framework']>) =>
+      users.framework(...own).heard('ERROR')[0]?.message;
+    const countAudited = () =>
+      users
+        .do('local', 'user.audit', { user: 'eve', action: 'framework' })
         .entries.reduce((sum: number, { count }: Json) => sum + count, 0);
-    const before = noted();
-    for (const who of ['eve', 'oli']) expect(refusalOf(who, 'web')).toMatch(/belongs to ada/);
-    expect(refusalOf('eve', 'other', { roles: ['lab', 'top'] })).toMatch(/may not submit in "top"/);
+    const before = countAudited();
+    for (const user of ['eve', 'oli']) expect(getRejection(user, 'web')).toMatch(/belongs to ada/);
+    expect(getRejection('eve', 'other', { roles: ['lab', 'top'] })).toMatch(
+      /may not submit in "top"/,
+    );
     expect(web.stream.isEnded).toBe(false);
-    expect(noted() - before).toBe(2);
+    expect(countAudited() - before).toBe(2);
   });
 });
 
 test.each([...teardowns, ...[...paths, ...calls].filter(([, rule]) => rule === 'operators')])(
-  '%s is refused to strangers and to nobody',
-  (_, rule, asked) => {
+  '%s is denied to unauthorized and unauthenticated callers',
+  (_, rule, payload) => {
     const refused = rule === 'owner' ? ['nil', 'eve'] : ['nil', 'eve', 'ada', 'mia'];
-    for (const who of refused) expect(people.http(who, asked).status, who).toBe(403);
-    expect(people.cluster.ask(asked).status).toBe(401);
+    for (const user of refused) expect(users.http(user, payload).status, user).toBe(403);
+    expect(users.cluster.ask(payload).status).toBe(401);
     expect(web.stream.isEnded).toBe(false);
-    if (rule === 'operators') expect([401, 403]).not.toContain(people.http('oli', asked).status);
+    if (rule === 'operators') expect([401, 403]).not.toContain(users.http('oli', payload).status);
   },
 );
 
-test('who manages its roles ends a framework, and the audit has that and the refusals', () => {
-  expect(people.http('mia', teardowns[1]![2]).status).toBe(200);
-  const { entries } = people.do('local', 'user.audit', { what: 'mesos.TEARDOWN' });
-  expect(entries.map(({ who, refused }: Json) => [who, refused !== undefined])).toEqual([
+test('a manager of its roles can tear down a framework, and the audit log records it and the denials', () => {
+  expect(users.http('mia', teardowns[1]![2]).status).toBe(200);
+  const { entries } = users.do('local', 'user.audit', { action: 'mesos.TEARDOWN' });
+  expect(entries.map(({ user, denied }: Json) => [user, denied !== undefined])).toEqual([
     ['mia', false],
     ['eve', true],
     ['nil', true],

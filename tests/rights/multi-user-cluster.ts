@@ -1,15 +1,15 @@
-/** A virtual cluster with several people in it, and what one of them has made there. */
+/** A virtual cluster with several users, and the objects that one of them has created. */
 import { expect } from 'vitest';
 import { CLUSTER } from '../../simulation/nodes/node.ts';
 import type { Answer, Json, Request } from '../mesos/answer.ts';
 import { HttpFramework } from '../mesos/scheduler/frameworks.ts';
 import { VirtualCluster, type VirtualOptions } from '../mesos/virtual-cluster.ts';
 
-/** Stands in all that is ada's own business. */
+/** Appears in all of ada's private data. */
 export const SECRET = 'Geheim';
-/** As of a command that has failed. */
+/** The status message of a failed command. */
 export const MESSAGE = 'Command exited';
-export const MARK = `.mesozoo-${'a'.repeat(32)}`;
+export const MARKER_FILE = `.mesozoo-${'a'.repeat(32)}`;
 
 const grants = [
   { to: 'ada', right: 'submit', role: 'lab' },
@@ -18,12 +18,12 @@ const grants = [
   { to: 'oli', right: 'operate' },
 ];
 
-/** ada and eve submit in `lab`, mia manages it, oli is an operator, and nil may nothing. */
-export class People {
+/** ada and eve may submit in `lab`, mia manages it, oli is an operator, and nil has no grants. */
+export class MultiUserCluster {
   readonly cluster: VirtualCluster;
   private readonly passwords = new Map<string, string>();
 
-  constructor(options: VirtualOptions = {}, before?: (people: People) => void) {
+  constructor(options: VirtualOptions = {}, before?: (users: MultiUserCluster) => void) {
     this.cluster = new VirtualCluster({ agents: 1, ...options });
     before?.(this);
     for (const name of ['ada', 'eve', 'mia', 'oli', 'nil'])
@@ -33,46 +33,46 @@ export class People {
     this.cluster.run(500);
   }
 
-  /** `name`: `task.submit`. */
-  ask(who: string, name: string, request: object = {}): Json {
-    const prefix = who === 'local' ? CLUSTER : `${CLUSTER}.as.${who}`;
+  /** `name` is an endpoint such as `task.submit`. */
+  ask(user: string, name: string, request: object = {}): Json {
+    const prefix = user === 'local' ? CLUSTER : `${CLUSTER}.as.${user}`;
     return this.cluster.askNats(`${prefix}.${name}`, request);
   }
 
-  /** The same, where it is not to be refused. */
-  do(who: string, name: string, request: object = {}): Json {
-    const answer = this.ask(who, name, request);
-    expect(answer.error, `${who} ${name}`).toBeUndefined();
+  /** Sends a request that must succeed. */
+  do(user: string, name: string, request: object = {}): Json {
+    const answer = this.ask(user, name, request);
+    expect(answer.error, `${user} ${name}`).toBeUndefined();
     return answer;
   }
 
-  codeOf(who: string, name: string, request: object = {}): string | undefined {
-    return this.ask(who, name, request).error?.code;
+  codeOf(user: string, name: string, request: object = {}): string | undefined {
+    return this.ask(user, name, request).error?.code;
   }
 
-  submit(who: string, more: object = {}): string {
-    return this.do(who, 'task.submit', request(more)).taskId;
+  submit(user: string, more: object = {}): string {
+    return this.do(user, 'task.submit', request(more)).taskId;
   }
 
   stateOf(taskId: string): string {
     return this.do('local', 'task.get', { taskId }).state;
   }
 
-  authorization(who: string): { Authorization: string } {
-    return { Authorization: `Basic ${btoa(`${who}:${this.passwords.get(who)}`)}` };
+  authorization(user: string): { Authorization: string } {
+    return { Authorization: `Basic ${btoa(`${user}:${this.passwords.get(user)}`)}` };
   }
 
-  http(who: string, asked: Request): Answer {
-    const headers = { 'Content-Type': 'application/json', ...asked.headers };
-    return this.cluster.ask({ ...asked, headers: { ...headers, ...this.authorization(who) } });
+  http(user: string, payload: Request): Answer {
+    const headers = { 'Content-Type': 'application/json', ...payload.headers };
+    return this.cluster.ask({ ...payload, headers: { ...headers, ...this.authorization(user) } });
   }
 
-  framework(who: string, id: string, info: object = {}): HttpFramework {
-    const own = { user: who, roles: ['lab'], ...info };
-    return new HttpFramework(this.cluster, id, own, undefined, this.authorization(who));
+  framework(user: string, id: string, info: object = {}): HttpFramework {
+    const own = { user: user, roles: ['lab'], ...info };
+    return new HttpFramework(this.cluster, id, own, undefined, this.authorization(user));
   }
 
-  /** As somebody without the system's secret reads it: the text of each znode that lets him. */
+  /** Returns the data of every znode that a client without the system secret can read. */
   readableTree(path = ''): Map<string, string> {
     const found = new Map<string, string>();
     const { children = [] } = this.ask('local', 'znode.children', { path: path || '/' });
@@ -90,26 +90,26 @@ export function request(more: object = {}) {
   return { name: 'job', queue: 'lab', resources: { cpus: 0.1, mem: 16 }, ...what, ...more };
 }
 
-/** Of each kind one, with `SECRET` wherever a person could put one. */
-export function thingsOfAda(people: People) {
-  const { cluster } = people;
+/** Creates one object of each kind, with `SECRET` in every field that could hold private data. */
+export function createObjectsOfAda(users: MultiUserCluster) {
+  const { cluster } = users;
   const personal = {
     env: { KEY: SECRET },
     sealedEnv: { [SECRET]: 'x' },
     labels: { note: SECRET },
     notify: `http://localhost/${SECRET}`,
   };
-  const submit = (more: object) => people.submit('ada', { ...personal, ...more });
-  cluster.agents[0]!.machine.directories.set(`/${SECRET}/${MARK}`, '1:2:3');
-  const things = {
+  const submit = (more: object) => users.submit('ada', { ...personal, ...more });
+  cluster.agents[0]!.machine.directories.set(`/${SECRET}/${MARKER_FILE}`, '1:2:3');
+  const objects = {
     running: submit({ command: `echo ${SECRET}; sleep 1000`, makes: [SECRET] }),
     failed: submit({ command: 'false' }),
-    waiting: submit({ cwd: `/${SECRET}`, cwdMark: MARK, resources: { cpus: 100 } }),
+    waiting: submit({ cwd: `/${SECRET}`, cwdMarker: MARKER_FILE, resources: { cpus: 100 } }),
     array: submit({ array: { values: [SECRET, SECRET] }, held: true }),
   };
   const task = request({ ...personal, name: 'nightly' });
-  people.do('ada', 'cron.add', { schedule: '@yearly', task });
-  people.do('ada', 'volume.create', { name: 'data', sizeMiB: 1 });
+  users.do('ada', 'cron.add', { schedule: '@yearly', task });
+  users.do('ada', 'volume.create', { name: 'data', sizeMiB: 1 });
   cluster.run(1_000);
-  return things;
+  return objects;
 }

@@ -1,12 +1,18 @@
-/** Every request at the master's door on NATS, by one who has no business with it, and by one who is nobody. */
+/** Checks every NATS endpoint of the master against unauthorized and unknown users. */
 
 import { describe, expect, test, vi } from 'vitest';
 import { type EndpointName, masterEndpoints } from '../../protocol/nats/endpoints.ts';
 import { SimulatedConnection } from '../../simulation/network/connection.ts';
 import { CLUSTER } from '../../simulation/nodes/node.ts';
-import { MESSAGE, People, request, SECRET, thingsOfAda } from './multi-user-cluster.ts';
+import {
+  createObjectsOfAda,
+  MESSAGE,
+  MultiUserCluster,
+  request,
+  SECRET,
+} from './multi-user-cluster.ts';
 
-/** Who is refused with NOT_ALLOWED, and who is not. ada is the owner of all that is asked about. */
+/** The users that get NOT_ALLOWED, and those that do not. ada owns every object in the requests. */
 const rules = {
   everybody: { refused: [], allowed: ['nil', 'eve'] },
   submitters: { refused: ['nil', 'mia'], allowed: ['eve'] },
@@ -18,13 +24,13 @@ const rules = {
 type Row = readonly [name: string, rule: keyof typeof rules, request: object];
 
 const served = vi.spyOn(SimulatedConnection.prototype, 'serve');
-const people = new People();
+const users = new MultiUserCluster();
 const routes = served.mock.calls
   .filter(([{ queue }]) => queue?.startsWith('leading-master'))
   .map(([{ subject }]) => subject.slice(CLUSTER.length + 1));
-const { running, failed, waiting, array } = thingsOfAda(people);
+const { running, failed, waiting, array } = createObjectsOfAda(users);
 const all = [running, failed, waiting, array];
-const subscription = (who: string, id: string) => ({
+const subscription = (user: string, id: string) => ({
   type: 'SUBSCRIBE',
   subscribe: {
     framework_info: {
@@ -36,13 +42,13 @@ const subscription = (who: string, id: string) => ({
       capabilities: [{ type: 'REQUESTED_OFFERS' }],
     },
   },
-  events: `_MZ_INBOX.user.${who}.${id}`,
+  events: `_MZ_INBOX.user.${user}.${id}`,
 });
-const { framework_id, stream_id } = people.do('ada', 'framework.call', subscription('ada', 'fw'));
+const { framework_id, stream_id } = users.do('ada', 'framework.call', subscription('ada', 'fw'));
 const agentId = 'none';
 const grant = { to: 'nil', right: 'manage', role: 'elsewhere' };
 
-/** A new route needs a row here. Those that take something away come last. */
+/** A new endpoint needs a row here. Destructive requests come last. */
 const rows: readonly Row[] = [
   ['framework.call', 'ownerAlone', { type: 'REVIVE', framework_id, stream_id }],
   ['task.submit', 'submitters', request()],
@@ -107,18 +113,18 @@ const rows: readonly Row[] = [
   ['user.get', 'everybody', { name: 'ada' }],
   ['user.grants', 'everybody', {}],
   ['user.password', 'ownerOrOperator', { name: 'ada' }],
-  ['user.audit', 'ownerOrOperator', { who: 'ada' }],
+  ['user.audit', 'ownerOrOperator', { user: 'ada' }],
   ['user.add', 'operators', { name: 'new' }],
   ['user.grant', 'operators', grant],
   ['user.revoke', 'operators', grant],
   ['user.remove', 'operators', { name: 'new' }],
 ];
 
-/** Of agents of joined machines: no owner's subject leads there. */
-const forNoUser = ['agent.ask.inputs', 'agent.ask.login'];
+/** Endpoints for agents, which cannot be reached through a user's subjects. */
+const agentEndpoints = ['agent.ask.inputs', 'agent.ask.login'];
 
-test('every route of the master has a rule', () => {
-  expect(new Set([...rows.map(([name]) => name), ...forNoUser])).toEqual(new Set(routes));
+test('every endpoint of the master has a rule', () => {
+  expect(new Set([...rows.map(([name]) => name), ...agentEndpoints])).toEqual(new Set(routes));
 });
 
 test("each endpoint's declared permission matches the rule that is tested here", () => {
@@ -127,7 +133,7 @@ test("each endpoint's declared permission matches the rule that is tested here",
     return typeof permission === 'function' ? 'object' : permission;
   };
   const unconditional = { user: 'everybody', operator: 'operators' } as const;
-  for (const name of forNoUser) expect(declared(name), name).toBe('agent');
+  for (const name of agentEndpoints) expect(declared(name), name).toBe('agent');
   for (const name of new Set(rows.map(([name]) => name))) {
     const tested = new Set(rows.filter((row) => row[0] === name).map(([, rule]) => rule));
     const permission = declared(name);
@@ -137,42 +143,43 @@ test("each endpoint's declared permission matches the rule that is tested here",
   }
 });
 
-test('what is withheld is there for its owner, and nowhere in the tree for others', () => {
-  const told = (name: string, asked: object) => JSON.stringify(people.do('ada', name, asked));
-  for (const taskId of all) expect(told('task.get', { taskId })).toContain(SECRET);
-  expect(told('task.explain', { taskId: waiting })).toContain(SECRET);
-  expect(told('task.explain', { taskId: failed })).toContain(MESSAGE);
-  expect(told('task.wait', { taskIds: [failed] })).toContain(MESSAGE);
-  expect(told('cron.get', { name: 'nightly' })).toContain(SECRET);
-  expect(JSON.stringify([...people.readableTree()])).not.toContain(SECRET);
+test('redacted fields are visible to their owner, and not readable in any znode', () => {
+  const replyText = (name: string, payload: object) =>
+    JSON.stringify(users.do('ada', name, payload));
+  for (const taskId of all) expect(replyText('task.get', { taskId })).toContain(SECRET);
+  expect(replyText('task.explain', { taskId: waiting })).toContain(SECRET);
+  expect(replyText('task.explain', { taskId: failed })).toContain(MESSAGE);
+  expect(replyText('task.wait', { taskIds: [failed] })).toContain(MESSAGE);
+  expect(replyText('cron.get', { name: 'nightly' })).toContain(SECRET);
+  expect(JSON.stringify([...users.readableTree()])).not.toContain(SECRET);
 });
 
-describe.each(rows)('%s (%s) %j', (name, rule, asked) => {
+describe.each(rows)('%s (%s) %j', (name, rule, payload) => {
   const seen = () =>
     ['task.list', 'cron.list', 'volume.list', 'role.list', 'policy.get', 'user.list'].map((each) =>
-      people.do('local', each),
+      users.do('local', each),
     );
 
-  test('is refused to strangers and to nobody, and changes nothing', () => {
-    people.cluster.run(200);
+  test('is denied to unauthorized and unknown users, and changes nothing', () => {
+    users.cluster.run(200);
     const before = seen();
-    expect(people.codeOf('nobody', name, asked)).toBe('AUTH_FAILED');
-    for (const who of rules[rule].refused) {
-      const { error } = people.ask(who, name, asked);
-      expect(error?.code, who).toBe('NOT_ALLOWED');
+    expect(users.codeOf('nobody', name, payload)).toBe('AUTH_FAILED');
+    for (const user of rules[rule].refused) {
+      const { error } = users.ask(user, name, payload);
+      expect(error?.code, user).toBe('NOT_ALLOWED');
       expect(error.message).not.toContain(SECRET);
     }
     expect(seen()).toEqual(before);
   });
 
-  test('is carried out for the others, and tells strangers no secret', () => {
-    for (const who of rules[rule].allowed) {
-      const answer = people.ask(who, name, asked);
-      expect(answer.error?.code ?? 'none', who).not.toMatch(
+  test('succeeds for authorized users, and reveals no secret to non-owners', () => {
+    for (const user of rules[rule].allowed) {
+      const answer = users.ask(user, name, payload);
+      expect(answer.error?.code ?? 'none', user).not.toMatch(
         /NOT_ALLOWED|AUTH_FAILED|UNKNOWN_FIELD/,
       );
-      if (who !== 'nil' && who !== 'eve') continue;
-      // Machines are a supervisor's, and there is none.
+      if (user !== 'nil' && user !== 'eve') continue;
+      // Host requests need a supervisor, which this cluster lacks.
       if (name !== 'machine.list') expect(answer.error).toBeUndefined();
       expect(JSON.stringify(answer)).not.toMatch(new RegExp(`${SECRET}|${MESSAGE}`));
     }

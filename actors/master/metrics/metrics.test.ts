@@ -1,11 +1,11 @@
-/** What the leading master tells of the cluster, over NATS and to Prometheus. */
+/** The leader's cluster metrics, over NATS and for Prometheus. */
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import type { Metrics } from '../../../protocol/cluster/cluster-api.ts';
 import { limits } from '../../../protocol/core/limits.ts';
 import { readPrometheus } from '../../../tests/support/prometheus.ts';
 import { TestFramework } from '../../framework/testing/test-framework.ts';
-import { prometheusText } from '../../shared/prometheus.ts';
+import { formatPrometheus } from '../../shared/prometheus.ts';
 import { type RunningMaster, SmallCluster } from '../testing/small-cluster.ts';
 
 function started() {
@@ -17,7 +17,7 @@ function started() {
   return { cluster, master, agent };
 }
 const told = (cluster: SmallCluster) => cluster.ask('metrics.get', {}) as unknown as Metrics;
-const page = ({ actor }: RunningMaster) => readPrometheus(prometheusText(actor.metricFamilies()));
+const page = ({ actor }: RunningMaster) => readPrometheus(formatPrometheus(actor.metricFamilies()));
 
 /** Submits a task and lets it run. */
 function run({ cluster, agent }: ReturnType<typeof started>, queue: string, cpus: number) {
@@ -44,7 +44,7 @@ test('without agents every share is null: 0 ÷ 0', () => {
   expect(told(cluster)).toMatchObject({ ...ratios, lastMinute: ratios, lastHour: ratios });
 });
 
-test('what tasks hold counts for their role and all above; offers stand beside it', () => {
+test('allocations count for their role and its ancestors; offers are counted separately', () => {
   const world = started();
   const { cluster, agent } = world;
   const attempts = [run(world, 'team/a', 1), run(world, 'team/b', 0.5)];
@@ -78,7 +78,7 @@ test('what tasks hold counts for their role and all above; offers stand beside i
   });
 });
 
-test('a drained agent is still one that can be reached', () => {
+test('a drained agent still counts as reachable', () => {
   const world = started();
   run(world, 'a', 1);
   world.cluster.ask('cluster.drain', { agentId: 'a1' });
@@ -133,7 +133,7 @@ test('the last minute and hour are averages, and survive a change of leader', ()
   });
 });
 
-test('of too many roles those are told of that hold most', () => {
+test('with too many roles, those with the largest allocations are reported', () => {
   const world = started();
   const { cluster } = world;
   run(world, 'zz', 1);
@@ -144,7 +144,7 @@ test('of too many roles those are told of that hold most', () => {
   expect(roles.zz).toBeDefined();
 });
 
-test('Prometheus reads the same of the leader, and of others only that they do not lead', () => {
+test('Prometheus gets the same values from the leader, and no cluster metrics from a standby', () => {
   const world = started();
   const { cluster, master, agent } = world;
   const other = cluster.master('m2', { series: () => [{ name: 'a', kind: 'gauge', value: 1 }] });
@@ -158,7 +158,7 @@ test('Prometheus reads the same of the leader, and of others only that they do n
   expect(value('mesozoo_tasks', '{state="TASK_RUNNING"}')).toBe(1);
   expect(value('mesozoo_resource_capacity', '{resource="cpus"}')).toBe(4);
   expect(value('mesozoo_resource_offered', '{resource="mem"}')).toBe(0);
-  expect(value('mesozoo_resource_held', '{role="team",resource="mem"}')).toBe(100);
+  expect(value('mesozoo_resource_allocated', '{role="team",resource="mem"}')).toBe(100);
   expect(value('mesozoo_resource_allocation_ratio', '{over="now",resource="cpus"}')).toBe(0.25);
   expect(value('mesozoo_task_success_ratio', '{role="team",over="hour"}')).toBe(1);
   expect(value('mesozoo_task_events_total', '{event="submissions"}')).toBe(2);

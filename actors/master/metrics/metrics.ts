@@ -1,108 +1,122 @@
 /**
- * The metrics of the cluster: at this moment, and on average over the last minute and hour.
+ * Cluster metrics: current values, and averages over the last minute and hour.
  *
- * Who has what is looked at once a second, in large clusters more seldom; nobody keeps a second sum of it. Of the time before its election a leader
- * knows what tasks held that the tree still has: agents are taken to have been those of now.
+ * Usage is sampled from the ledger once a second, less often in large clusters. For the time before
+ * its election, a leader reconstructs allocations from the tasks that are still stored in znodes,
+ * and assumes that the agents were the same as now.
  */
 
 import type { Metrics, Ratios } from '../../../protocol/cluster/cluster-api.ts';
 import type { Minute } from '../../../protocol/cluster/overview-api.ts';
-import { rolesDownTo } from '../../../protocol/cluster/role-names.ts';
 import { limits } from '../../../protocol/core/limits.ts';
 import {
   add,
   dominantShare,
   type Quantities,
-  quantitiesOf,
   type Tally,
+  toQuantities,
 } from '../../../protocol/resources/quantities.ts';
 import type { Resources } from '../../../protocol/resources/resources.ts';
+import { listRolePath } from '../../../protocol/resources/role-names.ts';
+import type { BundledFramework, PastAllocation } from '../../client/system/bundled-framework.ts';
 import type { Clock } from '../../ports/actor.ts';
-import { addTo, RecentSums, type Span, type Sums, times } from '../../shared/recent-sums.ts';
-import type { BundledFramework, PastHolding } from '../../shared/scheduler/bundled.ts';
-import { ratiosOf, type Whole } from './ratios.ts';
-import { ALL, type Kind, nameOf, presentUse, type UseDeps } from './use.ts';
+import {
+  addTo,
+  SlidingWindowSums,
+  type Sums,
+  type TimeWindow,
+  times,
+} from '../../shared/sliding-window.ts';
+import { type Capacity, computeRatios } from './ratios.ts';
+import { ALL, computeUsage, type Kind, type UsageDeps, usageKey } from './usage.ts';
 
 const MINUTE_MS = 60_000;
-const LOOK_MS = 1_000;
-/** And so much later for each agent and offer: a look costs a microsecond or two for each. */
-const LOOK_LATER_MS = 0.2;
-/** A step that is so much longer is one in which this process stood still. */
-const STOOD_STILL_MS = 2_000;
+const SAMPLE_INTERVAL_MS = 1_000;
+/**
+ * The sampling interval grows by this much per agent and offer; sampling costs one or two
+ * microseconds for each.
+ */
+const SAMPLE_MS_PER_ITEM = 0.2;
+/** An interval that is this much too long means that the process was paused. */
+const PAUSE_THRESHOLD_MS = 2_000;
 
-export interface MetricsDeps extends UseDeps {
+export interface MetricsDeps extends UsageDeps {
   readonly clock: Clock;
 }
 
 export interface Report {
   readonly metrics: Metrics;
-  /** At this moment, with the names of use.ts: of the roles that the metrics tell of, and others. */
+  /** Current usage by role, keyed as in usage.ts. Includes roles that `metrics` omits. */
   readonly use: Sums;
 }
 
-interface Told {
+interface WindowSums {
   readonly sums: Sums;
-  readonly whole: Whole;
+  readonly whole: Capacity;
 }
 
 export class ClusterMetrics {
   private readonly deps: MetricsDeps;
-  private readonly recent = new RecentSums();
+  private readonly recent = new SlidingWindowSums();
   private readonly beganAtMs: number;
-  /** Wall time of the first that is known. */
+  /** The wall-clock time of the oldest known allocation. */
   private knownSinceMs: number;
-  /** Monotonic. */
-  private lookedAtMs: number;
+  /** Monotonic time of the last sample. */
+  private sampledAtMs: number;
 
   constructor(deps: MetricsDeps) {
     this.deps = deps;
     this.beganAtMs = deps.clock.wallMs();
     this.knownSinceMs = this.beganAtMs;
-    this.lookedAtMs = deps.clock.monotonicMs();
+    this.sampledAtMs = deps.clock.monotonicMs();
   }
 
-  /** What was held before this leader began. */
-  past(holdings: Iterable<PastHolding>): void {
+  /** Adds allocations from before this leadership. */
+  past(allocations: Iterable<PastAllocation>): void {
     const held = new Map<Resources, Quantities>();
-    const stretchOf = ({ resources, fromMs, toMs }: PastHolding) => {
-      if (!held.has(resources)) held.set(resources, named('held', quantitiesOf(resources)));
+    const toInterval = ({ resources, fromMs, toMs }: PastAllocation) => {
+      if (!held.has(resources)) held.set(resources, withKind('held', toQuantities(resources)));
       this.knownSinceMs = Math.min(this.knownSinceMs, fromMs);
       return { perSecond: held.get(resources)!, fromMs, toMs };
     };
-    for (const [role, ofRole] of Map.groupBy(holdings, ({ role }) => role))
-      this.recent.addStretches([ALL, ...rolesDownTo(role)], ofRole.map(stretchOf), this.beganAtMs);
+    for (const [role, ofRole] of Map.groupBy(allocations, ({ role }) => role))
+      this.recent.addIntervals(
+        [ALL, ...listRolePath(role)],
+        ofRole.map(toInterval),
+        this.beganAtMs,
+      );
   }
 
   tick(): void {
     const { clock, agents, offers } = this.deps;
     const nowMs = clock.monotonicMs();
-    const sinceMs = nowMs - this.lookedAtMs;
-    const pauseMs = LOOK_MS + LOOK_LATER_MS * (agents.size + offers.size);
-    if (sinceMs < pauseMs) return;
-    this.lookedAtMs = nowMs;
-    const seconds = Math.min(sinceMs, pauseMs + STOOD_STILL_MS) / 1000;
+    const sinceMs = nowMs - this.sampledAtMs;
+    const intervalMs = SAMPLE_INTERVAL_MS + SAMPLE_MS_PER_ITEM * (agents.size + offers.size);
+    if (sinceMs < intervalMs) return;
+    this.sampledAtMs = nowMs;
+    const seconds = Math.min(sinceMs, intervalMs + PAUSE_THRESHOLD_MS) / 1000;
     const wallMs = clock.wallMs();
-    for (const [role, use] of presentUse(this.deps))
+    for (const [role, use] of computeUsage(this.deps))
       this.recent.add(role, times(use, seconds), wallMs, wallMs);
   }
 
   report(tasks: BundledFramework): Report {
-    const use = presentUse(this.deps);
-    const total = resourcesOf('total', use.get(ALL));
-    const now: Told = {
-      sums: together(use, tasks.outcomes()),
+    const use = computeUsage(this.deps);
+    const total = extractKind('total', use.get(ALL));
+    const now: WindowSums = {
+      sums: mergeSums(use, tasks.outcomes()),
       whole: { total, seen: total },
     };
     const lastMinute = this.over('lastMinute', total, tasks);
     const lastHour = this.over('lastHour', total, tasks);
     const ratios = (role: string) => ({
-      ...told(now, role),
-      lastMinute: told(lastMinute, role),
-      lastHour: told(lastHour, role),
+      ...getRatios(now, role),
+      lastMinute: getRatios(lastMinute, role),
+      lastHour: getRatios(lastHour, role),
     });
     const names = new Set([now, lastMinute, lastHour].flatMap(({ sums }) => [...sums.keys()]));
     names.delete(ALL);
-    const roles = thoseThatHoldMost([...names], use, total);
+    const roles = selectLargestRoles([...names], use, total);
     const metrics: Metrics = {
       ...ratios(ALL),
       ...tasks.metrics(),
@@ -112,15 +126,15 @@ export class ClusterMetrics {
     return { metrics, use };
   }
 
-  /** Of all roles together. */
+  /** Returns the cluster-wide ratios for each minute of the last hour. */
   minutes(tasks: BundledFramework): readonly Minute[] {
     const nowMs = this.deps.clock.wallMs();
-    const beginningMs = this.recent.beginningOf('lastHour', nowMs);
+    const windowStartMs = this.recent.getWindowStartMs('lastHour', nowMs);
     const outcomes = tasks.outcomesByMinute();
     return this.recent.minutes(nowMs).map((sums, index) => {
-      const atMs = beginningMs + index * MINUTE_MS;
+      const atMs = windowStartMs + index * MINUTE_MS;
       const use = sums.get(ALL);
-      const seen = resourcesOf('total', use);
+      const seen = extractKind('total', use);
       const beforeMs =
         Math.min(atMs + MINUTE_MS, this.beganAtMs) - Math.max(atMs, this.knownSinceMs);
       const total = times(this.deps.ledger.roles.whole, Math.max(0, beforeMs) / 1000);
@@ -130,30 +144,30 @@ export class ClusterMetrics {
         atMs,
         finished,
         failed,
-        ...ratiosOf({ ...use, ...outcomes[index] }, { total, seen }),
+        ...computeRatios({ ...use, ...outcomes[index] }, { total, seen }),
       };
     });
   }
 
-  private over(span: Span, total: Quantities, tasks: BundledFramework): Told {
+  private over(span: TimeWindow, total: Quantities, tasks: BundledFramework): WindowSums {
     const nowMs = this.deps.clock.wallMs();
     const use = this.recent.over(span, nowMs);
-    const seen = resourcesOf('total', use.get(ALL));
-    const sinceMs = Math.max(this.knownSinceMs, this.recent.beginningOf(span, nowMs));
+    const seen = extractKind('total', use.get(ALL));
+    const sinceMs = Math.max(this.knownSinceMs, this.recent.getWindowStartMs(span, nowMs));
     const before = times(total, Math.max(0, this.beganAtMs - sinceMs) / 1000);
     add(before, seen);
-    return { sums: together(use, tasks.outcomes(span)), whole: { total: before, seen } };
+    return { sums: mergeSums(use, tasks.outcomes(span)), whole: { total: before, seen } };
   }
 }
 
-function told({ sums, whole }: Told, role: string): Ratios {
-  return ratiosOf(sums.get(role) ?? {}, whole);
+function getRatios({ sums, whole }: WindowSums, role: string): Ratios {
+  return computeRatios(sums.get(role) ?? {}, whole);
 }
 
-function thoseThatHoldMost(names: string[], use: Sums, total: Quantities): readonly string[] {
+function selectLargestRoles(names: string[], use: Sums, total: Quantities): readonly string[] {
   if (names.length > limits.rolesInMetrics) {
     const shares = new Map(
-      names.map((name) => [name, dominantShare(resourcesOf('held', use.get(name)), total)]),
+      names.map((name) => [name, dominantShare(extractKind('held', use.get(name)), total)]),
     );
     names.sort((a, b) => shares.get(b)! - shares.get(a)!);
     names.length = limits.rolesInMetrics;
@@ -161,21 +175,21 @@ function thoseThatHoldMost(names: string[], use: Sums, total: Quantities): reado
   return names.sort();
 }
 
-function together(a: Sums, b: Sums): Sums {
+function mergeSums(a: Sums, b: Sums): Sums {
   const sums = new Map<string, Tally>();
   for (const some of [a, b]) for (const [role, amounts] of some) addTo(sums, role, amounts);
   return sums;
 }
 
-function named(kind: Kind, quantities: Quantities): Tally {
+function withKind(kind: Kind, quantities: Quantities): Tally {
   const tally: Tally = {};
-  for (const resource in quantities) tally[nameOf(kind, resource)] = quantities[resource]!;
+  for (const resource in quantities) tally[usageKey(kind, resource)] = quantities[resource]!;
   return tally;
 }
 
-/** Those of one kind, by resource. */
-export function resourcesOf(kind: Kind, sum: Quantities = {}): Tally {
-  const prefix = nameOf(kind, '');
+/** Extracts the amounts of one kind, keyed by resource name. */
+export function extractKind(kind: Kind, sum: Quantities = {}): Tally {
+  const prefix = usageKey(kind, '');
   const tally: Tally = {};
   for (const name in sum)
     if (name.startsWith(prefix)) tally[name.slice(prefix.length)] = sum[name]!;

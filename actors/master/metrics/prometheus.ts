@@ -1,33 +1,33 @@
-/** What Prometheus is told by a master; docs/guides/who-gets-what.md lists the names. */
+/** The master's Prometheus metrics. docs/guides/who-gets-what.md lists their names. */
 
 import type { Ratios, ResourceShares } from '../../../protocol/cluster/cluster-api.ts';
 import { inUnits } from '../../../protocol/resources/quantities.ts';
 import {
-  familyOf,
   type MetricFamily,
   type MetricSample,
   type SingleMetric,
+  toMetricFamily,
 } from '../../shared/prometheus.ts';
 import type { Report } from './metrics.ts';
-import { resourcesOf } from './metrics.ts';
-import { ALL, type Kind } from './use.ts';
+import { extractKind } from './metrics.ts';
+import { ALL, type Kind } from './usage.ts';
 
-export interface MasterFacts {
+export interface MasterMetricsInput {
   readonly masterId: string;
   readonly version: string;
-  /** Of the process. */
+  /** Metrics of the process. */
   readonly series: readonly SingleMetric[];
   readonly recordsReadAhead: number;
-  /** Only the one that leads knows more. */
-  readonly leading: LeaderFacts | undefined;
+  /** Set only on the leader. */
+  readonly leading: LeaderMetricsInput | undefined;
 }
 
-export interface LeaderFacts extends Report {
+export interface LeaderMetricsInput extends Report {
   readonly agents: Counts;
   readonly frameworks: Counts;
   readonly tasks: Counts;
 }
-/** By state. */
+/** Counts by state. */
 export type Counts = Readonly<Record<string, number>>;
 
 type Labels = Readonly<Record<string, string>>;
@@ -38,28 +38,28 @@ export function masterFamilies({
   series,
   recordsReadAhead,
   leading,
-}: MasterFacts): MetricFamily[] {
+}: MasterMetricsInput): MetricFamily[] {
   return [
     {
       name: 'mesozoo_master_info',
       kind: 'gauge',
-      help: 'Always 1: which master this is',
+      help: 'Always 1; the labels identify the master',
       samples: [{ value: 1, labels: { id: masterId, version } }],
     },
-    familyOf(
+    toMetricFamily(
       { name: 'mesozoo_master_leading', kind: 'gauge', value: leading === undefined ? 0 : 1 },
-      '1 where this master leads: only then it tells of the cluster',
+      '1 if this master is the leader; only the leader exports cluster metrics',
     ),
-    familyOf(
+    toMetricFamily(
       { name: 'mesozoo_master_records_read_ahead', kind: 'gauge', value: recordsReadAhead },
-      'Tasks and launches that it has read in order to take over quickly; 0 where it leads',
+      'Tasks and launches preloaded by this warm standby; 0 on the leader',
     ),
-    ...series.map((single) => familyOf(single)),
+    ...series.map((single) => toMetricFamily(single)),
     ...(leading === undefined ? [] : clusterFamilies(leading)),
   ];
 }
 
-function clusterFamilies(facts: LeaderFacts): MetricFamily[] {
+function clusterFamilies(facts: LeaderMetricsInput): MetricFamily[] {
   const { metrics, use } = facts;
   const gauge = (name: string, help: string, samples: readonly MetricSample[]): MetricFamily => ({
     name,
@@ -73,25 +73,25 @@ function clusterFamilies(facts: LeaderFacts): MetricFamily[] {
       help,
       Object.entries(of).map(([state, value]) => ({ value, labels: { state } })),
     );
-  const capacity = resourcesOf('total', use.get(ALL));
-  /** Also where it is 0, so that no series comes and goes. */
+  const capacity = extractKind('total', use.get(ALL));
+  /** Exports zeros too, so that series do not appear and disappear. */
   const amounts = (name: string, help: string, kind: Kind, resources = Object.keys(capacity)) =>
     gauge(
       name,
       help,
       (kind === 'total' ? [ALL] : [ALL, ...Object.keys(metrics.roles)]).flatMap((role) => {
-        const quantities = resourcesOf(kind, use.get(role));
+        const quantities = extractKind(kind, use.get(role));
         return resources.map((resource) => ({
           value: inUnits(quantities[resource] ?? 0),
-          labels: { ...labelsOf(role), resource },
+          labels: { ...roleLabels(role), resource },
         }));
       }),
     );
-  /** Of all and of each role, at this moment and over both spans. */
+  /** Exports a ratio for the cluster and for each role: current, and over both windows. */
   const ratios = (
     name: string,
     help: string,
-    samplesOf: (ratios: Ratios, labels: Labels) => readonly MetricSample[],
+    getSamples: (ratios: Ratios, labels: Labels) => readonly MetricSample[],
   ) =>
     gauge(
       name,
@@ -101,34 +101,38 @@ function clusterFamilies(facts: LeaderFacts): MetricFamily[] {
           ['now', of] as const,
           ['minute', of.lastMinute] as const,
           ['hour', of.lastHour] as const,
-        ].flatMap(([over, each]) => samplesOf(each, { ...labelsOf(role), over })),
+        ].flatMap(([over, each]) => getSamples(each, { ...roleLabels(role), over })),
       ),
     );
   return [
     counts('mesozoo_agents', 'Agents by state', facts.agents),
     counts('mesozoo_frameworks', 'Frameworks by state', facts.frameworks),
-    counts('mesozoo_tasks', 'Task requests by state', facts.tasks),
+    counts('mesozoo_tasks', 'Submitted tasks by state', facts.tasks),
     amounts(
       'mesozoo_resource_capacity',
-      'What reachable agents have; mem and disk in MiB',
+      'Total resources of the reachable agents; mem and disk in MiB',
       'total',
     ),
-    amounts('mesozoo_resource_held', 'What tasks hold', 'held'),
-    amounts('mesozoo_resource_offered', 'What is on offer', 'offered'),
-    amounts('mesozoo_resource_reserved', 'What is reserved and free', 'reserved'),
-    amounts('mesozoo_resource_used', 'What tasks use, as agents measure it', 'used', [
+    amounts('mesozoo_resource_allocated', 'Resources allocated to tasks', 'held'),
+    amounts('mesozoo_resource_offered', 'Resources in outstanding offers', 'offered'),
+    amounts('mesozoo_resource_reserved', 'Reserved resources that are free', 'reserved'),
+    amounts('mesozoo_resource_used', 'Resources used by tasks, as measured by the agents', 'used', [
       'cpus',
       'mem',
     ]),
-    ratios('mesozoo_resource_allocation_ratio', 'RAR: held by capacity', (each, labels) =>
-      shares(each.resourceAllocationRatio, labels),
+    ratios(
+      'mesozoo_resource_allocation_ratio',
+      'RAR: allocated resources divided by capacity',
+      (each, labels) => shares(each.resourceAllocationRatio, labels),
     ),
-    ratios('mesozoo_resource_utilization_ratio', 'RU: used by capacity', (each, labels) =>
-      shares(each.resourceUtilization, labels),
+    ratios(
+      'mesozoo_resource_utilization_ratio',
+      'RU: used resources divided by capacity',
+      (each, labels) => shares(each.resourceUtilization, labels),
     ),
     ratios(
       'mesozoo_task_scheduling_delay_ratio',
-      'TSD: run time by time from submission to end',
+      'TSD: run time divided by the time from submission to end',
       (each, labels) => sample(each.taskSchedulingDelay.ratio, labels),
     ),
     ratios(
@@ -136,13 +140,15 @@ function clusterFamilies(facts: LeaderFacts): MetricFamily[] {
       'Mean time from submission to start',
       (each, labels) => sample(each.taskSchedulingDelay.secondsMean, labels),
     ),
-    ratios('mesozoo_task_success_ratio', 'TSR: finished by ended', (each, labels) =>
-      sample(each.taskSuccessRate, labels),
+    ratios(
+      'mesozoo_task_success_ratio',
+      'TSR: finished tasks divided by ended tasks',
+      (each, labels) => sample(each.taskSuccessRate, labels),
     ),
     {
       name: 'mesozoo_task_events_total',
       kind: 'counter',
-      help: 'Submissions, launches, and states that task requests came into, since this master leads',
+      help: 'Submissions, launches and state changes of submitted tasks since this master became the leader',
       samples: Object.entries(metrics.counters).map(([event, value]) => ({
         value,
         labels: { event },
@@ -151,8 +157,8 @@ function clusterFamilies(facts: LeaderFacts): MetricFamily[] {
   ];
 }
 
-/** To Prometheus a label that is missing is an empty one: that is everything together. */
-function labelsOf(role: string): Labels {
+/** Cluster-wide series have no `role` label, which Prometheus treats as an empty one. */
+function roleLabels(role: string): Labels {
   return role === ALL ? {} : { role };
 }
 
@@ -160,7 +166,7 @@ function shares(of: ResourceShares | Ratios['resourceUtilization'], labels: Labe
   return Object.entries(of).flatMap(([resource, value]) => sample(value, { ...labels, resource }));
 }
 
-/** None where there was nothing to divide by. */
+/** Omits the sample if the ratio is undefined. */
 function sample(value: number | null, labels: Labels): readonly MetricSample[] {
   return value === null ? [] : [{ value, labels }];
 }

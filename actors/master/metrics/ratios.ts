@@ -1,21 +1,24 @@
-/** RAR, RU, TSD and TSR out of sums. What they mean: `Ratios` in protocol/cluster/cluster-api.ts. */
+/**
+ * Computes RAR, RU, TSD and TSR from sums. `Ratios` in protocol/cluster/cluster-api.ts defines
+ * them.
+ */
 
 import type { Ratios, ResourceShares } from '../../../protocol/cluster/cluster-api.ts';
 import type { Quantities } from '../../../protocol/resources/quantities.ts';
-import type { Outcomes } from '../../shared/scheduler/bundled.ts';
-import { type Kind, nameOf } from './use.ts';
+import type { Outcomes } from '../../client/system/bundled-framework.ts';
+import { type Kind, usageKey } from './usage.ts';
 
-/** What there is of each resource; over some time, multiplied by its seconds. */
-export interface Whole {
+/** The capacity of each resource. For a time window it is multiplied by the window's seconds. */
+export interface Capacity {
   readonly total: Quantities;
-  /** Only of the time that this leader has seen: nobody knows what was offered and used before. */
+  /** Covers only this leadership, because offers and usage before it are unknown. */
   readonly seen: Quantities;
 }
 
-/** `sums` has the names of `use.ts` and those of `Outcomes`. */
-export function ratiosOf(sums: Quantities, { total, seen }: Whole): Ratios {
+/** `sums` has the keys of usage.ts and of `Outcomes`. */
+export function computeRatios(sums: Quantities, { total, seen }: Capacity): Ratios {
   const share = (kind: Kind, resource: string, whole: Quantities) =>
-    ratio(sums[nameOf(kind, resource)], whole[resource]);
+    ratio(sums[usageKey(kind, resource)], whole[resource]);
   const shares = (kind: Kind, whole: Quantities): ResourceShares => ({
     cpus: share(kind, 'cpus', whole),
     mem: share(kind, 'mem', whole),
@@ -40,7 +43,7 @@ export function ratiosOf(sums: Quantities, { total, seen }: Whole): Ratios {
   };
 }
 
-/** Null where there is nothing to divide by; six decimals. */
+/** Rounds to six decimals. Returns null if the divisor is 0. */
 function ratio(part = 0, whole = 0): number | null {
   return whole === 0 ? null : Math.round((part / whole) * 1e6) / 1e6;
 }

@@ -1,8 +1,8 @@
-/** Agents that operators take out of use, on a master with tasks, and what the next leader makes of it. */
+/** Draining agents and marking them as gone, on a master with tasks and across failovers. */
 import { describe, expect, test } from 'vitest';
 import { SmallCluster } from '../testing/small-cluster.ts';
 
-/** One agent that runs a task, and another one that is started when it is needed. */
+/** One agent that runs a task, and a second one that is started on demand. */
 function withTask(request: object = {}) {
   const cluster = new SmallCluster();
   const master = cluster.master('m1');
@@ -21,15 +21,15 @@ function entry(cluster: SmallCluster, agentId: string) {
   return agents.find((each) => each.agentId === agentId);
 }
 
-test('only a new leader says that its list may lack agents', () => {
+test('only a new leader reports that its agent list may be incomplete', () => {
   const { cluster } = withTask();
-  expect(cluster.ask('cluster.agents', {}).mayLackSome).toBe(true);
+  expect(cluster.ask('cluster.agents', {}).mayBeIncomplete).toBe(true);
   cluster.run(10_000);
-  expect(cluster.ask('cluster.agents', {})).not.toHaveProperty('mayLackSome');
+  expect(cluster.ask('cluster.agents', {})).not.toHaveProperty('mayBeIncomplete');
 });
 
 describe('a drained agent', () => {
-  test('gets nothing new, and what it runs ends by itself; undrained it gets tasks again', () => {
+  test('gets no new tasks and lets running ones finish; after undrain it gets tasks again', () => {
     const { cluster, master, agent, task } = withTask();
     expect(cluster.ask('cluster.drain', { agentId: 'a1' })).toMatchObject({
       agentId: 'a1',
@@ -61,7 +61,7 @@ describe('a drained agent', () => {
     expect(cluster.crashes).toEqual([]);
   });
 
-  test('is left within the time: the task waits at its old place, keeps its try and runs elsewhere', () => {
+  test('is vacated at the deadline: the task keeps its queue position and its attempt, and runs elsewhere', () => {
     const { cluster, master, agent, task } = withTask({ resources: { cpus: 4 } });
     const later = cluster.submit({ name: 'later', resources: { cpus: 4 } });
     cluster.ask('cluster.drain', { agentId: 'a1', withinSeconds: 30 });
@@ -77,7 +77,7 @@ describe('a drained agent', () => {
     cluster.run(1_000);
     expect(other.began).toEqual([cluster.attempt(task, 2)]);
     expect(cluster.get(later).state).toBe('TASK_QUEUED');
-    // It had one try, and has it still.
+    // The task allows one attempt, and the drain has not used it up.
     other.run(cluster.attempt(task, 2));
     other.status(cluster.attempt(task, 2), 'TASK_FAILED', { exitCode: 1 });
     cluster.run(100);
@@ -87,7 +87,7 @@ describe('a drained agent', () => {
     expect(cluster.crashes).toEqual([]);
   });
 
-  test('is left at once when there is no time, also by what has not begun', () => {
+  test('is vacated immediately with a deadline of zero, including tasks that have not started', () => {
     const { cluster, agent, task } = withTask();
     agent.silent = true;
     const staging = cluster.submit({ name: 'staging' });
@@ -99,7 +99,7 @@ describe('a drained agent', () => {
     expect(entry(cluster, 'a1')).toMatchObject({ state: 'drained' });
   });
 
-  test('whose task is killed by its owner meanwhile: it is not run again', () => {
+  test('does not rerun a task that its owner has killed in the meantime', () => {
     const { cluster, agent, task } = withTask({ retry: { attempts: 3 } });
     agent.slowToKill = true;
     cluster.ask('cluster.drain', { agentId: 'a1', withinSeconds: 0 });
@@ -111,7 +111,7 @@ describe('a drained agent', () => {
     expect([state, reason]).toEqual(['TASK_KILLED', undefined]);
   });
 
-  test('stays so under the next leader, which keeps the time', () => {
+  test('stays drained after a failover, with the same deadline', () => {
     const { cluster, master, agent, task } = withTask();
     cluster.ask('cluster.drain', { agentId: 'a1', withinSeconds: 60 });
     const before = entry(cluster, 'a1');
@@ -123,7 +123,7 @@ describe('a drained agent', () => {
     agent.slowToKill = true;
     cluster.run(20_000);
     expect(cluster.get(waits).state).toBe('TASK_QUEUED');
-    // The kill is under way, and the leader after that one knows why.
+    // The kill is in progress, and the next leader still knows its reason.
     cluster.failOver(next);
     agent.slowToKill = false;
     cluster.run(5_000);
@@ -135,7 +135,7 @@ describe('a drained agent', () => {
   });
 });
 
-test('an agent that is gone loses its attempts at once, and is turned away for good', () => {
+test('an agent marked as gone loses its attempts immediately, and cannot register again', () => {
   const { cluster, master, agent, task } = withTask({ retry: { attempts: 2, delaySeconds: 0 } });
   agent.silent = true;
   const stray = cluster.attempt(task);
@@ -178,7 +178,7 @@ test.each([
     /"withinSeconds".*1000000000/,
   ],
   ['cluster.drain', { agentId: 'a1', within: 1 }, 'UNKNOWN_FIELD', /"within"/],
-])('%s %j is refused and changes nothing', (name, request, code, message) => {
+])('%s %j is rejected and changes nothing', (name, request, code, message) => {
   const cluster = new SmallCluster();
   const master = cluster.master('m1');
   cluster.lead(master);

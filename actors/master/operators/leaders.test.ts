@@ -1,4 +1,4 @@
-/** Operators at work on a master with agents and tasks, and what the next leader makes of it. */
+/** Role and policy changes on a master with agents and tasks, across a failover. */
 import { expect, test } from 'vitest';
 import { SmallCluster } from '../testing/small-cluster.ts';
 
@@ -32,7 +32,7 @@ test('roles and the policy change while tasks wait and run, and outlive their le
   expect(cluster.ask('role.list', {})).toMatchObject({
     roles: [
       { role: 'team', isSet: true, settings: { tasksMax: 1 }, tasks: 1, waiting: 1 },
-      { role: 'team/a', isSet: false, tasks: 1, waiting: 1, held: { cpus: 1 } },
+      { role: 'team/a', isSet: false, tasks: 1, waiting: 1, allocated: { cpus: 1 } },
     ],
   });
   expect(cluster.get(tasks[1]!).state).toBe('TASK_QUEUED');

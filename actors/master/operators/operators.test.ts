@@ -3,21 +3,28 @@ import { type PolicyName, roleRequests } from '../../../protocol/cluster/role-ap
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import { silentLog } from '../../testing/silent-log.ts';
 import { agentOf, requestOf, SmallMaster } from '../scheduling/allocator/testing/small-master.ts';
+import { Maintenance } from '../state/maintenance.ts';
 import { Operators } from './operators.ts';
-import { SmallTree } from './testing/small-tree.ts';
+import { FakeTree } from './testing/fake-tree.ts';
 
-/** A leadership of operators alone, over a tree that outlives it. */
+/** The operator settings of one leadership, on a znode tree that outlives it. */
 class Leader {
   readonly master: SmallMaster;
   readonly operators: Operators;
-  readonly tree: SmallTree;
+  readonly tree: FakeTree;
 
-  constructor(policy: PolicyName = 'drf', tree = new SmallTree(), cpus = 8) {
+  constructor(policy: PolicyName = 'drf', tree = new FakeTree(), cpus = 8) {
     this.tree = tree;
     this.master = new SmallMaster(policy);
     const { roles, allocator } = this.master;
     const first = { policy, strict: false };
-    this.operators = new Operators({ roles, allocator, log: silentLog, policy: first });
+    this.operators = new Operators({
+      roles,
+      maintenance: new Maintenance(silentLog),
+      allocator,
+      log: silentLog,
+      policy: first,
+    });
     this.operators.recover(tree.reader);
     if (cpus > 0) this.master.ledger.open(agentOf('a', { cpus, mem: 16_384 }));
     this.write();
@@ -29,7 +36,7 @@ class Leader {
     return reply;
   }
 
-  /** The message of a refusal, which must change nothing. */
+  /** Returns the message of a rejection, and checks that nothing changed. */
   refusal(act: () => unknown): string {
     const before = this.state();
     try {
@@ -57,7 +64,7 @@ class Leader {
 }
 
 describe('a role', () => {
-  test('is kept in the tree, nested, and read back by the next leader', () => {
+  test('is stored in nested znodes, and recovered by the next leader', () => {
     const leader = new Leader();
     leader.set('team/a', { guarantee: 'cpus=2,mem=1G', weight: 2 });
     leader.set('team/a', { maximum: '50%', weight: null });
@@ -82,7 +89,7 @@ describe('a role', () => {
     );
   });
 
-  test('that is removed leaves the tree, with parents that were there for it alone', () => {
+  test('is deleted on removal, with ancestors that existed only for it', () => {
     const leader = new Leader();
     for (const role of ['a', 'a/b/c', 'x/y']) leader.set(role);
     const remove = (role: string) => {
@@ -97,7 +104,7 @@ describe('a role', () => {
     expect(leader.refusal(() => leader.operators.roles.remove('a'))).toMatch(/uses a role "a"/);
   });
 
-  test('that others use goes back to the defaults, and they go on', () => {
+  test('falls back to the defaults if it is removed while in use', () => {
     const leader = new Leader();
     leader.set('busy', { tasksMax: 0 });
     leader.master.wait(requestOf('r1', {}, { role: 'busy' }));
@@ -106,11 +113,11 @@ describe('a role', () => {
     leader.operators.roles.remove('busy');
     expect(leader.master.placed()).toEqual(['r1']);
     expect(leader.list()).toMatchObject([
-      { role: 'busy', waiting: 0, tasks: 1, isSet: false, held: { cpus: 1, mem: 32 } },
+      { role: 'busy', waiting: 0, tasks: 1, isSet: false, allocated: { cpus: 1, mem: 32 } },
     ]);
   });
 
-  test('has its bounds at once', () => {
+  test('is subject to its quota immediately', () => {
     const leader = new Leader('fcfs');
     leader.set('q', { maximum: 'cpus=1' });
     leader.master.wait(requestOf('r1', {}, { role: 'q' }), requestOf('r2', {}, { role: 'q' }));
@@ -119,7 +126,7 @@ describe('a role', () => {
     expect(leader.master.placed()).toEqual(['r2']);
   });
 
-  test('is listed in pages, before those below it; sums include them', () => {
+  test('is listed in pages before its descendants, and its sums include them', () => {
     const leader = new Leader();
     for (const role of ['b', 'a-b', 'a/c', 'a']) leader.set(role);
     leader.master.wait(requestOf('r1', { cpus: 99 }, { role: 'a/c' }));
@@ -134,7 +141,7 @@ describe('a role', () => {
     expect(leader.operators.roles.list({ after: 'a-b', limit: 2 }).more).toBe(false);
   });
 
-  test('tells which settings the present policy does not look at', () => {
+  test('reports the settings that the current policy ignores', () => {
     const all = { weight: 2, guarantee: '10%', maximum: '50%', priority: 1, tasksMax: 5 };
     const ignored = (policy: PolicyName) =>
       new Leader(policy).set('a', all).notes.map((note) => /"(.*)"/.exec(note)![1]);
@@ -147,7 +154,7 @@ describe('a role', () => {
   });
 });
 
-describe('is refused, names the field and changes nothing:', () => {
+describe('is rejected with the field name, and changes nothing:', () => {
   const cases: readonly [string, (leader: Leader) => void, string, object, RegExp][] = [
     [
       'more than all agents have',
@@ -218,8 +225,8 @@ describe('is refused, names the field and changes nothing:', () => {
     expect(leader.refusal(() => leader.set(role, settings))).toMatch(message);
   });
 
-  test('what only the agents of now forbid is set by force, and does not stand in the way later', () => {
-    const leader = new Leader('drf', new SmallTree(), 0);
+  test('force overrides the current cluster capacity, and does not block later changes', () => {
+    const leader = new Leader('drf', new FakeTree(), 0);
     expect(leader.refusal(() => leader.set('a', { guarantee: 'cpus=4' }))).toMatch(/have cpus=0/);
     leader.set('a', { guarantee: 'cpus=4', force: true });
     leader.set('a', { guarantee: 'cpus=3' });
@@ -229,7 +236,7 @@ describe('is refused, names the field and changes nothing:', () => {
     );
   });
 
-  test('more roles than the bound', () => {
+  test('more roles than the limit', () => {
     const leader = new Leader();
     for (let index = 0; index < 1000; index++)
       leader.master.roles.set(`r${index}`, { weight: 1, priority: 0 });
@@ -239,27 +246,27 @@ describe('is refused, names the field and changes nothing:', () => {
 });
 
 describe('the policy', () => {
-  test('of the configuration is the first one; then the tree holds it', () => {
+  test('is initialized from the configuration, and then read from its znode', () => {
     const leader = new Leader('fcfs');
     expect(leader.tree.content).toEqual({ policy: { policy: 'fcfs', strict: false } });
     leader.operators.policy.set({ policy: 'lrf', strict: false });
     leader.write();
     const next = new Leader('fcfs', leader.tree);
-    expect(next.operators.policy.present).toEqual({ policy: 'lrf', strict: false });
+    expect(next.operators.policy.current).toEqual({ policy: 'lrf', strict: false });
     next.master.wait(requestOf('large', { cpus: 4 }), requestOf('small', { cpus: 1 }));
     expect(next.master.placed()).toEqual(['small', 'large']);
   });
 
-  test('changes at once for those who wait', () => {
-    const leader = new Leader('fcfs', new SmallTree(), 1);
+  test('applies to pending requests immediately', () => {
+    const leader = new Leader('fcfs', new FakeTree(), 1);
     leader.master.wait(requestOf('first', { cpus: 1 }), requestOf('small', { cpus: 0.5 }));
     leader.operators.policy.set({ policy: 'lrf', strict: false });
     expect(leader.master.placed()).toEqual(['small']);
   });
 });
 
-test('what somebody else has written there is left alone, and hinders nobody', () => {
-  const tree = new SmallTree();
+test('unparsable znode data is left in place and does not block recovery', () => {
+  const tree = new FakeTree();
   for (const [path, data] of [
     ['policy', 'fair'],
     ['roles', ''],
@@ -269,7 +276,7 @@ test('what somebody else has written there is left alone, and hinders nobody', (
   ] as const)
     tree.nodes.set(`/mesozoo/${path}`, data);
   const leader = new Leader('drf', tree);
-  expect(leader.operators.policy.present.policy).toBe('drf');
+  expect(leader.operators.policy.current.policy).toBe('drf');
   expect(leader.list()).toMatchObject([
     { role: 'a', isSet: false },
     { role: 'a/b', settings: { weight: 3 } },

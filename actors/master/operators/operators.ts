@@ -1,54 +1,58 @@
-/** What operators set while everything runs: roles, the policy, agents out of use. One for each leadership. */
+/**
+ * The settings that operators change at run time: roles, the policy and agent maintenance. One
+ * instance per leadership.
+ */
 
 import type { PolicySetting } from '../../../protocol/cluster/role-api.ts';
 import type { AclEntry } from '../../../protocol/znodes/operations.ts';
+import type { WriteGroup } from '../../client/system/bundled-framework.ts';
 import type { TreeReader } from '../../client/tree-reader.ts';
-import { NO_PLANTED_BUGS, type PlantedBugs } from '../../core/planted.ts';
+import { type InjectedBugs, NO_INJECTED_BUGS } from '../../core/injected-bugs.ts';
 import type { Logger } from '../../ports/actor.ts';
-import type { WriteGroup } from '../../shared/scheduler/bundled.ts';
 import type { Allocator } from '../scheduling/allocator/allocator.ts';
 import type { Roles } from '../scheduling/roles/roles.ts';
-import { Maintenance } from './maintenance.ts';
-import { PolicyKeeper } from './policy-keeper.ts';
-import { RoleKeeper } from './role-keeper.ts';
+import type { Maintenance } from '../state/maintenance.ts';
+import { PolicyStore } from './policy-store.ts';
+import { RoleStore } from './role-store.ts';
 
 export interface OperatorsDeps {
   readonly roles: Roles;
+  readonly maintenance: Maintenance;
   readonly allocator: Pick<Allocator, 'settingsChanged' | 'usePolicy' | 'waitingByRole'>;
   readonly log: Logger;
-  /** Of the configuration: what the allocator was made with. */
+  /** The configured policy, with which the allocator was created. */
   readonly policy: PolicySetting;
-  readonly planted?: PlantedBugs;
+  readonly injectedBugs?: InjectedBugs;
 }
 
 export class Operators {
-  readonly roles: RoleKeeper;
-  readonly policy: PolicyKeeper;
-  /** Agents: what follows from it is done by agent-keeper.ts. */
+  readonly roles: RoleStore;
+  readonly policy: PolicyStore;
+  /** The drain and gone records of agents; agent-controller.ts acts on them. */
   readonly maintenance: Maintenance;
-  private readonly planted: PlantedBugs;
+  private readonly injectedBugs: InjectedBugs;
 
-  constructor({ roles, allocator, log, policy: first, planted }: OperatorsDeps) {
-    this.planted = planted ?? NO_PLANTED_BUGS;
-    this.policy = new PolicyKeeper({ roles, allocator, log, first });
-    this.maintenance = new Maintenance(log);
-    this.roles = new RoleKeeper({
+  constructor({ roles, maintenance, allocator, log, policy: first, injectedBugs }: OperatorsDeps) {
+    this.injectedBugs = injectedBugs ?? NO_INJECTED_BUGS;
+    this.policy = new PolicyStore({ roles, allocator, log, first });
+    this.maintenance = maintenance;
+    this.roles = new RoleStore({
       roles,
       allocator,
       log,
-      policy: () => this.policy.present.policy,
+      policy: () => this.policy.current.policy,
     });
   }
 
-  /** Among the first reads of a new leader. */
+  /** Loads the stored settings. Runs early in a new leader's recovery. */
   recover(reader: Pick<TreeReader, 'get' | 'children'>): void {
-    if (this.planted.has('operators-not-recovered')) return;
+    if (this.injectedBugs.has('operators-not-recovered')) return;
     this.policy.recover(reader);
     this.roles.recover(reader);
     this.maintenance.recover(reader);
   }
 
-  /** The changes so far, as writes. */
+  /** Returns the pending changes as znode writes. */
   takeChanges(acl: AclEntry[]): readonly WriteGroup[] {
     return [
       ...this.policy.takeChanges(acl),

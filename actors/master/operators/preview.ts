@@ -1,6 +1,7 @@
 /**
- * What changes of roles and of the policy would come to. They are tried on a copy of the roles, by the same checks, and
- * the cluster is shared out again by the policy's own ranks: as if it were one agent, and what is wanted stayed as it is.
+ * Dry run of role and policy changes. They are applied to a copy of the roles with the usual
+ * validation. The steady-state allocation is then estimated by progressive filling with the
+ * policy's own ranking, treating the cluster as one agent and demand as constant.
  */
 
 import type {
@@ -11,48 +12,60 @@ import type {
 } from '../../../protocol/cluster/role-api.ts';
 import {
   add,
-  amountsOf,
   dominantShare,
   type FullTally,
   type Quantities,
   subtract,
   tally,
   times,
+  toAmounts,
 } from '../../../protocol/resources/quantities.ts';
-import type { Kernel } from '../leadership/kernel.ts';
+import type { Logger } from '../../ports/actor.ts';
+import type { Frameworks } from '../frameworks/framework-manager.ts';
+import type { Allocator } from '../scheduling/allocator/allocator.ts';
 import { isLess, type Policy } from '../scheduling/policies/contract.ts';
 import { policies } from '../scheduling/policies/policies.ts';
 import type { Role } from '../scheduling/roles/role.ts';
 import { Roles } from '../scheduling/roles/roles.ts';
-import { RoleKeeper } from './role-keeper.ts';
-import { ignoredBy, viewOf } from './settings.ts';
+import type { Operators } from './operators.ts';
+import { describeIgnored, toSettingsView } from './role-settings.ts';
+import { RoleStore } from './role-store.ts';
 
-type Deps = Pick<Kernel, 'roles' | 'allocator' | 'frameworks' | 'operators' | 'log'>;
+interface Deps {
+  readonly roles: Roles;
+  readonly allocator: Allocator;
+  readonly frameworks: Frameworks;
+  readonly operators: Operators;
+  readonly log: Logger;
+}
 
-/** What a role holds and waits for, without those below it. */
+/** A role's allocated and pending resources, without its descendants. */
 interface Demand {
   readonly quantities: FullTally;
   tasks: number;
 }
 
-/** So many pieces is the whole cut into. */
+/** The granularity of the simulation: the cluster is divided into this many pieces. */
 const PIECES = 400;
-/** With more roles that want something it would keep the master from its work. */
+/** With more active roles the simulation would block the master for too long. */
 const ROLES_MAX = 200;
 
-/** Throws BAD_REQUEST for what `role.apply` would refuse. */
+/** Throws BAD_REQUEST if `role.apply` would reject the changes. */
 export function preview(deps: Deps, changes: RoleChanges): RoleReplies['preview'] {
-  const present = deps.operators.policy.present;
-  const next = changes.policy ?? present;
-  const [before, after] = [copyOf(deps.roles), copyOf(deps.roles)];
+  const current = deps.operators.policy.current;
+  const next = changes.policy ?? current;
+  const [before, after] = [cloneRoles(deps.roles), cloneRoles(deps.roles)];
   const allocator = { settingsChanged: () => undefined, waitingByRole: () => new Map() };
-  new RoleKeeper({ roles: after, allocator, log: deps.log, policy: () => next.policy }).setAll(
+  new RoleStore({ roles: after, allocator, log: deps.log, policy: () => next.policy }).setAll(
     changes.roles,
   );
-  const demands = demandsOf(deps);
-  const [wasSettled, isSettled] = [settle(before, present, demands), settle(after, next, demands)];
+  const demands = collectDemands(deps);
+  const [wasSettled, isSettled] = [
+    simulateAllocation(before, current, demands),
+    simulateAllocation(after, next, demands),
+  ];
   const named = new Set(changes.roles.map(({ role }) => role));
-  const told = (roles: Roles, name: string, isKnown: boolean) => {
+  const forecast = (roles: Roles, name: string, isKnown: boolean) => {
     const role = roles.find(name);
     return {
       guaranteed: rounded(role ? roles.guaranteeOf(role) : {}),
@@ -62,25 +75,25 @@ export function preview(deps: Deps, changes: RoleChanges): RoleReplies['preview'
   const roles = [...after.all()]
     .map(({ name: role, settings }) => ({
       role,
-      settings: viewOf(settings),
-      before: told(before, role, wasSettled),
-      after: told(after, role, isSettled),
+      settings: toSettingsView(settings),
+      before: forecast(before, role, wasSettled),
+      after: forecast(after, role, isSettled),
     }))
     .filter(
       (one) => named.has(one.role) || JSON.stringify(one.before) !== JSON.stringify(one.after),
     );
   return {
     roles: roles.sort((a, b) => +named.has(b.role) - +named.has(a.role)).slice(0, ROLES_MAX),
-    notes: notesOn(next.policy, changes),
+    notes: listIgnoredSettings(next.policy, changes),
   };
 }
 
-/** What of the changes has no effect under this policy. */
-export function notesOn(policy: PolicyName, { roles }: RoleChanges): readonly string[] {
-  return [...new Set(roles.flatMap((given) => ignoredBy(policy, given)))];
+/** Returns warnings about changed settings that the policy ignores. */
+export function listIgnoredSettings(policy: PolicyName, { roles }: RoleChanges): readonly string[] {
+  return [...new Set(roles.flatMap((update) => describeIgnored(policy, update)))];
 }
 
-function copyOf(roles: Roles): Roles {
+function cloneRoles(roles: Roles): Roles {
   const copy = new Roles();
   copy.agentOpened(roles.whole);
   copy.smallest = roles.smallest;
@@ -90,9 +103,9 @@ function copyOf(roles: Roles): Roles {
   return copy;
 }
 
-function demandsOf({ roles, allocator, frameworks }: Deps): ReadonlyMap<string, Demand> {
+function collectDemands({ roles, allocator, frameworks }: Deps): ReadonlyMap<string, Demand> {
   const demands = new Map<string, Demand>();
-  const want = (name: string, quantities: Quantities, tasks: number) => {
+  const addDemand = (name: string, quantities: Quantities, tasks: number) => {
     if (dominantShare(quantities, roles.whole) === 0) return;
     const demand = demands.get(name) ?? { quantities: tally(), tasks: 0 };
     demands.set(name, demand);
@@ -100,27 +113,35 @@ function demandsOf({ roles, allocator, frameworks }: Deps): ReadonlyMap<string, 
     demand.tasks += tasks;
   };
   for (const { name, own, tasks, children } of roles.all())
-    want(
+    addDemand(
       name,
       own.quantities,
       [...children.values()].reduce((left, child) => left - child.tasks, tasks),
     );
   for (const { line, shape, size } of allocator.waitingGroups())
-    if (shape.isPossible) want(line.account.role.name, times(shape.quantities, size), size);
-  for (const { taking } of frameworks.all()) for (const name of taking) want(name, roles.whole, 0);
+    if (shape.isPossible) addDemand(line.account.role.name, times(shape.quantities, size), size);
+  for (const { taking } of frameworks.all())
+    for (const name of taking) addDemand(name, roles.whole, 0);
   return demands;
 }
 
-/** Leaves in `held` of each role what it comes to. False where that cannot be said: the policy does not rank roles. */
-function settle(roles: Roles, setting: PolicySetting, demands: ReadonlyMap<string, Demand>) {
+/**
+ * Leaves each role's estimated allocation in its `held`. Returns false if the policy does not rank
+ * roles or there are too many.
+ */
+function simulateAllocation(
+  roles: Roles,
+  setting: PolicySetting,
+  demands: ReadonlyMap<string, Demand>,
+) {
   const policy = policies[setting.policy]({ roles, isStrict: setting.strict });
   if (policy.rankRole === undefined || demands.size > ROLES_MAX) return false;
   const free = { ...roles.whole };
-  const kept = [...roles.root.children.values()].filter(
+  const protectedRoles = [...roles.root.children.values()].filter(
     ({ settings }) => policy.keepsHeadroom && settings.guarantee,
   );
-  if (kept.length > ROLES_MAX) return false;
-  const wanting = new Map(
+  if (protectedRoles.length > ROLES_MAX) return false;
+  const unsatisfied = new Map(
     Array.from(demands, ([name, { quantities, tasks }]) => {
       const left = Math.ceil(dominantShare(quantities, roles.whole) * PIECES);
       return [
@@ -129,66 +150,69 @@ function settle(roles: Roles, setting: PolicySetting, demands: ReadonlyMap<strin
       ];
     }),
   );
-  while (wanting.size > 0) {
-    const role = [...wanting.keys()].reduce((a, b) => (goesBefore(policy, b, a) ? b : a));
-    const wish = wanting.get(role)!;
-    const part = partThatFits({ roles, kept, role, free }, wish);
-    if (--wish.left === 0 || part < 1) wanting.delete(role);
-    const taken = times(wish.piece, part);
+  while (unsatisfied.size > 0) {
+    const role = [...unsatisfied.keys()].reduce((a, b) => (goesBefore(policy, b, a) ? b : a));
+    const demand = unsatisfied.get(role)!;
+    const fraction = findFittingFraction({ roles, protectedRoles, role, free }, demand);
+    if (--demand.left === 0 || fraction < 1) unsatisfied.delete(role);
+    const taken = times(demand.piece, fraction);
     subtract(free, taken);
     role.own.change(taken, 1);
     for (const above of role.path) {
       above.held.change(taken, 1);
-      above.tasks += wish.tasks * part;
+      above.tasks += demand.tasks * fraction;
     }
   }
   return true;
 }
 
-/** By their ranks where their paths part. */
+/** Compares the ranks of the two roles' ancestors at the level where their paths diverge. */
 function goesBefore({ rankRole }: Policy, a: Role, b: Role): boolean {
   const depth = a.path.findIndex((role, at) => role !== b.path[at]);
-  const rankOf = (role: Role) => {
-    const there = role.path[depth < 0 ? a.path.length : depth];
-    return there === undefined ? rankRole!(role, role.own) : rankRole!(there, there.held);
+  const getRank = (role: Role) => {
+    const ancestor = role.path[depth < 0 ? a.path.length : depth];
+    return ancestor === undefined ? rankRole!(role, role.own) : rankRole!(ancestor, ancestor.held);
   };
-  return isLess(rankOf(a), rankOf(b));
+  return isLess(getRank(a), getRank(b));
 }
 
-/** Of its next piece, from 0 to 1. `kept`: the roles whose guarantees stay free for them. */
-function partThatFits(
+/**
+ * Returns the fraction (0 to 1) of the role's next piece that fits. `protectedRoles` are those
+ * whose guarantees are kept free.
+ */
+function findFittingFraction(
   {
     roles,
-    kept,
+    protectedRoles,
     role,
     free,
-  }: { roles: Roles; kept: readonly Role[]; role: Role; free: Quantities },
+  }: { roles: Roles; protectedRoles: readonly Role[]; role: Role; free: Quantities },
   { piece, tasks }: { readonly piece: Quantities; readonly tasks: number },
 ): number {
-  let part = 1;
-  const bound = (room: number, wanted = 0) => {
-    if (wanted > 0) part = Math.min(part, Math.max(0, room) / wanted);
+  let fraction = 1;
+  const limitTo = (available: number, needed = 0) => {
+    if (needed > 0) fraction = Math.min(fraction, Math.max(0, available) / needed);
   };
   for (const name in free) {
-    const lackOf = (other: Role) =>
+    const getShortfall = (other: Role) =>
       Math.max(0, (roles.guaranteeOf(other)[name] ?? 0) - (other.held.quantities[name] ?? 0));
-    const others = kept.filter((other) => other !== role.path[0]);
-    bound(
-      others.reduce((room, other) => room - lackOf(other), free[name]!),
+    const others = protectedRoles.filter((other) => other !== role.path[0]);
+    limitTo(
+      others.reduce((available, other) => available - getShortfall(other), free[name]!),
       piece[name],
     );
   }
   for (const above of role.path) {
-    for (const [name, most] of Object.entries(roles.maximumOf(above) ?? {}))
-      bound(most - (above.held.quantities[name] ?? 0), piece[name]);
-    bound((above.settings.tasksMax ?? Number.POSITIVE_INFINITY) - above.tasks, tasks);
+    for (const [name, max] of Object.entries(roles.maximumOf(above) ?? {}))
+      limitTo(max - (above.held.quantities[name] ?? 0), piece[name]);
+    limitTo((above.settings.tasksMax ?? Number.POSITIVE_INFINITY) - above.tasks, tasks);
   }
-  return part;
+  return fraction;
 }
 
-/** To hundredths: an estimate has no more. */
+/** Rounds to hundredths; the estimate is no more precise. */
 function rounded(quantities: Quantities) {
-  const amounts = Object.entries(amountsOf(quantities));
+  const amounts = Object.entries(toAmounts(quantities));
   return Object.fromEntries(
     amounts.map(([name, amount]) => [name, Math.round(amount * 100) / 100]),
   );

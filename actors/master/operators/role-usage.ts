@@ -1,17 +1,19 @@
-/** What roles have at one moment, each with those below it, in the terms of Mesos' quota. */
+/**
+ * The current resource usage of each role including its descendants, in the terms of Mesos' quota.
+ */
 
-import { rolesDownTo } from '../../../protocol/cluster/role-names.ts';
-import { add, quantitiesOf, subtract, type Tally } from '../../../protocol/resources/quantities.ts';
-import type { Offers } from '../frameworks/offers/offers.ts';
+import { add, subtract, type Tally, toQuantities } from '../../../protocol/resources/quantities.ts';
+import { listRolePath } from '../../../protocol/resources/role-names.ts';
+import type { Offers } from '../offers/offer-manager.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
 
-/** `consumed`: what is reserved for it, and what its tasks hold beside that. */
+/** `consumed`: the role's reservations plus the unreserved resources allocated to its tasks. */
 type Sums = Readonly<Record<'allocated' | 'offered' | 'reserved' | 'consumed', Tally>>;
 
 export class RoleUsage {
   private readonly byRole = new Map<string, Sums>();
 
-  /** Costs what it is long: roles, offers and reservations. */
+  /** Takes time linear in the number of roles, offers and reservations. */
   constructor({ ledger, offers }: { readonly ledger: Ledger; readonly offers: Offers }) {
     for (const { name, held } of ledger.roles.all()) {
       add(this.of(name).allocated, held.quantities);
@@ -29,9 +31,9 @@ export class RoleUsage {
       for (const { account, quantities } of holdings)
         for (const { name } of account.role.path) subtract(this.of(name).consumed, quantities);
     for (const { reservation, resources } of ledger.reservations.all())
-      for (const name of rolesDownTo(reservation.role)) {
-        add(this.of(name).reserved, quantitiesOf(resources));
-        add(this.of(name).consumed, quantitiesOf(resources));
+      for (const name of listRolePath(reservation.role)) {
+        add(this.of(name).reserved, toQuantities(resources));
+        add(this.of(name).consumed, toQuantities(resources));
       }
   }
 

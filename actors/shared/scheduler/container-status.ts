@@ -1,6 +1,9 @@
-/** Where a task runs, in Mesos' words. To Mesos every task has a container, also one that is a plain process. */
+/**
+ * Builds Mesos' ContainerID and ContainerStatus. In Mesos every task has a container, even a plain
+ * process.
+ */
 import { hash } from 'node:crypto';
-import type { Membership, StatusUpdate } from '../../../protocol/agents/orders.ts';
+import type { Membership, StatusUpdate } from '../../../protocol/agents/messages.ts';
 import type { AttemptId } from '../../../protocol/core/ids.ts';
 import type { ContainerId, ContainerStatus } from '../../../protocol/tasks/spec/container-info.ts';
 
@@ -10,17 +13,20 @@ interface Placed {
 }
 
 /**
- * The same for masters and agents, so nobody has to keep it. The task of a custom executor runs in that one's container,
- * the task of a default executor in a container below it.
+ * Deterministic, so masters and agents agree on the id without storing it. A custom executor's task
+ * runs in the executor's container; a default executor's task runs in a nested one.
  */
-export function containerIdOf({ attemptId, membership }: Placed): ContainerId {
-  if (membership === undefined) return { value: uuidOf(attemptId) };
-  const parent = { value: uuidOf(membership.executor) };
-  return membership.isCustom ? parent : { value: uuidOf(attemptId), parent };
+export function deriveContainerId({ attemptId, membership }: Placed): ContainerId {
+  if (membership === undefined) return { value: deriveUuid(attemptId) };
+  const parent = { value: deriveUuid(membership.executor) };
+  return membership.isCustom ? parent : { value: deriveUuid(attemptId), parent };
 }
 
-/** Of what its agent has told. Agents of earlier versions tell no address, and some clients fail without one. */
-export function containerStatusOf(
+/**
+ * Builds the status from the agent's report. Defaults to loopback, because some clients fail
+ * without an address.
+ */
+export function buildContainerStatus(
   task: Placed & Pick<StatusUpdate, 'pid' | 'container'> & { readonly agentIp?: string },
 ): ContainerStatus {
   const { agentIp = '127.0.0.1', pid, container } = task;
@@ -28,15 +34,15 @@ export function containerStatusOf(
   const protocol = ip_address.includes(':') ? 'IPv6' : 'IPv4';
   const network = container?.address === undefined ? undefined : { name: container.network };
   return {
-    container_id: containerIdOf(task),
+    container_id: deriveContainerId(task),
     network_infos: [{ ...network, ip_addresses: [{ protocol, ip_address }] }],
     ...(pid !== undefined && { executor_pid: pid }),
     ...(container !== undefined && { docker_id: container.id }),
   };
 }
 
-/** In the form of version 4 of RFC 4122. */
-function uuidOf(attemptId: AttemptId): string {
+/** Formatted as an RFC 4122 version 4 UUID. */
+function deriveUuid(attemptId: AttemptId): string {
   return hash('sha256', `container ${attemptId}`).replace(
     /^(.{8})(.{4})(.{3})(.{3})(.{12}).*/,
     '$1-$2-4$3-8$4-$5',

@@ -1,6 +1,6 @@
 /**
- * How a framework reaches the leading master: over NATS (`framework/sdk/nats-link.ts`), or in the master's own process
- * (`master/doors/in-process.ts`). Who stands on it cannot tell the difference.
+ * A framework's connection to the leading master: over NATS (`framework/sdk/`) or inside the
+ * master's process (`master/api/`). Both behave the same.
  */
 import type { MesozooError } from '../../../protocol/core/errors.ts';
 import type {
@@ -13,27 +13,27 @@ import type {
 type WithoutSubscription<Call> = Call extends unknown
   ? Omit<Call, 'framework_id' | 'stream_id' | 'sequence' | 'events'>
   : never;
-/** A call without what says of whom it is: the link knows. */
+/** A call without the fields that identify the subscription. The link adds them. */
 export type CallBody = WithoutSubscription<Exclude<FrameworkCallInput, { type: 'SUBSCRIBE' }>>;
-export type CallBodyOf<Type extends CallType> = Extract<CallBody, { type: Type }>;
+export type CallBodyFor<Type extends CallType> = Extract<CallBody, { type: Type }>;
 
 export type CallResult<Type extends CallType> =
   | { readonly ok: true; readonly reply: CallReply<Type> }
-  /** After an indefinite error the call may have been carried out. */
+  /** After an indefinite error the call may have taken effect. */
   | { readonly ok: false; readonly error: MesozooError };
 
 export interface SchedulerLink {
   /**
-   * `answer` is called once, maybe before this returns. A call without a subscription fails with NOT_SUBSCRIBED.
-   * Calls arrive in their order, or not at all.
+   * `answer` is called once, possibly before this returns. Without a subscription the call fails
+   * with NOT_SUBSCRIBED. Calls arrive in order or not at all.
    */
   call<Type extends CallBody['type']>(
-    call: CallBodyOf<Type>,
+    call: CallBodyFor<Type>,
     answer?: (result: CallResult<Type>) => void,
   ): void;
   /**
-   * Events of the present subscription, in order and without gaps; SUBSCRIBED begins each. Never called from inside a
-   * call.
+   * Delivers the events of the current subscription in order and without gaps, starting with
+   * SUBSCRIBED. The handler is never called from inside `call`.
    */
   onEvent(handler: (event: FrameworkEvent) => void): void;
 }

@@ -1,10 +1,13 @@
-/** The uuids by which frameworks acknowledge statuses. */
+/** The UUIDs by which frameworks acknowledge status updates. */
 import { createHash } from 'node:crypto';
 
-/** Of the n-th status of an attempt or an operation: the same under every leader, so that a late acknowledgement still counts. */
-export function uuidOf(of: string, number: number): string {
+/**
+ * Derives the UUID of the n-th status of an attempt or operation. Every leader derives the same
+ * one, so an acknowledgement stays valid after a failover.
+ */
+export function deriveStatusUuid(of: string, number: number): string {
   const hash = createHash('sha256').update(`${of} ${number}`).digest();
-  // Version and variant of RFC 4122, which Mesos and its clients look at.
+  // The RFC 4122 version and variant bits, which Mesos and its clients check.
   hash[6] = (hash[6]! & 0x0f) | 0x40;
   hash[8] = (hash[8]! & 0x3f) | 0x80;
   return hash.subarray(0, 16).toString('base64');

@@ -5,33 +5,37 @@
 
 const PLACEHOLDER = /\{(?:|\.|\/|\/\/|\/\.)\}/g;
 
-const baseOf = (path: string) => path.slice(path.lastIndexOf('/') + 1);
-const directoryOf = (path: string) =>
+const basename = (path: string) => path.slice(path.lastIndexOf('/') + 1);
+const dirname = (path: string) =>
   path.includes('/') ? path.slice(0, path.lastIndexOf('/') || 1) : '.';
 const withoutExtension = (path: string) => path.replace(/\.[^./]*$/, '');
 
-const meanings: Readonly<Record<string, { variable: string; of(value: string): string }>> = {
-  '{}': { variable: 'MESOZOO_VALUE', of: (value) => value },
-  '{.}': { variable: 'MESOZOO_VALUE_ROOT', of: withoutExtension },
-  '{/}': { variable: 'MESOZOO_VALUE_BASE', of: baseOf },
-  '{//}': { variable: 'MESOZOO_VALUE_DIRECTORY', of: directoryOf },
-  '{/.}': { variable: 'MESOZOO_VALUE_STEM', of: (value) => withoutExtension(baseOf(value)) },
-};
+const placeholders: Readonly<Record<string, { variable: string; extract(value: string): string }>> =
+  {
+    '{}': { variable: 'MESOZOO_VALUE', extract: (value) => value },
+    '{.}': { variable: 'MESOZOO_VALUE_ROOT', extract: withoutExtension },
+    '{/}': { variable: 'MESOZOO_VALUE_BASE', extract: basename },
+    '{//}': { variable: 'MESOZOO_VALUE_DIRECTORY', extract: dirname },
+    '{/.}': {
+      variable: 'MESOZOO_VALUE_STEM',
+      extract: (value) => withoutExtension(basename(value)),
+    },
+  };
 
-export function placeholdersIn(text: string): readonly string[] {
+export function findPlaceholders(text: string): readonly string[] {
   return text.match(PLACEHOLDER) ?? [];
 }
 
 /** Substitutes the value into an argument or file name. */
-export function withValue(word: string, value: string): string {
-  return word.replace(PLACEHOLDER, (placeholder) => meanings[placeholder]!.of(value));
+export function substituteValue(word: string, value: string): string {
+  return word.replace(PLACEHOLDER, (placeholder) => placeholders[placeholder]!.extract(value));
 }
 
 /**
  * Substitutes the value into a shell command through environment variables, so that the shell never
  * parses it as code.
  */
-export function lineWithValue(
+export function substituteInShellCommand(
   line: string,
   value: string,
 ): { readonly command: string; readonly env: Readonly<Record<string, string>> } {
@@ -40,8 +44,8 @@ export function lineWithValue(
   // literal.
   const bare = line.includes('"') ? line : line.replace(/(?<=[\s<>=])'\{\}'/g, '{}');
   const command = bare.replace(PLACEHOLDER, (placeholder) => {
-    const { variable, of } = meanings[placeholder]!;
-    env[variable] ??= of(value);
+    const { variable, extract } = placeholders[placeholder]!;
+    env[variable] ??= extract(value);
     // This expands to exactly one word, inside or outside double quotes.
     return `\${${variable}+"$${variable}"}`;
   });

@@ -27,7 +27,7 @@ export function parseIndices(text: string): Indices | undefined {
 }
 
 /** Returns the indices of a validated array request. With only `values`, they start at 1. */
-export function indicesOf(array: {
+export function getArrayIndices(array: {
   readonly indices?: string;
   readonly values?: readonly string[];
 }): Indices {
@@ -48,14 +48,14 @@ export class Indices {
     let count = 0;
     for (const range of ranges) {
       positions.push(count);
-      count += sizeOf(range);
+      count += countIndices(range);
     }
     this.positions = positions;
     this.count = count;
   }
 
   at(position: number): number {
-    const at = lastUpTo(this.positions.length, (index) => this.positions[index]! <= position);
+    const at = findLastIndex(this.positions.length, (index) => this.positions[index]! <= position);
     const range = this.ranges[at];
     if (range === undefined || position >= this.count)
       throw new RangeError(`there are ${this.count} indices, and none at ${position}`);
@@ -63,7 +63,7 @@ export class Indices {
   }
 
   positionOf(index: number): number | undefined {
-    const at = lastUpTo(this.ranges.length, (one) => this.ranges[one]!.first <= index);
+    const at = findLastIndex(this.ranges.length, (one) => this.ranges[one]!.first <= index);
     const range = this.ranges[at];
     if (range === undefined || index > range.last || (index - range.first) % range.step !== 0)
       return undefined;
@@ -77,17 +77,17 @@ export class Indices {
 }
 
 /** Binary search for the last index at which a monotonic predicate holds; -1 if there is none. */
-function lastUpTo(count: number, holds: (index: number) => boolean): number {
+function findLastIndex(count: number, predicate: (index: number) => boolean): number {
   let [low, high] = [0, count];
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if (holds(middle)) low = middle + 1;
+    if (predicate(middle)) low = middle + 1;
     else high = middle;
   }
   return low - 1;
 }
 
-function sizeOf({ first, last, step }: IndexRange): number {
+function countIndices({ first, last, step }: IndexRange): number {
   return Math.floor((last - first) / step) + 1;
 }
 
@@ -132,7 +132,7 @@ export class IndexSet {
   }
 
   has(index: number): boolean {
-    const at = lastUpTo(this.rangeCount, (one) => this.rangeAt(one)[0] <= index);
+    const at = findLastIndex(this.rangeCount, (one) => this.rangeAt(one)[0] <= index);
     return at >= 0 && index <= this.rangeAt(at)[1];
   }
 

@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import { limits } from '../../core/limits.ts';
-import { dockerParameters, hostnameForm } from './docker-parameters.ts';
+import { dockerParameters, hostnamePattern } from './docker-parameters.ts';
 import { unlessEmpty } from './process-text.ts';
 
 /** The maximum number of volumes, and of published ports, per container. */
@@ -117,7 +117,7 @@ export const containerFields = {
    */
   sandbox: z.object({ network: z.enum(['HOST', 'NONE']).optional() }).optional(),
   volumes: z.array(volume).max(CONTAINER_ITEMS_MAX).optional(),
-  hostname: unlessEmpty(z.string().regex(hostnameForm, 'a host name')),
+  hostname: unlessEmpty(z.string().regex(hostnamePattern, 'a host name')),
   network_infos: z
     .array(z.object({ name: unlessEmpty(networkName), port_mappings: portMappings.optional() }))
     .max(1)
@@ -126,7 +126,7 @@ export const containerFields = {
 export type ContainerInfo = z.output<z.ZodObject<typeof containerFields>>;
 
 /** Returns undefined if the task has no image. */
-export function imageOf(container: ContainerInfo | undefined): string | undefined {
+export function getImage(container: ContainerInfo | undefined): string | undefined {
   return container?.docker?.image ?? container?.mesos?.image?.docker.name;
 }
 

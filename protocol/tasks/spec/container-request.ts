@@ -54,46 +54,44 @@ export const containerRequestFields = {
 export type ContainerRequest = z.output<z.ZodObject<typeof containerRequestFields>>;
 
 /** Returns an error message if the container fields are inconsistent. */
-export function containerProblem(request: ContainerRequest): string | undefined {
+export function validateContainerRequest(request: ContainerRequest): string | undefined {
   const { image, sandbox, container } = request;
   if (image !== undefined && sandbox) return 'give image or sandbox, not both';
   if (container === undefined) return undefined;
-  const { network, mounts: _, ...ofImages } = container;
+  const { network, mounts: _, ...imageFields } = container;
   const hasOwnPorts = network !== 'host' && network !== 'none';
   if (image !== undefined)
     return container.publish?.length && !hasOwnPorts
       ? `container.publish: the network ${network} has no ports to publish: use bridge`
       : undefined;
   if (!sandbox) return 'container: requires an image or sandbox';
-  const stray = Object.entries(ofImages).find(([, value]) => value !== undefined);
-  if (stray !== undefined) return `container.${stray[0]}: only with an image`;
+  const unsupported = Object.entries(imageFields).find(([, value]) => value !== undefined);
+  if (unsupported !== undefined) return `container.${unsupported[0]}: only with an image`;
   return network !== undefined && hasOwnPorts
     ? 'container.network: a sandbox supports only host or none'
     : undefined;
 }
 
 /** Returns the number of ports to allocate: at least one per published port. */
-export function portCountOf(
-  request: ContainerRequest & { resources?: { ports?: number } },
-): number {
+export function countPorts(request: ContainerRequest & { resources?: { ports?: number } }): number {
   return Math.max(request.resources?.ports ?? 0, request.container?.publish?.length ?? 0);
 }
 
 /** Publishes the first of `ports`. Returns undefined for a plain process. */
-export function containerInfoOf(
+export function toContainerInfo(
   { image, sandbox, container = {} }: ContainerRequest,
   ports: Resources['ports'],
 ): ContainerInfo | undefined {
   if (image === undefined && !sandbox) return undefined;
   const { publish = [], mounts = [], parameters = [], entrypoint } = container;
   const { network = publish.length > 0 ? 'bridge' : 'host' } = container;
-  const volumes = mounts.map(volumeOf);
+  const volumes = mounts.map(toVolume);
   if (image === undefined)
     return { type: 'MESOS', sandbox: { network: network === 'none' ? 'NONE' : 'HOST' }, volumes };
   const builtIn = (['HOST', 'BRIDGE', 'NONE'] as const).find(
     (one) => one.toLowerCase() === network,
   );
-  const given = ports.flatMap(([first, last]) =>
+  const allocated = ports.flatMap(([first, last]) =>
     Array.from({ length: last - first + 1 }, (_, index) => first + index),
   );
   return {
@@ -104,7 +102,7 @@ export function containerInfoOf(
       image,
       network: builtIn ?? 'USER',
       port_mappings: publish.map(({ port, protocol = 'tcp' }, at) => ({
-        host_port: given[at]!,
+        host_port: allocated[at]!,
         container_port: port,
         protocol,
       })),
@@ -118,7 +116,7 @@ export function containerInfoOf(
   };
 }
 
-function volumeOf({ source, target, readOnly }: z.output<typeof mount>): ContainerVolume {
+function toVolume({ source, target, readOnly }: z.output<typeof mount>): ContainerVolume {
   return { host_path: source, container_path: target, mode: readOnly ? 'RO' : 'RW' };
 }
 

@@ -12,10 +12,10 @@ const name = [/^[\w.:/-]{1,253}$/, 'a name'] as const;
 const pair = [/^[^=\0]+=[^\0]*$/, 'NAME=VALUE'] as const;
 const capability = [/^\w+$/, 'a capability such as NET_ADMIN'] as const;
 const namespace = [/^(host|private)$/, 'host or private'] as const;
-export const hostnameForm = /^[\w.-]{1,64}$/;
+export const hostnamePattern = /^[\w.-]{1,64}$/;
 
 /** The pattern of each option's value, and its description for error messages. */
-const forms = {
+const valuePatterns = {
   entrypoint: [/^[^\0]*$/, 'a program'],
   workdir: [/^\/[^\0]*$/, 'an absolute path'],
   env: pair,
@@ -25,7 +25,7 @@ const forms = {
   ],
   init: flag,
 
-  hostname: [hostnameForm, 'a host name'],
+  hostname: [hostnamePattern, 'a host name'],
   'add-host': [/^[\w.-]+:\S+$/, 'NAME:ADDRESS'],
   dns: [/^[\da-f.:]+$/i, 'an address'],
   'dns-search': name,
@@ -64,24 +64,27 @@ const forms = {
   'log-driver': name,
   'log-opt': pair,
 } as const;
-export type ParameterKey = keyof typeof forms;
+export type ParameterKey = keyof typeof valuePatterns;
 
 export const dockerParameters = z
   .array(
     z
       .object({
-        key: z.enum(Object.keys(forms) as ParameterKey[]),
+        key: z.enum(Object.keys(valuePatterns) as ParameterKey[]),
         value: z.string().max(limits.pathBytes),
       })
       .superRefine(({ key, value }, context) => {
-        const [form, message] = forms[key];
-        if (!form.test(value)) context.addIssue({ code: 'custom', path: ['value'], message });
+        const [pattern, message] = valuePatterns[key];
+        if (!pattern.test(value)) context.addIssue({ code: 'custom', path: ['value'], message });
       }),
   )
   .max(PARAMETERS_MAX);
 export type DockerParameters = z.output<typeof dockerParameters>;
 
 /** Returns all values of an option in order. For a single-valued option, the last one wins. */
-export function valuesOf(parameters: DockerParameters | undefined, wanted: ParameterKey): string[] {
-  return parameters?.filter(({ key }) => key === wanted).map(({ value }) => value) ?? [];
+export function getParameterValues(
+  parameters: DockerParameters | undefined,
+  parameter: ParameterKey,
+): string[] {
+  return parameters?.filter(({ key }) => key === parameter).map(({ value }) => value) ?? [];
 }

@@ -14,10 +14,10 @@ export const PATTERNS_EXPECTED =
   'after "%" one of j (number), A and a (array and index), x (name), t (rank), N (host), u (account); "%%" for a "%"';
 
 export function isPattern(text: string): boolean {
-  return lettersOf(text).every((letter) => LETTERS.test(letter));
+  return findPatternLetters(text).every((letter) => LETTERS.test(letter));
 }
 
-export function lettersOf(pattern: string): readonly string[] {
+export function findPatternLetters(pattern: string): readonly string[] {
   return [...pattern.matchAll(PLACEHOLDER)].map((match) => match[2]!);
 }
 
@@ -40,7 +40,7 @@ export function finishPattern(pattern: string, account: string): string {
   return fillPattern(pattern, { u: account, '%': '%' });
 }
 
-export interface PatternFacts {
+export interface PatternContext {
   readonly number: number;
   readonly name: string;
   /** Set for an array element. */
@@ -60,7 +60,7 @@ export function patternValues({
   index,
   rank,
   hostnames,
-}: PatternFacts): PatternValues {
+}: PatternContext): PatternValues {
   const job = index === undefined ? number : `${number}_${index}`;
   const hostname = hostnames[rank]!;
   return {

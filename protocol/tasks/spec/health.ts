@@ -60,12 +60,12 @@ export const checkInfo = z
 // ── In task requests ────────────────────────────────────────────────────────────────────────────────────────
 
 const DAY_SECONDS = 86_400;
-const ownPort = z
+const taskPort = z
   .union([port, z.string().regex(/^PORT\d{1,3}$/)], {
     error: "expected a port number, or PORT0, PORT1, … for the task's allocated ports",
   })
   .default('PORT0');
-const asked = {
+const checkFields = {
   command: text.min(1).optional(),
   argv: z
     .array(text)
@@ -73,9 +73,9 @@ const asked = {
     .refine(([program]) => Boolean(program), 'a program and its arguments')
     .optional(),
   http: z
-    .strictObject({ port: ownPort, path: path.optional(), scheme: scheme.optional() })
+    .strictObject({ port: taskPort, path: path.optional(), scheme: scheme.optional() })
     .optional(),
-  tcp: z.strictObject({ port: ownPort }).optional(),
+  tcp: z.strictObject({ port: taskPort }).optional(),
   delaySeconds: seconds.max(DAY_SECONDS).default(15),
   intervalSeconds: z.number().min(0.1).max(DAY_SECONDS).default(10),
   timeoutSeconds: z.number().gt(0).max(DAY_SECONDS).default(20),
@@ -84,10 +84,10 @@ const hasOneKind = ({ command, argv, http, tcp }: Record<string, unknown>) =>
   [command, argv, http, tcp].filter((kind) => kind !== undefined).length === 1;
 const ONE_KIND = 'give one of command, argv, http and tcp';
 
-export const readinessRequest = z.strictObject(asked).refine(hasOneKind, ONE_KIND);
+export const readinessRequest = z.strictObject(checkFields).refine(hasOneKind, ONE_KIND);
 export const healthRequest = z
   .strictObject({
-    ...asked,
+    ...checkFields,
     consecutiveFailures: z.int().min(0).max(1_000_000).default(3),
     gracePeriodSeconds: seconds.max(DAY_SECONDS).default(10),
   })
@@ -99,10 +99,10 @@ export interface CheckRequests {
 }
 
 /** Returns the number of allocated ports that the checks refer to. */
-export function portsNeededBy({ healthCheck, readinessCheck }: CheckRequests): number {
+export function countCheckPorts({ healthCheck, readinessCheck }: CheckRequests): number {
   const counts = [healthCheck, readinessCheck].map((check) => {
     const { port = 'PORT0' } = check?.http ?? check?.tcp ?? { port: 0 };
-    return typeof port === 'string' ? indexOfPort(port) + 1 : 0;
+    return typeof port === 'string' ? parsePortIndex(port) + 1 : 0;
   });
   return Math.max(...counts);
 }
@@ -117,6 +117,6 @@ export function usesNetwork(
 }
 
 /** Returns 2 for `PORT2`. */
-export function indexOfPort(name: string): number {
+export function parsePortIndex(name: string): number {
   return Number(name.slice('PORT'.length));
 }

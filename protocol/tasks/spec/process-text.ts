@@ -11,10 +11,10 @@ export const text = z
   .refine((value) => !value.includes('\0'), 'a text without NUL');
 
 /** An optional string that treats "" as unset, which is what Go frameworks send. */
-export function unlessEmpty(form: z.ZodString) {
+export function unlessEmpty(schema: z.ZodString) {
   return z
     .string()
-    .transform((said) => said || undefined)
-    .pipe(form.optional())
+    .transform((value) => value || undefined)
+    .pipe(schema.optional())
     .optional();
 }

@@ -73,11 +73,11 @@ export interface InputSource {
  */
 export type Grant = { readonly agentId: string; readonly untilMs: number } & Granted;
 export type Granted =
-  | ({ readonly to: 'attempt'; readonly visitor?: SessionUser } & AttemptPlace)
+  | ({ readonly to: 'attempt'; readonly visitor?: SessionUser } & AttemptLocation)
   | { readonly to: 'artifacts'; readonly submission: string };
 
 /** The location and owner of an attempt's files. */
-export interface AttemptPlace {
+export interface AttemptLocation {
   readonly attemptId: string;
   readonly user?: string | undefined;
   readonly directory?: string | undefined;
@@ -94,31 +94,31 @@ const path = z
   .string()
   .max(limits.pathBytes)
   .regex(/^[^\0]*$/, 'a path without NUL');
-const whole = z.int().min(0);
-const piece = { offset: whole.default(0), length: z.int().min(1).default(limits.fileChunkBytes) };
+const natural = z.int().min(0);
+const range = { offset: natural.default(0), length: z.int().min(1).default(limits.fileChunkBytes) };
 
 export const fileRequest = z.discriminatedUnion('do', [
   z.strictObject({ do: z.literal('locate'), grant }),
   z.strictObject({ do: z.literal('list'), grant, path, after: z.string().optional() }),
-  z.strictObject({ do: z.literal('read'), grant, path, ...piece }),
+  z.strictObject({ do: z.literal('read'), grant, path, ...range }),
   z.strictObject({
     do: z.literal('readOutput'),
     grant,
     stream: z.enum(['stdout', 'stderr']),
-    ...piece,
+    ...range,
   }),
   // The artifact requests are served only over HTTP.
-  z.strictObject({ do: z.literal('listArtifacts'), grant, first: whole, last: whole }),
+  z.strictObject({ do: z.literal('listArtifacts'), grant, first: natural, last: natural }),
   z.strictObject({
     do: z.literal('readArtifact'),
     grant,
-    index: whole,
-    ...piece,
+    index: natural,
+    ...range,
     sha256: z.string().regex(/^[0-9a-f]{64}$/),
   }),
 ]);
 type WithoutGrant<Request> = Request extends unknown ? Omit<Request, 'grant'> : never;
-export type FileQuestion = WithoutGrant<z.input<typeof fileRequest>>;
+export type FileRequestBody = WithoutGrant<z.input<typeof fileRequest>>;
 
 export interface FileEntry {
   readonly name: string;
@@ -142,7 +142,7 @@ export interface FileEntry {
  * A chunk of a file. It may be shorter than requested, and is empty at the end. In JSON it has
  * `data` as text, or `dataBase64`.
  */
-export interface FilePiece {
+export interface FileChunk {
   readonly data: Uint8Array;
   readonly crc32: number;
   /** The size of the whole file. */
@@ -170,9 +170,9 @@ export interface FileReplies {
   locate: { url?: string };
   /** For a directory, `entries` lists the names after `after` in sorted order. */
   list: { entry: FileEntry; entries: FileEntry[]; more: boolean };
-  read: FilePiece;
-  readOutput: FilePiece;
+  read: FileChunk;
+  readOutput: FileChunk;
   /** Sorted by index. */
   listArtifacts: { sets: ArtifactSet[]; more: boolean };
-  readArtifact: FilePiece;
+  readArtifact: FileChunk;
 }

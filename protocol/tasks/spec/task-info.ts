@@ -15,7 +15,7 @@ import { processSettingFields } from './process-settings.ts';
 import { text, unlessEmpty } from './process-text.ts';
 import { signalTargets, taskSignals } from './signals.ts';
 import { mesosRlimit, taskLimits } from './task-limits.ts';
-import { secretsIdForm } from './task-secrets.ts';
+import { secretsIdPattern } from './task-secrets.ts';
 import { commandUris } from './uris.ts';
 
 /** As in Mesos, an id must be valid as a file name. */
@@ -55,7 +55,7 @@ const outputFile = z.object({ path: text.min(1), append: z.boolean() });
 const outputFiles = z.object({ stdout: outputFile.optional(), stderr: outputFile.optional() });
 export type OutputFiles = z.output<typeof outputFiles>;
 
-const promised = z.object({
+const declaredArtifacts = z.object({
   /** File name patterns, as for output files. */
   paths: z.array(text).max(limits.artifactPatternsPerTask),
   /**
@@ -66,7 +66,7 @@ const promised = z.object({
   index: z.int().min(0),
   stagedAtMs: z.number(),
 });
-export type Promised = z.output<typeof promised>;
+export type DeclaredArtifacts = z.output<typeof declaredArtifacts>;
 
 /** As many as fit into the largest task request. */
 const VARIABLES_MAX = 10_000;
@@ -150,7 +150,7 @@ export const taskInfo = z
          * `tasks` framework only: the artifacts that the task must produce, and whether it receives
          * those listed by `mz.task.inputs`.
          */
-        makes: promised.optional(),
+        makes: declaredArtifacts.optional(),
         inputs: z.literal(true).optional(),
         /**
          * Mesozoo extension: the encrypted payload (variables and sandbox files), which only agents
@@ -161,7 +161,7 @@ export const taskInfo = z
          * `tasks` framework only: identifies the task's secrets. The encrypted `secrets` appear
          * only in the launch message to the agent.
          */
-        secrets_id: z.string().regex(secretsIdForm).optional(),
+        secrets_id: z.string().regex(secretsIdPattern).optional(),
         secrets: z.base64().max(limits.znodeDataBytes).optional(),
       })
       .optional(),
@@ -205,12 +205,12 @@ export type TaskInfo = z.output<typeof taskInfo>;
 const DEFAULT_GRACE_MS = 3_000;
 
 /** Returns the default grace period between SIGTERM and SIGKILL; a KILL call may override it. */
-export function graceMsOf({ kill_policy }: Pick<TaskInfo, 'kill_policy'>): number {
-  return graceOf(kill_policy) ?? DEFAULT_GRACE_MS;
+export function getTaskGraceMs({ kill_policy }: Pick<TaskInfo, 'kill_policy'>): number {
+  return getPolicyGraceMs(kill_policy) ?? DEFAULT_GRACE_MS;
 }
 
 /** Returns the policy's grace period in milliseconds, or undefined if it has none. */
-export function graceOf(policy: TaskInfo['kill_policy']): number | undefined {
+export function getPolicyGraceMs(policy: TaskInfo['kill_policy']): number | undefined {
   const nanoseconds = policy?.grace_period?.nanoseconds;
   return nanoseconds === undefined ? undefined : nanoseconds / 1e6;
 }

@@ -32,7 +32,7 @@ export const limitFields = {
 const scalar = (amount: typeof cpus) =>
   z.object({
     value: z.preprocess(
-      (said: z.input<typeof amount>) => (said === Infinity ? UNLIMITED : said),
+      (value: z.input<typeof amount>) => (value === Infinity ? UNLIMITED : value),
       amount,
     ),
   });
@@ -50,14 +50,16 @@ export const taskLimits = z.strictObject({
 type Amounts<Amount> = { readonly [Name in 'cpus' | 'mem']?: Amount | undefined };
 
 /** Returns an error message if a limit is below the requested resources. */
-export function limitProblem(
+export function validateLimits(
   resources: Amounts<number>,
-  most: Amounts<number | typeof UNLIMITED> = {},
+  maxima: Amounts<number | typeof UNLIMITED> = {},
 ): string | undefined {
-  const name = (['cpus', 'mem'] as const).find((one) => Number(most[one]) < (resources[one] ?? 0));
+  const name = (['cpus', 'mem'] as const).find(
+    (one) => Number(maxima[one]) < (resources[one] ?? 0),
+  );
   return (
     name &&
-    `the limit of ${name} (${most[name]}) is below the requested amount (${resources[name]}): raise the limit, or request less`
+    `the limit of ${name} (${maxima[name]}) is below the requested amount (${resources[name]}): raise the limit, or request less`
   );
 }
 

@@ -6,7 +6,7 @@
 /**
  * The id of a set of secrets on the masters' disks. The tree stores only this id, never the values.
  */
-export const secretsIdForm = /^[0-9a-f]{32}$/;
+export const secretsIdPattern = /^[0-9a-f]{32}$/;
 
 /** Shorter secrets are not searched for in other variables, because they would match by chance. */
 export const SECRET_RECOGNISED_LENGTH = 8;

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { commandUris, sourceOf, urisRequest } from './uris.ts';
+import { commandUris, parseUri, urisRequest } from './uris.ts';
 
 it.each([
   ['https://host/a/b%20c.tgz?token=1#x', 'http', 'https://host/a/b%20c.tgz?token=1#x', 'b c.tgz'],
@@ -8,7 +8,7 @@ it.each([
   ['/data/a%20b', 'file', '/data/a%20b', 'a%20b'],
   ['znode:///app/config', 'znode', '/app/config', 'config'],
 ])('%s is accepted', (uri, kind, location, name) => {
-  expect(sourceOf(uri)).toEqual({ kind, location, name });
+  expect(parseUri(uri)).toEqual({ kind, location, name });
 });
 
 it.each([

@@ -15,28 +15,28 @@ export interface UriSource {
 }
 
 /** Returns undefined for an unsupported URI. */
-export function sourceOf(uri: string): UriSource | undefined {
-  const lastOf = (path: string) => path.slice(path.lastIndexOf('/') + 1);
+export function parseUri(uri: string): UriSource | undefined {
+  const basename = (path: string) => path.slice(path.lastIndexOf('/') + 1);
   const at = (kind: UriSource['kind'], path: string) => ({
     kind,
     location: path,
-    name: lastOf(path),
+    name: basename(path),
   });
   if (/\p{Cc}/u.test(uri)) return undefined;
   if (uri.startsWith('/')) return at('file', uri);
   if (uri.startsWith('znode:/')) return at('znode', uri.replace(/^znode:\/+/, '/'));
   const file = /^file:(?:\/\/(?:localhost)?)?(\/[^/].*)/i.exec(uri)?.[1];
-  if (file !== undefined) return at('file', decoded(file));
+  if (file !== undefined) return at('file', decodePath(file));
   if (!/^https?:\/\//i.test(uri) || !URL.canParse(uri)) return undefined;
-  return { kind: 'http', location: uri, name: lastOf(decoded(new URL(uri).pathname)) };
+  return { kind: 'http', location: uri, name: basename(decodePath(new URL(uri).pathname)) };
 }
 
 /** Returns the file's path in the sandbox. */
-export function fileNameOf({ value, output_file }: Pick<Uri, 'value' | 'output_file'>): string {
-  return output_file?.replace(/^\.\//, '') ?? sourceOf(value)?.name ?? '';
+export function getUriFileName({ value, output_file }: Pick<Uri, 'value' | 'output_file'>): string {
+  return output_file?.replace(/^\.\//, '') ?? parseUri(value)?.name ?? '';
 }
 
-function decoded(path: string): string {
+function decodePath(path: string): string {
   try {
     return decodeURIComponent(path);
   } catch {
@@ -45,16 +45,16 @@ function decoded(path: string): string {
   }
 }
 
-function hasPlace(value: string, output_file?: string): boolean {
-  const name = fileNameOf({ value, output_file });
+function hasValidTarget(value: string, output_file?: string): boolean {
+  const name = getUriFileName({ value, output_file });
   return isBelow(name) && !/^std(out|err)(\/|$)/.test(name);
 }
 
-const placeExpected = (field: string) =>
+const describeTarget = (field: string) =>
   `give it a name (${field}) below the sandbox, other than stdout and stderr`;
 const path = z.string().max(limits.pathBytes);
 const value = path.refine(
-  (uri) => sourceOf(uri) !== undefined,
+  (uri) => parseUri(uri) !== undefined,
   'a URI that begins with http://, https://, file:/// or znode:/, or an absolute path',
 );
 const fields = {
@@ -79,7 +79,10 @@ export const commandUris = z
   .array(
     z
       .object({ ...fields, output_file: path.optional() })
-      .refine((uri): boolean => hasPlace(uri.value, uri.output_file), placeExpected('output_file')),
+      .refine(
+        (uri): boolean => hasValidTarget(uri.value, uri.output_file),
+        describeTarget('output_file'),
+      ),
   )
   .max(limits.urisPerTask);
 export type Uri = z.output<typeof commandUris>[number];
@@ -91,8 +94,9 @@ export const urisRequest = z
         error: 'expected a URI, or {value, outputFile, checksum, executable, extract, cache}',
       })
       .refine(
-        (uri) => (typeof uri === 'string' ? hasPlace(uri) : hasPlace(uri.value, uri.outputFile)),
-        placeExpected('outputFile'),
+        (uri) =>
+          typeof uri === 'string' ? hasValidTarget(uri) : hasValidTarget(uri.value, uri.outputFile),
+        describeTarget('outputFile'),
       ),
   )
   .max(limits.urisPerTask)
@@ -101,11 +105,11 @@ export const urisRequest = z
   );
 export type RequestedUri = z.output<typeof urisRequest>[number];
 
-export function longForm(uri: RequestedUri): Exclude<RequestedUri, string> {
+export function toLongForm(uri: RequestedUri): Exclude<RequestedUri, string> {
   return typeof uri === 'string' ? { value: uri } : uri;
 }
 
-export function commandUriOf(uri: RequestedUri): Uri {
-  const { outputFile, ...same } = longForm(uri);
+export function toCommandUri(uri: RequestedUri): Uri {
+  const { outputFile, ...same } = toLongForm(uri);
   return { ...same, ...(outputFile !== undefined && { output_file: outputFile }) };
 }

@@ -5,7 +5,7 @@ import { isFinal } from '../task-states.ts';
 type End = Pick<TaskSummary, 'reason' | 'message' | 'exitCode' | 'signal'>;
 
 /** For these reasons, the message is more informative than the signal that killed the task. */
-const TOLD_BY_MESSAGE = /^REASON_(CONTAINER_(LIMITATION|LAUNCH)|TASK_HEALTH|RESULTS_MISSING)/;
+const REASONS_WITH_MESSAGE = /^REASON_(CONTAINER_(LIMITATION|LAUNCH)|TASK_HEALTH|RESULTS_MISSING)/;
 
 /**
  * Hints for the shell's conventional exit codes. They are questions, because a program may use
@@ -17,7 +17,7 @@ const HINTS: Readonly<Record<number, string>> = {
 };
 
 /** Formats an exit code, with a hint if there is one: `3` or `126 (…)`. */
-export function exitCodeInWords(exitCode: number): string {
+export function formatExitCode(exitCode: number): string {
   return `${exitCode}${HINTS[exitCode] ?? ''}`;
 }
 
@@ -25,32 +25,32 @@ export function exitCodeInWords(exitCode: number): string {
  * Formats a cause that the task's own output does not show: a limit, a failed check or a failed
  * launch. Otherwise returns undefined.
  */
-export function causeInWords({ reason, message }: End): string | undefined {
+export function formatCause({ reason, message }: End): string | undefined {
   if (reason === 'REASON_MAX_COMPLETION_TIME_REACHED') return 'timed out';
   if (reason === 'REASON_DEADLINE_REACHED') return 'its deadline has passed';
-  return TOLD_BY_MESSAGE.test(reason ?? '') ? (message ?? reason) : undefined;
+  return REASONS_WITH_MESSAGE.test(reason ?? '') ? (message ?? reason) : undefined;
 }
 
 /**
  * Formats the cause, else the signal (`SIGKILL`), else the exit code (`exit code 3`). Returns
  * undefined if none is known.
  */
-export function endInWords(end: End): string | undefined {
+export function formatExit(end: End): string | undefined {
   const { signal, exitCode } = end;
-  const code = exitCode === undefined ? undefined : `exit code ${exitCodeInWords(exitCode)}`;
-  return causeInWords(end) ?? signal ?? code;
+  const code = exitCode === undefined ? undefined : `exit code ${formatExitCode(exitCode)}`;
+  return formatCause(end) ?? signal ?? code;
 }
 
 /**
  * Formats why a task failed or was killed. Returns an empty string for a task that finished or has
  * not ended.
  */
-export function howItEnded(task: TaskSummary): string {
+export function formatFailure(task: TaskSummary): string {
   if (!isFinal(task.state) || task.state === 'TASK_FINISHED') return '';
   if (task.array !== undefined && task.message !== undefined)
-    return causeInWords(task) ?? task.message;
-  const words = endInWords(task);
-  if (words !== undefined) return words;
+    return formatCause(task) ?? task.message;
+  const text = formatExit(task);
+  if (text !== undefined) return text;
   if (task.state === 'TASK_KILLED' && task.attempts === 0) return 'before it was started';
   return task.message ?? task.reason ?? '';
 }

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { followedUsers } from '../../../client/testing/followed-users.ts';
 import type { Clock } from '../../../ports/actor.ts';
-import { passwordOf } from '../../../shared/auth/user-password.ts';
-import { MasterLogins } from './logins.ts';
+import { derivePassword } from '../../../shared/auth/user-password.ts';
+import { MasterAuthenticator } from './logins.ts';
 
 const DIGEST = 'system:secret';
 const users = { ada: { nonce: 'new' }, gone: { nonce: '', isRemoved: true } };
@@ -18,12 +18,14 @@ function setUp() {
     },
   };
   const tree = followedUsers();
-  const logins = new MasterLogins(clock, DIGEST);
+  const logins = new MasterAuthenticator(clock, DIGEST);
   logins.follow(tree.client);
   const told: (string | undefined)[] = [];
   const ask = (name: string, nonce: string | undefined) =>
-    logins.ownerOf(name, nonce === undefined ? nonce : passwordOf(DIGEST, name, nonce), (owner) =>
-      told.push(owner),
+    logins.authenticate(
+      name,
+      nonce === undefined ? nonce : derivePassword(DIGEST, name, nonce),
+      (owner) => told.push(owner),
     );
   return { timers, tree, told, ask };
 }
@@ -35,7 +37,7 @@ test.each([
   ['stranger', '', undefined],
   ['local', '', 'local'],
   ['local', 'guessed', undefined],
-  // Of the credentials file.
+  // Principals from the credentials file.
   ['ada', undefined, 'ada'],
   ['gone', undefined, undefined],
   ['marathon', undefined, 'local'],
@@ -46,7 +48,7 @@ test.each([
   expect(told).toEqual([owner]);
 });
 
-test('before the users are read all but local wait, and nobody becomes local by waiting', () => {
+test('logins other than local wait for the first read of the users, and a timeout does not make them local', () => {
   const { timers, tree, told, ask } = setUp();
   ask('ada', undefined);
   ask('local', '');

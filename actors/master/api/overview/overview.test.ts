@@ -1,4 +1,4 @@
-/** The cluster at a glance, and previews of changes, on a master under the virtual clock. */
+/** The cluster overview and role previews, on a master with a virtual clock. */
 import { describe, expect, test } from 'vitest';
 import type { Overview, OverviewReplies } from '../../../../protocol/cluster/overview-api.ts';
 import type { RoleReplies } from '../../../../protocol/cluster/role-api.ts';
@@ -6,7 +6,7 @@ import { limits } from '../../../../protocol/core/limits.ts';
 import { SmallCluster } from '../../testing/small-cluster.ts';
 import { withFramework } from '../../testing/with-framework.ts';
 
-/** Agents of four cpus, that run what they are given. */
+/** Agents with four cpus that run every task they receive. */
 function withAgents(count: number) {
   const cluster = new SmallCluster();
   const master = cluster.master('m1');
@@ -29,7 +29,7 @@ function withAgents(count: number) {
 }
 
 describe('the overview', () => {
-  test('tells what is held, and each minute what has ended', () => {
+  test('reports allocated resources, and ended tasks per minute', () => {
     const { cluster, agents, overview } = withAgents(1);
     const submit = (name: string) => cluster.submit({ name, resources: { cpus: 1, mem: 1024 } });
     const [good, bad] = [submit('good'), submit('bad'), submit('long')];
@@ -37,9 +37,9 @@ describe('the overview', () => {
     agents[0]!.finish(cluster.attempt(good));
     agents[0]!.status(cluster.attempt(bad), 'TASK_FAILED', { exitCode: 1 });
     cluster.run(125_000);
-    const { fill, columns, minutes } = overview();
-    expect(fill).toMatchObject({ total: { cpus: 4 }, held: { cpus: 1, mem: 1024 } });
-    expect(columns.cpus).toEqual([{ agentId: 'a-1', state: 'active', held: 0.25, used: 0 }]);
+    const { resources, columns, minutes } = overview();
+    expect(resources).toMatchObject({ total: { cpus: 4 }, allocated: { cpus: 1, mem: 1024 } });
+    expect(columns.cpus).toEqual([{ agentId: 'a-1', state: 'active', allocated: 0.25, used: 0 }]);
     expect(minutes.filter(({ failed }) => failed > 0)).toMatchObject([
       { finished: 1, failed: 1, taskSuccessRate: 0.5 },
     ]);
@@ -47,38 +47,41 @@ describe('the overview', () => {
     expect(minutes[0]!.resourceAllocationRatio.cpus).toBeNull();
   });
 
-  test('names an agent that is silent, then that it was given up, until it is back', () => {
+  test('lists an unreachable agent, then its removal, until it returns', () => {
     const { cluster, agents, overview } = withAgents(2);
     agents[1]!.silent = true;
     cluster.run(15_000);
-    const [line] = overview().unusual;
+    const [line] = overview().unavailableAgents;
     expect(line).toMatchObject({ agentId: 'a-2', state: 'unreachable' });
-    expect(overview().fill.total.cpus).toBe(4);
-    cluster.run(line!.silence!.untilMs! - line!.silence!.sinceMs!);
-    expect(overview()).toMatchObject({ unusual: [], vanished: [{ agentId: 'a-2' }] });
+    expect(overview().resources.total.cpus).toBe(4);
+    cluster.run(line!.unreachable!.untilMs! - line!.unreachable!.sinceMs!);
+    expect(overview()).toMatchObject({
+      unavailableAgents: [],
+      removedAgents: [{ agentId: 'a-2' }],
+    });
     agents[1]!.silent = false;
     cluster.run(5_000);
-    expect(overview()).toMatchObject({ agents: { active: 2 }, vanished: [] });
+    expect(overview()).toMatchObject({ agents: { active: 2 }, removedAgents: [] });
   });
 
-  test('names what no agent could ever take, and not what only lacks room', () => {
+  test('lists requests that can never fit, but not those that only wait for free resources', () => {
     const { cluster, overview } = withAgents(1);
     const taskId = cluster.submit({ name: 'large', resources: { cpus: 5, mem: 1 } });
     for (const name of ['a', 'b']) cluster.submit({ name, resources: { cpus: 4, mem: 1 } });
     cluster.run(30_000);
-    expect(overview().stuck).toMatchObject([{ taskId, count: 1, resources: { cpus: 5 } }]);
+    expect(overview().unschedulable).toMatchObject([{ taskId, count: 1, resources: { cpus: 5 } }]);
   });
 
-  test('of many agents draws a curve, the fullest first', () => {
+  test('samples many agents, the most allocated first', () => {
     const { cluster, overview } = withAgents(2 * limits.overviewColumns);
     for (let n = 0; n < 20; n++) cluster.submit({ name: `t${n}`, resources: { cpus: 4, mem: 1 } });
     cluster.run(1_000);
-    const held = overview().columns.cpus!.map((column) => column!.held);
+    const held = overview().columns.cpus!.map((column) => column!.allocated);
     expect(held).toEqual([...Array(10).fill(1), ...Array(limits.overviewColumns - 10).fill(0)]);
   });
 });
 
-test('agents are found by words and state, in any part of the list', () => {
+test('agents can be searched by terms and state, and paged', () => {
   const { cluster, found, ask } = withAgents(11);
   ask('cluster.drain', { agentId: 'a-7' });
   const taskId = cluster.submit({ name: 't', resources: { cpus: 1, mem: 1 } });
@@ -94,7 +97,7 @@ test('agents are found by words and state, in any part of the list', () => {
   });
 });
 
-test('a framework is shown with the offers that it has not answered', () => {
+test('a framework is shown with its outstanding offers', () => {
   const { cluster } = withFramework();
   expect(cluster.ask('cluster.frameworks', { limit: 1 })).toMatchObject({
     more: true,
@@ -106,8 +109,8 @@ test('a framework is shown with the offers that it has not answered', () => {
   expect(cluster.refusal('cluster.frameworks', { frameworkId: 'no' }).code).toBe('NO_FRAMEWORK');
 });
 
-describe('changes of roles', () => {
-  /** Two roles that each want all twenty cpus, and more. */
+describe('role changes', () => {
+  /** Two roles that each request more than all twenty cpus. */
   function contended() {
     const world = withAgents(5);
     world.ask('policy.set', { policy: 'drf' });
@@ -136,7 +139,7 @@ describe('changes of roles', () => {
     [{ role: 'a', maximum: 'cpus=4' }, 4],
     [{ role: 'a', guarantee: 'cpus=18' }, 18],
     [{ role: 'a', tasksMax: 2 }, 2],
-  ])('a preview of %j foresees what the allocator comes to', (change, cpus) => {
+  ])('a preview of %j predicts the actual allocation', (change, cpus) => {
     const { cluster, agents, ask, settled } = contended();
     const before = ask('role.list');
     expect(settled({ roles: [change] })).toEqual({ a: cpus, b: 20 - cpus, 'b/c': 20 - cpus });
@@ -146,17 +149,17 @@ describe('changes of roles', () => {
     for (const agent of agents) for (const id of [...agent.attempts.keys()]) agent.finish(id);
     cluster.run(2_000);
     const [a] = ask<RoleReplies['list']>('role.list').roles;
-    expect(a!.held.cpus).toBe(cpus);
+    expect(a!.allocated.cpus).toBe(cpus);
   });
 
-  test('a policy that does not rank roles has no estimate, and says what it ignores', () => {
+  test('a policy that does not rank roles gives no estimate, and warns about ignored settings', () => {
     const changes = { roles: [{ role: 'a', weight: 3 }], policy: { policy: 'fcfs' } };
     const { roles, notes } = contended().ask<RoleReplies['preview']>('role.preview', changes);
     expect(roles[0]!.after.settled).toBeUndefined();
     expect(notes).toEqual([expect.stringContaining('does not look at "weight"')]);
   });
 
-  test('what is refused in part changes nothing, and its preview says so', () => {
+  test('a partly invalid change applies nothing, and its preview fails too', () => {
     const { cluster, ask } = contended();
     const before = [ask('role.list'), ask('policy.get')];
     const roles = [
@@ -169,7 +172,7 @@ describe('changes of roles', () => {
     expect([ask('role.list'), ask('policy.get')]).toEqual(before);
   });
 
-  test('who waits is counted by role, with the elements whose turn has not come', () => {
+  test('waiting tasks are counted by role, including array elements that are not yet tasks', () => {
     const { waitingByRole } = contended().cluster.ask('task.search', { limit: 0, byRole: true });
     const waiting = Object.fromEntries((waitingByRole as object[]).map(Object.values));
     expect(waiting.b).toBe(waiting['b/c']);

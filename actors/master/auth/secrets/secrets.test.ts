@@ -1,28 +1,31 @@
-/** The secrets of tasks, over masters that come and go. Where their values must not be: tests/cluster/secrets.test.ts. */
+/**
+ * Task secrets across master failures. tests/cluster/secrets.integration.test.ts checks that their
+ * values do not leak.
+ */
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { encode } from '../../../../protocol/core/codec.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
 import type { TaskInfo } from '../../../../protocol/tasks/spec/task-info.ts';
 import { type FakeClock, FakeStorage } from '../../../agent/testing/fakes.ts';
 import type { Operation } from '../../../framework/sdk/scheduler.ts';
-import { machineSecretOf, Seal } from '../../../shared/auth/seal.ts';
-import { WholeWay } from '../../../testing/whole-way.ts';
+import { deriveHostSecret, Seal } from '../../../shared/auth/seal.ts';
+import { EndToEndCluster } from '../../../testing/end-to-end-cluster.ts';
 import type { FakeAgent } from '../../testing/fake-agent.ts';
 import { type RunningMaster, SmallCluster } from '../../testing/small-cluster.ts';
 
 const HOUR_MS = 3_600_000;
 const { secretSets } = limits;
 const secrets = { TOKEN: 'correct horse' };
-const agentsSeal = new Seal(machineSecretOf('secret', 'far'));
+const agentsSeal = new Seal(deriveHostSecret('secret', 'far'));
 
 let cluster: SmallCluster;
 let leader: RunningMaster;
 let agent: FakeAgent;
 let disks: Record<string, FakeStorage>;
-/** Of each launch, in order. */
+/** The secrets of each launch, in order. */
 let ordered: NonNullable<TaskInfo['command']>[];
 
-/** The letter of its name says which disk it has. */
+/** The letter in a master's name selects its disk. */
 function master(name: string, options: Parameters<SmallCluster['master']>[1] = {}): RunningMaster {
   disks[name[0]!] ??= new FakeStorage(cluster.world.clock as unknown as FakeClock);
   const started = cluster.master(name, { storage: disks[name[0]!]!, ...options });
@@ -39,7 +42,7 @@ function replaceLeader(next: () => RunningMaster): void {
   cluster.run(1_000);
 }
 
-const given = () => ordered.map(({ secrets }) => secrets && agentsSeal.open(secrets)?.variables);
+const given = () => ordered.map(({ secrets }) => secrets && agentsSeal.unseal(secrets)?.variables);
 const files = (disk: string) => disks[disk]!.files.size;
 
 beforeEach(() => {
@@ -56,7 +59,7 @@ beforeEach(() => {
 });
 afterEach(() => expect(cluster.crashes).toEqual([]));
 
-test('a leader that dies right after its answer has left them to the next: for tries, elements and retries', () => {
+test('secrets survive a leader that dies right after its reply: for attempts, elements and retries', () => {
   const next = master('b');
   const wish = { secrets, held: true, array: { indices: '1-2' }, retry: { attempts: 2 } };
   const taskId = cluster.submit({ name: 'n', ...wish });
@@ -66,10 +69,10 @@ test('a leader that dies right after its answer has left them to the next: for t
   cluster.ask('task.retry', { taskId, elements: '2' });
   cluster.run(5_000);
   expect(given()).toEqual(Array(6).fill(secrets));
-  expect(cluster.get(taskId).brought).toEqual({ variables: [], files: [], secrets: ['TOKEN'] });
+  expect(cluster.get(taskId).payload).toEqual({ variables: [], files: [], secrets: ['TOKEN'] });
 });
 
-test('a schedule has them after all masters were down, and at one that came later', () => {
+test('a schedule keeps its secrets after all masters were down, also on a master that was added later', () => {
   const add = (more: object) =>
     cluster.ask('cron.add', { schedule: '* * * * *', task: { name: 'n', command: 'x', ...more } });
   add({ secrets });
@@ -83,7 +86,7 @@ test('a schedule has them after all masters were down, and at one that came late
   expect(given()).toEqual([secrets, secrets]);
 });
 
-test('a task waits a while for the only master that has them, and then goes without', () => {
+test('a task waits for the only master that has its secrets, then launches without them', () => {
   const [first, second] = ['1', '2'].map((TOKEN) =>
     cluster.submit({ name: 'n', secrets: { TOKEN }, held: true }),
   );
@@ -98,7 +101,7 @@ test('a task waits a while for the only master that has them, and then goes with
   expect(given()).toEqual([undefined, { TOKEN: '2' }]);
 });
 
-test('a master that does not answer is not waited for long, and gets them later', () => {
+test('an unresponsive master delays a submission only briefly, and gets the secrets later', () => {
   const cutOff = master('b');
   cutOff.transport.setConnected(false);
   const pending = cluster.send('task.submit', encode({ name: 'n', command: 'x', secrets }, 'json'));
@@ -111,7 +114,7 @@ test('a master that does not answer is not waited for long, and gets them later'
   expect(files('b')).toBe(1);
 });
 
-test('a disk that is full refuses the task', () => {
+test('a full disk rejects the task', () => {
   disks.a!.replace = (_name, _content, saved: (failure: object) => void) =>
     void cluster.world.clock.after(1, () => saved({ code: 'DISK_FULL', message: 'no space' }));
   for (const _ of [1, 2])
@@ -121,7 +124,7 @@ test('a disk that is full refuses the task', () => {
   expect(cluster.ask('task.list', {}).tasks).toEqual([]);
 });
 
-test('the same values are kept once for each owner, while a task or a schedule names them', () => {
+test('equal values are stored once per owner, as long as a task or schedule refers to them', () => {
   replaceLeader(() => master('a2', { bounds: { timeMs: HOUR_MS }, retention: { timeMs: 1 } }));
   cluster.ask('user.add', { name: 'ada' });
   const task = { name: 'n', command: 'x', secrets };
@@ -139,7 +142,7 @@ test('the same values are kept once for each owner, while a task or a schedule n
   expect(files('a')).toBe(2);
 });
 
-test('what is full is emptied of those that no task waits for', () => {
+test('a full store evicts the sets that no live task needs', () => {
   Object.assign(limits, { secretSets: 2 });
   onTestFinished(() => void Object.assign(limits, { secretSets }));
   const submit = (TOKEN: string) =>
@@ -150,12 +153,12 @@ test('what is full is emptied of those that no task waits for', () => {
   expect([submit('3').error, files('a')]).toEqual([undefined, 2]);
 });
 
-test('variables that come along and have the value are secrets too, as are those that a task has as such', () => {
+test("payload variables with a secret's value are treated as secrets, like explicit ones", () => {
   const sealedEnv = { TOKEN: 'old', HEADER: `Bearer ${secrets.TOKEN}`, KEY: 'k', LANG: 'C' };
   cluster.submit({ name: 'n', secrets, sealedEnv: { ...sealedEnv, MESOZOO_SECRETS: 'KEY,GONE' } });
   cluster.run(100);
   expect(given()).toEqual([{ ...secrets, HEADER: sealedEnv.HEADER, KEY: 'k' }]);
-  const { variables } = agentsSeal.open(ordered[0]!.sealed!)!;
+  const { variables } = agentsSeal.unseal(ordered[0]!.sealed!)!;
   expect(Object.keys(variables)).toEqual(['LANG', 'MESOZOO_SECRETS']);
 });
 
@@ -164,13 +167,13 @@ test.each([
   [{ secrets: 'hunter2' }, 'BAD_REQUEST'],
   [{ secrets: { TOKEN: 'hunter2' }, env: { TOKEN: 'x' } }, 'BAD_REQUEST'],
   [{ secrets: { TOKEN: 'hunter2'.padEnd(limits.secretsBytes) } }, 'PAYLOAD_TOO_LARGE'],
-])('a refusal repeats no value (%#)', (wish, code) => {
+])('a rejection does not quote secret values (%#)', (wish, code) => {
   const error = cluster.refusal('task.submit', { name: 'n', command: 'x', ...wish });
   expect([error.code, error.message.includes('hunter2'), files('a')]).toEqual([code, false, 0]);
 });
 
-test.each(['secrets_id', 'secrets', 'sealed'])('a framework may not name %s', (field) => {
-  const way = new WholeWay();
+test.each(['secrets_id', 'secrets', 'sealed'])('a framework may not set %s', (field) => {
+  const way = new EndToEndCluster();
   const { agent_id, resources } = way.framework.offers[0]!;
   const command = { value: 'env', [field]: '0'.repeat(32) };
   const task = { name: 'n', task_id: { value: 'n' }, agent_id, resources, command };
@@ -182,8 +185,9 @@ test.each(['secrets_id', 'secrets', 'sealed'])('a framework may not name %s', (f
 });
 
 test('an agent does not start a task whose secrets are lost', () => {
-  const way = new WholeWay();
-  way.cluster.world.meddle = ({ subject }) => (subject === 'mz.secrets.all' ? 'lose' : 'deliver');
+  const way = new EndToEndCluster();
+  way.cluster.world.intercept = ({ subject }) =>
+    subject === 'mz.secrets.all' ? 'lose' : 'deliver';
   const taskId = way.cluster.submit({ name: 'n', secrets, held: true });
   way.failOver();
   way.cluster.ask('task.release', { taskId });

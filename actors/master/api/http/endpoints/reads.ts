@@ -1,12 +1,16 @@
-/** The old endpoints that only show something. Tools call them with any method. */
+/** The read-only legacy (pre-v1) endpoints. Tools call them with any HTTP method. */
 import { Long, type Steps, writeLong } from '../../../../../protocol/mesos/codec/long-messages.ts';
 import type { HttpReply } from '../../../../ports/actor.ts';
-import { jsonAnswer, textAnswer, writtenJsonAnswer } from '../../../../shared/http/answers.ts';
-import { checkTimeout, processRoutes } from '../../../../shared/http/process.ts';
+import { checkTimeout, processRoutes } from '../../../../shared/http/process-routes.ts';
+import {
+  jsonResponse,
+  serializedJsonResponse,
+  textResponse,
+} from '../../../../shared/http/responses.ts';
 import type { Handler, Route, RoutedRequest } from '../../../../shared/http/routes.ts';
-import type { AskedContext, MasterContext } from '../contract.ts';
-import { placeOf } from '../judging.ts';
-import { Slices } from '../slices.ts';
+import { describeOrigin } from '../core/authorization.ts';
+import type { CallerContext, MasterContext } from '../core/context.ts';
+import { ResponseSlicer } from '../core/response-slicer.ts';
 import { flagsView } from '../views/flags.ts';
 import { metricsView } from '../views/metrics.ts';
 import { rolesView } from '../views/roles.ts';
@@ -18,38 +22,41 @@ type Read<Context> = readonly [
   ...parameters: string[],
 ];
 
-/** By path. Other parameters, as those against caches, keep nobody from sharing an answer. */
-export const reads: Readonly<Record<string, Read<AskedContext>>> = {
+/**
+ * Keyed by path. Query parameters that are not listed, such as cache busters, do not prevent
+ * requests from sharing a response.
+ */
+export const reads: Readonly<Record<string, Read<CallerContext>>> = {
   '/state': [state],
   '/state-summary': [stateSummary],
   '/slaves': [slaves, 'slave_id'],
   '/frameworks': [frameworks, 'framework_id'],
   '/tasks': [tasks, 'framework_id', 'task_id', 'order', 'offset', 'limit'],
-  '/roles': [({ term }) => rolesView(term.kernel)],
+  '/roles': [({ leadership }) => rolesView(leadership.kernel)],
 };
 
-/** Only those of the same `sight` share an answer. */
-export function readerOf<Context>(context: Context, slices: Slices, sight = '') {
+/** Only requests with the same `viewKey` share a response. */
+export function createReader<Context>(context: Context, slicer: ResponseSlicer, viewKey = '') {
   return ([view, ...parameters]: Read<Context>, request: RoutedRequest, reply: HttpReply) => {
     const query = Object.fromEntries(parameters.map((name) => [name, request.query.get(name)]));
     function* write() {
       return yield* writeLong(yield* view(context, query));
     }
-    const key = request.route + JSON.stringify(query) + sight;
-    slices.make(key, write(), (json) => reply(writtenJsonAnswer(request, json)), reply);
+    const key = request.route + JSON.stringify(query) + viewKey;
+    slicer.make(key, write(), (json) => reply(serializedJsonResponse(request, json)), reply);
   };
 }
 
-/** What a master answers itself, whether it leads or not. */
-export function ownRoutes(
+/** The routes that every master serves itself, leader or standby. */
+export function createLocalRoutes(
   context: MasterContext,
   isOperator: (owner: string) => boolean,
 ): readonly Route[] {
-  const read = readerOf(context, new Slices(context.ports.clock));
+  const read = createReader(context, new ResponseSlicer(context.ports.clock));
   const global = (path: string, handle: Handler): Route => ({ path, isGlobal: true, handle });
   return [
     ...processRoutes(context.ports.ownProcess).map((route) =>
-      route.path === '/logging/toggle' ? changedByOperators(route, context, isOperator) : route,
+      route.path === '/logging/toggle' ? restrictToOperators(route, context, isOperator) : route,
     ),
     {
       path: '/metrics/snapshot',
@@ -60,32 +67,32 @@ export function ownRoutes(
     },
     {
       path: '/flags',
-      handle: (request, reply) => reply(jsonAnswer(request, { flags: flagsView(context) })),
+      handle: (request, reply) => reply(jsonResponse(request, { flags: flagsView(context) })),
     },
-    global('/whoami', (request, reply) => reply(jsonAnswer(request, { owner: request.owner }))),
-    global('/files/debug', (request, reply) => reply(jsonAnswer(request, {}))),
+    global('/whoami', (request, reply) => reply(jsonResponse(request, { owner: request.owner }))),
+    global('/files/debug', (request, reply) => reply(jsonResponse(request, {}))),
     ...['browse', 'read', 'download'].map((name) => global(`/files/${name}`, noFile)),
   ];
 }
 
-/** Also at a master that does not lead, which knows who is an operator, and keeps no audit. */
-function changedByOperators(
+/** Also works on a standby master, which knows the operators but has no audit log. */
+function restrictToOperators(
   route: Route,
-  { servingTerm }: MasterContext,
+  { servingLeadership }: MasterContext,
   isOperator: (owner: string) => boolean,
 ): Route {
   const handle: Handler = (request, reply) => {
     const { method, owner, query } = request;
     if (method !== 'POST') return route.handle(request, reply);
-    const refused = isOperator(owner) ? undefined : `${owner} is no operator`;
-    const deed = {
-      what: `mesos.POST ${route.path}`,
+    const denied = isOperator(owner) ? undefined : `permission denied: ${owner} is not an operator`;
+    const event = {
+      action: `mesos.POST ${route.path}`,
       target: `level=${query.get('level')}`,
-      refused,
+      denied,
     };
-    servingTerm()?.kernel.audit.note({ name: owner, from: placeOf(request) }, deed);
-    if (refused === undefined) route.handle(request, reply);
-    else reply(textAnswer(403, refused));
+    servingLeadership()?.kernel.audit.record({ name: owner, from: describeOrigin(request) }, event);
+    if (denied === undefined) route.handle(request, reply);
+    else reply(textResponse(403, denied));
   };
   return { ...route, handle };
 }
@@ -96,5 +103,7 @@ function* metrics(context: MasterContext): Steps<Long> {
 
 const noFile: Handler = ({ query }, reply) =>
   reply(
-    query.get('path') ? textAnswer(404, '') : textAnswer(400, "Expecting 'path=value' in query.\n"),
+    query.get('path')
+      ? textResponse(404, '')
+      : textResponse(400, "Expecting 'path=value' in query.\n"),
   );

@@ -1,33 +1,33 @@
-/** `/state`, and the endpoints that show parts of it. */
+/** `/state`, and the endpoints that return parts of it. */
 import { Long, type Steps } from '../../../../../protocol/mesos/codec/long-messages.ts';
 import { MASTER_CAPABILITIES, versionInfo } from '../../../../shared/http/version.ts';
-import { Counter } from '../../../metrics/recent/activity.ts';
-import type { AskedContext } from '../contract.ts';
+import { Counter } from '../../../model/activity.ts';
+import type { CallerContext } from '../core/context.ts';
 import { agentInfoView, agentView, isActive } from '../views/agents.ts';
 import { flagsView } from '../views/flags.ts';
 import { masterInfoView } from '../views/master-info.ts';
-import { type RegisteredAgent, type ShownFramework, Snapshot } from '../views/snapshot.ts';
+import { type FrameworkSnapshot, type RegisteredAgent, Snapshot } from '../views/snapshot.ts';
 import {
-  oldAgent,
-  oldAgentInfo,
-  oldFramework,
-  oldFrameworkSummary,
-  oldFullAgent,
-} from './forms.ts';
+  toLegacyAgent,
+  toLegacyAgentInfo,
+  toLegacyFramework,
+  toLegacyFrameworkSummary,
+  toLegacyFullAgent,
+} from './legacy-format.ts';
 
 export type Query = Readonly<Record<string, string | undefined>>;
 
-export function* state(context: AskedContext): Steps<Long> {
-  const { term, options, startedAtMs, caller } = context;
-  const snapshot = yield* Snapshot.withUsage(term.kernel, caller);
+export function* state(context: CallerContext): Steps<Long> {
+  const { leadership, options, startedAtMs, caller } = context;
+  const snapshot = yield* Snapshot.withUsage(leadership.kernel, caller);
   const { agents, awaited, unreachable, frameworks, completed } = snapshot;
   const { id, pid, port, hostname } = masterInfoView(options);
-  const { maintenance } = term.kernel.operators;
+  const { maintenance } = leadership.kernel.operators;
   const active = agents.filter((agent) => isActive(agent, maintenance.drainOf(agent.id)));
   return new Long({
     ...versionInfo,
     start_time: startedAtMs / 1000,
-    elected_time: term.sinceMs / 1000,
+    elected_time: leadership.sinceMs / 1000,
     id,
     pid,
     hostname,
@@ -38,31 +38,37 @@ export function* state(context: AskedContext): Steps<Long> {
     leader: pid,
     leader_info: { id, pid, port, hostname },
     flags: flagsView(context),
-    slaves: agents.values().map((agent) => oldAgent(viewIn(snapshot, agent))),
-    recovered_slaves: awaited.values().map(agentInfoView).map(oldAgentInfo),
-    frameworks: frameworks.values().map(oldFramework),
-    completed_frameworks: completed.values().map(oldFramework),
+    slaves: agents.values().map((agent) => toLegacyAgent(toAgentView(snapshot, agent))),
+    recovered_slaves: awaited.values().map(agentInfoView).map(toLegacyAgentInfo),
+    frameworks: frameworks.values().map(toLegacyFramework),
+    completed_frameworks: completed.values().map(toLegacyFramework),
     orphan_tasks: [],
     unregistered_frameworks: [],
   });
 }
 
-export function* slaves({ term, caller }: AskedContext, { slave_id }: Query): Steps<Long> {
-  const snapshot = yield* Snapshot.withUsage(term.kernel, caller);
-  const isMeant = ({ id }: { id: string }) => id === (slave_id ?? id);
-  const [agents, awaited] = [snapshot.agents.filter(isMeant), snapshot.awaited.filter(isMeant)];
+export function* slaves({ leadership, caller }: CallerContext, { slave_id }: Query): Steps<Long> {
+  const snapshot = yield* Snapshot.withUsage(leadership.kernel, caller);
+  const isSelected = ({ id }: { id: string }) => id === (slave_id ?? id);
+  const [agents, awaited] = [
+    snapshot.agents.filter(isSelected),
+    snapshot.awaited.filter(isSelected),
+  ];
   return new Long({
-    slaves: agents.values().map((agent) => oldFullAgent(viewIn(snapshot, agent))),
-    recovered_slaves: awaited.values().map(agentInfoView).map(oldAgentInfo),
+    slaves: agents.values().map((agent) => toLegacyFullAgent(toAgentView(snapshot, agent))),
+    recovered_slaves: awaited.values().map(agentInfoView).map(toLegacyAgentInfo),
   });
 }
 
-export function* frameworks({ term, caller }: AskedContext, { framework_id }: Query): Steps<Long> {
-  const snapshot = yield* Snapshot.withUsage(term.kernel, caller);
-  const isMeant = ({ framework: { id } }: ShownFramework) => id === (framework_id ?? id);
+export function* frameworks(
+  { leadership, caller }: CallerContext,
+  { framework_id }: Query,
+): Steps<Long> {
+  const snapshot = yield* Snapshot.withUsage(leadership.kernel, caller);
+  const isSelected = ({ framework: { id } }: FrameworkSnapshot) => id === (framework_id ?? id);
   return new Long({
-    frameworks: snapshot.frameworks.values().filter(isMeant).map(oldFramework),
-    completed_frameworks: snapshot.completed.values().filter(isMeant).map(oldFramework),
+    frameworks: snapshot.frameworks.values().filter(isSelected).map(toLegacyFramework),
+    completed_frameworks: snapshot.completed.values().filter(isSelected).map(toLegacyFramework),
     unregistered_frameworks: [],
   });
 }
@@ -72,7 +78,9 @@ const SUMMED_STATES = [
   ...['TASK_KILLED', 'TASK_FAILED', 'TASK_LOST', 'TASK_ERROR', 'TASK_UNREACHABLE'],
 ];
 
-/** Of each agent its tasks by state and whose they are; or the same of each framework, and where they are. */
+/**
+ * Task counts by state, either per agent (with its frameworks) or per framework (with its agents).
+ */
 class Summaries {
   private readonly byId = new Map<string, { states: Counter; others: Set<string> }>();
 
@@ -90,28 +98,28 @@ class Summaries {
   }
 }
 
-export function* stateSummary({ term, options, caller }: AskedContext): Steps<Long> {
-  const snapshot = yield* Snapshot.withUsage(term.kernel, caller);
-  const [ofAgents, ofFrameworks] = [new Summaries(), new Summaries()];
-  for (const shown of snapshot.frameworks)
-    for (const { launch, state } of shown.allTasks()) {
-      ofAgents.add(launch.agentId, state, shown.framework.id);
-      ofFrameworks.add(shown.framework.id, state, launch.agentId);
+export function* stateSummary({ leadership, options, caller }: CallerContext): Steps<Long> {
+  const snapshot = yield* Snapshot.withUsage(leadership.kernel, caller);
+  const [byAgent, byFramework] = [new Summaries(), new Summaries()];
+  for (const entry of snapshot.frameworks)
+    for (const { launch, state } of entry.allTasks()) {
+      byAgent.add(launch.agentId, state, entry.framework.id);
+      byFramework.add(entry.framework.id, state, launch.agentId);
       yield;
     }
   return new Long({
     hostname: options.hostname,
     slaves: snapshot.agents.values().map((agent) => ({
-      ...oldAgent(viewIn(snapshot, agent)),
-      ...ofAgents.of(agent.id, 'framework_ids'),
+      ...toLegacyAgent(toAgentView(snapshot, agent)),
+      ...byAgent.of(agent.id, 'framework_ids'),
     })),
-    frameworks: snapshot.frameworks.values().map((shown) => ({
-      ...oldFrameworkSummary(shown),
-      ...ofFrameworks.of(shown.framework.id, 'slave_ids'),
+    frameworks: snapshot.frameworks.values().map((entry) => ({
+      ...toLegacyFrameworkSummary(entry),
+      ...byFramework.of(entry.framework.id, 'slave_ids'),
     })),
   });
 }
 
-function viewIn(snapshot: Snapshot, agent: RegisteredAgent) {
+function toAgentView(snapshot: Snapshot, agent: RegisteredAgent) {
   return agentView(snapshot.kernel, agent, snapshot.usageOn(agent.id));
 }

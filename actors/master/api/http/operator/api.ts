@@ -1,41 +1,48 @@
-/** `/api/v1`: the calls of operators. */
+/** `/api/v1`: the Mesos v1 operator API. */
 
 import type { MediaType } from '../../../../../protocol/mesos/codec/codec.ts';
 import { Long, type Steps, writeLong } from '../../../../../protocol/mesos/codec/long-messages.ts';
 import { shapeOf } from '../../../../../protocol/mesos/codec/shapes.ts';
 import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
-import type { HttpAnswer, HttpReply } from '../../../../ports/actor.ts';
+import type { HttpReply, HttpResponse } from '../../../../ports/actor.ts';
 import type { Caller } from '../../../../shared/auth/caller.ts';
-import { demand } from '../../../../shared/auth/caller.ts';
-import { emptyAnswer, statusAnswer, textAnswer } from '../../../../shared/http/answers.ts';
+import { requirePermission } from '../../../../shared/auth/caller.ts';
 import {
-  acceptedType,
   expecting,
   invalidCall,
-  messageAnswer,
+  messageResponse,
+  negotiateMediaType,
   readCall,
 } from '../../../../shared/http/calls.ts';
+import { emptyResponse, statusResponse, textResponse } from '../../../../shared/http/responses.ts';
 import type { RoutedRequest } from '../../../../shared/http/routes.ts';
 import { versionInfo } from '../../../../shared/http/version.ts';
-import type { Audit } from '../../../auth/audit.ts';
-import type { LeaderContext } from '../contract.ts';
-import { audited } from '../judging.ts';
-import { formProblem } from '../scheduler/resource-problems.ts';
-import type { Slices } from '../slices.ts';
+import type { AuditLog } from '../../../auth/audit-log.ts';
+import { runAudited } from '../core/authorization.ts';
+import type { LeaderContext } from '../core/context.ts';
+import type { ResponseSlicer } from '../core/response-slicer.ts';
+import { validateResources } from '../validation/resources.ts';
 import { flagsView } from '../views/flags.ts';
 import { masterInfoView } from '../views/master-info.ts';
 import { metricsView } from '../views/metrics.ts';
+import { getViewKey } from '../views/redaction.ts';
 import { quotaView, roleMessage, rolesView, weightsView } from '../views/roles.ts';
 import {
   agentsView,
+  buildFromSnapshot,
   executorsView,
   frameworksView,
-  ofSnapshot,
   operationsView,
   stateView,
   tasksView,
 } from '../views/state.ts';
-import { sightOf } from '../views/withheld.ts';
+import {
+  deactivateAgent,
+  drainAgent,
+  markAgentGone,
+  reactivateAgent,
+  tearDown,
+} from './decommission.ts';
 import { OperatorEvents } from './events.ts';
 import {
   maintenanceStatus,
@@ -43,13 +50,6 @@ import {
   stopMaintenance,
   updateSchedule,
 } from './maintenance.ts';
-import {
-  deactivateAgent,
-  drainAgent,
-  markAgentGone,
-  reactivateAgent,
-  tearDown,
-} from './members.ts';
 import {
   createVolumes,
   destroyVolumes,
@@ -60,46 +60,49 @@ import {
 } from './reservations.ts';
 import { removeQuota, setQuota, updateQuota, updateWeights } from './roles.ts';
 
-/** It has the field that its type needs. */
+/** A validated call, which has the field that its type requires. */
 type Call = Required<Mesos<'master.Call'>>;
 type Read = Extract<Call['type'], `GET_${string}`>;
-type Reads = {
+type ReadHandlers = {
   readonly [Type in Read]: (
     caller: Caller,
   ) => Mesos<'master.Response'>[Lowercase<Type>] | Steps<Long>;
 };
-type Others = Record<
+type OtherHandlers = Record<
   Exclude<Call['type'], Read | 'SUBSCRIBE'>,
-  (call: Call, principal: string | undefined, caller: Caller) => HttpAnswer
+  (call: Call, principal: string | undefined, caller: Caller) => HttpResponse
 >;
 
-/** Of the others. Whose framework it is decides about TEARDOWN; the rest is for operators. */
-const CHANGE_NOTHING: readonly Call['type'][] = ['UNKNOWN', 'LIST_FILES', 'READ_FILE'];
+/**
+ * Calls other than GET_* that change nothing. TEARDOWN is authorized by the framework's owner; all
+ * remaining calls are for operators only.
+ */
+const READ_ONLY_CALLS: readonly Call['type'][] = ['UNKNOWN', 'LIST_FILES', 'READ_FILE'];
 
 export class OperatorApi {
   readonly events: OperatorEvents;
-  private readonly audit: Audit;
-  private readonly slices: Slices;
-  private readonly reads: Reads;
-  private readonly others: Others;
+  private readonly audit: AuditLog;
+  private readonly slicer: ResponseSlicer;
+  private readonly reads: ReadHandlers;
+  private readonly others: OtherHandlers;
 
-  constructor(context: LeaderContext, slices: Slices) {
-    this.audit = context.term.kernel.audit;
-    this.slices = slices;
-    this.events = new OperatorEvents(context.term.kernel, slices);
-    this.reads = readsOf(context);
-    this.others = othersOf(context);
+  constructor(context: LeaderContext, slicer: ResponseSlicer) {
+    this.audit = context.leadership.kernel.audit;
+    this.slicer = slicer;
+    this.events = new OperatorEvents(context.leadership.kernel, slicer);
+    this.reads = createReadHandlers(context);
+    this.others = createOtherHandlers(context);
   }
 
   handle(request: RoutedRequest, reply: HttpReply, caller: Caller): void {
     const call = readCall('master.Call', request, reply);
     if (call === undefined) return;
-    const problem = problemOf(call);
-    if (problem !== undefined) {
-      reply(invalidCall('master.Call', problem));
+    const error = validateCall(call);
+    if (error !== undefined) {
+      reply(invalidCall('master.Call', error));
       return;
     }
-    const mediaType = acceptedType(request, reply);
+    const mediaType = negotiateMediaType(request, reply);
     if (mediaType === undefined) return;
     const type = call.type!;
     if (type === 'SUBSCRIBE') this.events.subscribe(mediaType, reply, caller);
@@ -108,31 +111,31 @@ export class OperatorApi {
   }
 
   private change(
-    type: keyof Others,
+    type: keyof OtherHandlers,
     call: Call,
     principal: string | undefined,
     caller: Caller,
-  ): HttpAnswer {
-    const carryOut = () => this.others[type](call, principal, caller);
-    if (CHANGE_NOTHING.includes(type)) return carryOut();
+  ): HttpResponse {
+    const execute = () => this.others[type](call, principal, caller);
+    if (READ_ONLY_CALLS.includes(type)) return execute();
     const target = JSON.stringify(call[type.toLowerCase() as keyof Call]) ?? '';
-    const deed = { what: `mesos.${type}`, target, isFrequent: type === 'TEARDOWN' };
-    return audited(this.audit, caller, deed, () => {
-      if (type !== 'TEARDOWN') demand(caller, 'operate');
-      return carryOut();
+    const event = { action: `mesos.${type}`, target, isFrequent: type === 'TEARDOWN' };
+    return runAudited(this.audit, caller, event, () => {
+      if (type !== 'TEARDOWN') requirePermission(caller, 'operate');
+      return execute();
     });
   }
 
   private read(type: Read, mediaType: MediaType, reply: HttpReply, caller: Caller): void {
     const [field, found] = [type.toLowerCase(), this.reads[type](caller)];
-    function* write(steps: Steps<Long>): Steps<HttpAnswer> {
+    function* write(steps: Steps<Long>): Steps<HttpResponse> {
       const message = new Long({ type, [field]: yield* steps });
       const body = yield* writeLong(message, 'master.Response', mediaType);
       return { status: 200, contentType: mediaType, body };
     }
     if (found !== undefined && 'next' in found)
-      this.slices.make(`${type} ${mediaType} ${sightOf(caller)}`, write(found), reply, reply);
-    else reply(messageAnswer('master.Response', { type, [field]: found }, mediaType));
+      this.slicer.make(`${type} ${mediaType} ${getViewKey(caller)}`, write(found), reply, reply);
+    else reply(messageResponse('master.Response', { type, [field]: found }, mediaType));
   }
 }
 
@@ -140,17 +143,17 @@ function isRead(type: Call['type']): type is Read {
   return type.startsWith('GET_');
 }
 
-function problemOf(call: Mesos<'master.Call'>): string | undefined {
+function validateCall(call: Mesos<'master.Call'>): string | undefined {
   const field = call.type?.toLowerCase() ?? 'type';
   if (shapeOf('master.Call').byName.has(field) && !(field in call)) return expecting(field);
   if (field === 'reserve_resources' || field === 'unreserve_resources')
-    return formProblem(call[field]?.resources ?? []);
+    return validateResources(call[field]?.resources ?? []);
   return undefined;
 }
 
-function readsOf(context: LeaderContext): Reads {
-  const { term, ports, options, startedAtMs } = context;
-  const { kernel } = term;
+function createReadHandlers(context: LeaderContext): ReadHandlers {
+  const { leadership, ports, options, startedAtMs } = context;
+  const { kernel } = leadership;
   const pair = <Value>([name, value]: readonly [string, Value]) => ({ name, value });
   return {
     GET_HEALTH: () => ({ healthy: true }),
@@ -160,17 +163,17 @@ function readsOf(context: LeaderContext): Reads {
     GET_MASTER: () => ({
       master_info: masterInfoView(options) as Mesos<'MasterInfo'>,
       start_time: startedAtMs / 1000,
-      elected_time: term.sinceMs / 1000,
+      elected_time: leadership.sinceMs / 1000,
     }),
     *GET_METRICS() {
       return new Long({ metrics: (yield* metricsView(context)).map(pair) });
     },
-    GET_STATE: (caller) => ofSnapshot(kernel, caller, stateView),
-    GET_AGENTS: (caller) => ofSnapshot(kernel, caller, agentsView),
-    GET_FRAMEWORKS: (caller) => ofSnapshot(kernel, caller, frameworksView),
-    GET_EXECUTORS: (caller) => ofSnapshot(kernel, caller, executorsView),
-    GET_OPERATIONS: (caller) => ofSnapshot(kernel, caller, operationsView),
-    GET_TASKS: (caller) => ofSnapshot(kernel, caller, tasksView),
+    GET_STATE: (caller) => buildFromSnapshot(kernel, caller, stateView),
+    GET_AGENTS: (caller) => buildFromSnapshot(kernel, caller, agentsView),
+    GET_FRAMEWORKS: (caller) => buildFromSnapshot(kernel, caller, frameworksView),
+    GET_EXECUTORS: (caller) => buildFromSnapshot(kernel, caller, executorsView),
+    GET_OPERATIONS: (caller) => buildFromSnapshot(kernel, caller, operationsView),
+    GET_TASKS: (caller) => buildFromSnapshot(kernel, caller, tasksView),
     GET_ROLES: () => rolesView(kernel, roleMessage),
     GET_WEIGHTS: () => {
       const weight_infos = weightsView(kernel);
@@ -182,15 +185,15 @@ function readsOf(context: LeaderContext): Reads {
   };
 }
 
-function othersOf({ term: { kernel }, ports }: LeaderContext): Others {
+function createOtherHandlers({ leadership: { kernel }, ports }: LeaderContext): OtherHandlers {
   return {
-    UNKNOWN: () => statusAnswer(501),
-    // A master shows no files, as that of Mesos without a log directory.
-    LIST_FILES: () => textAnswer(404, ''),
-    READ_FILE: () => textAnswer(404, ''),
+    UNKNOWN: () => statusResponse(501),
+    // The master serves no files, like a Mesos master without a log directory.
+    LIST_FILES: () => textResponse(404, ''),
+    READ_FILE: () => textResponse(404, ''),
     SET_LOGGING_LEVEL: ({ set_logging_level: { level, duration } }) => {
       ports.ownProcess?.setVerbosity(level, duration.nanoseconds / 1e6);
-      return emptyAnswer(200);
+      return emptyResponse(200);
     },
     UPDATE_WEIGHTS: (call) => updateWeights(kernel, call.update_weights.weight_infos),
     UPDATE_QUOTA: (call) => updateQuota(kernel, call.update_quota),

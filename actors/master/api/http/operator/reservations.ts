@@ -1,13 +1,16 @@
-/** Reservations and volumes: 202, or 409 where tasks hold what is needed. Each throws BAD_REQUEST with Mesos' text. */
+/**
+ * The reservation and volume calls. They return 202, or 409 if tasks hold the resources, and throw
+ * BAD_REQUEST with Mesos' message.
+ */
 
 import type { AgentId } from '../../../../../protocol/core/ids.ts';
 import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
 import { resourcesText } from '../../../../../protocol/mesos/resource-forms.ts';
 import {
   fromMesos,
+  getReservation,
   mesosResources,
-  reservationOf,
-} from '../../../../../protocol/resources/entries.ts';
+} from '../../../../../protocol/resources/mesos-resources.ts';
 import {
   addResources,
   contains,
@@ -16,25 +19,29 @@ import {
   type Resources,
   subtractResources,
 } from '../../../../../protocol/resources/resources.ts';
-import type { HttpAnswer } from '../../../../ports/actor.ts';
-import { emptyAnswer, textAnswer } from '../../../../shared/http/answers.ts';
-import { keyOf, type Reserving } from '../../../frameworks/calls/reserving.ts';
-import type { Kernel } from '../../../leadership/kernel.ts';
+import type { HttpResponse } from '../../../../ports/actor.ts';
+import { emptyResponse, textResponse } from '../../../../shared/http/responses.ts';
+import type { Kernel } from '../../../kernel/kernel.ts';
+import type { Reserving } from '../../../model/calls.ts';
 import {
   type Conversion,
-  entriesOf,
   isVolume,
-  type Part,
-} from '../../../operators/reservation-keeper.ts';
-import { reservingProblem } from '../scheduler/reserving-problems.ts';
-import { formProblem, useProblem } from '../scheduler/resource-problems.ts';
-import { pidOf } from '../views/agents.ts';
+  type ResourcePart,
+  toMesosEntries,
+} from '../../../operators/reservation-manager.ts';
+import { keyOf } from '../../../scheduling/ledger/by-reservation.ts';
+import { validateReservationOperation } from '../validation/reservations.ts';
+import { validateResources, validateResourceUsage } from '../validation/resources.ts';
+import { formatAgentPid } from '../views/agents.ts';
 import { isRegistered, type RegisteredAgent } from '../views/snapshot.ts';
-import { checked, prefixed, refuse } from './refusals.ts';
+import { parseOrReject, reject, withErrorPrefix } from './errors.ts';
 
 type Entries = readonly Mesos<'Resource'>[];
 
-/** `principal`: of who asks. With `source` what is reserved goes to another reservation. */
+/**
+ * `principal` is the authenticated principal. With `source`, moves resources from one reservation
+ * to another.
+ */
 export function reserve(
   kernel: Kernel,
   call: Mesos<'master.Call.ReserveResources'>,
@@ -44,13 +51,13 @@ export function reserve(
     const to = read(call.resources, 'RESERVE', principal);
     const from = call.source === undefined ? to.map(unreserved) : read(call.source);
     const volume = from.find(isVolume);
-    if (volume) refuse(`A persistent volume ${textOf(volume)} must already be reserved`);
-    const isSame = (part: Part, other?: Part) =>
+    if (volume) reject(`A persistent volume ${formatPart(volume)} must already be reserved`);
+    const isSame = (part: ResourcePart, other?: ResourcePart) =>
       other &&
       contains(part.resources, other.resources) &&
       contains(other.resources, part.resources);
     if (from.length !== to.length || !from.every((part, index) => isSame(part, to[index])))
-      refuse("'source' and 'resources' must be the same but for their reservations");
+      reject("'source' and 'resources' must be the same but for their reservations");
     return { from, to };
   });
 }
@@ -72,7 +79,7 @@ export function createVolumes(
     for (const { reservation } of to) {
       const name = reservation!.volume!.persistence.id;
       if (kernel.volumes.find(id, reservation!.role, name))
-        refuse(`Persistence ID '${name}' is not unique`);
+        reject(`Persistence ID '${name}' is not unique`);
     }
     return { from: to.map(plainDisk), to };
   });
@@ -83,10 +90,10 @@ export function destroyVolumes(kernel: Kernel, call: Mesos<'master.Call.DestroyV
     const from = read(call.volumes, 'DESTROY');
     const keys = from.map(keyOf);
     if (!keys.every((key) => kernel.ledger.reservations.on(id).has(key)))
-      refuse('Persistent volumes not found');
+      reject('Persistent volumes not found');
     for (const { holdings } of attempts.values())
       if (holdings.some(({ books }) => keys.includes(keyOf(books))))
-        refuse('Persistent volumes in use');
+        reject('Persistent volumes in use');
     return { from, to: from.map(plainDisk) };
   });
 }
@@ -94,9 +101,9 @@ export function destroyVolumes(kernel: Kernel, call: Mesos<'master.Call.DestroyV
 export function growVolume(kernel: Kernel, call: Mesos<'master.Call.GrowVolume'>) {
   return convert(kernel, 'GROW_VOLUME', call, () => {
     const [volume, [addition]] = [readVolume(call.volume), read([call.addition])];
-    if (!addition) refuse("The size of 'GrowVolume.addition' field must be greater than zero");
+    if (!addition) reject("The size of 'GrowVolume.addition' field must be greater than zero");
     if (call.addition.name !== 'disk' || keyOf(addition) !== keyOf(plainDisk(volume)))
-      refuse("Incompatible resources in 'GrowVolume.volume' and 'GrowVolume.addition' fields");
+      reject("Incompatible resources in 'GrowVolume.volume' and 'GrowVolume.addition' fields");
     const grown = resized(volume, addResources(volume.resources, addition.resources));
     return { from: [volume, addition], to: [grown] };
   });
@@ -107,9 +114,9 @@ export function shrinkVolume(kernel: Kernel, call: Mesos<'master.Call.ShrinkVolu
     const volume = readVolume(call.volume);
     const left = subtractResources(volume.resources, { ...NOTHING, disk: call.subtract.value });
     const freed = subtractResources(volume.resources, left);
-    if (freed.disk <= 0) refuse("Value of 'ShrinkVolume.subtract' must be greater than zero");
+    if (freed.disk <= 0) reject("Value of 'ShrinkVolume.subtract' must be greater than zero");
     if (left.disk <= 0)
-      refuse(
+      reject(
         "Value of 'ShrinkVolume.subtract' must be smaller than the size of 'ShrinkVolume.volume'",
       );
     return {
@@ -123,54 +130,56 @@ function convert(
   { agents, reservationKeeper }: Kernel,
   type: Mesos<'Offer.Operation.Type'>,
   call: { readonly agent_id?: Mesos<'AgentID'> },
-  conversionOn: (agent: RegisteredAgent) => Conversion,
-): HttpAnswer {
+  buildConversion: (agent: RegisteredAgent) => Conversion,
+): HttpResponse {
   const agent = agents.get(call.agent_id?.value as AgentId);
-  if (!isRegistered(agent)) refuse('No agent found with specified ID');
+  if (!isRegistered(agent)) reject('No agent found with specified ID');
   const isUndone = type === 'UNRESERVE' || type === 'DESTROY';
-  const where = isUndone ? '' : ` on agent ${agent.id} at ${pidOf(agent)} (${agent.info.hostname})`;
-  const shortage = prefixed(`Invalid ${type} operation${where}`, () =>
-    reservationKeeper.convert(agent, conversionOn(agent)),
+  const where = isUndone
+    ? ''
+    : ` on agent ${agent.id} at ${formatAgentPid(agent)} (${agent.info.hostname})`;
+  const shortage = withErrorPrefix(`Invalid ${type} operation${where}`, () =>
+    reservationKeeper.convert(agent, buildConversion(agent)),
   );
-  if (shortage === undefined) return emptyAnswer(202);
+  if (shortage === undefined) return emptyResponse(202);
   const { free, wanted } = shortage;
-  return textAnswer(409, `${resourcesText(free)} does not contain ${resourcesText(wanted)}`);
+  return textResponse(409, `${resourcesText(free)} does not contain ${resourcesText(wanted)}`);
 }
 
-/** With a `type`, by the rules of that operation. */
+/** Validates and converts resources. With `type`, also applies the rules of that operation. */
 function read(
   resources: Entries = [],
   type?: Reserving['type'],
   principal?: string,
-): readonly Part[] {
-  const problem = formProblem(resources) ?? useProblem(resources);
-  if (problem !== undefined) refuse(`Invalid resources: ${problem}`);
-  const entries = checked(mesosResources, resources);
-  const ofRules = type && reservingProblem(type, entries, { principal });
-  if (ofRules !== undefined) refuse(ofRules);
+): readonly ResourcePart[] {
+  const error = validateResources(resources) ?? validateResourceUsage(resources);
+  if (error !== undefined) reject(`Invalid resources: ${error}`);
+  const entries = parseOrReject(mesosResources, resources);
+  const ruleError = type && validateReservationOperation(type, entries, { principal });
+  if (ruleError !== undefined) reject(ruleError);
   return entries
-    .map((entry) => ({ reservation: reservationOf(entry), resources: fromMesos([entry]) }))
+    .map((entry) => ({ reservation: getReservation(entry), resources: fromMesos([entry]) }))
     .filter((part) => !isNothing(part.resources));
 }
 
-/** One that is there already. */
-function readVolume(volume: Mesos<'Resource'>): Part {
+/** Parses a reference to an existing volume. */
+function readVolume(volume: Mesos<'Resource'>): ResourcePart {
   return read([volume], 'DESTROY')[0]!;
 }
 
-function unreserved({ resources }: Part): Part {
+function unreserved({ resources }: ResourcePart): ResourcePart {
   return { reservation: undefined, resources };
 }
 
-function plainDisk({ reservation, resources }: Part): Part {
+function plainDisk({ reservation, resources }: ResourcePart): ResourcePart {
   return { reservation: { ...reservation!, volume: undefined }, resources };
 }
 
-function resized({ reservation }: Part, resources: Resources): Part {
+function resized({ reservation }: ResourcePart, resources: Resources): ResourcePart {
   const volume = { ...reservation!.volume!, sizeMiB: resources.disk };
   return { reservation: { ...reservation!, volume }, resources };
 }
 
-function textOf(part: Part): string {
-  return resourcesText(entriesOf([part]));
+function formatPart(part: ResourcePart): string {
+  return resourcesText(toMesosEntries([part]));
 }

@@ -1,19 +1,22 @@
-/** Weights and quota. Each function throws BAD_REQUEST with Mesos' text, and then nothing has changed. */
+/**
+ * The weight and quota calls. On invalid input they throw BAD_REQUEST with Mesos' message and
+ * change nothing.
+ */
 
 import { roleRequests } from '../../../../../protocol/cluster/role-api.ts';
 import { MesozooError } from '../../../../../protocol/core/errors.ts';
 import { limits } from '../../../../../protocol/core/limits.ts';
 import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
 import { roleNameProblem } from '../../../../../protocol/mesos/name-problems.ts';
-import { add, amountsOf, ofAmounts } from '../../../../../protocol/resources/quantities.ts';
-import type { HttpAnswer } from '../../../../ports/actor.ts';
-import { emptyAnswer, textAnswer } from '../../../../shared/http/answers.ts';
-import type { Kernel } from '../../../leadership/kernel.ts';
+import { add, fromAmounts, toAmounts } from '../../../../../protocol/resources/quantities.ts';
+import type { HttpResponse } from '../../../../ports/actor.ts';
+import { emptyResponse, textResponse } from '../../../../shared/http/responses.ts';
+import type { Kernel } from '../../../kernel/kernel.ts';
+import { setQuotas, setWeights } from '../../../operators/quota-updates.ts';
 import { RoleUsage } from '../../../operators/role-usage.ts';
-import { setQuotas, setWeights } from '../../../operators/shares.ts';
-import { formProblem } from '../scheduler/resource-problems.ts';
-import { type Amounts, hasQuota, inOrder, quotaOf } from '../views/roles.ts';
-import { checked, prefixed, refuse } from './refusals.ts';
+import { validateResources } from '../validation/resources.ts';
+import { type Amounts, getQuota, hasQuota, sortAmounts } from '../views/roles.ts';
+import { parseOrReject, reject, withErrorPrefix } from './errors.ts';
 
 interface Quota {
   readonly role: string;
@@ -27,73 +30,73 @@ const FORCE = "(use 'force' flag to bypass this check)";
 export function updateWeights(
   kernel: Kernel,
   infos: readonly Mesos<'WeightInfo'>[] = [],
-): HttpAnswer {
+): HttpResponse {
   const failed = 'Failed to validate update weights request JSON';
-  const requests = few(infos).map(({ role: named = '', weight }) => {
+  const requests = limitCount(infos).map(({ role: named = '', weight }) => {
     const role = named.trim();
     checkRole(role, `${failed}: Invalid role '${role}'`);
-    return prefixed(`${failed} for role '${role}'`, () => {
-      if (weight <= 0) refuse(`Invalid weight '${weight}': Weights must be positive`);
-      return checked(roleRequests.set, { role, weight });
+    return withErrorPrefix(`${failed} for role '${role}'`, () => {
+      if (weight <= 0) reject(`Invalid weight '${weight}': Weights must be positive`);
+      return parseOrReject(roleRequests.set, { role, weight });
     });
   });
   setWeights(kernel, requests);
-  return emptyAnswer(200);
+  return emptyResponse(200);
 }
 
-export function updateQuota(kernel: Kernel, call: Mesos<'master.Call.UpdateQuota'>): HttpAnswer {
+export function updateQuota(kernel: Kernel, call: Mesos<'master.Call.UpdateQuota'>): HttpResponse {
   const { quota_configs = [], force = false } = call;
-  const quotas = few(quota_configs).map(readConfig);
+  const quotas = limitCount(quota_configs).map(readConfig);
   const usage = new RoleUsage(kernel);
   for (const { role, limit } of force ? [] : quotas) {
-    const consumed = amountsOf(usage.of(role).consumed);
+    const consumed = toAmounts(usage.of(role).consumed);
     if (exceeds(consumed, limit))
-      refuse(
-        `${INVALID}: Role '${role}' is already consuming '${textOf(consumed)}'; this is more than the requested limits '${textOf(limit)}' ${FORCE}`,
+      reject(
+        `${INVALID}: Role '${role}' is already consuming '${formatAmounts(consumed)}'; this is more than the requested limits '${formatAmounts(limit)}' ${FORCE}`,
       );
   }
-  const excess = prefixed(INVALID, () => apply(kernel, quotas, force));
-  if (excess !== undefined) refuse(`${INVALID}: total ${excess} ${FORCE}`);
-  return emptyAnswer(200);
+  const excess = withErrorPrefix(INVALID, () => apply(kernel, quotas, force));
+  if (excess !== undefined) reject(`${INVALID}: total ${excess} ${FORCE}`);
+  return emptyResponse(200);
 }
 
-/** The older form: the guarantee is the limit too. */
-export function setQuota(kernel: Kernel, request: Mesos<'quota.QuotaRequest'>): HttpAnswer {
+/** The deprecated SET_QUOTA call, in which the guarantee is also the limit. */
+export function setQuota(kernel: Kernel, request: Mesos<'quota.QuotaRequest'>): HttpResponse {
   const { role = '', guarantee: entries = [], force = false } = request;
   const failed = 'Failed to validate set quota request';
-  const guarantee = prefixed(failed, () => readGuarantee(role, entries));
+  const guarantee = withErrorPrefix(failed, () => readGuarantee(role, entries));
   if (hasQuota(kernel.roles.find(role)))
-    refuse(`${failed}: Cannot set quota for role '${role}' which already has quota`);
-  if (role.includes('/')) refuse(`Setting quota on nested role '${role}' is not supported yet`);
-  const excess = prefixed(failed, () =>
+    reject(`${failed}: Cannot set quota for role '${role}' which already has quota`);
+  if (role.includes('/')) reject(`Setting quota on nested role '${role}' is not supported yet`);
+  const excess = withErrorPrefix(failed, () =>
     apply(kernel, [{ role, guarantee, limit: guarantee }], force),
   );
-  if (excess === undefined) return emptyAnswer(200);
-  return textAnswer(
+  if (excess === undefined) return emptyResponse(200);
+  return textResponse(
     409,
     `Quota guarantees overcommit the cluster (use 'force' to bypass this check): Total ${excess}`,
   );
 }
 
 export function removeQuota(kernel: Kernel, role: string, failed = 'Failed to remove quota') {
-  if (!hasQuota(kernel.roles.find(role))) refuse(`${failed}: Role '${role}' has no quota set`);
+  if (!hasQuota(kernel.roles.find(role))) reject(`${failed}: Role '${role}' has no quota set`);
   apply(kernel, [{ role, guarantee: {}, limit: {} }], true);
-  return emptyAnswer(200);
+  return emptyResponse(200);
 }
 
 function readConfig({ role, guarantees, limits }: Mesos<'quota.QuotaConfig'>): Quota {
-  if (role.includes('/')) refuse(`Updating quota on nested role '${role}' is not supported yet`);
+  if (role.includes('/')) reject(`Updating quota on nested role '${role}' is not supported yet`);
   const invalidRole = `${INVALID}: Invalid 'QuotaConfig.role'`;
   checkRole(role, invalidRole);
   if (role === '*')
-    refuse(`${invalidRole}: setting quota for the default '*' role is not supported`);
+    reject(`${invalidRole}: setting quota for the default '*' role is not supported`);
   const [guarantee, limit] = [readAmounts('guarantee', guarantees), readAmounts('limit', limits)];
   const text = (amounts: Amounts) =>
-    `{ ${inOrder(amounts)
+    `{ ${sortAmounts(amounts)
       .map((pair) => pair.join(': '))
       .join(', ')} }`;
   if (exceeds(guarantee, limit))
-    refuse(
+    reject(
       `${INVALID}: 'QuotaConfig.guarantees' ${text(guarantee)} is not contained within the 'QuotaConfig.limits' ${text(limit)}`,
     );
   return { role, guarantee, limit };
@@ -104,7 +107,7 @@ function readAmounts(kind: string, scalars: Mesos<'quota.QuotaConfig'>['limits']
   for (const [name, value] of pairs) {
     const which = !Number.isFinite(value) ? 'Infinite' : value < 0 && 'Negative';
     if (which)
-      refuse(
+      reject(
         `${INVALID}: Invalid ${kind} configuration {'${name}': ${value}}: ${which} values not supported`,
       );
   }
@@ -112,72 +115,75 @@ function readAmounts(kind: string, scalars: Mesos<'quota.QuotaConfig'>['limits']
 }
 
 function readGuarantee(role: string, entries: readonly Mesos<'Resource'>[]): Amounts {
-  const problem = formProblem(entries);
-  if (problem !== undefined) refuse(`QuotaInfo with invalid resource: ${problem}`);
+  const error = validateResources(entries);
+  if (error !== undefined) reject(`QuotaInfo with invalid resource: ${error}`);
   checkRole(role, 'QuotaInfo with invalid role');
-  if (role === '*') refuse("QuotaInfo must not specify the default '*' role");
-  if (entries.length === 0) refuse("QuotaInfo with empty 'guarantee'");
+  if (role === '*') reject("QuotaInfo must not specify the default '*' role");
+  if (entries.length === 0) reject("QuotaInfo with empty 'guarantee'");
   const amounts = new Map<string, number>();
   for (const { name, scalar, disk, revocable, reservations, role: owner = '*' } of entries) {
-    if (reservations || owner !== '*') refuse('QuotaInfo must not contain any ReservationInfo');
-    if (disk) refuse('QuotaInfo must not contain DiskInfo');
-    if (revocable) refuse('QuotaInfo must not contain RevocableInfo');
-    if (!scalar) refuse('QuotaInfo must not include non-scalar resources');
-    if (amounts.has(name)) refuse(`QuotaInfo contains duplicate resource name '${name}'`);
+    if (reservations || owner !== '*') reject('QuotaInfo must not contain any ReservationInfo');
+    if (disk) reject('QuotaInfo must not contain DiskInfo');
+    if (revocable) reject('QuotaInfo must not contain RevocableInfo');
+    if (!scalar) reject('QuotaInfo must not include non-scalar resources');
+    if (amounts.has(name)) reject(`QuotaInfo contains duplicate resource name '${name}'`);
     amounts.set(name, scalar.value);
   }
   return Object.fromEntries(amounts);
 }
 
-/** Where the cluster is too small for them: that in Mesos' words. */
+/**
+ * Sets the quotas. If the guarantees overcommit the cluster, returns Mesos' description of the
+ * excess instead.
+ */
 function apply(kernel: Kernel, quotas: readonly Quota[], force: boolean): string | undefined {
-  const bound = (amounts: Amounts) => (Object.keys(amounts).length === 0 ? null : amounts);
+  const toQuota = (amounts: Amounts) => (Object.keys(amounts).length === 0 ? null : amounts);
   const requests = quotas.map(({ role, guarantee, limit }) => {
-    // A role's settings stand in one znode, as text of a bounded length.
-    if (textOf(guarantee).length + textOf(limit).length > 2048)
-      refuse('too many kinds of resources');
-    return checked(roleRequests.set, {
+    // A role's settings are stored in one znode, as text of limited length.
+    if (formatAmounts(guarantee).length + formatAmounts(limit).length > 2048)
+      reject('too many kinds of resources');
+    return parseOrReject(roleRequests.set, {
       role,
       force,
-      guarantee: bound(guarantee),
-      maximum: bound(limit),
+      guarantee: toQuota(guarantee),
+      maximum: toQuota(limit),
     });
   });
   try {
     setQuotas(kernel, requests);
     return undefined;
   } catch (error) {
-    const excess = error instanceof MesozooError && !force && excessOf(kernel, quotas);
+    const excess = error instanceof MesozooError && !force && describeExcess(kernel, quotas);
     if (excess) return excess;
     throw error;
   }
 }
 
-function excessOf({ roles }: Kernel, quotas: readonly Quota[]): string | undefined {
+function describeExcess({ roles }: Kernel, quotas: readonly Quota[]): string | undefined {
   const all = new Map<string, Amounts>();
-  for (const [name, role] of roles.root.children) all.set(name, quotaOf(roles, role).guarantee);
+  for (const [name, role] of roles.root.children) all.set(name, getQuota(roles, role).guarantee);
   for (const { role, guarantee } of quotas) all.set(role, guarantee);
   const sum: Record<string, number> = {};
-  for (const guarantee of all.values()) add(sum, ofAmounts(guarantee));
+  for (const guarantee of all.values()) add(sum, fromAmounts(guarantee));
   if (Object.keys(sum).every((name) => sum[name]! <= (roles.whole[name] ?? 0))) return undefined;
-  const capacity = amountsOf({ ...roles.whole, ports: 0 });
-  return `quota guarantees '${textOf(amountsOf(sum))}' exceed cluster capacity '${textOf(capacity)}'`;
+  const capacity = toAmounts({ ...roles.whole, ports: 0 });
+  return `quota guarantees '${formatAmounts(toAmounts(sum))}' exceed cluster capacity '${formatAmounts(capacity)}'`;
 }
 
 function exceeds(amounts: Amounts, limit: Amounts): boolean {
-  return Object.entries(limit).some(([name, most]) => (amounts[name] ?? 0) > most);
+  return Object.entries(limit).some(([name, max]) => (amounts[name] ?? 0) > max);
 }
 
-function textOf(amounts: Amounts): string {
-  const pairs = inOrder(amounts).map((pair) => pair.join(':'));
+function formatAmounts(amounts: Amounts): string {
+  const pairs = sortAmounts(amounts).map((pair) => pair.join(':'));
   return pairs.join('; ') || '{}';
 }
 
 function checkRole(role: string, prefix: string): void {
-  const problem = roleNameProblem(role);
-  if (problem !== undefined) refuse(`${prefix}: ${problem}`);
+  const error = roleNameProblem(role);
+  if (error !== undefined) reject(`${prefix}: ${error}`);
 }
 
-function few<Item>(items: readonly Item[]): readonly Item[] {
-  return items.length <= limits.roles ? items : refuse(`At most ${limits.roles} roles can be set`);
+function limitCount<Item>(items: readonly Item[]): readonly Item[] {
+  return items.length <= limits.roles ? items : reject(`At most ${limits.roles} roles can be set`);
 }

@@ -1,49 +1,52 @@
 /**
- * Most clients send one acknowledgement at a time, and wait for its answer: each would be a write of its own. So while many
- * are owed they are answered at once, and handed on together. One that is lost with the leader only repeats its update.
+ * Batches status update acknowledgements. Most clients send one at a time and wait for the
+ * response, which would cost one write each. While many are outstanding they are therefore answered
+ * immediately and forwarded together. If one is lost in a failover, its update is merely sent
+ * again.
  */
 import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
 import type { Clock, Timer } from '../../../../ports/actor.ts';
 
 type Acknowledgement = Omit<Mesos<'scheduler.Call.Acknowledge'>, 'agent_id'>;
 
-const MANY = 4;
-const GATHER_MS = 50;
+const BATCHING_THRESHOLD = 4;
+const LINGER_MS = 50;
 
-export class Acknowledgements {
+export class AcknowledgementBatcher {
   private readonly clock: Clock;
-  private readonly take: (acknowledgement: Acknowledgement) => void;
-  /** By task: the uuid that it was told last. */
-  private readonly owed = new Map<string, string>();
-  private readonly gathered: Acknowledgement[] = [];
+  private readonly forward: (acknowledgement: Acknowledgement) => void;
+  /** The uuid of the last update sent, by task id. */
+  private readonly outstanding = new Map<string, string>();
+  private readonly batch: Acknowledgement[] = [];
   private timer: Timer | undefined;
 
-  constructor(clock: Clock, take: (acknowledgement: Acknowledgement) => void) {
+  constructor(clock: Clock, forward: (acknowledgement: Acknowledgement) => void) {
     this.clock = clock;
-    this.take = take;
+    this.forward = forward;
   }
 
-  told({ task_id, uuid }: Mesos<'TaskStatus'>): void {
-    if (uuid !== undefined) this.owed.set(task_id.value, uuid);
+  onUpdateSent({ task_id, uuid }: Mesos<'TaskStatus'>): void {
+    if (uuid !== undefined) this.outstanding.set(task_id.value, uuid);
   }
 
   receive(acknowledgement: Acknowledgement): void {
     const { task_id, uuid } = acknowledgement;
-    if (this.owed.get(task_id.value) !== uuid) {
-      // A repeat, or of the subscription before.
-      this.take(acknowledgement);
+    if (this.outstanding.get(task_id.value) !== uuid) {
+      // A duplicate, or an acknowledgement from the previous subscription.
+      this.forward(acknowledgement);
       return;
     }
-    this.owed.delete(task_id.value);
-    this.gathered.push({ task_id, uuid });
-    if (this.owed.size >= MANY) this.timer ??= this.clock.after(GATHER_MS, () => this.handOn());
-    else if (this.owed.size === 0 || this.timer === undefined) this.handOn();
+    this.outstanding.delete(task_id.value);
+    this.batch.push({ task_id, uuid });
+    if (this.outstanding.size >= BATCHING_THRESHOLD)
+      this.timer ??= this.clock.after(LINGER_MS, () => this.flush());
+    else if (this.outstanding.size === 0 || this.timer === undefined) this.flush();
   }
 
-  /** Call before whatever must not overtake them. */
-  handOn(): void {
+  /** Forwards the batch. Call this before any call that must not overtake the acknowledgements. */
+  flush(): void {
     this.timer?.cancel();
     this.timer = undefined;
-    for (const acknowledgement of this.gathered.splice(0)) this.take(acknowledgement);
+    for (const acknowledgement of this.batch.splice(0)) this.forward(acknowledgement);
   }
 }

@@ -1,23 +1,26 @@
-/** Calls of Mesos' scheduler API: what each must have, and what it is to the kernel. */
+/** Validates the calls of the Mesos scheduler API and translates them into kernel calls. */
 
-import { roleNamed } from '../../../../../protocol/cluster/role-names.ts';
 import { MesozooError } from '../../../../../protocol/core/errors.ts';
 import { limits } from '../../../../../protocol/core/limits.ts';
 import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
+import { normalizeRole } from '../../../../../protocol/resources/role-names.ts';
 import { expecting } from '../../../../shared/http/calls.ts';
-import type { ChangingCall } from '../../../frameworks/calls/calls.ts';
-import type { Framework } from '../../../frameworks/framework.ts';
-import type { Kernel } from '../../../leadership/kernel.ts';
-import { otherPrincipal, readUpdate } from './description.ts';
+import type { Kernel } from '../../../kernel/kernel.ts';
+import type { ChangingCall } from '../../../model/calls.ts';
+import type { Framework } from '../../../model/framework.ts';
+import { formatPrincipalMismatch, readUpdate } from './framework-info.ts';
 import { translateAccept } from './operations.ts';
 
 type Call = Mesos<'scheduler.Call'>;
 
 const WITHOUT_PAYLOAD: readonly Call['type'][] = ['UNKNOWN', 'TEARDOWN', 'REVIVE', 'SUPPRESS'];
-const NAMED_MAX = 10_000;
+const ENTRIES_MAX = 10_000;
 
-/** In Mesos' words. `principal`: whose password came with it. */
-export function callProblem(call: Call, principal: string | undefined): string | undefined {
+/**
+ * Returns Mesos' error message, or undefined if the call is valid. `principal` is the authenticated
+ * principal.
+ */
+export function validateCall(call: Call, principal: string | undefined): string | undefined {
   const { type, framework_id } = call;
   if (type === undefined) return expecting('type');
   if (type !== 'SUBSCRIBE' && framework_id === undefined) return expecting('framework_id');
@@ -30,7 +33,7 @@ export function callProblem(call: Call, principal: string | undefined): string |
       if ((id?.value ?? '') !== (framework_id?.value ?? ''))
         return `'framework_id' differs from '${payload}.framework_info.id'`;
       const isOther = principal !== undefined && claimed !== principal;
-      return isOther ? otherPrincipal(principal, claimed!) : undefined;
+      return isOther ? formatPrincipalMismatch(principal, claimed!) : undefined;
     }
     case 'acknowledge':
     case 'acknowledge_operation_status': {
@@ -43,13 +46,16 @@ export function callProblem(call: Call, principal: string | undefined): string |
   }
 }
 
-/** With one of the versions of RFC 4122. */
+/** Requires one of the versions of RFC 4122. */
 function isUuid(base64: string): boolean {
   const bytes = Buffer.from(base64, 'base64');
   return bytes.length === 16 && bytes[6]! >= 0x10 && bytes[6]! < 0x60;
 }
 
-/** Of one without a problem, but for SUBSCRIBE and ACKNOWLEDGE. Undefined: it changes nothing. Throws BAD_REQUEST, PAYLOAD_TOO_LARGE. */
+/**
+ * Translates a validated call other than SUBSCRIBE and ACKNOWLEDGE. Returns undefined if it has no
+ * effect. Throws BAD_REQUEST or PAYLOAD_TOO_LARGE.
+ */
 export function translateCall(
   kernel: Kernel,
   framework: Framework,
@@ -77,13 +83,13 @@ export function translateCall(
     case 'REVIVE':
     case 'SUPPRESS': {
       const roles = [...((type === 'REVIVE' ? call.revive : call.suppress)?.roles ?? [])];
-      const own = framework.roles;
+      const frameworkRoles = framework.roles;
       // Mesos drops the whole call.
-      if (roles.some((role) => !own.includes(roleNamed(role)))) return undefined;
+      if (roles.some((role) => !frameworkRoles.includes(normalizeRole(role)))) return undefined;
       return type === 'REVIVE' ? { type, revive: { roles } } : { type, suppress: { roles } };
     }
     case 'KILL':
-      return { type, kill: withPossibleGrace(call.kill!) };
+      return { type, kill: clampGracePeriod(call.kill!) };
     case 'SHUTDOWN':
       return { type, shutdown: call.shutdown! };
     case 'MESSAGE':
@@ -96,36 +102,42 @@ export function translateCall(
     case 'ACKNOWLEDGE_OPERATION_STATUS':
       return { type, acknowledge_operation_status: call.acknowledge_operation_status! };
     case 'RECONCILE':
-      return { type, reconcile: { tasks: listOf(call.reconcile!.tasks, framework.launches.size) } };
+      return {
+        type,
+        reconcile: { tasks: limitList(call.reconcile!.tasks, framework.launches.size) },
+      };
     case 'RECONCILE_OPERATIONS':
       return {
         type,
-        reconcile_operations: { operations: listOf(call.reconcile_operations!.operations) },
+        reconcile_operations: { operations: limitList(call.reconcile_operations!.operations) },
       };
     case 'REQUEST':
-      // Mesos' requests are hints, which no allocator takes.
+      // In Mesos REQUEST is a hint that the built-in allocator ignores.
       return { type, request: { requests: [], withdraw: [] } };
     default:
       return undefined;
   }
 }
 
-/** All are answered in one turn. `known`: so many more are no more than an empty list would ask for. */
-function listOf<Item>(items: readonly Item[] = [], known = 0): Item[] {
-  if (items.length <= NAMED_MAX + known) return [...items];
+/**
+ * Limits a list, because all items are answered in one turn. `known` more are allowed, since an
+ * empty list would return that many anyway.
+ */
+function limitList<Item>(items: readonly Item[] = [], known = 0): Item[] {
+  if (items.length <= ENTRIES_MAX + known) return [...items];
   throw new MesozooError(
     'PAYLOAD_TOO_LARGE',
-    `The call names too many: send ${NAMED_MAX} at a time`,
+    `The call has too many entries: send at most ${ENTRIES_MAX} at a time`,
   );
 }
 
-function inverseAnswer(given: Mesos<'scheduler.Call.AcceptInverseOffers'>) {
-  return { ...given, inverse_offer_ids: listOf(given.inverse_offer_ids) };
+function inverseAnswer(input: Mesos<'scheduler.Call.AcceptInverseOffers'>) {
+  return { ...input, inverse_offer_ids: limitList(input.inverse_offer_ids) };
 }
 
-function withPossibleGrace(kill: Mesos<'scheduler.Call.Kill'>) {
-  const wanted = kill.kill_policy?.grace_period?.nanoseconds;
-  if (wanted === undefined) return kill;
-  const nanoseconds = Math.max(0, wanted);
+function clampGracePeriod(kill: Mesos<'scheduler.Call.Kill'>) {
+  const requested = kill.kill_policy?.grace_period?.nanoseconds;
+  if (requested === undefined) return kill;
+  const nanoseconds = Math.max(0, requested);
   return { ...kill, kill_policy: { grace_period: { nanoseconds } } };
 }

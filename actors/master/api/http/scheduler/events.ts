@@ -1,4 +1,6 @@
-/** Events of the kernel as a framework of Mesos expects them, by its capabilities. */
+/**
+ * Translates kernel events into Mesos scheduler events, according to the framework's capabilities.
+ */
 
 import { limits } from '../../../../../protocol/core/limits.ts';
 import type {
@@ -13,18 +15,18 @@ import {
   resourcesText,
 } from '../../../../../protocol/mesos/resource-forms.ts';
 import { statusInForm } from '../../../../../protocol/mesos/status-form.ts';
-import { partsOf, toMesos } from '../../../../../protocol/resources/entries.ts';
-import type { Cause, NamedAgent, OfferProblem } from '../../../frameworks/causes.ts';
-import type { Framework } from '../../../frameworks/framework.ts';
-import { understands } from '../../../launches/statuses.ts';
-import type { LeaderContext } from '../contract.ts';
+import { splitByReservation, toMesos } from '../../../../../protocol/resources/mesos-resources.ts';
+import { understands } from '../../../launches/status-sender.ts';
+import type { Cause, NamedAgent, OfferProblem } from '../../../model/causes.ts';
+import type { Framework } from '../../../model/framework.ts';
+import type { LeaderContext } from '../core/context.ts';
 import { masterInfoView } from '../views/master-info.ts';
-import { agentUrl, offerFor, resourcesFor } from '../views/offer.ts';
+import { agentUrl, formatOffer, formatResources } from '../views/offer.ts';
 
 export const HEARTBEAT_SECONDS = 15;
 
 export function translateEvent(
-  { options, term }: LeaderContext,
+  { options, leadership }: LeaderContext,
   framework: Framework,
   event: FrameworkEvent,
   cause: Cause | undefined,
@@ -39,13 +41,15 @@ export function translateEvent(
       return { type: event.type, subscribed };
     }
     case 'OFFERS': {
-      const offers = event.offers.offers.map((offer) => offerFor(term.kernel, offer, framework));
+      const offers = event.offers.offers.map((offer) =>
+        formatOffer(leadership.kernel, offer, framework),
+      );
       return { type: event.type, offers: { offers } };
     }
     case 'INVERSE_OFFERS': {
       const inverse_offers = event.inverse_offers.inverse_offers.map((offer) => ({
         ...offer,
-        url: agentUrl(term.kernel, offer),
+        url: agentUrl(leadership.kernel, offer),
       }));
       return { type: event.type, inverse_offers: { inverse_offers } };
     }
@@ -72,41 +76,42 @@ const unknownTasks = {
 
 function taskStatus(
   framework: Framework,
-  ours: TaskStatus,
+  internal: TaskStatus,
   cause: Cause | undefined,
 ): Mesos<'TaskStatus'> {
   const isPartitionAware = framework.hasCapability('PARTITION_AWARE');
   const inForm = (status: TaskStatus) =>
     statusInForm(status, isPartitionAware) as Mesos<'TaskStatus'>;
-  if (cause === undefined) return inForm(ours);
+  if (cause === undefined) return inForm(internal);
   if (cause.kind === 'unknown') {
     const [state, text] = unknownTasks[cause.agent];
     return {
-      ...inForm(ours),
+      ...inForm(internal),
       ...(isPartitionAware && { state }),
       message: `Reconciliation: ${text}`,
     };
   }
   if (cause.kind === 'latest') {
-    // The answer does not overtake the updates that wait.
-    const latest = cause.unacknowledged ?? ours.state;
+    // A reconciliation reply must not overtake unacknowledged updates.
+    const latest = cause.unacknowledged ?? internal.state;
     const state = understands(framework, latest) ? latest : 'TASK_RUNNING';
-    const launch = framework.launches.get(ours.task_id.value);
-    const executor_id = launch?.membership && ours.executor_id;
-    // A custom executor checks its tasks itself.
+    const launch = framework.launches.get(internal.task_id.value);
+    const executor_id = launch?.membership && internal.executor_id;
+    // A custom executor runs its tasks' checks itself.
     const { healthy, check_status } = launch?.history?.at(-1) ?? {};
     return {
-      ...inForm({ healthy, check_status, ...ours, state }),
+      ...inForm({ healthy, check_status, ...internal, state }),
       executor_id,
       message: 'Reconciliation: Latest task state',
     };
   }
-  const text = refusalText(cause, ours.reason === 'REASON_TASK_GROUP_INVALID') ?? ours.message;
-  return { ...inForm(ours), message: text?.slice(0, limits.mesosExcerptLength) };
+  const text =
+    refusalText(cause, internal.reason === 'REASON_TASK_GROUP_INVALID') ?? internal.message;
+  return { ...inForm(internal), message: text?.slice(0, limits.mesosExcerptLength) };
 }
 
 function refusalText(cause: Cause, isGroup: boolean): string | undefined {
-  if (isOfOffers(cause)) return `Task launched with invalid offers: ${offersText(cause)}`;
+  if (isOfferError(cause)) return `Task launched with invalid offers: ${offersText(cause)}`;
   const which = isGroup && 'taskId' in cause ? `Task '${cause.taskId}' is invalid: ` : '';
   switch (cause.kind) {
     case 'taskTwice':
@@ -116,9 +121,9 @@ function refusalText(cause: Cause, isGroup: boolean): string | undefined {
     case 'executorDiffers':
       return 'ExecutorInfo is not compatible with existing ExecutorInfo with same ExecutorID.';
     case 'tooMuch': {
-      const { wanted, offered } = amountsText(cause);
+      const { wanted: requested, offered } = amountsText(cause);
       const who = isGroup ? 'task group and its executor are' : 'task and its executor is';
-      return `Total resources ${wanted} required by ${who} more than available ${offered}`;
+      return `Total resources ${requested} required by ${who} more than available ${offered}`;
     }
     default:
       return undefined;
@@ -134,21 +139,21 @@ const unknownOperations: Record<NamedAgent, string> = {
 
 function operationStatus(
   framework: Framework,
-  ours: OperationStatus,
+  internal: OperationStatus,
   cause: Cause | undefined,
 ): Mesos<'OperationStatus'> {
-  const { converted_resources: made, role } = ours;
+  const { converted_resources: converted, role } = internal;
   const isGone = cause?.kind === 'unknown' && cause.agent === 'gone';
   return {
-    ...ours,
-    state: isGone ? 'OPERATION_GONE_BY_OPERATOR' : ours.state,
-    message: (cause && operationText(cause)) ?? ours.message,
-    converted_resources: made && resourcesFor(made, role!, framework),
+    ...internal,
+    state: isGone ? 'OPERATION_GONE_BY_OPERATOR' : internal.state,
+    message: (cause && operationText(cause)) ?? internal.message,
+    converted_resources: converted && formatResources(converted, role!, framework),
   };
 }
 
 function operationText(cause: Cause): string | undefined {
-  if (isOfOffers(cause)) return `Operation attempted with invalid offers: ${offersText(cause)}`;
+  if (isOfferError(cause)) return `Operation attempted with invalid offers: ${offersText(cause)}`;
   switch (cause.kind) {
     case 'unknown':
       return `Reconciliation: ${unknownOperations[cause.agent]}`;
@@ -159,36 +164,36 @@ function operationText(cause: Cause): string | undefined {
     case 'wrongRole':
       return `A reserve operation was attempted for a resource with role '${cause.named}', but the resource was allocated to role '${mesosRole(cause.expected)}'`;
     case 'tooMuch': {
-      const { wanted, offered } = amountsText(cause);
-      return `${offered} does not contain ${wanted}`.slice(0, limits.mesosExcerptLength);
+      const { wanted: requested, offered } = amountsText(cause);
+      return `${offered} does not contain ${requested}`.slice(0, limits.mesosExcerptLength);
     }
     default:
       return undefined;
   }
 }
 
-function isOfOffers(cause: Cause): cause is OfferProblem {
+function isOfferError(cause: Cause): cause is OfferProblem {
   return cause.kind === 'noOffers' || 'offerId' in cause;
 }
 
-function offersText(problem: OfferProblem): string {
-  switch (problem.kind) {
+function offersText(error: OfferProblem): string {
+  switch (error.kind) {
     case 'noOffers':
       return 'No offers specified';
     case 'offerTwice':
-      return `Duplicate offer ${problem.offerId} in offer list`;
+      return `Duplicate offer ${error.offerId} in offer list`;
     case 'offerVoid':
-      return `Offer ${problem.offerId.slice(0, 255)} is no longer valid`;
+      return `Offer ${error.offerId.slice(0, 255)} is no longer valid`;
     case 'twoAgents':
-      return `Aggregated offers must belong to one single agent. Offer ${problem.offerId} uses agent ${problem.its} and agent ${problem.first}`;
+      return `Aggregated offers must belong to one single agent. Offer ${error.offerId} uses agent ${error.its} and agent ${error.first}`;
     case 'twoRoles':
-      // The quotes are Mesos'.
-      return `Aggregated offers must be allocated to the same role. Offer ${problem.offerId} uses role '${mesosRole(problem.its)} but another is using role '${mesosRole(problem.first)}`;
+      // The unbalanced quotes are copied from Mesos.
+      return `Aggregated offers must be allocated to the same role. Offer ${error.offerId} uses role '${mesosRole(error.its)} but another is using role '${mesosRole(error.first)}`;
   }
 }
 
-function amountsText({ wanted, offered, role }: Extract<Cause, { kind: 'tooMuch' }>) {
-  const { common, reserved } = partsOf(wanted);
+function amountsText({ wanted: requested, offered, role }: Extract<Cause, { kind: 'tooMuch' }>) {
+  const { common, reserved } = splitByReservation(requested);
   const parts = [...reserved.values()].flatMap((one) => toMesos(one.resources, one.reservation));
   return {
     wanted: resourcesText([...toMesos(common), ...parts], role),

@@ -1,24 +1,30 @@
-/** The operations of an ACCEPT as the kernel takes them. One that Mesos refuses by its form is marked so, and the others go on. */
+/**
+ * Translates the operations of an ACCEPT for the kernel. An operation that Mesos would reject is
+ * marked MALFORMED, and the others proceed.
+ */
 import { MesozooError } from '../../../../../protocol/core/errors.ts';
 import { limits } from '../../../../../protocol/core/limits.ts';
-import { problemOf } from '../../../../../protocol/core/problem.ts';
+import { toValidationError } from '../../../../../protocol/core/validation.ts';
 import { type Operation, operation } from '../../../../../protocol/frameworks/operation-api.ts';
 import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
-import type { Acceptance, Malformed } from '../../../frameworks/calls/accepting.ts';
-import { entriesOf, type Reserving } from '../../../frameworks/calls/reserving.ts';
-import type { Framework } from '../../../frameworks/framework.ts';
-import type { Kernel } from '../../../leadership/kernel.ts';
-import { reservingProblem } from './reserving-problems.ts';
-import { formProblem, useProblem } from './resource-problems.ts';
-import { groupProblem, type Launcher, launchProblem } from './task-problems.ts';
+import { entriesOf } from '../../../frameworks/calls/reserve.ts';
+import type { Kernel } from '../../../kernel/kernel.ts';
+import type { Acceptance, Malformed, Reserving } from '../../../model/calls.ts';
+import type { Framework } from '../../../model/framework.ts';
+import { validateReservationOperation } from '../validation/reservations.ts';
+import { validateResources, validateResourceUsage } from '../validation/resources.ts';
+import { type Launcher, validateLaunch, validateTaskGroup } from '../validation/tasks.ts';
 
-type Given = Mesos<'Offer.Operation'>;
+type MesosOperation = Mesos<'Offer.Operation'>;
 type Task = Mesos<'TaskInfo'>;
 
-/** Operations and tasks of one call: it is carried out in one turn. */
-const THINGS_MAX = limits.attemptsPerAgent;
-/** Of those, operations that launch nothing: each costs as much as the agent has reservations. */
-const OTHERS_MAX = 128;
+/** Operations and tasks of one call, which is executed in one turn. */
+const ITEMS_MAX = limits.attemptsPerAgent;
+/**
+ * The share of them that may be reservation and volume operations, whose cost grows with the
+ * agent's reservations.
+ */
+const RESERVATION_OPERATIONS_MAX = 128;
 
 /** Throws PAYLOAD_TOO_LARGE. */
 export function translateAccept(
@@ -30,72 +36,77 @@ export function translateAccept(
     (one) => one.reserve ?? one.unreserve ?? one.create ?? one.destroy,
   );
   if (
-    others.length > OTHERS_MAX ||
-    operations.reduce((sum, one) => sum + (tasksIn(one).length || 1), 0) > THINGS_MAX
+    others.length > RESERVATION_OPERATIONS_MAX ||
+    operations.reduce((sum, one) => sum + (listTasks(one).length || 1), 0) > ITEMS_MAX
   )
     throw new MesozooError(
       'PAYLOAD_TOO_LARGE',
-      `An ACCEPT has ${THINGS_MAX} tasks and operations at most, ${OTHERS_MAX} of them on reservations and volumes: use the next offer for the others`,
+      `An ACCEPT has ${ITEMS_MAX} tasks and operations at most, ${RESERVATION_OPERATIONS_MAX} of them on reservations and volumes: use the next offer for the others`,
     );
   const role = offers.get(framework, offer_ids[0]?.value ?? '')?.role;
   const launcher = { frameworkId: framework.id, principal: framework.info.principal, role };
-  const ours = operations.flatMap((one) => translate(one, launcher));
-  return { offer_ids, operations: ours, filters, dropsMisfits: true };
+  const internal = operations.flatMap((one) => translate(one, launcher));
+  return { offer_ids, operations: internal, filters, dropsMisfits: true };
 }
 
-function tasksIn({ type, launch, launch_group }: Given): readonly Task[] {
+function listTasks({ type, launch, launch_group }: MesosOperation): readonly Task[] {
   if (type === 'LAUNCH') return launch?.task_infos ?? [];
   return (type === 'LAUNCH_GROUP' && launch_group?.task_group.tasks) || [];
 }
 
-function translate(given: Given, launcher: Launcher): readonly (Operation | Malformed)[] {
-  const { type, id } = given;
-  if (type !== 'LAUNCH' && type !== 'LAUNCH_GROUP') return [translateOther(given, launcher)];
-  const tasks = tasksIn(given).map(withTypeOfHealthCheck);
+function translate(input: MesosOperation, launcher: Launcher): readonly (Operation | Malformed)[] {
+  const { type, id } = input;
+  if (type !== 'LAUNCH' && type !== 'LAUNCH_GROUP') return [translateOther(input, launcher)];
+  const tasks = listTasks(input).map(withTypeOfHealthCheck);
   if (tasks.length === 0) return [];
-  const executor = type === 'LAUNCH_GROUP' ? given.launch_group!.executor : undefined;
-  const holders = [executor, ...tasks.flatMap((task) => [task, task.executor])];
-  const problem =
-    formProblem(holders.flatMap((holder) => holder?.resources ?? [])) ??
+  const executor = type === 'LAUNCH_GROUP' ? input.launch_group!.executor : undefined;
+  const resourceOwners = [executor, ...tasks.flatMap((task) => [task, task.executor])];
+  const error =
+    validateResources(resourceOwners.flatMap((holder) => holder?.resources ?? [])) ??
     (id && `The \`id\` field cannot be set on ${type} operations`) ??
-    (executor && groupProblem(tasks, executor, launcher));
-  if (problem !== undefined) return [{ ...malformed(problem, tasks), isGroup: type !== 'LAUNCH' }];
+    (executor && validateTaskGroup(tasks, executor, launcher));
+  if (error !== undefined) return [{ ...malformed(error, tasks), isGroup: type !== 'LAUNCH' }];
   if (type === 'LAUNCH_GROUP') {
     const task_group = { tasks: tasks.map(({ executor: _, ...task }) => task) };
     return [{ type, launch_group: { executor, task_group } }];
   }
   return tasks.map((task) => {
-    const its = launchProblem(task, launcher);
-    return its === undefined ? { type, launch: { task_infos: [task] } } : malformed(its, [task]);
+    const taskError = validateLaunch(task, launcher);
+    return taskError === undefined
+      ? { type, launch: { task_infos: [task] } }
+      : malformed(taskError, [task]);
   });
 }
 
-function translateOther(given: Given, launcher: Launcher): Operation | Malformed {
-  const { type = 'UNKNOWN', id, reserve, unreserve, create, destroy } = given;
-  const refused = (problem: string) => ({ ...malformed(problem, []), id });
-  if (type === 'UNKNOWN') return refused('Unknown operation');
+function translateOther(input: MesosOperation, launcher: Launcher): Operation | Malformed {
+  const { type = 'UNKNOWN', id, reserve, unreserve, create, destroy } = input;
+  const reject = (error: string) => ({ ...malformed(error, []), id });
+  if (type === 'UNKNOWN') return reject('Unknown operation');
   if (!['RESERVE', 'UNRESERVE', 'CREATE', 'DESTROY'].includes(type))
-    return refused(`${type} is not supported: an agent has one disk, and a volume keeps its size`);
-  if (reserve?.source) return refused('Reservation updates are not supported: unreserve first');
+    return reject(`${type} is not supported: an agent has one disk, and a volume keeps its size`);
+  if (reserve?.source) return reject('Reservation updates are not supported: unreserve first');
   const entries = (reserve ?? unreserve)?.resources ?? (create ?? destroy)?.volumes ?? [];
-  const problem = formProblem(entries);
-  if (problem !== undefined)
-    return refused(`Operation attempted with invalid resources: ${problem}`);
-  const ofUse = useProblem(entries);
-  if (ofUse !== undefined) return refused(`Invalid resources: ${ofUse}`);
-  const parsed = operation.safeParse(given);
-  if (!parsed.success) return refused(problemOf(parsed.error, given).message);
-  const ours = parsed.data as Reserving;
-  const ofRules = reservingProblem(ours.type, entriesOf(ours).entries, launcher);
-  return ofRules === undefined ? ours : refused(ofRules);
+  const error = validateResources(entries);
+  if (error !== undefined) return reject(`Operation attempted with invalid resources: ${error}`);
+  const usageError = validateResourceUsage(entries);
+  if (usageError !== undefined) return reject(`Invalid resources: ${usageError}`);
+  const parsed = operation.safeParse(input);
+  if (!parsed.success) return reject(toValidationError(parsed.error, input).message);
+  const internal = parsed.data as Reserving;
+  const ruleError = validateReservationOperation(
+    internal.type,
+    entriesOf(internal).entries,
+    launcher,
+  );
+  return ruleError === undefined ? internal : reject(ruleError);
 }
 
-/** The message may quote the call, and is told once for each task. */
-function malformed(problem: string, tasks: readonly Task[]): Malformed {
-  return { type: 'MALFORMED', message: problem.slice(0, limits.mesosExcerptLength), tasks };
+/** Truncates the message, which may quote the call and is sent once per task. */
+function malformed(error: string, tasks: readonly Task[]): Malformed {
+  return { type: 'MALFORMED', message: error.slice(0, limits.mesosExcerptLength), tasks };
 }
 
-/** Frameworks of before Mesos 1.1 name none. */
+/** Frameworks for Mesos before 1.1 omit the type. */
 function withTypeOfHealthCheck(task: Task): Task {
   const { health_check: check } = task;
   if (check === undefined || check.type !== undefined || !check.command === !check.http)

@@ -1,47 +1,56 @@
-/** One subscription over HTTP: its events leave when everything before them is decided, and it lasts as long as its connection. */
+/**
+ * One scheduler subscription over HTTP. It lasts as long as its connection. Events are sent once
+ * all earlier writes are committed.
+ */
 
 import { limits } from '../../../../../protocol/core/limits.ts';
 import type { FrameworkEvent } from '../../../../../protocol/frameworks/framework-api.ts';
 import type { MediaType } from '../../../../../protocol/mesos/codec/codec.ts';
 import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
 import type { HttpReply } from '../../../../ports/actor.ts';
-import { openRecords, type RecordStream } from '../../../../shared/http/records.ts';
-import type { Cause } from '../../../frameworks/causes.ts';
-import type { EventStream } from '../../../frameworks/event-stream.ts';
-import type { Framework } from '../../../frameworks/framework.ts';
-import type { Kernel } from '../../../leadership/kernel.ts';
-import type { LeaderContext } from '../contract.ts';
-import { Acknowledgements } from './acknowledgements.ts';
+import { openRecords, type RecordStream } from '../../../../shared/http/record-stream.ts';
+import type { Kernel } from '../../../kernel/kernel.ts';
+import type { Cause } from '../../../model/causes.ts';
+import type { EventStream } from '../../../model/event-stream.ts';
+import type { Framework } from '../../../model/framework.ts';
+import type { LeaderContext } from '../core/context.ts';
+import { AcknowledgementBatcher } from './acknowledgements.ts';
 import { HEARTBEAT_SECONDS, translateEvent } from './events.ts';
 
-/** Several clients read an event only when the next one begins: so soon after any other one comes a heartbeat. */
+/**
+ * Several client libraries deliver an event only when the next one begins, so a heartbeat follows
+ * every event within this time.
+ */
 const FOLLOW_UP_MS = 200;
-/** A reconciliation tells of all tasks at once, before the quickest reader can have read any. */
+/**
+ * Implicit reconciliation sends an update for every task at once, before even a fast client can
+ * read any.
+ */
 const UNREAD_BYTES_PER_TASK = 2048;
 const CALLS_WAITING_MAX = 1000;
 
 export class SchedulerStream implements EventStream {
   readonly id: string;
   readonly isPatient = true;
-  readonly acknowledgements: Acknowledgements;
+  readonly acknowledgements: AcknowledgementBatcher;
   framework!: Framework;
   private readonly context: LeaderContext;
   private readonly kernel: Kernel;
   private readonly reply: HttpReply;
   private readonly mediaType: MediaType;
-  /** From the first event on: who has the id of the stream may call. */
+  /** Opened with the first event, because a client that has the stream id may send calls. */
   private records: RecordStream<'scheduler.Event'> | undefined;
-  /** Monotonic. */
-  private beatDueMs = Number.POSITIVE_INFINITY;
-  private readonly waiting: { readonly bytes: number; readonly carryOut: () => void }[] = [];
+  /** Monotonic time. */
+  private heartbeatDueMs = Number.POSITIVE_INFINITY;
+  private readonly waiting: { readonly bytes: number; readonly execute: () => void }[] = [];
 
   constructor(context: LeaderContext, reply: HttpReply, mediaType: MediaType) {
     this.context = context;
-    this.kernel = context.term.kernel;
+    this.kernel = context.leadership.kernel;
     this.reply = reply;
     this.mediaType = mediaType;
-    this.acknowledgements = new Acknowledgements(this.kernel.clock, (acknowledge) => {
-      if (!this.kernel.ended)
+    this.acknowledgements = new AcknowledgementBatcher(this.kernel.clock, (acknowledge) => {
+      if (!this.kernel.leader.ended)
         this.kernel.calls.change(this.framework, { type: 'ACKNOWLEDGE', acknowledge });
     });
     const hex = Buffer.from(this.kernel.random.bytes(15)).toString('hex');
@@ -53,25 +62,25 @@ export class SchedulerStream implements EventStream {
     return this;
   }
 
-  /** In place of a subscription. */
+  /** Sends an ERROR event instead of SUBSCRIBED, and ends the stream. */
   refuse(message: string): void {
     this.kernel.writes.afterwards(() => this.send({ type: 'ERROR', error: { message } }));
     this.end();
   }
 
   /**
-   * At once, or when the framework's budget allows: most clients never look at an answer, so a refusal would lose the call.
-   * False: too many wait.
+   * Runs a call now, or as soon as the framework's rate limit allows. Most clients ignore the
+   * response, so rejecting the call would lose it. Returns false if too many calls are queued.
    */
-  inTurn(bytes: number, carryOut: () => void): boolean {
+  runThrottled(bytes: number, execute: () => void): boolean {
     const { waiting, kernel, framework } = this;
     if (waiting.length === 0 && kernel.budgets.take(framework)) {
-      carryOut();
+      execute();
       return true;
     }
     const waitingBytes = waiting.reduce((sum, call) => sum + call.bytes, bytes);
     if (waiting.length >= CALLS_WAITING_MAX || waitingBytes > limits.httpBodyBytes) return false;
-    waiting.push({ bytes, carryOut });
+    waiting.push({ bytes, execute });
     return true;
   }
 
@@ -81,31 +90,32 @@ export class SchedulerStream implements EventStream {
   }
 
   heard(): void {
-    // The connection says whether it is there.
+    // The HTTP connection already shows whether the framework is alive.
   }
 
-  /** HTTP repeats nothing. */
+  /** HTTP never duplicates a call. */
   isRepeat(): boolean {
     return false;
   }
 
   tick(): boolean {
     const { waiting, kernel, framework } = this;
-    // A leader that may not lead any more must not keep its frameworks from the next one.
-    if (!kernel.isHeard()) return true;
-    if (kernel.clock.monotonicMs() >= this.beatDueMs) this.send({ type: 'HEARTBEAT' });
-    while (waiting.length > 0 && kernel.budgets.take(framework)) waiting.shift()!.carryOut();
+    // A master that may have been deposed stops its heartbeats, so that frameworks move to the next
+    // leader.
+    if (!kernel.leader.isHeard()) return true;
+    if (kernel.clock.monotonicMs() >= this.heartbeatDueMs) this.send({ type: 'HEARTBEAT' });
+    while (waiting.length > 0 && kernel.budgets.take(framework)) waiting.shift()!.execute();
     return true;
   }
 
   end(): void {
-    this.acknowledgements.handOn();
+    this.acknowledgements.flush();
     this.kernel.writes.afterwards(() => {
       if (this.records === undefined)
         this.send({ type: 'ERROR', error: { message: 'Framework has been removed' } });
       this.records!.end();
-      // Each finds that it comes too late, and says so.
-      for (const { carryOut } of this.waiting.splice(0)) carryOut();
+      // Each queued call now finds the subscription ended, and responds with an error.
+      for (const { execute } of this.waiting.splice(0)) execute();
     });
   }
 
@@ -120,12 +130,12 @@ export class SchedulerStream implements EventStream {
       gone: () => this.framework?.stream === this && frameworks.disconnect(this.framework),
     });
     this.records.send(event);
-    if (event.update) this.acknowledgements.told(event.update.status);
+    if (event.update) this.acknowledgements.onUpdateSent(event.update.status);
     if (event.type === 'HEARTBEAT') this.framework.activity.events.add(event.type);
     const nowMs = clock.monotonicMs();
-    if (event.type === 'HEARTBEAT') this.beatDueMs = nowMs + HEARTBEAT_SECONDS * 1000;
+    if (event.type === 'HEARTBEAT') this.heartbeatDueMs = nowMs + HEARTBEAT_SECONDS * 1000;
     else if (event.type === 'SUBSCRIBED' || event.type === 'OFFERS')
       this.send({ type: 'HEARTBEAT' });
-    else this.beatDueMs = Math.min(this.beatDueMs, nowMs + FOLLOW_UP_MS);
+    else this.heartbeatDueMs = Math.min(this.heartbeatDueMs, nowMs + FOLLOW_UP_MS);
   }
 }

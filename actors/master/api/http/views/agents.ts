@@ -1,16 +1,16 @@
-/** Agents as operators see them. */
+/** Agents in the format of the operator API. */
 import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
 import { portsFirst } from '../../../../../protocol/mesos/resource-forms.ts';
-import { toMesos, toMesosAttributes } from '../../../../../protocol/resources/entries.ts';
+import { toMesos, toMesosAttributes } from '../../../../../protocol/resources/mesos-resources.ts';
 import { AGENT_CAPABILITIES, MESOS_VERSION } from '../../../../shared/http/version.ts';
-import type { Agent } from '../../../agents/agents.ts';
-import type { Kernel } from '../../../leadership/kernel.ts';
-import type { DrainRecord } from '../../../operators/maintenance.ts';
+import type { Kernel } from '../../../kernel/kernel.ts';
+import type { Agent } from '../../../model/agent.ts';
+import type { DrainRecord } from '../../../state/maintenance.ts';
 import type { RegisteredAgent } from './snapshot.ts';
-import { inBothForms, type Usage } from './usage.ts';
+import { toBothFormats, type Usage } from './usage.ts';
 
-/** Told of an agent that has named none: some clients fail without one. */
-export const USUAL_PORT = 5051;
+/** Reported for an agent without an HTTP port, because some clients fail if the port is missing. */
+export const DEFAULT_AGENT_PORT = 5051;
 
 const capabilities = AGENT_CAPABILITIES.map((type) => ({ type }));
 
@@ -25,25 +25,25 @@ export function agentView(
     active: isActive(agent, drain),
     deactivated: drain !== undefined,
     version: MESOS_VERSION,
-    pid: pidOf(agent),
-    registered_time: timeOf(agent.registeredAtMs),
-    reregistered_time: agent.registration > 1 ? timeOf(agent.registeredAtMs) : undefined,
-    total_resources: inBothForms(reservationKeeper.totalOf(agent)),
+    pid: formatAgentPid(agent),
+    registered_time: toTimeInfo(agent.registeredAtMs),
+    reregistered_time: agent.registration > 1 ? toTimeInfo(agent.registeredAtMs) : undefined,
+    total_resources: toBothFormats(reservationKeeper.getTotalResources(agent)),
     allocated_resources: used.entries(),
     offered_resources: offered.entries(portsFirst),
     capabilities,
     ...(drain?.untilMs !== undefined && {
       drain_info: drainInfoView(agent, drain),
-      estimated_drain_start_time: timeOf(drain.untilMs),
+      estimated_drain_start_time: toTimeInfo(drain.untilMs),
     }),
   };
 }
 
-/** Of one that is awaited only the id is known. */
+/** For a recovered agent that has not reregistered, only the id is known. */
 export function agentInfoView({ id, info }: Agent): Mesos<'AgentInfo'> {
   return {
     hostname: info?.hostname ?? '',
-    port: info?.port ?? USUAL_PORT,
+    port: info?.port ?? DEFAULT_AGENT_PORT,
     resources: info && (toMesos(info.total) as Mesos<'Resource'>[]),
     attributes: info && toMesosAttributes(info.attributes),
     id: { value: id },
@@ -52,20 +52,20 @@ export function agentInfoView({ id, info }: Agent): Mesos<'AgentInfo'> {
 }
 
 export function isActive(agent: RegisteredAgent, drain: DrainRecord | undefined): boolean {
-  return (agent.drainingSinceMs ?? drain) === undefined;
+  return !agent.chart.context.isStopping && drain === undefined;
 }
 
-export function pidOf({ info }: RegisteredAgent): string {
-  return `slave(1)@${info.ip ?? info.hostname}:${info.port ?? USUAL_PORT}`;
+export function formatAgentPid({ info }: RegisteredAgent): string {
+  return `slave(1)@${info.ip ?? info.hostname}:${info.port ?? DEFAULT_AGENT_PORT}`;
 }
 
-export function timeOf(ms: number): Mesos<'TimeInfo'> {
+export function toTimeInfo(ms: number): Mesos<'TimeInfo'> {
   return { nanoseconds: Math.round(ms * 1e6) };
 }
 
 function drainInfoView(agent: Agent, drain: DrainRecord): Mesos<'DrainInfo'> {
   const { graceSecondsMax: seconds, thenGone = false } = drain;
-  const max_grace_period = seconds === undefined ? undefined : timeOf(seconds * 1000);
+  const max_grace_period = seconds === undefined ? undefined : toTimeInfo(seconds * 1000);
   return {
     state: agent.attempts.size > 0 ? 'DRAINING' : 'DRAINED',
     config: { max_grace_period, mark_gone: thenGone },

@@ -1,14 +1,17 @@
-/** A master's settings by the names of Mesos' flags. What has no counterpart here is left out. */
+/**
+ * The master's settings under the names of Mesos' flags. Flags without an equivalent are omitted.
+ */
 import { limits } from '../../../../../protocol/core/limits.ts';
 import { formatDuration } from '../../../../../protocol/mesos/durations.ts';
-import { TORN_DOWN_MAX } from '../../../frameworks/frameworks.ts';
-import { defaultOffers, defaultTiming } from '../../../options.ts';
-import type { MasterContext } from '../contract.ts';
+import { defaultOffers, defaultTiming } from '../../../config/options.ts';
+import { TORN_DOWN_MAX } from '../../../frameworks/framework-manager.ts';
+import type { MasterContext } from '../core/context.ts';
 
-export function flagsView({ options, servingTerm }: MasterContext): Record<string, string> {
+export function flagsView({ options, servingLeadership }: MasterContext): Record<string, string> {
   const timing = { ...defaultTiming, ...options.timing };
   const { least } = { ...defaultOffers, ...options.offers };
-  const policy = servingTerm()?.kernel.operators.policy.present.policy ?? options.policy ?? 'fcfs';
+  const policy =
+    servingLeadership()?.kernel.operators.policy.current.policy ?? options.policy ?? 'fcfs';
   const hasPasswords = options.http?.credentials !== undefined;
   const pairs = least.map((amounts) => Object.entries(amounts).map((pair) => pair.join(':')));
   const flags = {

@@ -1,10 +1,10 @@
-/** Frameworks as operators see them. */
+/** Frameworks in the format of the operator API. */
 import { REQUESTED_OFFERS } from '../../../../../protocol/frameworks/framework-api.ts';
 import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
-import type { Framework } from '../../../frameworks/framework.ts';
-import { timeOf } from './agents.ts';
+import type { Framework } from '../../../model/framework.ts';
+import { toTimeInfo } from './agents.ts';
 
-/** Without what it holds. */
+/** Omits the framework's resources and offers. */
 export function frameworkView(
   framework: Framework,
 ): Mesos<'master.Response.GetFrameworks.Framework'> {
@@ -15,9 +15,9 @@ export function frameworkView(
     active: connected,
     connected,
     recovered: lifecycle.matches('awaited'),
-    registered_time: timeOf(registeredAtMs),
-    reregistered_time: timeOf(subscribedAtMs),
-    unregistered_time: tornDownAtMs === undefined ? undefined : timeOf(tornDownAtMs),
+    registered_time: toTimeInfo(registeredAtMs),
+    reregistered_time: toTimeInfo(subscribedAtMs),
+    unregistered_time: tornDownAtMs === undefined ? undefined : toTimeInfo(tornDownAtMs),
   };
 }
 

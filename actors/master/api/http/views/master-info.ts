@@ -1,9 +1,9 @@
-/** A master as Mesos' v1 answers and events describe it. */
+/** The MasterInfo of v1 responses and events. */
 
 import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
 import { MESOS_VERSION } from '../../../../shared/http/version.ts';
-import { ipNumber } from '../../../leadership/master-info.ts';
-import type { MasterOptions } from '../../../options.ts';
+import { ipNumber } from '../../../config/master-info.ts';
+import type { MasterOptions } from '../../../config/options.ts';
 
 export function masterInfoView({
   masterId,

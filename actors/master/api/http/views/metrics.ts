@@ -1,6 +1,6 @@
 /**
- * A master's figures by Mesos' names. Counters begin with the leadership; a master that does not lead has the same names,
- * with 0. What is not measured here is left out.
+ * The master's metrics under Mesos' names. Counters start at zero with each leadership; a standby
+ * master reports the same names with the value 0. Metrics that we do not measure are omitted.
  */
 
 import { LOCAL_USER } from '../../../../../protocol/auth/owners.ts';
@@ -9,16 +9,16 @@ import { shapeOf } from '../../../../../protocol/mesos/codec/shapes.ts';
 import { mesosRole } from '../../../../../protocol/mesos/resource-forms.ts';
 import { dominantShare, inUnits } from '../../../../../protocol/resources/quantities.ts';
 import { scalarNames } from '../../../../../protocol/resources/resources.ts';
-import { systemMetrics } from '../../../../shared/http/process.ts';
-import type { Framework } from '../../../frameworks/framework.ts';
-import type { Kernel } from '../../../leadership/kernel.ts';
-import { Activity, Counter } from '../../../metrics/recent/activity.ts';
-import { Chronicle } from '../../../metrics/recent/chronicle.ts';
-import type { Durations } from '../../../metrics/recent/durations.ts';
-import { ALL, type Kind, nameOf, presentUse } from '../../../metrics/use.ts';
-import type { MasterContext } from '../contract.ts';
+import type { Durations } from '../../../../shared/durations.ts';
+import { systemMetrics } from '../../../../shared/http/process-routes.ts';
+import type { Kernel } from '../../../kernel/kernel.ts';
+import { ALL, computeUsage, type Kind, usageKey } from '../../../metrics/usage.ts';
+import { Activity, Counter } from '../../../model/activity.ts';
+import type { Framework } from '../../../model/framework.ts';
+import { Chronicle } from '../../../state/event-bus.ts';
+import type { MasterContext } from '../core/context.ts';
 import { isActive } from './agents.ts';
-import { quotaOf } from './roles.ts';
+import { getQuota } from './roles.ts';
 import { Snapshot } from './snapshot.ts';
 
 type Metrics = Generator<readonly [name: string, value: number]>;
@@ -34,11 +34,15 @@ const ENDED = [
   'gone',
   'gone_by_operator',
 ];
-const stateOf = (word: string) => `TASK_${word.toUpperCase()}`;
+const toTaskState = (suffix: string) => `TASK_${suffix.toUpperCase()}`;
 
-export function* metricsView({ ports, startedAtMs, servingTerm }: MasterContext): Steps<Metrics> {
-  const kernel = servingTerm()?.kernel;
-  const snapshot = kernel && (yield* Snapshot.take(kernel, kernel.people.inNameOf(LOCAL_USER)));
+export function* metricsView({
+  ports,
+  startedAtMs,
+  servingLeadership,
+}: MasterContext): Steps<Metrics> {
+  const kernel = servingLeadership()?.kernel;
+  const snapshot = kernel && (yield* Snapshot.take(kernel, kernel.people.onBehalfOf(LOCAL_USER)));
   const chronicle = kernel?.chronicle ?? new Chronicle();
   const [sum, active] = [new Activity(), new Counter()];
   const parts: Metrics[] = [];
@@ -49,36 +53,36 @@ export function* metricsView({ ports, startedAtMs, servingTerm }: MasterContext)
     for (const { state } of tasks.concat(unreachable)) states.add(state);
     for (const [state, count] of states) active.add(state, count);
     sum.addCountsOf(framework.activity);
-    parts.push(ofFramework(framework, states));
+    parts.push(frameworkMetrics(framework, states));
   }
   return (function* (): Metrics {
-    yield* ofResources(kernel);
-    if (kernel !== undefined) yield* ofRoles(kernel);
-    yield* below('master/', {
+    yield* resourceMetrics(kernel);
+    if (kernel !== undefined) yield* roleMetrics(kernel);
+    yield* withPrefix('master/', {
       elected: kernel === undefined ? 0 : 1,
       uptime_secs: (ports.clock.wallMs() - startedAtMs) / 1000,
-      ...ofMembers(snapshot, chronicle),
-      ...ofMessages(sum, chronicle),
+      ...memberMetrics(snapshot, chronicle),
+      ...messageMetrics(sum, chronicle),
     });
-    for (const word of ACTIVE) yield [`master/tasks_${word}`, active.of(stateOf(word))];
-    for (const word of ENDED) yield [`master/tasks_${word}`, sum.ends.of(stateOf(word))];
+    for (const suffix of ACTIVE) yield [`master/tasks_${suffix}`, active.of(toTaskState(suffix))];
+    for (const suffix of ENDED) yield [`master/tasks_${suffix}`, sum.ends.of(toTaskState(suffix))];
     for (const [cause, count] of sum.causes)
       yield [`master/${cause.toLowerCase().replaceAll('_agent', '_slave')}`, count];
     for (const part of parts) yield* part;
-    yield* ofDurations('allocator/mesos/allocation_run_ms', chronicle.allocations);
-    yield* ofDurations('registrar/state_store_ms', kernel?.writes.durations);
+    yield* durationMetrics('allocator/mesos/allocation_run_ms', chronicle.allocations);
+    yield* durationMetrics('registrar/state_store_ms', kernel?.writes.durations);
     yield ['registrar/state_fetch_ms', chronicle.recoveryMs];
     yield ['registrar/log/recovered', kernel === undefined ? 0 : 1];
     yield ['registrar/queued_operations', kernel?.writes.backlog() ?? 0];
-    yield* below('', systemMetrics(ports.ownProcess));
+    yield* withPrefix('', systemMetrics(ports.ownProcess));
   })();
 }
 
-function* below(prefix: string, values: Readonly<Record<string, number>>): Metrics {
+function* withPrefix(prefix: string, values: Readonly<Record<string, number>>): Metrics {
   for (const [name, value] of Object.entries(values)) yield [prefix + name, value];
 }
 
-const RANKS = {
+const QUANTILES = {
   min: 0,
   p50: 0.5,
   p90: 0.9,
@@ -89,36 +93,36 @@ const RANKS = {
   max: 1,
 };
 
-function* ofDurations(name: string, durations: Durations | undefined): Metrics {
+function* durationMetrics(name: string, durations: Durations | undefined): Metrics {
   const all = durations?.sortedMs() ?? [];
   yield [name, durations?.lastMs ?? 0];
   yield [`${name}/count`, all.length];
-  for (const [word, rank] of Object.entries(RANKS))
-    yield [`${name}/${word}`, all[Math.round(rank * (all.length - 1))] ?? 0];
+  for (const [suffix, rank] of Object.entries(QUANTILES))
+    yield [`${name}/${suffix}`, all[Math.round(rank * (all.length - 1))] ?? 0];
 }
 
-function* ofResources(kernel: Kernel | undefined): Metrics {
+function* resourceMetrics(kernel: Kernel | undefined): Metrics {
   yield ['allocator/event_queue_dispatches', 0];
-  yield* below('allocator/mesos/', {
+  yield* withPrefix('allocator/mesos/', {
     allocation_runs: kernel?.chronicle.allocations.count ?? 0,
     event_queue_dispatches: 0,
   });
-  const use = kernel && presentUse(kernel).get(ALL);
+  const use = kernel && computeUsage(kernel).get(ALL);
   for (const name of scalarNames) {
-    const of = (kind: Kind) => use?.[nameOf(kind, name)] ?? 0;
+    const of = (kind: Kind) => use?.[usageKey(kind, name)] ?? 0;
     const [total, used] = [inUnits(of('total')), inUnits(of('held'))];
     const offered_or_allocated = inUnits(of('held') + of('offered'));
     if (name !== 'gpus')
-      yield* below(`allocator/mesos/resources/${name}/`, { total, offered_or_allocated });
-    yield* below(`master/${name}_`, { total, used, percent: total && used / total });
-    yield* below(`master/${name}_revocable_`, { total: 0, used: 0, percent: 0 });
+      yield* withPrefix(`allocator/mesos/resources/${name}/`, { total, offered_or_allocated });
+    yield* withPrefix(`master/${name}_`, { total, used, percent: total && used / total });
+    yield* withPrefix(`master/${name}_revocable_`, { total: 0, used: 0, percent: 0 });
   }
 }
 
-function* ofRoles({ roles }: Kernel): Metrics {
+function* roleMetrics({ roles }: Kernel): Metrics {
   for (const role of [...roles.all()]) {
     const [name, held] = [mesosRole(role.name), role.held.quantities];
-    const { guarantee, limit } = quotaOf(roles, role);
+    const { guarantee, limit } = getQuota(roles, role);
     const share = dominantShare(held, roles.whole) / role.settings.weight;
     if (role.accounts.size > 0) yield [`allocator/mesos/roles/${name}/shares/dominant`, share];
     const prefix = `allocator/mesos/quota/roles/${name}/resources`;
@@ -131,14 +135,14 @@ function* ofRoles({ roles }: Kernel): Metrics {
   }
 }
 
-function ofMembers(snapshot: Snapshot | undefined, { counts }: Chronicle) {
+function memberMetrics(snapshot: Snapshot | undefined, { counts }: Chronicle) {
   const { agents = [], unreachable = [], frameworks = [], kernel } = snapshot ?? {};
   const active = agents.filter((one) =>
     isActive(one, kernel?.operators.maintenance.drainOf(one.id)),
   );
-  const away = agents.filter((one) => kernel?.agents.isRestarting(one));
+  const disconnected = agents.filter((one) => one.chart.context.isRestarting);
   const connected = frameworks.filter(({ framework }) => framework.lifecycle.matches('subscribed'));
-  const [silent, left] = [counts.of('agents unreachable'), counts.of('agents left')];
+  const [unreachableCount, left] = [counts.of('agents unreachable'), counts.of('agents left')];
   return {
     frameworks_active: connected.length,
     frameworks_connected: connected.length,
@@ -149,18 +153,18 @@ function ofMembers(snapshot: Snapshot | undefined, { counts }: Chronicle) {
     http_cache_hits: counts.of('answers shared'),
     slaves_active: active.length,
     slaves_inactive: agents.length - active.length,
-    slaves_connected: agents.length - away.length,
-    slaves_disconnected: away.length,
+    slaves_connected: agents.length - disconnected.length,
+    slaves_disconnected: disconnected.length,
     slaves_unreachable: unreachable.length,
     slave_registrations: counts.of('agents registered'),
     slave_reregistrations: counts.of('agents returned'),
-    slave_removals: silent + left + counts.of('agents removed'),
-    'slave_removals/reason_unhealthy': silent,
+    slave_removals: unreachableCount + left + counts.of('agents removed'),
+    'slave_removals/reason_unhealthy': unreachableCount,
     'slave_removals/reason_unregistered': left,
-    slave_unreachable_scheduled: silent,
-    slave_unreachable_completed: silent,
+    slave_unreachable_scheduled: unreachableCount,
+    slave_unreachable_completed: unreachableCount,
     recovery_slave_removals: counts.of('agents awaited in vain'),
-    // None of these happens here.
+    // These events never occur here.
     'slave_removals/reason_registered': 0,
     slave_unreachable_canceled: 0,
     slave_shutdowns_scheduled: 0,
@@ -169,7 +173,10 @@ function ofMembers(snapshot: Snapshot | undefined, { counts }: Chronicle) {
   };
 }
 
-function ofMessages({ calls, validCalls, events }: Activity, { counts, agentMessages }: Chronicle) {
+function messageMetrics(
+  { calls, validCalls, events }: Activity,
+  { counts, agentMessages }: Chronicle,
+) {
   const split = (name: string, all: number, valid: number) => ({
     [`valid_${name}`]: valid,
     [`invalid_${name}`]: Math.max(0, all - valid),
@@ -207,7 +214,7 @@ function ofMessages({ calls, validCalls, events }: Activity, { counts, agentMess
     ...splitCalls('operation_status_update_acknowledgements', 'ACKNOWLEDGE_OPERATION_STATUS'),
     ...splitCalls('framework_to_executor_messages', 'MESSAGE'),
     ...split('executor_to_framework_messages', agentMessages.of('message'), events.of('MESSAGE')),
-    // There are no such messages here, and no such queues: an input is handled when it is read.
+    // These messages and queues do not exist here: each input is handled as it is read.
     messages_authenticate: 0,
     messages_deactivate_framework: 0,
     messages_operation_status_update: 0,
@@ -225,7 +232,7 @@ const typed = [
   ['operations', 'Offer.Operation'],
 ] as const;
 
-function* ofFramework(framework: Framework, active: Counter): Metrics {
+function* frameworkMetrics(framework: Framework, active: Counter): Metrics {
   const { id, info, activity, suppressed } = framework;
   const prefix = `master/frameworks/${encodeURIComponent(info.name.toWellFormed())}/${id}`;
   for (const [kind, message] of typed) {
@@ -234,14 +241,14 @@ function* ofFramework(framework: Framework, active: Counter): Metrics {
       if (type !== 'UNKNOWN')
         yield [`${prefix}/${kind}/${type.toLowerCase()}`, activity[kind].of(type)];
   }
-  for (const word of ['sent', 'accepted', 'declined'])
-    yield [`${prefix}/offers/${word}`, activity.offers.of(word)];
+  for (const suffix of ['sent', 'accepted', 'declined'])
+    yield [`${prefix}/offers/${suffix}`, activity.offers.of(suffix)];
   yield [`${prefix}/offers/rescinded`, activity.events.of('RESCIND')];
   for (const role of framework.roles)
     yield [`${prefix}/roles/${mesosRole(role)}/suppressed`, Number(suppressed.has(role))];
   yield [`${prefix}/subscribed`, Number(framework.lifecycle.matches('subscribed'))];
-  for (const word of [...ACTIVE, 'unknown'])
-    yield [`${prefix}/tasks/active/task_${word}`, active.of(stateOf(word))];
-  for (const word of ENDED)
-    yield [`${prefix}/tasks/terminal/task_${word}`, activity.ends.of(stateOf(word))];
+  for (const suffix of [...ACTIVE, 'unknown'])
+    yield [`${prefix}/tasks/active/task_${suffix}`, active.of(toTaskState(suffix))];
+  for (const suffix of ENDED)
+    yield [`${prefix}/tasks/terminal/task_${suffix}`, activity.ends.of(toTaskState(suffix))];
 }

@@ -1,23 +1,26 @@
-/** Roles as operators see them. Mesos' quota is a role's guarantee and maximum; a part shows as what it comes to now. */
+/**
+ * Roles in the format of the operator API. Mesos' quota maps to a role's guarantee and maximum; a
+ * percentage is shown as its current amount.
+ */
 
-import { rolesDownTo } from '../../../../../protocol/cluster/role-names.ts';
 import { Long, type Steps } from '../../../../../protocol/mesos/codec/long-messages.ts';
 import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
 import { mesosRole } from '../../../../../protocol/mesos/resource-forms.ts';
 import {
   add,
-  amountsOf,
   inUnits,
   type Quantities,
+  toAmounts,
 } from '../../../../../protocol/resources/quantities.ts';
-import type { Kernel } from '../../../leadership/kernel.ts';
+import { listRolePath } from '../../../../../protocol/resources/role-names.ts';
+import type { Kernel } from '../../../kernel/kernel.ts';
 import { RoleUsage } from '../../../operators/role-usage.ts';
 import type { Role } from '../../../scheduling/roles/role.ts';
 import type { Roles } from '../../../scheduling/roles/roles.ts';
 
 export type Amounts = Readonly<Record<string, number>>;
 
-/** As `/roles` shows it: all amounts are with those of the roles below. */
+/** One entry of `/roles`. All amounts include descendant roles. */
 function roleView(roles: Roles, name: string, frameworks: Iterable<string>, usage: RoleUsage) {
   const role = roles.find(name);
   const { allocated, offered, reserved, consumed } = usage.of(name);
@@ -26,17 +29,17 @@ function roleView(roles: Roles, name: string, frameworks: Iterable<string>, usag
   return {
     name: mesosRole(name),
     weight: role?.settings.weight ?? 1,
-    quota: { role: mesosRole(name), ...quotaOf(roles, role), consumed: amountsOf(consumed) },
-    resources: amountsOf(both),
-    allocated: amountsOf(allocated),
-    offered: amountsOf(offered),
-    reserved: amountsOf(reserved),
+    quota: { role: mesosRole(name), ...getQuota(roles, role), consumed: toAmounts(consumed) },
+    resources: toAmounts(both),
+    allocated: toAmounts(allocated),
+    offered: toAmounts(offered),
+    reserved: toAmounts(reserved),
     frameworks: [...frameworks],
   };
 }
 type RoleView = ReturnType<typeof roleView>;
 
-export function* rolesView(kernel: Kernel, form = (role: RoleView): object => role): Steps<Long> {
+export function* rolesView(kernel: Kernel, format = (role: RoleView): object => role): Steps<Long> {
   const { roles, frameworks } = kernel;
   const usage = new RoleUsage(kernel);
   yield;
@@ -49,14 +52,14 @@ export function* rolesView(kernel: Kernel, form = (role: RoleView): object => ro
   for (const framework of [...frameworks.all()]) {
     if (framework.isBundled || framework.isTornDown) continue;
     for (const role of framework.roles) {
-      for (const name of rolesDownTo(role)) members.set(name, members.get(name) ?? new Set());
+      for (const name of listRolePath(role)) members.set(name, members.get(name) ?? new Set());
       members.get(role)?.add(framework.id);
     }
     yield;
   }
   const names = [...members.keys()].sort((a, b) => (mesosRole(a) < mesosRole(b) ? -1 : 1));
   return new Long({
-    roles: names.values().map((name) => form(roleView(roles, name, members.get(name)!, usage))),
+    roles: names.values().map((name) => format(roleView(roles, name, members.get(name)!, usage))),
   });
 }
 
@@ -66,11 +69,14 @@ export function roleMessage({ name, weight, frameworks, resources }: RoleView): 
     name,
     weight,
     frameworks: frameworks.map((value) => ({ value })),
-    resources: entriesOf(scalars),
+    resources: toScalarResources(scalars),
   };
 }
 
-/** A weight of 1 shows where it can only have been set for its own sake. */
+/**
+ * The default weight of 1 is listed only if the role has no other setting, in which case it was set
+ * explicitly.
+ */
 export function weightsView({ roles }: Kernel): Mesos<'WeightInfo'>[] {
   return [...roles.all()]
     .filter((role) => role.isSet && (role.settings.weight !== 1 || role.hasDefaults))
@@ -81,11 +87,11 @@ export function weightsView({ roles }: Kernel): Mesos<'WeightInfo'>[] {
 export function quotaView({ roles }: Kernel): Mesos<'quota.QuotaStatus'> {
   const all = [...roles.all()]
     .filter(hasQuota)
-    .map((role) => ({ role: mesosRole(role.name), ...quotaOf(roles, role) }));
+    .map((role) => ({ role: mesosRole(role.name), ...getQuota(roles, role) }));
   const scalars = (amounts: Amounts) =>
-    Object.fromEntries(inOrder(amounts).map(([name, value]) => [name, { value }]));
+    Object.fromEntries(sortAmounts(amounts).map(([name, value]) => [name, { value }]));
   return {
-    infos: all.map(({ role, guarantee }) => ({ role, guarantee: entriesOf(guarantee) })),
+    infos: all.map(({ role, guarantee }) => ({ role, guarantee: toScalarResources(guarantee) })),
     configs: all.map(({ role, guarantee, limit }) => ({
       role,
       guarantees: scalars(guarantee),
@@ -98,20 +104,20 @@ export function hasQuota(role: Role | undefined): boolean {
   return (role?.settings.guarantee ?? role?.settings.maximum) !== undefined;
 }
 
-export function quotaOf(roles: Roles, role: Role | undefined) {
+export function getQuota(roles: Roles, role: Role | undefined) {
   const bound = role?.settings.guarantee;
   const guarantee = bound && ('amounts' in bound ? bound.amounts : roles.guaranteeOf(role));
-  return { guarantee: amountsOf(guarantee ?? {}), limit: withZeros(role && roles.maximumOf(role)) };
+  return { guarantee: toAmounts(guarantee ?? {}), limit: withZeros(role && roles.maximumOf(role)) };
 }
 
-export function inOrder(amounts: Amounts): [name: string, amount: number][] {
+export function sortAmounts(amounts: Amounts): [name: string, amount: number][] {
   return Object.entries(amounts).sort(([a], [b]) => (a < b ? -1 : 1));
 }
 
 function withZeros(quantities: Quantities = {}): Amounts {
-  return Object.fromEntries(inOrder(quantities).map(([name, one]) => [name, inUnits(one)]));
+  return Object.fromEntries(sortAmounts(quantities).map(([name, one]) => [name, inUnits(one)]));
 }
 
-function entriesOf(amounts: Amounts): Mesos<'Resource'>[] {
-  return inOrder(amounts).map(([name, value]) => ({ name, type: 'SCALAR', scalar: { value } }));
+function toScalarResources(amounts: Amounts): Mesos<'Resource'>[] {
+  return sortAmounts(amounts).map(([name, value]) => ({ name, type: 'SCALAR', scalar: { value } }));
 }

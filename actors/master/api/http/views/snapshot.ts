@@ -1,33 +1,34 @@
 /**
- * Which agents, frameworks and tasks there are at one moment, and in which state each task is. Only lists are copied at once;
- * all that costs more is made of it in steps, while the cluster goes on.
+ * A point-in-time view of agents, frameworks and task states. Only the lists are copied
+ * synchronously; everything more expensive is derived in time slices while the master keeps
+ * running.
  */
 
-import type { AgentInfo } from '../../../../../protocol/agents/orders.ts';
+import type { AgentInfo } from '../../../../../protocol/agents/messages.ts';
 import type { AgentId } from '../../../../../protocol/core/ids.ts';
 import type { Offer as OfferMessage } from '../../../../../protocol/frameworks/framework-api.ts';
 import type { Steps } from '../../../../../protocol/mesos/codec/long-messages.ts';
 import type { Caller } from '../../../../shared/auth/caller.ts';
-import type { Agent } from '../../../agents/agents.ts';
-import type { Framework } from '../../../frameworks/framework.ts';
-import type { Launch } from '../../../launches/launch.ts';
-import type { Kernel } from '../../../leadership/kernel.ts';
-import { type ShownTask, shownOf } from '../../../metrics/recent/shown-task.ts';
+import type { Kernel } from '../../../kernel/kernel.ts';
+import type { Agent } from '../../../model/agent.ts';
+import type { Framework } from '../../../model/framework.ts';
+import type { Launch } from '../../../model/launch.ts';
+import { type ShownTask, shownOf } from '../../../model/task-snapshot.ts';
 import type { Holding } from '../../../scheduling/ledger/ledger.ts';
+import { redactExecutorFor, redactTaskFor } from './redaction.ts';
 import { Usage } from './usage.ts';
-import { executorFor, taskFor } from './withheld.ts';
 
-const LAUNCHES_A_STEP = 64;
+const LAUNCHES_PER_STEP = 64;
 
 export type RegisteredAgent = Agent & { readonly info: AgentInfo };
 
-export class ShownFramework {
+export class FrameworkSnapshot {
   readonly framework: Framework;
   readonly tasks: ShownTask[] = [];
   readonly unreachable: ShownTask[] = [];
   readonly completed: readonly ShownTask[];
   readonly executors: Launch[] = [];
-  /** These two are filled by `Snapshot.withUsage`. */
+  /** `offers` and `usage` are filled by `Snapshot.withUsage`. */
   readonly offers: OfferMessage[] = [];
   readonly usage = new Usage();
   /** Tasks and executors. */
@@ -40,20 +41,20 @@ export class ShownFramework {
     const { completed } = framework.activity;
     this.completed = caller.may('manage')
       ? completed.slice()
-      : completed.map((task) => taskFor(caller, task));
+      : completed.map((task) => redactTaskFor(caller, task));
     const launches = [...framework.launches.values()];
     for (const ofAgent of framework.executors.values()) launches.push(...ofAgent.values());
     this.launches = launches;
   }
 
-  *sortOut(changed: ReadonlyMap<Launch, ShownTask>): Steps<void> {
+  *classifyLaunches(changed: ReadonlyMap<Launch, ShownTask>): Steps<void> {
     let count = 0;
     for (const launch of this.launches) {
-      if (++count % LAUNCHES_A_STEP === 0) yield;
-      const task = taskFor(this.caller, changed.get(launch) ?? shownOf(launch));
+      if (++count % LAUNCHES_PER_STEP === 0) yield;
+      const task = redactTaskFor(this.caller, changed.get(launch) ?? shownOf(launch));
       const isReached = task.state !== 'TASK_UNREACHABLE';
       if (launch.executor === undefined) (isReached ? this.tasks : this.unreachable).push(task);
-      else if (isReached) this.executors.push(executorFor(this.caller, launch));
+      else if (isReached) this.executors.push(redactExecutorFor(this.caller, launch));
     }
   }
 
@@ -65,49 +66,50 @@ export class ShownFramework {
 export class Snapshot {
   readonly kernel: Kernel;
   readonly agents: RegisteredAgent[] = [];
-  /** Known from the tree, and not back yet. */
+  /** Agents recovered from znodes that have not reregistered yet. */
   readonly awaited: Agent[] = [];
   readonly unreachable: Agent[] = [];
-  readonly frameworks: ShownFramework[] = [];
-  readonly completed: ShownFramework[] = [];
+  readonly frameworks: FrameworkSnapshot[] = [];
+  readonly completed: FrameworkSnapshot[] = [];
   private readonly byAgent = new Map<AgentId, Usage>();
 
-  /** Its moment is that of the first step. It has what `caller` may see. */
+  /** Captures the state at the first step, redacted for `caller`. */
   static *take(kernel: Kernel, caller: Caller): Steps<Snapshot> {
     const [snapshot, changed] = [new Snapshot(kernel, caller), new Map<Launch, ShownTask>()];
     kernel.chronicle.moments.add(changed);
-    for (const shown of snapshot.frameworks) {
+    for (const entry of snapshot.frameworks) {
       yield;
-      yield* shown.sortOut(changed);
+      yield* entry.classifyLaunches(changed);
     }
     kernel.chronicle.moments.delete(changed);
     return snapshot;
   }
 
-  /** With offers, and sums of resources. */
+  /** Like `take`, with offers and resource sums. */
   static *withUsage(kernel: Kernel, caller: Caller): Steps<Snapshot> {
-    return yield* (yield* Snapshot.take(kernel, caller)).addUp();
+    return yield* (yield* Snapshot.take(kernel, caller)).sumUsage();
   }
 
   private constructor(kernel: Kernel, caller: Caller) {
     this.kernel = kernel;
     for (const agent of kernel.agents.all())
       if (isRegistered(agent)) this.agents.push(agent);
-      else (agent.standing === 'awaited' ? this.awaited : this.unreachable).push(agent);
-    // The cluster's own comes last: scripts take the first for the one that they have started.
+      else (agent.chart.state === 'awaited' ? this.awaited : this.unreachable).push(agent);
+    // The bundled framework comes last, because scripts assume that the first framework is the one
+    // they started.
     const all = [...kernel.frameworks.all()].sort((a, b) => +a.isBundled - +b.isBundled);
     for (const framework of all)
       if (framework.registeredAtMs !== undefined)
         (framework.isTornDown ? this.completed : this.frameworks).push(
-          new ShownFramework(framework, caller),
+          new FrameworkSnapshot(framework, caller),
         );
   }
 
-  allFrameworks(): readonly ShownFramework[] {
+  allFrameworks(): readonly FrameworkSnapshot[] {
     return [...this.frameworks, ...this.completed];
   }
 
-  private *addUp(): Steps<this> {
+  private *sumUsage(): Steps<this> {
     for (const { framework, launches, usage, offers } of this.allFrameworks()) {
       const add = (kind: keyof Usage, some: Iterable<Holding>) => {
         for (const holding of some) {
@@ -136,5 +138,5 @@ export class Snapshot {
 }
 
 export function isRegistered(agent: Agent | undefined): agent is RegisteredAgent {
-  return agent?.standing === 'active' || agent?.standing === 'registering';
+  return agent?.chart.state === 'active' || agent?.chart.state === 'registering';
 }

@@ -1,16 +1,16 @@
-/** The long answers of the operator's API. */
+/** The large responses of the operator API. */
 import { Long, type Steps } from '../../../../../protocol/mesos/codec/long-messages.ts';
 import { portsFirst } from '../../../../../protocol/mesos/resource-forms.ts';
 import type { Caller } from '../../../../shared/auth/caller.ts';
-import type { Kernel } from '../../../leadership/kernel.ts';
+import type { Kernel } from '../../../kernel/kernel.ts';
 import { agentInfoView, agentView } from './agents.ts';
 import { frameworkView } from './frameworks.ts';
-import { offerFor } from './offer.ts';
-import { type ShownFramework, Snapshot } from './snapshot.ts';
+import { formatOffer } from './offer.ts';
+import { type FrameworkSnapshot, Snapshot } from './snapshot.ts';
 import { executorView, taskView } from './tasks.ts';
 
 /** The snapshot is taken in the first step. */
-export function* ofSnapshot(
+export function* buildFromSnapshot(
   kernel: Kernel,
   caller: Caller,
   view: (snapshot: Snapshot) => Long,
@@ -29,12 +29,12 @@ export function stateView(snapshot: Snapshot): Long {
 
 export function tasksView(snapshot: Snapshot): Long {
   const all = snapshot.allFrameworks();
-  const listOf = (kind: 'tasks' | 'unreachable' | 'completed') =>
-    all.values().flatMap((shown) => shown[kind].values().map(taskView));
+  const listTasks = (kind: 'tasks' | 'unreachable' | 'completed') =>
+    all.values().flatMap((entry) => entry[kind].values().map(taskView));
   return new Long({
-    tasks: listOf('tasks'),
-    unreachable_tasks: listOf('unreachable'),
-    completed_tasks: listOf('completed'),
+    tasks: listTasks('tasks'),
+    unreachable_tasks: listTasks('unreachable'),
+    completed_tasks: listTasks('completed'),
   });
 }
 
@@ -49,10 +49,10 @@ export function executorsView({ frameworks }: Snapshot): Long {
 }
 
 export function frameworksView({ kernel, frameworks, completed }: Snapshot): Long {
-  const view = ({ framework, offers, usage }: ShownFramework) =>
+  const view = ({ framework, offers, usage }: FrameworkSnapshot) =>
     new Long({
       ...frameworkView(framework),
-      offers: offers[0] && offers.values().map((offer) => offerFor(kernel, offer, framework)),
+      offers: offers[0] && offers.values().map((offer) => formatOffer(kernel, offer, framework)),
       allocated_resources: usage.used.entries(),
       offered_resources: usage.offered.entries(portsFirst),
       offer_constraints: framework.wishes?.constraints ?? {},
@@ -71,7 +71,10 @@ export function agentsView(snapshot: Snapshot): Long {
   });
 }
 
-/** Those whose outcome their frameworks have not acknowledged. Of what was asked for only the id is kept. */
+/**
+ * Lists the operations whose status the framework has not acknowledged. Only the id of an
+ * operation's request is stored.
+ */
 export function operationsView({ frameworks }: Snapshot): Long {
   const some = frameworks.filter(({ framework }) => framework.operations.size > 0);
   const operations = some.values().flatMap(({ framework }) =>

@@ -1,22 +1,22 @@
-/** Tasks and executors as operators see them. */
+/** Tasks and executors in the format of the operator API. */
 
 import { LOCAL_USER } from '../../../../../protocol/auth/owners.ts';
 import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
 import { resourcesInForm } from '../../../../../protocol/mesos/resource-forms.ts';
 import { executorSettings, taskSettings } from '../../../../../protocol/mesos/shown-settings.ts';
 import { statusInForm } from '../../../../../protocol/mesos/status-form.ts';
-import { containerStatusOf } from '../../../../shared/scheduler/container-status.ts';
-import { type Launch, ownerOf } from '../../../launches/launch.ts';
-import type { ShownTask } from '../../../metrics/recent/shown-task.ts';
+import { buildContainerStatus } from '../../../../shared/scheduler/container-status.ts';
+import { type Launch, ownerOf } from '../../../model/launch.ts';
+import type { ShownTask } from '../../../model/task-snapshot.ts';
 
 export function taskView(task: ShownTask): Mesos<'Task'> {
   const { info, framework, membership, agentId, role } = task.launch;
   const statuses = statusViews(task);
-  const told = statuses.findLast(({ uuid }) => uuid !== undefined);
+  const lastUpdate = statuses.findLast(({ uuid }) => uuid !== undefined);
   const owner = ownerOf(task.launch);
   return {
     ...taskSettings(info, framework.isBundled),
-    // Mesos has no other field that could say whose it is.
+    // Mesos has no other field for the task's owner.
     ...(owner !== LOCAL_USER && { user: info.command?.user ?? owner }),
     framework_id: { value: framework.id },
     executor_id: membership && { value: membership.executorId },
@@ -24,16 +24,19 @@ export function taskView(task: ShownTask): Mesos<'Task'> {
     state: statuses.at(-1)?.state ?? task.state,
     resources: resourcesInForm(info.resources, { allocatedTo: role }),
     statuses,
-    status_update_state: told?.state,
-    status_update_uuid: told?.uuid,
+    status_update_state: lastUpdate?.state,
+    status_update_uuid: lastUpdate?.uuid,
   } as Mesos<'Task'>;
 }
 
-/** What neither the tree keeps nor the bundled framework is told follows from the launch. */
+/**
+ * Fields that are neither persisted nor sent to the bundled framework are reconstructed from the
+ * launch.
+ */
 export function statusViews({ launch, history }: ShownTask): Mesos<'TaskStatus'>[] {
   const { info, framework, membership, checks } = launch;
   const isAware = framework.hasCapability('PARTITION_AWARE');
-  let container: ReturnType<typeof containerStatusOf> | undefined;
+  let container: ReturnType<typeof buildContainerStatus> | undefined;
   return history.map((past) => {
     const { state, reason } = past;
     const isOfMaster = state === 'TASK_UNREACHABLE' || state === 'TASK_LOST';
@@ -45,7 +48,7 @@ export function statusViews({ launch, history }: ShownTask): Mesos<'TaskStatus'>
     };
     const hasContainer = status.source === 'SOURCE_EXECUTOR' || state === 'TASK_RUNNING';
     if (hasContainer && status.container_status === undefined) {
-      container ??= containerStatusOf(launch);
+      container ??= buildContainerStatus(launch);
       status.container_status = container;
       status.executor_id = membership ? { value: membership.executorId } : info.task_id;
     }

@@ -1,21 +1,24 @@
-/** Sums of what a framework has, or what is held of an agent, as Mesos lists them: by role and reservation. */
+/** Sums the resources of a framework or an agent by role and reservation, as Mesos lists them. */
 import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
 import { resourcesInForm } from '../../../../../protocol/mesos/resource-forms.ts';
 import {
   type MesosResource,
   type Reservation,
   toMesos,
-} from '../../../../../protocol/resources/entries.ts';
-import { add, amountsOf, type Tally, tally } from '../../../../../protocol/resources/quantities.ts';
+} from '../../../../../protocol/resources/mesos-resources.ts';
+import { add, type Tally, tally, toAmounts } from '../../../../../protocol/resources/quantities.ts';
 import { NOTHING, orderedPorts } from '../../../../../protocol/resources/resources.ts';
-import { keyOf } from '../../../frameworks/calls/reserving.ts';
+import { keyOf } from '../../../scheduling/ledger/by-reservation.ts';
 import type { Holding } from '../../../scheduling/ledger/ledger.ts';
 
 interface Part {
   readonly role: string;
   readonly reservation: Reservation | undefined;
   readonly quantities: Tally;
-  /** The last port of a range by its first. Put in order once: at each addition it would cost the square. */
+  /**
+   * Maps the first port of a range to its last. Sorted once at the end, since sorting on each
+   * addition would be quadratic.
+   */
   readonly ports: Map<number, number>;
 }
 
@@ -37,8 +40,8 @@ class Sum {
 
   entries(order = (entries: readonly MesosResource[]) => entries): Mesos<'Resource'>[] {
     return [...this.parts.values()].flatMap(({ role, reservation, quantities, ports }) => {
-      const sum = { ...NOTHING, ...amountsOf(quantities), ports: orderedPorts([...ports]) };
-      return inBothForms(order(toMesos(sum, reservation)), role);
+      const sum = { ...NOTHING, ...toAmounts(quantities), ports: orderedPorts([...ports]) };
+      return toBothFormats(order(toMesos(sum, reservation)), role);
     });
   }
 }
@@ -48,8 +51,8 @@ export class Usage {
   readonly offered = new Sum();
 }
 
-/** Nobody knows whether an operator's tool reads `role` or `reservations`. */
-export function inBothForms(entries: readonly MesosResource[], allocatedTo?: string) {
+/** Includes both `role` and `reservations`, because operator tools may read either. */
+export function toBothFormats(entries: readonly MesosResource[], allocatedTo?: string) {
   return resourcesInForm(entries, { allocatedTo, isRefined: false }).map((entry, index) => ({
     ...entry,
     reservations: entries[index]!.reservations,

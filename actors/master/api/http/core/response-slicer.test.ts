@@ -1,0 +1,60 @@
+import { expect, test, vi } from 'vitest';
+import type { Steps } from '../../../../../protocol/mesos/codec/long-messages.ts';
+import { WAITING_MAX } from '../../../../core/time-slicer.ts';
+import { ResponseSlicer } from './response-slicer.ts';
+
+/** Each step takes a millisecond. A result is the time at which its computation began. */
+function sliced() {
+  let nowMs = 0;
+  const due: (() => void)[] = [];
+  const slicer = new ResponseSlicer({
+    monotonicMs: () => nowMs,
+    wallMs: () => nowMs,
+    after: (_, handler) => {
+      due.push(handler);
+      return { cancel: () => due.pop() };
+    },
+  });
+  function* work(steps: number): Steps<number> {
+    const beganMs = nowMs;
+    for (let step = 0; step < steps; step++) yield void nowMs++;
+    return beganMs;
+  }
+  const answered = vi.fn();
+  return {
+    due,
+    results: () => answered.mock.calls.flat(),
+    ask: (key: string, steps = 100) => slicer.make(key, work(steps), answered, answered),
+    turn() {
+      const beganMs = nowMs;
+      due.shift()!();
+      expect(nowMs - beganMs).toBeLessThan(10);
+    },
+  };
+}
+
+test('concurrent requests share a response, but never one that began before the request', () => {
+  const { ask, turn, due, results } = sliced();
+  for (let round = 0; round < 3; round++) {
+    ask('state');
+    ask('state');
+    turn();
+  }
+  while (due.length > 0) turn();
+  expect(results()).toEqual([0, 0, 100, 100, 100, 100]);
+});
+
+test('a short response does not wait for a long one', () => {
+  const { ask, turn, results } = sliced();
+  ask('state');
+  ask('roles', 1);
+  turn();
+  turn();
+  expect(results()).toHaveLength(1);
+});
+
+test('too many different requests are rejected', () => {
+  const { ask, results } = sliced();
+  for (let count = 0; count <= WAITING_MAX; count++) ask(`${count}`);
+  expect(results()).toMatchObject([{ status: 503 }]);
+});

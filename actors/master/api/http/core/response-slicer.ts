@@ -1,0 +1,21 @@
+/** Builds large HTTP responses in time slices (docs/decisions/0043). */
+import type { Steps } from '../../../../../protocol/mesos/codec/long-messages.ts';
+import { TimeSlicer } from '../../../../core/time-slicer.ts';
+import type { HttpResponse } from '../../../../ports/actor.ts';
+import { textResponse } from '../../../../shared/http/responses.ts';
+
+export class ResponseSlicer extends TimeSlicer {
+  /**
+   * Requests with the same `key` may share a result, so it must cover all inputs. Calls `done`
+   * later, or `refuse` with 503 immediately.
+   */
+  make<Result>(
+    key: string,
+    steps: Steps<Result>,
+    done: (result: Result) => void,
+    refuse: (answer: HttpResponse) => void,
+  ): void {
+    if (!this.add(key, steps, done))
+      refuse(textResponse(503, 'Too many requests are pending: retry later'));
+  }
+}

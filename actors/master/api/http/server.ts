@@ -1,0 +1,182 @@
+/**
+ * The master's Mesos-compatible HTTP server: registers the routes, and redirects to the leader
+ * where necessary.
+ */
+
+import { treePaths } from '../../../../protocol/znodes/paths.ts';
+import type { CoordClient, LeaderWatch } from '../../../client/contract.ts';
+import { watchLeader } from '../../../client/recipes/election.ts';
+import type { Http, HttpReply, HttpResponse } from '../../../ports/actor.ts';
+import { redirectTo, textResponse } from '../../../shared/http/responses.ts';
+import type { Route, RoutedRequest } from '../../../shared/http/routes.ts';
+import {
+  type HttpSettings,
+  isFromLoopback,
+  isLoopback,
+  serveHttp,
+} from '../../../shared/http/server.ts';
+import type { MetricFamily } from '../../../shared/prometheus.ts';
+import { addressIn, type MasterAddress } from '../../config/master-info.ts';
+import type { LeaderRoutes, MasterContext } from './core/context.ts';
+import { createLocalRoutes } from './endpoints/reads.ts';
+import { LeaderDispatcher } from './leader-dispatcher.ts';
+import { MasterAuthenticator } from './logins.ts';
+import { operatorRoutes } from './operator-routes.ts';
+import { PendingRequestQueue } from './pending-requests.ts';
+import { schedulerApi } from './scheduler/api.ts';
+
+const leaderRoutes: readonly LeaderRoutes[] = [schedulerApi, operatorRoutes];
+
+export interface MasterHttpServerDeps extends MasterContext {
+  readonly http: Http;
+  readonly settings: HttpSettings;
+  readonly metrics: () => Iterable<MetricFamily>;
+}
+
+export class MasterHttpServer {
+  private readonly context: MasterContext;
+  private readonly server: { close(): void };
+  private readonly pendingRequests: PendingRequestQueue;
+  private readonly logins: MasterAuthenticator;
+  private dispatcher: LeaderDispatcher | undefined;
+  private leaderWatch: LeaderWatch | undefined;
+  private leader: MasterAddress | undefined;
+  private isLeaving = false;
+
+  constructor({ http, settings, metrics, ...context }: MasterHttpServerDeps) {
+    this.context = context;
+    this.pendingRequests = new PendingRequestQueue(context.ports.clock);
+    const routes: Route[] = [
+      {
+        path: '/redirect',
+        isExact: true,
+        isOpen: true,
+        handle: (request, reply) => reply(this.redirect(request, '')),
+      },
+      ...createLocalRoutes(context, (owner) => this.logins.isOperator(owner)),
+      ...leaderRoutes.flatMap((group) =>
+        group.paths.map((path): Route => ({ path, handle: this.receive.bind(this, group) })),
+      ),
+    ];
+    const { hostname } = context.options;
+    const { log } = context.ports;
+    const logins = new MasterAuthenticator(context.ports.clock, context.options.digest);
+    this.logins = logins;
+    this.server = serveHttp({
+      kind: 'master',
+      http,
+      settings,
+      hostname,
+      log,
+      routes,
+      logins,
+      metrics,
+    });
+  }
+
+  /** Called for each new coord session. */
+  followLeader(client: CoordClient): void {
+    this.forgetLeader();
+    this.logins.follow(client);
+    const place = { parent: treePaths.masters, prefix: treePaths.masterPrefix };
+    this.leaderWatch = watchLeader(client, place, (leader) => {
+      this.leader = leader && addressIn(leader.data);
+    });
+  }
+
+  forgetLeader(): void {
+    this.logins.stop();
+    this.leaderWatch?.stop();
+    this.leaderWatch = undefined;
+    this.leader = undefined;
+  }
+
+  /**
+   * Called before the leadership ends its turn. The master's tick guarantees that turns keep
+   * happening.
+   */
+  endTurn(): void {
+    this.pendingRequests.release(() => this.isAboutToServe);
+  }
+
+  endTerm(): void {
+    this.dispatcher?.end();
+    this.dispatcher = undefined;
+  }
+
+  /** Stops accepting requests, for shutdown. */
+  leave(): void {
+    this.isLeaving = true;
+  }
+
+  /** True when every accepted request has been answered. */
+  get isIdle(): boolean {
+    return this.dispatcher?.isIdle ?? true;
+  }
+
+  close(): void {
+    this.forgetLeader();
+    this.server.close();
+  }
+
+  private get isAboutToServe(): boolean {
+    return this.isNamedLeader && !this.isLeaving && this.context.servingLeadership() === undefined;
+  }
+
+  /**
+   * Also true for the stale election znode of an earlier process at this address, where a redirect
+   * would loop.
+   */
+  private get isNamedLeader(): boolean {
+    return this.isOnThisHost(this.leader) && this.leader?.port === this.context.options.port;
+  }
+
+  private receive(group: LeaderRoutes, request: RoutedRequest, reply: HttpReply): void {
+    const resume = () => this.dispatchOrRedirect(group, request, reply);
+    if (this.isAboutToServe || !this.pendingRequests.isEmpty)
+      this.pendingRequests.add(request, resume);
+    else resume();
+  }
+
+  private dispatchOrRedirect(group: LeaderRoutes, request: RoutedRequest, reply: HttpReply): void {
+    const term = this.context.servingLeadership();
+    if (this.isLeaving) reply(textResponse(503, 'Master is stopping: use another master'));
+    else if (term !== undefined) {
+      this.dispatcher ??= new LeaderDispatcher({ ...this.context, leadership: term });
+      this.dispatcher.receive(group, request, reply);
+    } else if (this.isNamedLeader) reply(textResponse(503, 'Master has not finished recovery'));
+    else reply(this.redirect(request, formatTarget(request)));
+  }
+
+  private redirect(request: RoutedRequest, target: string): HttpResponse {
+    const leader =
+      this.context.servingLeadership() === undefined ? this.leader : this.context.options;
+    if (leader === undefined) return textResponse(503, 'No leader elected');
+    return redirectTo(`//${this.chooseHostName(leader, request)}:${leader.port}${target}`);
+  }
+
+  /**
+   * Prefers the host name that the client used, if it also reaches the leader: clients send their
+   * password only to that name.
+   */
+  private chooseHostName(leader: MasterAddress, request: RoutedRequest): string {
+    const requestedHost = request.headers.get('host')?.replace(/:\d+$/, '') ?? '';
+    // As in docker-compose.yml, where each master's port is published on the client's host.
+    const isPublished =
+      isLoopback(requestedHost) &&
+      !isFromLoopback(request) &&
+      leader.port !== this.context.options.port;
+    if (requestedHost !== '' && (isPublished || this.isOnThisHost(leader))) return requestedHost;
+    return leader.hostname.includes(':') ? `[${leader.hostname}]` : encodeURI(leader.hostname);
+  }
+
+  private isOnThisHost(master: MasterAddress | undefined): boolean {
+    const { hostname, ip } = this.context.options;
+    return master?.hostname === hostname && master.ip === ip;
+  }
+}
+
+function formatTarget({ path, query }: RoutedRequest): string {
+  const encoded = path.split('/').map(encodeURIComponent).join('/');
+  return query.size === 0 ? encoded : `${encoded}?${new URLSearchParams([...query])}`;
+}

@@ -1,0 +1,315 @@
+/**
+ * Dispatches NATS requests on the leading master: registers the endpoints, authenticates the
+ * caller, validates and authorizes the request, runs its handler and writes the audit log. A reply
+ * is sent only after all earlier writes are committed (see persistence/write-batcher.ts), so no
+ * client sees state that a failover could lose.
+ */
+
+import { LOCAL_USER, parseOrigin, unescapeToken } from '../../../../protocol/auth/owners.ts';
+import {
+  decode,
+  detectFormat,
+  encode,
+  type PayloadFormat,
+} from '../../../../protocol/core/codec.ts';
+import { auditFrequent } from '../../../../protocol/core/endpoint.ts';
+import { type ErrorBody, MesozooError } from '../../../../protocol/core/errors.ts';
+import type { Epoch } from '../../../../protocol/core/ids.ts';
+import { limits } from '../../../../protocol/core/limits.ts';
+import { toValidationError } from '../../../../protocol/core/validation.ts';
+import { type MasterEndpoint, masterEndpointList } from '../../../../protocol/nats/endpoints.ts';
+import {
+  createSubjects,
+  isInbox,
+  queues,
+  type ServiceName,
+} from '../../../../protocol/nats/subjects.ts';
+import type { Delivery, Logger, Subscription, Transport } from '../../../ports/actor.ts';
+import { type Caller, requirePermission } from '../../../shared/auth/caller.ts';
+import type {
+  DeferredHandler,
+  EndpointHandlers,
+  Handler,
+  RawRequest,
+} from '../../../shared/scheduler/handlers.ts';
+import type { AuditLog } from '../../auth/audit-log.ts';
+import type { UserStore } from '../../auth/user-store.ts';
+
+/** The destination and format of a reply. */
+interface Waiter {
+  readonly reply: string;
+  readonly form: PayloadFormat;
+}
+
+/** An endpoint's declaration together with its handler. */
+interface Route extends MasterEndpoint, DeferredHandler<unknown, object> {}
+
+/** The NATS service of an endpoint, by the first token of its subject. All others belong to `mesozoo-cluster`. */
+const servicesByArea: Readonly<Record<string, ServiceName>> = {
+  task: 'mesozoo-tasks',
+  cron: 'mesozoo-cron',
+  framework: 'mesozoo-frameworks',
+};
+
+export interface NatsDispatcherDeps {
+  readonly cluster: string;
+  readonly epoch: Epoch;
+  readonly people: Pick<UserStore, 'authenticate'>;
+  readonly audit: Pick<AuditLog, 'record'>;
+  readonly transport: Transport;
+  readonly log: Logger;
+  readonly afterwards: (effect: () => void) => void;
+  /**
+   * False while another master may be the leader. That master receives the request too, and answers
+   * it.
+   */
+  readonly mayServe: () => boolean;
+  /** Complete in a master (see `createHandlers`); tests pass a subset. */
+  readonly handlers: Partial<EndpointHandlers>;
+}
+
+export class NatsDispatcher {
+  private readonly deps: NatsDispatcherDeps;
+  private readonly routes: readonly Route[];
+  private endpoints: Subscription[] = [];
+  /** Requests that have not been answered yet. */
+  private readonly pending = new Set<Waiter>();
+  /** The number of subscriptions that are still draining. */
+  private draining = 0;
+  private isLeaving = false;
+
+  constructor(deps: NatsDispatcherDeps) {
+    this.deps = deps;
+    this.routes = masterEndpointList.flatMap((endpoint) => {
+      const handler = deps.handlers[endpoint.name] as Handler<unknown, object> | undefined;
+      return handler === undefined ? [] : [{ ...endpoint, ...toDeferred(handler) }];
+    });
+  }
+
+  offer(): void {
+    if (this.isLeaving) return;
+    this.endpoints = this.routes.map((route) =>
+      this.deps.transport.serve(
+        {
+          ...registrationNames(route),
+          subject: createSubjects(this.deps.cluster).endpoint(route.name),
+          queue: queues.leadingMaster(this.deps.epoch),
+          description: route.description,
+          schema: route.request,
+        },
+        (delivery) => this.receive(route, LOCAL_USER, delivery),
+      ),
+    );
+    this.endpoints.push(this.subscribeForUsers());
+  }
+
+  withdraw(): void {
+    for (const endpoint of this.endpoints) endpoint.unsubscribe();
+    this.endpoints = [];
+  }
+
+  /**
+   * Stops accepting requests for shutdown. Requests that NATS has already routed to this queue
+   * group are still handled, because no other master receives them.
+   */
+  leave(): void {
+    this.isLeaving = true;
+    for (const endpoint of this.endpoints) {
+      this.draining += 1;
+      endpoint.drain(() => {
+        this.draining -= 1;
+        if (this.draining === 0) for (const route of this.routes) route.onDrained?.();
+      });
+    }
+    this.endpoints = [];
+  }
+
+  /** True when every accepted request has been answered. */
+  get isIdle(): boolean {
+    return this.pending.size === 0 && this.draining === 0;
+  }
+
+  /** Ends the leadership. The outcome of each pending request is unknown. */
+  end(): void {
+    this.withdraw();
+    const error = new MesozooError(
+      'CONNECTION_LOST',
+      'the master lost its leadership before the outcome was known; retry with the new leader',
+    );
+    for (const waiter of this.pending) this.publishError(waiter, error.toBody());
+    this.pending.clear();
+  }
+
+  /**
+   * Subscribes to the requests of all users. NATS permissions guarantee that the subject names the
+   * publishing user.
+   */
+  private subscribeForUsers(): Subscription {
+    const { cluster, epoch, transport } = this.deps;
+    const byName = new Map<string, Route>(this.routes.map((route) => [route.name, route]));
+    const tokenAt = `${cluster}.as.`.length;
+    const receive = (delivery: Delivery) => {
+      const { subject } = delivery;
+      const tokenEnd = subject.indexOf('.', tokenAt);
+      const route = byName.get(subject.slice(tokenEnd + 1));
+      this.receive(route, unescapeToken(subject.slice(tokenAt, tokenEnd)), delivery);
+    };
+    const queue = queues.leadingMaster(epoch);
+    return transport.subscribe(createSubjects(cluster, '*').requests(), receive, { queue });
+  }
+
+  private receive(route: Route | undefined, owner: string, delivery: Delivery): void {
+    const { reply } = delivery;
+    // Do not reply: a rejection could overtake the reply of the master that executes the request.
+    if (!this.deps.mayServe()) return;
+    if (reply !== undefined && !isInbox(reply)) {
+      this.deps.log.warn('ignoring a request whose reply subject is not an inbox', {
+        subject: delivery.subject,
+        reply,
+      });
+      return;
+    }
+    let form = detectFormat(delivery.payload);
+    let input: Record<string, unknown> = {};
+    let request: unknown;
+    let caller: Caller | undefined;
+    try {
+      const origin = parseOrigin(reply);
+      caller = this.deps.people.authenticate(
+        owner,
+        origin === undefined ? 'NATS' : `NATS ${origin}`,
+      );
+      if (route === undefined)
+        throw new MesozooError('BAD_REQUEST', `no endpoint has the subject ${delivery.subject}`);
+      enforceSizeLimit(route.maxBytes ?? limits.taskRequestBytes, delivery);
+      route.admitCaller?.(reply);
+      ({ form, value: input } = decode(delivery.payload));
+      if (route.maxBytesFor !== undefined) enforceSizeLimit(route.maxBytesFor(input), delivery);
+      route.admit?.(input, reply);
+      request = validateRequest(route, input);
+      if (this.pending.size >= limits.operationsWaiting)
+        throw new MesozooError('TOO_MANY_REQUESTS');
+    } catch (error) {
+      // These errors do not depend on uncommitted state, so the reply need not wait for the writes.
+      if (!(error instanceof MesozooError)) throw error;
+      if (reply !== undefined) this.publishError({ reply, form }, error.toBody());
+      else if (caller !== undefined && route !== undefined)
+        this.reportRefusal(route, input, error, caller);
+      return;
+    }
+    this.handle(route, caller, input, request, reply === undefined ? undefined : { reply, form });
+  }
+
+  private handle(
+    route: Route,
+    caller: Caller,
+    input: Record<string, unknown>,
+    request: unknown,
+    waiter: Waiter | undefined,
+  ): void {
+    if (waiter !== undefined) this.pending.add(waiter);
+    const { audit } = this.deps;
+    const describe = (reply: object) =>
+      route.audit === 'none' ? undefined : route.audit(request, reply);
+    const answer = (reply: object) => {
+      const details = describe(reply);
+      if (details !== undefined) audit.record(caller, { action: route.name, ...details });
+      this.respond(waiter, reply);
+    };
+    const respond = Object.assign(answer, { form: waiter?.form ?? 'json' });
+    const refuse = (error: MesozooError) => {
+      if (error.code === 'NOT_ALLOWED') {
+        // Denied reads are audited too; most of them name a task.
+        const { target } = describe({}) ?? auditFrequent((request as { taskId?: string }).taskId);
+        audit.record(caller, { action: route.name, target, denied: error.message });
+      }
+      this.deps.afterwards(() => {
+        if (waiter === undefined) this.reportRefusal(route, input, error, caller);
+        else if (this.pending.delete(waiter)) this.publishError(waiter, error.toBody());
+      });
+    };
+    try {
+      authorize(route, request, caller);
+      route.handle(request, { caller, respond, refuse });
+    } catch (error) {
+      if (!(error instanceof MesozooError)) throw error;
+      refuse(error);
+    }
+  }
+
+  private respond(waiter: Waiter | undefined, value: unknown): void {
+    if (waiter === undefined) return;
+    // Encode now, so that the reply shows the state at this moment and not at the time of sending.
+    const bytes = encode(value, waiter.form);
+    if (bytes.length > this.deps.transport.maxPayloadBytes) {
+      this.publishError(
+        waiter,
+        new MesozooError(
+          'PAYLOAD_TOO_LARGE',
+          'the reply exceeds the maximum message size; request less data',
+        ).toBody(),
+      );
+      this.pending.delete(waiter);
+      return;
+    }
+    this.deps.afterwards(() => {
+      if (!this.pending.delete(waiter)) return;
+      this.deps.transport.publish(waiter.reply, bytes);
+    });
+  }
+
+  private reportRefusal(
+    route: Route,
+    input: RawRequest,
+    error: MesozooError,
+    caller: Caller,
+  ): void {
+    if (route.onRefused !== undefined) route.onRefused(input, error, caller);
+    else
+      this.deps.log.info('rejected a request that has no reply subject', {
+        endpoint: route.name,
+        error: error.message,
+      });
+  }
+
+  private publishError({ reply, form }: Waiter, error: ErrorBody): void {
+    this.deps.transport.publish(reply, encode({ error }, form), { error });
+  }
+}
+
+/** Enforces the `permission` of the endpoint's row. Throws NOT_ALLOWED. */
+function authorize({ permission }: MasterEndpoint, request: unknown, caller: Caller): void {
+  if (permission === 'operator' || permission === 'agent') requirePermission(caller, 'operate');
+  else if (typeof permission === 'function') {
+    const grant = permission(request, caller.name);
+    if (grant !== undefined) requirePermission(caller, grant.right, grant.role);
+  }
+}
+
+function toDeferred(handler: Handler<unknown, object>): DeferredHandler<unknown, object> {
+  if (typeof handler !== 'function') return handler;
+  return { handle: (request, { caller, respond }) => respond(handler(request, caller)) };
+}
+
+/** `task.submit` is `submit` in `mesozoo-tasks`; `role.set` is `role-set` in `mesozoo-cluster`. */
+function registrationNames({ name }: MasterEndpoint): { service: ServiceName; name: string } {
+  const [area = '', ...rest] = name.split('.');
+  const service = servicesByArea[area];
+  return service === undefined
+    ? { service: 'mesozoo-cluster', name: name.replaceAll('.', '-') }
+    : { service, name: rest.join('-') };
+}
+
+function enforceSizeLimit(bytesMax: number, { payload }: Delivery): void {
+  if (payload.length > bytesMax)
+    throw new MesozooError(
+      'PAYLOAD_TOO_LARGE',
+      `the request has ${payload.length} bytes; the limit is ${bytesMax}`,
+    );
+}
+
+function validateRequest(route: Route, input: Record<string, unknown>): unknown {
+  const result = route.request.safeParse(input);
+  if (!result.success) throw toValidationError(result.error, input);
+  return result.data;
+}

@@ -1,0 +1,105 @@
+/**
+ * The handler of `framework.call`: subscribes frameworks over NATS and forwards their other calls
+ * to the kernel.
+ */
+
+import { getInboxPrefix, LOCAL_USER } from '../../../../protocol/auth/owners.ts';
+import { MesozooError } from '../../../../protocol/core/errors.ts';
+import type { FrameworkCall } from '../../../../protocol/frameworks/framework-api.ts';
+import { createSubjects, isInbox } from '../../../../protocol/nats/subjects.ts';
+import type { Caller } from '../../../shared/auth/caller.ts';
+import type { EndpointHandlers, Respond } from '../../../shared/scheduler/handlers.ts';
+import type { Kernel } from '../../kernel/kernel.ts';
+import type { EventStream } from '../../model/event-stream.ts';
+import type { Framework } from '../../model/framework.ts';
+import { NatsEventStream } from './event-stream.ts';
+
+export function createFrameworkCallHandler(kernel: Kernel): EndpointHandlers['framework.call'] {
+  return {
+    admitCaller: (reply) => kernel.budgets.admitCaller(reply),
+    admit: (call, reply) => kernel.budgets.admit(call, reply),
+    handle: (call, { caller, respond, refuse }) => {
+      // The reply type depends on the call type.
+      const reply = respond as Respond;
+      if (call.type === 'SUBSCRIBE') subscribe(kernel, call, caller, reply, refuse);
+      else {
+        const framework = kernel.frameworks.ofCall(call.framework_id.value, call.stream_id, caller);
+        kernel.calls.carryOut(framework, call, reply, refuse);
+      }
+    },
+    onRefused: (_, error) => {
+      // Rate-limited calls could flood the log.
+      if (error.code === 'TOO_MANY_REQUESTS') return;
+      kernel.log.info('rejected a framework call that has no reply subject', {
+        error: error.message,
+      });
+    },
+  };
+}
+
+/**
+ * Throws BAD_REQUEST, NO_FRAMEWORK, NOT_ALLOWED, NOT_SUBSCRIBED or TOO_MANY_REQUESTS. May call
+ * `superseded` later with FAILED_OVER.
+ */
+function subscribe(
+  kernel: Kernel,
+  call: Extract<FrameworkCall, { type: 'SUBSCRIBE' }>,
+  caller: Caller,
+  respond: Respond,
+  superseded: (error: MesozooError) => void,
+): void {
+  if (!isInbox(call.events))
+    throw new MesozooError(
+      'BAD_REQUEST',
+      `the field "events" is not an inbox: ${JSON.stringify(call.events)}`,
+    );
+  const isUser = caller.name !== LOCAL_USER;
+  if (isUser && !call.events.startsWith(`${getInboxPrefix(caller.name)}.`))
+    throw new MesozooError(
+      'NOT_ALLOWED',
+      `the field "events" is not an inbox of ${caller.name}: it must begin with ${getInboxPrefix(caller.name)}`,
+    );
+  const answer = (framework: Framework, stream: EventStream) =>
+    respond({ framework_id: { value: framework.id }, stream_id: stream.id });
+  const { subscriptions } = kernel.frameworks;
+  const earlier = subscriptions.find(call.events);
+  if (earlier !== undefined) {
+    if (earlier.framework.stream !== earlier.stream)
+      throw new MesozooError(
+        'NOT_SUBSCRIBED',
+        'the subscription with this inbox has ended; subscribe again with a new inbox',
+      );
+    answer(earlier.framework, earlier.stream);
+    return;
+  }
+  if (subscriptions.isOvertaken(call.events))
+    throw new MesozooError('NOT_SUBSCRIBED', 'this instance has subscribed again in the meantime');
+  const info = call.subscribe.framework_info;
+  const id = call.framework_id ?? info.id;
+  kernel.frameworks.subscribe(
+    { ...call.subscribe, framework_info: { ...info, id } },
+    caller,
+    (framework) => {
+      const streamId = Buffer.from(kernel.random.bytes(16)).toString('hex');
+      const stream = new NatsEventStream({
+        clock: kernel.clock,
+        transport: kernel.transport,
+        log: kernel.log,
+        afterwards: (effect) => kernel.writes.afterwards(effect),
+        isHeard: () => kernel.leader.isHeard(),
+        id: streamId,
+        inbox: call.events,
+        // Users may not publish to arbitrary inboxes, which would allow impersonation.
+        heartbeatSubject: isUser
+          ? createSubjects(kernel.cluster, caller.name).frameworkAlive(streamId)
+          : undefined,
+        form: respond.form,
+      });
+      subscriptions.add(call.events, { framework, stream });
+      return stream;
+    },
+    undefined,
+    (framework) => answer(framework, framework.stream!),
+    superseded,
+  );
+}

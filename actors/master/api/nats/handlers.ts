@@ -1,0 +1,62 @@
+/** Maps every endpoint of protocol/nats/endpoints.ts to its handler. */
+import type { ClusterState, Metrics } from '../../../../protocol/cluster/cluster-api.ts';
+import type { BundledFramework } from '../../../client/system/bundled-framework.ts';
+import type { EndpointHandlers } from '../../../shared/scheduler/handlers.ts';
+import type { Kernel } from '../../kernel/kernel.ts';
+import { preview } from '../../operators/preview.ts';
+import { statsOf } from '../../relay/stats.ts';
+import type { Supervisors } from '../../relay/supervisors.ts';
+import type { VolumeKeeper } from '../../volumes/volume-controller.ts';
+import { AgentRowCache } from '../overview/agent-rows.ts';
+import { listFrameworks } from '../overview/framework-rows.ts';
+import { buildOverview } from '../overview/overview.ts';
+import { createFrameworkCallHandler } from './framework-handler.ts';
+import {
+  createAgentHandlers,
+  createRoleHandlers,
+  createUserHandlers,
+  createVolumeHandlers,
+} from './operator-handlers.ts';
+
+export interface HandlerDeps {
+  readonly kernel: Kernel;
+  readonly leadership: {
+    readonly leader: ClusterState['leader'];
+    clusterState(): Omit<ClusterState, 'coords'>;
+    metrics(): Metrics;
+  };
+  /** The bundled task framework. */
+  readonly tasks: BundledFramework;
+  readonly volumes: VolumeKeeper;
+  readonly supervisors: Supervisors;
+}
+
+export function createHandlers(deps: HandlerDeps): EndpointHandlers {
+  const { kernel, leadership, tasks, volumes, supervisors } = deps;
+  const agentRows = new AgentRowCache(kernel);
+  return {
+    ...tasks.handlers,
+    ...createRoleHandlers(kernel.operators),
+    ...createAgentHandlers(kernel.agentKeeper),
+    ...createVolumeHandlers(volumes),
+    ...createUserHandlers(kernel.people, kernel.audit),
+    'framework.call': createFrameworkCallHandler(kernel),
+    'task.stats': (request) => statsOf(kernel.agents, request),
+    'metrics.get': () => leadership.metrics(),
+    'role.preview': (changes) => preview(kernel, changes),
+    'cluster.overview': () => buildOverview(kernel, agentRows, tasks),
+    'cluster.search': (request) => agentRows.search(request),
+    'cluster.frameworks': (request) => listFrameworks(kernel, request),
+    'cluster.state': {
+      handle: (_, { respond }) =>
+        kernel.coords.ask((coords) => respond({ ...leadership.clusterState(), coords })),
+    },
+    'cluster.quorum': {
+      handle: (_, { respond }) =>
+        kernel.coords.ask((coords) => respond({ leader: leadership.leader, coords })),
+    },
+    'machine.invite': supervisors.createHandler('invite'),
+    'machine.list': supervisors.createHandler('list'),
+    'machine.leave': supervisors.createHandler('leave'),
+  };
+}

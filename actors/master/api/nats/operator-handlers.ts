@@ -1,0 +1,70 @@
+/** Handlers for the endpoints that manage roles, the policy, agents, volumes and users. */
+import { policyNames } from '../../../../protocol/cluster/role-api.ts';
+import type { EndpointHandlers, EndpointsIn } from '../../../shared/scheduler/handlers.ts';
+import type { AuditLog } from '../../auth/audit-log.ts';
+import type { UserStore } from '../../auth/user-store.ts';
+import type { AgentController } from '../../operators/agent-controller.ts';
+import type { Operators } from '../../operators/operators.ts';
+import { listIgnoredSettings } from '../../operators/preview.ts';
+import type { VolumeKeeper } from '../../volumes/volume-controller.ts';
+
+export function createRoleHandlers({
+  roles,
+  policy,
+}: Pick<Operators, 'roles' | 'policy'>): EndpointHandlers<
+  Exclude<EndpointsIn<'role' | 'policy'>, 'role.preview'>
+> {
+  return {
+    'role.set': (request) => roles.set(request),
+    'role.remove': ({ role }) => roles.remove(role),
+    'role.list': (request) => roles.list(request),
+    'role.apply': (changes) => {
+      roles.setAll(changes.roles);
+      if (changes.policy !== undefined) policy.set(changes.policy);
+      return { notes: listIgnoredSettings(policy.current.policy, changes) };
+    },
+    'policy.get': () => ({ ...policy.current, policies: policyNames }),
+    'policy.set': (request) => policy.set(request),
+  };
+}
+
+export function createAgentHandlers(
+  agents: AgentController,
+): EndpointHandlers<`cluster.${'agents' | 'drain' | 'undrain' | 'gone' | 'unreserve'}`> {
+  return {
+    'cluster.agents': (request) => agents.list(request),
+    'cluster.drain': (request) => agents.drain(request),
+    'cluster.undrain': (request) => agents.undrain(request),
+    'cluster.gone': (request) => agents.gone(request),
+    'cluster.unreserve': (request) => agents.unreserve(request),
+  };
+}
+
+export function createVolumeHandlers(
+  volumes: VolumeKeeper,
+): EndpointHandlers<EndpointsIn<'volume'>> {
+  return {
+    'volume.create': (request, caller) => volumes.create(request, caller),
+    'volume.list': (request) => volumes.list(request),
+    'volume.remove': (request, caller) => volumes.remove(request, caller),
+  };
+}
+
+export function createUserHandlers(
+  users: UserStore,
+  audit: AuditLog,
+): EndpointHandlers<EndpointsIn<'user'> | 'agent.ask.login'> {
+  return {
+    'user.add': (request) => users.add(request),
+    'user.remove': ({ name }) => users.remove(name),
+    'user.grant': (grant) => users.grant(grant),
+    'user.revoke': (grant) => users.revoke(grant),
+    'user.list': (request) => users.list(request),
+    'user.grants': () => ({ grants: users.allGrants() }),
+    'user.get': ({ name }, caller) => users.view(name ?? caller.name),
+    'user.password': ({ name, renew }, caller) => users.password(name ?? caller.name, renew),
+    'user.audit': (filter, caller) =>
+      audit.list(caller.may('operate') ? filter : { ...filter, user: caller.name }),
+    'agent.ask.login': (login) => users.authenticateAtAgent(login),
+  };
+}

@@ -1,0 +1,85 @@
+/** Stores all grants, as one list in one znode. */
+
+import { EVERYBODY, type Grant, grantsRecord } from '../../../protocol/auth/user-api.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import { limits } from '../../../protocol/core/limits.ts';
+import type { AclEntry } from '../../../protocol/znodes/operations.ts';
+import { treePaths } from '../../../protocol/znodes/paths.ts';
+import type { WriteGroup } from '../../client/system/bundled-framework.ts';
+import type { TreeReader } from '../../client/tree-reader.ts';
+import type { Logger } from '../../ports/actor.ts';
+
+export class GrantStore {
+  /** By default every user may submit. */
+  private list: readonly Grant[] = [{ to: `@${EVERYBODY}`, right: 'submit' }];
+  private isPersisted = false;
+  private isDirty = false;
+
+  all(): readonly Grant[] {
+    return this.list;
+  }
+
+  /** Returns the grants that apply to a user. */
+  findApplicable(name: string, groups: readonly string[]): readonly Grant[] {
+    const names = new Set([name, ...[EVERYBODY, ...groups].map((group) => `@${group}`)]);
+    return this.list.filter(({ to }) => names.has(to));
+  }
+
+  has(grant: Grant): boolean {
+    return this.list.some((each) => isSame(each, grant));
+  }
+
+  /** Throws BAD_REQUEST at the grant limit. */
+  add(grant: Grant): void {
+    if (this.has(grant)) return;
+    if (this.list.length >= limits.grants)
+      throw new MesozooError(
+        'BAD_REQUEST',
+        `the limit of ${limits.grants} grants has been reached: revoke some, and grant to groups instead of users`,
+      );
+    this.list = [...this.list, grant];
+    this.isDirty = true;
+  }
+
+  remove(grant: Grant): void {
+    this.retain((each) => !isSame(each, grant));
+  }
+
+  removeAllTo(name: string): void {
+    this.retain(({ to }) => to !== name);
+  }
+
+  /** Loads the grants that an earlier leader has stored. */
+  recover(reader: Pick<TreeReader, 'get'>, log: Logger): void {
+    reader.get(treePaths.grants, (data) => {
+      if (data === undefined) return;
+      this.isPersisted = true;
+      // Fail closed: unparsable data grants nothing.
+      this.list = [];
+      try {
+        this.list = grantsRecord.parse(JSON.parse(new TextDecoder().decode(data)));
+      } catch (error) {
+        log.error('cannot parse the stored grants', { error: String(error) });
+      }
+    });
+  }
+
+  takeChanges(acl: AclEntry[]): WriteGroup {
+    if (!this.isDirty) return [];
+    this.isDirty = false;
+    const node = { path: treePaths.grants, data: JSON.stringify(this.list) };
+    if (this.isPersisted) return [{ op: 'set', ...node }];
+    this.isPersisted = true;
+    return [{ op: 'create', ...node, acl }];
+  }
+
+  private retain(shouldRetain: (grant: Grant) => boolean): void {
+    const retained = this.list.filter(shouldRetain);
+    this.isDirty ||= retained.length < this.list.length;
+    this.list = retained;
+  }
+}
+
+function isSame(one: Grant, other: Grant): boolean {
+  return one.to === other.to && one.right === other.right && one.role === other.role;
+}

@@ -1,0 +1,236 @@
+/**
+ * Manages task secrets on the leader: replicates a set to the disks of all masters before a task
+ * refers to it, and deletes it after its last use.
+ */
+import { MesozooError } from '../../../../protocol/core/errors.ts';
+import { limits } from '../../../../protocol/core/limits.ts';
+import type { TaskInfo } from '../../../../protocol/tasks/spec/task-info.ts';
+import { treePaths } from '../../../../protocol/znodes/paths.ts';
+import type { CoordClient } from '../../../client/contract.ts';
+import type { SecretStorage, SecretsInUse } from '../../../client/system/bundled-framework.ts';
+import type { Clock, Logger, Random, Timer } from '../../../ports/actor.ts';
+import type { Seal } from '../../../shared/auth/seal.ts';
+import type { SecretReplica, SecretSet } from './replica.ts';
+
+export interface SecretManagerDeps {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Logger;
+  readonly client: CoordClient;
+  readonly seal: Seal;
+  readonly copy: SecretReplica;
+}
+
+type Done = (result: string | MesozooError) => void;
+
+interface Replication {
+  readonly waiting: Done[];
+  readonly ackedBy: Set<string>;
+  /** The number of other masters; infinite until it is known. */
+  others: number;
+  isSaved: boolean;
+  /** The timeout has expired, so the other masters are no longer awaited. */
+  isTimedOut: boolean;
+  readonly timer: Timer;
+}
+
+/**
+ * How long to wait for a candidate master that does not acknowledge. It fetches the secrets when it
+ * returns.
+ */
+const REPLICATION_TIMEOUT_MS = 2_000;
+/**
+ * How long a launch waits for secrets that this master lacks; the master that has them may be
+ * starting.
+ */
+const MISSING_TIMEOUT_MS = 60_000;
+const COMPARE_AGAIN_MS = 1_000;
+const SWEEP_MS = 3_600_000;
+/** The first sweep is early, so that short leaderships sweep too. */
+const FIRST_SWEEP_MS = 60_000;
+
+export class SecretManager implements SecretStorage {
+  private readonly deps: SecretManagerDeps;
+  private readonly replications = new Map<string, Replication>();
+  /** The sets that all masters have acknowledged during this leadership. */
+  private readonly replicated = new Set<string>();
+  /** For each missing set, the monotonic time since which a launch has been waiting for it. */
+  private readonly missing = new Map<string, number>();
+  private comparedAtMs = Number.NEGATIVE_INFINITY;
+  private inUse: SecretsInUse | undefined;
+  private sweepTimer: Timer | undefined;
+
+  constructor(deps: SecretManagerDeps) {
+    this.deps = deps;
+    deps.copy.onStored = (id, masterId) => {
+      this.replications.get(id)?.ackedBy.add(masterId);
+      this.finishIfReplicated(id);
+    };
+  }
+
+  watchUse(inUse: SecretsInUse): void {
+    this.inUse = inUse;
+    this.compare();
+    this.sweepAfter(FIRST_SWEEP_MS);
+  }
+
+  keep(owner: string, variables: Readonly<Record<string, string>>, done: Done): void {
+    const { clock, random, seal, copy } = this.deps;
+    const sorted = Object.entries(variables).sort(([a], [b]) => (a < b ? -1 : 1));
+    // The owner is part of the id; otherwise a user could test guesses against the ids of other
+    // users' secrets.
+    const id = seal.deriveName(JSON.stringify([owner, sorted]));
+    const inFlight = this.replications.get(id);
+    const known = copy.get(id);
+    if (inFlight !== undefined) inFlight.waiting.push(done);
+    else if (known !== undefined && this.replicated.has(id)) {
+      this.touch(known);
+      done(id);
+    } else {
+      const sealed = known?.sealed ?? seal.seal({ variables, files: [] }, random);
+      if (known === undefined) this.evictIfFull(sealed.length);
+      this.replicate({ id, sealed, usedAtMs: clock.wallMs() }, done);
+    }
+  }
+
+  /**
+   * Returns `info` with the sealed values of its secrets, or undefined while they are being fetched
+   * from other masters. After the timeout it returns `info` without them, and the agent rejects the
+   * launch.
+   */
+  withValues(info: TaskInfo): TaskInfo | undefined {
+    const { clock, copy } = this.deps;
+    const id = info.command?.secrets_id;
+    if (id === undefined) return info;
+    const set = copy.get(id);
+    if (set !== undefined) return { ...info, command: { ...info.command!, secrets: set.sealed } };
+    const nowMs = clock.monotonicMs();
+    if (!this.missing.has(id)) this.missing.set(id, nowMs);
+    this.compare();
+    return nowMs - this.missing.get(id)! < MISSING_TIMEOUT_MS ? undefined : info;
+  }
+
+  end(): void {
+    this.deps.copy.onStored = undefined;
+    this.sweepTimer?.cancel();
+    for (const { timer } of this.replications.values()) timer.cancel();
+    this.replications.clear();
+  }
+
+  private replicate(set: SecretSet, done: Done): void {
+    const { clock, client, copy, log } = this.deps;
+    const { id } = set;
+    const timer = clock.after(REPLICATION_TIMEOUT_MS, () => {
+      log.warn('timed out replicating task secrets to all masters', {
+        have: replications.ackedBy.size,
+      });
+      replications.isTimedOut = true;
+      this.compare();
+      this.finishIfReplicated(id);
+    });
+    const others = Number.POSITIVE_INFINITY;
+    const replications: Replication = {
+      waiting: [done],
+      ackedBy: new Set(),
+      others,
+      isSaved: false,
+      isTimedOut: false,
+      timer,
+    };
+    this.replications.set(id, replications);
+    client.request('children', { path: treePaths.masters }, (answer) => {
+      if (!answer.ok) return;
+      const { children } = answer.value;
+      replications.others =
+        children.filter((name) => name.startsWith(treePaths.masterPrefix)).length - 1;
+      this.finishIfReplicated(id);
+    });
+    copy.put(set, (failure) => {
+      replications.isSaved = true;
+      if (failure === undefined) this.finishIfReplicated(id);
+      else
+        this.finish(
+          id,
+          new MesozooError(failure.code, `the master cannot store secrets: ${failure.message}`),
+        );
+    });
+  }
+
+  private finishIfReplicated(id: string): void {
+    const replications = this.replications.get(id);
+    if (replications === undefined || !replications.isSaved) return;
+    const isEverywhere = replications.ackedBy.size >= replications.others;
+    if (isEverywhere) this.replicated.add(id);
+    if (isEverywhere || replications.isTimedOut) this.finish(id, id);
+  }
+
+  private finish(id: string, result: string | MesozooError): void {
+    const replications = this.replications.get(id);
+    this.replications.delete(id);
+    replications?.timer.cancel();
+    for (const done of replications?.waiting ?? []) done(result);
+  }
+
+  private compare(): void {
+    const nowMs = this.deps.clock.monotonicMs();
+    if (nowMs - this.comparedAtMs < COMPARE_AGAIN_MS) return;
+    this.comparedAtMs = nowMs;
+    this.deps.copy.compare();
+  }
+
+  private touch(set: SecretSet): void {
+    const usedAtMs = this.deps.clock.wallMs();
+    if (usedAtMs - set.usedAtMs >= SWEEP_MS)
+      this.deps.copy.put({ ...set, usedAtMs }, () => undefined);
+  }
+
+  /**
+   * If the store is full, evicts the older half of the sets that only ended tasks refer to. Throws
+   * TOO_MANY_REQUESTS.
+   */
+  private evictIfFull(bytes: number): void {
+    const { copy } = this.deps;
+    const isFull = () =>
+      copy.size.sets >= limits.secretSets || copy.size.bytes + bytes > limits.secretSetsBytes;
+    if (!isFull()) return;
+    const unused = this.unused(this.inUse!.ids({ endedToo: false }));
+    this.drop(unused.slice(0, Math.ceil(unused.length / 2)));
+    if (isFull())
+      throw new MesozooError(
+        'TOO_MANY_REQUESTS',
+        `tasks and schedules already use ${copy.size.sets} different sets of secrets: retry when some have ended`,
+      );
+  }
+
+  /**
+   * Only a recovered leader deletes sets, so a long cluster outage cannot expire the secrets of a
+   * schedule.
+   */
+  private sweepAfter(delayMs: number): void {
+    const { clock, copy } = this.deps;
+    this.sweepTimer = clock.after(delayMs, () => {
+      this.sweepAfter(SWEEP_MS);
+      for (const [id, sinceMs] of this.missing)
+        if (clock.monotonicMs() - sinceMs > SWEEP_MS) this.missing.delete(id);
+      if (copy.size.sets === 0) return;
+      const used = this.inUse!.ids({ endedToo: true });
+      for (const set of copy.all()) if (used.has(set.id)) this.touch(set);
+      const oldestMs = clock.wallMs() - this.inUse!.keptMs - 2 * SWEEP_MS;
+      this.drop(this.unused(used).filter(({ usedAtMs }) => usedAtMs < oldestMs));
+      this.compare();
+    });
+  }
+
+  /** Oldest first. */
+  private unused(used: ReadonlySet<string>): SecretSet[] {
+    return this.deps.copy
+      .all()
+      .filter(({ id }) => !used.has(id) && !this.replications.has(id))
+      .sort((a, b) => a.usedAtMs - b.usedAtMs);
+  }
+
+  private drop(sets: readonly SecretSet[]): void {
+    for (const { id } of sets) this.replicated.delete(id);
+    if (sets.length > 0) this.deps.copy.drop(sets.map(({ id }) => id));
+  }
+}

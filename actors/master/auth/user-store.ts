@@ -1,0 +1,283 @@
+/**
+ * Stores users and their grants. Changes take effect immediately, and are persisted in znodes for
+ * the NATS servers, the agents and the next leader.
+ */
+import type { z } from 'zod';
+import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
+import {
+  type AgentLoginReply,
+  type agentLoginRequest,
+  EVERYBODY,
+  type Grant,
+  type Permission,
+  type UserRecord,
+  type UserReplies,
+  type UserView,
+  userRecord,
+  type userRequests,
+} from '../../../protocol/auth/user-api.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import { limits } from '../../../protocol/core/limits.ts';
+import type { AclEntry } from '../../../protocol/znodes/operations.ts';
+import { treePaths } from '../../../protocol/znodes/paths.ts';
+import type { WriteGroup } from '../../client/system/bundled-framework.ts';
+import type { TreeReader } from '../../client/tree-reader.ts';
+import type { Clock, Logger, Random } from '../../ports/actor.ts';
+import { type Caller, hasGrant } from '../../shared/auth/caller.ts';
+import { derivePassword, passwordSha256 } from '../../shared/auth/user-password.ts';
+import { TreeRecords } from '../persistence/znode-records.ts';
+import { GrantStore } from './grant-store.ts';
+
+export interface UserStoreDeps {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Logger;
+  readonly digest: string;
+  /** The account of `local`; undefined if it is root. */
+  readonly localAccount: string | undefined;
+}
+
+/** Notified after a change that may have taken permissions from a user. */
+export interface PermissionListener {
+  onPermissionsChanged(): void;
+}
+
+type Request<Name extends keyof typeof userRequests> = z.output<(typeof userRequests)[Name]>;
+
+export class UserStore {
+  listener: PermissionListener | undefined;
+  private readonly deps: UserStoreDeps;
+  private readonly users = new Map<string, UserRecord>();
+  private readonly records = new TreeRecords<string>(treePaths.users);
+  private readonly grants = new GrantStore();
+  /** Caches the applicable grants by user. Cleared on each change. */
+  private readonly grantsByUser = new Map<string, readonly Grant[]>();
+
+  constructor(deps: UserStoreDeps) {
+    this.deps = deps;
+  }
+
+  /** Throws AUTH_FAILED if the user does not exist or was removed. */
+  authenticate(name: string, from: string): Caller {
+    if (!this.has(name))
+      throw new MesozooError(
+        'AUTH_FAILED',
+        `${JSON.stringify(name.slice(0, 80))} is not a user of this cluster: an operator can add users with "mesozoo user add"`,
+      );
+    return this.onBehalfOf(name, from);
+  }
+
+  /**
+   * Returns a caller for something that acts later on its owner's behalf, such as a schedule or a
+   * framework. It has no permissions once the owner is removed.
+   */
+  onBehalfOf(name: string, from = 'the cluster'): Caller {
+    return { name, from, may: (right, role) => this.may(name, right, role) };
+  }
+
+  /** True if no user has ever been added. */
+  get isEmpty(): boolean {
+    return this.users.size === 0;
+  }
+
+  maySubmitSomewhere(name: string): boolean {
+    return name === LOCAL_USER || this.getGrants(name).some(({ right }) => right !== 'manage');
+  }
+
+  /** Authenticates a client of an agent's HTTP port; see `agentLoginRequest`. */
+  authenticateAtAgent({
+    name,
+    passwordSha256: proof,
+  }: z.output<typeof agentLoginRequest>): AgentLoginReply {
+    const record = this.users.get(name);
+    if (record === undefined) {
+      const localHash = passwordSha256(derivePassword(this.deps.digest, LOCAL_USER, ''));
+      const isLocal = proof === undefined || (name === LOCAL_USER && proof === localHash);
+      return isLocal ? { owner: LOCAL_USER } : {};
+    }
+    if (record.isRemoved || (proof ?? record.passwordSha256) !== record.passwordSha256) return {};
+    return {
+      owner: name,
+      grants: this.getGrants(name),
+      credentialVersion: this.getCredentialVersion(name),
+    };
+  }
+
+  /** See `AgentLoginReply`. Returns undefined if the user does not exist. */
+  getCredentialVersion(name: string): string | undefined {
+    const record = this.find(name);
+    return record && passwordSha256(`mark ${record.passwordSha256}`).slice(0, 16);
+  }
+
+  has(name: string): boolean {
+    return name === LOCAL_USER || this.find(name) !== undefined;
+  }
+
+  may(name: string, right: Permission, role?: string): boolean {
+    return name === LOCAL_USER || hasGrant(this.getGrants(name), right, role);
+  }
+
+  /**
+   * Returns the Unix account that an owner's tasks run as, even after the owner's removal.
+   * Undefined only for `local` if its account is root.
+   */
+  getAccount(owner: string): string | undefined {
+    if (owner === LOCAL_USER) return this.deps.localAccount;
+    return this.users.get(owner)?.account ?? owner;
+  }
+
+  /** Adds or updates a user. Throws BAD_REQUEST at the user limit. */
+  add({ name, account, groups }: Request<'add'>): UserReplies['add'] {
+    if (!this.users.has(name) && this.users.size >= limits.users)
+      throw new MesozooError(
+        'BAD_REQUEST',
+        `cannot add the user: the limit of ${limits.users} users has been reached`,
+      );
+    const existing = this.find(name);
+    this.save(name, {
+      ...(existing ?? { ...this.newPassword(name), addedAtMs: this.deps.clock.wallMs() }),
+      account: account ?? existing?.account ?? name,
+      groups: [...new Set(groups ?? existing?.groups)],
+      isOperator: false,
+    });
+    if (existing !== undefined) return this.view(name);
+    return { ...this.view(name), password: this.password(name, false).password };
+  }
+
+  /** Removes the user and the user's grants. Tasks keep running. Throws NO_USER. */
+  remove(name: string): UserReplies['remove'] {
+    const record = this.user(name);
+    this.grants.removeAllTo(name);
+    this.save(name, { ...record, groups: [], nonce: '', passwordSha256: '', isRemoved: true });
+    return { name };
+  }
+
+  /** Throws NO_USER. */
+  password(name: string, renew: boolean): UserReplies['password'] {
+    if (renew) this.save(name, { ...this.user(name), ...this.newPassword(name) });
+    return { name, password: derivePassword(this.deps.digest, name, this.user(name).nonce) };
+  }
+
+  /** Throws NO_USER. */
+  view(name: string): UserView {
+    const { groups } = name === LOCAL_USER ? { groups: [] } : this.user(name);
+    const account = this.getAccount(name);
+    return {
+      name,
+      ...(account !== undefined && { account }),
+      groups,
+      isOperator: this.may(name, 'operate'),
+      grants: name === LOCAL_USER ? [{ to: name, right: 'operate' }] : this.getGrants(name),
+    };
+  }
+
+  list({ after = '', limit }: Request<'list'>): UserReplies['list'] {
+    const names = [LOCAL_USER, ...this.users.keys()]
+      .filter((name) => name > after && this.has(name))
+      .sort();
+    const users = names.slice(0, limit).map((name) => this.view(name));
+    return { users, more: names.length > limit };
+  }
+
+  allGrants(): readonly Grant[] {
+    return this.grants.all();
+  }
+
+  /** Throws NO_USER, or BAD_REQUEST at the grant limit. */
+  grant(grant: Grant): UserReplies['grant'] {
+    const { to } = grant;
+    const group = to.startsWith('@') ? to.slice(1) : undefined;
+    if (group === undefined) this.user(to);
+    this.grants.add(grant);
+    this.onGrantsChanged();
+    const isEmpty =
+      group !== undefined &&
+      group !== EVERYBODY &&
+      ![...this.users.values()].some(({ groups }) => groups.includes(group));
+    const note = `the group has no members yet: mesozoo user add NAME --group ${group}`;
+    return { ...grant, notes: isEmpty ? [note] : [] };
+  }
+
+  /** Throws NO_GRANT. */
+  revoke(grant: Grant): UserReplies['revoke'] {
+    const { to, right, role } = grant;
+    if (!this.grants.has(grant))
+      throw new MesozooError(
+        'NO_GRANT',
+        `"${right}" was not granted to ${to} ${role === undefined ? 'for all roles' : `in "${role}"`}: "mesozoo grant" lists all grants`,
+      );
+    this.grants.remove(grant);
+    this.onGrantsChanged();
+    const remaining = to.startsWith('@') ? this.grants.findApplicable(to, []) : this.getGrants(to);
+    const notes = remaining
+      .filter((other) => hasGrant([other], right, role))
+      .map((other) => `${to} may still ${right}: "${other.right}" is granted to ${other.to}`);
+    return { ...grant, notes };
+  }
+
+  /** Loads the users and grants that earlier leaders have stored. */
+  recover(reader: Pick<TreeReader, 'get' | 'children'>): void {
+    const { log } = this.deps;
+    this.grants.recover(reader, log);
+    this.records.recover(
+      reader,
+      (name, data) => this.users.set(name, userRecord.parse(data)),
+      (name, error) => log.error('cannot parse user record', { name, error: String(error) }),
+    );
+  }
+
+  /**
+   * Grants are written first. If a failover separates the two writes, the next change corrects
+   * `isOperator`.
+   */
+  takeChanges(acl: AclEntry[]): readonly WriteGroup[] {
+    const grants = this.grants.takeChanges(acl);
+    return [...(grants.length > 0 ? [grants] : []), ...this.records.takeChanges(acl)];
+  }
+
+  private find(name: string): UserRecord | undefined {
+    const record = this.users.get(name);
+    return record?.isRemoved ? undefined : record;
+  }
+
+  private user(name: string): UserRecord {
+    const record = this.find(name);
+    if (record !== undefined) return record;
+    throw new MesozooError(
+      'NO_USER',
+      name === LOCAL_USER
+        ? `"${name}" is the account that started the cluster: name a user`
+        : `user "${name}" does not exist: "mesozoo user ls" lists all users`,
+    );
+  }
+
+  private getGrants(name: string): readonly Grant[] {
+    const record = this.find(name);
+    if (record === undefined) return [];
+    const grants = this.grantsByUser.get(name) ?? this.grants.findApplicable(name, record.groups);
+    this.grantsByUser.set(name, grants);
+    return grants;
+  }
+
+  private newPassword(name: string): Pick<UserRecord, 'nonce' | 'passwordSha256'> {
+    const { random, digest } = this.deps;
+    const nonce = Buffer.from(random.bytes(12)).toString('hex');
+    return { nonce, passwordSha256: passwordSha256(derivePassword(digest, name, nonce)) };
+  }
+
+  private save(name: string, record: UserRecord): void {
+    this.users.set(name, record);
+    this.grantsByUser.delete(name);
+    const saved = { ...record, isOperator: this.may(name, 'operate') };
+    this.users.set(name, saved);
+    this.records.set(name, saved);
+    this.listener?.onPermissionsChanged();
+  }
+
+  private onGrantsChanged(): void {
+    this.grantsByUser.clear();
+    for (const [name, record] of this.users)
+      if (record.isOperator !== this.may(name, 'operate')) this.save(name, record);
+    this.listener?.onPermissionsChanged();
+  }
+}

@@ -1,0 +1,110 @@
+/**
+ * Computes current resource usage by role: allocated to tasks, offered, reserved, used and total.
+ * It starts from the ledger's sums, which also count offers and unreachable agents, and subtracts
+ * those.
+ */
+
+import {
+  add,
+  type Quantities,
+  type Tally,
+  toQuantities,
+} from '../../../protocol/resources/quantities.ts';
+import { listRolePath } from '../../../protocol/resources/role-names.ts';
+import { addTo, type Sums } from '../../shared/sliding-window.ts';
+import type { Agent } from '../model/agent.ts';
+import { MeasuredSum } from '../model/measured-usage.ts';
+import type { Offers } from '../offers/offer-manager.ts';
+import type { Ledger } from '../scheduling/ledger/ledger.ts';
+import type { Role } from '../scheduling/roles/role.ts';
+import type { Agents } from '../state/agent-registry.ts';
+
+export interface UsageDeps {
+  readonly ledger: Ledger;
+  readonly offers: Offers;
+  readonly agents: Agents;
+}
+
+/** The key of the cluster-wide sum, next to the role names. */
+export const ALL = '';
+/**
+ * The first word of a key such as `held cpus` or `offered mem`. `reserved` counts only free
+ * resources; `total` exists only cluster-wide.
+ */
+export type Kind = 'held' | 'offered' | 'reserved' | 'used' | 'total';
+export const usageKey = (kind: Kind, resource: string) => `${kind} ${resource}`;
+
+/**
+ * Returns thousandths per role, including descendants. Takes time linear in the number of agents,
+ * offers and roles.
+ */
+export function computeUsage({ ledger, offers, agents }: UsageDeps): Sums {
+  // Sum per role first and add to the ancestors later: there are fewer roles than agents and
+  // offers.
+  const offered = new Map<Role, Tally>();
+  const unreachable = new Map<Role, Tally>();
+  const used = new MeasuredSum();
+  used.add(agents.use);
+  const total = { ...ledger.roles.whole };
+  for (const { holdings } of offers.all())
+    for (const { account, quantities } of holdings) addTo(offered, account.role, quantities);
+  for (const agent of agents.all()) {
+    const books = ledger.get(agent.id);
+    if (books?.agent !== undefined) continue;
+    // A drained agent counts towards the total, although the allocator does not include it.
+    if (isReachable(agent)) add(total, toQuantities(agent.info!.total));
+    else {
+      used.subtract(agent.measured);
+      for (const { account, quantities } of books?.holdings ?? [])
+        addTo(unreachable, account.role, quantities);
+    }
+  }
+  const sums = new Map<string, Tally>([[ALL, {}]]);
+  const names = { held: {}, offered: {}, reserved: {}, used: {}, total: {} } as Record<
+    Kind,
+    Record<string, string>
+  >;
+  const change = (role: string, kind: Kind, by: Quantities, sign: 1 | -1) => {
+    let sum = sums.get(role);
+    if (sum === undefined) {
+      sum = {};
+      sums.set(role, sum);
+    }
+    const ofKind = names[kind];
+    for (const resource in by) {
+      if (by[resource] === 0) continue;
+      const name = ofKind[resource] ?? usageKey(kind, resource);
+      ofKind[resource] = name;
+      sum[name] = (sum[name] ?? 0) + sign * by[resource]!;
+    }
+  };
+  const changeAll = (of: ReadonlyMap<Role, Quantities>, kind: Kind, sign: 1 | -1) => {
+    for (const [role, quantities] of of) {
+      if (kind !== 'used') change(ALL, kind, quantities, sign);
+      for (const { name } of role.path) change(name, kind, quantities, sign);
+    }
+  };
+  change(ALL, 'total', total, 1);
+  change(ALL, 'used', used.all, 1);
+  for (const role of ledger.roles.all()) {
+    change(role.name, 'held', role.held.quantities, 1);
+    if (role.parent === ledger.roles.root) change(ALL, 'held', role.held.quantities, 1);
+  }
+  for (const { agent, free, reservation, agentId, holdings } of ledger.allReserved())
+    if (agent !== undefined)
+      // The role may not be in the role tree at the moment, so use its name.
+      for (const role of [ALL, ...listRolePath(reservation!.role)])
+        change(role, 'reserved', toQuantities(free), 1);
+    else if (!isReachable(agents.get(agentId)))
+      for (const { account, quantities } of holdings) addTo(unreachable, account.role, quantities);
+  changeAll(offered, 'held', -1);
+  changeAll(offered, 'offered', 1);
+  changeAll(unreachable, 'held', -1);
+  changeAll(used.byRole, 'used', 1);
+  return sums;
+}
+
+function isReachable(agent: Agent | undefined): boolean {
+  if (agent?.info === undefined) return false;
+  return agent.chart.state === 'active' || agent.chart.state === 'registering';
+}

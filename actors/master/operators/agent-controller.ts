@@ -1,0 +1,249 @@
+/** Drains, undrains and decommissions agents on an operator's request, and lists them. */
+
+import type { z } from 'zod';
+import {
+  type AgentEntry,
+  type AgentReplies,
+  type agentRequests,
+  deriveAgentState,
+} from '../../../protocol/cluster/agent-api.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { AgentId } from '../../../protocol/core/ids.ts';
+import type { Clock, Logger } from '../../ports/actor.ts';
+import type { Liveness } from '../agents/liveness.ts';
+import type { LaunchLife } from '../launches/lifecycle.ts';
+import type { Agent } from '../model/agent.ts';
+import { killGraceMsOf } from '../model/launch.ts';
+import type { Offers } from '../offers/offer-manager.ts';
+import type { Ledger } from '../scheduling/ledger/ledger.ts';
+import type { Orders } from '../state/agent-messenger.ts';
+import type { Agents } from '../state/agent-registry.ts';
+import { drainViewOf, type Maintenance, type MaintenanceRecord } from '../state/maintenance.ts';
+
+export interface AgentControllerDeps {
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly maintenance: Maintenance;
+  readonly agents: Agents;
+  readonly life: LaunchLife;
+  readonly liveness: Pick<Liveness, 'withdraw' | 'remove'>;
+  readonly orders: Orders;
+  readonly ledger: Ledger;
+  readonly offers: Pick<Offers, 'rescindOfAgent'>;
+  readonly afterwards: (effect: () => void) => void;
+  /**
+   * True while agents that lost their NATS server together with the previous leader may still be
+   * reconnecting.
+   */
+  readonly isLeaderNew: () => boolean;
+}
+
+type Request<Name extends keyof typeof agentRequests> = z.output<(typeof agentRequests)[Name]>;
+
+export class AgentController {
+  private readonly deps: AgentControllerDeps;
+
+  constructor(deps: AgentControllerDeps) {
+    this.deps = deps;
+  }
+
+  /**
+   * Draining again replaces the deadline and keeps the start time. Throws NO_AGENT, AGENT_GONE or
+   * BAD_REQUEST.
+   */
+  drain({ agentId: id, withinSeconds, ...drainOptions }: Request<'drain'>): AgentReplies['drain'] {
+    const { maintenance, agents, liveness, clock, log } = this.deps;
+    const agentId = id as AgentId;
+    const { agent, hostname } = this.requireAgent(agentId);
+    this.rejectIfGone(agentId);
+    const nowMs = clock.wallMs();
+    maintenance.set(agentId, {
+      state: 'draining',
+      hostname,
+      sinceMs: maintenance.drainOf(agentId)?.sinceMs ?? nowMs,
+      ...(withinSeconds !== undefined && { untilMs: nowMs + withinSeconds * 1000 }),
+      ...drainOptions,
+    });
+    log.info('draining agent', { agentId, withinSeconds });
+    if (agent !== undefined) {
+      agents.send(agent, 'DRAINED');
+      liveness.withdraw(agent);
+      this.enforceDrainDeadline(agent, nowMs);
+    }
+    return this.entry(agentId, agents.get(agentId));
+  }
+
+  /** Does nothing if the agent is not being drained. Throws NO_AGENT or AGENT_GONE. */
+  undrain({ agentId: id }: Request<'undrain'>): AgentReplies['undrain'] {
+    const { maintenance, agents, log } = this.deps;
+    const agentId = id as AgentId;
+    const { agent, hostname } = this.requireAgent(agentId);
+    this.rejectIfGone(agentId);
+    if (maintenance.drainOf(agentId) !== undefined) {
+      maintenance.remove(agentId);
+      log.info('undraining agent', { agentId });
+      if (agent !== undefined) {
+        agents.send(agent, 'UNDRAINED');
+        agents.open(agent);
+      }
+    }
+    return { ...this.entry(agentId, agent), hostname };
+  }
+
+  /**
+   * Marks the agent as gone. Its attempts are lost immediately, and abandoned if it reconnects.
+   * Idempotent. Throws NO_AGENT.
+   */
+  gone({ agentId: id }: Request<'gone'>): AgentReplies['gone'] {
+    const { maintenance, clock, log, ledger } = this.deps;
+    const agentId = id as AgentId;
+    const { agent, hostname } = this.requireAgent(agentId);
+    if (!maintenance.isGone(agentId)) {
+      maintenance.set(agentId, { state: 'gone', hostname, sinceMs: clock.wallMs() });
+      log.warn('marking agent as gone', { agentId });
+      if (agent !== undefined) this.expel(agent, `agent ${agentId} was marked as gone`);
+      // Must come last: the ledger needs the reservations to find the agent allocations that it
+      // closes.
+      ledger.reservations.forget(agentId);
+    }
+    return this.entry(agentId, undefined);
+  }
+
+  /** Removes the agent, declares its attempts lost, and tells it to abandon them. */
+  expel(agent: Agent, reason: string): void {
+    const { liveness, orders, afterwards } = this.deps;
+    const attempts = [...agent.attempts.keys(), ...agent.strays.keys()];
+    liveness.withdraw(agent);
+    liveness.remove(agent, reason);
+    afterwards(() => {
+      for (const attemptId of attempts) orders.send(agent.id, { type: 'abandon', attemptId });
+    });
+  }
+
+  /** Rescinds the agent's outstanding offers. Throws NO_AGENT or BAD_REQUEST. */
+  unreserve({ agentId: id, role }: Request<'unreserve'>): AgentReplies['unreserve'] {
+    const { ledger, offers, agents, log } = this.deps;
+    const agentId = id as AgentId;
+    const reserved = [...ledger.reservations.on(agentId).values()];
+    if (reserved.length === 0) this.requireAgent(agentId);
+    if (!reserved.some(({ reservation }) => reservation.role === role))
+      throw new MesozooError(
+        'BAD_REQUEST',
+        `the field "role" is not valid: nothing is reserved for "${role}" on the agent "${agentId}"`,
+      );
+    const volume = ledger.reservations.volumesOn(agentId).find((one) => one.role === role);
+    if (volume !== undefined)
+      throw new MesozooError(
+        'BAD_REQUEST',
+        `"${role}" has the volume ${volume.id} on the agent "${agentId}": remove it first`,
+      );
+    offers.rescindOfAgent(agentId);
+    if (!ledger.unreserveAll(agentId, role))
+      throw new MesozooError(
+        'BAD_REQUEST',
+        `tasks still use what is reserved for "${role}" on the agent "${agentId}": end them first`,
+      );
+    log.info('removed reservations of role', { agentId, role });
+    return this.entry(agentId, agents.get(agentId));
+  }
+
+  list({ after = '', limit }: Request<'agents'>): AgentReplies['agents'] {
+    const { agents } = this.deps;
+    const found = [...this.ids()].filter((id) => id > after).sort();
+    return {
+      agents: found.slice(0, limit).map((id) => this.entry(id, agents.get(id))),
+      more: found.length > limit,
+      ...(this.deps.isLeaderNew() && { mayBeIncomplete: true }),
+    };
+  }
+
+  /** Returns the agents that have registered with this leader or have a maintenance record. */
+  ids(): ReadonlySet<AgentId> {
+    const { agents, maintenance } = this.deps;
+    const ids = new Set<AgentId>();
+    // Includes recovered agents that have tasks but have not reregistered yet.
+    for (const agent of agents.all())
+      if (agent.info !== undefined || agent.attempts.size > 0) ids.add(agent.id);
+    for (const [agentId] of maintenance.all()) ids.add(agentId);
+    return ids;
+  }
+
+  /** Enforces drain deadlines, and marks drained agents as gone where that was requested. */
+  tick(): void {
+    const { maintenance, agents, clock } = this.deps;
+    const nowMs = clock.wallMs();
+    for (const [agentId, record] of maintenance.all()) {
+      if (record.state !== 'draining') continue;
+      const agent = agents.get(agentId);
+      if (record.thenGone && !agent?.attempts.size) this.gone({ agentId });
+      else if (agent !== undefined) this.enforceDrainDeadline(agent, nowMs);
+    }
+  }
+
+  private enforceDrainDeadline(agent: Agent, nowMs: number): void {
+    const { maintenance, life } = this.deps;
+    const drain = maintenance.drainOf(agent.id);
+    if (drain?.untilMs === undefined || nowMs < drain.untilMs) return;
+    const graceMsMax = (drain.graceSecondsMax ?? Number.POSITIVE_INFINITY) * 1000;
+    for (const launch of [...agent.attempts.values()]) {
+      if (graceMsMax < killGraceMsOf(launch)) life.shortenKill(launch, graceMsMax);
+      if (launch.chart.context.killRequested || !life.knows(launch, 'KILL_REQUESTED')) continue;
+      launch.takenBack = 'REASON_AGENT_DRAINING';
+      life.send(launch, 'KILL_REQUESTED', {
+        atMs: nowMs,
+        reason: 'REASON_AGENT_DRAINING',
+        message: `the agent ${agent.id} is drained`,
+      });
+    }
+  }
+
+  private requireAgent(agentId: AgentId): { agent: Agent | undefined; hostname: string } {
+    const agent = this.deps.agents.get(agentId);
+    const record = this.deps.maintenance.get(agentId);
+    if (agent === undefined && record === undefined)
+      throw new MesozooError('NO_AGENT', `agent "${agentId}" is unknown`);
+    return { agent, hostname: agent?.info?.hostname ?? record?.hostname ?? '' };
+  }
+
+  private rejectIfGone(agentId: AgentId): void {
+    if (this.deps.maintenance.isGone(agentId))
+      throw new MesozooError('AGENT_GONE', `agent "${agentId}" was marked as gone`);
+  }
+
+  entry(agentId: AgentId, agent: Agent | undefined): AgentEntry {
+    const record = this.deps.maintenance.get(agentId);
+    const view = agent && this.deps.agents.viewOf(agent);
+    if (view === undefined || record?.state === 'gone')
+      return buildAbsentEntry(agentId, agent, record);
+    const { hostname, total, available, attributes, attempts, drain } = view;
+    const state = deriveAgentState(view);
+    const reserved = [...this.deps.ledger.reservations.on(agentId).values()].map(
+      ({ reservation, resources }) => ({ role: reservation.role, resources }),
+    );
+    return {
+      agentId,
+      hostname,
+      state,
+      total,
+      available,
+      attributes,
+      attempts,
+      ...(drain !== undefined && { drain }),
+      ...(reserved.length > 0 && { reserved }),
+    };
+  }
+}
+
+/** Describes an agent that has not registered with this leader, or is gone. */
+function buildAbsentEntry(
+  agentId: AgentId,
+  agent: Agent | undefined,
+  record: MaintenanceRecord | undefined,
+): AgentEntry {
+  const attempts = agent?.attempts.size ?? 0;
+  const common = { agentId, hostname: record?.hostname ?? '', attributes: {}, attempts };
+  if (record?.state === 'gone') return { ...common, state: 'gone', goneSinceMs: record.sinceMs };
+  if (record === undefined) return { ...common, state: 'unreachable' };
+  const state = attempts > 0 ? 'unreachable' : 'drained';
+  return { ...common, state, drain: drainViewOf(record) };
+}

@@ -1,0 +1,225 @@
+/**
+ * Stores role settings. Changes are validated, take effect immediately, and are persisted in znodes
+ * for the next leader.
+ */
+
+import type {
+  PolicyName,
+  RoleReplies,
+  RoleView,
+  SetRole,
+} from '../../../protocol/cluster/role-api.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import { limits } from '../../../protocol/core/limits.ts';
+import { type Quantities, toAmounts } from '../../../protocol/resources/quantities.ts';
+import { validateRoleName } from '../../../protocol/resources/role-names.ts';
+import type { AclEntry } from '../../../protocol/znodes/operations.ts';
+import type { WriteGroup } from '../../client/system/bundled-framework.ts';
+import type { TreeReader } from '../../client/tree-reader.ts';
+import type { Logger } from '../../ports/actor.ts';
+import type { Allocator } from '../scheduling/allocator/allocator.ts';
+import { DEFAULT_SETTINGS, type Role } from '../scheduling/roles/role.ts';
+import type { Roles } from '../scheduling/roles/roles.ts';
+import {
+  sumGuarantees,
+  validateNoNewOvercommit,
+  validateWithinMaxima,
+} from './quota-validation.ts';
+import {
+  applyUpdate,
+  decodeSettings,
+  describeIgnored,
+  encodeSettings,
+  toSettingsView,
+} from './role-settings.ts';
+import { getRolePath, ROOT, RoleZnodes } from './role-znodes.ts';
+
+export interface RoleStoreDeps {
+  readonly roles: Roles;
+  readonly allocator: Pick<Allocator, 'settingsChanged' | 'waitingByRole'>;
+  readonly log: Logger;
+  readonly policy: () => PolicyName;
+}
+
+export class RoleStore {
+  private readonly deps: RoleStoreDeps;
+  private readonly znodes = new RoleZnodes();
+  /** The roles with unsaved changes. */
+  private dirty = new Set<string>();
+
+  constructor(deps: RoleStoreDeps) {
+    this.deps = deps;
+  }
+
+  /** Throws BAD_REQUEST, without changing anything, if the settings are invalid. */
+  set(request: SetRole): RoleReplies['set'] {
+    const { roles, policy } = this.deps;
+    const { role } = request;
+    this.setAll([request]);
+    return {
+      role,
+      settings: toSettingsView(roles.find(role)!.settings),
+      notes: describeIgnored(policy(), request),
+    };
+  }
+
+  /**
+   * Applies all changes or none. They are validated together, so one role may gain what another
+   * gives up. Throws BAD_REQUEST.
+   */
+  setAll(requests: readonly SetRole[]): void {
+    const { roles, allocator } = this.deps;
+    const getSettings = (role?: Role) => (role?.isSet ? role.settings : undefined);
+    const before = new Map(requests.map(({ role }) => [role, getSettings(roles.find(role))]));
+    this.enforceRoleLimit([...before.values()].filter((one) => one === undefined).length);
+    const guarantees = sumGuarantees(roles);
+    for (const { role, force: _, ...update } of requests)
+      roles.set(role, applyUpdate(before.get(role) ?? DEFAULT_SETTINGS, update));
+    const error = this.validate(requests, guarantees);
+    for (const [name, settings] of before)
+      if (error === undefined) this.dirty.add(name);
+      else if (settings === undefined) roles.unset(name);
+      else roles.set(name, settings);
+    if (error !== undefined) throw new MesozooError('BAD_REQUEST', error);
+    allocator.settingsChanged();
+  }
+
+  /** A role that is in use continues with the default settings. Throws NO_ROLE. */
+  remove(name: string): RoleReplies['remove'] {
+    const { roles, allocator } = this.deps;
+    if (roles.find(name) === undefined && !this.znodes.has(name))
+      throw new MesozooError(
+        'NO_ROLE',
+        `role "${name}" does not exist: it has no settings and is not in use`,
+      );
+    roles.unset(name);
+    this.dirty.add(name);
+    allocator.settingsChanged();
+    return { role: name };
+  }
+
+  /** Lists roles in depth-first order: each role comes directly before its descendants. */
+  list({ after, limit }: { readonly after?: string | undefined; readonly limit: number }) {
+    const { roles, allocator } = this.deps;
+    const from = after === undefined ? '' : toSortKey(after);
+    const found = [...roles.all()]
+      .map((role) => ({ role, sortKey: toSortKey(role.name) }))
+      .filter(({ sortKey }) => sortKey > from)
+      .sort((a, b) => (a.sortKey < b.sortKey ? -1 : 1));
+    const waiting = allocator.waitingByRole();
+    const page = found.slice(0, limit).map(({ role }) => this.view(role, waiting.get(role) ?? 0));
+    return { roles: page, more: found.length > limit } satisfies RoleReplies['list'];
+  }
+
+  /** Loads the roles that earlier leaders have stored, and applies each as it arrives. */
+  recover(reader: Pick<TreeReader, 'get' | 'children'>): void {
+    reader.get(getRolePath(ROOT), (data) => {
+      if (data === undefined) return;
+      this.znodes.found(ROOT);
+      this.recoverBelow(reader, ROOT);
+    });
+  }
+
+  takeChanges(acl: AclEntry[]): readonly WriteGroup[] {
+    const changes = this.dirty;
+    if (changes.size === 0) return [];
+    this.dirty = new Set();
+    const { roles } = this.deps;
+    const isSet = (name: string) => roles.find(name)?.isSet === true;
+    return [...changes]
+      .map((name) =>
+        isSet(name)
+          ? this.znodes.save(name, encodeSettings(roles.find(name)!.settings), acl)
+          : this.znodes.remove(name, isSet),
+      )
+      .filter((group) => group.length > 0);
+  }
+
+  private enforceRoleLimit(added: number): void {
+    if (added === 0) return;
+    let count = added;
+    for (const { isSet } of this.deps.roles.all()) if (isSet) count++;
+    if (count > limits.roles)
+      throw new MesozooError(
+        'BAD_REQUEST',
+        `the limit of ${limits.roles} roles with settings has been reached: remove some first`,
+      );
+  }
+
+  private validate(
+    requests: readonly SetRole[],
+    before: ReturnType<typeof sumGuarantees>,
+  ): string | undefined {
+    const { roles } = this.deps;
+    for (const { role, guarantee, maximum, force } of requests) {
+      if (guarantee === undefined && maximum === undefined) continue;
+      const over = validateWithinMaxima(roles, roles.find(role)!, force);
+      if (over !== undefined) return formatInvalidField(guarantee ? 'guarantee' : 'maximum', over);
+    }
+    if (requests.every(({ guarantee, force }) => guarantee === undefined || force))
+      return undefined;
+    const overcommit = validateNoNewOvercommit(before, sumGuarantees(roles));
+    return (
+      overcommit &&
+      formatInvalidField('guarantee', `${overcommit} at the moment ("force" sets it anyway)`)
+    );
+  }
+
+  private view(role: Role, waiting: number): RoleView {
+    const { roles } = this.deps;
+    return {
+      role: role.name,
+      isSet: role.isSet,
+      settings: toSettingsView(role.settings),
+      guaranteed: toAmounts(roundDown(roles.guaranteeOf(role))),
+      allocated: toAmounts(role.held.quantities),
+      tasks: role.tasks,
+      waiting,
+    };
+  }
+
+  private recoverBelow(reader: Pick<TreeReader, 'get' | 'children'>, parent: string): void {
+    reader.children(getRolePath(parent), (part) => {
+      const name = parent === ROOT ? part : `${parent}/${part}`;
+      if (validateRoleName(name) !== undefined) {
+        this.deps.log.error('ignoring znode with an invalid role name', { name });
+        return;
+      }
+      reader.get(getRolePath(name), (data) => {
+        if (data === undefined) return;
+        this.znodes.found(name);
+        if (data.length > 0) this.recoverOne(name, data);
+        this.recoverBelow(reader, name);
+      });
+    });
+  }
+
+  /**
+   * Unparsable data can only come from a manual write with the system secret. It is logged and left
+   * in place.
+   */
+  private recoverOne(name: string, data: Uint8Array): void {
+    const { roles, log } = this.deps;
+    try {
+      roles.set(name, decodeSettings(data));
+    } catch (error) {
+      log.error('cannot parse the stored role settings', { name, error: String(error) });
+    }
+  }
+}
+
+function formatInvalidField(field: string, reason: string): string {
+  return `the field "${field}" is not valid: ${reason}`;
+}
+
+/** Sorts `a/b` after `a` and before `a-b`. */
+function toSortKey(name: string): string {
+  return name.replaceAll('/', '\0');
+}
+
+/** Rounds down, because shares produce fractions of the smallest quantity. */
+function roundDown(quantities: Quantities): Quantities {
+  return Object.fromEntries(
+    Object.entries(quantities).map(([name, quantity]) => [name, Math.floor(quantity)]),
+  );
+}

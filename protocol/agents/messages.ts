@@ -1,0 +1,420 @@
+/**
+ * The messages between masters and agents, in MessagePack on `mz.master.to.<id>` and
+ * `mz.agent.to.<id>`. Each message is declared only here. Each side has a table of handlers:
+ * actors/agent/message-dispatcher.ts and actors/master/agents/.
+ *
+ * Any message may be lost, duplicated or delayed, so each is matched by epoch, attempt and update
+ * number.
+ */
+
+import {
+  bytes,
+  type Check,
+  type Checked,
+  check,
+  createMessageReader,
+  flag,
+  integer,
+  isMap,
+  list,
+  type MessagesOf,
+  matching,
+  numberIn,
+  oneOf,
+  optional,
+  type RecordOf,
+  record,
+  refine,
+  table,
+  text,
+} from '../core/checks.ts';
+import type { AgentId, AttemptId, Epoch, MasterId, TaskId } from '../core/ids.ts';
+import { limits } from '../core/limits.ts';
+import type { ExecutorInfo, ExecutorProgram, StatusDetails } from '../frameworks/executor-api.ts';
+import type { FrameworkInfo } from '../frameworks/framework-info.ts';
+import {
+  isCustomName,
+  listCustomNames,
+  type Resources,
+  scalarNames,
+} from '../resources/resources.ts';
+import { checkResults } from '../tasks/check-results.ts';
+import { signalTargets, taskSignals } from '../tasks/spec/signals.ts';
+import { markerFilePattern, type TaskInfo } from '../tasks/spec/task-info.ts';
+import { type TaskState, taskReasons } from '../tasks/task-states.ts';
+import { terminalSize } from './attachment.ts';
+
+// Ids are used as subject tokens and file names.
+const agentId = matching<AgentId>(/^[A-Za-z0-9_-]{1,128}$/);
+const masterId = matching<MasterId>(/^[A-Za-z0-9_-]{1,128}$/);
+/** `<taskId>.<submission>.<number>`. */
+const attemptId = matching<AttemptId>(
+  /^[A-Za-z0-9][A-Za-z0-9_-]{0,127}(\.[A-Za-z0-9]{1,16}){1,2}$/,
+);
+const topic = matching<TaskId>(/^[A-Za-z0-9][A-Za-z0-9_-]{0,127}$/);
+const requestId = text(128);
+const token = matching(/^[A-Za-z0-9_-]{0,64}$/);
+const directoryMark = matching(markerFilePattern);
+const epoch = integer<Epoch>();
+const number = integer(1);
+const milliseconds = numberIn(0, Number.MAX_SAFE_INTEGER);
+/** A wall time, up to the maximum of a JavaScript Date. */
+const timestampMs = numberIn(0, 8.64e15);
+const amount = numberIn(0, limits.memMiBMax);
+const longText = text(64 * 1024);
+const requestText = text(limits.taskRequestBytes);
+const execOutput = text(limits.execOutputBytes);
+
+const PORT_MAX = 65_535;
+const resources: Check<Resources> = check((value) => {
+  if (!isMap(value) || !Array.isArray(value.ports)) return false;
+  for (const name of scalarNames) if (!amount(value[name])) return false;
+  for (const name of listCustomNames(value as Resources))
+    if (!isCustomName(name) || !amount(value[name])) return false;
+  return arePorts(value.ports);
+});
+
+/** Checks that the ranges ascend and do not overlap. */
+function arePorts(ranges: readonly unknown[]): boolean {
+  let before = -1;
+  for (const range of ranges) {
+    if (!Array.isArray(range) || range.length !== 2) return false;
+    const [first, last] = range as unknown[];
+    if (!Number.isSafeInteger(first) || !Number.isSafeInteger(last)) return false;
+    if ((first as number) <= before || (last as number) < (first as number)) return false;
+    before = last as number;
+  }
+  return before <= PORT_MAX;
+}
+
+// ── Master to agent ─────────────────────────────────────────────────────────────────────────────────────────
+
+/** `noop` finishes immediately without a process, for scheduler benchmarks. */
+export type ExecutorName = 'process' | 'noop';
+
+/**
+ * Incremented when an older agent could not execute the current messages. The master launches
+ * nothing on an agent with another version.
+ */
+export const AGENT_PROTOCOL_VERSION = 6;
+
+const volumeId = matching(/^\w{1,63}-[0-9a-f]{16}$/);
+const messageData = text(limits.executorMessageBytes);
+
+const launchVolume = record({ id: volumeId, name: longText, path: longText, sizeMiB: amount });
+export type LaunchVolume = Checked<typeof launchVolume>;
+
+/** Describes a task that runs under an executor of its framework. */
+const membership = record({
+  /** The executor's launch. Agents run only those of custom executors. */
+  executor: attemptId,
+  executorId: longText,
+  isCustom: flag,
+  /** All tasks of its LAUNCH_GROUP, including this one. */
+  group: optional(list(attemptId)),
+});
+export type Membership = Checked<typeof membership>;
+
+/** The framework and role of a launch, used only for display in the agent's API. */
+const origin = record({
+  role: longText,
+  /** Includes the framework's id. Absent for the bundled framework. */
+  framework: optional(check<FrameworkInfo>(isMap)),
+  /** Set for a task of a default executor. */
+  executor: optional(check<ExecutorInfo>(isMap)),
+});
+export type Origin = Checked<typeof origin>;
+
+/**
+ * While the cluster has no users, an agent need not map the principals of its credentials file to
+ * users.
+ */
+const userFields = { hasUsers: optional(flag) };
+
+/** The user who was authorized to attach or exec. Absent for `local`. */
+const visitor = optional(record({ name: longText, credentialVersion: optional(longText) }));
+
+const fromMaster = { masterId, epoch };
+
+const masterMessages = {
+  /**
+   * The reply to `register`. `abandon` lists the attempts to kill because the master has given them
+   * up.
+   */
+  registered: {
+    pingIntervalMs: milliseconds,
+    pingTimeoutMs: numberIn(1, 86_400_000),
+    abandon: list(attemptId),
+    /**
+     * The agent is marked gone or down for maintenance. It gets this reply only so that it kills
+     * its tasks.
+     */
+    isRejected: optional(flag),
+    ...userFields,
+  },
+  /** The master does not know the agent, which must register again. */
+  registerAgain: {},
+  ping: userFields,
+  /**
+   * The agent validates `info` separately, so that it can reject an invalid task with a status
+   * update.
+   */
+  launch: {
+    attemptId,
+    info: check<TaskInfo>(isMap),
+    volumes: optional(list(launchVolume)),
+    membership: optional(membership),
+    /** Absent for a submitted task in the default role. */
+    origin: optional(origin),
+    /** Set if the launch starts a custom executor. */
+    program: optional(check<ExecutorProgram>(isMap)),
+    /** Absent for `local`. */
+    owner: optional(longText),
+    /**
+     * Absent for root, which may use any account. A task that names none then runs as the agent's
+     * account.
+     */
+    ownerAccount: optional(longText),
+    frameworkAccount: optional(longText),
+    executor: oneOf<ExecutorName>(['process', 'noop']),
+  },
+  kill: { attemptId, graceMs: milliseconds },
+  /** Kills the attempt without further status updates, because the master has given it up. */
+  abandon: { attemptId },
+  /** A message from a framework to its custom executor. */
+  message: { attemptId, data: messageData },
+  /** The volume was destroyed. Repeated until the agent replies with `volumeRemoved`. */
+  removeVolume: { volumeId },
+  /** This update and all earlier ones are committed. */
+  acknowledge: { attemptId, number },
+  readOutput: {
+    requestId,
+    attemptId,
+    stream: oneOf(['stdout', 'stderr']),
+    offset: integer(),
+    length: integer(1),
+  },
+  /**
+   * Publishes new output as that of `taskId`, on the subjects of each user in `listeners` (default:
+   * `local`).
+   */
+  follow: {
+    requestId,
+    attemptId,
+    taskId: topic,
+    leaseMs: milliseconds,
+    listeners: optional(list(longText)),
+  },
+  /** A client wants to attach to the task (attachment.ts). */
+  attach: { requestId, attemptId, visitor },
+  /**
+   * Runs a command inside the attempt, at most once. With `integer` the reply comes when it exits;
+   * otherwise a client attaches.
+   */
+  exec: {
+    requestId,
+    attemptId,
+    argv: list(requestText),
+    env: table(requestText),
+    visitor,
+    terminal: optional(terminalSize),
+    whole: optional(record({ stdin: requestText, timeoutMs: milliseconds })),
+  },
+  /** Delivered at most once, even if the message is repeated. */
+  signal: { requestId, attemptId, signal: oneOf([...taskSignals]), to: oneOf([...signalTargets]) },
+  /**
+   * Checks that `account` (default: the agent's) can see the directory, and the marker file `mark`
+   * if one is named.
+   */
+  probeDirectory: {
+    requestId,
+    account: optional(longText),
+    path: text(limits.pathBytes),
+    mark: optional(directoryMark),
+  },
+};
+
+export type MasterMessages = MessagesOf<typeof masterMessages, RecordOf<typeof fromMaster>>;
+export type MasterMessage = MasterMessages[keyof MasterMessages];
+/** A master's message without `masterId` and `epoch`. */
+export type MasterMessageBody = MessagesOf<typeof masterMessages>[keyof typeof masterMessages];
+/** Throws BAD_REQUEST for an invalid message. */
+export const readMasterMessage = createMessageReader(masterMessages, fromMaster);
+
+/**
+ * Announces the leader to agents that cannot watch the election. With `spreadMs` the leader has
+ * just recovered, and waiting agents should spread their registrations over that time. Throws
+ * BAD_REQUEST for an invalid message.
+ */
+export const readLeaderAnnouncement = createMessageReader(
+  { leading: { hostname: longText, spreadMs: optional(integer()) } },
+  fromMaster,
+);
+
+// ── Agent to master ─────────────────────────────────────────────────────────────────────────────────────────
+
+const attemptStates = [
+  'TASK_STARTING',
+  'TASK_RUNNING',
+  'TASK_KILLING',
+  'TASK_FINISHED',
+  'TASK_FAILED',
+  'TASK_KILLED',
+  'TASK_LOST',
+] as const satisfies readonly TaskState[];
+export type AttemptState = (typeof attemptStates)[number];
+
+const agentInfo = record({
+  hostname: longText,
+  ip: optional(text(64)),
+  /** The HTTP port, if HTTP is enabled. */
+  port: optional(integer()),
+  total: resources,
+  attributes: table(longText),
+  version: longText,
+  /** The account that the agent runs as. */
+  account: optional(record({ name: longText, uid: integer() })),
+  /** The agent's AGENT_PROTOCOL_VERSION. */
+  protocolVersion: optional(integer()),
+});
+export type AgentInfo = Checked<typeof agentInfo>;
+
+/** The updates of an attempt are numbered from 1, and are retried in order until acknowledged. */
+const statusUpdate = record({
+  attemptId,
+  number,
+  state: oneOf(attemptStates),
+  atMs: timestampMs,
+  reason: optional(oneOf(taskReasons)),
+  message: optional(longText),
+  /** Present, possibly empty, in an update that a custom executor sent. */
+  details: optional(check<StatusDetails>(isMap)),
+  exitCode: optional(integer(Number.MIN_SAFE_INTEGER)),
+  signal: optional(text(32)),
+  /** The program was missing or not executable. */
+  notExecuted: optional(flag),
+  checks: optional(checkResults),
+  /** The pid of the started process, or of the task's custom executor. */
+  pid: optional(integer()),
+  /** Set for a task with an image. `address` is set unless it uses the host's network. */
+  container: optional(record({ id: text(128), network: text(128), address: optional(text(64)) })),
+  /** The total usage of an ended attempt. `memMiB` is the observed peak. */
+  used: optional(
+    record({
+      cpuSeconds: numberIn(0, Number.MAX_VALUE),
+      memMiB: optional(amount),
+      /** Set only if the wall clock was changed while the attempt ran. */
+      wallSeconds: optional(amount),
+      stdoutBytes: optional(integer()),
+      stderrBytes: optional(integer()),
+    }),
+  ),
+});
+export type StatusUpdate = Checked<typeof statusUpdate>;
+
+/** An attempt that the agent still tracks: live, or ended with unacknowledged updates. */
+const attemptReport = refine(
+  record({
+    attemptId,
+    state: oneOf<AttemptState | 'TASK_STAGING'>([...attemptStates, 'TASK_STAGING']),
+    resources,
+    unacknowledged: list(statusUpdate),
+  }),
+  (report) => report.unacknowledged.every((update) => update.attemptId === report.attemptId),
+);
+export type AttemptReport = Checked<typeof attemptReport>;
+
+const fromAgent = { agentId };
+
+const agentMessages = {
+  /**
+   * `epoch` is that of the leader that the agent detected. A master with another epoch ignores the
+   * message.
+   */
+  register: { epoch, info: agentInfo, attempts: list(attemptReport) },
+  /**
+   * The agent has checkpointed the epoch and rejects older ones, so the master may launch tasks on
+   * it.
+   */
+  epochAccepted: { epoch },
+  /**
+   * `taken` lists the GPUs and ports that programs outside the cluster use. They must not be
+   * offered.
+   */
+  pong: { epoch, taken: optional(resources) },
+  status: { epoch, update: statusUpdate },
+  usage: {
+    epoch,
+    cpus: amount,
+    memMiB: amount,
+    attempts: list(
+      record({
+        attemptId,
+        cpuSeconds: numberIn(0, Number.MAX_VALUE),
+        /** The average since the previous sample. */
+        cpus: optional(amount),
+        processes: optional(integer()),
+        memMiB: amount,
+      }),
+    ),
+  },
+  /** The agent rejected a message with a stale epoch. `epoch` is the newest that it knows. */
+  refused: { epoch, messageType: longText },
+  /**
+   * The agent is shutting down. It rejects launches and reports the attempts that end; `leaving`
+   * follows.
+   */
+  draining: { epoch },
+  /** A message from a custom executor to its framework. */
+  message: { attemptId, data: messageData },
+  volumeRemoved: { volumeId },
+  /** An action of a user on the agent's HTTP API, for the audit log. */
+  auditEvent: {
+    principal: text(256),
+    from: text(128),
+    attemptId,
+    action: oneOf(['LAUNCH_CONTAINER', 'KILL_CONTAINER', 'ATTACH_CONTAINER']),
+  },
+  /**
+   * Sent from a joined host, which has no session: the state that the leader writes to the agent's
+   * znode.
+   */
+  presence: { state: text(32), available: resources },
+  /** With `restarts` the agent's attempts keep running, and the master should expect it back. */
+  leaving: { epoch, restarts: optional(flag) },
+  outputRead: { requestId, found: flag, data: bytes, offset: integer(), size: integer() },
+  following: { requestId, found: flag, stdoutOffset: integer(), stderrOffset: integer() },
+  /**
+   * `found`: the attempt is running. `token` identifies the subject on which the agent listens to
+   * the client.
+   */
+  attached: { requestId, found: flag, token },
+  /** Has one of `token`, `result` and `failure`, or none if the attempt is not running. */
+  executed: {
+    requestId,
+    token: optional(token),
+    result: optional(
+      record({
+        exitCode: integer(),
+        stdout: execOutput,
+        stderr: execOutput,
+        truncated: flag,
+        timedOut: flag,
+      }),
+    ),
+    failure: optional(longText),
+  },
+  signalled: { requestId, found: flag },
+  /**
+   * `print` is absent if the directory is missing. A shared directory has the same fingerprint on
+   * every host until it changes.
+   */
+  directoryProbed: { requestId, print: optional(text(128)), problem: optional(longText) },
+};
+
+export type AgentMessages = MessagesOf<typeof agentMessages, RecordOf<typeof fromAgent>>;
+export type AgentMessage = AgentMessages[keyof AgentMessages];
+/** An agent's message without `agentId`. */
+export type AgentMessageBody = MessagesOf<typeof agentMessages>[keyof typeof agentMessages];
+/** Throws BAD_REQUEST for an invalid message. */
+export const readAgentMessage = createMessageReader(agentMessages, fromAgent);

@@ -1,0 +1,131 @@
+/**
+ * The public operator API for agents: `mz.cluster.agents`, `mz.cluster.drain`,
+ * `mz.cluster.undrain`, `mz.cluster.unreserve` and `mz.cluster.gone`. Unknown fields are rejected.
+ */
+import { z } from 'zod';
+import {
+  auditSettings,
+  defineEndpoint,
+  type EndpointReplies,
+  replyType,
+  requestSchemas,
+} from '../core/endpoint.ts';
+import { limits } from '../core/limits.ts';
+import { roleName } from '../resources/mesos-resources.ts';
+import type { Resources } from '../resources/resources.ts';
+import type { AgentView, DrainView } from './cluster-api.ts';
+
+/** One year. A larger value is assumed to be in the wrong unit. */
+const WITHIN_SECONDS_MAX = 365 * 86_400;
+const idExpected = 'expected the id of an agent';
+const withinExpected = `expected seconds, from 0 to ${WITHIN_SECONDS_MAX}`;
+
+const agentId = z.string(idExpected).regex(/^[A-Za-z0-9_-]{1,128}$/, idExpected);
+
+export const agentEndpoints = {
+  'cluster.agents': defineEndpoint({
+    description: 'Lists agents in pages, including drained and gone ones.',
+    request: z.strictObject({
+      after: z.string().optional().describe('The last agent of the previous page'),
+      limit: z
+        .int()
+        .min(1)
+        .max(limits.listPage)
+        .default(100)
+        .describe('Maximum number of agents per page'),
+    }),
+    reply: replyType<{
+      readonly agents: readonly AgentEntry[];
+      readonly more: boolean;
+      /** The leader was just elected, and idle agents may not have re-registered yet. */
+      readonly mayBeIncomplete?: true;
+    }>(),
+    permission: 'user',
+    audit: 'none',
+    webUi: false,
+  }),
+  'cluster.drain': defineEndpoint({
+    description: 'Drains an agent: it gets no new tasks, and running ones may be given a deadline.',
+    request: z.strictObject({
+      agentId,
+      withinSeconds: z
+        .number(withinExpected)
+        .min(0, withinExpected)
+        .max(WITHIN_SECONDS_MAX, withinExpected)
+        .optional()
+        .describe(
+          'Tasks still running after this time are killed; by default they run to completion',
+        ),
+      graceSecondsMax: z
+        .number(withinExpected)
+        .min(0, withinExpected)
+        .optional()
+        .describe('Caps the grace period between SIGTERM and SIGKILL at the deadline'),
+      thenGone: z.boolean().optional().describe('Mark the agent as gone once it is drained'),
+    }),
+    /** The agent after the change. */
+    reply: replyType<AgentEntry>(),
+    permission: 'operator',
+    audit: auditSettings,
+    webUi: true,
+  }),
+  'cluster.undrain': defineEndpoint({
+    description: 'Returns a drained agent to scheduling.',
+    request: z.strictObject({ agentId }),
+    reply: replyType<AgentEntry>(),
+    permission: 'operator',
+    audit: auditSettings,
+    webUi: true,
+  }),
+  'cluster.gone': defineEndpoint({
+    description: 'Marks an agent as gone: its tasks are lost, and its id can never register again.',
+    request: z.strictObject({ agentId }),
+    reply: replyType<AgentEntry>(),
+    permission: 'operator',
+    audit: auditSettings,
+    webUi: false,
+  }),
+  'cluster.unreserve': defineEndpoint({
+    description: "Releases a role's dynamic reservations on an agent.",
+    request: z.strictObject({
+      agentId,
+      role: roleName.describe('Release all reservations of this role on the agent'),
+    }),
+    reply: replyType<AgentEntry>(),
+    permission: 'operator',
+    audit: auditSettings,
+    webUi: false,
+  }),
+};
+
+export const agentRequests = requestSchemas(agentEndpoints);
+export type AgentReplies = EndpointReplies<typeof agentEndpoints>;
+export type AgentRequestName = keyof typeof agentRequests;
+
+/** `draining`: accepts no new tasks and still runs some. `drained`: runs none. */
+export type AgentState = AgentView['state'] | 'draining' | 'drained' | 'gone';
+
+/** An unreachable or gone agent has no resources. */
+export interface AgentEntry {
+  readonly agentId: string;
+  readonly hostname: string;
+  readonly state: AgentState;
+  readonly total?: AgentView['total'];
+  readonly available?: AgentView['available'];
+  readonly attributes: AgentView['attributes'];
+  readonly attempts: number;
+  /** Present while a drain is in effect, whatever the agent's state. */
+  readonly drain?: DrainView;
+  readonly goneSinceMs?: number;
+  /** The reservations of frameworks, in use or not. Included in `total`. */
+  readonly reserved?: readonly { readonly role: string; readonly resources: Resources }[];
+}
+
+export function deriveAgentState({
+  state,
+  drain,
+  attempts,
+}: Pick<AgentView, 'state' | 'drain' | 'attempts'>): AgentState {
+  if (drain === undefined || state === 'unreachable') return state;
+  return attempts > 0 ? 'draining' : 'drained';
+}

@@ -1,0 +1,99 @@
+/**
+ * Host management (public API): `mz.machine.invite`, `mz.machine.list` and `mz.machine.leave`. The
+ * leading master authorizes a request, and a supervisor (`mesozoo up`) executes it.
+ */
+import { z } from 'zod';
+import {
+  auditSettings,
+  defineEndpoint,
+  type EndpointReplies,
+  replyType,
+  requestSchemas,
+} from '../core/endpoint.ts';
+
+const nameExpected = 'expected at most 32 lowercase letters, digits and "-", and not agent-NUMBER';
+/** Names such as `agent-1` are reserved for the agents of the first host. */
+export const hostName = z
+  .string(nameExpected)
+  .regex(/^(?!agent(-\d+)?$)[a-z0-9][a-z0-9-]{0,31}$/, nameExpected);
+
+const addressExpected = 'expected a host name or an IP address, without a port';
+export const hostAddress = z
+  .union([z.ipv4(), z.ipv6(), z.string().regex(/^(?=.*[a-z])[a-z0-9][a-z0-9.-]{0,252}$/i)], {
+    error: addressExpected,
+  })
+  .refine((address) => address !== '0.0.0.0' && address !== '::', addressExpected);
+
+export const hostEndpoints = {
+  'machine.invite': defineEndpoint({
+    description: 'Creates a join token for one host, valid for an hour.',
+    request: z.strictObject({
+      coord: z.boolean().default(false).describe('The new host also runs a coord'),
+      master: z.boolean().default(false).describe('The new host also runs a master'),
+      address: hostAddress
+        .optional()
+        .describe('The address at which the new host reaches the inviting host'),
+    }),
+    reply: replyType<{
+      /** The join command, to paste into a shell on the new host. */
+      readonly command: string;
+      /** For `mesozoo join`. */
+      readonly token: string;
+      readonly expiresAtMs: number;
+    }>(),
+    permission: 'operator',
+    audit: auditSettings,
+    webUi: false,
+  }),
+  'machine.list': defineEndpoint({
+    description: 'Lists the hosts of the cluster and their processes.',
+    request: z.strictObject({}),
+    reply: replyType<{
+      /** Empty until the first `invite`. */
+      readonly machines: readonly HostView[];
+      /** The number of join tokens that are still valid. */
+      readonly invitations: number;
+      /**
+       * Set once a host has joined: the URL for remote clients, and the CA certificate (PEM) to
+       * verify it.
+       */
+      readonly outside?: { readonly url: string; readonly authority: string };
+    }>(),
+    permission: 'user',
+    audit: 'none',
+    webUi: false,
+  }),
+  'machine.leave': defineEndpoint({
+    description: 'Decommissions a host once its tasks have ended, and revokes its key.',
+    request: z.strictObject({
+      name: hostName,
+      now: z.boolean().default(false).describe('Kill its tasks instead of waiting for them'),
+    }),
+    /** Decommissioning has started. It is complete when `machine.list` no longer shows the host. */
+    reply: replyType<Record<string, never>>(),
+    permission: 'operator',
+    audit: auditSettings,
+    webUi: false,
+  }),
+};
+
+export const hostRequests = requestSchemas(hostEndpoints);
+export type HostReplies = EndpointReplies<typeof hostEndpoints>;
+export type HostRequestName = keyof typeof hostRequests;
+export type HostRequest<Name extends HostRequestName> = z.output<(typeof hostRequests)[Name]>;
+
+export interface HostView {
+  readonly name: string;
+  readonly address: string;
+  /** `away`: the host has agents, but none of them is reachable. */
+  readonly state: 'up' | 'away' | 'leaving';
+  readonly coords: readonly number[];
+  readonly masters: number;
+  readonly agents: readonly string[];
+  /** The number of attempts running on the host. */
+  readonly tasks: number;
+  /** By the cluster's clock. Absent for the first host. */
+  readonly joinedAtMs?: number;
+  /** Why decommissioning is blocked, other than by running tasks. */
+  readonly problem?: string;
+}

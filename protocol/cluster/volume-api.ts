@@ -1,0 +1,92 @@
+/**
+ * The public API for persistent volumes: directories on one agent that outlive their tasks. Users
+ * create them with `mz.volume.create` and name them in task requests. Frameworks create them from
+ * reserved disk (`disk.persistence` in entries.ts).
+ */
+
+import { z } from 'zod';
+import {
+  auditName,
+  defineEndpoint,
+  type EndpointReplies,
+  replyType,
+  requestSchemas,
+} from '../core/endpoint.ts';
+import { limits } from '../core/limits.ts';
+import { volumeName } from '../resources/volumes.ts';
+
+const agentId = z.string().min(1).max(128);
+
+export const volumeEndpoints = {
+  'volume.create': defineEndpoint({
+    description: 'Creates a volume: a directory on one agent that outlives its tasks.',
+    request: z.strictObject({
+      name: volumeName.describe('Unique per owner; repeating the same request changes nothing'),
+      sizeMiB: z
+        .number()
+        .min(1)
+        .max(limits.memMiBMax)
+        .overwrite(Math.ceil)
+        .default(1024)
+        .describe(
+          "Allocated from the agent's disk; a task that grows the volume beyond it is killed",
+        ),
+      agentId: agentId.optional().describe('Defaults to the agent with the most free disk'),
+    }),
+    reply: replyType<VolumeView>(),
+    permission: 'object',
+    audit: auditName,
+    webUi: false,
+  }),
+  'volume.list': defineEndpoint({
+    description: 'Lists volumes in pages, including those of frameworks.',
+    request: z.strictObject({
+      after: z.string().optional().describe('The `id` of the last volume of the previous page'),
+      limit: z
+        .int()
+        .min(1)
+        .max(limits.listPage)
+        .default(100)
+        .describe('Maximum number of volumes per page'),
+    }),
+    reply: replyType<{ readonly volumes: readonly VolumeView[]; readonly more: boolean }>(),
+    permission: 'user',
+    audit: 'none',
+    webUi: false,
+  }),
+  'volume.remove': defineEndpoint({
+    description: 'Destroys a volume that no task needs, with all its data.',
+    request: z.strictObject({
+      name: z
+        .string()
+        .min(1)
+        .max(200)
+        .describe("The volume's name or `id`; NAME@OWNER for another user's volume"),
+    }),
+    /** The volume before its removal. */
+    reply: replyType<VolumeView>(),
+    permission: 'object',
+    audit: auditName,
+    webUi: false,
+  }),
+};
+
+export const volumeRequests = requestSchemas(volumeEndpoints);
+export type VolumeReplies = EndpointReplies<typeof volumeEndpoints>;
+export type VolumeRequestName = keyof typeof volumeRequests;
+
+export interface VolumeView {
+  /** Never reused. The volume's directory is `volumes/<id>` in the agent's data directory. */
+  readonly id: string;
+  /** For a framework's volume, `disk.persistence.id`. */
+  readonly name: string;
+  readonly owner: string;
+  /** Set only for a framework's volume. */
+  readonly role?: string;
+  readonly agentId: string;
+  readonly hostname: string;
+  readonly sizeMiB: number;
+  readonly createdAtMs: number;
+  /** `away`: the volume's agent is unreachable. */
+  readonly state: 'free' | 'used' | 'away';
+}

@@ -1,0 +1,64 @@
+/**
+ * Turns a zod error into a message that names the field, the expected value and the given value.
+ */
+import type { z } from 'zod';
+import { MesozooError } from './errors.ts';
+
+const QUOTED_LENGTH_MAX = 100;
+
+/**
+ * UNKNOWN_FIELD takes precedence, because a misspelled field also makes the correct one missing.
+ */
+export function toValidationError(error: z.ZodError, input: unknown): MesozooError {
+  const unknown = error.issues.find((issue) => issue.code === 'unrecognized_keys');
+  if (unknown !== undefined) {
+    const names = unknown.keys.map((key) => JSON.stringify(formatPath([...unknown.path, key])));
+    // Some of our schemas suggest the intended name.
+    const hint = unknown.message.startsWith('Unrecognized') ? '' : `: ${unknown.message}`;
+    return new MesozooError(
+      'UNKNOWN_FIELD',
+      `unknown field${names.length > 1 ? 's' : ''} ${names.join(', ')}${hint}`.slice(0, 1000),
+    );
+  }
+  const issue = error.issues[0]!;
+  if (issue.path.length === 0) return new MesozooError('BAD_REQUEST', issue.message);
+  return new MesozooError('BAD_REQUEST', formatIssue(issue, input));
+}
+
+function formatIssue(issue: z.core.$ZodIssue, input: unknown): string {
+  const name = JSON.stringify(formatPath(issue.path));
+  if (issue.code === 'invalid_key')
+    return `the key ${name} is not valid: expected ${issue.issues[0]?.message}`;
+  const value = getValueAt(input, issue.path);
+  if (value === undefined) return `the field ${name} is missing: ${formatExpected(issue)}`;
+  // A rejection may be published as an event, so it must not quote secrets.
+  const isSecret = ['sealedEnv', 'secrets', 'notify'].some((field) => issue.path.includes(field));
+  const suffix = isSecret ? '' : ` (given: ${quoteValue(value)})`;
+  return `the field ${name} is not valid: ${issue.message}${suffix}`;
+}
+
+/** Drops zod's "received undefined", which repeats that the field is missing. */
+function formatExpected({ message }: z.core.$ZodIssue): string {
+  return /^Invalid input: (expected .*), received undefined$/.exec(message)?.[1] ?? message;
+}
+
+function formatPath(path: readonly PropertyKey[]): string {
+  return path.map(String).join('.');
+}
+
+function getValueAt(input: unknown, path: readonly PropertyKey[]): unknown {
+  let value = input;
+  for (const key of path) {
+    if (typeof value !== 'object' || value === null) return undefined;
+    value = (value as Record<PropertyKey, unknown>)[key];
+  }
+  return value;
+}
+
+/**
+ * Numbers are formatted separately: MessagePack can carry NaN and infinities, which JSON cannot.
+ */
+function quoteValue(value: unknown): string {
+  const text = typeof value === 'number' ? String(value) : (JSON.stringify(value) ?? String(value));
+  return text.length > QUOTED_LENGTH_MAX ? `${text.slice(0, QUOTED_LENGTH_MAX)}…` : text;
+}

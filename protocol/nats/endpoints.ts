@@ -1,0 +1,47 @@
+/**
+ * All NATS endpoints of the leading master, keyed by subject without the cluster name. To add one, add a row to the table
+ * of its area (see protocol/core/endpoint.ts); the compiler then asks for its handler.
+ */
+import type { z } from 'zod';
+import { agentLoginEndpoints, userEndpoints } from '../auth/user-api.ts';
+import { agentEndpoints } from '../cluster/agent-api.ts';
+import { clusterEndpoints } from '../cluster/cluster-api.ts';
+import { hostEndpoints } from '../cluster/host-api.ts';
+import { overviewEndpoints } from '../cluster/overview-api.ts';
+import { policyEndpoints, roleEndpoints } from '../cluster/role-api.ts';
+import { volumeEndpoints } from '../cluster/volume-api.ts';
+import type { EndpointDefinition, EndpointReply, EndpointRequest } from '../core/endpoint.ts';
+import { frameworkEndpoints } from '../frameworks/framework-endpoints.ts';
+import { cronEndpoints } from '../tasks/cron-api.ts';
+import { agentInputEndpoints, taskEndpoints } from '../tasks/task-api.ts';
+
+export const masterEndpoints = {
+  ...taskEndpoints,
+  ...cronEndpoints,
+  ...clusterEndpoints,
+  ...agentEndpoints,
+  ...overviewEndpoints,
+  ...roleEndpoints,
+  ...policyEndpoints,
+  ...volumeEndpoints,
+  ...hostEndpoints,
+  ...userEndpoints,
+  ...frameworkEndpoints,
+  ...agentInputEndpoints,
+  ...agentLoginEndpoints,
+};
+
+export type EndpointName = keyof typeof masterEndpoints;
+export type MasterRequest<Name extends EndpointName> = EndpointRequest<
+  (typeof masterEndpoints)[Name]
+>;
+export type MasterReply<Name extends EndpointName> = EndpointReply<(typeof masterEndpoints)[Name]>;
+
+/** A row without its specific types, for code that treats all endpoints alike. */
+export interface MasterEndpoint extends EndpointDefinition<z.ZodType, object> {
+  readonly name: EndpointName;
+}
+
+export const masterEndpointList = Object.entries(masterEndpoints).map(
+  ([name, row]) => ({ name, ...row }) as MasterEndpoint,
+);

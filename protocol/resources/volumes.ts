@@ -1,0 +1,37 @@
+/** Volume names and mount paths, as task requests and Mesos resources specify them. */
+import { z } from 'zod';
+import { limits } from '../core/limits.ts';
+
+export const volumeName = z
+  .string()
+  .regex(
+    /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/,
+    'expected a volume name: at most 63 letters, digits, ".", "_" and "-"',
+  );
+
+/** The mount path of a volume: relative to the sandbox, or absolute in a container. */
+export const volumePath = z
+  .string()
+  .max(256)
+  .regex(/^\/?[^/\p{C}]+(\/[^/\p{C}]+)*$/u, 'expected a directory path without a trailing "/"')
+  .refine((path) => !/(^|\/)\.\.?(\/|$)/.test(path), 'expected a path without "." and ".."')
+  .refine(
+    (path) => !/^std(out|err)(\/|$)/.test(path),
+    'the paths "stdout" and "stderr" are reserved for the task output',
+  );
+
+/** The volumes of a task. Without `path`, a volume is mounted under its name. */
+export const namedVolumes = z
+  .array(z.strictObject({ name: volumeName, path: volumePath.optional() }))
+  .max(limits.volumesPerTask)
+  .refine(
+    (all) => arePathsDisjoint(all.map(({ name, path = name }) => path)),
+    'volume paths must be distinct and must not be nested',
+  );
+export type NamedVolumes = z.output<typeof namedVolumes>;
+
+export function arePathsDisjoint(paths: readonly string[]): boolean {
+  return paths.every((one, at) =>
+    paths.every((other, index) => index === at || !`${other}/`.startsWith(`${one}/`)),
+  );
+}
