@@ -1,28 +1,28 @@
-/** The command line: `mesozoo COMMAND`. Entered through quick.cjs. */
+/** Entry point of `mesozoo COMMAND`, loaded by the launcher. */
 
 import { connectCluster } from '../runtime/nats/client-connection.ts';
-import type { Interrupt, Surroundings } from './core/context.ts';
-import { pipedInput } from './core/input-source.ts';
-import { terminalOf } from './core/terminal.ts';
+import type { Interrupt, Platform } from './core/context.ts';
+import { openPipedInput } from './core/input-source.ts';
+import { createTerminal } from './core/terminal.ts';
 import { type CommandTable, runCommandLine } from './program.ts';
-import { placeOf } from './tasks/options/callers-world.ts';
+import { getWorkingDirectory } from './tasks/options/submit-environment.ts';
 
-/** One Ctrl-C may arrive twice: from the terminal, and passed on by mesozoo.mjs. */
+/** One Ctrl-C may arrive twice: from the terminal, and forwarded by the launcher. */
 const SAME_SIGNAL_MS = 300;
 
-const readerGone = new Set<() => void>();
+const outputClosed = new Set<() => void>();
 
-const surroundings: Surroundings = {
+const platform: Platform = {
   stdout: process.stdout,
   stderr: process.stderr,
   env: process.env,
-  place: () => placeOf(process),
+  workingDirectory: () => getWorkingDirectory(process),
   connect: connectCluster,
-  // Asked for by few commands: to open standard input takes Node longer than to read most answers.
+  // Lazy, because opening stdin takes Node longer than most requests, and few commands need it.
   get terminal() {
-    return terminalOf(process.stdin, process.stdout);
+    return createTerminal(process.stdin, process.stdout);
   },
-  piped: pipedInput(),
+  piped: openPipedInput(),
   async readStdin() {
     const pieces: Buffer[] = [];
     for await (const piece of process.stdin) pieces.push(Buffer.from(piece));
@@ -30,31 +30,31 @@ const surroundings: Surroundings = {
   },
   onInterrupt(handler) {
     let lastMs = Number.NEGATIVE_INFINITY;
-    const once = (signal: Interrupt) => {
+    const handleOnce = (signal: Interrupt) => {
       const nowMs = performance.now();
       if (nowMs - lastMs > SAME_SIGNAL_MS) handler(signal);
       lastMs = nowMs;
     };
-    const sigint = () => once('SIGINT');
-    const sigterm = () => once('SIGTERM');
+    const sigint = () => handleOnce('SIGINT');
+    const sigterm = () => handleOnce('SIGTERM');
     process.on('SIGINT', sigint).on('SIGTERM', sigterm);
     return {
       stop: () => process.off('SIGINT', sigint).off('SIGTERM', sigterm),
     };
   },
-  onReaderGone(handler) {
-    readerGone.add(handler);
-    return { stop: () => readerGone.delete(handler) };
+  onOutputClosed(handler) {
+    outputClosed.add(handler);
+    return { stop: () => outputClosed.delete(handler) };
   },
 };
 
-// `mesozoo ps | head`: whoever reads has had enough.
+// EPIPE means that the reader has closed the pipe, as in `mesozoo ps | head`.
 for (const stream of [process.stdout, process.stderr])
   stream.on('error', (error: NodeJS.ErrnoException) => {
     if (error.code !== 'EPIPE') throw error;
-    for (const handler of readerGone) handler();
-    readerGone.clear();
-    // What they have told the cluster leaves first.
+    for (const handler of outputClosed) handler();
+    outputClosed.clear();
+    // Let requests that the handlers have just sent leave the process first.
     setImmediate(() => process.exit(process.exitCode ?? 0));
   });
 
@@ -65,9 +65,10 @@ const clusterCommands: CommandTable = {
   leave: async () => (await import('./commands/cluster/leave.ts')).addLeave,
 };
 
-// No await out here: the bundle is CommonJS.
-void runCommandLine(process.argv.slice(2), surroundings, clusterCommands).then((exitCode) => {
+// No top-level await: the bundle is CommonJS.
+void runCommandLine(process.argv.slice(2), platform, clusterCommands).then((exitCode) => {
   process.exitCode = exitCode;
-  // Left to end by itself, Node drops the signal handlers first: a SIGTERM that a command ignores would kill it then.
+  // On a natural exit Node removes the signal handlers first, so a SIGTERM that the command ignores
+  // would kill it.
   process.once('beforeExit', () => process.exit());
 });

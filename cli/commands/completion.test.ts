@@ -6,7 +6,7 @@ import type { Command } from 'commander';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { completionScripts, shells } from '../completion/scripts.ts';
 import { freePlaceholders, sources } from '../completion/sources.ts';
-import { placeholderOf, visibleCommands } from '../completion/wanted.ts';
+import { getPlaceholder, visibleCommands } from '../completion/target.ts';
 import { createProgram } from '../program.ts';
 import { FakeCluster, taskView } from '../testing/fake-cluster.ts';
 import { addDown, addUp } from '../up/commands.ts';
@@ -18,23 +18,23 @@ beforeEach(() => {
   cluster = new FakeCluster();
   cluster.env = { HOME: home };
   const all = [
-    taskView({ taskId: 'report-2', name: 'report', state: 'TASK_QUEUED' }),
-    taskView({ taskId: 'report-1', name: 'report', state: 'TASK_FAILED' }),
-    taskView({ taskId: 'fetch-1', name: 'fetch', state: 'TASK_FINISHED' }),
+    taskView({ taskId: 'report-2', number: 3, name: 'report', state: 'TASK_QUEUED' }),
+    taskView({ taskId: 'report-1', number: 2, name: 'report', state: 'TASK_FAILED' }),
+    taskView({ taskId: 'fetch-1', number: 11, name: 'fetch', state: 'TASK_FINISHED' }),
   ];
-  cluster.answers['task.list'] = ({ states }) => ({
+  cluster.replies['task.list'] = ({ states }) => ({
     tasks: all.filter(({ state }) => states === undefined || (states as string[]).includes(state)),
     more: false,
   });
-  cluster.answers['metrics.get'] = () => ({ queues: { batch: { waiting: 1, running: 2 } } });
-  cluster.answers['role.list'] = () => ({ roles: [{ role: 'batch' }, { role: 'team/a' }] });
-  cluster.answers['cluster.state'] = () => ({
+  cluster.replies['metrics.get'] = () => ({ queues: { batch: { waiting: 1, running: 2 } } });
+  cluster.replies['role.list'] = () => ({ roles: [{ role: 'batch' }, { role: 'team/a' }] });
+  cluster.replies['cluster.state'] = () => ({
     leader: { masterId: 'master-1-cd' },
     coords: [{ id: 1 }, { id: 2 }],
     frameworks: [{ frameworkId: 'tasks' }],
     agents: [{ agentId: 'agent-1-ab', hostname: 'vm', state: 'active' }],
   });
-  cluster.answers['cluster.agents'] = () => ({
+  cluster.replies['cluster.agents'] = () => ({
     agents: [
       { agentId: 'agent-1-ab', hostname: 'vm', state: 'active' },
       { agentId: 'agent-2-cd', hostname: 'vm', state: 'drained', drain: { sinceMs: 1 } },
@@ -46,7 +46,7 @@ beforeEach(() => {
     '/config': ['odd name:80', 'page'],
     '/config/page': ['title'],
   };
-  cluster.answers['znode.children'] = ({ path }) => ({ children: tree[path as string] ?? [] });
+  cluster.replies['znode.children'] = ({ path }) => ({ children: tree[path as string] ?? [] });
 });
 afterEach(() => rmSync(home, { recursive: true, force: true }));
 
@@ -56,9 +56,9 @@ async function complete(...words: string[]): Promise<{ directive: string; values
   return { directive, values: lines.map((line) => line.split('\t')[0]!) };
 }
 
-describe('what may come next', () => {
+describe('completion candidates', () => {
   test.each([
-    ['commands', ['e'], ['exec', 'explain', 'events']],
+    ['commands', ['e'], ['explain', 'events', 'exec']],
     [
       'commands of commands',
       ['zk', ''],
@@ -74,14 +74,10 @@ describe('what may come next', () => {
     ['agents', ['ps', '--agent', ''], ['agent-1-ab']],
     ['agents to be drained', ['agent', 'drain', ''], ['agent-1-ab', 'agent-2-cd']],
     ['drained agents', ['agent', 'undrain', ''], ['agent-2-cd']],
-    [
-      'tasks, by name and by id',
-      ['logs', ''],
-      ['report', 'fetch', 'report-2', 'report-1', 'fetch-1'],
-    ],
-    ['tasks that live, to be killed', ['kill', ''], ['report', 'report-2']],
-    ['further tasks', ['kill', 'x', 'rep'], ['report', 'report-2']],
-    ['tasks in a list', ['submit', '--depends-on', 'a,fetch-'], ['a,fetch-1']],
+    ['tasks, by name and by number', ['logs', ''], ['report', 'fetch', '3', '2', '11']],
+    ['tasks that live, to be killed', ['kill', ''], ['report', '3']],
+    ['further tasks', ['kill', 'x', 'rep'], ['report']],
+    ['tasks in a list', ['submit', '--depends-on', 'a,1'], ['a,11']],
     ['names only', ['ps', '--name', ''], ['report', 'fetch']],
     ['shells', ['completion', ''], ['bash', 'zsh', 'fish']],
     ['nothing after all arguments', ['logs', 'report', ''], []],
@@ -98,7 +94,7 @@ describe('what may come next', () => {
     [['zk', 'get', '/config/page/t'], 'words', ['/config/page/title']],
     [['zk', 'get', '/config/o'], 'words', ['/config/odd name:80']],
     [['zk', 'get', 'x'], 'words', []],
-    [['inspect', 'co'], 'words-open', ['coordinator']],
+    [['inspect', 'co'], 'words-open', ['coordinator', 'contender']],
     [['inspect', 'coordinator.'], 'words', ['coordinator.1', 'coordinator.2']],
     [['inspect', 'agent.a'], 'words', ['agent.agent-1-ab']],
     [['inspect', 'task.'], 'words', []],
@@ -113,7 +109,7 @@ describe('what may come next', () => {
     expect(await complete(...words)).toEqual({ directive, values });
   });
 
-  test('contexts, without their secrets; the one that is typed is asked', async () => {
+  test('contexts are completed without secrets, and a typed context selects the cluster', async () => {
     mkdirSync(join(home, '.config', 'mesozoo'), { recursive: true });
     writeFileSync(
       join(home, '.config', 'mesozoo', 'config.json'),
@@ -121,31 +117,31 @@ describe('what may come next', () => {
         contexts: { prod: { nats: 'nats://me:secret@p:1' }, test: { nats: 't:2' } },
       }),
     );
-    const ran = await cluster.run('__complete', '--', 'mesozoo', 'context', 'use', '');
-    expect(ran.stdout).toBe('words\nprod\tnats://p:1\ntest\tt:2\n');
+    const result = await cluster.run('__complete', '--', 'mesozoo', 'context', 'use', '');
+    expect(result.stdout).toBe('words\nprod\tnats://p:1\ntest\tt:2\n');
     expect((await complete('--context', 'p')).values).toEqual(['prod']);
     await complete('ps', '--context', 'prod', '--queue', '');
     await complete('ps', '--nats=n:3', '--cluster', 'other', '--queue', '');
     expect(cluster.addresses).toEqual(['nats://p:1 mz', 'n:3 other']);
   });
 
-  test('a line for bash is read as bash reads it, and answered as it must be typed', async () => {
-    const ran = await cluster.run('__complete', '--line', 'mesozoo zk get "/config/odd na');
-    expect(ran.stdout).toBe('words\n/config/odd\\ name:80\n');
+  test('a bash line is unquoted, and the candidates are escaped', async () => {
+    const result = await cluster.run('__complete', '--line', 'mesozoo zk get "/config/odd na');
+    expect(result.stdout).toBe('words\n/config/odd\\ name:80\n');
   });
 
-  test('without a cluster what needs none is told, and the rest fails where scripts do not look', async () => {
+  test('without a cluster, static candidates work and the others fail with empty stdout', async () => {
     cluster.reachable = false;
     expect((await complete('ps', '--st')).values).toEqual(['--state']);
-    const ran = await cluster.run('__complete', '--', 'mesozoo', 'logs', '');
-    expect(ran).toMatchObject({ exitCode: 3, stdout: '' });
+    const result = await cluster.run('__complete', '--', 'mesozoo', 'logs', '');
+    expect(result).toMatchObject({ exitCode: 3, stdout: '' });
   });
 });
 
-test('each placeholder of the usage has a source, or is known to have none', async () => {
-  const surroundings = { env: {}, stdout: process.stdout, stderr: process.stderr } as never;
+test('every placeholder has a completion source or is listed as free-form', async () => {
+  const platform = { env: {}, stdout: process.stdout, stderr: process.stderr } as never;
   const program = await createProgram(
-    { surroundings, ended: () => undefined },
+    { platform, setExitCode: () => undefined },
     { up: async () => addUp, down: async () => addDown },
   );
   const placeholders = new Set<string>();
@@ -154,12 +150,12 @@ test('each placeholder of the usage has a source, or is known to have none', asy
       if (argument.argChoices === undefined) placeholders.add(argument.name());
     for (const option of command.options)
       if (option.required && option.argChoices === undefined)
-        placeholders.add(placeholderOf(option));
+        placeholders.add(getPlaceholder(option));
     for (const below of visibleCommands(command)) visit(below);
   };
   for (const command of visibleCommands(program).filter((each) => each.name() !== 'help'))
     visit(command);
-  placeholders.delete('command'); // of each `help`, too
+  placeholders.delete('command'); // also the placeholder of each `help` subcommand
   const known = [...Object.keys(sources), ...freePlaceholders];
   expect([...placeholders].filter((each) => !known.includes(each))).toEqual([]);
   expect(freePlaceholders.filter((each) => !placeholders.has(each))).toEqual([]);
@@ -174,16 +170,16 @@ describe('the scripts', () => {
     });
   });
 
-  /** Bash's own variables and its function, with a program that answers what it is told to. */
+  /** Runs the completion function in bash, with a stub of mesozoo that prints the given answer. */
   function inBash(line: string, answer: string): { typed: string; reply: string[] } {
     const program = join(home, 'mesozoo');
-    const asked = join(home, 'asked');
+    const argumentFile = join(home, 'asked');
     writeFileSync(
       program,
-      `#!/bin/sh\nprintf '%s' "$3" > ${asked}\necho oops >&2\nprintf '${answer}'\n`,
+      `#!/bin/sh\nprintf '%s' "$3" > ${argumentFile}\necho oops >&2\nprintf '${answer}'\n`,
     );
     chmodSync(program, 0o755);
-    // Words as bash cuts them: at its word breaks too.
+    // Split as bash does, also at COMP_WORDBREAKS.
     const words = line.split(/\s+|(?<=[=:])|(?=[=:])/);
     const script = `${completionScripts.bash}
 compopt() { echo "compopt $*" >&2; }
@@ -191,33 +187,33 @@ cd ${home}; mkdir -p some-directory; touch some-file
 COMP_WORDBREAKS=$' \\t\\n"><=;|&(:'
 COMP_LINE=$1; COMP_POINT=\${#1}; COMP_WORDS=(${program}); COMP_WORDS+=("\${@:2}"); COMP_CWORD=$#-1
 _mesozoo
-printf '%s\\n' "\${COMPREPLY[@]}"; cat ${asked} >&2`;
-    const ran = spawnSync('bash', ['--norc', '-c', script, 'bash', line, ...words.slice(1)], {
+printf '%s\\n' "\${COMPREPLY[@]}"; cat ${argumentFile} >&2`;
+    const result = spawnSync('bash', ['--norc', '-c', script, 'bash', line, ...words.slice(1)], {
       encoding: 'utf8',
     });
-    return { typed: ran.stderr, reply: ran.stdout.trimEnd().split('\n') };
+    return { typed: result.stderr, reply: result.stdout.trimEnd().split('\n') };
   }
 
-  test('bash: candidates without descriptions, and what is typed is asked', () => {
+  test('bash: passes the typed line, and drops descriptions', () => {
     const { typed, reply } = inBash('mesozoo ps --st', 'words\\n--state\\tonly these\\n');
     expect(reply).toEqual(['--state']);
     expect(typed).toBe('mesozoo ps --st');
   });
 
-  test('bash: what stands before a word break is not repeated', () => {
+  test('bash: the text before a word break is not repeated', () => {
     expect(inBash('mesozoo ps --state=run', 'words\\n--state=running\\n').reply).toEqual([
       'running',
     ]);
     expect(inBash('mesozoo zk get /a:8', 'words\\n/a:80\\n').reply).toEqual(['80']);
   });
 
-  test('bash: a word that goes on gets no space', () => {
+  test('bash: an open word gets no trailing space', () => {
     expect(inBash('mesozoo zk get /me', 'words-open\\n/mesos\\n').typed).toMatch(
       /^compopt -o nospace/,
     );
   });
 
-  test('bash: files and directories are its own', () => {
+  test('bash: completes files and directories itself', () => {
     expect(inBash('mesozoo submit -f some', 'files\\n').reply.sort()).toEqual([
       'some-file',
       'some-directory',
@@ -225,7 +221,7 @@ printf '%s\\n' "\${COMPREPLY[@]}"; cat ${asked} >&2`;
     expect(inBash('mesozoo up --data some', 'directories\\n').reply).toEqual(['some-directory']);
   });
 
-  test('bash: an answer that does not come is no candidate', () => {
+  test('bash: an empty answer gives no candidates', () => {
     expect(inBash('mesozoo logs ', '').reply).toEqual(['']);
   });
 });

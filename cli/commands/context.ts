@@ -1,13 +1,16 @@
-/** `mesozoo context …`: the clusters that the configuration file knows, and which one is in use. */
+/**
+ * `mesozoo context …`: manages the contexts (cluster addresses and credentials) in the
+ * configuration file.
+ */
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { type Credentials, readServers } from '../../runtime/nats/servers.ts';
 import { resolveAddress } from '../core/config/address.ts';
 import {
-  configPath,
-  contextOf,
   readConfigFile,
+  requireContext,
+  resolveConfigPath,
   writeConfigFile,
 } from '../core/config/config-file.ts';
 import {
@@ -17,9 +20,9 @@ import {
   parseConfig,
 } from '../core/config/config-schema.ts';
 import { exitCodes } from '../core/exit-codes.ts';
-import { clusterOptionsOf, given } from '../core/options.ts';
+import { getOption, resolveClusterOptions } from '../core/options.ts';
 import type { CommandDeps } from '../core/run-command.ts';
-import { pairs, table } from '../format/table.ts';
+import { formatPairs, formatTable } from '../format/table.ts';
 
 interface AddOptions {
   readonly user?: string;
@@ -41,15 +44,15 @@ interface OpenFile {
 const MASK = '***';
 
 export function addContext(program: Command, deps: CommandDeps): void {
-  const { stdout, stderr, env } = deps.surroundings;
+  const { stdout, stderr, env } = deps.platform;
   const context = program
     .command('context')
-    .description('clusters that you use: addresses and credentials by name')
+    .description('manage saved cluster addresses and credentials')
     .addHelpText(
       'after',
       `
-Kept in ~/.config/mesozoo/config.json ($XDG_CONFIG_HOME), which only you can read; --config or MESOZOO_CONFIG
-name another file. What is nearest counts: --nats or --context, MESOZOO_NATS, MESOZOO_CONTEXT, the context in use.
+Contexts are stored in ~/.config/mesozoo/config.json ($XDG_CONFIG_HOME), readable only by you; --config or
+MESOZOO_CONFIG select another file. Precedence: --nats or --context, MESOZOO_NATS, MESOZOO_CONTEXT, the current context.
 
 Examples:
   mesozoo context add prod --nats nats://a:4222,nats://b:4222 --creds ~/prod.creds --use
@@ -57,7 +60,7 @@ Examples:
   mesozoo context ls
   mesozoo --context test ps`,
     );
-  /** One subcommand: `run` is called with the file, which need not be there. */
+  /** Adds a subcommand. `run` receives an empty configuration if the file does not exist. */
   const add = (
     usage: string,
     description: string,
@@ -74,69 +77,72 @@ Examples:
       );
     return command.action(async (name: unknown) => {
       await run(await openFile(command, env), typeof name === 'string' ? name : '', command);
-      deps.ended(exitCodes.ok);
+      deps.setExitCode(exitCodes.ok);
     });
   };
   const print = (command: Command, value: unknown, text: string) =>
     stdout.write(
-      given(command, 'json') === true ? `${JSON.stringify(value, undefined, 2)}\n` : text,
+      getOption(command, 'json') === true ? `${JSON.stringify(value, undefined, 2)}\n` : text,
     );
-  const withJson = (command: Command) =>
-    command.option('--json', 'JSON for programs instead of text for people');
-  const save = (file: OpenFile, config: Config, told: string) => {
+  const withJson = (command: Command) => command.option('--json', 'print JSON instead of text');
+  const save = (file: OpenFile, config: Config, message: string) => {
     writeConfigFile(file.path, config);
-    stderr.write(`${told} (${file.path})\n`);
+    stderr.write(`${message} (${file.path})\n`);
   };
 
   withJson(
-    add('ls', 'the contexts; * marks the one in use', ['ls', 'ls --json'], (file, _, command) => {
+    add('ls', 'list contexts; * marks the current one', ['ls', 'ls --json'], (file, _, command) => {
       const rows = Object.entries(file.config.contexts).map(([name, entry]) => ({
-        ...shownEntry(name, entry),
+        ...toContextRow(name, entry),
         current: name === file.config.current,
       }));
-      if (rows.length === 0 && given(command, 'json') !== true)
-        stderr.write('There is no context yet: mesozoo context add NAME --nats URL\n');
-      else print(command, rows, contextTable(rows));
+      if (rows.length === 0 && getOption(command, 'json') !== true)
+        stderr.write('There are no contexts. Add one with: mesozoo context add NAME --nats URL\n');
+      else print(command, rows, formatContextTable(rows));
     }),
   );
   withJson(
     add(
       'show [context]',
-      'where commands go, as whom, and who says so; secrets are masked',
+      'show the effective address and credentials, and their source; secrets are masked',
       ['show', 'show prod', 'show --json'],
       async (_, name, command) => {
-        // MESOZOO_NATS too goes before a context that is only in use, but not before one that is asked for.
+        // MESOZOO_NATS overrides the current context, but not a context that is named explicitly.
         const { address, source, warnings } =
           name === ''
-            ? await clusterOptionsOf(command, env)
-            : await resolveAddress({ context: name, config: textOf(command, 'config') }, env);
+            ? await resolveClusterOptions(command, env)
+            : await resolveAddress(
+                { context: name, config: getStringOption(command, 'config') },
+                env,
+              );
         for (const warning of warnings) stderr.write(`mesozoo: ${warning}\n`);
-        const shown = {
+        const summary = {
           nats: address.url,
           cluster: address.cluster,
-          credentials: credentialsText(address.credentials),
+          credentials: formatCredentials(address.credentials),
           tls: address.tls ?? null,
           from: source,
         };
-        const tls = shown.tls === null ? 'as the server wants it' : `yes ${tlsText(shown.tls)}`;
-        print(command, shown, pairs(Object.entries({ ...shown, tls: tls.trim() })));
+        const tls =
+          summary.tls === null ? 'if the server requires it' : `yes ${formatTls(summary.tls)}`;
+        print(command, summary, formatPairs(Object.entries({ ...summary, tls: tls.trim() })));
       },
     ),
   );
-  add('use <context>', 'makes it the one in use', ['use prod'], (file, name) => {
-    contextOf(file.config, name, file.path);
-    save(file, { ...file.config, current: name }, `Commands go to ${name} now`);
+  add('use <context>', 'make a context the current one', ['use prod'], (file, name) => {
+    requireContext(file.config, name, file.path);
+    save(file, { ...file.config, current: name }, `Switched to context ${name}`);
   });
-  add('rm <context>', 'forgets it', ['rm test'], (file, name) => {
-    contextOf(file.config, name, file.path);
+  add('rm <context>', 'remove a context', ['rm test'], (file, name) => {
+    requireContext(file.config, name, file.path);
     const { [name]: _, ...contexts } = file.config.contexts;
     const { current, ...rest } = { ...file.config, contexts };
-    const kept = current === undefined || current === name ? rest : { ...rest, current };
-    save(file, kept, `${name} is forgotten`);
+    const updated = current === undefined || current === name ? rest : { ...rest, current };
+    save(file, updated, `Removed context ${name}`);
   });
   add(
     'add <new-context>',
-    'keeps an address with its credentials',
+    'save an address and its credentials as a context',
     [
       'add test --nats nats://127.0.0.1:4522 --cluster mz',
       'add prod --nats tls://a:4222,tls://b:4222 --creds ~/prod.creds --tls-ca ca.pem --use',
@@ -144,75 +150,75 @@ Examples:
     ],
     async (file, name, command) => {
       const options = command.opts<AddOptions>();
-      checkName(name);
+      validateName(name);
       if (Object.hasOwn(file.config.contexts, name) && options.replace !== true)
         throw new MesozooError(
           'BAD_ARGUMENT',
-          `there is a context "${name}" already: --replace puts this one in its place`,
+          `the context "${name}" already exists; use --replace to overwrite it`,
         );
       const stdin = Buffer.from(
-        options.passwordStdin || options.tokenStdin ? await deps.surroundings.readStdin() : [],
+        options.passwordStdin || options.tokenStdin ? await deps.platform.readStdin() : [],
       );
-      const entry = entryOf(command, options, stdin.toString('utf8').replace(/\r?\n$/, ''));
+      const entry = buildEntry(command, options, stdin.toString('utf8').replace(/\r?\n$/, ''));
       const config = {
         ...file.config,
         contexts: { ...file.config.contexts, [name]: entry },
         ...(options.use === true && { current: name }),
       };
-      // As it will be read: what would be refused then is refused now, and nothing is written.
+      // Validate as a later read would, so that an invalid file is never written.
       parseConfig(JSON.stringify(config), file.path);
-      resolveEntry(entry);
+      validateAddresses(entry);
       const use =
-        config.current === name ? '' : `; mesozoo context use ${name} makes it the one in use`;
-      save(file, config, `${name} is kept${use}`);
+        config.current === name ? '' : `; to switch to it, run: mesozoo context use ${name}`;
+      save(file, config, `Saved context ${name}${use}`);
     },
   )
-    .option('--nats <url>', 'NATS servers, with commas between them')
-    .option('--cluster <name>', 'first token of every subject (mz)')
+    .option('--nats <url>', 'comma-separated NATS servers')
+    .option('--cluster <name>', 'cluster name, the subject prefix (default: mz)')
     .option('--user <name>', 'NATS user')
-    .option('--password-stdin', "the user's password is read from stdin")
-    .option('--token-stdin', 'a token is read from stdin')
+    .option('--password-stdin', "read the user's password from stdin")
+    .option('--token-stdin', 'read a token from stdin')
     .option('--creds <file>', 'credentials file with a JWT and its seed')
-    .option('--tls-ca <file>', 'authority that the servers are checked against')
-    .option('--tls-cert <file>', "the client's certificate")
-    .option('--tls-key <file>', "the client's key")
-    .option('--use', 'makes it the one in use')
-    .option('--replace', 'in place of the one of this name');
+    .option('--tls-ca <file>', 'CA certificate for verifying the servers')
+    .option('--tls-cert <file>', 'client certificate')
+    .option('--tls-key <file>', 'client key')
+    .option('--use', 'make it the current context')
+    .option('--replace', 'overwrite an existing context of this name');
 }
 
-async function openFile(
-  command: Command,
-  env: CommandDeps['surroundings']['env'],
-): Promise<OpenFile> {
-  const place = configPath(textOf(command, 'config'), env);
-  if (place === undefined)
-    throw new MesozooError('BAD_ARGUMENT', 'HOME is not set: name a file with --config FILE');
-  return { path: place.path, config: (await readConfigFile(place.path)) ?? { contexts: {} } };
+async function openFile(command: Command, env: CommandDeps['platform']['env']): Promise<OpenFile> {
+  const location = resolveConfigPath(getStringOption(command, 'config'), env);
+  if (location === undefined)
+    throw new MesozooError('BAD_ARGUMENT', 'HOME is not set: specify a file with --config FILE');
+  return { path: location.path, config: (await readConfigFile(location.path)) ?? { contexts: {} } };
 }
 
-function textOf(command: Command, name: string): string | undefined {
-  return given(command, name) as string | undefined;
+function getStringOption(command: Command, name: string): string | undefined {
+  return getOption(command, name) as string | undefined;
 }
 
-function checkName(name: string): void {
+function validateName(name: string): void {
   const result = contextName.safeParse(name);
   if (result.success) return;
   throw new MesozooError(
     'BAD_ARGUMENT',
-    `"${name}" is no name: ${result.error.issues[0]?.message}`,
+    `"${name}" is not a valid context name: ${result.error.issues[0]?.message}`,
   );
 }
 
-/** Files are kept as whole paths: the next command may run elsewhere. */
-function entryOf(command: Command, options: AddOptions, secret: string): ContextEntry {
-  const nats = textOf(command, 'nats');
+/** Stores file paths as absolute paths, because later commands may run in another directory. */
+function buildEntry(command: Command, options: AddOptions, secret: string): ContextEntry {
+  const nats = getStringOption(command, 'nats');
   if (nats === undefined)
-    throw new MesozooError('BAD_ARGUMENT', 'give its address, for example --nats nats://a:4222');
+    throw new MesozooError('BAD_ARGUMENT', 'specify the address, for example --nats nats://a:4222');
   if ((options.user !== undefined) !== (options.passwordStdin === true))
-    throw new MesozooError('BAD_ARGUMENT', '--user and --password-stdin belong together');
+    throw new MesozooError('BAD_ARGUMENT', '--user and --password-stdin must be used together');
   if ((options.passwordStdin || options.tokenStdin) && secret === '')
-    throw new MesozooError('BAD_ARGUMENT', 'nothing came in on stdin');
-  const cluster = textOf(command, 'cluster');
+    throw new MesozooError(
+      'BAD_ARGUMENT',
+      'expected a password or token on stdin, but it was empty',
+    );
+  const cluster = getStringOption(command, 'cluster');
   const servers = nats.split(',').map((each) => each.trim());
   const tls = {
     ...(options.tlsCa !== undefined && { ca: resolve(options.tlsCa) }),
@@ -229,22 +235,22 @@ function entryOf(command: Command, options: AddOptions, secret: string): Context
   };
 }
 
-/** Throws for addresses that could not be used. */
-function resolveEntry(entry: ContextEntry): void {
+/** Throws if an address is invalid. */
+function validateAddresses(entry: ContextEntry): void {
   readServers([entry.nats].flat().join(','), '--nats');
 }
 
-interface ShownEntry {
+interface ContextRow {
   readonly name: string;
   readonly nats: string;
   readonly cluster: string;
   readonly credentials: string;
 }
 
-function shownEntry(name: string, entry: ContextEntry): ShownEntry {
+function toContextRow(name: string, entry: ContextEntry): ContextRow {
   const { url, credentials } = readServers([entry.nats].flat().join(','), name);
   const { user, password = '', token, creds } = entry;
-  const own: Credentials | undefined =
+  const effective: Credentials | undefined =
     user !== undefined
       ? { kind: 'user', user, password }
       : token !== undefined
@@ -252,11 +258,16 @@ function shownEntry(name: string, entry: ContextEntry): ShownEntry {
         : creds === undefined
           ? credentials
           : { kind: 'creds', file: creds };
-  return { name, nats: url, cluster: entry.cluster ?? 'mz', credentials: credentialsText(own) };
+  return {
+    name,
+    nats: url,
+    cluster: entry.cluster ?? 'mz',
+    credentials: formatCredentials(effective),
+  };
 }
 
-function contextTable(rows: readonly (ShownEntry & { readonly current: boolean })[]): string {
-  return table(
+function formatContextTable(rows: readonly (ContextRow & { readonly current: boolean })[]): string {
+  return formatTable(
     [
       { title: '', value: (row) => (row.current ? '*' : '') },
       { title: 'CONTEXT', value: (row) => row.name },
@@ -268,7 +279,7 @@ function contextTable(rows: readonly (ShownEntry & { readonly current: boolean }
   );
 }
 
-function credentialsText(credentials: Credentials | undefined): string {
+function formatCredentials(credentials: Credentials | undefined): string {
   switch (credentials?.kind) {
     case undefined:
       return 'none';
@@ -281,7 +292,7 @@ function credentialsText(credentials: Credentials | undefined): string {
   }
 }
 
-function tlsText(tls: object): string {
+function formatTls(tls: object): string {
   return Object.entries(tls)
     .map(([name, file]) => `${name} ${file}`)
     .join(', ');

@@ -1,6 +1,6 @@
 /**
- * What a shell runs at each TAB. The scripts know nothing of mesozoo: they hand the words to `mesozoo __complete`,
- * whose first line says what the rest are, and whose other lines are candidates with their descriptions.
+ * The shell completion scripts. They only pass the typed words to `mesozoo __complete`, whose first
+ * output line is a directive and whose other lines are candidates with descriptions.
  */
 export const shells = ['bash', 'zsh', 'fish'] as const;
 export type Shell = (typeof shells)[number];

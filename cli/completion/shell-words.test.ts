@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { escapedForShell, shellWords } from './shell-words.ts';
+import { escapeForShell, splitShellWords } from './shell-words.ts';
 
 test.each([
   ['mesozoo ', ['mesozoo', '']],
@@ -11,12 +11,12 @@ test.each([
   ["a '' ", ['a', '', '']],
   ["'a\\b' ", ['a\\b', '']],
 ])('%s', (line, words) => {
-  expect(shellWords(line)).toEqual(words);
+  expect(splitShellWords(line)).toEqual(words);
 });
 
 test.each(['plain/path-1.x', 'odd name:80', '$(rm -rf "x")', "it's", 'a;b|c&d>e'])(
   '%s escaped is one word again',
   (word) => {
-    expect(shellWords(escapedForShell(word))).toEqual([word]);
+    expect(splitShellWords(escapeForShell(word))).toEqual([word]);
   },
 );

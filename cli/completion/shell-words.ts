@@ -1,7 +1,7 @@
-/** The words of a command line as a shell would read them; the last is the one that is being typed. */
+/** Splits a command line into words as a shell would. The last word is the one being completed. */
 
-/** Quotes and backslashes are taken away; a quote that is still open goes to the end. */
-export function shellWords(line: string): string[] {
+/** Removes quotes and backslashes. An unclosed quote extends to the end of the line. */
+export function splitShellWords(line: string): string[] {
   const words: string[] = [];
   let word = '';
   let isOpen = false;
@@ -23,7 +23,7 @@ export function shellWords(line: string): string[] {
   return [...words, word];
 }
 
-/** As it must be typed in bash outside of quotes. */
-export function escapedForShell(word: string): string {
+/** Escapes a word for bash, outside of quotes. */
+export function escapeForShell(word: string): string {
   return word.replace(/[^A-Za-z0-9_./:=,@%+-]/g, '\\$&');
 }

@@ -1,69 +1,75 @@
-/** What may stand for a placeholder: from the cluster, the configuration file, or the shell itself. */
-import type { AgentReplies } from '../../protocol/agents/agent-api.ts';
-import type { VolumeReplies } from '../../protocol/agents/volume-api.ts';
+/**
+ * Completion sources: the candidates for each placeholder, from the cluster, the configuration file
+ * or the shell.
+ */
+
 import type { UserReplies } from '../../protocol/auth/user-api.ts';
+import type { AgentReplies } from '../../protocol/cluster/agent-api.ts';
 import type { ClusterState, Metrics } from '../../protocol/cluster/cluster-api.ts';
 import { actorKinds } from '../../protocol/cluster/inspection-api.ts';
 import type { RoleReplies } from '../../protocol/cluster/role-api.ts';
+import type { VolumeReplies } from '../../protocol/cluster/volume-api.ts';
 import { limits } from '../../protocol/core/limits.ts';
 import type { CronReplies } from '../../protocol/tasks/cron-api.ts';
 import type { TaskReplies } from '../../protocol/tasks/task-api.ts';
 import { isFinal, taskStates } from '../../protocol/tasks/task-states.ts';
+import { formatTaskNumber } from '../../protocol/tasks/text/task-label.ts';
 import type { ZnodeReplies } from '../../protocol/znodes/znode-api.ts';
 import type { Connection } from '../../runtime/nats/client-connection.ts';
-import { configPath, readConfigFile } from '../core/config/config-file.ts';
-import type { Candidate, Wanted } from './wanted.ts';
+import { readConfigFile, resolveConfigPath } from '../core/config/config-file.ts';
+import { formatState } from '../format/labels.ts';
+import type { Candidate, CompletionTarget } from './target.ts';
 
-/** What the shell completes by itself. */
+/** Kinds of completion that the shell performs itself. */
 export type ShellDirective = 'files' | 'directories' | 'commands';
 
-export interface Found {
+export interface SourceResult {
   readonly candidates: readonly Candidate[];
-  /** More belongs to the word. */
+  /** The word may continue, so the shell must not append a space. */
   readonly isOpen?: boolean;
 }
 
 export interface SourceDeps {
-  readonly wanted: Wanted;
+  readonly target: CompletionTarget;
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** Throws where there is no cluster. */
+  /** Throws if the cluster is unreachable. */
   connect(): Promise<Connection>;
 }
 
-type Source = ShellDirective | ((deps: SourceDeps) => Found | Promise<Found>);
+type Source = ShellDirective | ((deps: SourceDeps) => SourceResult | Promise<SourceResult>);
 
-/** Whoever presses a key waits: an answer that does not come soon is none. */
+/** The user is waiting at the prompt, so a slow reply counts as none. */
 const options = { deadlineMs: 600, patienceMs: 0, repeatable: true };
 const TASKS_MAX = limits.listPage;
 
-/** By the placeholder's name in the usage. */
+/** Keyed by the placeholder's name in the usage text. */
 export const sources: Readonly<Record<string, Source>> = {
-  task: (parts) => tasks(parts),
-  tasks: (parts) => tasks(parts),
-  'task-name': (parts) => tasks(parts, 'names'),
-  states: () => words(taskStates.map((state) => state.slice('TASK_'.length).toLowerCase())),
-  queue: queues,
-  role: roles,
-  user: users,
-  right: () => words(['submit', 'manage', 'operate']),
-  volume: volumes,
-  schedule: schedules,
-  zone: () => words(['UTC', ...Intl.supportedValuesOf('timeZone')]),
-  agent: agents,
-  path: znodes,
-  actor: actors,
-  coord: coords,
-  context: contexts,
-  how: () => words(['pack', 'spread']),
-  process: () => words(['coord', 'master', 'agent']),
-  level: () => words(['debug', 'info', 'warn', 'error']),
+  task: (deps) => completeTasks(deps),
+  tasks: (deps) => completeTasks(deps),
+  'task-name': (deps) => completeTasks(deps, 'names'),
+  states: () => toCandidates(taskStates.map((state) => formatState(state))),
+  queue: completeQueues,
+  role: completeRoles,
+  user: completeUsers,
+  permission: () => toCandidates(['submit', 'manage', 'operate']),
+  volume: completeVolumes,
+  schedule: completeSchedules,
+  zone: () => toCandidates(['UTC', ...Intl.supportedValuesOf('timeZone')]),
+  agent: completeAgents,
+  path: completeZnodes,
+  actor: completeActors,
+  coord: completeCoords,
+  context: completeContexts,
+  how: () => toCandidates(['pack', 'spread']),
+  process: () => toCandidates(['coord', 'master', 'agent']),
+  level: () => toCandidates(['debug', 'info', 'warn', 'error']),
   job: 'files',
   file: 'files',
   dir: 'directories',
   command: 'commands',
 };
 
-/** What nobody can guess. */
+/** Placeholders for free-form values, which have no completion. */
 export const freePlaceholders: readonly string[] = [
   ...['words', 'mode', 'directories', 'program', 'path[:target', 'port[/udp'],
   ...['arguments', 'variable', 'amounts', 'values'],
@@ -93,14 +99,14 @@ export const freePlaceholders: readonly string[] = [
   ...['server', 'time', 'url', 'user:password', 'new-context'],
 ];
 
-function words(values: readonly string[]): Found {
+function toCandidates(values: readonly string[]): SourceResult {
   return { candidates: values.map((value) => ({ value })) };
 }
 
-async function tasks({ connect, wanted }: SourceDeps, what = 'all'): Promise<Found> {
+async function completeTasks({ connect, target }: SourceDeps, kind = 'all'): Promise<SourceResult> {
   const { subjects, ask } = await connect();
   const isLive = ['kill', 'hold', 'release', 'change', 'exec', 'stats'].includes(
-    wanted.command.name(),
+    target.command.name(),
   );
   const request = {
     order: 'newest',
@@ -108,69 +114,68 @@ async function tasks({ connect, wanted }: SourceDeps, what = 'all'): Promise<Fou
     ...(isLive && { states: taskStates.filter((state) => !isFinal(state)) }),
   };
   const { tasks: found } = await ask<TaskReplies['list']>(subjects.task('list'), request, options);
-  const names = new Map(
-    found.map(({ name, state }) => [name, { value: name, description: `newest is ${state}` }]),
-  );
-  // The first of a name is the newest.
-  for (const { name, state } of found.toReversed())
-    names.set(name, { value: name, description: `newest is ${state}` });
-  const ids = found.map(({ taskId, name, state }) => ({
-    value: taskId,
-    description: `${name} ${state}`,
+  const names = new Map<string, Candidate>();
+  // The list is sorted newest first, and a name selects its newest task.
+  for (const { name, state } of found)
+    if (!names.has(name))
+      names.set(name, { value: name, description: `newest is ${formatState(state)}` });
+  const numbers = found.map((task) => ({
+    value: formatTaskNumber(task),
+    description: `${task.name} ${formatState(task.state)}`,
   }));
-  return { candidates: what === 'names' ? [...names.values()] : [...names.values(), ...ids] };
+  return { candidates: kind === 'names' ? [...names.values()] : [...names.values(), ...numbers] };
 }
 
-async function queues({ connect }: SourceDeps): Promise<Found> {
+async function completeQueues({ connect }: SourceDeps): Promise<SourceResult> {
   const { subjects, ask } = await connect();
   const metrics = await ask<Metrics>(subjects.metrics(), {}, options);
   return {
     candidates: Object.entries(metrics.queues).map(([value, { waiting, running }]) => ({
       value,
-      description: `${waiting} wait, ${running} run`,
+      description: `${waiting} waiting, ${running} running`,
     })),
   };
 }
 
-async function schedules({ connect }: SourceDeps): Promise<Found> {
+async function completeSchedules({ connect }: SourceDeps): Promise<SourceResult> {
   const { subjects, ask } = await connect();
   const request = { limit: limits.listPage };
   const page = await ask<CronReplies['list']>(subjects.cron('list'), request, options);
-  return words(page.schedules.map(({ name }) => name));
+  return toCandidates(page.schedules.map(({ name }) => name));
 }
 
-async function volumes({ connect }: SourceDeps): Promise<Found> {
+async function completeVolumes({ connect }: SourceDeps): Promise<SourceResult> {
   const { subjects, ask } = await connect();
   const request = { limit: limits.listPage };
   const page = await ask<VolumeReplies['list']>(subjects.volume('list'), request, options);
-  return words(page.volumes.map(({ id, name, role }) => (role ? id : name)));
+  return toCandidates(page.volumes.map(({ id, name, role }) => (role ? id : name)));
 }
 
-async function users({ connect }: SourceDeps): Promise<Found> {
+async function completeUsers({ connect }: SourceDeps): Promise<SourceResult> {
   const { subjects, ask } = await connect();
   const request = { limit: limits.listPage };
   const page = await ask<UserReplies['list']>(subjects.user('list'), request, options);
-  return words(page.users.map(({ name }) => name));
+  return toCandidates(page.users.map(({ name }) => name));
 }
 
-async function roles({ connect }: SourceDeps): Promise<Found> {
+async function completeRoles({ connect }: SourceDeps): Promise<SourceResult> {
   const { subjects, ask } = await connect();
   const request = { limit: limits.listPage };
   const page = await ask<RoleReplies['list']>(subjects.role('list'), request, options);
   return {
     candidates: page.roles.map(({ role, waiting, tasks: running }) => ({
       value: role,
-      description: `${waiting} wait, ${running} run`,
+      description: `${waiting} waiting, ${running} running`,
     })),
   };
 }
 
-async function agents({ connect, wanted }: SourceDeps): Promise<Found> {
+async function completeAgents({ connect, target }: SourceDeps): Promise<SourceResult> {
   const { subjects, ask } = await connect();
-  if (wanted.command.parent?.name() === 'agent') {
+  if (target.command.parent?.name() === 'agent') {
     const request = { limit: limits.listPage };
     const page = await ask<AgentReplies['agents']>(subjects.agents('agents'), request, options);
-    const isUndrain = wanted.command.name() === 'undrain';
+    const isUndrain = target.command.name() === 'undrain';
     return {
       candidates: page.agents
         .filter(({ state, drain }) => (isUndrain ? drain !== undefined : state !== 'gone'))
@@ -182,14 +187,14 @@ async function agents({ connect, wanted }: SourceDeps): Promise<Found> {
   }
   const state = await ask<ClusterState>(subjects.clusterState(), {}, options);
   return {
-    candidates: state.agents.map(({ agentId, hostname, state: standing }) => ({
+    candidates: state.agents.map(({ agentId, hostname, state: agentState }) => ({
       value: agentId,
-      description: `${hostname} ${standing}`,
+      description: `${hostname} ${agentState}`,
     })),
   };
 }
 
-async function coords({ connect }: SourceDeps): Promise<Found> {
+async function completeCoords({ connect }: SourceDeps): Promise<SourceResult> {
   const { subjects, ask } = await connect();
   const state = await ask<ClusterState>(subjects.clusterState(), {}, options);
   return {
@@ -197,51 +202,56 @@ async function coords({ connect }: SourceDeps): Promise<Found> {
   };
 }
 
-/** Kinds, and after the dot the actors of a kind that the cluster tells of. */
-async function actors({ connect, wanted }: SourceDeps): Promise<Found> {
-  const [kind, id] = wanted.prefix.split('.');
-  if (id === undefined) return { ...words(actorKinds), isOpen: true };
+/** Completes actor kinds and, after the dot, the ids that the cluster state lists for that kind. */
+async function completeActors({ connect, target }: SourceDeps): Promise<SourceResult> {
+  const [kind, id] = target.prefix.split('.');
+  if (id === undefined) return { ...toCandidates(actorKinds), isOpen: true };
   const { subjects, ask } = await connect();
   const state = await ask<ClusterState>(subjects.clusterState(), {}, options);
   const ids: Readonly<Record<string, readonly (string | number)[]>> = {
     coordinator: state.coords.map((coord) => coord.id),
+    quiescence: state.coords.map((coord) => coord.id),
     master: [state.leader.masterId],
     agent: state.agents.map(({ agentId }) => agentId),
     framework: state.frameworks.map(({ frameworkId }) => frameworkId),
   };
-  return words((ids[kind ?? ''] ?? []).map((each) => `${kind}.${each}`));
+  return toCandidates((ids[kind ?? ''] ?? []).map((each) => `${kind}.${each}`));
 }
 
-/** Children of what stands before the last slash. A single one that has children itself is left open. */
-async function znodes({ connect, wanted }: SourceDeps): Promise<Found> {
-  const { prefix, auth } = wanted;
+/**
+ * Completes the children of the path before the last slash. A unique match that has children stays
+ * open.
+ */
+async function completeZnodes({ connect, target }: SourceDeps): Promise<SourceResult> {
+  const { prefix, auth } = target;
   const slash = prefix.lastIndexOf('/');
-  if (slash < 0) return prefix === '' ? { candidates: [{ value: '/' }], isOpen: true } : words([]);
+  if (slash < 0)
+    return prefix === '' ? { candidates: [{ value: '/' }], isOpen: true } : toCandidates([]);
   const { subjects, ask } = await connect();
   const identity = auth === undefined ? {} : { auth: [{ scheme: 'digest', auth }] };
-  const childrenOf = (path: string) =>
+  const listChildren = (path: string) =>
     ask<ZnodeReplies['children']>(
       subjects.znode('children'),
       { path, linearizable: false, ...identity },
       options,
     );
   const parent = prefix.slice(0, slash);
-  const { children } = await childrenOf(parent === '' ? '/' : parent);
+  const { children } = await listChildren(parent === '' ? '/' : parent);
   const found = children
     .map((name) => `${parent}/${name}`)
     .filter((path) => path.startsWith(prefix));
-  if (found.length !== 1) return { ...words(found), isOpen: true };
-  const below = await childrenOf(found[0]!);
-  return { ...words(found), isOpen: below.children.length > 0 };
+  if (found.length !== 1) return { ...toCandidates(found), isOpen: true };
+  const below = await listChildren(found[0]!);
+  return { ...toCandidates(found), isOpen: below.children.length > 0 };
 }
 
-async function contexts({ wanted, env }: SourceDeps): Promise<Found> {
-  const place = configPath(wanted.address.config, env);
-  const config = place === undefined ? undefined : await readConfigFile(place.path);
+async function completeContexts({ target, env }: SourceDeps): Promise<SourceResult> {
+  const location = resolveConfigPath(target.address.config, env);
+  const config = location === undefined ? undefined : await readConfigFile(location.path);
   return {
     candidates: Object.entries(config?.contexts ?? {}).map(([value, { nats }]) => ({
       value,
-      // A password may stand in an address.
+      // Strip credentials from the addresses.
       description: [nats]
         .flat()
         .join(',')

@@ -1,57 +1,67 @@
-/** Finds the agent that an argument means: by its id, by its host, or by the beginning of its id. */
-import type { AgentEntry, AgentReplies } from '../../protocol/agents/agent-api.ts';
+/** Resolves a command-line argument to an agent: by id, hostname, name or id prefix. */
+
+import { getAgentName } from '../../protocol/agents/agent-ids.ts';
+import type { AgentEntry, AgentReplies } from '../../protocol/cluster/agent-api.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { limits } from '../../protocol/core/limits.ts';
+import { didYouMean } from '../../runtime/basics/suggest.ts';
 import type { Connection } from '../../runtime/nats/client-connection.ts';
-import { didYouMean } from '../format/nearest.ts';
 
-const LOOK_AGAIN_MS = 250;
+const POLL_INTERVAL_MS = 250;
 
-/** Throws NO_AGENT where none or several are meant: an agent is not taken out of use by chance. */
+/**
+ * Throws NO_AGENT unless exactly one agent matches, so that a command never drains the wrong agent.
+ */
 export async function findAgent(connection: Connection, word: string): Promise<AgentEntry> {
-  const meant = agentsMeant(await allAgents(connection, [word]), word);
-  if (meant.length === 1) return meant[0]!;
-  const ids = meant.slice(0, 5).map(({ agentId }) => agentId);
+  const matches = requireAgents(await listAgents(connection, [word]), word);
+  if (matches.length === 1) return matches[0]!;
+  const ids = matches.slice(0, 5).map(({ agentId }) => agentId);
   throw new MesozooError(
     'NO_AGENT',
-    `"${word}" may mean ${meant.length} agents: ${ids.join(', ')}${meant.length > 5 ? ', …' : ''}`,
+    `"${word}" matches ${matches.length} agents: ${ids.join(', ')}${matches.length > 5 ? ', …' : ''}`,
   );
 }
 
-/** At least one. Throws NO_AGENT. */
-export function agentsMeant(agents: readonly AgentEntry[], word: string): readonly AgentEntry[] {
-  const meant = matching(agents, word);
-  if (meant.length > 0) return meant;
-  const known = agents.flatMap(({ agentId, hostname }) => [agentId, hostname]);
+/** Returns all agents that match. Throws NO_AGENT if none does. */
+export function requireAgents(agents: readonly AgentEntry[], word: string): readonly AgentEntry[] {
+  const matches = matchAgents(agents, word);
+  if (matches.length > 0) return matches;
+  const known = agents.flatMap(({ agentId, hostname }) => [getAgentName(agentId), hostname]);
   throw new MesozooError('NO_AGENT', `There is no agent "${word}".${didYouMean(word, known)}`);
 }
 
-function matching(agents: readonly AgentEntry[], word: string): readonly AgentEntry[] {
+export function matchAgents(agents: readonly AgentEntry[], word: string): readonly AgentEntry[] {
   const exact = agents.find(({ agentId }) => agentId === word);
   if (exact !== undefined) return [exact];
-  let meant = agents.filter(({ hostname }) => hostname === word && word !== '');
-  // Former agents of a host that are gone for good are not in the way of the present one.
-  if (meant.length > 1) meant = meant.filter(({ state }) => state !== 'gone');
-  // `agent-1` is not the beginning of `agent-10` while there is an agent of that name.
-  for (const beginning of [`${word}-`, word])
-    if (meant.length === 0 && word !== '')
-      meant = agents.filter(({ agentId }) => agentId.startsWith(beginning));
-  return meant;
+  let matches = agents.filter(({ hostname }) => hostname === word && word !== '');
+  if (matches.length === 0)
+    matches = agents.filter(({ agentId }) => getAgentName(agentId) === word);
+  // Prefer the current agent to earlier agents of the same host or name that were marked gone.
+  if (matches.length > 1) matches = matches.filter(({ state }) => state !== 'gone');
+  // Match at a dash first, so that `agent-1` does not select `agent-10`.
+  for (const prefix of [`${word}-`, word])
+    if (matches.length === 0 && word !== '')
+      matches = agents.filter(({ agentId }) => agentId.startsWith(prefix));
+  return matches;
 }
 
-/** `expected`: words that are to mean an agent. In the first seconds of a leader they are waited for. */
-export async function allAgents(
+/**
+ * Lists all agents. A new leader may not know every agent yet; in that case this waits for the
+ * `expected` ones.
+ */
+export async function listAgents(
   connection: Connection,
   expected: readonly string[] = [],
 ): Promise<readonly AgentEntry[]> {
   for (;;) {
-    const { agents, mayLackSome } = await allPages(connection);
-    if (!mayLackSome || expected.every((word) => matching(agents, word).length > 0)) return agents;
-    await new Promise<void>((resolve) => connection.ports.clock.after(LOOK_AGAIN_MS, resolve));
+    const { agents, mayBeIncomplete } = await readAllPages(connection);
+    if (!mayBeIncomplete || expected.every((word) => matchAgents(agents, word).length > 0))
+      return agents;
+    await new Promise<void>((resolve) => connection.ports.clock.after(POLL_INTERVAL_MS, resolve));
   }
 }
 
-async function allPages({ ask, subjects }: Connection): Promise<AgentReplies['agents']> {
+async function readAllPages({ ask, subjects }: Connection): Promise<AgentReplies['agents']> {
   const all: AgentEntry[] = [];
   for (;;) {
     const page = await ask<AgentReplies['agents']>(

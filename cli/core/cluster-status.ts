@@ -1,30 +1,39 @@
-/** What the cluster tells of itself: the leading master's state and metrics, and the masters that the tree lists. */
+/**
+ * Reads the cluster's status: state and metrics from the leading master, and the list of masters
+ * from the znode tree.
+ */
 
 import type { ClusterState, Metrics } from '../../protocol/cluster/cluster-api.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { treePaths } from '../../protocol/znodes/paths.ts';
 import type { ZnodeReplies } from '../../protocol/znodes/znode-api.ts';
 import type { AskOptions, Connection } from '../../runtime/nats/client-connection.ts';
-import { bytesOf } from '../tasks/stream.ts';
+import { decodeReplyData } from '../format/reply-bytes.ts';
 
-/** As it writes itself into the tree (MasterInfo). */
-export interface MasterSeen {
+/** A master, as described by the MasterInfo in its election znode. */
+export interface MasterEntry {
   readonly znode: string;
   readonly id: string;
   readonly hostname: string;
   readonly port: number;
-  readonly version: string;
-  readonly leads: boolean;
+  /** The master's mesozoo version. */
+  readonly version: string | undefined;
+  readonly isLeader: boolean;
 }
+/** The fields of the znode that are read here. Its `version` is the Mesos version that the master imitates. */
+interface MasterInfo extends Pick<MasterEntry, 'id' | 'hostname' | 'port'> {
+  readonly mesozoo_version?: string;
+}
+
 export interface Status {
   readonly state: ClusterState | undefined;
   readonly metrics: Metrics | undefined;
-  readonly masters: readonly MasterSeen[];
-  /** Whether a coord has told which masters there are. */
-  readonly coordsAnswer: boolean;
+  readonly masters: readonly MasterEntry[];
+  /** Whether a coord answered the request for the list of masters. */
+  readonly coordsRespond: boolean;
 }
 
-/** Tells what there is: a part that does not answer is left out. */
+/** Reads what is available. Parts that get no answer are undefined or empty. */
 export async function readStatus(connection: Connection, options: AskOptions): Promise<Status> {
   const { subjects } = connection;
   const ask = <Reply>(subject: string) =>
@@ -34,14 +43,14 @@ export async function readStatus(connection: Connection, options: AskOptions): P
     ask<Metrics>(subjects.metrics()),
     orUndefined(readMasters(connection, { ...options, repeatable: true })),
   ]);
-  return { state, metrics, masters: masters ?? [], coordsAnswer: masters !== undefined };
+  return { state, metrics, masters: masters ?? [], coordsRespond: masters !== undefined };
 }
 
-/** In the order in which they lead. */
+/** Lists the masters in election order, the leader first. */
 export async function readMasters(
   connection: Connection,
   options: AskOptions,
-): Promise<MasterSeen[]> {
+): Promise<MasterEntry[]> {
   const { subjects } = connection;
   const { children } = await connection.ask<ZnodeReplies['children']>(
     subjects.znode('children'),
@@ -50,23 +59,23 @@ export async function readMasters(
   );
   const candidates = children.filter((name) => name.startsWith(treePaths.masterPrefix)).sort();
   const masters = await Promise.all(
-    candidates.map(async (name): Promise<MasterSeen | undefined> => {
+    candidates.map(async (name): Promise<MasterEntry | undefined> => {
       const znode = `${treePaths.masters}/${name}`;
       const reply = await orUndefined(
         connection.ask<ZnodeReplies['get']>(subjects.znode('get'), { path: znode }, options),
       );
       if (reply === undefined) return undefined;
-      const info = JSON.parse(Buffer.from(bytesOf(reply)).toString('utf8')) as MasterSeen;
-      const { id, hostname, port, version } = info;
-      return { znode, id, hostname, port, version, leads: name === candidates[0] };
+      const info = JSON.parse(Buffer.from(decodeReplyData(reply)).toString('utf8')) as MasterInfo;
+      const { id, hostname, port, mesozoo_version: version } = info;
+      return { znode, id, hostname, port, version, isLeader: name === candidates[0] };
     }),
   );
   return masters.filter((master) => master !== undefined);
 }
 
-export async function orUndefined<Value>(asked: Promise<Value>): Promise<Value | undefined> {
+export async function orUndefined<Value>(reply: Promise<Value>): Promise<Value | undefined> {
   try {
-    return await asked;
+    return await reply;
   } catch (error) {
     if (error instanceof MesozooError) return undefined;
     throw error;

@@ -1,104 +1,114 @@
-/** What every command works with: where to write, whom to ask, and how to learn of Ctrl-C. */
+/**
+ * What a command runs with: output streams, the cluster connection, the terminal and signal
+ * handlers.
+ */
 
 import type { ClusterAddress, Connection } from '../../runtime/nats/client-connection.ts';
-import type { Place } from '../tasks/options/callers-world.ts';
 
 export interface Output {
-  write(text: string | Uint8Array, taken?: () => void): unknown;
-  /** Bytes that are written and not taken yet. */
+  write(text: string | Uint8Array, onFlushed?: () => void): unknown;
+  /** Bytes that are buffered and not yet flushed. */
   readonly writableLength?: number;
   readonly isTTY?: boolean;
 }
 
-/** The world around a run of the command line; tests give another. */
-export interface Surroundings {
+/** The command line's access to its process. Tests substitute a fake. */
+export interface Platform {
   readonly stdout: Output;
   readonly stderr: Output;
-  /** Everything that comes in, to its end. */
+  /** Reads stdin to its end. */
   readStdin(): Promise<Uint8Array>;
-  /** The same piece by piece; undefined where nothing is piped in. */
+  /** Stdin as a stream; undefined unless it is a pipe, socket or file. */
   readonly piped?: InputSource | undefined;
   readonly env: Readonly<Record<string, string | undefined>>;
-  place?(): Place;
-  /** `tell` is given what a person who waits should know. */
+  workingDirectory?(): WorkingDirectory;
+  /** The callback receives progress messages for the user, for example while no master leads. */
   connect(
     address: ClusterAddress,
-    tell?: (text: string) => void,
+    onProgress?: (text: string) => void,
     options?: { readonly timeoutMs?: number },
   ): Promise<Connection>;
-  /** Calls the handler at each Ctrl-C or SIGTERM until `stop`. */
+  /** Calls the handler on each Ctrl-C or SIGTERM, until `stop` is called. */
   onInterrupt(handler: (signal: Interrupt) => void): { stop(): void };
-  /** Where somebody looks and types; undefined where input or output is no terminal. */
+  /** Undefined unless both stdin and stdout are a terminal. */
   readonly terminal?: Terminal | undefined;
-  /** Called when nobody reads what is written any more (`| head`), right before this process ends. */
-  onReaderGone(handler: () => void): { stop(): void };
+  /**
+   * Calls the handler when the reader closes stdout or stderr (`| head`), just before this process
+   * exits.
+   */
+  onOutputClosed(handler: () => void): { stop(): void };
 }
-/** Bytes as they come. Nothing is read before `start`, which is called once. */
+/** A stream of input bytes. Nothing is read before `start`, which must be called only once. */
 export interface InputSource {
   start(handlers: { data(bytes: Uint8Array): void; ended(): void }): void;
   pause(): void;
   resume(): void;
-  /** For good: this process can end. */
+  /** Stops reading permanently, so that the process can exit. */
   stop(): void;
 }
-/** The whole screen, and keys as they are pressed. */
+/** An interactive terminal: its size and its keyboard. */
 export interface Terminal {
   size(): { readonly columns: number; readonly rows: number };
   onResize(handler: () => void): { stop(): void };
-  /** Until `stop`, keys come one by one and are not shown; Ctrl-C is one of them (`\u0003`). */
+  /**
+   * Delivers single keys without echo until `stop` is called. Ctrl-C arrives as the key `\u0003`.
+   */
   onKey(handler: (key: string) => void): { stop(): void };
-  /** What is typed: line by line, as the terminal edits them, or each key at once and not shown until `stop`. */
+  /** Keyboard input, either line-edited by the terminal or raw and without echo. */
   input(mode: 'lines' | 'raw'): InputSource;
-  /** Called right before this process ends, whatever ends it but a kill. */
+  /** Calls the handler just before this process exits, unless a signal kills it. */
   onExit(handler: () => void): { stop(): void };
+}
+
+/** The working directory and umask of this process. */
+export interface WorkingDirectory {
+  /** Throws BAD_ARGUMENT if the directory no longer exists. */
+  directory(): string;
+  readonly umask: number;
 }
 
 export type Interrupt = 'SIGINT' | 'SIGTERM';
 
-export interface Context extends Surroundings {
+export interface Context extends Platform {
   readonly json: boolean;
   readonly connection: Connection;
-  /** Results, to stdout. */
+  /** Writes a result to stdout. */
   print(text: string | Uint8Array): void;
-  /** One JSON value on a line of its own for streams, indented otherwise. */
+  /** Writes JSON to stdout: on one line for streams of values, otherwise indented. */
   printJson(value: unknown, form?: 'line' | 'indented'): void;
-  /** What is not the result, to stderr. */
-  note(text: string): void;
-  /** Whether results may have colours. */
+  /** Writes a line of diagnostics to stderr. */
+  report(text: string): void;
+  /** Whether stdout may contain colours. */
   readonly coloured: boolean;
 }
 
-export function contextOf(
-  surroundings: Surroundings,
-  connection: Connection,
-  json: boolean,
-): Context {
-  const { stdout, stderr, env } = surroundings;
+export function createContext(platform: Platform, connection: Connection, json: boolean): Context {
+  const { stdout, stderr, env } = platform;
   return {
     stdout,
     stderr,
     env,
-    ...(surroundings.place !== undefined && { place: surroundings.place }),
-    readStdin: () => surroundings.readStdin(),
-    piped: surroundings.piped,
-    connect: (address, tell, options) => surroundings.connect(address, tell, options),
-    onInterrupt: (handler) => surroundings.onInterrupt(handler),
-    onReaderGone: (handler) => surroundings.onReaderGone(handler),
+    ...(platform.workingDirectory !== undefined && { workingDirectory: platform.workingDirectory }),
+    readStdin: () => platform.readStdin(),
+    piped: platform.piped,
+    connect: (address, onProgress, options) => platform.connect(address, onProgress, options),
+    onInterrupt: (handler) => platform.onInterrupt(handler),
+    onOutputClosed: (handler) => platform.onOutputClosed(handler),
     get terminal() {
-      return surroundings.terminal;
+      return platform.terminal;
     },
     json,
     connection,
     coloured: stdout.isTTY === true && !json && (env.NO_COLOR ?? '') === '',
     print: (text) => stdout.write(text),
     printJson: (value, form = 'indented') =>
-      stdout.write(`${JSON.stringify(value, textOfBytes, form === 'line' ? undefined : 2)}\n`),
-    note: (text) => stderr.write(`${text}\n`),
+      stdout.write(`${JSON.stringify(value, replaceBytes, form === 'line' ? undefined : 2)}\n`),
+    report: (text) => stderr.write(`${text}\n`),
   };
 }
 
 /** Resolves at the first Ctrl-C or SIGTERM. */
-export function interrupted(context: Context): Promise<Interrupt> {
+export function waitForInterrupt(context: Context): Promise<Interrupt> {
   return new Promise((resolve) => {
     const waiting = context.onInterrupt((signal) => {
       waiting.stop();
@@ -107,8 +117,8 @@ export function interrupted(context: Context): Promise<Interrupt> {
   });
 }
 
-/** JSON.stringify would turn bytes into a list of numbers. */
-function textOfBytes(this: unknown, key: string, value: unknown): unknown {
+/** A JSON replacer that prints bytes as UTF-8 text instead of as numbers. */
+function replaceBytes(this: unknown, key: string, value: unknown): unknown {
   const raw = (this as Record<string, unknown>)[key];
   return raw instanceof Uint8Array ? Buffer.from(raw).toString('utf8') : value;
 }

@@ -1,4 +1,4 @@
-/** With what the command line ends, and how it says why. */
+/** Exit codes of the command line, and the error messages that go with them. */
 import { CommanderError } from 'commander';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { NoConnection } from '../../runtime/nats/client-connection.ts';
@@ -7,14 +7,14 @@ export const exitCodes = { ok: 0, failed: 1, usage: 2, noConnection: 3 } as cons
 
 export const exitCodesHelp = `
 Exit codes:
-  0      it was done
-  1      the request failed; the message says why
-  2      wrong usage
+  0      success
+  1      the request failed
+  2      invalid usage
   3      no connection to a cluster
   128+N  ended by signal N
-  submit ends with the exit code of its task (128+N when signal N ended it)`;
+  submit exits with its task's exit code (128+N if signal N ended the task)`;
 
-/** POSIX numbers of the signals that tasks and terminals use. */
+/** Linux numbers of the signals that commonly end a task. */
 const signalNumbers: Readonly<Record<string, number>> = {
   SIGHUP: 1,
   SIGINT: 2,
@@ -35,19 +35,19 @@ const signalNumbers: Readonly<Record<string, number>> = {
   SIGXFSZ: 25,
 };
 
-export function exitCodeOfSignal(signal: string): number {
+export function signalToExitCode(signal: string): number {
   return 128 + (signalNumbers[signal] ?? 0);
 }
 
-export function exitCodeOfError(error: unknown): number {
+export function errorToExitCode(error: unknown): number {
   if (error instanceof CommanderError) return error.exitCode === 0 ? exitCodes.ok : exitCodes.usage;
   if (error instanceof NoConnection) return exitCodes.noConnection;
   if (error instanceof MesozooError && error.code === 'BAD_ARGUMENT') return exitCodes.usage;
   return exitCodes.failed;
 }
 
-/** One sentence for people; undefined where commander has said it already. */
-export function messageOf(error: unknown): string | undefined {
+/** Returns the message for the user; undefined if commander has already printed one. */
+export function formatError(error: unknown): string | undefined {
   if (error instanceof CommanderError) return undefined;
   if (error instanceof MesozooError) {
     const hint = hints[error.code];
@@ -59,8 +59,8 @@ export function messageOf(error: unknown): string | undefined {
 const hints: Partial<Record<string, string>> = {
   TIMEOUT: 'the request may have been carried out',
   CONNECTION_LOST: 'the request may have been carried out',
-  UNAVAILABLE: 'mesozoo status tells what answers',
-  NO_SCHEDULE: 'mesozoo cron ls lists them',
-  NO_VOLUME: 'mesozoo volume ls lists them, mesozoo volume create makes one',
+  UNAVAILABLE: 'run mesozoo status to see which components respond',
+  NO_SCHEDULE: 'mesozoo cron ls lists the schedules',
+  NO_VOLUME: 'mesozoo volume ls lists the volumes, mesozoo volume create adds one',
   NO_TASK: 'mesozoo ps --all lists the tasks',
 };

@@ -1,4 +1,4 @@
-/** The options that every command of a cluster takes, before or after the command's name. */
+/** The global options, which are accepted before or after the command's name. */
 import type { Command } from 'commander';
 import { type ResolvedAddress, resolveAddress } from './config/address.ts';
 
@@ -8,22 +8,22 @@ export interface ClusterOptions extends ResolvedAddress {
 
 export function addClusterOptions(command: Command): Command {
   return command
-    .option('--nats <url>', 'NATS servers, commas between (MESOZOO_NATS; nats://127.0.0.1:4222)')
-    .option('--cluster <name>', 'first token of every subject (MESOZOO_CLUSTER; mz)')
     .option(
-      '--context <context>',
-      'of the configuration file (MESOZOO_CONTEXT; mesozoo context ls)',
+      '--nats <url>',
+      'comma-separated NATS servers (MESOZOO_NATS; default: nats://127.0.0.1:4222)',
     )
+    .option('--cluster <name>', 'cluster name, the subject prefix (MESOZOO_CLUSTER; default: mz)')
+    .option('--context <context>', 'context from the configuration file (MESOZOO_CONTEXT)')
     .option('--config <file>', 'configuration file (MESOZOO_CONFIG)')
-    .option('--json', 'JSON for programs instead of text for people');
+    .option('--json', 'print JSON instead of text');
 }
 
-/** The nearest that says something counts: the command, those above it, the environment, the configuration file. */
-export async function clusterOptionsOf(
+/** Precedence: the command, its parent commands, the environment, the configuration file. */
+export async function resolveClusterOptions(
   command: Command,
   env: Readonly<Record<string, string | undefined>>,
 ): Promise<ClusterOptions> {
-  const text = (name: string) => given(command, name) as string | undefined;
+  const text = (name: string) => getOption(command, name) as string | undefined;
   return {
     ...(await resolveAddress(
       {
@@ -34,12 +34,15 @@ export async function clusterOptionsOf(
       },
       env,
     )),
-    json: given(command, 'json') === true,
+    json: getOption(command, 'json') === true,
   };
 }
 
-/** The value of an option, of the command or of one above it. */
-export function given(command: Command, name: string): unknown {
+/**
+ * Returns the value of an option from the command or, failing that, from the nearest parent
+ * command.
+ */
+export function getOption(command: Command, name: string): unknown {
   for (let each: Command | null = command; each !== null; each = each.parent) {
     const value = each.opts()[name] as unknown;
     if (value !== undefined) return value;

@@ -2,8 +2,8 @@ import type { RoleReplies, RoleView } from '../../protocol/cluster/role-api.ts';
 import { limits } from '../../protocol/core/limits.ts';
 import type { Connection } from '../../runtime/nats/client-connection.ts';
 
-/** All pages. */
-export async function allRoles({ ask, subjects }: Connection): Promise<readonly RoleView[]> {
+/** Lists all roles, following pagination. */
+export async function listRoles({ ask, subjects }: Connection): Promise<readonly RoleView[]> {
   const all: RoleView[] = [];
   for (;;) {
     const page = await ask<RoleReplies['list']>(

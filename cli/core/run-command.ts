@@ -1,31 +1,42 @@
-/** How a command of a cluster is run: with a connection that is closed afterwards, whatever happens. */
-import type { Command } from 'commander';
-import { type Context, contextOf, type Surroundings } from './context.ts';
-import { clusterOptionsOf } from './options.ts';
+/** Runs a command with a cluster connection, which is always closed afterwards. */
 
-/** What the table of commands gives to each. */
+import type { Command } from 'commander';
+import { MesozooError } from '../../protocol/core/errors.ts';
+import { abbreviateTaskIds } from './abbreviate.ts';
+import { type Context, createContext, type Platform } from './context.ts';
+import { resolveClusterOptions } from './options.ts';
+
+/** The dependencies that every command receives. */
 export interface CommandDeps {
-  readonly surroundings: Surroundings;
-  /** Takes the exit code. */
-  ended(exitCode: number): void;
+  readonly platform: Platform;
+  /** Records the command's exit code. */
+  setExitCode(exitCode: number): void;
 }
 
-/** For `command.action`: connects, runs, closes; the result is the exit code. */
+/**
+ * For `command.action`: connects, calls `run`, records its result as the exit code, and
+ * disconnects.
+ */
 export async function runWithCluster(
   deps: CommandDeps,
   command: Command,
   run: (context: Context) => Promise<number>,
 ): Promise<void> {
-  const { surroundings } = deps;
-  const { json, address, warnings } = await clusterOptionsOf(command, surroundings.env);
-  const tell = (text: string) => surroundings.stderr.write(`mesozoo: ${text}\n`);
-  for (const warning of warnings) tell(warning);
-  const connection = await surroundings.connect(address, tell);
+  const { platform } = deps;
+  const { json, address, warnings } = await resolveClusterOptions(command, platform.env);
+  const report = (text: string) => platform.stderr.write(`mesozoo: ${text}\n`);
+  for (const warning of warnings) report(warning);
+  const connection = await platform.connect(address, report);
   try {
-    // A command that only listens would never learn of it.
+    // Without this race, a command that only subscribes would never notice that NATS has revoked
+    // its login.
     const thrownOut = connection.thrownOut?.then((error) => Promise.reject(error));
-    const running = run(contextOf(surroundings, connection, json));
-    deps.ended(await (thrownOut ? Promise.race([running, thrownOut]) : running));
+    const running = run(createContext(platform, connection, json));
+    deps.setExitCode(await (thrownOut ? Promise.race([running, thrownOut]) : running));
+  } catch (error) {
+    if (!json && error instanceof MesozooError)
+      error.message = await abbreviateTaskIds(connection, error.message);
+    throw error;
   } finally {
     await connection.close();
   }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { keysOf } from './terminal.ts';
+import { splitKeys } from './terminal.ts';
 
 test.each([
   ['q', ['q']],
@@ -11,5 +11,5 @@ test.each([
   ['\u0003', ['\u0003']],
   ['é\n', ['é', '\n']],
 ])('%j is %j', (text, keys) => {
-  expect(keysOf(text)).toEqual(keys);
+  expect(splitKeys(text)).toEqual(keys);
 });

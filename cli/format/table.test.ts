@@ -1,32 +1,21 @@
 import { expect, test } from 'vitest';
-import { numberValue, seconds, sizeMebibytes, states } from '../core/arguments.ts';
-import { editDistance, nearest } from './nearest.ts';
-import { duration, mebibytes, pairs, percent, table } from './table.ts';
-
-test.each([
-  [0, '0.0s'],
-  [1_234, '1.2s'],
-  [59_999, '59s'],
-  [65_000, '1m 5s'],
-  [3_600_000, '1h 0m'],
-  [90_000_000, '1d 1h'],
-  [-5, '0.0s'],
-])('%i ms are %s', (milliseconds, text) => expect(duration(milliseconds)).toBe(text));
-
-test.each([
-  [32, '32 MiB'],
-  [1536, '1.5 GiB'],
-  [2 * 1024 * 1024, '2 TiB'],
-])('%d mebibytes are %s', (amount, text) => expect(mebibytes(amount)).toBe(text));
+import { editDistance, nearest } from '../../runtime/basics/suggest.ts';
+import {
+  collectStates,
+  parseNumber,
+  parseSecondsOption,
+  parseSizeOption,
+} from '../core/arguments.ts';
+import { formatPairs, formatPercent, formatTable } from './table.ts';
 
 test.each([
   [null, '-'],
   [0, '0 %'],
   [0.12345, '12.3 %'],
   [1, '100 %'],
-])('%d is %s', (ratio, text) => expect(percent(ratio)).toBe(text));
+])('%d is %s', (ratio, text) => expect(formatPercent(ratio)).toBe(text));
 
-test('a table is as wide as its cells, without their colours', () => {
+test('column widths ignore colours', () => {
   const rows = [
     { name: 'é', count: 1 },
     { name: 'long', count: undefined },
@@ -39,9 +28,11 @@ test('a table is as wide as its cells, without their colours', () => {
     },
     { title: 'COUNT', align: 'right' as const, value: (row: (typeof rows)[number]) => row.count },
   ];
-  expect(table(columns, rows)).toBe('N     COUNT\né         1\n\u001b[31mlong\u001b[39m      -\n');
+  expect(formatTable(columns, rows)).toBe(
+    'N     COUNT\né         1\n\u001b[31mlong\u001b[39m      -\n',
+  );
   expect(
-    pairs([
+    formatPairs([
       ['a', '1'],
       ['long', '2'],
     ]),
@@ -55,7 +46,7 @@ test.each([
   ['1GiB', 1024],
   ['2t', 2 * 1024 * 1024],
   ['1024k', 1],
-])('the size %s is %d MiB', (text, amount) => expect(sizeMebibytes(text)).toBe(amount));
+])('the size %s is %d MiB', (text, amount) => expect(parseSizeOption(text)).toBe(amount));
 
 test.each([
   ['30', 30],
@@ -63,17 +54,20 @@ test.each([
   ['5m', 300],
   ['1.5h', 5400],
   ['250ms', 0.25],
-])('the time %s is %d s', (text, amount) => expect(seconds(text)).toBe(amount));
+])('the time %s is %d s', (text, amount) => expect(parseSecondsOption(text)).toBe(amount));
 
-test.each(['', 'x', '1x', '-1', 'g', 'NaN', 'Infinity', '1e400'])('%j is no figure', (text) => {
-  expect(() => numberValue(text)).toThrow();
-  expect(() => sizeMebibytes(text)).toThrow();
-  expect(() => seconds(text)).toThrow();
-});
+test.each(['', 'x', '1x', '-1', 'g', 'NaN', 'Infinity', '1e400'])(
+  '%j is not a valid number, size or time',
+  (text) => {
+    expect(() => parseNumber(text)).toThrow();
+    expect(() => parseSizeOption(text)).toThrow();
+    expect(() => parseSecondsOption(text)).toThrow();
+  },
+);
 
-test('states may be short, and several', () => {
-  expect(states('running,TASK_LOST')).toEqual(['TASK_RUNNING', 'TASK_LOST']);
-  expect(states('Queued', ['TASK_LOST'])).toEqual(['TASK_LOST', 'TASK_QUEUED']);
+test('states accept short names and lists', () => {
+  expect(collectStates('running,TASK_LOST')).toEqual(['TASK_RUNNING', 'TASK_LOST']);
+  expect(collectStates('Queued', ['TASK_LOST'])).toEqual(['TASK_LOST', 'TASK_QUEUED']);
 });
 
 test.each([
@@ -82,7 +76,7 @@ test.each([
   ['abc', 'acb', 1],
   ['kitten', 'sitting', 3],
   ['', 'abc', 3],
-])('%j and %j are %i apart', (a, b, distance) => {
+])('the edit distance of %j and %j is %i', (a, b, distance) => {
   expect(editDistance(a, b)).toBe(distance);
   expect(editDistance(b, a)).toBe(distance);
 });
@@ -91,6 +85,6 @@ test.each([
   ['sumbit', 'submit'],
   ['statsu', 'status'],
   ['xyzzy', undefined],
-])('%s means %s', (word, meant) => {
+])('%s suggests %s', (word, meant) => {
   expect(nearest(word, ['submit', 'status', 'ps'])).toBe(meant);
 });

@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { localTime, momentValue } from './times.ts';
+import { createTimeParser, formatLocalTime } from './times.ts';
 
 beforeEach(() => void vi.stubEnv('TZ', 'Europe/Berlin'));
 afterEach(() => void vi.unstubAllEnvs());
 
-/** The day before clocks go forward there. */
+/** The day before daylight saving time starts in that zone. */
 const now = () => Date.parse('2027-03-27T15:00+01:00');
 
 test.each([
@@ -20,12 +20,12 @@ test.each([
   ['past', '2days', '2027-03-25 15:00:00'],
   ['past', '2027-01-31', '2027-01-31 00:00:00'],
 ] as const)('in the %s, %s is %s', (towards, text, expected) => {
-  expect(localTime(momentValue(towards, now)(text))).toBe(expected);
+  expect(formatLocalTime(createTimeParser(towards, now)(text))).toBe(expected);
 });
 
 test.each(['', '22', '25:00', '2027-02-30', '2027-13-01', '3 months', 'soon'])(
-  '%j is refused',
+  '%j is rejected',
   (text) => {
-    expect(() => momentValue('future', now)(text)).toThrow(/Expected a time such as/);
+    expect(() => createTimeParser('future', now)(text)).toThrow(/Expected a time such as/);
   },
 );

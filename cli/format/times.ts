@@ -1,4 +1,4 @@
-/** Times as people type and read them: in the zone of this process (TZ). */
+/** Parses and formats points in time, in the time zone of this process (TZ). */
 import { InvalidArgumentError } from 'commander';
 
 const unitsMs = {
@@ -9,26 +9,28 @@ const unitsMs = {
   weeks: 604_800_000,
 };
 const daysFromToday: Readonly<Record<string, number>> = { yesterday: -1, today: 0, tomorrow: 1 };
-const spanForm = /^(?:now)?([+-])?(\d{1,9}(?:\.\d+)?) ?([a-z]*)$/;
-const calendarForm =
+const RELATIVE_TIME = /^(?:now)?([+-])?(\d{1,9}(?:\.\d+)?) ?([a-z]*)$/;
+const CALENDAR_TIME =
   /^(yesterday|today|tomorrow|\d{4}-\d\d-\d\d)?[t ]?(?:([01]?\d|2[0-3]):([0-5]\d)(?::([0-5]\d))?)?$/;
-const zonedForm = /^\d{4}-\d\d-\d\dt[\d:.]+(z|[+-]\d\d:\d\d)$/;
+const ISO_TIME = /^\d{4}-\d\d-\d\dt[\d:.]+(z|[+-]\d\d:\d\d)$/;
 
 /**
- * A reader of options: `now`, `22:00`, `tomorrow 8:30`, `2027-01-31`, `2027-01-31T08:00Z`, `2h`, `now+90minutes`; gives
- * ms since 1970. `towards` says where `22:00` and `2h` lie. Throws InvalidArgumentError.
+ * Returns an option parser for times such as `now`, `22:00`, `tomorrow 8:30`, `2027-01-31`,
+ * `2027-01-31T08:00Z`, `2h` and `now+90minutes`. The result is in Unix milliseconds. `towards`
+ * decides whether `22:00` and `2h` are in the future or the past. The parser throws
+ * InvalidArgumentError.
  */
-export function momentValue(
+export function createTimeParser(
   towards: 'future' | 'past',
   now: () => number = Date.now,
 ): (text: string) => number {
   const sign = towards === 'future' ? 1 : -1;
   return (text) => {
-    const words = text.trim().toLowerCase().replace('midnight', '0:00').replace('noon', '12:00');
-    if (words === 'now') return now();
-    const atMs = zonedForm.test(words)
-      ? Date.parse(words.toUpperCase())
-      : (afterSpan(words, now(), sign) ?? byCalendar(words, now(), sign));
+    const input = text.trim().toLowerCase().replace('midnight', '0:00').replace('noon', '12:00');
+    if (input === 'now') return now();
+    const atMs = ISO_TIME.test(input)
+      ? Date.parse(input.toUpperCase())
+      : (parseRelativeTime(input, now(), sign) ?? parseCalendarTime(input, now(), sign));
     if (atMs !== undefined && atMs >= 0) return Math.round(atMs);
     const day = towards === 'future' ? 'tomorrow' : 'yesterday';
     throw new InvalidArgumentError(
@@ -37,23 +39,25 @@ export function momentValue(
   };
 }
 
-function afterSpan(words: string, nowMs: number, sign: number): number | undefined {
-  const [, given, count, unit = ''] = spanForm.exec(words) ?? [];
-  // A bare 22 may be an hour of the day as well as seconds.
-  if (count === undefined || (given === undefined && unit === '')) return undefined;
+function parseRelativeTime(input: string, nowMs: number, sign: number): number | undefined {
+  const [, explicitSign, count, unit = ''] = RELATIVE_TIME.exec(input) ?? [];
+  // Reject a bare `22`: it could mean an hour of the day or a number of seconds.
+  if (count === undefined || (explicitSign === undefined && unit === '')) return undefined;
   const unitMs = Object.entries(unitsMs).find(([name]) => name.startsWith(unit))?.[1];
   return (
-    unitMs && nowMs + (given === undefined ? sign : Number(`${given}1`)) * Number(count) * unitMs
+    unitMs &&
+    nowMs +
+      (explicitSign === undefined ? sign : Number(`${explicitSign}1`)) * Number(count) * unitMs
   );
 }
 
-function byCalendar(words: string, nowMs: number, sign: number): number | undefined {
-  const [, day, hours, minutes = 0, seconds = 0] = calendarForm.exec(words) ?? [];
+function parseCalendarTime(input: string, nowMs: number, sign: number): number | undefined {
+  const [, day, hours, minutes = 0, seconds = 0] = CALENDAR_TIME.exec(input) ?? [];
   if (day === undefined && hours === undefined) return undefined;
   const days = daysFromToday[day ?? 'today'];
   const date = new Date(days === undefined ? `${day}T12:00` : nowMs);
-  // Date takes the 30th of February for a day in March.
-  if (days === undefined && localDate(date.getTime()) !== day) return undefined;
+  // Date silently turns 30 February into a day in March.
+  if (days === undefined && formatLocalDate(date.getTime()) !== day) return undefined;
   const after = (more: number) =>
     new Date(
       date.getFullYear(),
@@ -67,21 +71,21 @@ function byCalendar(words: string, nowMs: number, sign: number): number | undefi
   return day === undefined && (atMs - nowMs) * sign < 0 ? after(sign) : atMs;
 }
 
-const digits = (value: number, count = 2) => String(value).padStart(count, '0');
+const padDigits = (value: number, count = 2) => String(value).padStart(count, '0');
 
 /** `2027-01-31` */
-export function localDate(atMs: number): string {
+export function formatLocalDate(atMs: number): string {
   const date = new Date(atMs);
-  return `${date.getFullYear()}-${digits(date.getMonth() + 1)}-${digits(date.getDate())}`;
+  return `${date.getFullYear()}-${padDigits(date.getMonth() + 1)}-${padDigits(date.getDate())}`;
 }
 
 /** `08:30:00.250` */
-export function localClock(atMs: number): string {
+export function formatLocalClock(atMs: number): string {
   const date = new Date(atMs);
-  return `${date.toTimeString().slice(0, 8)}.${digits(date.getMilliseconds(), 3)}`;
+  return `${date.toTimeString().slice(0, 8)}.${padDigits(date.getMilliseconds(), 3)}`;
 }
 
 /** `2027-01-31 08:30:00` */
-export function localTime(atMs: number): string {
-  return `${localDate(atMs)} ${localClock(atMs).slice(0, 8)}`;
+export function formatLocalTime(atMs: number): string {
+  return `${formatLocalDate(atMs)} ${formatLocalClock(atMs).slice(0, 8)}`;
 }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { aclText, readAcl } from './znode-acl.ts';
+import { formatAcl, parseAcl } from './znode-acl.ts';
 
 test.each([
   ['world:anyone:r', { scheme: 'world', id: 'anyone', permissions: 1 }],
@@ -10,16 +10,16 @@ test.each([
     { scheme: 'digest', id: 'super:xQJmxLMiHGwaqBvst5y6rkB6HQs=', permissions: 31 },
   ],
 ])('%s is read', (word, entry) => {
-  expect(readAcl(word)).toEqual(entry);
+  expect(parseAcl(word)).toEqual(entry);
 });
 
 test.each(['world:anyone', 'ip:10.0.0.1:r', 'world:anyone:x', 'auth:me:r', 'auth::secret:r'])(
-  '%s is refused in words',
+  '%s is rejected with BAD_ARGUMENT',
   (word) => {
-    expect(() => readAcl(word)).toThrow(expect.objectContaining({ code: 'BAD_ARGUMENT' }));
+    expect(() => parseAcl(word)).toThrow(expect.objectContaining({ code: 'BAD_ARGUMENT' }));
   },
 );
 
-test('an entry is written as it was read', () => {
-  expect(aclText(readAcl('world:anyone:crw'))).toBe('world:anyone:crw');
+test('formatting an entry reverses parsing it', () => {
+  expect(formatAcl(parseAcl('world:anyone:crw'))).toBe('world:anyone:crw');
 });

@@ -1,19 +1,19 @@
-/** `mesozoo inspect [ACTOR]`: a line for each event, until Ctrl-C. */
-import type { Inspected } from '../../protocol/cluster/inspection-api.ts';
+/** `mesozoo inspect [ACTOR]`: prints one line per event until Ctrl-C. */
+import type { InspectionTarget } from '../../protocol/cluster/inspection-api.ts';
 import { InspectionListener } from '../../runtime/inspection/listener.ts';
-import { type Context, interrupted } from '../core/context.ts';
-import { exitCodeOfSignal } from '../core/exit-codes.ts';
-import { foreignText } from '../format/foreign-text.ts';
-import { InspectionLines } from './lines.ts';
+import { type Context, waitForInterrupt } from '../core/context.ts';
+import { signalToExitCode } from '../core/exit-codes.ts';
+import { sanitize } from '../format/sanitize.ts';
+import { InspectionFormatter } from './formatter.ts';
 
 export async function printEvents(
   context: Context,
-  wanted: Inspected | undefined,
+  selected: InspectionTarget | undefined,
   full: boolean,
 ): Promise<number> {
   const { ports, cluster, subjects } = context.connection;
-  const lines = new InspectionLines(context.coloured);
-  const { kind, id } = wanted ?? {};
+  const formatter = new InspectionFormatter(context.coloured);
+  const { kind, id } = selected ?? {};
   const listener = new InspectionListener({
     ...ports,
     cluster,
@@ -26,15 +26,15 @@ export async function printEvents(
         context.printJson(event, 'line');
         return;
       }
-      const line = lines.line(event);
+      const line = formatter.line(event);
       if (line !== undefined) context.print(`${line}\n`);
     },
     trouble: (message) => {
-      if (message !== undefined) context.note(`mesozoo: ${foreignText(message)}`);
+      if (message !== undefined) context.report(`mesozoo: ${sanitize(message)}`);
     },
   });
   listener.watch([{ kind, id, detail: full ? 'full' : 'list' }]);
-  const signal = await interrupted(context);
+  const signal = await waitForInterrupt(context);
   listener.end();
-  return exitCodeOfSignal(signal);
+  return signalToExitCode(signal);
 }

@@ -1,9 +1,9 @@
-/** `mesozoo inspect --serve`: the page, until Ctrl-C. */
+/** `mesozoo inspect --serve`: serves the inspector's web page until Ctrl-C. */
 import { spawn } from 'node:child_process';
 import { version } from '../../runtime/process/version.ts';
 import { serveInspection } from '../../web/server/inspector/server.ts';
-import { type Context, interrupted } from '../core/context.ts';
-import { exitCodeOfSignal } from '../core/exit-codes.ts';
+import { type Context, waitForInterrupt } from '../core/context.ts';
+import { signalToExitCode } from '../core/exit-codes.ts';
 
 export interface ServeOptions {
   readonly host: string;
@@ -11,21 +11,21 @@ export interface ServeOptions {
   readonly open: boolean;
 }
 
-export async function serve(context: Context, options: ServeOptions): Promise<number> {
+export async function serveInspector(context: Context, options: ServeOptions): Promise<number> {
   const { ports, cluster } = context.connection;
   const { host, port } = options;
   const server = await serveInspection({ ...ports, cluster, version, host, port });
   context.print(`${server.url}\n`);
-  context.note(`The statecharts of "${cluster}" are on that page. Ctrl-C ends it.`);
-  if (options.open) openBrowser(server.url, (why) => context.note(`mesozoo: ${why}`));
-  const signal = await interrupted(context);
+  context.report(`Serving the statecharts of "${cluster}". Press Ctrl-C to stop.`);
+  if (options.open) openBrowser(server.url, (reason) => context.report(`mesozoo: ${reason}`));
+  const signal = await waitForInterrupt(context);
   await server.close();
-  return exitCodeOfSignal(signal);
+  return signalToExitCode(signal);
 }
 
-function openBrowser(url: string, failed: (why: string) => void): void {
+function openBrowser(url: string, failed: (reason: string) => void): void {
   const program = process.platform === 'darwin' ? 'open' : 'xdg-open';
   const child = spawn(program, [url], { stdio: 'ignore', detached: true });
-  child.on('error', () => failed(`no browser could be opened (${program}): open ${url} yourself`));
+  child.on('error', () => failed(`cannot start a browser (${program}); open ${url} manually`));
   child.unref();
 }

@@ -1,40 +1,43 @@
-/** How many nodes a job gets, which ones, and what of each. A node is an agent, and each gives the job the same. */
-import type { AgentEntry } from '../../protocol/agents/agent-api.ts';
+/**
+ * Computes a Slurm job's allocation: the number of nodes, their constraints, and the resources per
+ * node. A node is an agent.
+ */
+import type { AgentEntry } from '../../protocol/cluster/agent-api.ts';
 import { limits } from '../../protocol/core/limits.ts';
-import type { Constraint } from '../../protocol/frameworks/constraints.ts';
-import { refuse } from './call.ts';
+import type { Constraint } from '../../protocol/resources/constraints.ts';
+import { failUsage } from './command.ts';
 import type { Options, Reader } from './getopt.ts';
 import { count, countRange, hostList, mebibytes } from './values.ts';
 
 export interface Allocation {
   readonly nodes: number;
   readonly tasks: number;
-  /** Of each node; without `mem` where the job names none. */
+  /** Per node. `mem` is absent if the job specifies none. */
   readonly resources: Amounts;
   readonly constraints: Constraint[];
 }
 type Amounts = Readonly<Record<string, number> & Record<'cpus' | 'gpus', number>>;
 
 /**
- * On as few nodes as could hold it. Throws BAD_ARGUMENT where the agents never could; while there is none, or one of
- * unknown size is away, the job waits for what may come.
+ * Uses as few nodes as can hold the job. Throws BAD_ARGUMENT if the agents can never run it. While
+ * there are no agents, or one of unknown size is offline, the job is accepted and waits.
  */
-export function allocationOf(
+export function computeAllocation(
   options: Options,
   agents: readonly AgentEntry[],
   warn: (text: string) => void,
 ): Allocation {
-  const wanted = agentsNamed(options, 'nodelist', agents);
-  const excluded = agentsNamed(options, 'exclude', agents) ?? [];
+  const included = resolveAgents(options, 'nodelist', agents);
+  const excluded = resolveAgents(options, 'exclude', agents) ?? [];
   const constraints: Constraint[] = [
     ...(options.read('constraint', features) ?? []),
-    ...(wanted ? [{ attribute: 'agentId', in: wanted }] : []),
+    ...(included ? [{ attribute: 'agentId', in: included }] : []),
     ...excluded.map((agentId) => ({ attribute: 'agentId', not: agentId })),
   ];
   const totals = agents
     .filter(
       ({ agentId, state }) =>
-        state !== 'gone' && wanted?.includes(agentId) !== false && !excluded.includes(agentId),
+        state !== 'gone' && included?.includes(agentId) !== false && !excluded.includes(agentId),
     )
     .map(({ total }) => total as Amounts | undefined);
   for (const { name, value } of options.all)
@@ -42,52 +45,53 @@ export function allocationOf(
       warn(
         `the type in --${name}=${value} is ignored: --constraint=gpu=TYPE chooses by an attribute of the agents`,
       );
-  const on = (nodes: number): Allocation => {
-    const tasks = options.read('ntasks', count) ?? nodes * (tasksPerNodeOf(options) ?? 1);
-    return { nodes, tasks, constraints, resources: resourcesOf(options, nodes, tasks) };
+  const allocateOn = (nodes: number): Allocation => {
+    const tasks = options.read('ntasks', count) ?? nodes * (getTasksPerNode(options) ?? 1);
+    return { nodes, tasks, constraints, resources: computeNodeResources(options, nodes, tasks) };
   };
-  const { least, most } = nodeCountsOf(options);
-  for (let nodes = least; nodes <= Math.min(most, totals.length, limits.partsPerTask); nodes++) {
-    const allocation = on(nodes);
-    const fitting = totals.filter((total): total is Amounts => holds(total, allocation.resources));
+  const { min, max } = getNodeRange(options);
+  for (let nodes = min; nodes <= Math.min(max, totals.length, limits.ranksPerTask); nodes++) {
+    const allocation = allocateOn(nodes);
+    const fitting = totals.filter((total): total is Amounts => fits(total, allocation.resources));
     if (fitting.length >= nodes) return withWholeNodes(allocation, options, fitting);
   }
-  if (agents.length === 0 || totals.includes(undefined)) return on(least);
-  const needs = Object.entries(on(least).resources).filter(([, amount]) => amount > 0);
-  return refuse(
-    `Requested node configuration is not available: ${least} node(s) with ${needs.map((need) => need.join('=')).join(', ')}; sinfo -Nl shows what there is`,
+  if (agents.length === 0 || totals.includes(undefined)) return allocateOn(min);
+  const needs = Object.entries(allocateOn(min).resources).filter(([, amount]) => amount > 0);
+  return failUsage(
+    `Requested node configuration is not available: ${min} node(s) with ${needs.map((need) => need.join('=')).join(', ')}; sinfo -Nl shows what there is`,
   );
 }
 
-export function tasksPerNodeOf(options: Options): number | undefined {
+export function getTasksPerNode(options: Options): number | undefined {
   return options.read('ntasks-per-node', count) ?? options.read('tasks-per-node', count);
 }
 
-/** So many tasks on each node: the first ones have one more where it is not even. */
-export function spread(tasks: number, nodes: number): number[] {
+/** Distributes tasks evenly over nodes. The first nodes get one more if there is a remainder. */
+export function distributeTasks(tasks: number, nodes: number): number[] {
   return Array.from({ length: nodes }, (_, node) => Math.ceil((tasks - node) / nodes));
 }
 
-export function isCalled(
+export function matchesNodeName(
   { agentId, hostname }: { agentId?: string; hostname: string },
   name: string,
 ): boolean {
   return [agentId, hostname, hostname.split('.')[0]].includes(name);
 }
 
-function nodeCountsOf(options: Options): { least: number; most: number } {
+function getNodeRange(options: Options): { min: number; max: number } {
   const tasks = options.read('ntasks', count);
-  const perNode = tasksPerNodeOf(options);
+  const perNode = getTasksPerNode(options);
   const nodes = options.read('nodes', countRange);
-  const least = nodes?.least ?? (options.read('nodelist', hostList)?.length || 1);
-  if (tasks === undefined) return { least, most: least };
+  const min = nodes?.min ?? (options.read('nodelist', hostList)?.length || 1);
+  if (tasks === undefined) return { min, max: min };
   const needed = Math.ceil(tasks / (perNode ?? tasks));
-  const most = Math.min(nodes?.most ?? tasks, tasks);
-  if (needed > most) refuse(`${tasks} tasks do not fit on ${most} node(s) with ${perNode} on each`);
-  return { least: Math.min(Math.max(least, needed), most), most };
+  const max = Math.min(nodes?.max ?? tasks, tasks);
+  if (needed > max)
+    failUsage(`${tasks} tasks do not fit on ${max} node(s) with ${perNode} on each`);
+  return { min: Math.min(Math.max(min, needed), max), max };
 }
 
-function resourcesOf(options: Options, nodes: number, tasks: number): Amounts {
+function computeNodeResources(options: Options, nodes: number, tasks: number): Amounts {
   const perNode = Math.ceil(tasks / nodes);
   const { gpu = 0, ...others } = options.read('gres', genericResources) ?? {};
   const gpus = Math.max(
@@ -107,7 +111,7 @@ function resourcesOf(options: Options, nodes: number, tasks: number): Amounts {
     'mem-per-gpu': gpus,
   };
   const memOption = options.last(...Object.keys(times))?.name ?? 'mem-per-cpu';
-  if (times[memOption] === 0) refuse('--mem-per-gpu needs gpus: add --gpus');
+  if (times[memOption] === 0) failUsage('--mem-per-gpu needs gpus: add --gpus');
   const mem = options.read(memOption, mebibytes);
   return {
     cpus,
@@ -118,11 +122,14 @@ function resourcesOf(options: Options, nodes: number, tasks: number): Amounts {
   };
 }
 
-function holds(total: Amounts | undefined, resources: Amounts): boolean {
+function fits(total: Amounts | undefined, resources: Amounts): boolean {
   return Object.entries(resources).every(([name, amount]) => amount <= (total?.[name] ?? 0));
 }
 
-/** `--exclusive` and `--mem=0` mean all that a node has: the job can count on that of the smallest. */
+/**
+ * `--exclusive` and `--mem=0` request a whole node. The job is allocated the size of the smallest
+ * suitable one.
+ */
 function withWholeNodes(
   allocation: Allocation,
   options: Options,
@@ -138,21 +145,21 @@ function withWholeNodes(
   };
 }
 
-function agentsNamed(
+function resolveAgents(
   options: Options,
   option: string,
   agents: readonly AgentEntry[],
 ): string[] | undefined {
   if (!options.get(option)) return undefined;
   return options.read(option, hostList)?.flatMap((name) => {
-    const found = agents.filter((agent) => isCalled(agent, name));
-    if (found.length === 0) refuse(`Invalid node name specified: ${name}; sinfo -N lists them`);
+    const found = agents.filter((agent) => matchesNodeName(agent, name));
+    if (found.length === 0) failUsage(`Invalid node name specified: ${name}; sinfo -N lists them`);
     return found.map(({ agentId }) => agentId);
   });
 }
 
 const features: Reader<Constraint[]> = {
-  expected: 'attributes of agents, all of which must hold: ssd, or ssd&gpu=a100',
+  expected: 'agent attributes that must all match: ssd, or ssd&gpu=a100',
   read(text) {
     if (/[|[\]()*]/.test(text)) return undefined;
     return (text.match(/[^&,]+/g) ?? []).map((feature) => {

@@ -1,56 +1,59 @@
-/** Tables as Slurm prints them: by `%.18i %j` or `JobID:10,Name` in squeue and sinfo, by `JobID%20,State` in sacct. */
-import { refuse } from './call.ts';
+/**
+ * Slurm's table formats: `%.18i %j` or `JobID:10,Name` for squeue and sinfo, and `JobID%20,State`
+ * for sacct.
+ */
+import { failUsage } from './command.ts';
 import type { Options } from './getopt.ts';
 
 type Value<Row> = (row: Row) => string | number | undefined;
 
-/** The letter for `--format`, where it has one; the name for `--Format`. */
+/** `letter` selects the field in `--format` (empty if it has none), and `name` in `--Format`. */
 export type Field<Row> = readonly [letter: string, name: string, header: string, value: Value<Row>];
 
 export interface Column<Row> {
   readonly field: Field<Row>;
-  /** 0: as it comes; `widest`: that of the longest. */
+  /** 0 means no padding; `widest` is the width of the longest cell. */
   readonly width: number | 'widest';
   readonly alignsRight: boolean;
 }
 export type Format<Row> = readonly (Column<Row> | string)[];
 
-/** Throws BAD_ARGUMENT for a field that there is not. */
-export function formatOf<Row>(
+/** Throws BAD_ARGUMENT for an unknown field. */
+export function parseFormat<Row>(
   fields: readonly Field<Row>[],
   options: Options,
-  otherwise: string,
+  defaultFormat: string,
 ): Format<Row> {
   if (options.has('Format'))
     return options
       .get('Format')!
       .split(',')
       .flatMap((word) => {
-        const [, given = '', dot, width = 20, suffix = ''] =
+        const [, key = '', dot, width = 20, suffix = ''] =
           /^([^:]*)(?::(\.?)(\d{0,4})(.*))?$/s.exec(word)!;
         const field =
-          fields.find(([, name]) => name.toLowerCase() === given.trim().toLowerCase()) ??
-          refuse(
-            `Invalid format specification: ${given}; there are ${fields.map(([, name]) => name).join()}`,
+          fields.find(([, name]) => name.toLowerCase() === key.trim().toLowerCase()) ??
+          failUsage(
+            `Invalid format specification: ${key}; supported: ${fields.map(([, name]) => name).join()}`,
           );
         return [{ field, width: Number(width), alignsRight: dot === '.' }, suffix];
       });
   const letters = fields.flatMap(([letter]) => (letter ? [`%${letter}`] : []));
-  const text = (options.get('format') ?? otherwise).replace(/^%all$/, letters.join('|'));
-  return [...text.matchAll(/%-?(\.?)(#|\d{0,4})(.?)|[^%]+/gs)].map(([whole, dot, width, given]) => {
-    if (given === undefined || given === '%') return given ?? whole;
+  const text = (options.get('format') ?? defaultFormat).replace(/^%all$/, letters.join('|'));
+  return [...text.matchAll(/%-?(\.?)(#|\d{0,4})(.?)|[^%]+/gs)].map(([whole, dot, width, key]) => {
+    if (key === undefined || key === '%') return key ?? whole;
     const field =
-      fields.find(([letter]) => letter && letter === given) ??
-      refuse(`Invalid format specification: ${whole}; there are ${letters.join(' ')}`);
+      fields.find(([letter]) => letter && letter === key) ??
+      failUsage(`Invalid format specification: ${whole}; supported: ${letters.join(' ')}`);
     return { field, width: width === '#' ? 'widest' : Number(width), alignsRight: dot === '.' };
   });
 }
 
-export function fieldsIn<Row>(format: Format<Row>): Field<Row>[] {
+export function listFields<Row>(format: Format<Row>): Field<Row>[] {
   return format.flatMap((part) => (typeof part === 'string' ? [] : [part.field]));
 }
 
-export function formatted<Row>(
+export function formatRows<Row>(
   format: Format<Row>,
   rows: readonly Row[],
   options: Options,
@@ -61,48 +64,51 @@ export function formatted<Row>(
     const cells = [header, ...rows.map((row) => String(value(row) ?? '(null)'))];
     const width =
       part.width === 'widest'
-        ? cells.reduce((most, { length }) => Math.max(most, length), 0)
+        ? cells.reduce((max, { length }) => Math.max(max, length), 0)
         : part.width;
-    return width === 0 ? cells : cells.map((cell) => fitted(cell, width, part.alignsRight));
+    return width === 0 ? cells : cells.map((cell) => fitCell(cell, width, part.alignsRight));
   });
   return Array.from({ length: rows.length + 1 }, (_, line) =>
     columns.map((cells) => (typeof cells === 'string' ? cells : cells[line])).join(''),
   ).slice(options.has('noheader') ? 1 : 0);
 }
 
-/** By header; a negative width aligns to the left. */
+/** Keyed by header. A negative width aligns left. */
 export type AccountingFields<Row> = Readonly<
   Record<string, readonly [width: number, value: Value<Row>]>
 >;
 
 export const ACCOUNTING_OPTIONS = 'n|noheader p|parsable P|parsable2';
 
-/** `wanted`: names in any case, or their beginnings, each with `%WIDTH` or without. Throws BAD_ARGUMENT at once. */
-export function accountingTable<Row>(
+/**
+ * Returns a formatter for the given fields: case-insensitive names or prefixes, each with an
+ * optional `%WIDTH`. Throws BAD_ARGUMENT immediately for an unknown field.
+ */
+export function createAccountingTable<Row>(
   fields: AccountingFields<Row>,
-  wanted: readonly string[],
+  requested: readonly string[],
   options: Options,
 ): (rows: readonly Row[]) => string[] {
   const names = Object.keys(fields);
-  const columns = wanted.map((word) => {
-    const [, given = word, width] = /^(.+)%(-?\d{1,4})$/.exec(word) ?? [];
-    const meant = names.filter((name) => name.toLowerCase().startsWith(given.toLowerCase()));
+  const columns = requested.map((word) => {
+    const [, key = word, width] = /^(.+)%(-?\d{1,4})$/.exec(word) ?? [];
+    const matches = names.filter((name) => name.toLowerCase().startsWith(key.toLowerCase()));
     const name =
-      meant.find(({ length }) => length === given.length) ??
-      meant[0] ??
-      refuse(`Invalid field requested: "${given}"; there are ${names.join()}`);
-    const [usual, value] = fields[name]!;
-    const signed = Number(width) || usual;
+      matches.find(({ length }) => length === key.length) ??
+      matches[0] ??
+      failUsage(`Invalid field requested: "${key}"; supported: ${names.join()}`);
+    const [defaultWidth, value] = fields[name]!;
+    const signed = Number(width) || defaultWidth;
     return { name, value, width: Math.abs(signed), alignsRight: signed > 0 };
   });
   const delimiter = options.get('delimiter') ?? '|';
   const parsable = options.last('parsable', 'parsable2')?.name;
-  const line = (cellOf: (column: (typeof columns)[number]) => string) =>
+  const line = (getCell: (column: (typeof columns)[number]) => string) =>
     parsable === undefined
       ? columns
-          .map((column) => `${fitted(cellOf(column), column.width, column.alignsRight, '+')} `)
+          .map((column) => `${fitCell(getCell(column), column.width, column.alignsRight, '+')} `)
           .join('')
-      : columns.map(cellOf).join(delimiter) + (parsable === 'parsable' ? delimiter : '');
+      : columns.map(getCell).join(delimiter) + (parsable === 'parsable' ? delimiter : '');
   const head = parsable
     ? [line(({ name }) => name)]
     : [line(({ name, width }) => name.slice(0, width)), line(({ width }) => '-'.repeat(width))];
@@ -112,8 +118,8 @@ export function accountingTable<Row>(
   ];
 }
 
-/** `mark` ends what is cut. */
-function fitted(text: string, width: number, alignsRight: boolean, mark = ''): string {
-  if (text.length > width) return text.slice(0, width - mark.length) + mark;
+/** Pads or truncates to the width. Truncated text ends with `marker`. */
+function fitCell(text: string, width: number, alignsRight: boolean, marker = ''): string {
+  if (text.length > width) return text.slice(0, width - marker.length) + marker;
   return alignsRight ? text.padStart(width) : text.padEnd(width);
 }

@@ -1,27 +1,31 @@
 /**
- * Options as getopt_long(3) reads them for Slurm. Commander and `parseArgs` know neither abbreviations (`--job=x`) nor
- * values that count only when they are attached (`--exclusive=user`), and scripts have both.
+ * Parses options like getopt_long(3), as Slurm does. Commander and `parseArgs` support neither
+ * abbreviations (`--job=x`) nor optional attached values (`--exclusive=user`), and job scripts use
+ * both.
  */
-import { refuse } from './call.ts';
+import { failUsage } from './command.ts';
 
 export interface Syntax {
   readonly usage: string;
-  /** With white space between them: `hold`, `H|hold`; `t|time=` takes a value, `nice?` may have one attached. */
+  /**
+   * Whitespace-separated definitions: `hold` or `H|hold` is a flag, `t|time=` requires a value, and
+   * `nice?` takes an optional attached value.
+   */
   readonly options: string;
-  /** In the same form: Slurm has them, and they have no effect here. */
+  /** Slurm options that are accepted but have no effect, in the same syntax. */
   readonly ignored?: string;
-  /** What follows the first operand is not ours. */
+  /** Stop parsing at the first operand; the rest belongs to the script or program. */
   readonly endsAtOperand?: boolean;
 }
 
 export interface Option {
   readonly name: string;
-  /** Empty where it has none. */
+  /** Empty if the option has no value. */
   readonly value: string;
   readonly isIgnored?: boolean;
 }
 
-/** By their long names, in the order in which they were given. */
+/** Parsed options, by long name and in command-line order. */
 export class Options {
   readonly all: readonly Option[];
 
@@ -37,26 +41,26 @@ export class Options {
     return this.last(name)?.value;
   }
 
-  /** Of options that rule each other out. */
+  /** Returns the last of the named options, which decides between mutually exclusive ones. */
   last(...names: string[]): Option | undefined {
     return this.all.findLast(({ name }) => names.includes(name));
   }
 
-  /** Throws BAD_ARGUMENT where `reader` makes nothing of it. */
+  /** Throws BAD_ARGUMENT if `reader` cannot parse the value. */
   read<Value>(name: string, reader: Reader<Value>): Value | undefined {
     const text = this.get(name);
     if (text === undefined) return undefined;
     return (
       reader.read(text) ??
-      refuse(`Invalid --${name} specification "${text}": expected ${reader.expected}`)
+      failUsage(`Invalid --${name} specification "${text}": expected ${reader.expected}`)
     );
   }
 
-  /** What stands between commas, of all times that it was given. */
+  /** Returns the comma-separated values of all occurrences. */
   list(...names: string[]): string[] | undefined {
-    const given = this.all.filter(({ name }) => names.includes(name));
-    if (given.length === 0) return undefined;
-    return given
+    const selected = this.all.filter(({ name }) => names.includes(name));
+    if (selected.length === 0) return undefined;
+    return selected
       .flatMap(({ value }) => value.split(',').map((word) => word.trim()))
       .filter(Boolean);
   }
@@ -67,73 +71,83 @@ export interface Reader<Value> {
   read(text: string): Value | undefined;
 }
 
-/** Throws BAD_ARGUMENT; an option that nobody knows counts as ignored where it is `lenient`. */
+/** Throws BAD_ARGUMENT. With `lenient`, unknown options are marked as ignored instead. */
 export function readOptions(
   words: readonly string[],
   syntax: Syntax,
   lenient = false,
 ): { options: Options; operands: string[] } {
   const known = [
-    ...definitionsOf(`${syntax.options} h|help usage V|version`, false),
-    ...definitionsOf(syntax.ignored ?? '', true),
+    ...parseDefinitions(`${syntax.options} h|help usage V|version`, false),
+    ...parseDefinitions(syntax.ignored ?? '', true),
   ];
   const all: Option[] = [];
   const operands: string[] = [];
-  const left = [...words];
-  const take = (word: string, found: Definition | undefined, attached: string | undefined) => {
+  const remaining = [...words];
+  const addOption = (word: string, found: Definition | undefined, attached: string | undefined) => {
     if (found === undefined) {
-      if (!lenient) refuse(`unrecognized option '${word}'; --help lists those that there are`);
-      if (attached === undefined && left[0]?.startsWith('-') === false) left.shift();
+      if (!lenient) failUsage(`unrecognized option '${word}'; --help lists the supported options`);
+      if (attached === undefined && remaining[0]?.startsWith('-') === false) remaining.shift();
       all.push({ name: word.replace(/^-+|=.*/gs, ''), value: '', isIgnored: true });
       return;
     }
     const { name, takes, isIgnored } = found;
-    if (takes === '' && attached !== undefined) refuse(`option '--${name}' takes no value`);
-    const value = attached ?? (takes === '=' ? left.shift() : '');
-    all.push({ name, isIgnored, value: value ?? refuse(`option '${word}' requires an argument`) });
+    if (takes === '' && attached !== undefined) failUsage(`option '--${name}' takes no value`);
+    const value = attached ?? (takes === '=' ? remaining.shift() : '');
+    all.push({
+      name,
+      isIgnored,
+      value: value ?? failUsage(`option '${word}' requires an argument`),
+    });
   };
-  for (let word = left.shift(); word !== undefined && word !== '--'; word = left.shift()) {
+  for (
+    let word = remaining.shift();
+    word !== undefined && word !== '--';
+    word = remaining.shift()
+  ) {
     const [, name, value] = /^--([^=]+)(?:=(.*))?$/s.exec(word) ?? [];
-    if (name !== undefined) take(word, byName(known, name), value);
+    if (name !== undefined) addOption(word, findDefinition(known, name), value);
     else if (/^-[^-]/.test(word)) {
       const found = known.find(({ letter }) => letter === word[1]);
       const rest = word.slice(2) || undefined;
       const isFlag = found?.takes === '';
-      take(word, found, isFlag ? undefined : rest);
-      if (isFlag && rest !== undefined) left.unshift(`-${rest}`);
+      addOption(word, found, isFlag ? undefined : rest);
+      if (isFlag && rest !== undefined) remaining.unshift(`-${rest}`);
     } else {
       operands.push(word);
       if (syntax.endsAtOperand === true) break;
     }
   }
-  return { options: new Options(all), operands: [...operands, ...left] };
+  return { options: new Options(all), operands: [...operands, ...remaining] };
 }
 
-export function helpOf({ usage, options }: Syntax): string[] {
+export function formatHelp({ usage, options }: Syntax): string[] {
   const values: Readonly<Record<string, string>> = { '=': '=VALUE', '?': '[=VALUE]' };
   return [
     `Usage: ${usage}`,
     '',
-    "This is mesozoo's; docs/guides/slurm.md says where it differs. As in Slurm:",
-    ...definitionsOf(options, false).map(
+    "This is mesozoo's implementation; docs/guides/slurm.md lists the differences. Options, as in Slurm:",
+    ...parseDefinitions(options, false).map(
       ({ letter, name, takes }) =>
         `  ${letter ? `-${letter},` : '   '} --${name}${values[takes] ?? ''}`,
     ),
   ];
 }
 
-type Definition = ReturnType<typeof definitionsOf>[number];
+type Definition = ReturnType<typeof parseDefinitions>[number];
 
-function definitionsOf(text: string, isIgnored: boolean) {
+function parseDefinitions(text: string, isIgnored: boolean) {
   return [...text.matchAll(/(?:(\w)\|)?([\w-]+)([=?]?)/g)].map(
     ([, letter, name = '', takes = '']) => ({ letter, name, takes, isIgnored }),
   );
 }
 
-function byName(known: readonly Definition[], given: string): Definition | undefined {
-  const meant = known.filter(({ name }) => name.startsWith(given));
-  const exact = meant.find(({ name }) => name === given);
-  if (exact === undefined && meant.length > 1)
-    refuse(`option '--${given}' is ambiguous: ${meant.map(({ name }) => `--${name}`).join(' ')}`);
-  return exact ?? meant[0];
+function findDefinition(known: readonly Definition[], selected: string): Definition | undefined {
+  const matches = known.filter(({ name }) => name.startsWith(selected));
+  const exact = matches.find(({ name }) => name === selected);
+  if (exact === undefined && matches.length > 1)
+    failUsage(
+      `option '--${selected}' is ambiguous: ${matches.map(({ name }) => `--${name}`).join(' ')}`,
+    );
+  return exact ?? matches[0];
 }

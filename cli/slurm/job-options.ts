@@ -1,5 +1,8 @@
-/** The options of a job: on the command line of sbatch or srun, in variables, and in #SBATCH lines. */
-import { type Call, refuse } from './call.ts';
+/**
+ * Job options, which come from the command line of sbatch or srun, from SBATCH_* variables and from
+ * #SBATCH lines.
+ */
+import { failUsage, type SlurmContext } from './command.ts';
 import { type Option, type Options, readOptions, type Syntax } from './getopt.ts';
 
 export const JOB_OPTIONS = `A|account= b|begin= D|chdir= comment= C|constraint= c|cpus-per-task= cpus-per-gpu= deadline=
@@ -14,10 +17,11 @@ export const IGNORED_JOB_OPTIONS = `acctg-freq= bb= bbf= cluster-constraint= M|c
   q|qos= reboot reservation= sockets-per-node= spread-job switches= thread-spec= threads-per-core= time-min= uid=
   use-min-nodes v|verbose`;
 
-/** They ask for what happens anyway. */
-const AS_IT_IS = /^(cpu.bind=(q|quiet|no|none)|mpi=none|kill-on-invalid-dep=yes|mail-type=none)$/i;
+/** Ignored options that request the default behaviour, and so need no warning. */
+const DEFAULT_BEHAVIOUR =
+  /^(cpu.bind=(q|quiet|no|none)|mpi=none|kill-on-invalid-dep=yes|mail-type=none)$/i;
 
-/** Behind `SBATCH_`. */
+/** Keyed by the variable's name without the `SBATCH_` prefix. */
 const optionsByVariable = {
   ACCOUNT: 'account',
   ARRAY_INX: 'array',
@@ -37,42 +41,50 @@ const optionsByVariable = {
   WCKEY: 'wckey',
 };
 
-export function optionsOfVariables(env: Call['surroundings']['env']): Option[] {
+export function readOptionVariables(env: SlurmContext['platform']['env']): Option[] {
   return Object.entries(optionsByVariable).flatMap(([variable, name]) => {
     const value = env[`SBATCH_${variable}`];
     return value ? [{ name, value }] : [];
   });
 }
 
-/** Of the #SBATCH lines before the script's first command. Throws BAD_ARGUMENT. */
-export function directivesOf(script: string, syntax: Syntax): readonly Option[] {
+/** Parses the #SBATCH lines before the script's first command. Throws BAD_ARGUMENT. */
+export function parseDirectives(script: string, syntax: Syntax): readonly Option[] {
   const found: Option[] = [];
   for (const line of script.split('\n')) {
     if (!/^\s*(#|$)/.test(line)) break;
     if (!/^#SBATCH\s/.test(line)) continue;
-    const { options, operands } = readOptions(wordsOf(line.slice('#SBATCH'.length)), syntax, true);
+    const { options, operands } = readOptions(
+      splitWords(line.slice('#SBATCH'.length)),
+      syntax,
+      true,
+    );
     if (operands.length > 0)
-      refuse(`Invalid directive found in batch script: ${operands[0]} (in "${line}")`);
+      failUsage(`Invalid directive found in batch script: ${operands[0]} (in "${line}")`);
     found.push(...options.all);
   }
   return found;
 }
 
-/** Quotes and backslashes as in a shell, and nothing is expanded; `#` begins a comment. */
-function wordsOf(text: string): string[] {
+/** Splits words with shell quoting but without expansion. `#` starts a comment. */
+function splitWords(text: string): string[] {
   const words: string[] = [];
   for (const [word] of text.matchAll(/(?:"[^"]*"|'[^']*'|\\.|[^\s#"'])+|\S/g)) {
     if (word === '#') break;
-    if (word === '"' || word === "'") refuse(`Unmatched ${word} in #SBATCH${text}`);
+    if (word === '"' || word === "'") failUsage(`Unmatched ${word} in #SBATCH${text}`);
     words.push(word.replace(/"([^"]*)"|'([^']*)'|\\(.)/g, '$1$2$3'));
   }
   return words;
 }
 
-export function nameIgnored(call: Call, options: Options): void {
+export function warnAboutIgnored(call: SlurmContext, options: Options): void {
   const names = options.all
-    .filter(({ name, value, isIgnored }) => isIgnored && !AS_IT_IS.test(`${name}=${value}`))
+    .filter(
+      ({ name, value, isIgnored }) => isIgnored && !DEFAULT_BEHAVIOUR.test(`${name}=${value}`),
+    )
     .map(({ name }) => `--${name}`);
   if (names.length > 0)
-    call.note(`warning: ignored, as mesozoo has no such thing: ${[...new Set(names)].join(', ')}`);
+    call.report(
+      `warning: ignored, because mesozoo does not support them: ${[...new Set(names)].join(', ')}`,
+    );
 }

@@ -1,18 +1,21 @@
-/** One row of squeue or sacct: a task, however it was submitted, in Slurm's words. */
+/** A task as a Slurm job, however it was submitted: one row of squeue or sacct. */
 import { constants } from 'node:os';
 import { resolve } from 'node:path';
 import { LOCAL_USER } from '../../protocol/auth/owners.ts';
 import { fillPattern } from '../../protocol/tasks/spec/file-patterns.ts';
 import type { AttemptView, ExplainReply, TaskView } from '../../protocol/tasks/task-api.ts';
 import { isFinal, type TaskState } from '../../protocol/tasks/task-states.ts';
-import { ownAccount } from '../../runtime/auth/own-account.ts';
-import { bookedFor } from '../tasks/booked.ts';
-import { isCalled } from './allocation.ts';
-import { askTask, type Call, refuse } from './call.ts';
+import { getCurrentAccount } from '../../runtime/auth/own-account.ts';
+import { getAllocation } from '../tasks/allocation.ts';
+import { matchesNodeName } from './allocation.ts';
+import { failUsage, requestTask, type SlurmContext } from './command.ts';
 import type { Options } from './getopt.ts';
 import { hostList } from './values.ts';
 
-/** Never "UNKNOWN", nor "CANCELLED by 0": Snakemake takes the one for finished and the other for running. */
+/**
+ * Never report "UNKNOWN" or "CANCELLED by 0": Snakemake treats the first as finished and the second
+ * as running.
+ */
 export const stateCodes = {
   PENDING: 'PD',
   RUNNING: 'R',
@@ -24,7 +27,7 @@ export const stateCodes = {
   NODE_FAIL: 'NF',
   DEADLINE: 'DL',
   OUT_OF_MEMORY: 'OOM',
-  // These may be asked for, and no job has them.
+  // Accepted in filters, but no job is ever in these states.
   CONFIGURING: 'CF',
   SUSPENDED: 'S',
   STOPPED: 'ST',
@@ -52,7 +55,7 @@ const jobStates: Readonly<Record<TaskState, JobState>> = {
   TASK_LOST: 'NODE_FAIL',
 };
 
-export function stateOf({ state, reason }: TaskView): JobState {
+export function toJobState({ state, reason }: TaskView): JobState {
   if (!isFinal(state)) return jobStates[state];
   if (reason === 'REASON_MAX_COMPLETION_TIME_REACHED') return 'TIMEOUT';
   if (reason === 'REASON_CONTAINER_LIMITATION_MEMORY') return 'OUT_OF_MEMORY';
@@ -61,20 +64,20 @@ export function stateOf({ state, reason }: TaskView): JobState {
 }
 
 let account: string | undefined;
-export const ownUser = () => (account ??= ownAccount());
+export const getOwnUser = () => (account ??= getCurrentAccount());
 
 export class Job {
-  /** Of elements that are no tasks, or share the row, their array. */
+  /** The array itself, for elements that are not tasks yet or that share a row. */
   readonly task: TaskView;
   /** `3`, `4-9,12` */
   readonly elements: string | undefined;
   readonly state: JobState;
-  /** Not the one before, of a job that waits again. */
+  /** The current attempt. Undefined for a requeued job that is pending again. */
   readonly attempt: AttemptView | undefined;
   /** See `explainWaiting`. */
   waitingFor: ExplainReply['waitingFor'];
 
-  constructor(task: TaskView, elements?: string, state = stateOf(task)) {
+  constructor(task: TaskView, elements?: string, state = toJobState(task)) {
     this.task = task;
     this.elements = elements;
     this.state = state;
@@ -92,7 +95,7 @@ export class Job {
   label(
     name: 'name' | 'command' | 'ntasks' | 'account' | 'comment' | 'wckey' | 'dependency',
   ): string | undefined {
-    // Others have written it, and it goes to a terminal or into a row.
+    // Replace control characters, because labels are untrusted and end up on a terminal.
     return this.task.request.labels?.[`slurm.${name}`]?.replace(/\p{Cc}/gu, ' ');
   }
 
@@ -105,10 +108,10 @@ export class Job {
     return this.label('command') ?? (command ?? argv?.[0] ?? '').replace(/\p{Cc}/gu, ' ');
   }
 
-  /** On a machine of one person what belongs to the local owner is his. */
+  /** The tasks of the user `local` are shown under the caller's Unix account name. */
   get user(): string {
-    const { owner, withheld } = this.task;
-    return owner === LOCAL_USER && !withheld ? ownUser() : owner;
+    const { owner, redacted } = this.task;
+    return owner === LOCAL_USER && !redacted ? getOwnUser() : owner;
   }
 
   get partition(): string {
@@ -119,30 +122,32 @@ export class Job {
     return !['PENDING', 'RUNNING', 'COMPLETING'].includes(this.state);
   }
 
-  get places(): readonly Pick<AttemptView, 'agentId' | 'hostname'>[] {
+  get agents(): readonly Pick<AttemptView, 'agentId' | 'hostname'>[] {
     const { attempt } = this;
     const parts = attempt === undefined ? [] : (attempt.parts ?? [attempt]);
     return [...new Map(parts.map((part) => [part.agentId, part])).values()];
   }
 
   get nodeList(): string {
-    return this.places.map(({ hostname }) => hostname).join();
+    return this.agents.map(({ hostname }) => hostname).join();
   }
 
   get nodes(): number {
     const { parts = 1, perAgent = 1 } = this.task.request.gang ?? {};
-    return this.places.length || Math.ceil(parts / perAgent);
+    return this.agents.length || Math.ceil(parts / perAgent);
   }
 
-  /** On all its nodes. */
+  /** The sum over all nodes of the job. */
   total(name: 'cpus' | 'mem' | 'gpus'): number {
     const { gang } = this.task.request;
     return Math.ceil(this.attempt?.resources[name] ?? this.perNode(name) * (gang?.parts ?? 1));
   }
 
-  /** 0 for memory that was not named, until the job has a node. */
+  /** Unspecified memory is 0 until the job is placed. */
   perNode(name: 'cpus' | 'mem' | 'gpus'): number {
-    return name === 'gpus' ? this.task.request.resources.gpus : (bookedFor(this.task)[name] ?? 0);
+    return name === 'gpus'
+      ? this.task.request.resources.gpus
+      : (getAllocation(this.task)[name] ?? 0);
   }
 
   get trackedResources(): string {
@@ -158,7 +163,7 @@ export class Job {
     return this.hasEnded ? this.task.endedAtMs : undefined;
   }
 
-  /** While it runs, that of its time limit. */
+  /** The actual end, or for a running job the time at which its limit expires. */
   get expectedEndMs(): number | undefined {
     const { timeoutSeconds } = this.task.request;
     return this.endMs ?? (this.startMs && timeoutSeconds && this.startMs + timeoutSeconds * 1000);
@@ -174,7 +179,7 @@ export class Job {
     return timeoutSeconds === undefined ? 'UNLIMITED' : text(timeoutSeconds);
   }
 
-  /** `3:0`: the code, and the signal. */
+  /** Formatted as `CODE:SIGNAL`, such as `3:0`. */
   get exitCode(): string {
     if (this.state === 'OUT_OF_MEMORY') return '0:125';
     const { exitCode, signal } = this.attempt ?? {};
@@ -221,21 +226,24 @@ const waitingReasons: Readonly<Partial<Record<NonNullable<Job['waitingFor']>, st
   bound: 'AssociationResourceLimit',
   end: 'JobArrayTaskLimit',
 };
-/** Each is a request, for which the master may look at all agents. */
+/** Limits the explain requests, each of which may make the master scan all agents. */
 const EXPLAINED_MAX = 100;
 
-/** Asks why the first of them wait; for those behind, their request tells what is likely. */
-export async function explainWaiting(call: Call, jobs: readonly Job[]): Promise<void> {
+/**
+ * Fills in why pending jobs wait. The master explains the first ones; for the rest, the reason is
+ * guessed from the request.
+ */
+export async function explainWaiting(call: SlurmContext, jobs: readonly Job[]): Promise<void> {
   const waiting = Map.groupBy(
     jobs.filter(({ state }) => state === 'PENDING'),
     ({ task }) => task,
   );
   await Promise.all(
-    [...waiting].map(async ([task, rows], place) => {
+    [...waiting].map(async ([task, rows], position) => {
       const waitingFor =
-        place < EXPLAINED_MAX
-          ? (await askTask(call, 'explain', { taskId: task.taskId })).waitingFor
-          : likelyWait(task);
+        position < EXPLAINED_MAX
+          ? (await requestTask(call, 'explain', { taskId: task.taskId })).waitingFor
+          : guessWaitReason(task);
       const isSingleton = waitingFor === 'constraints' && task.request.singleton;
       const hasStarted = waitingFor === 'end' && task.array === undefined;
       if (!hasStarted)
@@ -244,38 +252,41 @@ export async function explainWaiting(call: Call, jobs: readonly Job[]): Promise<
   );
 }
 
-function likelyWait({ state, request }: TaskView): Job['waitingFor'] {
+function guessWaitReason({ state, request }: TaskView): Job['waitingFor'] {
   if (state !== 'TASK_BLOCKED') return 'turn';
   if ((request.beginAtMs ?? 0) > Date.now()) return 'begin';
   return request.dependsOn.length > 0 ? 'dependencies' : 'release';
 }
 
-/** By the options that squeue, sacct and scancel share. `me`: the owner who asks. Throws BAD_ARGUMENT. */
-export function jobFilter(options: Options): (job: Job, me: string) => boolean {
-  const states = options.list('state', 'states')?.flatMap(statesNamed);
+/**
+ * Builds a filter from the options that squeue, sacct and scancel share. `me` is the calling user.
+ * Throws BAD_ARGUMENT.
+ */
+export function createJobFilter(options: Options): (job: Job, me: string) => boolean {
+  const states = options.list('state', 'states')?.flatMap(parseStates);
   const users = options.has('me')
-    ? [ownUser()]
+    ? [getOwnUser()]
     : options
         .list('user', 'users', 'uid')
-        ?.map((user) => (user === String(process.getuid?.()) ? ownUser() : user));
+        ?.map((user) => (user === String(process.getuid?.()) ? getOwnUser() : user));
   const partitions = options.list('partition');
   const accounts = options.list('account', 'accounts');
   const hosts = options.read('nodelist', hostList);
   return (job, me) =>
     ![
       states?.includes(job.state),
-      users?.some((user) => job.task.owner === (user === ownUser() ? me : user)),
+      users?.some((user) => job.task.owner === (user === getOwnUser() ? me : user)),
       partitions?.includes(job.partition),
       accounts?.includes(job.label('account') ?? ''),
-      hosts?.some((host) => job.places.some((place) => isCalled(place, host))),
+      hosts?.some((host) => job.agents.some((position) => matchesNodeName(position, host))),
     ].includes(false);
 }
 
-function statesNamed(word: string): string[] {
+function parseStates(word: string): string[] {
   const found = Object.entries(stateCodes).filter((names) =>
     [...names, 'ALL'].includes(word.toUpperCase()),
   );
   if (found.length === 0)
-    refuse(`Invalid job state specified: ${word}; there are ${Object.keys(stateCodes).join()}`);
+    failUsage(`Invalid job state specified: ${word}; supported: ${Object.keys(stateCodes).join()}`);
   return found.map(([state]) => state);
 }

@@ -1,35 +1,41 @@
-/** Tasks as Slurm lists jobs: by number, and an array as its elements, of which those that wait share a row. */
+/**
+ * Lists tasks as Slurm jobs: by number, with arrays expanded into elements, of which the pending
+ * ones share a row.
+ */
 
 import { limits } from '../../protocol/core/limits.ts';
 import { IndexSet, parseIndices } from '../../protocol/tasks/arrays/index-ranges.ts';
 import type { TaskView } from '../../protocol/tasks/task-api.ts';
 import { isFinal, taskStates } from '../../protocol/tasks/task-states.ts';
 import { listTasks } from '../tasks/lookup.ts';
-import { type Call, refuse } from './call.ts';
-import { Job, stateOf } from './job.ts';
+import { failUsage, type SlurmContext } from './command.ts';
+import { Job, toJobState } from './job.ts';
 
 export interface JobId {
   readonly number: number;
-  /** Of an array: `3`, `1-5,7`. */
+  /** Array elements, such as `3` or `1-5,7`. */
   readonly elements?: string | undefined;
 }
 
-/** `12`, `12_3`, `12_[1-5]`. Throws BAD_ARGUMENT. */
-export function jobIdOf(text: string): JobId {
+/** Parses `12`, `12_3` or `12_[1-5]`. Throws BAD_ARGUMENT. */
+export function parseJobId(text: string): JobId {
   const [, number, one, elements = one] =
     /^([1-9]\d{0,14})(?:_(?:\*|([\d-]+)|\[([^%]+)(?:%\d+)?\]))?$/.exec(text) ?? [];
   if (number === undefined || (elements !== undefined && parseIndices(elements) === undefined))
-    refuse(`Invalid job id "${text}": expected 12, 12_3 or 12_[1-5]`);
+    failUsage(`Invalid job id "${text}": expected 12, 12_3 or 12_[1-5]`);
   return { number: Number(number), elements };
 }
 
-/** Commas part them, but not inside brackets. */
-export function jobIdsOf(words: readonly string[]): JobId[] {
-  return (words.join().match(/(?:\[[^\]]*\]|[^,\s])+/g) ?? []).map(jobIdOf);
+/** Splits at commas outside of brackets. */
+export function parseJobIds(words: readonly string[]): JobId[] {
+  return (words.join().match(/(?:\[[^\]]*\]|[^,\s])+/g) ?? []).map(parseJobId);
 }
 
-/** A job's name is any text, and is kept as a label. */
-export function taskNameOf(jobName: string): string {
+/**
+ * Converts a job name, which can be any text, to a valid task name. The original is stored in a
+ * label.
+ */
+export function toTaskName(jobName: string): string {
   return (
     jobName
       .replace(/[^\w.-]+/g, '-')
@@ -38,14 +44,16 @@ export function taskNameOf(jobName: string): string {
   );
 }
 
-export async function tasksByNumber(
-  call: Call,
+export async function findTasksByNumber(
+  call: SlurmContext,
   ids: readonly JobId[],
 ): Promise<Map<number, TaskView>> {
-  const left = [...new Set(ids.map(({ number }) => number))].sort((a, b) => a - b);
+  const remaining = [...new Set(ids.map(({ number }) => number))].sort((a, b) => a - b);
   const tasks = new Map<number, TaskView>();
-  while (left.length > 0)
-    for (const task of await list(call, { numbers: left.splice(0, limits.numbersPerList) }))
+  while (remaining.length > 0)
+    for (const task of await listSorted(call, {
+      numbers: remaining.splice(0, limits.numbersPerList),
+    }))
       tasks.set(task.number, task);
   return tasks;
 }
@@ -53,36 +61,39 @@ export async function tasksByNumber(
 export interface JobQuery {
   readonly ids?: readonly JobId[] | undefined;
   readonly names?: readonly string[] | undefined;
-  /** Those that have ended since then, too. */
+  /** Also include jobs that ended since this time. */
   readonly sinceMs?: number | undefined;
-  /** A row for each element, also for those that wait. */
-  readonly unfolds?: boolean;
+  /** Give each element its own row, even if it is pending. */
+  readonly expandsArrays?: boolean;
 }
 
-/** By number, then by index. */
-export async function findJobs(call: Call, query: JobQuery): Promise<Job[]> {
+/** Returns the jobs sorted by number, then by array index. */
+export async function findJobs(call: SlurmContext, query: JobQuery): Promise<Job[]> {
   const { ids, names, sinceMs } = query;
   const live = { states: taskStates.filter((state) => !isFinal(state)) };
   const tasks = ids
-    ? (await tasksByNumber(call, ids)).values()
-    : await list(call, {
+    ? (await findTasksByNumber(call, ids)).values()
+    : await listSorted(call, {
         ...(sinceMs === undefined ? live : { sinceMs }),
-        ...(names?.length === 1 && { name: taskNameOf(names[0]!) }),
+        ...(names?.length === 1 && { name: toTaskName(names[0]!) }),
       });
   const idsByNumber = Map.groupBy(ids ?? [], ({ number }) => number);
   const rows: Job[][] = [];
   for (const task of tasks) {
     const job = new Job(task);
     if (names?.includes(job.name) === false) continue;
-    const wanted = idsByNumber
+    const ranges = idsByNumber
       .get(task.number)
       ?.map(({ elements }) => elements && parseIndices(elements));
-    const isWanted = (index: number) =>
-      wanted?.some((some) => !some || some.positionOf(index) !== undefined) ?? true;
+    const isSelected = (index: number) =>
+      ranges?.some((some) => !some || some.positionOf(index) !== undefined) ?? true;
     if (task.array !== undefined) {
-      const elements = await list(call, { array: task.taskId, ...(sinceMs === undefined && live) });
-      rows.push(jobsOfArray(task, elements, isWanted, query.unfolds === true));
-    } else if (wanted?.includes(undefined) !== false) rows.push([job]);
+      const elements = await listSorted(call, {
+        array: task.taskId,
+        ...(sinceMs === undefined && live),
+      });
+      rows.push(expandArray(task, elements, isSelected, query.expandsArrays === true));
+    } else if (ranges?.includes(undefined) !== false) rows.push([job]);
   }
   return rows
     .flat()
@@ -92,41 +103,44 @@ export async function findJobs(call: Call, query: JobQuery): Promise<Job[]> {
     );
 }
 
-/** `made`: its elements that are tasks. The others are yet to be made, were cancelled before that, or are not asked for. */
-function jobsOfArray(
+/**
+ * `created` has the elements that exist as tasks. The others are not created yet, were cancelled
+ * before creation, or were filtered out.
+ */
+function expandArray(
   array: TaskView,
-  made: readonly TaskView[],
-  isWanted: (index: number) => boolean,
-  unfolds: boolean,
+  created: readonly TaskView[],
+  isSelected: (index: number) => boolean,
+  expandsArrays: boolean,
 ): Job[] {
   const { elements, passed, unfinishedIndices = '' } = array.array!;
   const indices = parseIndices(array.request.array?.indices ?? `1-${elements}`)!;
   const lost = parseIndices(unfinishedIndices.replace(',…', ''));
-  const byIndex = new Map(made.map((task) => [Number(task.taskId.split('_').at(-1)), task]));
-  const lastMade = [...byIndex.keys()].reduce((a, b) => Math.max(a, b), -1);
+  const byIndex = new Map(created.map((task) => [Number(task.taskId.split('_').at(-1)), task]));
+  const lastCreated = [...byIndex.keys()].reduce((a, b) => Math.max(a, b), -1);
   const wasCutShort = isFinal(array.state) && array.state !== 'TASK_FINISHED';
   const jobs: Job[] = [];
   const folded = { CANCELLED: new IndexSet(), PENDING: new IndexSet() };
   const fold = (index: number, state: keyof typeof folded) => {
-    if (unfolds) jobs.push(new Job(byIndex.get(index) ?? array, String(index), state));
+    if (expandsArrays) jobs.push(new Job(byIndex.get(index) ?? array, String(index), state));
     else folded[state].add(index);
   };
   for (let position = 0; position < elements; position++) {
     const index = indices.at(position);
-    if (!isWanted(index)) continue;
+    if (!isSelected(index)) continue;
     const task = byIndex.get(index);
-    if (task?.attempts === 0 && stateOf(task) === 'PENDING') fold(index, 'PENDING');
+    if (task?.attempts === 0 && toJobState(task) === 'PENDING') fold(index, 'PENDING');
     else if (task !== undefined) jobs.push(new Job(task, String(index)));
-    else if (lost?.positionOf(index) !== undefined || (wasCutShort && index > lastMade))
+    else if (lost?.positionOf(index) !== undefined || (wasCutShort && index > lastCreated))
       fold(index, 'CANCELLED');
-    else if (index > lastMade && position >= passed) fold(index, 'PENDING');
+    else if (index > lastCreated && position >= passed) fold(index, 'PENDING');
   }
   for (const state of ['CANCELLED', 'PENDING'] as const)
     if (folded[state].size > 0) jobs.push(new Job(array, folded[state].toString(), state));
   return jobs;
 }
 
-async function list(call: Call, filter: object): Promise<TaskView[]> {
+async function listSorted(call: SlurmContext, filter: object): Promise<TaskView[]> {
   const tasks = await listTasks(await call.connect(), { ...filter, limit: limits.listPage });
   return tasks.sort((a, b) => a.number - b.number);
 }

@@ -1,25 +1,29 @@
-/** Puts Slurm's commands on the PATH, beside `mesozoo`: all of them or none, so that nobody works with two clusters at once. */
+/** Links Slurm's commands into the PATH, next to `mesozoo`. Links all or none, so that a user never mixes two clusters. */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { isLeftOver, isThere, makeLink, targetOf } from '../up/links.ts';
-import { commandsDirectory } from './call.ts';
+import { isStaleLink, makeLink, pathExists, resolveLink } from '../core/symlinks.ts';
+import { commandsDirectory } from './command.ts';
 
-/** Into `directory`, unless one of `searched` has a command of such a name that is not ours. Gives one line that says which. */
+/**
+ * Creates the links in `directory`, unless a directory in `searched` already has another program of such a name.
+ * Returns a line that says how to call the commands.
+ */
 export function linkSlurmCommands(directory: string, searched: readonly string[]): string {
   const names = readdirSync(commandsDirectory);
   const isOurs = (path: string, name: string) =>
-    targetOf(path) === targetOf(join(commandsDirectory, name));
+    resolveLink(path) === resolveLink(join(commandsDirectory, name));
   const other = searched
     .flatMap((each) => names.map((name) => ({ name, path: join(each, name) })))
     .find(
       ({ name, path }) =>
-        isThere(path) && !isOurs(path, name) && !isLeftOver(path, `/cli/slurm/bin/${name}`),
+        pathExists(path) && !isOurs(path, name) && !isStaleLink(path, `/cli/slurm/bin/${name}`),
     );
-  if (other !== undefined) return `mesozoo slurm sbatch, and so on (${other.path} is another one)`;
+  if (other !== undefined)
+    return `mesozoo slurm sbatch, and so on (${other.path} belongs to another installation)`;
   const isLinked = (name: string) =>
     isOurs(join(directory, name), name) ||
     makeLink(join(commandsDirectory, name), join(directory, name), false);
   return names.every(isLinked)
-    ? `sbatch, srun, squeue and others of Slurm: links in ${directory}`
+    ? `sbatch, srun, squeue and other Slurm commands: linked in ${directory}`
     : 'mesozoo slurm sbatch, and so on';
 }

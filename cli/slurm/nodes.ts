@@ -1,8 +1,8 @@
-/** Agents as Slurm's nodes, and queues as its partitions: each of these has all nodes. */
-import type { AgentEntry } from '../../protocol/agents/agent-api.ts';
-import { allAgents } from '../core/agent-lookup.ts';
-import { allRoles } from '../core/role-lookup.ts';
-import { type Call, DEFAULT_PARTITION } from './call.ts';
+/** Presents agents as Slurm nodes and queues as partitions. Every partition contains all nodes. */
+import type { AgentEntry } from '../../protocol/cluster/agent-api.ts';
+import { listAgents } from '../core/agent-lookup.ts';
+import { listRoles } from '../core/role-lookup.ts';
+import { DEFAULT_PARTITION, type SlurmContext } from './command.ts';
 
 export const shortNodeStates = {
   idle: 'idle',
@@ -13,32 +13,32 @@ export const shortNodeStates = {
   down: 'down',
 };
 
-export type Node = ReturnType<typeof nodeOf>;
+export type Node = ReturnType<typeof toNode>;
 
-export async function allNodes(call: Call): Promise<Node[]> {
-  return (await allAgents(await call.connect()))
+export async function listNodes(call: SlurmContext): Promise<Node[]> {
+  return (await listAgents(await call.connect()))
     .filter(({ state }) => state !== 'gone')
-    .map(nodeOf);
+    .map(toNode);
 }
 
-export async function allPartitions(call: Call): Promise<string[]> {
-  const roles = await allRoles(await call.connect());
+export async function listPartitions(call: SlurmContext): Promise<string[]> {
+  const roles = await listRoles(await call.connect());
   return [...new Set([DEFAULT_PARTITION, ...roles.map(({ role }) => role)])].filter(
     (name) => name !== '*',
   );
 }
 
-export function sumOf(nodes: readonly Node[], amount: (node: Node) => number): number {
+export function sumNodes(nodes: readonly Node[], amount: (node: Node) => number): number {
   return nodes.reduce((sum, node) => sum + amount(node), 0);
 }
 
-function nodeOf(agent: AgentEntry) {
+function toNode(agent: AgentEntry) {
   const { agentId, hostname, total, available, attributes } = agent;
   return {
     agentId,
     hostname,
-    state: stateOf(agent),
-    takesJobs: agent.state === 'active',
+    state: toNodeState(agent),
+    acceptsJobs: agent.state === 'active',
     cpus: Math.floor(total?.cpus ?? 0),
     idleCpus: Math.floor(available?.cpus ?? 0),
     memMiB: total?.mem ?? 0,
@@ -52,7 +52,7 @@ function nodeOf(agent: AgentEntry) {
   };
 }
 
-function stateOf({ state, attempts, available }: AgentEntry): keyof typeof shortNodeStates {
+function toNodeState({ state, attempts, available }: AgentEntry): keyof typeof shortNodeStates {
   if (state === 'draining' || state === 'drained') return state;
   if (state !== 'active') return 'down';
   if (attempts === 0) return 'idle';

@@ -1,31 +1,37 @@
 /**
- * What makes a task a job of Slurm: lines of shell that set SLURM_*, and then become the script on the first node and the
- * server of steps on the others. They travel sealed, with the script, into a directory of the sandbox.
+ * The prologue that turns a task into a Slurm job: a shell script that sets SLURM_*, and then
+ * executes the batch script on the first node and the step server on the others. It is sent
+ * encrypted, with the batch script, to a directory in the sandbox.
  */
+
 import { hostname } from 'node:os';
+import { quoteShellWord } from '../../protocol/core/shell-quote.ts';
 import { parseIndices } from '../../protocol/tasks/arrays/index-ranges.ts';
 import type { SubmitInput } from '../../protocol/tasks/task-request.ts';
 import { entropy } from '../../runtime/basics/entropy.ts';
-import { type Allocation, spread, tasksPerNodeOf } from './allocation.ts';
-import { commandsDirectory, DEFAULT_PARTITION } from './call.ts';
+import { type Allocation, distributeTasks, getTasksPerNode } from './allocation.ts';
+import { commandsDirectory, DEFAULT_PARTITION } from './command.ts';
 import type { Options } from './getopt.ts';
-import { arrayIndices, count, countsText, mebibytes } from './values.ts';
+import { arrayIndices, count, formatCounts, mebibytes } from './values.ts';
 
-/** Names that directory. Snakemake removes what begins with SLURM_ before it calls srun. */
+/**
+ * Holds the path of that directory. It has no SLURM_ prefix, because Snakemake unsets such
+ * variables before it calls srun.
+ */
 export const JOB_DIRECTORY_VARIABLE = 'MESOZOO_SLURM_JOB';
-export const FACTS_FILE = 'job.json';
+export const JOB_INFO_FILE = 'job.json';
 
-/** What srun knows of the job that it is in. */
-export interface JobFacts {
+/** The job's parameters that srun needs inside the job. */
+export interface JobInfo {
   readonly name: string;
-  /** Where the job has named them. */
+  /** Set only if the job specified them. */
   readonly tasks?: number | undefined;
   readonly tasksPerNode?: number | undefined;
   readonly cpusPerTask: number;
   readonly cpusPerNode: number;
   readonly overcommits: boolean;
   readonly appends: boolean;
-  /** By which srun and the job's other nodes know each other. */
+  /** The shared secret with which srun and the job's other nodes authenticate each other. */
   readonly secret: string;
 }
 
@@ -35,22 +41,22 @@ export interface JobStart {
   readonly allocation: Allocation;
   readonly cluster: string;
   readonly submitDirectory: string;
-  /** With a script its arguments; else a program and its arguments. */
+  /** The script's arguments or, without a script, a program and its arguments. */
   readonly words: readonly string[];
   readonly script?: Uint8Array | undefined;
   readonly variables?: Readonly<Record<string, string>> | undefined;
-  /** Some variable has a name that /bin/sh would drop, as exported functions have. */
+  /** True if a variable has a name that /bin/sh would drop, such as an exported bash function. */
   readonly needsBash: boolean;
 }
 
-export function startOf(job: JobStart): Pick<SubmitInput, 'argv' | 'files'> {
+export function buildLaunchFields(job: JobStart): Pick<SubmitInput, 'argv' | 'files'> {
   const { script, words, name } = job;
   const shell = job.needsBash ? ['/bin/bash', '-p'] : ['/bin/sh'];
   return {
     argv: [...shell, '-c', '. "$MESOZOO_SANDBOX/slurm/prologue"', name, ...words],
     files: [
-      { path: 'slurm/prologue', data: prologueOf(job) },
-      { path: `slurm/${FACTS_FILE}`, data: JSON.stringify(factsOf(job)) },
+      { path: 'slurm/prologue', data: buildPrologue(job) },
+      { path: `slurm/${JOB_INFO_FILE}`, data: JSON.stringify(buildJobInfo(job)) },
       ...(script === undefined
         ? []
         : [
@@ -64,12 +70,12 @@ export function startOf(job: JobStart): Pick<SubmitInput, 'argv' | 'files'> {
   };
 }
 
-function prologueOf(job: JobStart): string {
+function buildPrologue(job: JobStart): string {
   const { options, script } = job;
-  const known = Object.entries(variablesOf(job)).flatMap(([name, value]) =>
-    value === undefined ? [] : [`export ${name}=${quoted(String(value))}`],
+  const known = Object.entries(buildVariables(job)).flatMap(([name, value]) =>
+    value === undefined ? [] : [`export ${name}=${quoteShellWord(String(value))}`],
   );
-  const input = quoted(options.get('input') ?? '')
+  const input = quoteShellWord(options.get('input') ?? '')
     .replaceAll('%j', `'"$SLURM_JOB_ID"'`)
     .replaceAll('%A', `'"$MESOZOO_TASK_NUMBER"'`)
     .replaceAll('%a', `'"$MESOZOO_INDEX"'`);
@@ -84,7 +90,7 @@ export SLURM_JOB_NODELIST="\${MESOZOO_HOSTS:-$HOSTNAME}" SLURMD_NODENAME="$HOSTN
 export SLURM_JOBID="$SLURM_JOB_ID" SLURM_NODELIST="$SLURM_JOB_NODELIST" SLURM_JOB_USER="\${USER:-$(id -un)}"
 [ -z "$MESOZOO_INDEX" ] || export SLURM_ARRAY_JOB_ID="$MESOZOO_TASK_NUMBER" SLURM_ARRAY_TASK_ID="$MESOZOO_INDEX"
 [ -z "$MESOZOO_RESTARTS" ] || export SLURM_RESTART_COUNT="$MESOZOO_RESTARTS"
-mesozoo_commands=${quoted(commandsDirectory)}
+mesozoo_commands=${quoteShellWord(commandsDirectory)}
 [ -d "$mesozoo_commands" ] || mesozoo_commands=$(mesozoo slurm path 2>/dev/null)
 PATH="\${mesozoo_commands:+$mesozoo_commands:}$PATH"
 [ "\${MESOZOO_RANK:-0}" = 0 ] || exec srun --serve-steps
@@ -92,17 +98,20 @@ exec ${command}
 `;
 }
 
-/** Those that are known before it runs. As in Slurm, some are there only where their option was given. */
-function variablesOf(job: JobStart): Record<string, string | number | undefined> {
+/**
+ * The variables that are known at submission. As in Slurm, some are set only if their option was
+ * given.
+ */
+function buildVariables(job: JobStart): Record<string, string | number | undefined> {
   const { options, allocation } = job;
   const { nodes, tasks, resources } = allocation;
-  const tasksPerNode = tasksPerNodeOf(options);
+  const tasksPerNode = getTasksPerNode(options);
   const namedTasks = options.has('ntasks') || tasksPerNode !== undefined ? tasks : undefined;
   const array = options.read('array', arrayIndices);
   const indices = array && parseIndices(array.indices);
   return {
     SLURM_JOB_NAME: job.name,
-    SLURM_JOB_PARTITION: partitionOf(options),
+    SLURM_JOB_PARTITION: getPartition(options),
     SLURM_JOB_ACCOUNT: options.get('account'),
     SLURM_CLUSTER_NAME: job.cluster,
     SLURM_SUBMIT_DIR: job.submitDirectory,
@@ -116,10 +125,10 @@ function variablesOf(job: JobStart): Record<string, string | number | undefined>
     SLURM_NODEID: 0,
     SLURM_GTIDS: 0,
     SLURM_NTASKS_PER_NODE: tasksPerNode,
-    SLURM_TASKS_PER_NODE: countsText(spread(tasks, nodes)),
+    SLURM_TASKS_PER_NODE: formatCounts(distributeTasks(tasks, nodes)),
     SLURM_CPUS_PER_TASK: options.get('cpus-per-task'),
     SLURM_CPUS_ON_NODE: resources.cpus,
-    SLURM_JOB_CPUS_PER_NODE: countsText(spread(resources.cpus * nodes, nodes)),
+    SLURM_JOB_CPUS_PER_NODE: formatCounts(distributeTasks(resources.cpus * nodes, nodes)),
     SLURM_MEM_PER_NODE: options.has('mem') ? resources.mem : undefined,
     SLURM_MEM_PER_CPU: options.read('mem-per-cpu', mebibytes),
     SLURM_GPUS: options.get('gpus'),
@@ -134,24 +143,20 @@ function variablesOf(job: JobStart): Record<string, string | number | undefined>
   };
 }
 
-/** Of several the first. */
-export function partitionOf(options: Options): string {
+/** If several partitions are listed, the first is used. */
+export function getPartition(options: Options): string {
   return options.get('partition')?.split(',')[0] || DEFAULT_PARTITION;
 }
 
-function factsOf({ name, options, allocation }: JobStart): JobFacts {
+function buildJobInfo({ name, options, allocation }: JobStart): JobInfo {
   return {
     name,
     tasks: options.read('ntasks', count),
-    tasksPerNode: tasksPerNodeOf(options),
+    tasksPerNode: getTasksPerNode(options),
     cpusPerTask: options.read('cpus-per-task', count) ?? 1,
     cpusPerNode: allocation.resources.cpus,
     overcommits: options.has('overcommit'),
     appends: options.get('open-mode') === 'append',
     secret: Buffer.from(entropy(16)).toString('hex'),
   };
-}
-
-function quoted(text: string): string {
-  return `'${text.replaceAll("'", `'\\''`)}'`;
 }

@@ -1,5 +1,5 @@
-# What each file in bin/ goes on with; its name is the command. They are no links, since npm packs none. As ../mesozoo,
-# without a second shell.
+# Sourced by each file in bin/, whose name is the Slurm command. Those files are not symbolic links, because npm does
+# not pack links. Does the same as ../mesozoo, without starting a second shell.
 mesozoo_cli=${mesozoo_cli%/*/*/*}
 mesozoo_node=$mesozoo_cli/../node_modules/node/bin/node
 [ -x "$mesozoo_node" ] || exec "$mesozoo_cli/mesozoo" slurm "${0##*/}" "$@"

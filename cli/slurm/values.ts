@@ -1,10 +1,10 @@
-/** Sizes, times, signals and lists of hosts, as Slurm reads and writes them. */
+/** Parses and formats sizes, times, signals and host lists in Slurm's syntax. */
 import { constants } from 'node:os';
 import { InvalidArgumentError } from 'commander';
 import { limits } from '../../protocol/core/limits.ts';
 import { parseIndices } from '../../protocol/tasks/arrays/index-ranges.ts';
 import { type TaskSignal, taskSignals } from '../../protocol/tasks/spec/signals.ts';
-import { localTime, momentValue } from '../format/times.ts';
+import { createTimeParser, formatLocalTime } from '../format/times.ts';
 import type { Reader } from './getopt.ts';
 
 const HOSTS_MAX = 65_536;
@@ -19,12 +19,12 @@ export const integer: Reader<number> = {
   read: (text) => (/^[+-]?\d{1,9}$/.test(text) ? Number(text) : undefined),
 };
 
-export const countRange: Reader<{ least: number; most: number }> = {
+export const countRange: Reader<{ min: number; max: number }> = {
   expected: '2, or 2-4',
   read(text) {
     const [, first = '', last = first] = /^(\d+)(?:-(\d+))?$/.exec(text) ?? [];
-    const [least, most] = [count.read(first), count.read(last)];
-    return least && most && least <= most ? { least, most } : undefined;
+    const [min, max] = [count.read(first), count.read(last)];
+    return min && max && min <= max ? { min, max } : undefined;
   },
 };
 
@@ -39,7 +39,7 @@ export const mebibytes: Reader<number> = {
   },
 };
 
-/** 0 is no limit. */
+/** 0 means no limit. */
 export const limitSeconds: Reader<number> = {
   expected: 'minutes, MM:SS, HH:MM:SS or DAYS-HH[:MM[:SS]]',
   read(text) {
@@ -53,11 +53,11 @@ export const limitSeconds: Reader<number> = {
   },
 };
 
-export const momentMs = (towards: 'future' | 'past'): Reader<number> => ({
+export const createTimeReader = (towards: 'future' | 'past'): Reader<number> => ({
   expected: '16:00, 2027-01-31, 2027-01-31T16:00, now+1hour or now-2days',
   read(text) {
     try {
-      return momentValue(towards)(text);
+      return createTimeParser(towards)(text);
     } catch (error) {
       if (error instanceof InvalidArgumentError) return undefined;
       throw error;
@@ -86,19 +86,19 @@ export const arrayIndices: Reader<{ indices: string; atOnce?: number }> = {
 export const hostList: Reader<string[]> = {
   expected: 'hosts such as a,b or node[01-04,7]',
   read(text) {
-    const left: string[] = (text.match(/(?:\[[^\]]*\]|[^,\s])+/g) ?? []).reverse();
+    const pending: string[] = (text.match(/(?:\[[^\]]*\]|[^,\s])+/g) ?? []).reverse();
     const hosts: string[] = [];
-    for (let host = left.pop(); host !== undefined; host = left.pop()) {
+    for (let host = pending.pop(); host !== undefined; host = pending.pop()) {
       const [, before, ranges, after] = /^([^[]*)\[([^\]]*)\](.*)$/.exec(host) ?? [];
       if (ranges === undefined && /[[\]]/.test(host)) return undefined;
       if (ranges === undefined) hosts.push(host);
       for (const range of ranges?.split(',').reverse() ?? []) {
         const indices = parseIndices(range);
-        if (indices === undefined || indices.count + left.length + hosts.length > HOSTS_MAX)
+        if (indices === undefined || indices.count + pending.length + hosts.length > HOSTS_MAX)
           return undefined;
         const width = range.split('-')[0]!.length;
         for (const index of [...indices].reverse())
-          left.push(`${before}${String(index).padStart(width, '0')}${after}`);
+          pending.push(`${before}${String(index).padStart(width, '0')}${after}`);
       }
     }
     return hosts;
@@ -106,26 +106,26 @@ export const hostList: Reader<string[]> = {
 };
 
 /** `01:02:03`, `2-01:02:03` */
-export function durationText(seconds: number): string {
+export function formatSlurmDuration(seconds: number): string {
   const days = Math.floor(seconds / 86_400);
   return `${days > 0 ? `${days}-` : ''}${new Date(seconds * 1000).toISOString().slice(11, 19)}`;
 }
 
-/** As squeue has it: `0:05`, `1:02:03`. */
-export function shortDurationText(seconds: number): string {
-  return durationText(seconds).replace(/^(00:)?0?/, '');
+/** The short form of squeue: `0:05`, `1:02:03`. */
+export function formatShortDuration(seconds: number): string {
+  return formatSlurmDuration(seconds).replace(/^(00:)?0?/, '');
 }
 
-export function momentText(atMs: number | undefined, otherwise = 'Unknown'): string {
-  return atMs === undefined ? otherwise : localTime(atMs).replace(' ', 'T');
+export function formatSlurmTime(atMs: number | undefined, fallback = 'Unknown'): string {
+  return atMs === undefined ? fallback : formatLocalTime(atMs).replace(' ', 'T');
 }
 
-export function memoryText(memMiB: number): string {
+export function formatSlurmMemory(memMiB: number): string {
   return memMiB > 0 && memMiB % 1024 === 0 ? `${memMiB / 1024}G` : `${memMiB}M`;
 }
 
 /** `2(x3),1` */
-export function countsText(counts: readonly number[]): string {
+export function formatCounts(counts: readonly number[]): string {
   return counts
     .join()
     .replace(/\b(\d+)(?:,\1\b)+/g, (run, each) => `${each}(x${run.split(',').length})`);

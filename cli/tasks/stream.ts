@@ -1,15 +1,16 @@
 /**
- * Follows one task: its states as they are decided, and what it writes, each byte once and in order.
+ * Follows one task: its state changes, and its output with each byte delivered once and in order.
  *
- * Chunks that are published while the lease is held are the fast way; whatever they leave out (before the lease, or
- * lost on the way) is read with `task.output`. Events may be lost too, so the task is asked for now and then.
+ * The fast path is the chunks that the agent publishes while this client holds a follow lease. Gaps
+ * (output from before the lease, or lost chunks) are filled with `task.output` requests. Events can
+ * be lost too, so the task is also polled.
  */
 
-import { readEvent } from '../../actors/client/request-client.ts';
+import { decodeEvent } from '../../actors/client/request-client.ts';
 import type { Timer } from '../../actors/ports/actor.ts';
 import { LOCAL_USER } from '../../protocol/auth/owners.ts';
 import { type ErrorCode, MesozooError } from '../../protocol/core/errors.ts';
-import { outputTopic, subjectsOf } from '../../protocol/nats/subjects.ts';
+import { createSubjects, outputTopic } from '../../protocol/nats/subjects.ts';
 import type {
   OutputChunk,
   TaskEvent,
@@ -19,48 +20,52 @@ import type {
 } from '../../protocol/tasks/task-api.ts';
 import { isFinal } from '../../protocol/tasks/task-states.ts';
 import type { Connection } from '../../runtime/nats/client-connection.ts';
+import { decodeReplyData } from '../format/reply-bytes.ts';
 
 export type Stream = 'stdout' | 'stderr';
 
 export interface TaskStreamHandlers {
-  /** Each change of state; the first is the state as it was found. */
+  /** Called for the initial state and for each change. */
   changed?(task: TaskView): void;
   output?(stream: Stream, bytes: Uint8Array): void;
-  /** So many bytes are left out here: the agent does not keep them any more. */
+  /** Called for a gap: the agent has already discarded this many bytes. */
   dropped?(stream: Stream, bytes: number): void;
-  /** It has run, and at the last look its output was not to be had. */
+  /** Called if the task has run but its output could not be read on the last try. */
   missed?(error: MesozooError): void;
 }
 
 export interface TaskStreamOptions {
-  /** None: only the states are followed. */
+  /** If empty, only the state is followed. */
   readonly streams: readonly Stream[];
-  /** Ends when the task has ended and all was told; otherwise when what is there by now was told. */
+  /** Follow until the task ends. If false, stop after the output that exists now. */
   readonly untilEnd: boolean;
-  /** Of a gang: whose output (0). */
+  /** The rank of a gang whose output is followed (default 0). */
   readonly rank?: number | undefined;
-  /** Which try, from 1, instead of the last; not with `untilEnd`. */
+  /** Which attempt to read, counted from 1 (default: the last). Not allowed with `untilEnd`. */
   readonly attempt?: number | undefined;
-  /** What the present attempt has written before is left out. */
+  /** Skip the output that the current attempt has already written. */
   readonly fromNow?: boolean;
-  /** The output is the result: of a task that has finished it is waited for, should its agent or the leader be away. */
-  readonly insists?: boolean;
-  /** Ends the following, whose promise is then never settled. */
+  /**
+   * The output is the caller's result: after the task finishes, wait for an unavailable agent or
+   * master instead of giving up.
+   */
+  readonly waitsForOutput?: boolean;
+  /** Stops following. The returned promise then never settles. */
   readonly signal?: AbortSignal;
 }
 
-const LOOK_MS = 1_000;
-/** A new master leads within seconds; a cluster that is being started again takes longer. */
-const PATIENCE_MS = 60_000;
-/** An agent that is started again is back by then. */
-const INSIST_MS = 30_000;
+const POLL_INTERVAL_MS = 1_000;
+/** Long enough for a cluster restart. A master failover takes only seconds. */
+const STATE_TIMEOUT_MS = 60_000;
+/** Long enough for an agent to restart. */
+const OUTPUT_TIMEOUT_MS = 30_000;
 
-/** For `dropped`. */
-export function droppedText(taskId: string, stream: Stream, bytes: number): string {
-  return `mesozoo: ${bytes} bytes of the ${stream} of ${taskId} were dropped: agents keep only the end of much output; -o FILE keeps all`;
+/** The message for the `dropped` handler. */
+export function formatDroppedOutput(taskNumber: string, stream: Stream, bytes: number): string {
+  return `mesozoo: ${bytes} bytes of the ${stream} of task ${taskNumber} were dropped: agents keep only the end of large output; submit with -o FILE to keep all of it`;
 }
 
-/** Resolves with the task as it was last seen. Rejects with MesozooError, for example NO_TASK. */
+/** Resolves with the task as last seen. Rejects with MesozooError, for example NO_TASK. */
 export async function followTask(
   connection: Connection,
   taskId: string,
@@ -76,8 +81,11 @@ export async function followTask(
   }
 }
 
-/** What a task that is known to have run and ended has written: one request a stream, where that is little. */
-export function readEnded(
+/**
+ * Reads the output of a task that is known to have run and ended. Small output takes one request
+ * per stream.
+ */
+export function readEndedOutput(
   connection: Connection,
   taskId: string,
   streams: readonly Stream[],
@@ -95,14 +103,14 @@ class TaskStream {
   private readonly subscriptions: { unsubscribe(): void }[] = [];
   private readonly offsets: Record<Stream, number> = { stdout: 0, stderr: 0 };
   private attemptId: string | undefined;
-  /** Streams of which the past is left out still. */
+  /** Streams whose existing output has yet to be skipped (`fromNow`). */
   private readonly skipped = new Set<Stream>();
-  private toldState = '';
+  private reportedState = '';
   private leaseUntilMs = Number.NEGATIVE_INFINITY;
-  /** Ends the sleep: something was heard, or a stream has a gap. */
+  /** Ends the current sleep early, after an event or a gap in a stream. */
   private wake: (() => void) | undefined;
-  private awaySinceMs: number | undefined;
-  private awake = false;
+  private unavailableSinceMs: number | undefined;
+  private isWakePending = false;
   private timer: Timer | undefined;
 
   constructor(
@@ -120,12 +128,12 @@ class TaskStream {
     if (!options.untilEnd) return;
     const { transport } = connection.ports;
     const { subjects } = connection;
-    this.subscriptions.push(watchTaskEvents(connection, taskId, () => this.rouse()));
+    this.subscriptions.push(watchTaskEvents(connection, taskId, () => this.wakeUp()));
     for (const stream of options.streams)
       this.subscriptions.push(
         transport.subscribe(
           subjects.taskLogs(outputTopic(taskId, this.rank) as never, stream),
-          ({ payload }) => this.receiveChunk(stream, readEvent<OutputChunk>(payload)),
+          ({ payload }) => this.receiveChunk(stream, decodeEvent<OutputChunk>(payload)),
         ),
       );
   }
@@ -136,33 +144,36 @@ class TaskStream {
   }
 
   async readAll(): Promise<void> {
-    for (const stream of this.options.streams) await this.readOn(stream, true);
+    for (const stream of this.options.streams) await this.readNewOutput(stream, true);
   }
 
   async run(): Promise<TaskView> {
     for (;;) {
-      this.awake = false;
+      this.isWakePending = false;
       const task = await this.ask('get', { taskId: this.taskId });
-      this.noteAttempt(task);
+      this.trackAttempt(task);
       if (task.attempt === undefined) this.skipped.clear();
       const ended = isFinal(task.state);
-      // Before anybody hears that it runs and types something: the answer to that is not of the past.
-      for (const stream of [...this.skipped]) await this.readOn(stream, false);
-      if (!ended) this.tellState(task);
+      // Skip before reporting the state: otherwise the response to newly typed input could be
+      // skipped too.
+      for (const stream of [...this.skipped]) await this.readNewOutput(stream, false);
+      if (!ended) this.reportState(task);
       if (this.options.untilEnd && !ended) await this.holdLease();
-      const isOwed =
+      const isExpected =
         this.options.attempt !== undefined ||
         (task.attempt?.startedAtMs !== undefined && (ended || !this.options.untilEnd));
-      const insists = isOwed && this.options.insists === true && task.state === 'TASK_FINISHED';
-      if (task.attempt !== undefined || isOwed)
-        for (const stream of this.options.streams) await this.readOn(stream, isOwed, insists);
-      if (ended) this.tellState(task); // after what it wrote
+      const waitsForOutput =
+        isExpected && this.options.waitsForOutput === true && task.state === 'TASK_FINISHED';
+      if (task.attempt !== undefined || isExpected)
+        for (const stream of this.options.streams)
+          await this.readNewOutput(stream, isExpected, waitsForOutput);
+      if (ended) this.reportState(task); // the final state follows the output
       if (ended || !this.options.untilEnd) return task;
       await this.sleep();
     }
   }
 
-  private noteAttempt(task: TaskView): void {
+  private trackAttempt(task: TaskView): void {
     const attemptId = (task.attempt?.parts?.[this.rank] ?? task.attempt)?.attemptId;
     if (attemptId === undefined || attemptId === this.attemptId) return;
     this.attemptId = attemptId;
@@ -170,10 +181,10 @@ class TaskStream {
     this.offsets.stderr = 0;
   }
 
-  private tellState(task: TaskView): void {
+  private reportState(task: TaskView): void {
     const state = `${task.state} ${task.attempts}`;
-    if (state === this.toldState) return;
-    this.toldState = state;
+    if (state === this.reportedState) return;
+    this.reportedState = state;
     this.handlers.changed?.(task);
   }
 
@@ -191,19 +202,26 @@ class TaskStream {
   private receiveChunk(stream: Stream, chunk: OutputChunk): void {
     const offset = this.offsets[stream];
     if (chunk.attemptId !== this.attemptId || chunk.offset > offset) {
-      this.rouse();
+      this.wakeUp();
       return;
     }
-    const fresh = bytesOf(chunk).subarray(offset - chunk.offset);
+    const fresh = decodeReplyData(chunk).subarray(offset - chunk.offset);
     if (fresh.length > 0) {
       this.offsets[stream] += fresh.length;
       this.handlers.output?.(stream, fresh);
     }
-    if (chunk.end === true) this.rouse();
+    if (chunk.end === true) this.wakeUp();
   }
 
-  /** Reads what has been written since. Chunks may come meanwhile: what both bring is told once. */
-  private async readOn(stream: Stream, isOwed: boolean, insists = false): Promise<void> {
+  /**
+   * Reads from the current offset to the end. Chunks may arrive concurrently; overlapping bytes are
+   * delivered once.
+   */
+  private async readNewOutput(
+    stream: Stream,
+    isExpected: boolean,
+    waitsForOutput = false,
+  ): Promise<void> {
     const { clock } = this.connection.ports;
     for (;;) {
       const attemptId = this.attemptId;
@@ -222,22 +240,22 @@ class TaskStream {
         }
       } catch (error) {
         if (!hasNoOutput(error)) throw error;
-        if (insists) this.awaySinceMs ??= clock.monotonicMs();
-        if (insists && clock.monotonicMs() - this.awaySinceMs! < INSIST_MS) {
-          this.awake = false;
+        if (waitsForOutput) this.unavailableSinceMs ??= clock.monotonicMs();
+        if (waitsForOutput && clock.monotonicMs() - this.unavailableSinceMs! < OUTPUT_TIMEOUT_MS) {
+          this.isWakePending = false;
           await this.sleep();
           continue;
         }
-        if (isOwed) this.handlers.missed?.(error);
+        if (isExpected) this.handlers.missed?.(error);
         return;
       }
       if (attemptId !== this.attemptId) return;
-      this.awaySinceMs = undefined;
+      this.unavailableSinceMs = undefined;
       if (reply.offset > this.offsets[stream]) {
         this.handlers.dropped?.(stream, reply.offset - this.offsets[stream]);
         this.offsets[stream] = reply.offset;
       }
-      const read = bytesOf(reply);
+      const read = decodeReplyData(reply);
       const bytes = read.subarray(this.offsets[stream] - reply.offset);
       if (bytes.length > 0) {
         this.offsets[stream] += bytes.length;
@@ -247,15 +265,15 @@ class TaskStream {
     }
   }
 
-  private rouse(): void {
-    this.awake = true;
+  private wakeUp(): void {
+    this.isWakePending = true;
     this.wake?.();
   }
 
   private sleep(): Promise<void> {
-    if (this.awake) return Promise.resolve();
+    if (this.isWakePending) return Promise.resolve();
     return new Promise((resolve) => {
-      this.timer = this.connection.ports.clock.after(LOOK_MS, () => done());
+      this.timer = this.connection.ports.clock.after(POLL_INTERVAL_MS, () => done());
       const done = () => {
         this.timer?.cancel();
         this.wake = undefined;
@@ -271,13 +289,16 @@ class TaskStream {
   ): Promise<TaskReplies[Name]> {
     return this.connection.ask(this.connection.subjects.task(name), request, {
       repeatable: true,
-      // What is written can be read later; without the task's state there is nothing to go on with.
-      patienceMs: name === 'get' ? PATIENCE_MS : 0,
+      // Output can be read later, but following cannot continue without the task's state.
+      patienceMs: name === 'get' ? STATE_TIMEOUT_MS : 0,
     });
   }
 }
 
-/** Not now, or never: the task has not begun, or its agent does not answer. */
+/**
+ * Whether the error only means that no output is available: the task has not started, or its agent
+ * is unreachable.
+ */
 function hasNoOutput(error: unknown): error is MesozooError {
   return error instanceof MesozooError && noOutput.has(error.code);
 }
@@ -291,29 +312,23 @@ const noOutput: ReadonlySet<ErrorCode> = new Set([
   'CONNECTION_LOST',
 ]);
 
-export function bytesOf(reply: {
-  readonly data?: string | Uint8Array;
-  readonly dataBase64?: string;
-}): Uint8Array {
-  if (reply.data instanceof Uint8Array) return reply.data;
-  if (reply.dataBase64 !== undefined) return Buffer.from(reply.dataBase64, 'base64');
-  return Buffer.from(reply.data ?? '');
-}
-
-/** Told of every change of state of every task, or of one: of one's own, and with `hearsAll`, which is for operators, of everybody's. */
+/**
+ * Subscribes to the state changes of one task or of all tasks. Covers only the caller's own tasks,
+ * unless the last argument selects all users (operators only).
+ */
 export function watchTaskEvents(
   connection: Connection,
   taskId: string | undefined,
   handler: (event: TaskEvent) => void,
-  hearsAll = connection.owner === LOCAL_USER,
+  includesAllUsers = connection.owner === LOCAL_USER,
 ): { unsubscribe(): void } {
   const { cluster, owner, ports } = connection;
-  const listen = (whose: string) =>
+  const listen = (user: string) =>
     ports.transport.subscribe(
-      subjectsOf(cluster, whose).taskEvents((taskId ?? '*') as never),
-      ({ payload }) => handler(readEvent<TaskEvent>(payload)),
+      createSubjects(cluster, user).taskEvents((taskId ?? '*') as never),
+      ({ payload }) => handler(decodeEvent<TaskEvent>(payload)),
     );
-  const all = (hearsAll ? [LOCAL_USER, '*'] : [owner]).map(listen);
+  const all = (includesAllUsers ? [LOCAL_USER, '*'] : [owner]).map(listen);
   return {
     unsubscribe() {
       for (const each of all) each.unsubscribe();

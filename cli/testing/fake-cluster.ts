@@ -1,20 +1,23 @@
-/** For tests of the commands: answers by subject, events by hand, and what was written to the terminal. */
+/**
+ * A fake cluster for command tests: scripted replies by subject, manually published events, and
+ * captured output.
+ */
 
-import { subscriptionOf } from '../../actors/testing/subscription.ts';
+import { createSubscription } from '../../actors/testing/subscription.ts';
 import { encode } from '../../protocol/core/codec.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
-import { subjectsOf } from '../../protocol/nats/subjects.ts';
+import { createSubjects } from '../../protocol/nats/subjects.ts';
 import type { TaskView } from '../../protocol/tasks/task-api.ts';
 import type { TaskState } from '../../protocol/tasks/task-states.ts';
 import { systemClock } from '../../runtime/basics/clock.ts';
 import { systemRandom } from '../../runtime/basics/random.ts';
 import { type Connection, NoConnection } from '../../runtime/nats/client-connection.ts';
-import type { InputSource, Interrupt, Surroundings, Terminal } from '../core/context.ts';
+import type { InputSource, Interrupt, Platform, Terminal } from '../core/context.ts';
 import { runCommandLine } from '../program.ts';
 
 type Respond = (request: Record<string, unknown>) => unknown;
 
-export interface Ran {
+export interface CommandResult {
   readonly exitCode: number;
   readonly stdout: string;
   readonly stderr: string;
@@ -23,11 +26,14 @@ export interface Ran {
 export class FakeCluster {
   /** Whether standard output is a terminal. */
   terminal = false;
-  /** Where there are keys and a size too. */
+  /** Set this to simulate an interactive terminal. */
   screen: FakeTerminal | undefined;
-  /** By the subject without the cluster's name: `task.list`. A thrown error is the answer. */
-  readonly answers: Record<string, Respond> = {};
-  readonly asked: { readonly subject: string; readonly request: Record<string, unknown> }[] = [];
+  /**
+   * Reply functions by subject, without the cluster prefix: `task.list`. A thrown error becomes the
+   * reply.
+   */
+  readonly replies: Record<string, Respond> = {};
+  readonly requests: { readonly subject: string; readonly request: Record<string, unknown> }[] = [];
   reachable = true;
   stdin = '';
   env: Record<string, string> = {};
@@ -35,14 +41,14 @@ export class FakeCluster {
   readonly addresses: string[] = [];
   private readonly listeners = new Map<string, Set<(payload: Uint8Array) => void>>();
   private readonly interrupts = new Set<(signal: Interrupt) => void>();
-  readonly readersGone = new Set<() => void>();
+  readonly outputClosedHandlers = new Set<() => void>();
 
-  async run(...args: string[]): Promise<Ran> {
+  async run(...args: string[]): Promise<CommandResult> {
     let stdout = '';
     let stderr = '';
     const text = (piece: string | Uint8Array) =>
       typeof piece === 'string' ? piece : Buffer.from(piece).toString('utf8');
-    const surroundings: Surroundings = {
+    const platform: Platform = {
       stdout: {
         write: (piece, taken) => {
           stdout += text(piece);
@@ -65,29 +71,29 @@ export class FakeCluster {
         this.interrupts.add(handler);
         return { stop: () => this.interrupts.delete(handler) };
       },
-      onReaderGone: (handler) => {
-        this.readersGone.add(handler);
-        return { stop: () => this.readersGone.delete(handler) };
+      onOutputClosed: (handler) => {
+        this.outputClosedHandlers.add(handler);
+        return { stop: () => this.outputClosedHandlers.delete(handler) };
       },
     };
-    const exitCode = await runCommandLine(args, surroundings);
+    const exitCode = await runCommandLine(args, platform);
     return { exitCode, stdout, stderr };
   }
 
   publish(subject: string, event: object): void {
     const payload = encode(event, subject.startsWith('inspect.') ? 'json' : 'msgpack');
     for (const [pattern, handlers] of this.listeners) {
-      const wanted = new RegExp(
+      const matcher = new RegExp(
         `^mz\\.${pattern.replaceAll('.', '\\.').replaceAll('*', '[^.]+').replace(/>$/, '.+')}$`,
       );
-      if (wanted.test(`mz.${subject}`)) for (const handler of handlers) handler(payload);
+      if (matcher.test(`mz.${subject}`)) for (const handler of handlers) handler(payload);
     }
   }
 
-  /** Whether a command has subscribed to subjects that begin so. */
-  isHeard(beginning: string): boolean {
+  /** Whether a command has subscribed to a subject with this prefix. */
+  isSubscribed(prefix: string): boolean {
     return [...this.listeners].some(
-      ([pattern, handlers]) => pattern.startsWith(beginning) && handlers.size > 0,
+      ([pattern, handlers]) => pattern.startsWith(prefix) && handlers.size > 0,
     );
   }
 
@@ -101,7 +107,7 @@ export class FakeCluster {
     return {
       cluster,
       owner: 'local',
-      subjects: subjectsOf(cluster),
+      subjects: createSubjects(cluster),
       ports: {
         clock: systemClock,
         random: systemRandom,
@@ -110,7 +116,7 @@ export class FakeCluster {
           inbox: '_INBOX.test',
           maxPayloadBytes: 1024 * 1024,
           publish: nothing,
-          serve: () => subscriptionOf(nothing),
+          serve: () => createSubscription(nothing),
           isConnected: () => true,
           onConnection: nothing,
           subscribe: (subject, handler) => {
@@ -118,16 +124,16 @@ export class FakeCluster {
             const deliver = (payload: Uint8Array) => handler({ subject, payload });
             const handlers = this.listeners.get(pattern) ?? new Set();
             this.listeners.set(pattern, handlers.add(deliver));
-            return subscriptionOf(() => handlers.delete(deliver));
+            return createSubscription(() => handlers.delete(deliver));
           },
         },
       },
       ask: async (subject, request) => {
         const name = subject.slice(cluster.length + 1);
-        this.asked.push({ subject: name, request: request as Record<string, unknown> });
-        const respond = this.answers[name];
+        this.requests.push({ subject: name, request: request as Record<string, unknown> });
+        const respond = this.replies[name];
         if (respond === undefined)
-          throw new MesozooError('UNAVAILABLE', `nobody listens on ${subject}`);
+          throw new MesozooError('UNAVAILABLE', `no responders on ${subject}`);
         return (await respond(request as Record<string, unknown>)) as never;
       },
       close: async () => undefined,
@@ -143,15 +149,17 @@ export class FakeTerminal implements Terminal {
   private readonly resizes = new Set<() => void>();
   private readonly exits = new Set<() => void>();
 
-  /** Whether somebody listens, and would leave the terminal in another state. */
-  get isTaken(): boolean {
+  /**
+   * Whether any handler is still registered, which means that the terminal has not been restored.
+   */
+  get isInUse(): boolean {
     return this.keys.size + this.resizes.size + this.exits.size > 0;
   }
 
   size = () => ({ columns: this.columns, rows: this.rows });
-  onResize = (handler: () => void) => listenIn(this.resizes, handler);
-  onKey = (handler: (key: string) => void) => listenIn(this.keys, handler);
-  onExit = (handler: () => void) => listenIn(this.exits, handler);
+  onResize = (handler: () => void) => addHandler(this.resizes, handler);
+  onKey = (handler: (key: string) => void) => addHandler(this.keys, handler);
+  onExit = (handler: () => void) => addHandler(this.exits, handler);
   input = (): InputSource => {
     let keys: { stop(): void } | undefined;
     const nothing = () => undefined;
@@ -178,7 +186,7 @@ export class FakeTerminal implements Terminal {
     for (const handler of [...this.exits]) handler();
   }
 
-  /** The lines that stand on the screen. */
+  /** Returns the lines that are currently on the screen. */
   shown(): string[] {
     const lines: string[] = [];
     const all = this.written.join('');
@@ -186,23 +194,23 @@ export class FakeTerminal implements Terminal {
     const pieces = all.slice(Math.max(0, from)).split('\u001b[').slice(1);
     let row = 0;
     for (const piece of pieces) {
-      const place = /^(\d+);1H$/.exec(piece);
-      if (place !== null) row = Number(place[1]) - 1;
+      const position = /^(\d+);1H$/.exec(piece);
+      if (position !== null) row = Number(position[1]) - 1;
       else if (piece.startsWith('2K')) lines[row] = piece.slice(2);
     }
     return Array.from(lines, (line) => line ?? '');
   }
 }
 
-function listenIn<Handler>(handlers: Set<Handler>, handler: Handler): { stop(): void } {
+function addHandler<Handler>(handlers: Set<Handler>, handler: Handler): { stop(): void } {
   handlers.add(handler);
   return { stop: () => handlers.delete(handler) };
 }
 
 export function taskView(
-  given: Partial<TaskView> & { taskId: string; state: TaskState },
+  fields: Partial<TaskView> & { taskId: string; state: TaskState },
 ): TaskView {
-  const { taskId, name = taskId } = given;
+  const { taskId, name = taskId } = fields;
   return {
     name,
     request: {
@@ -222,11 +230,11 @@ export function taskView(
     submittedAtMs: 1_000,
     attempts: 0,
     history: [],
-    ...given,
+    ...fields,
   };
 }
 
-/** A task that goes through states; `get` tells the present one, and each step is an event. */
+/** A scripted task. `task.get` returns its current state, and each `step` publishes an event. */
 export class FakeTask {
   view: TaskView;
   readonly output = { stdout: '', stderr: '' };
@@ -235,9 +243,9 @@ export class FakeTask {
   constructor(cluster: FakeCluster, view: TaskView) {
     this.cluster = cluster;
     this.view = view;
-    cluster.answers['task.get'] = () => this.view;
-    cluster.answers['task.follow'] = () => ({ taskId: view.taskId, leaseMs: 10_000 });
-    cluster.answers['task.output'] = ({ stream, offset }) => {
+    cluster.replies['task.get'] = () => this.view;
+    cluster.replies['task.follow'] = () => ({ taskId: view.taskId, leaseMs: 10_000 });
+    cluster.replies['task.output'] = ({ stream, offset }) => {
       const all = Buffer.from(this.output[stream as 'stdout' | 'stderr']);
       return { data: all.subarray(Number(offset)), offset, size: all.length };
     };

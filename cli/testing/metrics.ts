@@ -1,7 +1,7 @@
-/** What a leading master would tell. */
+/** Sample metrics of a leading master. */
 import type { Metrics, Ratios } from '../../protocol/cluster/cluster-api.ts';
 
-export const someRatios: Ratios = {
+export const sampleRatios: Ratios = {
   resourceAllocationRatio: { cpus: 0.125, mem: 0, disk: null },
   resourceOfferedRatio: { cpus: 0.5, mem: 0.25, disk: null },
   resourceReservedRatio: { cpus: 0, mem: 0, disk: null },
@@ -10,11 +10,11 @@ export const someRatios: Ratios = {
   taskSuccessRate: 0.8,
 };
 
-export function someMetrics(given: Partial<Metrics> = {}): Metrics {
+export function sampleMetrics(given: Partial<Metrics> = {}): Metrics {
   return {
-    ...someRatios,
-    lastMinute: someRatios,
-    lastHour: someRatios,
+    ...sampleRatios,
+    lastMinute: sampleRatios,
+    lastHour: sampleRatios,
     taskSchedulingDelay: { ratio: 0.9, secondsMean: 0.05, secondsP50: 0.04, secondsP99: 2 },
     counters: {},
     queues: {},

@@ -1,137 +1,145 @@
-/** One frame of `mesozoo top`: from what was seen, and how large the screen is, to lines. Pure. */
+/** Renders one frame of `mesozoo top` from a model and a screen size. A pure function. */
 
 import type { ClusterState } from '../../protocol/cluster/cluster-api.ts';
+import { formatDuration } from '../../protocol/core/format.ts';
 import { isFinal, type TaskState, taskStates } from '../../protocol/tasks/task-states.ts';
-import { foreignText } from '../format/foreign-text.ts';
-import { duration, percent, round } from '../format/table.ts';
-import { localClock } from '../format/times.ts';
-import { stateText } from '../tasks/words.ts';
+import { formatState } from '../format/labels.ts';
+import { sanitize } from '../format/sanitize.ts';
+import { formatNumber, formatPercent } from '../format/table.ts';
+import { formatLocalClock } from '../format/times.ts';
 import type { Rates } from './rates.ts';
 import type { Sample } from './sample.ts';
 import {
-  agentSection,
-  frameworkSection,
-  queueSection,
-  resourceLines,
+  buildAgentSection,
+  buildFrameworkSection,
+  buildQueueSection,
+  buildTaskSection,
+  renderResources,
   type Section,
-  taskSection,
 } from './sections.ts';
-import { cell, cut, ends, type Paint, painter, shareRows } from './text.ts';
+import { createPainter, cutLine, divideRows, fitCell, justify, type Paint } from './text.ts';
 import { keysHelp, type View } from './view.ts';
 
 export interface Model {
   readonly cluster: string;
-  /** The last look. */
+  /** The latest sample. */
   readonly sample: Sample;
-  /** The last look at which a master answered: what it told is shown until another answers. */
-  readonly known: Sample | undefined;
-  /** Since when no master has answered. */
-  readonly silentSinceMs: number | undefined;
+  /** The latest sample in which a master responded. It is shown until a master responds again. */
+  readonly lastGoodSample: Sample | undefined;
+  /** When the masters stopped responding. */
+  readonly unavailableSinceMs: number | undefined;
   readonly rates: Rates | undefined;
   readonly view: View;
 }
 
 export interface Size {
   readonly columns: number;
-  /** Infinite on paper. */
+  /** Infinite when the frame is printed once instead of drawn on a screen. */
   readonly rows: number;
 }
 
-/** No more lines than rows, none wider than the columns. */
-export function frame(model: Model, size: Size, coloured: boolean): string[] {
-  const paint = painter(coloured);
-  const head = [...headline(model, size, paint), ...summary(model, paint, coloured)];
+/** Returns lines that fit the given size. */
+export function renderFrame(model: Model, size: Size, coloured: boolean): string[] {
+  const paint = createPainter(coloured);
+  const head = [...renderHeadline(model, size, paint), ...renderSummary(model, paint, coloured)];
   const onScreen = Number.isFinite(size.rows);
-  const foot = onScreen ? [footer(model.view, size, paint)] : [];
+  const foot = onScreen ? [renderFooter(model.view, size, paint)] : [];
   const body = model.view.help
-    ? helpLines()
-    : sectionLines(
-        sections(model, size, paint, coloured),
+    ? renderHelp()
+    : renderSections(
+        buildSections(model, size, paint, coloured),
         size.rows - head.length - foot.length,
         paint,
       );
-  const room = size.rows - foot.length;
-  const lines = [...head, ...body].slice(0, Math.max(0, room));
-  // The footer stands at the bottom.
-  if (onScreen) while (lines.length < room) lines.push('');
-  return [...lines, ...foot].slice(-size.rows).map((line) => cut(line, size.columns));
+  const bodyRows = size.rows - foot.length;
+  const lines = [...head, ...body].slice(0, Math.max(0, bodyRows));
+  // Pad, so that the footer is on the last row.
+  if (onScreen) while (lines.length < bodyRows) lines.push('');
+  return [...lines, ...foot].slice(-size.rows).map((line) => cutLine(line, size.columns));
 }
 
-function headline(
-  { cluster, sample, silentSinceMs, view, known }: Model,
+function renderHeadline(
+  { cluster, sample, unavailableSinceMs, view, lastGoodSample }: Model,
   size: Size,
   paint: Paint,
 ) {
-  const time = localClock(sample.wallMs).slice(0, 8);
-  const pace = view.paused ? 'paused' : `every ${round(view.intervalSeconds, 1)}s`;
-  const right = Number.isFinite(size.rows) ? `${pace}  ${time}` : time;
+  const time = formatLocalClock(sample.wallMs).slice(0, 8);
+  const refresh = view.paused ? 'paused' : `every ${formatNumber(view.intervalSeconds, 1)}s`;
+  const right = Number.isFinite(size.rows) ? `${refresh}  ${time}` : time;
   const { state } = sample;
   if (state !== undefined) {
     const { masterId, epoch, since } = state.leader;
-    const leads = `${cluster}: ${foreignText(masterId)} leads for ${duration(sample.wallMs - since)} (epoch ${epoch})`;
-    return [paint('bold', ends(leads, right, size.columns))];
+    const leads = `${cluster}: ${sanitize(masterId)} leads for ${formatDuration(sample.wallMs - since)} (epoch ${epoch})`;
+    return [paint('bold', justify(leads, right, size.columns))];
   }
-  const forMs = sample.atMs - (silentSinceMs ?? sample.atMs);
-  const what = `${cluster}: ${silence(sample)}, for ${duration(forMs)}`;
+  const forMs = sample.atMs - (unavailableSinceMs ?? sample.atMs);
+  const description = `${cluster}: ${describeOutage(sample)}, for ${formatDuration(forMs)}`;
   const line = paint(
     ['bold', 'inverse', 'red'],
-    cell(ends(what, right, size.columns), size.columns),
+    fitCell(justify(description, right, size.columns), size.columns),
   );
-  if (known === undefined) return [line];
-  return [line, paint('dim', `Below: what was known ${duration(sample.atMs - known.atMs)} ago.`)];
+  if (lastGoodSample === undefined) return [line];
+  return [
+    line,
+    paint('dim', `The data below is ${formatDuration(sample.atMs - lastGoodSample.atMs)} old.`),
+  ];
 }
 
-function silence({ isConnected, coordsAnswer, masters }: Sample): string {
+function describeOutage({ isConnected, coordsRespond, masters }: Sample): string {
   if (!isConnected) return 'no connection to NATS, still trying';
-  if (!coordsAnswer) return 'nobody leads, and no coord answers';
-  if (masters.length === 0) return 'the coords answer, and no master is registered';
-  return `nobody leads, ${masters.length} ${masters.length === 1 ? 'master is' : 'masters are'} registered`;
+  if (!coordsRespond) return 'no leader, and no coord responds';
+  if (masters.length === 0) return 'the coords respond, but no master is registered';
+  return `no leader, ${masters.length} ${masters.length === 1 ? 'master is' : 'masters are'} registered`;
 }
 
-function summary({ sample, known, rates }: Model, paint: Paint, coloured: boolean): string[] {
-  const { state, metrics } = known ?? {};
+function renderSummary(
+  { sample, lastGoodSample, rates }: Model,
+  paint: Paint,
+  coloured: boolean,
+): string[] {
+  const { state, metrics } = lastGoodSample ?? {};
   const label = (name: string) => paint('bold', name.padEnd(8));
   const lines: string[] = [];
-  const masters = mastersText(sample, known);
+  const masters = formatMasters(sample, lastGoodSample);
   if (state !== undefined) {
-    const decided = rates === undefined ? '' : `, ${round(rates.decidedPerSecond, 1)} slots/s`;
-    lines.push(`${label('Quorum')}${quorumText(state, paint)}${decided}`);
+    const decided =
+      rates === undefined ? '' : `, ${formatNumber(rates.decidedPerSecond, 1)} slots/s`;
+    lines.push(`${label('Quorum')}${formatQuorum(state, paint)}${decided}`);
   }
   if (masters !== '') lines.push(`${label('Masters')}${masters}`);
-  if (state !== undefined) lines.push(`${label('Tasks')}${tasksText(state, coloured)}`);
+  if (state !== undefined) lines.push(`${label('Tasks')}${formatTaskCounts(state, coloured)}`);
   if (metrics !== undefined) {
     const perSecond = (value: number | undefined) =>
-      value === undefined ? '-' : `${round(value, 1)}/s`;
+      value === undefined ? '-' : `${formatNumber(value, 1)}/s`;
     const { secondsP50, secondsP99 } = metrics.taskSchedulingDelay;
-    const seconds = (value: number | null) => (value === null ? '-' : duration(value * 1000));
+    const seconds = (value: number | null) => (value === null ? '-' : formatDuration(value * 1000));
     lines.push(
       `${label('Rates')}submitted ${perSecond(rates?.submittedPerSecond)}, ended ${perSecond(rates?.endedPerSecond)}; ` +
-        `wait p50 ${seconds(secondsP50)}, p99 ${seconds(secondsP99)}; success ${percent(metrics.taskSuccessRate)}`,
+        `wait p50 ${seconds(secondsP50)}, p99 ${seconds(secondsP99)}; success ${formatPercent(metrics.taskSuccessRate)}`,
     );
   }
   return lines;
 }
 
-function quorumText({ coords }: ClusterState, paint: Paint): string {
-  if (coords.length === 0) return paint('red', 'no coord answers');
+function formatQuorum({ coords }: ClusterState, paint: Paint): string {
+  if (coords.length === 0) return paint('red', 'no coord responds');
   const leads = coords.find(({ role }) => role === 'leading');
   const others = coords.filter((coord) => coord !== leads).sort((a, b) => a.id - b.id);
   const rest = others.map(({ id, role }) => `coord-${id} ${role}`);
-  const first = leads === undefined ? paint('red', 'nobody leads') : `coord-${leads.id} leads`;
+  const first = leads === undefined ? paint('red', 'no leader') : `coord-${leads.id} leads`;
   return [first, ...rest].join(', ');
 }
 
-function mastersText(sample: Sample, known: Sample | undefined): string {
-  const masters = sample.masters.length > 0 ? sample.masters : (known?.masters ?? []);
+function formatMasters(sample: Sample, lastGoodSample: Sample | undefined): string {
+  const masters = sample.masters.length > 0 ? sample.masters : (lastGoodSample?.masters ?? []);
   const leader = sample.state?.leader.masterId;
   return masters
-    .map(({ id }) => `${foreignText(id)} ${id === leader ? 'leads' : 'stands by'}`)
+    .map(({ id }) => `${sanitize(id)} ${id === leader ? 'leads' : 'standby'}`)
     .join(', ');
 }
 
-function tasksText(state: ClusterState, coloured: boolean): string {
-  const count = (each: TaskState) =>
-    `${state.tasks[each]} ${stateText(each, coloured).replace('TASK_', '')}`;
+function formatTaskCounts(state: ClusterState, coloured: boolean): string {
+  const count = (each: TaskState) => `${state.tasks[each]} ${formatState(each, coloured)}`;
   const some = (each: TaskState) => (state.tasks[each] ?? 0) > 0;
   const live = taskStates.filter((each) => !isFinal(each) && some(each));
   const ended = taskStates.filter((each) => isFinal(each) && some(each));
@@ -142,45 +150,49 @@ function tasksText(state: ClusterState, coloured: boolean): string {
     .join('  |  ');
 }
 
-function sections(model: Model, size: Size, paint: Paint, coloured: boolean): Section[] {
-  const { known, view } = model;
-  if (known?.state === undefined) return [];
+function buildSections(model: Model, size: Size, paint: Paint, coloured: boolean): Section[] {
+  const { lastGoodSample, view } = model;
+  if (lastGoodSample?.state === undefined) return [];
   const { columns } = size;
   return [
-    { head: [], rows: resourceLines(known.state.agents, columns, paint), empty: '' },
-    agentSection(known.state.agents, view, columns, paint),
-    frameworkSection(known.state.frameworks, columns, paint),
-    queueSection(known.metrics?.queues ?? {}, view, columns, paint),
-    taskSection(known, view, columns, coloured, paint),
+    { head: [], rows: renderResources(lastGoodSample.state.agents, columns, paint), empty: '' },
+    buildAgentSection(lastGoodSample.state.agents, view, columns, paint),
+    buildFrameworkSection(lastGoodSample.state.frameworks, columns, paint),
+    buildQueueSection(lastGoodSample.metrics?.queues ?? {}, view, columns, paint),
+    buildTaskSection(lastGoodSample, view, columns, coloured, paint),
   ];
 }
 
-/** On a small screen sections stand without space between them. */
+/** Screens with fewer rows have no blank lines between sections. */
 const ROWS_WITH_SPACE = 30;
 
-/** Each section is cut to its share, and says so. */
-function sectionLines(all: readonly Section[], rows: number, paint: Paint): string[] {
-  const present = all.filter(({ rows: own, empty }) => own.length > 0 || empty !== '');
+/** Cuts each section to its share of the rows, and shows how many rows are hidden. */
+function renderSections(all: readonly Section[], rows: number, paint: Paint): string[] {
+  const present = all.filter(
+    ({ rows: sectionRows, empty }) => sectionRows.length > 0 || empty !== '',
+  );
   const space = rows >= ROWS_WITH_SPACE ? [''] : [];
   const fixed = present.reduce((sum, { head }) => sum + space.length + head.length, 0);
-  const wanted = present.map(({ rows: own }) => Math.max(1, own.length));
-  const shares = Number.isFinite(rows) ? shareRows(wanted, rows - fixed) : wanted;
-  return present.flatMap(({ head, rows: own, empty }, index) => {
+  const needed = present.map(({ rows: sectionRows }) => Math.max(1, sectionRows.length));
+  const shares = Number.isFinite(rows) ? divideRows(needed, rows - fixed) : needed;
+  return present.flatMap(({ head, rows: sectionRows, empty }, index) => {
     const share = shares[index]!;
-    if (own.length === 0) return [...space, ...head, paint('dim', empty)];
-    if (own.length <= share) return [...space, ...head, ...own];
-    const more = paint('dim', `… ${own.length - share + 1} more`);
-    return [...space, ...head, ...own.slice(0, Math.max(0, share - 1)), more];
+    if (sectionRows.length === 0) return [...space, ...head, paint('dim', empty)];
+    if (sectionRows.length <= share) return [...space, ...head, ...sectionRows];
+    const more = paint('dim', `… ${sectionRows.length - share + 1} more`);
+    return [...space, ...head, ...sectionRows.slice(0, Math.max(0, share - 1)), more];
   });
 }
 
-function helpLines(): string[] {
-  return ['', ...keysHelp.map(([key, what]) => `  ${key.padEnd(10)} ${what}`), ''].concat(
-    '  Bars: █ used, ▒ allocated and not used, · free.',
-  );
+function renderHelp(): string[] {
+  return [
+    '',
+    ...keysHelp.map(([key, description]) => `  ${key.padEnd(10)} ${description}`),
+    '',
+  ].concat('  Bars: █ used, ▒ allocated but unused, · free.');
 }
 
-function footer(view: View, size: Size, paint: Paint): string {
-  const text = `q quit  space ${view.paused ? 'go on' : 'pause'}  t ${view.tasks}  s ${view.taskOrder}  a ${view.agentOrder}  u ${view.queueOrder}  ? help`;
-  return paint('inverse', cell(` ${text}`, size.columns));
+function renderFooter(view: View, size: Size, paint: Paint): string {
+  const text = `q quit  space ${view.paused ? 'resume' : 'pause'}  t ${view.tasks}  s ${view.taskOrder}  a ${view.agentOrder}  u ${view.queueOrder}  ? help`;
+  return paint('inverse', fitCell(` ${text}`, size.columns));
 }

@@ -1,85 +1,95 @@
-/** The loop of `mesozoo top`: look, draw, wait; keys, changes of size and the end come in between. */
-import { type Context, interrupted, type Terminal } from '../core/context.ts';
-import { exitCodeOfSignal, exitCodes } from '../core/exit-codes.ts';
-import { frame, type Model } from './frame.ts';
-import { RateKeeper } from './rates.ts';
-import { readSample, type Sample, type TaskWish } from './sample.ts';
+/**
+ * The main loop of `mesozoo top`: sample, draw, sleep. Keys, resizes and signals interrupt the
+ * sleep.
+ */
+import { type Context, type Terminal, waitForInterrupt } from '../core/context.ts';
+import { exitCodes, signalToExitCode } from '../core/exit-codes.ts';
+import { type Model, renderFrame } from './frame.ts';
+import { RateTracker } from './rates.ts';
+import { readSample, type Sample, type TaskQuery } from './sample.ts';
 import { Screen } from './screen.ts';
-import { pressed, type View } from './view.ts';
+import { applyKey, type View } from './view.ts';
 
-/** Follows the cluster from look to look. */
-export class Watcher {
+/** Samples the cluster, and keeps the state that spans samples. */
+export class Sampler {
   private readonly context: Context;
-  private readonly rates = new RateKeeper();
-  private known: Sample | undefined;
-  private silentSinceMs: number | undefined;
+  private readonly rates = new RateTracker();
+  private lastGoodSample: Sample | undefined;
+  private unavailableSinceMs: number | undefined;
   private latest: Pick<Model, 'sample' | 'rates'> | undefined;
 
   constructor(context: Context) {
     this.context = context;
   }
 
-  async look(wish: TaskWish): Promise<Sample> {
-    const sample = await readSample(this.context.connection, wish);
-    if (sample.state === undefined) this.silentSinceMs ??= sample.atMs;
+  async takeSample(query: TaskQuery): Promise<Sample> {
+    const sample = await readSample(this.context.connection, query);
+    if (sample.state === undefined) this.unavailableSinceMs ??= sample.atMs;
     else {
-      this.silentSinceMs = undefined;
-      this.known = sample;
+      this.unavailableSinceMs = undefined;
+      this.lastGoodSample = sample;
     }
     this.latest = { sample, rates: this.rates.add(sample) };
     return sample;
   }
 
-  /** Undefined before the first look. */
-  model(view: View): Model | undefined {
+  /** Returns undefined before the first sample. */
+  getModel(view: View): Model | undefined {
     if (this.latest === undefined) return undefined;
     const { cluster } = this.context.connection;
-    return { ...this.latest, cluster, known: this.known, silentSinceMs: this.silentSinceMs, view };
+    return {
+      ...this.latest,
+      cluster,
+      lastGoodSample: this.lastGoodSample,
+      unavailableSinceMs: this.unavailableSinceMs,
+      view,
+    };
   }
 }
 
-/** Until it is ended by a key or a signal; resolves with the exit code. */
+/** Runs until a key or signal ends it, and resolves with the exit code. */
 export async function runLive(context: Context, terminal: Terminal, first: View): Promise<number> {
-  const watcher = new Watcher(context);
+  const sampler = new Sampler(context);
   const screen = new Screen(context.stdout, terminal);
   const { clock } = context.connection.ports;
   let view = first;
   let wake: () => void = () => undefined;
   let ended: number | undefined;
-  /** A key has asked for another look, maybe while one was under way. */
-  let wanted = false;
+  /** A key press requires a new sample, possibly while one is being read. */
+  let needsSample = false;
   const end = (exitCode: number) => {
     ended ??= exitCode;
     wake();
   };
   const draw = () => {
-    const model = watcher.model(view);
-    if (model !== undefined) screen.draw(frame(model, terminal.size(), context.coloured));
+    const getModel = sampler.getModel(view);
+    if (getModel !== undefined)
+      screen.draw(renderFrame(getModel, terminal.size(), context.coloured));
   };
   const keys = terminal.onKey((key) => {
-    const after = pressed(view, key);
+    const after = applyKey(view, key);
     if (after === undefined) return end(exitCodes.ok);
-    const looksAnew = (['tasks', 'taskOrder', 'paused'] as const).some(
+    const changesQuery = (['tasks', 'taskOrder', 'paused'] as const).some(
       (each) => after[each] !== view[each],
     );
     view = after;
     draw();
-    if (!looksAnew) return;
-    wanted = true;
+    if (!changesQuery) return;
+    needsSample = true;
     wake();
   });
   const resizes = terminal.onResize(() => {
     screen.clear();
     draw();
   });
-  void interrupted(context).then((signal) => end(exitCodeOfSignal(signal)));
+  void waitForInterrupt(context).then((signal) => end(signalToExitCode(signal)));
   try {
     while (ended === undefined) {
       const startedMs = clock.monotonicMs();
-      wanted = false;
+      needsSample = false;
       if (!view.paused) {
-        const { tasks: choice, taskOrder: order } = view;
-        await watcher.look({ choice, order, limit: terminal.size().rows });
+        const { tasks: filter, taskOrder: order } = view;
+        await sampler.takeSample({ filter, order, limit: terminal.size().rows });
         if (ended !== undefined) break;
         draw();
       }
@@ -90,7 +100,7 @@ export async function runLive(context: Context, terminal: Terminal, first: View)
           timer.cancel();
           resolve();
         };
-        if (ended !== undefined || wanted) wake();
+        if (ended !== undefined || needsSample) wake();
       });
     }
     return ended;

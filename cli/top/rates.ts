@@ -1,4 +1,4 @@
-/** How much happens in a second, from counters that only grow while one master leads. */
+/** Computes rates from counters that increase monotonically during one leadership. */
 import { isFinal, type TaskState } from '../../protocol/tasks/task-states.ts';
 import type { Sample } from './sample.ts';
 
@@ -17,22 +17,22 @@ interface Counts {
   readonly decided: number;
 }
 
-/** Long enough that a rate is readable, short enough that it is of now. */
+/** Long enough to smooth the rates, short enough to keep them current. */
 const WINDOW_MS = 5_000;
 
-export class RateKeeper {
-  private readonly seen: Counts[] = [];
+export class RateTracker {
+  private readonly samples: Counts[] = [];
 
-  /** Undefined until two looks at the same leader can be compared. */
+  /** Returns undefined until there are two samples from the same leader. */
   add(sample: Sample): Rates | undefined {
-    const counts = countsOf(sample);
+    const counts = readCounts(sample);
     if (counts === undefined) return undefined;
-    const { seen } = this;
-    // A new leader begins to count again.
-    if (seen.at(-1)?.epoch !== counts.epoch) seen.length = 0;
-    seen.push(counts);
-    while (seen.length > 2 && counts.atMs - seen[1]!.atMs >= WINDOW_MS) seen.shift();
-    const first = seen[0]!;
+    const { samples } = this;
+    // A new leader restarts its counters.
+    if (samples.at(-1)?.epoch !== counts.epoch) samples.length = 0;
+    samples.push(counts);
+    while (samples.length > 2 && counts.atMs - samples[1]!.atMs >= WINDOW_MS) samples.shift();
+    const first = samples[0]!;
     const seconds = (counts.atMs - first.atMs) / 1000;
     if (seconds <= 0) return undefined;
     return {
@@ -43,7 +43,7 @@ export class RateKeeper {
   }
 }
 
-function countsOf({ atMs, state, metrics }: Sample): Counts | undefined {
+function readCounts({ atMs, state, metrics }: Sample): Counts | undefined {
   if (state === undefined || metrics === undefined) return undefined;
   const { counters } = metrics;
   const ended = Object.entries(counters).filter(

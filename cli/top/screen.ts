@@ -1,19 +1,24 @@
-/** Draws frames on the alternate screen of a terminal: only lines that have changed, and in one piece. */
+/**
+ * Draws frames on the terminal's alternate screen. Writes only changed lines, in a single write.
+ */
 import type { Output, Terminal } from '../core/context.ts';
 
 const enter = '\u001b[?1049h\u001b[?25l\u001b[2J';
 const leave = '\u001b[?25h\u001b[?1049l';
-/** Terminals that know it show what stands between them at once; others ignore it. */
+/**
+ * Synchronized output: supporting terminals show the enclosed update atomically, and others ignore
+ * it.
+ */
 const beginUpdate = '\u001b[?2026h';
 const endUpdate = '\u001b[?2026l';
 
 export class Screen {
   private readonly output: Output;
   private readonly exit: { stop(): void };
-  private shown: readonly string[] = [];
+  private drawnLines: readonly string[] = [];
   private open = true;
 
-  /** The terminal is as it was after `close`, and also when the process ends without it. */
+  /** The terminal is restored by `close`, or when the process exits. */
   constructor(output: Output, terminal: Terminal) {
     this.output = output;
     this.exit = terminal.onExit(() => this.close());
@@ -23,20 +28,22 @@ export class Screen {
   /** The lines must fit the screen. */
   draw(lines: readonly string[]): void {
     if (!this.open) return;
-    const changed = Array.from({ length: Math.max(lines.length, this.shown.length) }, (_, row) =>
-      lines[row] === this.shown[row]
-        ? ''
-        : // Cleared first: after a line as wide as the screen the cursor still stands on its last character.
-          `\u001b[${row + 1};1H\u001b[2K${lines[row] ?? ''}`,
+    const changed = Array.from(
+      { length: Math.max(lines.length, this.drawnLines.length) },
+      (_, row) =>
+        lines[row] === this.drawnLines[row]
+          ? ''
+          : // Clear first: after a full-width line the cursor is on its last character, which clearing would erase.
+            `\u001b[${row + 1};1H\u001b[2K${lines[row] ?? ''}`,
     ).join('');
     if (changed !== '') this.output.write(`${beginUpdate}${changed}${endUpdate}`);
-    this.shown = lines;
+    this.drawnLines = lines;
   }
 
-  /** After a change of size the terminal may have moved or cut what was there. */
+  /** Call after a resize, when the terminal may have moved or cut the content. */
   clear(): void {
     if (this.open) this.output.write('\u001b[2J');
-    this.shown = [];
+    this.drawnLines = [];
   }
 
   close(): void {

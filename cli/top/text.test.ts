@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { bar, cell, cut, ends, painter, shareRows } from './text.ts';
+import { createPainter, cutLine, divideRows, fitCell, justify, renderBar } from './text.ts';
 
-const plain = painter(false);
+const plain = createPainter(false);
 
 test.each([
   [{ used: 0, allocated: 0, total: 4 }, '········'],
@@ -9,35 +9,35 @@ test.each([
   [{ used: 3, allocated: 2, total: 4 }, '██████··'],
   [{ used: 0, allocated: 4, total: 4 }, '▒▒▒▒▒▒▒▒'],
   [{ used: 9, allocated: 4, total: 4 }, '████████'],
-  // The least is seen, and what is nearly full does not look full.
+  // A tiny amount is visible, and a nearly full bar is not full.
   [{ used: 0.01, allocated: 0.01, total: 400 }, '█·······'],
   [{ used: 0, allocated: 399, total: 400 }, '▒▒▒▒▒▒▒·'],
   [{ used: 1, allocated: 1, total: 0 }, '········'],
 ])('the bar of %j', (amounts, expected) => {
-  expect(bar(amounts, 8, plain)).toBe(expected);
+  expect(renderBar(amounts, 8, plain)).toBe(expected);
 });
 
-test('a cell is exactly as wide as it should be', () => {
-  expect(cell('abc', 5)).toBe('abc  ');
-  expect(cell('abc', 5, 'right')).toBe('  abc');
-  expect(cell('abcdef', 5)).toBe('abcd…');
-  expect(cell('abc', 0)).toBe('');
+test('a cell has exactly the requested width', () => {
+  expect(fitCell('abc', 5)).toBe('abc  ');
+  expect(fitCell('abc', 5, 'right')).toBe('  abc');
+  expect(fitCell('abcdef', 5)).toBe('abcd…');
+  expect(fitCell('abc', 0)).toBe('');
 });
 
-test('a line is cut where it is seen, and its colours are closed', () => {
-  const red = painter(true)('red', 'abcdef');
-  expect(cut('abcdef', 3)).toBe('abc');
-  expect(cut('abc', 3)).toBe('abc');
-  expect(cut(red, 6)).toBe(red);
-  expect(cut(red, 3)).toBe('\u001b[31mabc\u001b[0m');
+test('a line is cut by visible width, and its colours are reset', () => {
+  const red = createPainter(true)('red', 'abcdef');
+  expect(cutLine('abcdef', 3)).toBe('abc');
+  expect(cutLine('abc', 3)).toBe('abc');
+  expect(cutLine(red, 6)).toBe(red);
+  expect(cutLine(red, 3)).toBe('\u001b[31mabc\u001b[0m');
 });
 
-test('the right end gives way', () => {
-  expect(ends('ab', 'cd', 6)).toBe('ab  cd');
-  expect(ends('ab', 'cd', 4)).toBe('ab');
+test('the right part is dropped if it does not fit', () => {
+  expect(justify('ab', 'cd', 6)).toBe('ab  cd');
+  expect(justify('ab', 'cd', 4)).toBe('ab');
 });
 
-describe('rows are shared', () => {
+describe('rows are divided fairly', () => {
   test.each([
     [[1, 2, 3], 10, [1, 2, 3]],
     [[2, 9, 9], 10, [2, 4, 4]],
@@ -45,6 +45,6 @@ describe('rows are shared', () => {
     [[9, 9], 0, [0, 0]],
     [[9, 9], -5, [0, 0]],
   ])('%j of %i', (wanted, rows, given) => {
-    expect(shareRows(wanted, rows)).toEqual(given);
+    expect(divideRows(wanted, rows)).toEqual(given);
   });
 });

@@ -1,17 +1,17 @@
-/** What somebody has chosen to see, and the keys that choose. */
+/** The view settings of `top`, and the keys that change them. */
 import type { AgentView } from '../../protocol/cluster/cluster-api.ts';
-import { type TaskChoice, type TaskOrder, taskChoices } from './sample.ts';
+import { type TaskFilter, type TaskOrder, taskFilters } from './sample.ts';
 
 export type AgentOrder = 'id' | 'cpus' | 'mem' | 'tasks';
 export type QueueOrder = 'name' | 'waiting' | 'running' | 'cpus';
 const agentOrders: readonly AgentOrder[] = ['id', 'cpus', 'mem', 'tasks'];
 const queueOrders: readonly QueueOrder[] = ['waiting', 'running', 'cpus', 'name'];
-const choices = Object.keys(taskChoices) as TaskChoice[];
-/** Seconds between two looks. */
+const choices = Object.keys(taskFilters) as TaskFilter[];
+/** Refresh intervals in seconds. */
 export const intervals = [0.5, 1, 2, 5, 10, 30, 60] as const;
 
 export interface View {
-  readonly tasks: TaskChoice;
+  readonly tasks: TaskFilter;
   readonly taskOrder: TaskOrder;
   readonly agentOrder: AgentOrder;
   readonly queueOrder: QueueOrder;
@@ -20,7 +20,7 @@ export interface View {
   readonly help: boolean;
 }
 
-export const firstView: View = {
+export const defaultView: View = {
   tasks: 'waiting and running',
   taskOrder: 'oldest',
   agentOrder: 'id',
@@ -30,8 +30,8 @@ export const firstView: View = {
   help: false,
 };
 
-/** Undefined for a key that ends it. */
-export function pressed(view: View, key: string): View | undefined {
+/** Returns the view after a key press; undefined if the key quits. */
+export function applyKey(view: View, key: string): View | undefined {
   switch (key) {
     case 'q':
     case 'Q':
@@ -42,13 +42,13 @@ export function pressed(view: View, key: string): View | undefined {
     case 'p':
       return { ...view, paused: !view.paused };
     case 't':
-      return { ...view, tasks: after(choices, view.tasks) };
+      return { ...view, tasks: cycle(choices, view.tasks) };
     case 's':
       return { ...view, taskOrder: view.taskOrder === 'oldest' ? 'newest' : 'oldest' };
     case 'a':
-      return { ...view, agentOrder: after(agentOrders, view.agentOrder) };
+      return { ...view, agentOrder: cycle(agentOrders, view.agentOrder) };
     case 'u':
-      return { ...view, queueOrder: after(queueOrders, view.queueOrder) };
+      return { ...view, queueOrder: cycle(queueOrders, view.queueOrder) };
     case '+':
     case '=': {
       const slower = intervals.find((each) => each > view.intervalSeconds);
@@ -66,24 +66,24 @@ export function pressed(view: View, key: string): View | undefined {
   }
 }
 
-export const keysHelp: readonly (readonly [key: string, what: string])[] = [
-  ['q, Ctrl-C', 'ends'],
-  ['space, p', 'stops looking; again goes on'],
-  ['t', 'which tasks: waiting and running, waiting, running, all'],
-  ['s', 'tasks: the oldest first, the newest first'],
-  ['a', 'agents by id, cpus, memory, tasks'],
-  ['u', 'queues by waiting, running, cpus, name'],
-  ['+ -', 'looks less often, more often'],
-  ['?', 'this'],
+export const keysHelp: readonly (readonly [key: string, description: string])[] = [
+  ['q, Ctrl-C', 'quit'],
+  ['space, p', 'pause or resume'],
+  ['t', 'filter tasks: waiting and running, waiting, running, all'],
+  ['s', 'sort tasks: oldest or newest first'],
+  ['a', 'sort agents by id, cpus, memory or tasks'],
+  ['u', 'sort queues by waiting, running, cpus or name'],
+  ['+ -', 'refresh less or more often'],
+  ['?', 'show this help'],
 ];
 
-function after<Value>(values: readonly Value[], value: Value): Value {
+function cycle<Value>(values: readonly Value[], value: Value): Value {
   return values[(values.indexOf(value) + 1) % values.length]!;
 }
 
 const byText = (a: string, b: string) => (a < b ? -1 : a > b ? 1 : 0);
 
-export function sortedAgents(agents: readonly AgentView[], order: AgentOrder): AgentView[] {
+export function sortAgents(agents: readonly AgentView[], order: AgentOrder): AgentView[] {
   const share = (agent: AgentView, name: 'cpus' | 'mem') =>
     agent.total[name] === 0 ? 0 : 1 - agent.available[name] / agent.total[name];
   const compare: Record<AgentOrder, (a: AgentView, b: AgentView) => number> = {
@@ -105,7 +105,7 @@ export interface QueueRow {
   readonly delaySecondsMean: number | null;
 }
 
-export function sortedQueues(queues: readonly QueueRow[], order: QueueOrder): QueueRow[] {
+export function sortQueues(queues: readonly QueueRow[], order: QueueOrder): QueueRow[] {
   const compare: Record<QueueOrder, (a: QueueRow, b: QueueRow) => number> = {
     name: () => 0,
     waiting: (a, b) => b.waiting - a.waiting || b.running - a.running,

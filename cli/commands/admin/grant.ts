@@ -1,4 +1,4 @@
-/** `mesozoo grant` and `mesozoo revoke`: who may do what, in which role. */
+/** `mesozoo grant` and `mesozoo revoke`: manage the permissions of users and groups. */
 import type { Command } from 'commander';
 import type { Grant, UserReplies } from '../../../protocol/auth/user-api.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
@@ -6,27 +6,30 @@ import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
-import { foreignText } from '../../format/foreign-text.ts';
-import { table } from '../../format/table.ts';
+import { sanitize } from '../../format/sanitize.ts';
+import { formatTable } from '../../format/table.ts';
 
-const WHO = 'a user, @GROUP, or @everybody';
-const RIGHT = 'submit, manage or operate';
-const ROLE = ['--role <role>', 'in this role and below it (default: in all)'] as const;
+const GRANTEE_HELP = 'a user, @GROUP, or @everybody';
+const PERMISSION_HELP = 'submit, manage or operate';
+const ROLE_OPTION = [
+  '--role <role>',
+  'limit it to this role and its sub-roles (default: all roles)',
+] as const;
 
 export function addGrant(program: Command, deps: CommandDeps): void {
   const command = program
     .command('grant')
-    .description('gives a right to a user or a group; alone, it lists what was granted')
-    .argument('[user]', WHO)
-    .argument('[right]', RIGHT)
-    .option(...ROLE)
+    .description('grant a permission to a user or group, or list all grants')
+    .argument('[user]', GRANTEE_HELP)
+    .argument('[permission]', PERMISSION_HELP)
+    .option(...ROLE_OPTION)
     .addHelpText(
       'after',
       `
-Rights:
-  submit   tasks, schedules and frameworks of one's own; at first everybody may, in all roles
-  manage   looks into the tasks of others, and steers them
-  operate  everything: roles, agents, machines, users
+Permissions:
+  submit   run one's own tasks, schedules and frameworks; initially granted to everybody in all roles
+  manage   see and control other users' tasks
+  operate  everything, including roles, agents, hosts and users
 
 Examples:
   mesozoo grant
@@ -37,9 +40,12 @@ Examples:
   addClusterOptions(command).action(
     async (to: string | undefined, right: string | undefined, { role }: { role?: string }) => {
       if (right === undefined && (to ?? role) !== undefined)
-        throw new MesozooError('BAD_ARGUMENT', `name ${WHO}, and a right: ${RIGHT}`);
+        throw new MesozooError(
+          'BAD_ARGUMENT',
+          `specify ${GRANTEE_HELP}, and a permission: ${PERMISSION_HELP}`,
+        );
       await runWithCluster(deps, command, (context) =>
-        to === undefined ? listGrants(context) : change(context, 'grant', { to, right, role }),
+        to === undefined ? listGrants(context) : changeGrant(context, 'grant', { to, right, role }),
       );
     },
   );
@@ -48,35 +54,41 @@ Examples:
 export function addRevoke(program: Command, deps: CommandDeps): void {
   const command = program
     .command('revoke')
-    .description('takes a right back, as it was granted; what was submitted goes on')
-    .argument('<user>', WHO)
-    .argument('<right>', RIGHT)
-    .option(...ROLE)
+    .description('revoke a grant; submitted tasks keep running')
+    .argument('<user>', GRANTEE_HELP)
+    .argument('<permission>', PERMISSION_HELP)
+    .option(...ROLE_OPTION)
     .addHelpText('after', '\nExamples:\n  mesozoo revoke bob manage --role lab/teaching');
   addClusterOptions(command).action(
     async (to: string, right: string, { role }: { role?: string }) =>
-      runWithCluster(deps, command, (context) => change(context, 'revoke', { to, right, role })),
+      runWithCluster(deps, command, (context) =>
+        changeGrant(context, 'revoke', { to, right, role }),
+      ),
   );
 }
 
-/** `submit, manage in lab`. */
-export function rightsInWords(grants: readonly Grant[]): string {
+/** Formats grants as `submit, manage in lab`. */
+export function formatGrants(grants: readonly Grant[]): string {
   if (grants.some(({ right }) => right === 'operate')) return 'operate';
   const words = grants.map(({ right, role }) =>
     role === undefined ? right : `${right} in ${role}`,
   );
-  return [...new Set(words)].join(', ') || 'only look';
+  return [...new Set(words)].join(', ') || 'read-only';
 }
 
-async function change(context: Context, how: 'grant' | 'revoke', grant: object): Promise<number> {
+async function changeGrant(
+  context: Context,
+  action: 'grant' | 'revoke',
+  grant: object,
+): Promise<number> {
   const { ask, subjects } = context.connection;
-  const repeatable = how === 'grant';
-  const done = await ask<UserReplies[typeof how]>(subjects.user(how), grant, { repeatable });
-  if (context.json) context.printJson(done);
+  const repeatable = action === 'grant';
+  const reply = await ask<UserReplies[typeof action]>(subjects.user(action), grant, { repeatable });
+  if (context.json) context.printJson(reply);
   else {
-    const said = `${how === 'grant' ? 'Granted to' : 'Revoked from'} ${done.to}`;
-    context.print(`${foreignText(`${said}: ${rightsInWords([done])}`)}\n`);
-    for (const note of done.notes) context.note(foreignText(note));
+    const summary = `${action === 'grant' ? 'Granted to' : 'Revoked from'} ${reply.to}`;
+    context.print(`${sanitize(`${summary}: ${formatGrants([reply])}`)}\n`);
+    for (const report of reply.notes) context.report(sanitize(report));
   }
   return exitCodes.ok;
 }
@@ -86,16 +98,16 @@ async function listGrants(context: Context): Promise<number> {
   const options = { repeatable: true };
   const { grants } = await ask<UserReplies['grants']>(subjects.user('grants'), {}, options);
   if (context.json) context.printJson(grants);
-  else if (grants.length > 0) context.print(grantsTable(grants));
-  else context.print('Nothing is granted: only "local" may submit.\n');
+  else if (grants.length > 0) context.print(formatGrantsTable(grants));
+  else context.print('There are no grants: only "local" may submit.\n');
   return exitCodes.ok;
 }
 
-function grantsTable(grants: readonly Grant[]): string {
-  return table<Grant>(
+function formatGrantsTable(grants: readonly Grant[]): string {
+  return formatTable<Grant>(
     [
       { title: 'TO', value: ({ to }) => to },
-      { title: 'RIGHT', value: ({ right }) => right },
+      { title: 'PERMISSION', value: ({ right }) => right },
       { title: 'ROLE', value: ({ role }) => role ?? 'all' },
     ],
     grants,

@@ -1,4 +1,4 @@
-/** `mesozoo policy`: by which policy resources are given, and another one while everything runs. */
+/** `mesozoo policy`: shows or changes the scheduling policy of a running cluster. */
 import { type Command, createArgument } from 'commander';
 import {
   type PolicyReplies,
@@ -14,22 +14,22 @@ import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 export function addPolicy(program: Command, deps: CommandDeps): void {
   const command = program
     .command('policy')
-    .description('who gets resources first; another policy while everything runs')
+    .description('show or change the scheduling policy')
     .addArgument(
-      createArgument('[policy]', 'the new one; without it, the present one is told').choices(
+      createArgument('[policy]', 'the new policy; omit it to show the current one').choices(
         policyNames,
       ),
     )
-    .option('--strict', 'fcfs: nobody passes the first that waits')
+    .option('--strict', 'with fcfs: no request may overtake the first waiting one')
     .addHelpText(
       'after',
       `
-fcfs      first come, first served; others may use what the first that waits cannot
-lrf       the request that needs the smallest part of the cluster
-capacity  the role that has the smallest part of its guarantee, as in YARN
-drf       the role that has the smallest dominant share, by weight, as in Mesos
+fcfs      first come, first served; later requests may use resources that the first one cannot
+lrf       the request that needs the smallest share of the cluster goes first
+capacity  the role that has the smallest fraction of its guarantee goes first, as in YARN
+drf       the role with the smallest weighted dominant share goes first, as in Mesos
 
-What runs, waits and is offered stays.
+Changing the policy keeps running tasks, waiting requests and outstanding offers.
 
 Examples:
   mesozoo policy
@@ -39,7 +39,7 @@ Examples:
   addClusterOptions(command).action(
     async (policy: string | undefined, { strict = false }: { strict?: boolean }) => {
       const request = policy === undefined ? undefined : { policy, strict };
-      refuseWrong(request, strict);
+      validateRequest(request, strict);
       await runWithCluster(deps, command, async (context) => {
         const { subjects, ask } = context.connection;
         const options = { repeatable: true };
@@ -48,14 +48,14 @@ Examples:
             ? await ask<PolicyReplies['get']>(subjects.policy('get'), {}, options)
             : await ask<PolicyReplies['set']>(subjects.policy('set'), request, options);
         if (context.json) context.printJson(reply);
-        else context.print(`${textOf(reply)}\n`);
+        else context.print(`${formatPolicy(reply)}\n`);
         return exitCodes.ok;
       });
     },
   );
 }
 
-function refuseWrong(request: object | undefined, strict: boolean): void {
+function validateRequest(request: object | undefined, strict: boolean): void {
   if (request === undefined) {
     if (strict)
       throw new MesozooError('BAD_ARGUMENT', '--strict needs a policy: policy fcfs --strict');
@@ -65,6 +65,6 @@ function refuseWrong(request: object | undefined, strict: boolean): void {
   if (error !== undefined) throw new MesozooError('BAD_ARGUMENT', error.issues[0]!.message);
 }
 
-function textOf({ policy, strict }: PolicySetting): string {
+function formatPolicy({ policy, strict }: PolicySetting): string {
   return strict ? `${policy}, strict` : policy;
 }

@@ -1,4 +1,4 @@
-/** `mesozoo role` and `mesozoo policy`: what they ask, print and refuse. */
+/** Requests, output and usage errors of `mesozoo role` and `mesozoo policy`. */
 import { describe, expect, test } from 'vitest';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import { FakeCluster } from '../../testing/fake-cluster.ts';
@@ -8,7 +8,7 @@ const view = (role: string, settings: object = {}, more: object = {}) => ({
   isSet: true,
   settings: { weight: 1, priority: 0, ...settings },
   guaranteed: { cpus: 2.6666, mem: 2730.5 },
-  held: { cpus: 1, mem: 512 },
+  allocated: { cpus: 1, mem: 512 },
   tasks: 2,
   waiting: 0,
   ...more,
@@ -17,19 +17,21 @@ const view = (role: string, settings: object = {}, more: object = {}) => ({
 test('role ls shows all pages as one table', async () => {
   const cluster = new FakeCluster();
   const bounds = { guarantee: '25%', maximum: 'cpus=4,mem=8G', tasksMax: 10, tasksPerUserMax: 3 };
-  cluster.answers['role.list'] = ({ after }) =>
+  cluster.replies['role.list'] = ({ after }) =>
     after === undefined
-      ? { roles: [view('default', {}, { held: {}, tasks: 0, waiting: 7 })], more: true }
+      ? { roles: [view('default', {}, { allocated: {}, tasks: 0, waiting: 7 })], more: true }
       : { roles: [view('team/a', { weight: 2, ...bounds })], more: false };
-  const ran = await cluster.run('role', 'ls');
-  expect(ran.stdout.split('\n').map((line) => line.split(/ {2,}/))).toEqual([
-    'ROLE|WEIGHT|PRIORITY|GUARANTEE|NOW|MAXIMUM|HOLDS|RUNS|PER USER|WAIT'.split('|'),
+  const result = await cluster.run('role', 'ls');
+  expect(result.stdout.split('\n').map((line) => line.split(/ {2,}/))).toEqual([
+    'ROLE|WEIGHT|PRIORITY|GUARANTEE|EFFECTIVE|MAXIMUM|ALLOCATED|RUNNING|PER USER|WAITING'.split(
+      '|',
+    ),
     'default|1|0|-|2.67 cpus, 2.7 GiB|-|0 cpus, 0 MiB|0|-|7'.split('|'),
     'team/a|2|0|25%|2.67 cpus, 2.7 GiB|cpus=4,mem=8G|1 cpus, 512 MiB|2 of 10|3|0'.split('|'),
     [''],
   ]);
-  expect(ran.exitCode).toBe(0);
-  expect(cluster.asked.map(({ request }) => request)).toEqual([
+  expect(result.exitCode).toBe(0);
+  expect(cluster.requests.map(({ request }) => request)).toEqual([
     { limit: 500 },
     { limit: 500, after: 'default' },
   ]);
@@ -37,22 +39,22 @@ test('role ls shows all pages as one table', async () => {
 });
 
 describe('role set', () => {
-  test('asks for what was given, prints what holds now, and tells the notes aside', async () => {
+  test('sends only the given settings, prints the result, and writes notes to stderr', async () => {
     const cluster = new FakeCluster();
-    cluster.answers['role.set'] = ({ role }) => ({
+    cluster.replies['role.set'] = ({ role }) => ({
       role,
       settings: { weight: 2, priority: 0, guarantee: 'cpus=4,mem=8G', tasksMax: 5 },
       notes: ['the present policy, fcfs, does not look at "weight"'],
     });
     const options =
       '--weight 2 --guarantee cpus=4,mem=8G --maximum none --priority -3 --tasks-max 5 --force';
-    const ran = await cluster.run('role', 'set', 'team/a', ...options.split(' '));
-    expect(ran).toEqual({
+    const result = await cluster.run('role', 'set', 'team/a', ...options.split(' '));
+    expect(result).toEqual({
       exitCode: 0,
-      stdout: 'team/a: weight 2, priority 0, guarantee cpus=4,mem=8G, tasks at most 5\n',
+      stdout: 'team/a: weight 2, priority 0, guarantee cpus=4,mem=8G, max tasks 5\n',
       stderr: 'mesozoo: the present policy, fcfs, does not look at "weight"\n',
     });
-    expect(cluster.asked[0]?.request).toEqual({
+    expect(cluster.requests[0]?.request).toEqual({
       role: 'team/a',
       weight: 2,
       guarantee: 'cpus=4,mem=8G',
@@ -63,9 +65,9 @@ describe('role set', () => {
     });
   });
 
-  test('ends with 1 and the reason when the master refuses', async () => {
+  test('exits with 1 and the reason if the master rejects the request', async () => {
     const cluster = new FakeCluster();
-    cluster.answers['role.set'] = () => {
+    cluster.replies['role.set'] = () => {
       throw new MesozooError('BAD_REQUEST', 'the field "guarantee" is not valid: too much');
     };
     expect(await cluster.run('role', 'set', 'a', '--guarantee', '90%')).toEqual({
@@ -78,9 +80,9 @@ describe('role set', () => {
 
 test('role rm', async () => {
   const cluster = new FakeCluster();
-  cluster.answers['role.remove'] = ({ role }) => ({ role });
-  const ran = await cluster.run('role', 'rm', 'batch');
-  expect(ran).toEqual({ exitCode: 0, stdout: 'batch has no settings any more\n', stderr: '' });
+  cluster.replies['role.remove'] = ({ role }) => ({ role });
+  const result = await cluster.run('role', 'rm', 'batch');
+  expect(result).toEqual({ exitCode: 0, stdout: 'Removed the settings of batch\n', stderr: '' });
 });
 
 test.each([
@@ -94,10 +96,10 @@ test.each([
   ],
 ])('%j asks %s', async (args, subject, request, stdout) => {
   const cluster = new FakeCluster();
-  cluster.answers['policy.get'] = () => ({ policy: 'fcfs', strict: true });
-  cluster.answers['policy.set'] = (given) => given;
+  cluster.replies['policy.get'] = () => ({ policy: 'fcfs', strict: true });
+  cluster.replies['policy.set'] = (given) => given;
   expect(await cluster.run(...args)).toEqual({ exitCode: 0, stdout, stderr: '' });
-  expect(cluster.asked).toEqual([{ subject, request }]);
+  expect(cluster.requests).toEqual([{ subject, request }]);
 });
 
 test.each([
@@ -112,10 +114,10 @@ test.each([
   [['policy', 'fair'], /Allowed choices are fcfs, lrf, capacity, drf\./],
   [['policy', 'drf', '--strict'], /only fcfs can be strict/],
   [['policy', '--strict'], /--strict needs a policy/],
-])('%j is wrong usage, and nobody is asked', async (args, message) => {
+])('%j is a usage error, and sends no request', async (args, message) => {
   const cluster = new FakeCluster();
-  const ran = await cluster.run(...args);
-  expect(ran.stderr).toMatch(message);
-  expect(ran.exitCode).toBe(2);
-  expect(cluster.asked).toEqual([]);
+  const result = await cluster.run(...args);
+  expect(result.stderr).toMatch(message);
+  expect(result.exitCode).toBe(2);
+  expect(cluster.requests).toEqual([]);
 });

@@ -1,4 +1,5 @@
-/** `mesozoo role ls|set|rm`: queues, and how much each of them gets. */
+/** `mesozoo role ls|set|rm`: manages roles (queues) and their quotas. */
+
 import { type Command, InvalidArgumentError } from 'commander';
 import {
   type Amounts,
@@ -6,14 +7,15 @@ import {
   type RoleView,
   roleSettingFields,
 } from '../../../protocol/cluster/role-api.ts';
+import { formatMebibytes } from '../../../protocol/core/format.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
-import { allRoles } from '../../core/role-lookup.ts';
+import { listRoles } from '../../core/role-lookup.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
-import { foreignText } from '../../format/foreign-text.ts';
-import { mebibytes, round, table } from '../../format/table.ts';
+import { sanitize } from '../../format/sanitize.ts';
+import { formatNumber, formatTable } from '../../format/table.ts';
 
-/** Takes a setting away. */
+/** The option value that removes a setting. */
 const NONE = 'none';
 
 type Field = keyof typeof roleSettingFields;
@@ -22,11 +24,11 @@ type SetOptions = Partial<Record<Field, string | number>> & { readonly force?: b
 export function addRole(program: Command, deps: CommandDeps): void {
   const role = program
     .command('role')
-    .description('roles, which are the queues: what each is guaranteed, and never passes')
+    .description('manage roles (queues) and their quotas')
     .addHelpText(
       'after',
       `
-A role is made by whoever uses it: submit --queue team/a. Those that have settings are kept.
+A role exists as soon as it is used, as in: submit --queue team/a. Roles with settings are stored permanently.
 
 Examples:
   mesozoo role ls
@@ -42,12 +44,12 @@ Examples:
 function addList(role: Command, deps: CommandDeps): void {
   const command = role
     .command('ls')
-    .description('all roles: settings, what they hold, and who waits')
+    .description('list roles with their settings, allocations and waiting tasks')
     .addHelpText(
       'after',
       `
-GUARANTEE and MAXIMUM as they were set; NOW is what the guarantee comes to with the agents of this moment (without one,
-a share by weight). What a role holds, runs and waits for includes the roles under it.
+GUARANTEE and MAXIMUM are shown as configured. EFFECTIVE is the guarantee with the current agents or, if none is set,
+the role's share by weight. ALLOCATED, RUNNING and WAITING include sub-roles.
 
 Examples:
   mesozoo role ls
@@ -55,9 +57,9 @@ Examples:
     );
   addClusterOptions(command).action(async () =>
     runWithCluster(deps, command, async (context) => {
-      const roles = await allRoles(context.connection);
+      const roles = await listRoles(context.connection);
       if (context.json) context.printJson(roles);
-      else context.print(rolesTable(roles));
+      else context.print(formatRolesTable(roles));
       return exitCodes.ok;
     }),
   );
@@ -66,19 +68,35 @@ Examples:
 function addSet(role: Command, deps: CommandDeps): void {
   const command = role
     .command('set')
-    .description('changes settings of a role; those that are not given stay, "none" takes one away')
-    .argument('<role>', 'its name; team/a lies in team')
-    .option('--weight <number>', 'of its share, beside its siblings (1)', numberOf('weight'))
+    .description('change a role\'s settings; omitted ones are kept, and "none" removes one')
+    .argument('<role>', 'role name; team/a is a sub-role of team')
+    .option(
+      '--weight <number>',
+      'share relative to sibling roles (default: 1)',
+      createNumberParser('weight'),
+    )
     .option(
       '--guarantee <amount>',
-      'what it can have whenever it asks for it: cpus=4,mem=8G, or 25% of its parent',
-      textOf('guarantee'),
+      'resources that the role can always get: cpus=4,mem=8G, or 25% of its parent',
+      createTextParser('guarantee'),
     )
-    .option('--maximum <amount>', 'what it never passes, in the same form', textOf('maximum'))
-    .option('--priority <number>', 'greater goes first (0)', numberOf('priority'))
-    .option('--tasks-max <count>', 'tasks that run at one time', numberOf('tasksMax'))
-    .option('--tasks-per-user-max <count>', 'the same of each user', numberOf('tasksPerUserMax'))
-    .option('--force', 'also a guarantee that the agents known now could not keep')
+    .option(
+      '--maximum <amount>',
+      'resources that the role never exceeds, in the same form',
+      createTextParser('maximum'),
+    )
+    .option('--priority <number>', 'higher goes first (default: 0)', createNumberParser('priority'))
+    .option(
+      '--tasks-max <count>',
+      'maximum number of running tasks',
+      createNumberParser('tasksMax'),
+    )
+    .option(
+      '--tasks-per-user-max <count>',
+      'maximum number of running tasks per user',
+      createNumberParser('tasksPerUserMax'),
+    )
+    .option('--force', 'accept a guarantee that the current agents cannot satisfy')
     .addHelpText(
       'after',
       `
@@ -91,19 +109,19 @@ Examples:
     runWithCluster(deps, command, async (context) => {
       const { connection } = context;
       const fields = Object.keys(roleSettingFields) as Field[];
-      const given = fields.filter((field) => options[field] !== undefined);
+      const changed = fields.filter((field) => options[field] !== undefined);
       const reply = await connection.ask<RoleReplies['set']>(
         connection.subjects.role('set'),
         {
           role: name,
-          ...Object.fromEntries(given.map((field) => [field, givenBy(options[field])])),
+          ...Object.fromEntries(changed.map((field) => [field, toRequestValue(options[field])])),
           ...(options.force === true && { force: true }),
         },
         { repeatable: true },
       );
       if (context.json) context.printJson(reply);
-      else context.print(`${foreignText(reply.role)}: ${settingsText(reply)}\n`);
-      for (const note of reply.notes) context.note(`mesozoo: ${note}`);
+      else context.print(`${sanitize(reply.role)}: ${formatSettings(reply)}\n`);
+      for (const report of reply.notes) context.report(`mesozoo: ${report}`);
       return exitCodes.ok;
     }),
   );
@@ -112,8 +130,8 @@ Examples:
 function addRemove(role: Command, deps: CommandDeps): void {
   const command = role
     .command('rm')
-    .description('takes the settings of a role away; whoever uses it goes on with the defaults')
-    .argument('<role>', 'its name')
+    .description("remove a role's settings; its tasks continue with the defaults")
+    .argument('<role>', 'role name')
     .addHelpText('after', '\nExamples:\n  mesozoo role rm batch\n  mesozoo role rm team/a');
   addClusterOptions(command).action(async (name: string) =>
     runWithCluster(deps, command, async (context) => {
@@ -121,71 +139,71 @@ function addRemove(role: Command, deps: CommandDeps): void {
       const subject = connection.subjects.role('remove');
       const reply = await connection.ask<RoleReplies['remove']>(subject, { role: name });
       if (context.json) context.printJson(reply);
-      else context.print(`${foreignText(reply.role)} has no settings any more\n`);
+      else context.print(`Removed the settings of ${sanitize(reply.role)}\n`);
       return exitCodes.ok;
     }),
   );
 }
 
-/** Wrong values are refused here by the master's own rules, before anybody is asked. */
-function checked(field: Field, value: string | number): string | number {
+/** Validates a value locally with the master's schema, before any request is sent. */
+function validateSetting(field: Field, value: string | number): string | number {
   const { error } = roleSettingFields[field].safeParse(value);
   if (error === undefined) return value;
   const message = error.issues[0]!.message;
   throw new InvalidArgumentError(`${message[0]!.toUpperCase()}${message.slice(1)}.`);
 }
 
-function textOf(field: Field): (text: string) => string | number {
-  return (text) => (text === NONE ? NONE : checked(field, text));
+function createTextParser(field: Field): (text: string) => string | number {
+  return (text) => (text === NONE ? NONE : validateSetting(field, text));
 }
 
-function numberOf(field: Field): (text: string) => string | number {
-  // An empty text would be 0.
+function createNumberParser(field: Field): (text: string) => string | number {
+  // Number('') would be 0.
   return (text) =>
-    text === NONE ? NONE : checked(field, text.trim() === '' ? Number.NaN : Number(text));
+    text === NONE ? NONE : validateSetting(field, text.trim() === '' ? Number.NaN : Number(text));
 }
 
-/** Commander knows no null. */
-function givenBy(option: string | number | undefined): string | number | null | undefined {
+/** Converts "none" to null here, because commander cannot store null as an option value. */
+function toRequestValue(option: string | number | undefined): string | number | null | undefined {
   return option === NONE ? null : option;
 }
 
-function settingsText({ settings }: RoleReplies['set']): string {
+function formatSettings({ settings }: RoleReplies['set']): string {
   const words = Object.entries(settings).map(
-    ([name, value]) => `${wordsOf[name] ?? name} ${value}`,
+    ([name, value]) => `${settingLabels[name] ?? name} ${value}`,
   );
-  return foreignText(words.join(', '));
+  return sanitize(words.join(', '));
 }
 
-const wordsOf: Readonly<Record<string, string>> = {
-  tasksMax: 'tasks at most',
-  tasksPerUserMax: 'tasks of each user at most',
+const settingLabels: Readonly<Record<string, string>> = {
+  tasksMax: 'max tasks',
+  tasksPerUserMax: 'max tasks per user',
 };
 
-function rolesTable(roles: readonly RoleView[]): string {
-  return table<RoleView>(
+function formatRolesTable(roles: readonly RoleView[]): string {
+  return formatTable<RoleView>(
     [
       { title: 'ROLE', value: ({ role }) => role },
       { title: 'WEIGHT', align: 'right', value: ({ settings }) => settings.weight },
       { title: 'PRIORITY', align: 'right', value: ({ settings }) => settings.priority },
       { title: 'GUARANTEE', value: ({ settings }) => settings.guarantee },
-      { title: 'NOW', value: ({ guaranteed }) => amountsText(guaranteed) },
+      { title: 'EFFECTIVE', value: ({ guaranteed }) => formatAmounts(guaranteed) },
       { title: 'MAXIMUM', value: ({ settings }) => settings.maximum },
-      { title: 'HOLDS', value: ({ held }) => amountsText(held) },
+      { title: 'ALLOCATED', value: ({ allocated }) => formatAmounts(allocated) },
       {
-        title: 'RUNS',
+        title: 'RUNNING',
         align: 'right',
         value: ({ tasks, settings: { tasksMax } }) =>
           tasksMax === undefined ? tasks : `${tasks} of ${tasksMax}`,
       },
       { title: 'PER USER', align: 'right', value: ({ settings }) => settings.tasksPerUserMax },
-      { title: 'WAIT', align: 'right', value: ({ waiting }) => waiting },
+      { title: 'WAITING', align: 'right', value: ({ waiting }) => waiting },
     ],
     roles,
   );
 }
 
-/** The rest is in the JSON. */
-function amountsText({ cpus = 0, mem = 0 }: Amounts): string {
-  return `${round(cpus, 2)} cpus, ${mebibytes(mem)}`;
+/** Shows only CPUs and memory; --json has the other resources. */
+function formatAmounts({ cpus = 0, mem = 0 }: Amounts): string {
+  return `${formatNumber(cpus, 2)} cpus, ${formatMebibytes(mem)}`;
 }

@@ -1,4 +1,4 @@
-/** `mesozoo user`, `grant`, `revoke` and `audit`: what they ask and print. */
+/** Requests and output of `mesozoo user`, `grant`, `revoke` and `audit`. */
 import { expect, test } from 'vitest';
 import { FakeCluster } from '../../testing/fake-cluster.ts';
 
@@ -14,11 +14,11 @@ const ada = {
   ],
 };
 
-test('user add tells the password of a new one, and asks only for what was given', async () => {
+test("user add prints a new user's password, and sends only the given fields", async () => {
   const cluster = new FakeCluster();
-  cluster.answers['user.add'] = () => ({ ...ada, password: 'u_1' });
+  cluster.replies['user.add'] = () => ({ ...ada, password: 'u_1' });
   expect(cells((await cluster.run('user', 'add', 'ada', '--group', 'lab')).stdout)).toEqual([
-    'USER|RUNS AS|GROUPS|MAY',
+    'USER|RUNS AS|GROUPS|PERMISSIONS',
     'ada|ada|lab|submit, manage in lab',
     '',
     'Password, for NATS and HTTP: u_1',
@@ -26,52 +26,52 @@ test('user add tells the password of a new one, and asks only for what was given
   ]);
   expect((await cluster.run('user', 'add', 'ada')).stderr).toMatch(/account "ada".* need a login/);
   await cluster.run('user', 'add', 'ada', '--no-group');
-  expect(cluster.asked.map(({ request }) => request)).toEqual([
+  expect(cluster.requests.map(({ request }) => request)).toEqual([
     { name: 'ada', groups: ['lab'] },
     { name: 'ada' },
     { name: 'ada', groups: [] },
   ]);
 });
 
-test('user ls goes through all pages', async () => {
+test('user ls reads all pages', async () => {
   const cluster = new FakeCluster();
-  cluster.answers['user.list'] = ({ after }) =>
+  cluster.replies['user.list'] = ({ after }) =>
     after === undefined
       ? { users: [ada], more: true }
       : { users: [{ name: 'local', groups: [], grants: [{ right: 'operate' }] }], more: false };
   expect(cells((await cluster.run('user', 'ls')).stdout)[2]).toBe('local|root|-|operate');
 });
 
-test('revoke says what still holds; grant with half of its words asks nothing', async () => {
+test('revoke reports remaining permissions; grant without a permission sends no request', async () => {
   const cluster = new FakeCluster();
-  cluster.answers['user.revoke'] = (grant) => ({ ...grant, notes: ['ada may still submit'] });
+  cluster.replies['user.revoke'] = (grant) => ({ ...grant, notes: ['ada may still submit'] });
   expect(await cluster.run('revoke', 'ada', 'submit', '--role', 'lab')).toMatchObject({
     stdout: 'Revoked from ada: submit in lab\n',
     stderr: expect.stringContaining('ada may still submit'),
   });
   expect((await cluster.run('grant', 'ada')).exitCode).toBe(2);
-  expect(cluster.asked).toHaveLength(1);
+  expect(cluster.requests).toHaveLength(1);
 });
 
 test('audit shows the newest last, over several pages', async () => {
   const cluster = new FakeCluster();
-  const entry = { atMs: 0, who: 'ada', from: 'NATS pc', what: 'task.kill', targets: ['a', 'b'] };
-  cluster.answers['user.audit'] = ({ before }) =>
+  const entry = { atMs: 0, user: 'ada', from: 'NATS pc', action: 'task.kill', targets: ['a', 'b'] };
+  cluster.replies['user.audit'] = ({ before }) =>
     before === undefined
-      ? { entries: [{ ...entry, id: 9, count: 1, refused: 'no' }], more: true }
+      ? { entries: [{ ...entry, id: 9, count: 1, denied: 'no' }], more: true }
       : { entries: [{ ...entry, id: 4, count: 7 }], more: true };
   expect(cells((await cluster.run('audit', '--last', '2')).stdout)).toEqual([
-    'WHEN|WHO|FROM|WHAT|OF',
+    'TIME|USER|FROM|ACTION|TARGETS',
     '1970-01-01 00:00:00|ada|NATS pc|task.kill ×7|a, b',
-    '1970-01-01 00:00:00|ada|NATS pc|task.kill|a, b (not allowed)',
+    '1970-01-01 00:00:00|ada|NATS pc|task.kill|a, b (denied)',
     '',
   ]);
 });
 
-test('user nats-config has every user beside the roles, each with his own subjects', async () => {
+test('user nats-config lists the system logins and every user, with per-user subjects', async () => {
   const cluster = new FakeCluster();
-  cluster.answers['user.list'] = () => ({ users: [ada, { name: 'local' }], more: false });
-  cluster.answers['user.password'] = ({ name }) => ({ name, password: `u_${name}` });
+  cluster.replies['user.list'] = () => ({ users: [ada, { name: 'local' }], more: false });
+  cluster.replies['user.password'] = ({ name }) => ({ name, password: `u_${name}` });
   const { stdout } = await cluster.run('user', 'nats-config');
   const logins = [...stdout.matchAll(/user: "(.*)"\s+password: (.*)/g)];
   expect(logins.map(([, user]) => user)).toEqual(['coord', 'master', 'agent', 'client', 'ada']);

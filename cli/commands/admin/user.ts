@@ -1,30 +1,30 @@
-/** `mesozoo user add|rm|ls|password|nats-config`: who may use the cluster. */
+/** `mesozoo user add|rm|ls|password|nats-config`: manages the users of the cluster. */
 import type { Command } from 'commander';
-import { loginNameOf } from '../../../protocol/auth/logins.ts';
+import { toLoginName } from '../../../protocol/auth/logins.ts';
 import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
 import type { UserReplies, UserView } from '../../../protocol/auth/user-api.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import { limits } from '../../../protocol/core/limits.ts';
-import { type NatsLogin, natsConfigForOthers } from '../../../protocol/nats/nats-config.ts';
+import { formatStandaloneNatsConfig, type NatsLogin } from '../../../protocol/nats/nats-config.ts';
 import { userPermissions } from '../../../protocol/nats/permissions.ts';
 import type { Connection } from '../../../runtime/nats/client-connection.ts';
-import { list } from '../../core/arguments.ts';
+import { collectList } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
-import { addClusterOptions, clusterOptionsOf } from '../../core/options.ts';
+import { addClusterOptions, resolveClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
-import { foreignText } from '../../format/foreign-text.ts';
-import { table } from '../../format/table.ts';
-import { rightsInWords } from './grant.ts';
+import { sanitize } from '../../format/sanitize.ts';
+import { formatTable } from '../../format/table.ts';
+import { formatGrants } from './grant.ts';
 
 export function addUser(program: Command, deps: CommandDeps): void {
   const user = program
     .command('user')
-    .description('who may use the cluster')
+    .description('manage users and their passwords')
     .addHelpText(
       'after',
       `
-"local" is the account that started the cluster. It is always there, and may do everything.
+"local" is the account that started the cluster. It always exists and has all permissions.
 
 Examples:
   mesozoo user add ada --group lab
@@ -42,11 +42,14 @@ Examples:
 function addAdd(user: Command, deps: CommandDeps): void {
   const command = user
     .command('add')
-    .description('adds one, or changes the account and groups of one who is there')
+    .description("add a user, or change an existing user's account and groups")
     .argument('<name>', 'letters, digits, ".", "_", "@", "$" and "-"')
-    .option('--account <name>', 'of Unix, that the tasks run as (default: the same name)')
-    .option('--group <names>', 'all groups; several with commas, or again', list)
-    .option('--no-group', 'in none')
+    .option(
+      '--account <name>',
+      "Unix account that the user's tasks run as (default: the user name)",
+    )
+    .option('--group <names>', "set the user's groups (comma-separated or repeated)", collectList)
+    .option('--no-group', 'remove the user from all groups')
     .addHelpText(
       'after',
       '\nExamples:\n  mesozoo user add ada\n  mesozoo user add ci --account builder --group lab,robots',
@@ -58,17 +61,17 @@ function addAdd(user: Command, deps: CommandDeps): void {
         const request = { name, account, groups: group === false ? [] : group };
         const added = await ask<UserReplies['add']>(subjects.user('add'), request);
         if (added.password !== undefined)
-          await untilNatsTakes(context, command, name, added.password);
+          await waitUntilNatsAccepts(context, command, name, added.password);
         if (context.json) context.printJson(added);
         else {
-          context.print(usersTable([added]));
+          context.print(formatUsersTable([added]));
           if (added.password !== undefined) {
-            context.print(`\nPassword, for NATS and HTTP: ${foreignText(added.password)}\n`);
-            context.note(accountNote(foreignText(added.account ?? name)));
+            context.print(`\nPassword, for NATS and HTTP: ${sanitize(added.password)}\n`);
+            context.report(formatAccountNotice(sanitize(added.account ?? name)));
           }
-          if (loginNameOf(name) !== name)
-            context.note(
-              `The cluster has a login "${name}" itself: he logs in as "${loginNameOf(name)}".`,
+          if (toLoginName(name) !== name)
+            context.report(
+              `The login "${name}" is reserved for the cluster, so this user logs in as "${toLoginName(name)}".`,
             );
         }
         return exitCodes.ok;
@@ -76,20 +79,20 @@ function addAdd(user: Command, deps: CommandDeps): void {
   );
 }
 
-function accountNote(account: string): string {
-  return `Tasks run as the account "${account}", which the agents' machines must have. If it is a further account on the cluster's own machine, programs and the page need a login from now on: see "mesozoo whoami --env" and "mesozoo page".`;
+function formatAccountNotice(account: string): string {
+  return `Tasks run as the account "${account}", which must exist on the agents' hosts. If this is another account on the cluster's own host, programs and the web UI now need a login: see "mesozoo whoami --env" and "mesozoo page".`;
 }
 
 function addList(user: Command, deps: CommandDeps): void {
   const command = user
     .command('ls')
-    .description('all users, with what they may do')
+    .description('list users and their permissions')
     .addHelpText('after', '\nExamples:\n  mesozoo user ls');
   addClusterOptions(command).action(async () =>
     runWithCluster(deps, command, async (context) => {
-      const users = await allUsers(context.connection);
+      const users = await listUsers(context.connection);
       if (context.json) context.printJson(users);
-      else context.print(usersTable(users));
+      else context.print(formatUsersTable(users));
       return exitCodes.ok;
     }),
   );
@@ -98,9 +101,9 @@ function addList(user: Command, deps: CommandDeps): void {
 function addPassword(user: Command, deps: CommandDeps): void {
   const command = user
     .command('password')
-    .description('prints it, for NATS clients and HTTP')
-    .argument('[user]', 'of another one, for operators')
-    .option('--renew', 'makes another one: the former holds no more')
+    .description('print the password for NATS clients and HTTP')
+    .argument('[user]', 'another user (operators only)')
+    .option('--renew', 'generate a new password and invalidate the old one')
     .addHelpText(
       'after',
       '\nExamples:\n  mesozoo user password\n  mesozoo user password ada --renew',
@@ -109,10 +112,13 @@ function addPassword(user: Command, deps: CommandDeps): void {
     async (name: string | undefined, { renew }: { renew?: boolean }) =>
       runWithCluster(deps, command, async (context) => {
         const { ask, subjects } = context.connection;
-        const told = await ask<UserReplies['password']>(subjects.user('password'), { name, renew });
-        if (renew) await untilNatsTakes(context, command, told.name, told.password);
-        if (context.json) context.printJson(told);
-        else context.print(`${foreignText(told.password)}\n`);
+        const reply = await ask<UserReplies['password']>(subjects.user('password'), {
+          name,
+          renew,
+        });
+        if (renew) await waitUntilNatsAccepts(context, command, reply.name, reply.password);
+        if (context.json) context.printJson(reply);
+        else context.print(`${sanitize(reply.password)}\n`);
         return exitCodes.ok;
       }),
   );
@@ -121,7 +127,7 @@ function addPassword(user: Command, deps: CommandDeps): void {
 function addRemove(user: Command, deps: CommandDeps): void {
   const command = user
     .command('rm')
-    .description('takes the password and all rights away; tasks that were submitted go on')
+    .description('remove a user and all permissions; submitted tasks keep running')
     .argument('<user>')
     .addHelpText('after', '\nExamples:\n  mesozoo user rm ada && mesozoo kill --user ada');
   addClusterOptions(command).action(async (name: string) =>
@@ -129,7 +135,10 @@ function addRemove(user: Command, deps: CommandDeps): void {
       const { ask, subjects } = context.connection;
       const removed = await ask<UserReplies['remove']>(subjects.user('remove'), { name });
       if (context.json) context.printJson(removed);
-      else context.print(`${name} is removed; tasks go on until: mesozoo kill --user ${name}\n`);
+      else
+        context.print(
+          `Removed ${name}. To stop the user's tasks, run: mesozoo kill --user ${name}\n`,
+        );
       return exitCodes.ok;
     }),
   );
@@ -139,7 +148,7 @@ function addNatsConfig(user: Command, deps: CommandDeps): void {
   const command = user
     .command('nats-config')
     .description(
-      'infra/nats.conf with all users and their passwords, for servers that "up" does not run',
+      'print infra/nats.conf with all users and passwords, for NATS servers that "up" does not manage',
     )
     .addHelpText(
       'after',
@@ -149,7 +158,7 @@ function addNatsConfig(user: Command, deps: CommandDeps): void {
     runWithCluster(deps, command, async (context) => {
       const { ask, subjects, cluster } = context.connection;
       const logins: NatsLogin[] = [];
-      for (const { name, isOperator } of await allUsers(context.connection)) {
+      for (const { name, isOperator } of await listUsers(context.connection)) {
         if (name === LOCAL_USER) continue;
         const { password } = await ask<UserReplies['password']>(
           subjects.user('password'),
@@ -157,36 +166,39 @@ function addNatsConfig(user: Command, deps: CommandDeps): void {
           { repeatable: true },
         );
         const permissions = userPermissions(cluster, name, isOperator);
-        logins.push({ user: loginNameOf(name), password, permissions });
+        logins.push({ user: toLoginName(name), password, permissions });
       }
-      context.print(natsConfigForOthers(cluster, logins));
+      context.print(formatStandaloneNatsConfig(cluster, logins));
       return exitCodes.ok;
     }),
   );
 }
 
-/** So that the next line of a script can log in. Connecting tries again for as long as a reload takes. */
-async function untilNatsTakes(
+/**
+ * Waits until NATS accepts the password, so that the next line of a script can log in. `connect`
+ * retries while NATS reloads.
+ */
+async function waitUntilNatsAccepts(
   context: Context,
   command: Command,
   name: string,
   password: string,
 ): Promise<void> {
-  const { address } = await clusterOptionsOf(command, context.env);
-  const credentials = { kind: 'user', user: loginNameOf(name), password } as const;
+  const { address } = await resolveClusterOptions(command, context.env);
+  const credentials = { kind: 'user', user: toLoginName(name), password } as const;
   try {
     await (await context.connect({ ...address, credentials })).close();
   } catch (error) {
-    // The password is told whatever went wrong here: it is his by now.
-    const isRefused = error instanceof MesozooError && error.code === 'AUTH_FAILED';
-    if (isRefused)
-      context.note(
-        'NATS does not know this password yet: a server that "up" does not run learns it by "mesozoo user nats-config".',
+    // Never fail here: the password is already set and must be printed.
+    const isRejected = error instanceof MesozooError && error.code === 'AUTH_FAILED';
+    if (isRejected)
+      context.report(
+        'NATS does not accept this password yet. If "up" does not manage your NATS server, update its configuration with "mesozoo user nats-config".',
       );
   }
 }
 
-async function allUsers({ ask, subjects }: Connection): Promise<readonly UserView[]> {
+async function listUsers({ ask, subjects }: Connection): Promise<readonly UserView[]> {
   const all: UserView[] = [];
   for (;;) {
     const page = await ask<UserReplies['list']>(
@@ -199,13 +211,13 @@ async function allUsers({ ask, subjects }: Connection): Promise<readonly UserVie
   }
 }
 
-function usersTable(users: readonly UserView[]): string {
-  return table<UserView>(
+function formatUsersTable(users: readonly UserView[]): string {
+  return formatTable<UserView>(
     [
       { title: 'USER', value: ({ name }) => name },
       { title: 'RUNS AS', value: ({ account }) => account ?? 'root' },
       { title: 'GROUPS', value: ({ groups }) => groups.join(',') || '-' },
-      { title: 'MAY', value: ({ grants }) => rightsInWords(grants) },
+      { title: 'PERMISSIONS', value: ({ grants }) => formatGrants(grants) },
     ],
     users,
   );

@@ -1,21 +1,27 @@
-/** `mesozoo volume create|ls|rm`: directories on an agent that outlive their tasks. */
+/**
+ * `mesozoo volume create|ls|rm`: manages persistent volumes, which are directories on an agent that
+ * outlive tasks.
+ */
+
 import type { Command } from 'commander';
-import type { VolumeReplies, VolumeView } from '../../../protocol/agents/volume-api.ts';
+import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
 import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
+import type { VolumeReplies, VolumeView } from '../../../protocol/cluster/volume-api.ts';
+import { formatMebibytes } from '../../../protocol/core/format.ts';
 import { limits } from '../../../protocol/core/limits.ts';
 import type { Connection } from '../../../runtime/nats/client-connection.ts';
 import { findAgent } from '../../core/agent-lookup.ts';
-import { sizeMebibytes } from '../../core/arguments.ts';
+import { parseSizeOption } from '../../core/arguments.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
-import { foreignText } from '../../format/foreign-text.ts';
-import { mebibytes, table } from '../../format/table.ts';
+import { sanitize } from '../../format/sanitize.ts';
+import { formatTable } from '../../format/table.ts';
 
 export function addVolume(program: Command, deps: CommandDeps): void {
   const volume = program
     .command('volume')
-    .description('directories on an agent that outlive their tasks')
+    .description('manage persistent volumes on agents')
     .addHelpText(
       'after',
       `
@@ -33,10 +39,14 @@ Examples:
 function addCreate(volume: Command, deps: CommandDeps): void {
   const command = volume
     .command('create')
-    .description('makes an empty one; tasks that name it run on its agent')
+    .description('create an empty volume; tasks that use it run on its agent')
     .argument('<name>', 'letters, digits, ".", "_" and "-"')
-    .option('--size <size>', 'a task that fills it further is ended (default: 1G)', sizeMebibytes)
-    .option('--agent <agent>', 'where; without it on the one with the most disk free')
+    .option(
+      '--size <size>',
+      'size limit; a task that exceeds it is killed (default: 1G)',
+      parseSizeOption,
+    )
+    .option('--agent <agent>', 'agent to create it on (default: the one with the most free disk)')
     .addHelpText('after', '\nExamples:\n  mesozoo volume create db --size 20G --agent agent-2');
   addClusterOptions(command).action(
     async (name: string, { size, agent }: { size?: number; agent?: string }) =>
@@ -48,9 +58,12 @@ function addCreate(volume: Command, deps: CommandDeps): void {
           ...(agent !== undefined && { agentId: (await findAgent(connection, agent)).agentId }),
         };
         const subject = connection.subjects.volume('create');
-        const made = await connection.ask<VolumeView>(subject, request, { repeatable: true });
-        if (context.json) context.printJson(made);
-        else context.print(`${name}: ${mebibytes(made.sizeMiB)} on ${foreignText(made.agentId)}\n`);
+        const created = await connection.ask<VolumeView>(subject, request, { repeatable: true });
+        if (context.json) context.printJson(created);
+        else
+          context.print(
+            `${name}: ${formatMebibytes(created.sizeMiB)} on ${sanitize(getAgentName(created.agentId))}\n`,
+          );
         return exitCodes.ok;
       }),
   );
@@ -59,14 +72,14 @@ function addCreate(volume: Command, deps: CommandDeps): void {
 function addList(volume: Command, deps: CommandDeps): void {
   const command = volume
     .command('ls')
-    .description('all volumes; those with a role are of frameworks')
+    .description('list volumes; those with a role belong to frameworks')
     .addHelpText('after', '\nExamples:\n  mesozoo volume ls');
   addClusterOptions(command).action(async () =>
     runWithCluster(deps, command, async (context) => {
-      const volumes = await allVolumes(context.connection);
+      const volumes = await listVolumes(context.connection);
       if (context.json) context.printJson(volumes);
-      else if (volumes.length > 0) context.print(volumesTable(volumes));
-      else context.print('There are no volumes: mesozoo volume create NAME makes one.\n');
+      else if (volumes.length > 0) context.print(formatVolumesTable(volumes));
+      else context.print('There are no volumes. Create one with: mesozoo volume create NAME\n');
       return exitCodes.ok;
     }),
   );
@@ -75,26 +88,27 @@ function addList(volume: Command, deps: CommandDeps): void {
 function addRemove(volume: Command, deps: CommandDeps): void {
   const command = volume
     .command('rm')
-    .description('destroys one that no task needs, with all that is in it')
-    .argument('<volume>', "its name (another's is NAME@USER), or its id")
+    .description('delete an unused volume and its contents')
+    .argument('<volume>', "volume name (NAME@USER for another user's) or id")
     .addHelpText('after', '\nExamples:\n  mesozoo volume rm cache');
   addClusterOptions(command).action(async (name: string) =>
     runWithCluster(deps, command, async (context) => {
       const { ask, subjects } = context.connection;
-      const gone = await ask<VolumeView>(
+      const removed = await ask<VolumeView>(
         subjects.volume('remove'),
         { name },
         { repeatable: false },
       );
-      const later = gone.state === 'away' ? '; its files go when its agent is back' : '';
-      if (context.json) context.printJson(gone);
-      else context.print(`${foreignText(gone.name)} is destroyed${later}\n`);
+      const later =
+        removed.state === 'away' ? '; its files will be deleted when its agent returns' : '';
+      if (context.json) context.printJson(removed);
+      else context.print(`Deleted ${sanitize(removed.name)}${later}\n`);
       return exitCodes.ok;
     }),
   );
 }
 
-async function allVolumes({ ask, subjects }: Connection): Promise<readonly VolumeView[]> {
+async function listVolumes({ ask, subjects }: Connection): Promise<readonly VolumeView[]> {
   const all: VolumeView[] = [];
   for (;;) {
     const page = await ask<VolumeReplies['list']>(
@@ -107,15 +121,15 @@ async function allVolumes({ ask, subjects }: Connection): Promise<readonly Volum
   }
 }
 
-function volumesTable(volumes: readonly VolumeView[]): string {
+function formatVolumesTable(volumes: readonly VolumeView[]): string {
   const hasUsers = volumes.some(({ owner }) => owner !== LOCAL_USER);
-  return table<VolumeView>(
+  return formatTable<VolumeView>(
     [
       { title: 'NAME', value: ({ name }) => name },
       ...(hasUsers ? [{ title: 'USER', value: ({ owner }: VolumeView) => owner }] : []),
-      { title: 'SIZE', value: ({ sizeMiB }) => mebibytes(sizeMiB) },
+      { title: 'SIZE', value: ({ sizeMiB }) => formatMebibytes(sizeMiB) },
       { title: 'STATE', value: ({ state }) => state },
-      { title: 'AGENT', value: ({ agentId }) => agentId },
+      { title: 'AGENT', value: ({ agentId }) => getAgentName(agentId) },
       { title: 'ROLE', value: ({ role }) => role ?? '-' },
       { title: 'ID', value: ({ id }) => id },
     ],

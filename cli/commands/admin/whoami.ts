@@ -1,19 +1,22 @@
-/** `mesozoo whoami`: as whom commands ask, and what another client needs to ask as the same. */
+/**
+ * `mesozoo whoami`: prints the current user, or the credentials with which another client can log
+ * in as that user.
+ */
 import { type Command, Option } from 'commander';
 import type { Login } from '../../../protocol/auth/logins.ts';
-import { inboxPrefixOf } from '../../../protocol/auth/owners.ts';
+import { getInboxPrefix } from '../../../protocol/auth/owners.ts';
 import type { UserReplies } from '../../../protocol/auth/user-api.ts';
-import type { MachineReplies } from '../../../protocol/cluster/machine-api.ts';
+import type { HostReplies } from '../../../protocol/cluster/host-api.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { Connection } from '../../../runtime/nats/client-connection.ts';
-import { authorityWord } from '../../../runtime/net/tls/authority-word.ts';
+import { encodeCaData } from '../../../runtime/net/tls/ca-data.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
-import { addClusterOptions, clusterOptionsOf } from '../../core/options.ts';
+import { addClusterOptions, resolveClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
-import { foreignText } from '../../format/foreign-text.ts';
-import { pairs } from '../../format/table.ts';
-import { rightsInWords } from './grant.ts';
+import { sanitize } from '../../format/sanitize.ts';
+import { formatPairs } from '../../format/table.ts';
+import { formatGrants } from './grant.ts';
 
 interface WhoamiOptions {
   readonly credentials?: boolean;
@@ -23,12 +26,15 @@ interface WhoamiOptions {
 export function addWhoami(program: Command, deps: CommandDeps): void {
   const command = program
     .command('whoami')
-    .description('as which user commands ask, and what that one may do')
-    .option('--credentials', 'what a NATS client or curl needs, with the password')
+    .description('show the current user and permissions')
+    .option(
+      '--credentials',
+      'print the credentials for a NATS client or curl, including the password',
+    )
     .addOption(
       new Option(
         '--env',
-        'a line for the shell, by which commands on other machines and in tasks there ask as you',
+        'print a shell command that logs in as you on other hosts and in tasks there',
       ).conflicts('credentials'),
     )
     .addHelpText(
@@ -37,53 +43,55 @@ export function addWhoami(program: Command, deps: CommandDeps): void {
     );
   addClusterOptions(command).action(async ({ credentials, env }: WhoamiOptions) =>
     runWithCluster(deps, command, async (context) => {
-      const { address } = await clusterOptionsOf(command, context.env);
-      if (env) await tellVariables(context, address.url);
-      else if (credentials) tellCredentials(context, address.url);
-      else await tellUser(context);
+      const { address } = await resolveClusterOptions(command, context.env);
+      if (env) await printVariables(context, address.url);
+      else if (credentials) printCredentials(context, address.url);
+      else await printUser(context);
       return exitCodes.ok;
     }),
   );
 }
 
-async function tellUser(context: Context): Promise<void> {
+async function printUser(context: Context): Promise<void> {
   const { ask, subjects } = context.connection;
   const user = await ask<UserReplies['get']>(subjects.user('get'), {}, { repeatable: true });
   if (context.json) context.printJson(user);
   else {
-    const groups = user.groups.length === 0 ? '' : `, is in ${user.groups.join(', ')}`;
-    const about = `runs as ${user.account ?? 'root'}${groups}, may ${rightsInWords(user.grants)}`;
-    // The name alone is the result, as that of whoami(1) is.
-    context.print(`${foreignText(user.name)}\n`);
-    context.note(foreignText(about));
+    const groups = user.groups.length === 0 ? '' : `, groups: ${user.groups.join(', ')}`;
+    const about = `runs as ${user.account ?? 'root'}${groups}, permissions: ${formatGrants(user.grants)}`;
+    // As with whoami(1), stdout has only the name.
+    context.print(`${sanitize(user.name)}\n`);
+    context.report(sanitize(about));
   }
 }
 
-function tellCredentials(context: Context, url: string): void {
+function printCredentials(context: Context, url: string): void {
   const { owner, subjects } = context.connection;
-  const login = loginOf(context.connection, url);
-  const told = { ...login, url: withLogin(url, login), inboxPrefix: inboxPrefixOf(owner) };
-  if (context.json) context.printJson({ ...told, submitSubject: subjects.task('submit') });
+  const login = requireLogin(context.connection, url);
+  const details = { ...login, url: withLogin(url, login), inboxPrefix: getInboxPrefix(owner) };
+  if (context.json) context.printJson({ ...details, submitSubject: subjects.task('submit') });
   else
     context.print(
-      pairs([
-        ['user', told.user],
-        ['password', told.password],
-        ['address', told.url],
-        ['inbox prefix', told.inboxPrefix],
+      formatPairs([
+        ['user', details.user],
+        ['password', details.password],
+        ['address', details.url],
+        ['inbox prefix', details.inboxPrefix],
         ['subjects', `${subjects.task('submit')}, ${subjects.taskEvents('*')}, …`],
       ]),
     );
 }
 
-async function tellVariables(context: Context, url: string): Promise<void> {
-  const login = loginOf(context.connection, url);
-  const outside = await outsideOf(context.connection);
+async function printVariables(context: Context, url: string): Promise<void> {
+  const login = requireLogin(context.connection, url);
+  const outside = await readExternalAddress(context.connection);
   if (outside === undefined)
-    context.note(`No other machine has joined, so this is the address that you have used: ${url}`);
+    context.report(
+      `No other host has joined, so the address is the one that this command used: ${url}`,
+    );
   const variables = {
     MESOZOO_NATS: withLogin(outside?.url ?? url, login),
-    ...(outside && { MESOZOO_CA: authorityWord(outside.authority) }),
+    ...(outside && { MESOZOO_CA: encodeCaData(outside.authority) }),
   };
   const words = Object.entries(variables).map(
     ([name, value]) => `${name}='${value.replaceAll("'", '%27')}'`,
@@ -92,22 +100,23 @@ async function tellVariables(context: Context, url: string): Promise<void> {
   else context.print(`export ${words.join(' ')}\n`);
 }
 
-async function outsideOf({ ask, subjects }: Connection) {
+async function readExternalAddress({ ask, subjects }: Connection) {
   try {
-    const how = { repeatable: true, patienceMs: 2_000 };
-    return (await ask<MachineReplies['list']>(subjects.machine('list'), {}, how)).outside;
+    const options = { repeatable: true, patienceMs: 2_000 };
+    return (await ask<HostReplies['list']>(subjects.machine('list'), {}, options)).outside;
   } catch (error) {
-    // In containers, and with somebody else's NATS, no supervisor keeps machines.
+    // No supervisor serves this request when the cluster runs in containers or on an external NATS
+    // server.
     if (error instanceof MesozooError && error.definite) return undefined;
     throw error;
   }
 }
 
-function loginOf({ login }: Connection, url: string): Login {
+function requireLogin({ login }: Connection, url: string): Login {
   if (login !== undefined) return login;
   throw new MesozooError(
     'NO_USER',
-    `this command has connected to ${url} without a password: another client does the same`,
+    `this command connected to ${url} without a password, so other clients need no credentials either`,
   );
 }
 

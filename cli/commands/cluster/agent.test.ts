@@ -1,4 +1,4 @@
-/** `mesozoo agent`: what it asks, prints and refuses. */
+/** Requests, output and usage errors of `mesozoo agent`. */
 import { beforeEach, describe, expect, test } from 'vitest';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import { FakeCluster } from '../../testing/fake-cluster.ts';
@@ -24,30 +24,30 @@ const all = [
 let cluster: FakeCluster;
 beforeEach(() => {
   cluster = new FakeCluster();
-  cluster.answers['cluster.agents'] = ({ after }) =>
+  cluster.replies['cluster.agents'] = ({ after }) =>
     after === undefined
       ? { agents: all.slice(0, 2), more: true }
       : { agents: all.slice(2), more: false };
   for (const name of ['drain', 'undrain', 'gone'])
-    cluster.answers[`cluster.${name}`] = ({ agentId }) => agent(String(agentId));
+    cluster.replies[`cluster.${name}`] = ({ agentId }) => agent(String(agentId));
 });
-const changes = () => cluster.asked.filter(({ subject }) => subject !== 'cluster.agents');
+const changes = () => cluster.requests.filter(({ subject }) => subject !== 'cluster.agents');
 
-test('an agent that has yet to find a new leader is waited for', async () => {
+test('waits for an agent that has not re-registered with a new leader yet', async () => {
   const lists = [[], [], all];
-  cluster.answers['cluster.agents'] = () => ({
+  cluster.replies['cluster.agents'] = () => ({
     agents: lists.shift(),
     more: false,
-    mayLackSome: true,
+    mayBeIncomplete: true,
   });
   await cluster.run('agent', 'undrain', 'blue-2');
   expect(changes().map(({ request }) => request)).toEqual([{ agentId: 'blue-2' }]);
 });
 
 test('agent ls shows all pages as one table', async () => {
-  const ran = await cluster.run('agent', 'ls');
-  expect(ran.stdout.split('\n').map((line) => line.split(/ {2,}/))).toEqual([
-    'AGENT|HOST|STATE|SINCE|UNTIL|CPUS FREE|MEM FREE|RUNS|ATTRIBUTES'.split('|'),
+  const result = await cluster.run('agent', 'ls');
+  expect(result.stdout.split('\n').map((line) => line.split(/ {2,}/))).toEqual([
+    'AGENT|HOST|STATE|SINCE|UNTIL|CPUS FREE|MEM FREE|TASKS|ATTRIBUTES'.split('|'),
     'blue-1|blue-1.host|active|-|-|2.5 of 4|8 GiB of 8 GiB|2|zone=a,disk=ssd'.split('|'),
     'blue-2|same|draining|1970-01-01 00:00:00|1970-01-01 00:10:00|2.5 of 4|8 GiB of 8 GiB|2|-'.split(
       '|',
@@ -64,7 +64,7 @@ describe('agent drain', () => {
     [['--within', '10m'], { withinSeconds: 600 }],
     [['--within', '0'], { withinSeconds: 0 }],
     [[], {}],
-  ])('%j asks for it', async (options, more) => {
+  ])('%j sends the drain request', async (options, more) => {
     await cluster.run('agent', 'drain', 'blue-1', ...options);
     expect(changes()).toEqual([
       { subject: 'cluster.drain', request: { agentId: 'blue-1', ...more } },
@@ -72,26 +72,23 @@ describe('agent drain', () => {
   });
 
   test.each([
-    [{ attempts: 0 }, 'is drained: nothing runs there'],
-    [{ attempts: 1 }, 'gets nothing new; 1 task runs there until the end'],
+    [{ attempts: 0 }, 'is drained: no tasks are running'],
+    [{ attempts: 1 }, 'is draining; 1 task may run to completion'],
     [
       { drain: { sinceMs: 0, untilMs: Date.now() + 3_630_000 } },
-      'gets nothing new; 2 tasks run there for 1h 0m at most',
+      'is draining; 2 tasks may run for at most 1h',
     ],
-    [
-      { drain: { sinceMs: 0, untilMs: 0 } },
-      'gets nothing new; 2 tasks run there, and will be killed now',
-    ],
-  ])('%j is told as what it means', async (more, text) => {
-    cluster.answers['cluster.drain'] = () => agent('blue-1', more);
-    const ran = await cluster.run('agent', 'drain', 'blue-1');
-    expect(ran).toEqual({ exitCode: 0, stdout: `blue-1 ${text}\n`, stderr: '' });
+    [{ drain: { sinceMs: 0, untilMs: 0 } }, 'is draining; 2 tasks will be killed now'],
+  ])('the reply %j is described', async (more, text) => {
+    cluster.replies['cluster.drain'] = () => agent('blue-1', more);
+    const result = await cluster.run('agent', 'drain', 'blue-1');
+    expect(result).toEqual({ exitCode: 0, stdout: `blue-1 ${text}\n`, stderr: '' });
   });
 });
 
 test.each([
   ['undrain', 'blue-2 is no longer drained: active\n'],
-  ['gone', 'blue-2 is gone for good\n'],
+  ['gone', 'blue-2 is marked as gone\n'],
 ])('agent %s', async (name, stdout) => {
   expect(await cluster.run('agent', name, 'blue-2')).toEqual({ exitCode: 0, stdout, stderr: '' });
   expect(changes()).toEqual([{ subject: `cluster.${name}`, request: { agentId: 'blue-2' } }]);
@@ -107,22 +104,22 @@ test.each([
 });
 
 test.each([
-  ['same', '"same" may mean 2 agents: blue-2, red-1'],
-  ['blue', '"blue" may mean 2 agents: blue-1, blue-2'],
+  ['same', '"same" matches 2 agents: blue-2, red-1'],
+  ['blue', '"blue" matches 2 agents: blue-1, blue-2'],
   ['bleu-1', 'There is no agent "bleu-1". Did you mean "blue-1"?'],
   ['', 'There is no agent "".'],
-])('"%s" means none or several, and nothing is changed', async (word, message) => {
-  const ran = await cluster.run('agent', 'gone', word);
-  expect(ran).toEqual({ exitCode: 1, stdout: '', stderr: `mesozoo: ${message}\n` });
+])('"%s" matches no agent or several, and nothing is changed', async (word, message) => {
+  const result = await cluster.run('agent', 'gone', word);
+  expect(result).toEqual({ exitCode: 1, stdout: '', stderr: `mesozoo: ${message}\n` });
   expect(changes()).toEqual([]);
 });
 
-test('what the master refuses ends with 1 and the reason', async () => {
-  cluster.answers['cluster.undrain'] = () => {
+test('a rejected request exits with 1 and the reason', async () => {
+  cluster.replies['cluster.undrain'] = () => {
     throw new MesozooError('AGENT_GONE', 'the agent "red-2" is gone for good');
   };
-  const ran = await cluster.run('agent', 'undrain', 'red-2');
-  expect(ran).toMatchObject({
+  const result = await cluster.run('agent', 'undrain', 'red-2');
+  expect(result).toMatchObject({
     exitCode: 1,
     stderr: 'mesozoo: the agent "red-2" is gone for good\n',
   });
@@ -132,9 +129,9 @@ test.each([
   [['agent', 'drain'], /missing required argument 'agent'/],
   [['agent', 'drain', 'blue-1', '--within', 'soon'], /Expected a time such as 30, 90s, 5m or 1h\./],
   [['agent', 'drian', 'blue-1'], /unknown command 'drian'/],
-])('%j is wrong usage, and nobody is asked', async (args, message) => {
-  const ran = await cluster.run(...args);
-  expect(ran.stderr).toMatch(message);
-  expect(ran.exitCode).toBe(2);
-  expect(cluster.asked).toEqual([]);
+])('%j is a usage error, and sends no request', async (args, message) => {
+  const result = await cluster.run(...args);
+  expect(result.stderr).toMatch(message);
+  expect(result.exitCode).toBe(2);
+  expect(cluster.requests).toEqual([]);
 });

@@ -1,23 +1,26 @@
-/** `mesozoo agent ls|drain|undrain|unreserve|gone`: agents, and how they are taken out of use. */
+/** `mesozoo agent ls|drain|undrain|unreserve|gone`: lists agents and takes them out of service. */
 
 import type { Command } from 'commander';
-import type { AgentEntry, AgentReplies } from '../../../protocol/agents/agent-api.ts';
-import { allAgents, findAgent } from '../../core/agent-lookup.ts';
-import { seconds } from '../../core/arguments.ts';
+import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
+import type { AgentEntry, AgentReplies } from '../../../protocol/cluster/agent-api.ts';
+import { formatDuration, formatMebibytes } from '../../../protocol/core/format.ts';
+import { findAgent, listAgents } from '../../core/agent-lookup.ts';
+import { parseSecondsOption } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
-import { foreignText } from '../../format/foreign-text.ts';
-import { duration, mebibytes, round, table } from '../../format/table.ts';
-import { localTime } from '../../format/times.ts';
+import { createAgentFormatter } from '../../format/labels.ts';
+import { sanitize } from '../../format/sanitize.ts';
+import { formatNumber, formatTable } from '../../format/table.ts';
+import { formatLocalTime } from '../../format/times.ts';
 
-const agentArgument = 'its id, the beginning of it, or its host';
+const agentArgument = 'agent name, hostname, id or id prefix';
 
 export function addAgent(program: Command, deps: CommandDeps): void {
   const agent = program
     .command('agent')
-    .description('agents: which there are, and how they are taken out of use')
+    .description('list, drain and remove agents')
     .addHelpText(
       'after',
       `
@@ -37,11 +40,11 @@ Examples:
 function addList(agent: Command, deps: CommandDeps): void {
   const command = agent
     .command('ls')
-    .description('all agents, with those that are drained or gone for good')
+    .description('list all agents, including drained and gone ones')
     .addHelpText(
       'after',
       `
-STATE is "draining" while something still runs there, and "drained" when nothing does.
+STATE is "draining" while tasks are still running on the agent, and "drained" afterwards.
 
 Examples:
   mesozoo agent ls
@@ -49,9 +52,9 @@ Examples:
     );
   addClusterOptions(command).action(async () =>
     runWithCluster(deps, command, async (context) => {
-      const agents = await allAgents(context.connection);
+      const agents = await listAgents(context.connection);
       if (context.json) context.printJson(agents);
-      else context.print(agentsTable(agents, nowMs(context)));
+      else context.print(formatAgentsTable(agents, nowMs(context)));
       return exitCodes.ok;
     }),
   );
@@ -60,14 +63,18 @@ Examples:
 function addDrain(agent: Command, deps: CommandDeps): void {
   const command = agent
     .command('drain')
-    .description('gives an agent nothing new; what runs there may end, or moves within a time')
+    .description('stop scheduling new tasks on an agent')
     .argument('<agent>', agentArgument)
-    .option('--within <time>', 'what still runs then is killed: 0, 90s, 10m, 1h', seconds)
+    .option(
+      '--within <time>',
+      'kill tasks that are still running after this time: 0, 90s, 10m, 1h',
+      parseSecondsOption,
+    )
     .addHelpText(
       'after',
       `
-Tasks that are killed for it wait again at their old place and run elsewhere; the try does not count. It stays so, also
-when the agent or the master starts again, until "mesozoo agent undrain".
+Tasks killed by --within keep their queue position and run elsewhere; the attempt does not count. The agent stays
+drained, even across restarts of the agent or the master, until "mesozoo agent undrain".
 
 Examples:
   mesozoo agent drain agent-2
@@ -76,9 +83,11 @@ Examples:
   addClusterOptions(command).action(async (word: string, { within }: { within?: number }) =>
     runWithCluster(deps, command, async (context) => {
       const more = within === undefined ? {} : { withinSeconds: within };
-      const found = await change(context, 'drain', word, more);
+      const found = await changeAgent(context, 'drain', word, more);
       if (!context.json)
-        context.print(`${foreignText(found.agentId)} ${drainText(found, context)}\n`);
+        context.print(
+          `${sanitize(getAgentName(found.agentId))} ${formatDrainStatus(found, context)}\n`,
+        );
       return exitCodes.ok;
     }),
   );
@@ -87,13 +96,14 @@ Examples:
 function addUndrain(agent: Command, deps: CommandDeps): void {
   const command = agent
     .command('undrain')
-    .description('gives a drained agent tasks again')
+    .description('resume scheduling on a drained agent')
     .argument('<agent>', agentArgument)
     .addHelpText('after', '\nExamples:\n  mesozoo agent undrain agent-2');
   addClusterOptions(command).action(async (word: string) =>
     runWithCluster(deps, command, async (context) => {
-      const { agentId, state } = await change(context, 'undrain', word);
-      if (!context.json) context.print(`${foreignText(agentId)} is no longer drained: ${state}\n`);
+      const { agentId, state } = await changeAgent(context, 'undrain', word);
+      if (!context.json)
+        context.print(`${sanitize(getAgentName(agentId))} is no longer drained: ${state}\n`);
       return exitCodes.ok;
     }),
   );
@@ -102,21 +112,21 @@ function addUndrain(agent: Command, deps: CommandDeps): void {
 function addGone(agent: Command, deps: CommandDeps): void {
   const command = agent
     .command('gone')
-    .description('an agent will never come back: what it ran is lost at once')
+    .description('mark an agent as permanently gone; its tasks are lost immediately')
     .argument('<agent>', agentArgument)
     .addHelpText(
       'after',
       `
-Tasks that have a try left run elsewhere. This cannot be taken back: when the agent comes all the same it must give up
-what it runs, and gets nothing. Start it under another id.
+Tasks that have attempts left run elsewhere. This cannot be undone: if the agent returns, it must kill its tasks and
+gets no new ones. Start it with a new id instead.
 
 Examples:
   mesozoo agent gone agent-3`,
     );
   addClusterOptions(command).action(async (word: string) =>
     runWithCluster(deps, command, async (context) => {
-      const { agentId } = await change(context, 'gone', word);
-      if (!context.json) context.print(`${foreignText(agentId)} is gone for good\n`);
+      const { agentId } = await changeAgent(context, 'gone', word);
+      if (!context.json) context.print(`${sanitize(getAgentName(agentId))} is marked as gone\n`);
       return exitCodes.ok;
     }),
   );
@@ -125,29 +135,31 @@ Examples:
 function addUnreserve(agent: Command, deps: CommandDeps): void {
   const command = agent
     .command('unreserve')
-    .description('frees what frameworks have reserved on an agent for a role')
+    .description('release the resources that frameworks have reserved on an agent for a role')
     .argument('<agent>', agentArgument)
-    .argument('<role>', 'for which it is reserved')
+    .argument('<role>', 'role of the reservation')
     .addHelpText(
       'after',
       `
-For what a framework has left behind. "mesozoo agent ls --json" tells what is reserved.
+Use this for reservations that a framework has left behind. "mesozoo agent ls --json" lists the reservations.
 
 Examples:
   mesozoo agent unreserve agent-2 databases`,
     );
   addClusterOptions(command).action(async (word: string, role: string) =>
     runWithCluster(deps, command, async (context) => {
-      const { agentId } = await change(context, 'unreserve', word, { role });
+      const { agentId } = await changeAgent(context, 'unreserve', word, { role });
       if (!context.json)
-        context.print(`${foreignText(agentId)} has nothing reserved for ${foreignText(role)}\n`);
+        context.print(
+          `${sanitize(getAgentName(agentId))} has nothing reserved for ${sanitize(role)}\n`,
+        );
       return exitCodes.ok;
     }),
   );
 }
 
-/** Each can be repeated without harm. */
-async function change(
+/** Sends one of the agent requests, all of which are idempotent. */
+async function changeAgent(
   context: Context,
   name: 'drain' | 'undrain' | 'gone' | 'unreserve',
   word: string,
@@ -164,44 +176,44 @@ async function change(
   return reply;
 }
 
-function drainText({ attempts, drain }: AgentEntry, context: Context): string {
-  if (attempts === 0) return 'is drained: nothing runs there';
-  const what = attempts === 1 ? '1 task runs' : `${attempts} tasks run`;
-  if (drain?.untilMs === undefined) return `gets nothing new; ${what} there until the end`;
+function formatDrainStatus({ attempts, drain }: AgentEntry, context: Context): string {
+  if (attempts === 0) return 'is drained: no tasks are running';
+  const tasks = attempts === 1 ? '1 task' : `${attempts} tasks`;
+  if (drain?.untilMs === undefined) return `is draining; ${tasks} may run to completion`;
   const leftMs = drain.untilMs - nowMs(context);
   return leftMs > 0
-    ? `gets nothing new; ${what} there for ${duration(leftMs)} at most`
-    : `gets nothing new; ${what} there, and will be killed now`;
+    ? `is draining; ${tasks} may run for at most ${formatDuration(leftMs)}`
+    : `is draining; ${tasks} will be killed now`;
 }
 
 function nowMs({ connection }: Context): number {
   return connection.ports.clock.wallMs();
 }
 
-function agentsTable(agents: readonly AgentEntry[], now: number): string {
-  return table<AgentEntry>(
+function formatAgentsTable(agents: readonly AgentEntry[], now: number): string {
+  return formatTable<AgentEntry>(
     [
-      { title: 'AGENT', value: ({ agentId }) => agentId },
+      { title: 'AGENT', value: createAgentFormatter(agents) },
       { title: 'HOST', value: ({ hostname }) => hostname || undefined },
       { title: 'STATE', value: ({ state }) => state },
       {
         title: 'SINCE',
-        value: ({ drain, goneSinceMs }) => timeText(drain?.sinceMs ?? goneSinceMs),
+        value: ({ drain, goneSinceMs }) => formatTime(drain?.sinceMs ?? goneSinceMs),
       },
-      { title: 'UNTIL', value: ({ drain }) => leftText(drain?.untilMs, now) },
+      { title: 'UNTIL', value: ({ drain }) => formatDeadline(drain?.untilMs, now) },
       {
         title: 'CPUS FREE',
         align: 'right',
         value: ({ available, total }) =>
-          total && `${round(available?.cpus ?? 0, 2)} of ${round(total.cpus, 2)}`,
+          total && `${formatNumber(available?.cpus ?? 0, 2)} of ${formatNumber(total.cpus, 2)}`,
       },
       {
         title: 'MEM FREE',
         align: 'right',
         value: ({ available, total }) =>
-          total && `${mebibytes(available?.mem ?? 0)} of ${mebibytes(total.mem)}`,
+          total && `${formatMebibytes(available?.mem ?? 0)} of ${formatMebibytes(total.mem)}`,
       },
-      { title: 'RUNS', align: 'right', value: ({ attempts }) => attempts },
+      { title: 'TASKS', align: 'right', value: ({ attempts }) => attempts },
       {
         title: 'ATTRIBUTES',
         value: ({ attributes }) =>
@@ -214,11 +226,13 @@ function agentsTable(agents: readonly AgentEntry[], now: number): string {
   );
 }
 
-function timeText(atMs: number | undefined): string | undefined {
-  return atMs === undefined ? undefined : localTime(atMs);
+function formatTime(atMs: number | undefined): string | undefined {
+  return atMs === undefined ? undefined : formatLocalTime(atMs);
 }
 
-function leftText(untilMs: number | undefined, now: number): string | undefined {
+function formatDeadline(untilMs: number | undefined, now: number): string | undefined {
   if (untilMs === undefined) return undefined;
-  return untilMs > now ? `${timeText(untilMs)} (in ${duration(untilMs - now)})` : timeText(untilMs);
+  return untilMs > now
+    ? `${formatTime(untilMs)} (in ${formatDuration(untilMs - now)})`
+    : formatTime(untilMs);
 }

@@ -1,33 +1,37 @@
-/** `mesozoo coord …`: which coords there are, and others in their place while the cluster runs. */
+/**
+ * `mesozoo coord …`: lists the coords and changes the quorum's membership while the cluster runs.
+ */
+
 import { type Command, InvalidArgumentError } from 'commander';
 import { MesozooError } from '../../../protocol/core/errors.ts';
-import { dataDirectoryOf } from '../../../supervisor/config/options.ts';
+import { resolveDataDirectory } from '../../../supervisor/config/options.ts';
 import {
-  addLocal,
+  addLocalCoord,
   addServer,
-  type Changed,
+  type MembershipChange,
   removeCoord,
 } from '../../../supervisor/coords/change.ts';
-import { findLocal, type LocalCluster } from '../../../supervisor/coords/local.ts';
-import { askCoords, type CoordSeen } from '../../../supervisor/coords/members.ts';
+import { findLocalCluster, type LocalCluster } from '../../../supervisor/coords/local.ts';
+import { type CoordStatus, fetchCoordStatuses } from '../../../supervisor/coords/members.ts';
+import { DEFAULT_URL } from '../../core/config/address.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
-import { addClusterOptions, clusterOptionsOf, given } from '../../core/options.ts';
+import { addClusterOptions, getOption, resolveClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
-import { table } from '../../format/table.ts';
+import { formatTable } from '../../format/table.ts';
 
-/** A cluster that is just electing answers within it. */
-const PATIENCE_MS = 3_000;
+/** Long enough for a leader election. */
+const TIMEOUT_MS = 3_000;
 
 export function addCoord(program: Command, deps: CommandDeps): void {
   const coord = program
     .command('coord')
-    .description('the coords of the cluster; other ones while it runs')
+    .description('list, add and remove coords')
     .addHelpText(
       'after',
       `
-A cluster of "mesozoo up" on this machine is found by its data directory: its coords are started and stopped too, and
-the next "mesozoo up" starts those that there are by then. Elsewhere the members alone are changed.
+For a cluster that "mesozoo up" runs on this host (found by its data directory), these commands also start and stop the
+coord processes, and the next "mesozoo up" starts the new set. For other clusters they change only the membership.
 
 Examples:
   mesozoo coord
@@ -36,23 +40,29 @@ Examples:
   mesozoo coord add --server "server.4=coord-4:2888:3888;coord-4:2181"`,
     );
   const withOptions = (command: Command) =>
-    addClusterOptions(command).option('--data <dir>', 'of the cluster (default: .mesozoo)');
+    addClusterOptions(command).option(
+      '--data <dir>',
+      "the cluster's data directory (default: .mesozoo)",
+    );
   const run = async (
     command: Command,
     act: (context: Context, local: LocalCluster | undefined) => Promise<number>,
   ) => {
-    const local = await localOf(command, deps);
-    const surroundings =
-      local === undefined ? deps.surroundings : reaching(deps.surroundings, local.natsUrl);
-    return runWithCluster({ ...deps, surroundings }, command, (context) => act(context, local));
+    const local = await resolveLocalCluster(command, deps);
+    const platform =
+      local === undefined ? deps.platform : withNatsUrl(deps.platform, local.natsUrl);
+    return runWithCluster({ ...deps, platform }, command, (context) => act(context, local));
   };
 
-  withOptions(coord).action(async () => run(coord, list));
+  withOptions(coord).action(async () => run(coord, listCoords));
   const add = withOptions(
-    coord.command('add').description('starts one more, and makes it a member'),
+    coord.command('add').description('start a new coord and add it to the quorum'),
   )
-    .option('--server <server>', 'one that runs already, as ZooKeeper names it: the members alone')
-    .option('--observer', 'it learns everything, serves clients, and has no vote')
+    .option(
+      '--server <server>',
+      "add a coord that is already running, in ZooKeeper's server syntax",
+    )
+    .option('--observer', 'add an observer, which replicates and serves clients but does not vote')
     .addHelpText(
       'after',
       '\nExamples:\n  mesozoo coord add\n  mesozoo coord add --observer\n  mesozoo coord add --data /var/tmp/five\n' +
@@ -63,80 +73,93 @@ Examples:
       if (server !== undefined && observer === true)
         throw new MesozooError(
           'BAD_ARGUMENT',
-          '--server says itself what it is: server.N=HOST:PORT:PORT:observer;HOST:PORT',
+          '--observer cannot be combined with --server; write server.N=HOST:PORT:PORT:observer;HOST:PORT',
         );
-      if (server !== undefined) return tell(context, await addServer(context, server), 'joined');
-      if (local === undefined) throw notHere(add);
-      return tell(
+      if (server !== undefined)
+        return printChange(context, await addServer(context.connection, server), 'joined');
+      if (local === undefined) throw noSupervisorError(add);
+      return printChange(
         context,
-        await addLocal(context, local, observer === true ? 'observer' : 'participant'),
+        await addLocalCoord(
+          context.connection,
+          local,
+          observer === true ? 'observer' : 'participant',
+          (text) => context.report(text),
+        ),
         'joined',
       );
     }),
   );
   const remove = withOptions(
-    coord.command('remove').description('takes one out of the members, and stops it'),
+    coord.command('remove').description('remove a coord from the quorum and stop it'),
   )
-    .argument('<coord>', 'its number', coordNumber)
+    .argument('<coord>', 'coord number', parseCoordNumber)
     .addHelpText('after', '\nExamples:\n  mesozoo coord remove 2');
   remove.action(async (number: number) =>
     run(remove, async (context, local) =>
-      tell(context, await removeCoord(context, number, local), 'left'),
+      printChange(context, await removeCoord(context.connection, number, local), 'left'),
     ),
   );
 }
 
-async function localOf(
+async function resolveLocalCluster(
   command: Command,
-  { surroundings }: CommandDeps,
+  { platform }: CommandDeps,
 ): Promise<LocalCluster | undefined> {
-  const data = dataDirectoryOf({ data: givenData(command) });
-  return findLocal(data, await clusterOptionsOf(command, surroundings.env));
+  const data = resolveDataDirectory({ data: getDataOption(command) });
+  const { address, source } = await resolveClusterOptions(command, platform.env);
+  const local = findLocalCluster(data);
+  // The local cluster is left alone if the options name another one.
+  return address.url === (source === 'default' ? DEFAULT_URL : local?.natsUrl) ? local : undefined;
 }
 
-function givenData(command: Command): string | undefined {
-  return given(command, 'data') as string | undefined;
+function getDataOption(command: Command): string | undefined {
+  return getOption(command, 'data') as string | undefined;
 }
 
-/** The supervisor knows where its NATS is, whatever its ports are. */
-function reaching(surroundings: CommandDeps['surroundings'], url: string) {
+/** Redirects connections to the local supervisor's NATS server, which may have a port offset. */
+function withNatsUrl(platform: CommandDeps['platform'], url: string) {
   return {
-    ...surroundings,
-    connect: (...[address, ...rest]: Parameters<typeof surroundings.connect>) =>
-      surroundings.connect({ ...address, url }, ...rest),
+    ...platform,
+    connect: (...[address, ...rest]: Parameters<typeof platform.connect>) =>
+      platform.connect({ ...address, url }, ...rest),
   };
 }
 
-function notHere(command: Command): MesozooError {
-  const { path } = dataDirectoryOf({ data: givenData(command) });
+function noSupervisorError(command: Command): MesozooError {
+  const { path } = resolveDataDirectory({ data: getDataOption(command) });
   return new MesozooError(
     'BAD_REQUEST',
-    `no supervisor runs from ${path}, so no coord can be started: name its directory with --data DIR, or ` +
-      'start the coord yourself and name it with --server "server.N=HOST:2888:3888;HOST:2181"',
+    `no supervisor is running from ${path}, so no coord can be started: specify its directory with --data DIR, or` +
+      'start the coord yourself and add it with --server "server.N=HOST:2888:3888;HOST:2181"',
   );
 }
 
-function coordNumber(text: string): number {
+function parseCoordNumber(text: string): number {
   if (!/^\d{1,3}$/.test(text) || Number(text) < 1 || Number(text) > 255)
     throw new InvalidArgumentError('Expected the number of a coord, from 1 to 255.');
   return Number(text);
 }
 
-function tell(context: Context, changed: Changed, what: 'joined' | 'left'): number {
+function printChange(
+  context: Context,
+  changed: MembershipChange,
+  change: 'joined' | 'left',
+): number {
   if (context.json) context.printJson(changed);
   else {
     const members = changed.members.length === 0 ? '' : `; members: ${changed.members.join(', ')}`;
-    context.print(`coord ${changed.coord} has ${what}${members}\n`);
+    context.print(`coord ${changed.coord} has ${change}${members}\n`);
   }
   return exitCodes.ok;
 }
 
-async function list(context: Context): Promise<number> {
-  const { coords, masterLeads } = await askCoords(context.connection, PATIENCE_MS);
+async function listCoords(context: Context): Promise<number> {
+  const { coords, masterLeads } = await fetchCoordStatuses(context.connection, TIMEOUT_MS);
   if (context.json) context.printJson(coords);
   else
     context.print(
-      table<CoordSeen>(
+      formatTable<CoordStatus>(
         [
           { title: 'COORD', value: ({ number }) => number },
           { title: 'ROLE', value: ({ role }) => role },
@@ -147,6 +170,7 @@ async function list(context: Context): Promise<number> {
         coords,
       ),
     );
-  if (!masterLeads) context.note('mesozoo: no master leads at the moment, so roles are not known');
+  if (!masterLeads)
+    context.report("mesozoo: there is no leading master, so the coords' roles are unknown");
   return exitCodes.ok;
 }

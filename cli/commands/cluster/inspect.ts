@@ -1,21 +1,27 @@
-/** `mesozoo inspect [KIND[.ID]]`: the statecharts of a running cluster, in the terminal, on a page, or elsewhere. */
+/**
+ * `mesozoo inspect [KIND[.ID]]`: shows the statecharts of a running cluster in the terminal, in a
+ * browser or in Stately's inspector.
+ */
+
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import {
   actorKinds,
-  type Inspected,
-  readInspected,
+  type InspectionTarget,
+  parseInspectionTarget,
 } from '../../../protocol/cluster/inspection-api.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
-import { wholeNumber } from '../../core/arguments.ts';
+import { didYouMean } from '../../../runtime/basics/suggest.ts';
+import type { Connection } from '../../../runtime/nats/client-connection.ts';
+import { parseInteger } from '../../core/arguments.ts';
 import { addClusterOptions } from '../../core/options.ts';
-import { isOperator } from '../../core/own-rights.ts';
+import { isOperator } from '../../core/permissions.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
-import { didYouMean } from '../../format/nearest.ts';
 import { printEvents } from '../../inspect/print.ts';
-import { serve } from '../../inspect/serve.ts';
-import { feedStately } from '../../inspect/stately.ts';
+import { serveInspector } from '../../inspect/serve.ts';
+import { sendToStately } from '../../inspect/stately.ts';
+import { findTask } from '../../tasks/lookup.ts';
 
-interface Given {
+interface InspectOptions {
   readonly full?: true;
   readonly serve?: true;
   readonly port: number;
@@ -27,19 +33,17 @@ interface Given {
 export function addInspect(program: Command, deps: CommandDeps): void {
   const command = program
     .command('inspect')
-    .description(
-      'statecharts as they move, until Ctrl-C: here, on a page, or in Stately’s inspector',
-    )
-    .argument('[actor]', 'only of these: a kind, or kind.id', actorWanted)
-    .option('--full', 'with payloads, also of many actors (of one they are shown anyway)')
-    .option('--serve', 'a page that draws the charts')
-    .option('--port <n>', 'of the page; 0 takes any that is free', portNumber, 4280)
-    .option('--host <address>', 'where the page listens', '127.0.0.1')
-    .option('--open', 'opens the page in the browser')
+    .description('watch statechart transitions live')
+    .argument('[actor]', 'only these actors: KIND or KIND.ID', parseActor)
+    .option('--full', 'include event payloads (the default for a single actor)')
+    .option('--serve', 'serve a web page that draws the charts')
+    .option('--port <n>', 'port of the web page; 0 picks a free one', parsePort, 4280)
+    .option('--host <address>', 'address that the web page listens on', '127.0.0.1')
+    .option('--open', 'open the web page in a browser')
     .addOption(
       new Option(
         '--stately <url>',
-        'sends the events to a receiver of @statelyai/inspect',
+        'send the events to a receiver of @statelyai/inspect',
       ).conflicts('serve'),
     )
     .addHelpText(
@@ -54,22 +58,37 @@ Examples:
   mesozoo inspect --serve --open
   mesozoo inspect --stately ws://localhost:8080`,
     );
-  addClusterOptions(command).action(async (wanted: Inspected | undefined) => {
-    const given = command.opts<Given>();
-    const url = given.stately === undefined ? undefined : receiverUrl(given.stately);
+  addClusterOptions(command).action(async (actor: InspectionTarget | undefined) => {
+    const options = command.opts<InspectOptions>();
+    const url = options.stately === undefined ? undefined : parseReceiverUrl(options.stately);
     await runWithCluster(deps, command, async (context) => {
       if (!(await isOperator(context.connection)))
-        throw new MesozooError('NOT_ALLOWED', 'only operators inspect the actors');
-      if (url !== undefined) return feedStately(context, url, wanted === undefined ? [] : [wanted]);
-      if (given.serve) return serve(context, { ...given, open: given.open === true });
-      return printEvents(context, wanted, given.full === true || wanted?.id !== undefined);
+        throw new MesozooError(
+          'NOT_ALLOWED',
+          'permission denied: only operators can inspect actors',
+        );
+      const selected = await resolveTaskNumber(context.connection, actor);
+      if (url !== undefined)
+        return sendToStately(context, url, selected === undefined ? [] : [selected]);
+      if (options.serve)
+        return serveInspector(context, { ...options, open: options.open === true });
+      return printEvents(context, selected, options.full === true || selected?.id !== undefined);
     });
   });
 }
 
-function actorWanted(text: string): Inspected {
-  const wanted = readInspected(text);
-  if (wanted !== undefined) return wanted;
+/** Turns `task.12` into `task.<id>`, because actors are published under their full ids. */
+async function resolveTaskNumber(
+  connection: Connection,
+  actor: InspectionTarget | undefined,
+): Promise<InspectionTarget | undefined> {
+  if (actor?.kind !== 'task' || !/^\d+(_\d+)?$/.test(actor.id ?? '')) return actor;
+  return { ...actor, id: (await findTask(connection, actor.id!)).taskId };
+}
+
+function parseActor(text: string): InspectionTarget {
+  const selected = parseInspectionTarget(text);
+  if (selected !== undefined) return selected;
   const kind = text.split('.', 1)[0]!;
   if (actorKinds.some((each) => each === kind))
     throw new InvalidArgumentError(`Expected an id after the dot, for example ${kind}.1.`);
@@ -78,13 +97,13 @@ function actorWanted(text: string): Inspected {
   );
 }
 
-function portNumber(text: string): number {
-  const port = wholeNumber(text);
+function parsePort(text: string): number {
+  const port = parseInteger(text);
   if (port < 0 || port > 65_535) throw new InvalidArgumentError('Expected a port, 0 to 65535.');
   return port;
 }
 
-function receiverUrl(text: string): string {
+function parseReceiverUrl(text: string): string {
   const protocol = URL.parse(text)?.protocol;
   if (protocol !== 'ws:' && protocol !== 'wss:')
     throw new MesozooError(

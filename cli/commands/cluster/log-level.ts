@@ -1,4 +1,7 @@
-/** `mesozoo log-level [LEVEL] [PROCESS]`: how much running coords, masters and agents log. */
+/**
+ * `mesozoo log-level [LEVEL] [PROCESS]`: shows or temporarily changes the log level of coords,
+ * masters and agents.
+ */
 
 import type { Command } from 'commander';
 import {
@@ -8,29 +11,37 @@ import {
 } from '../../../protocol/cluster/log-api.ts';
 import { decode, encode } from '../../../protocol/core/codec.ts';
 import { type ErrorBody, MesozooError } from '../../../protocol/core/errors.ts';
-import { problemOf } from '../../../protocol/core/problem.ts';
-import { ANY_MACHINE, inboxFor } from '../../../protocol/nats/subjects.ts';
+import { formatDuration } from '../../../protocol/core/format.ts';
+import { toValidationError } from '../../../protocol/core/validation.ts';
+import { ANY_HOST, hostWritableInbox } from '../../../protocol/nats/subjects.ts';
 import type { Connection } from '../../../runtime/nats/client-connection.ts';
-import { seconds } from '../../core/arguments.ts';
+import { parseSecondsOption } from '../../core/arguments.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
-import { duration, table } from '../../format/table.ts';
+import { formatTable } from '../../format/table.ts';
 
-const FIRST_ANSWER_MS = 5000;
-/** Nobody knows how many will answer. */
-const NEXT_ANSWER_MS = 500;
+const FIRST_REPLY_MS = 5000;
+/** The number of responders is unknown, so collecting stops after this long without a reply. */
+const NEXT_REPLY_MS = 500;
 
 export function addLogLevel(program: Command, deps: CommandDeps): void {
   const command = program
     .command('log-level')
-    .description('how much coords, masters and agents log; changes it for a time')
+    .description('show or temporarily change log levels')
     .argument(
       '[level]',
-      'debug, info, warn, error, fatal, silent, or reset; without it they are listed',
+      'debug, info, warn, error, fatal, silent or reset; omit it to list the current levels',
     )
-    .argument('[process]', 'a name, agent-1, or a kind: coord, master, agent (all)')
-    .option('--for <time>', 'then it is as before: 90s, 5m, a day at most (10m)', seconds)
+    .argument(
+      '[process]',
+      'a process name such as agent-1, or a kind: coord, master, agent (default: all)',
+    )
+    .option(
+      '--for <time>',
+      'revert after this time: 90s, 5m, at most a day (default: 10m)',
+      parseSecondsOption,
+    )
     .addHelpText(
       'after',
       `
@@ -41,56 +52,59 @@ Examples:
     );
   addClusterOptions(command).action(
     async (level: string | undefined, process: string | undefined, options: { for?: number }) => {
-      const given = { level, process, durationSeconds: options.for };
-      const request = logLevelRequest.safeParse(given);
+      const input = { level, process, durationSeconds: options.for };
+      const request = logLevelRequest.safeParse(input);
       if (!request.success)
-        return command.error(`error: ${problemOf(request.error, given).message}`);
+        return command.error(`error: ${toValidationError(request.error, input).message}`);
       return runWithCluster(deps, command, async (context) => {
-        const replies = await gather(context.connection, request.data);
+        const replies = await collectReplies(context.connection, request.data);
         if (replies.length === 0)
           throw new MesozooError(
             'UNAVAILABLE',
-            `no process${process === undefined ? '' : ` called ${process}`} answers; mesozoo log-level lists their names`,
+            `no process${process === undefined ? '' : ` named ${process}`} responded; mesozoo log-level lists the names`,
           );
         if (context.json) context.printJson(replies);
-        else context.print(levelTable(replies));
+        else context.print(formatLevelTable(replies));
         return exitCodes.ok;
       });
     },
   );
 }
 
-function gather(
+function collectReplies(
   { ports, subjects }: Connection,
   request: LogLevelRequest,
 ): Promise<LogLevelReply[]> {
   const { transport, clock } = ports;
-  const reply = `${inboxFor(transport.inbox, ANY_MACHINE)}.log.level`;
+  const reply = `${hostWritableInbox(transport.inbox, ANY_HOST)}.log.level`;
   const replies: LogLevelReply[] = [];
   return new Promise((resolve, reject) => {
     const end = () => {
-      listening.unsubscribe();
+      subscription.unsubscribe();
       resolve(replies.sort((a, b) => a.process.localeCompare(b.process)));
     };
-    let timer = clock.after(FIRST_ANSWER_MS, end);
-    const listening = transport.subscribe(reply, ({ payload, status }) => {
+    let timer = clock.after(FIRST_REPLY_MS, end);
+    const subscription = transport.subscribe(reply, ({ payload, status }) => {
       const answer = status === undefined ? decode(payload).value : undefined;
       if (answer?.error !== undefined) reject(MesozooError.fromBody(answer.error as ErrorBody));
       else if (answer !== undefined) replies.push(answer as unknown as LogLevelReply);
       timer.cancel();
-      timer = clock.after(NEXT_ANSWER_MS, end);
+      timer = clock.after(NEXT_REPLY_MS, end);
     });
     transport.publish(subjects.logLevel(), encode(request, 'json'), { reply });
   });
 }
 
-function levelTable(replies: readonly LogLevelReply[]): string {
-  return table(
+function formatLevelTable(replies: readonly LogLevelReply[]): string {
+  return formatTable(
     [
       { title: 'PROCESS', value: ({ process }) => process },
       { title: 'LEVEL', value: ({ level }) => level },
-      { title: 'FOR', value: ({ secondsLeft }) => secondsLeft && duration(secondsLeft * 1000) },
-      { title: 'USUALLY', value: ({ usualLevel }) => usualLevel },
+      {
+        title: 'FOR',
+        value: ({ secondsLeft }) => secondsLeft && formatDuration(secondsLeft * 1000),
+      },
+      { title: 'DEFAULT', value: ({ usualLevel }) => usualLevel },
     ],
     replies,
   );

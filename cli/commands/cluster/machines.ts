@@ -1,28 +1,35 @@
-/** `mesozoo invite` and `mesozoo machines`: further machines, and which there are. */
+/**
+ * `mesozoo invite` and `mesozoo machines`: create a join command for a new host, and list the
+ * hosts.
+ */
+
 import type { Command } from 'commander';
-import type { MachineReplies, MachineView } from '../../../protocol/cluster/machine-api.ts';
+import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
+import type { HostReplies, HostView } from '../../../protocol/cluster/host-api.ts';
 import { limits } from '../../../protocol/core/limits.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
-import { table } from '../../format/table.ts';
+import { formatTable } from '../../format/table.ts';
 
 export function addInvite(program: Command, deps: CommandDeps): void {
   const invite = addClusterOptions(
-    program.command('invite').description('print a line that makes another machine one of ours'),
+    program
+      .command('invite')
+      .description('print the command that joins another host to the cluster'),
   )
-    .option('--coord', 'it runs a member of the quorum too')
-    .option('--master', 'it runs a master too')
+    .option('--coord', 'also run a coord on the new host')
+    .option('--master', 'also run a master on the new host')
     .option(
       '--address <address>',
-      "by which it reaches this one (default: this one's first address)",
+      "address at which the new host reaches this one (default: this host's first address)",
     )
     .addHelpText(
       'after',
       `
-The line holds for one machine and one hour. That machine runs an agent, and can speak for that agent only; with --coord
-or --master it is trusted as this one is. Once a machine has joined, nobody connects without credentials.
+The join token is valid for one host and one hour. The new host runs an agent and may act only as that agent; with
+--coord or --master it is fully trusted. Once a host has joined, every connection needs credentials.
 
 Examples:
   mesozoo invite
@@ -32,15 +39,15 @@ Examples:
   invite.action(({ coord, master, address }: Record<string, unknown>) =>
     runWithCluster(deps, invite, async (context) => {
       const { connection } = context;
-      const reply = await connection.ask<MachineReplies['invite']>(
+      const reply = await connection.ask<HostReplies['invite']>(
         connection.subjects.machine('invite'),
         { coord, master, address },
         { deadlineMs: limits.inviteDeadlineMs + 1_000, isSlow: true },
       );
       if (context.json) context.printJson(reply);
       else {
-        context.note('Paste this on the other machine, within an hour; it holds for one machine:');
-        context.print(`${reply.line}\n`);
+        context.report('Run this command on the other host within an hour. It works only once:');
+        context.print(`${reply.command}\n`);
       }
       return exitCodes.ok;
     }),
@@ -49,44 +56,51 @@ Examples:
 
 export function addMachines(program: Command, deps: CommandDeps): void {
   const machines = addClusterOptions(
-    program.command('machines').description('the machines of the cluster, and what each runs'),
+    program.command('machines').description("list the cluster's hosts and what runs on them"),
   ).addHelpText('after', '\nExamples:\n  mesozoo machines\n  mesozoo machines --json');
-  machines.action(() => runWithCluster(deps, machines, list));
+  machines.action(() => runWithCluster(deps, machines, printHosts));
 }
 
-export function askMachines({ connection }: Context): Promise<MachineReplies['list']> {
+export function listHosts({ connection }: Context): Promise<HostReplies['list']> {
   return connection.ask(connection.subjects.machine('list'), {}, { repeatable: true });
 }
 
-async function list(context: Context): Promise<number> {
-  const reply = await askMachines(context);
+async function printHosts(context: Context): Promise<number> {
+  const reply = await listHosts(context);
   const { machines, invitations } = reply;
   if (context.json) context.printJson(reply);
-  else if (machines.length === 0) context.print('One machine. "mesozoo invite" brings in more.\n');
+  else if (machines.length === 0)
+    context.print('The cluster has one host. Add more with "mesozoo invite".\n');
   else {
     context.print(
-      table<MachineView>(
+      formatTable<HostView>(
         [
-          { title: 'MACHINE', value: ({ name }) => name },
+          { title: 'HOST', value: ({ name }) => name },
           { title: 'ADDRESS', value: ({ address }) => address },
           { title: 'STATE', value: ({ state }) => state },
           { title: 'COORDS', value: ({ coords }) => coords.join(',') || undefined },
           { title: 'MASTERS', align: 'right', value: ({ masters }) => masters || undefined },
           { title: 'TASKS', align: 'right', value: ({ tasks }) => tasks },
-          { title: 'AGENTS', value: ({ agents }) => agents.join(',') || undefined },
+          {
+            title: 'AGENTS',
+            value: ({ agents }) => agents.map(getAgentName).join(',') || undefined,
+          },
         ],
         machines,
       ),
     );
-    if (invitations > 0) context.note(`Open invitations: ${invitations}`);
-    for (const remark of remarksOn(machines)) context.note(remark);
+    if (invitations > 0) context.report(`Unused join tokens: ${invitations}`);
+    for (const warning of findHostWarnings(machines)) context.report(warning);
   }
   return exitCodes.ok;
 }
 
-/** What is stuck, and which machine the cluster could not do without once somebody has begun to spread it. */
-export function remarksOn(machines: readonly MachineView[]): string[] {
-  const sum = (of: (machine: MachineView) => number) =>
+/**
+ * Warns about hosts that cannot leave and, once coords or masters are spread over several hosts,
+ * about single points of failure.
+ */
+export function findHostWarnings(machines: readonly HostView[]): string[] {
+  const sum = (of: (machine: HostView) => number) =>
     machines.reduce((total, machine) => total + of(machine), 0);
   const [coords, masters] = [sum((each) => each.coords.length), sum((each) => each.masters)];
   const isSpread = sum((each) => Math.min(1, each.coords.length + each.masters)) > 1;
@@ -94,7 +108,7 @@ export function remarksOn(machines: readonly MachineView[]): string[] {
     const { name, problem } = machine;
     const lost =
       2 * machine.coords.length >= coords
-        ? 'no majority of coords is left; three machines with --coord bear the loss of any one'
+        ? 'no majority of coords is left; three hosts with --coord tolerate the loss of any one'
         : machine.masters === masters && 'no master is left: mesozoo invite --master';
     return [
       ...(problem === undefined ? [] : [`${name} cannot leave yet: ${problem}`]),

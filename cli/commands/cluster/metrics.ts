@@ -1,30 +1,39 @@
-/** `mesozoo metrics`: how full the cluster is and how its tasks fare, now and of late, of all or role by role. */
+/**
+ * `mesozoo metrics`: shows allocation, utilization, scheduling delay and success rate, for the
+ * cluster or per role.
+ */
+
 import { type Command, createOption } from 'commander';
 import type { Metrics, Ratios, RatiosOverTime } from '../../../protocol/cluster/cluster-api.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
+import { formatDuration } from '../../../protocol/core/format.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
-import { duration, percent, table } from '../../format/table.ts';
+import { formatPercent, formatTable } from '../../format/table.ts';
 
-const spans = { now: 'now', minute: 'over the last minute', hour: 'over the last hour' } as const;
-type SpanName = keyof typeof spans;
+const periods = { now: 'now', minute: 'over the last minute', hour: 'over the last hour' } as const;
+type Period = keyof typeof periods;
 
 export function addMetrics(program: Command, deps: CommandDeps): void {
   const command = program
     .command('metrics')
-    .description('how full the cluster is and how its tasks fare, now and of late')
-    .argument('[role]', 'only of it, and those below it')
-    .addOption(createOption('--roles <over>', 'a line for each role').choices(Object.keys(spans)))
+    .description('show allocation, utilization, scheduling delay and success rate')
+    .argument('[role]', 'only this role and its sub-roles')
+    .addOption(
+      createOption('--roles <over>', 'show one row per role for this period').choices(
+        Object.keys(periods),
+      ),
+    )
     .addHelpText(
       'after',
       `
-RAR  held by tasks, of what the agents have that can be reached; beside it what is on offer
-RU   used, as the agents measure it
-TSD  run time, of the time from submission to end; and the mean time from submission to start
-TSR  finished, of the tasks that have ended
+RAR  resource allocation ratio: the share of reachable agents' resources that is allocated, offered or reserved
+RU   resource utilization, as measured by the agents
+TSD  task scheduling delay: run time ÷ time from submission to end, and the mean time from submission to start
+TSR  task success rate: finished ÷ ended tasks
 
-TSD and TSR are those of tasks that were submitted; "now" they count all that are still kept.
+TSD and TSR cover submitted tasks, not those of other frameworks. NOW counts all tasks that are still retained.
 
 Examples:
   mesozoo metrics
@@ -33,90 +42,99 @@ Examples:
   mesozoo metrics --json | jq .lastHour`,
     );
   addClusterOptions(command).action(
-    async (role: string | undefined, { roles }: { roles?: SpanName }) => {
+    async (role: string | undefined, { roles }: { roles?: Period }) => {
       if (role !== undefined && roles !== undefined)
-        throw new MesozooError('BAD_ARGUMENT', 'either one role, or --roles for all');
+        throw new MesozooError('BAD_ARGUMENT', 'specify either one role or --roles, not both');
       await runWithCluster(deps, command, async (context) => {
         const { subjects, ask } = context.connection;
         const metrics = await ask<Metrics>(subjects.metrics(), {}, { repeatable: true });
-        const of = role === undefined ? metrics : ofRole(metrics, role);
-        if (context.json) context.printJson(of);
-        else context.print(roles === undefined ? overTime(of) : roleByRole(metrics, roles));
+        const series = role === undefined ? metrics : getRoleMetrics(metrics, role);
+        if (context.json) context.printJson(series);
+        else
+          context.print(
+            roles === undefined ? formatByPeriod(series) : formatByRole(metrics, roles),
+          );
         return exitCodes.ok;
       });
     },
   );
 }
 
-function ofRole({ roles }: Metrics, role: string): RatiosOverTime {
+function getRoleMetrics({ roles }: Metrics, role: string): RatiosOverTime {
   const found = Object.hasOwn(roles, role) ? roles[role] : undefined;
   if (found === undefined)
-    throw new MesozooError('BAD_ARGUMENT', `nothing is known of a role ${JSON.stringify(role)}`);
+    throw new MesozooError(
+      'BAD_ARGUMENT',
+      `there are no metrics for the role ${JSON.stringify(role)}`,
+    );
   return found;
 }
 
-interface Line {
+interface MetricRow {
   readonly name: string;
   readonly value: (ratios: Ratios) => string;
 }
 
-const lines: readonly Line[] = [
-  { name: 'TSD  run time', value: ({ taskSchedulingDelay: { ratio } }) => percent(ratio) },
-  { name: 'TSD  to the start', value: ({ taskSchedulingDelay }) => seconds(taskSchedulingDelay) },
-  { name: 'TSR  finished', value: ({ taskSuccessRate }) => percent(taskSuccessRate) },
+const taskRows: readonly MetricRow[] = [
+  { name: 'TSD  run time', value: ({ taskSchedulingDelay: { ratio } }) => formatPercent(ratio) },
+  {
+    name: 'TSD  time to start',
+    value: ({ taskSchedulingDelay }) => formatMeanDelay(taskSchedulingDelay),
+  },
+  { name: 'TSR  finished', value: ({ taskSuccessRate }) => formatPercent(taskSuccessRate) },
 ];
 
-function overTime(of: RatiosOverTime): string {
+function formatByPeriod(series: RatiosOverTime): string {
   const shares = (
     name: string,
-    sharesOf: (ratios: Ratios) => Readonly<Record<string, number | null>>,
+    getShares: (ratios: Ratios) => Readonly<Record<string, number | null>>,
   ) =>
-    Object.keys(sharesOf(of)).map(
-      (resource): Line => ({
+    Object.keys(getShares(series)).map(
+      (resource): MetricRow => ({
         name: `${name} ${resource}`,
-        value: (ratios) => percent(sharesOf(ratios)[resource] ?? null),
+        value: (ratios) => formatPercent(getShares(ratios)[resource] ?? null),
       }),
     );
-  return table<Line>(
+  return formatTable<MetricRow>(
     [
       { title: '', value: ({ name }) => name },
-      { title: 'NOW', align: 'right', value: ({ value }) => value(of) },
-      { title: 'LAST MINUTE', align: 'right', value: ({ value }) => value(of.lastMinute) },
-      { title: 'LAST HOUR', align: 'right', value: ({ value }) => value(of.lastHour) },
+      { title: 'NOW', align: 'right', value: ({ value }) => value(series) },
+      { title: 'LAST MINUTE', align: 'right', value: ({ value }) => value(series.lastMinute) },
+      { title: 'LAST HOUR', align: 'right', value: ({ value }) => value(series.lastHour) },
     ],
     [
-      ...shares('RAR  held', ({ resourceAllocationRatio }) => resourceAllocationRatio),
+      ...shares('RAR  allocated', ({ resourceAllocationRatio }) => resourceAllocationRatio),
       ...shares('     offered', ({ resourceOfferedRatio }) => resourceOfferedRatio),
       ...shares('     reserved', ({ resourceReservedRatio }) => resourceReservedRatio),
       ...shares('RU   used', ({ resourceUtilization }) => resourceUtilization),
-      ...lines,
+      ...taskRows,
     ],
   );
 }
 
-function roleByRole({ roles, rolesLeftOut }: Metrics, span: SpanName): string {
-  const rows = Object.entries(roles).map(([role, of]) => ({
+function formatByRole({ roles, rolesLeftOut }: Metrics, period: Period): string {
+  const rows = Object.entries(roles).map(([role, series]) => ({
     role,
-    ratios: { now: of, minute: of.lastMinute, hour: of.lastHour }[span],
+    ratios: { now: series, minute: series.lastMinute, hour: series.lastHour }[period],
   }));
-  const text = table(
+  const text = formatTable(
     [
       { title: 'ROLE', value: ({ role }) => role },
       ...(['cpus', 'mem'] as const).flatMap((resource) => [
         {
-          title: `${resource.toUpperCase()} HELD`,
+          title: `${resource.toUpperCase()} ALLOCATED`,
           align: 'right' as const,
           value: ({ ratios }: (typeof rows)[number]) =>
-            percent(ratios.resourceAllocationRatio[resource]),
+            formatPercent(ratios.resourceAllocationRatio[resource]),
         },
         {
           title: 'USED',
           align: 'right' as const,
           value: ({ ratios }: (typeof rows)[number]) =>
-            percent(ratios.resourceUtilization[resource]),
+            formatPercent(ratios.resourceUtilization[resource]),
         },
       ]),
-      ...lines.map(({ name, value }) => ({
+      ...taskRows.map(({ name, value }) => ({
         title: name.slice(5).toUpperCase(),
         align: 'right' as const,
         value: ({ ratios }: (typeof rows)[number]) => value(ratios),
@@ -124,10 +142,11 @@ function roleByRole({ roles, rolesLeftOut }: Metrics, span: SpanName): string {
     ],
     rows,
   );
-  const more = rolesLeftOut === 0 ? '' : `${rolesLeftOut} more roles, which hold less\n`;
-  return `Of each role, with those below it, ${spans[span]}:\n${text}${more}`;
+  const more =
+    rolesLeftOut === 0 ? '' : `${rolesLeftOut} more roles with smaller allocations are not shown\n`;
+  return `Per role, including sub-roles, ${periods[period]}:\n${text}${more}`;
 }
 
-function seconds({ secondsMean }: Ratios['taskSchedulingDelay']): string {
-  return secondsMean === null ? '-' : duration(secondsMean * 1000);
+function formatMeanDelay({ secondsMean }: Ratios['taskSchedulingDelay']): string {
+  return secondsMean === null ? '-' : formatDuration(secondsMean * 1000);
 }

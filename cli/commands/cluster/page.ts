@@ -1,4 +1,4 @@
-/** `mesozoo page`: the address of the cluster's page, with the login of who asks. */
+/** `mesozoo page`: prints the URL of the web UI, including the caller's login. */
 import { hostname } from 'node:os';
 import type { Command } from 'commander';
 import { MesozooError } from '../../../protocol/core/errors.ts';
@@ -6,17 +6,17 @@ import { readMasters } from '../../core/cluster-status.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
-import { foreignText } from '../../format/foreign-text.ts';
-import { pageLink } from '../../format/page-link.ts';
+import { sanitize } from '../../format/sanitize.ts';
+import { formatWebUiUrl } from '../../format/web-ui-url.ts';
 
 export function addPage(program: Command, deps: CommandDeps): void {
   const command = program
     .command('page')
-    .description("the address of the cluster's page, with your login in it")
+    .description('print the URL of the web UI, including your login')
     .addHelpText(
       'after',
       `
-The link holds your password: it is for your own browser alone.
+The link contains your password: do not share it.
 
 Examples:
   mesozoo page`,
@@ -25,16 +25,16 @@ Examples:
     runWithCluster(deps, command, async (context) => {
       const { connection } = context;
       const masters = await readMasters(connection, { repeatable: true });
-      const master = masters.find(({ leads }) => leads) ?? masters[0];
+      const master = masters.find(({ isLeader }) => isLeader) ?? masters[0];
       if (master === undefined)
-        throw new MesozooError('UNAVAILABLE', 'no master runs: see "mesozoo status"');
+        throw new MesozooError('UNAVAILABLE', 'no master is running: see "mesozoo status"');
       const name = master.hostname === hostname() ? 'localhost' : master.hostname;
-      const url = pageLink(
+      const url = formatWebUiUrl(
         `${name.includes(':') ? `[${name}]` : name}:${master.port}`,
         connection.login,
       );
       if (context.json) context.printJson({ url });
-      else context.print(`${foreignText(url)}\n`);
+      else context.print(`${sanitize(url)}\n`);
       return exitCodes.ok;
     }),
   );

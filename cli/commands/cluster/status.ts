@@ -1,28 +1,30 @@
 /** `mesozoo status`: masters, coords, agents, frameworks, tasks and metrics. */
+
 import type { Command } from 'commander';
-import { agentStateOf } from '../../../protocol/agents/agent-api.ts';
+import { deriveAgentState } from '../../../protocol/cluster/agent-api.ts';
 import type { ClusterState, Metrics } from '../../../protocol/cluster/cluster-api.ts';
+import { formatDuration, formatMebibytes } from '../../../protocol/core/format.ts';
 import { taskStates } from '../../../protocol/tasks/task-states.ts';
-import { type MasterSeen, readStatus, type Status } from '../../core/cluster-status.ts';
+import { type MasterEntry, readStatus, type Status } from '../../core/cluster-status.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
-import { foreignText } from '../../format/foreign-text.ts';
-import { duration, mebibytes, pairs, percent, round, table } from '../../format/table.ts';
-import { stateText } from '../../tasks/words.ts';
+import { createAgentFormatter, formatState } from '../../format/labels.ts';
+import { sanitize } from '../../format/sanitize.ts';
+import { formatNumber, formatPairs, formatPercent, formatTable } from '../../format/table.ts';
 
-/** A cluster that is just electing answers within it. */
-const PATIENCE_MS = 3_000;
+/** Long enough for a leader election. */
+const TIMEOUT_MS = 3_000;
 
 export function addStatus(program: Command, deps: CommandDeps): void {
   const command = program
     .command('status')
-    .description('masters, coords, agents, frameworks, tasks and metrics')
+    .description('show masters, coords, agents, frameworks, task counts and metrics')
     .addHelpText(
       'after',
       `
-RAR allocated ÷ total; RU used ÷ total; TSD execution time ÷ submission time, and the delay from
-submission to start; TSR successful ÷ ended.
+RAR is allocated ÷ total resources, and RU is used ÷ total. TSD is run time ÷ time from submission to end, followed by
+the delay from submission to start. TSR is finished ÷ ended tasks.
 
 Examples:
   mesozoo status
@@ -31,56 +33,56 @@ Examples:
   addClusterOptions(command).action(async () =>
     runWithCluster(deps, command, async (context) => {
       const status = await readStatus(context.connection, {
-        patienceMs: PATIENCE_MS,
-        deadlineMs: PATIENCE_MS,
+        patienceMs: TIMEOUT_MS,
+        deadlineMs: TIMEOUT_MS,
       });
       if (context.json) context.printJson(status);
       else
         context.print(
-          statusText(status, context.connection.ports.clock.wallMs(), context.coloured),
+          formatStatus(status, context.connection.ports.clock.wallMs(), context.coloured),
         );
-      for (const warning of status.state?.warnings ?? []) context.note(`mesozoo: ${warning}`);
+      for (const warning of status.state?.warnings ?? []) context.report(`mesozoo: ${warning}`);
       if (status.state === undefined)
-        context.note(
-          !status.coordsAnswer
-            ? `mesozoo: neither masters nor coords of the cluster "${context.connection.cluster}" answer`
-            : 'mesozoo: the coords answer, and no master leads at the moment',
+        context.report(
+          !status.coordsRespond
+            ? `mesozoo: no master or coord of the cluster "${context.connection.cluster}" responds`
+            : 'mesozoo: the coords respond, but there is no leading master',
         );
-      else if (!status.coordsAnswer)
-        context.note('mesozoo: no majority of coords answers: nothing can be written or read');
-      return status.state !== undefined && status.coordsAnswer ? exitCodes.ok : exitCodes.failed;
+      else if (!status.coordsRespond)
+        context.report('mesozoo: the coords have no quorum, so znodes cannot be read or written');
+      return status.state !== undefined && status.coordsRespond ? exitCodes.ok : exitCodes.failed;
     }),
   );
 }
 
-export function statusText(status: Status, nowMs: number, coloured: boolean): string {
+export function formatStatus(status: Status, nowMs: number, coloured: boolean): string {
   const { state, metrics, masters } = status;
   return [
-    state === undefined ? undefined : headline(state, nowMs),
-    masters.length === 0 ? undefined : mastersTable(masters, state),
-    state === undefined ? undefined : coordsTable(state),
-    state === undefined ? undefined : agentsTable(state),
-    state === undefined ? undefined : frameworksTable(state),
-    state === undefined ? undefined : tasksText(state, coloured),
-    metrics === undefined ? undefined : metricsText(metrics),
+    state === undefined ? undefined : formatHeadline(state, nowMs),
+    masters.length === 0 ? undefined : formatMasters(masters, state),
+    state === undefined ? undefined : formatCoords(state),
+    state === undefined ? undefined : formatAgents(state),
+    state === undefined ? undefined : formatFrameworks(state),
+    state === undefined ? undefined : formatTaskCounts(state, coloured),
+    metrics === undefined ? undefined : formatMetrics(metrics),
   ]
     .filter((part) => part !== undefined)
     .join('\n');
 }
 
-function headline(state: ClusterState, nowMs: number): string {
+function formatHeadline(state: ClusterState, nowMs: number): string {
   const { masterId, epoch, since } = state.leader;
-  return `Cluster ${state.cluster}: ${foreignText(masterId)} leads for ${duration(nowMs - since)} (epoch ${epoch})\n`;
+  return `Cluster ${state.cluster}: ${sanitize(masterId)} leads for ${formatDuration(nowMs - since)} (epoch ${epoch})\n`;
 }
 
-function mastersTable(masters: readonly MasterSeen[], state: ClusterState | undefined): string {
-  return table(
+function formatMasters(masters: readonly MasterEntry[], state: ClusterState | undefined): string {
+  return formatTable(
     [
       { title: 'MASTER', value: (master) => master.id },
       {
         title: 'ROLE',
         value: (master) =>
-          (state === undefined ? master.leads : master.id === state.leader.masterId)
+          (state === undefined ? master.isLeader : master.id === state.leader.masterId)
             ? 'leading'
             : 'standby',
       },
@@ -91,8 +93,8 @@ function mastersTable(masters: readonly MasterSeen[], state: ClusterState | unde
   );
 }
 
-function coordsTable(state: ClusterState): string {
-  return table(
+function formatCoords(state: ClusterState): string {
+  return formatTable(
     [
       { title: 'COORD', value: (coord) => coord.id },
       { title: 'ROLE', value: (coord) => coord.role },
@@ -104,69 +106,72 @@ function coordsTable(state: ClusterState): string {
   );
 }
 
-function agentsTable(state: ClusterState): string {
-  return table(
+function formatAgents(state: ClusterState): string {
+  return formatTable(
     [
-      { title: 'AGENT', value: (agent) => agent.agentId },
+      { title: 'AGENT', value: createAgentFormatter(state.agents) },
       { title: 'HOST', value: (agent) => agent.hostname },
-      { title: 'STATE', value: agentStateOf },
+      { title: 'STATE', value: deriveAgentState },
       {
         title: 'CPUS FREE',
         align: 'right',
-        value: (agent) => `${round(agent.available.cpus, 2)} of ${round(agent.total.cpus, 2)}`,
+        value: (agent) =>
+          `${formatNumber(agent.available.cpus, 2)} of ${formatNumber(agent.total.cpus, 2)}`,
       },
       {
         title: 'MEM FREE',
         align: 'right',
-        value: (agent) => `${mebibytes(agent.available.mem)} of ${mebibytes(agent.total.mem)}`,
+        value: (agent) =>
+          `${formatMebibytes(agent.available.mem)} of ${formatMebibytes(agent.total.mem)}`,
       },
       {
         title: 'USED',
         align: 'right',
-        value: (agent) => `${round(agent.used.cpus, 2)} cpus, ${mebibytes(agent.used.mem)}`,
+        value: (agent) =>
+          `${formatNumber(agent.used.cpus, 2)} cpus, ${formatMebibytes(agent.used.mem)}`,
       },
-      { title: 'RUNS', align: 'right', value: (agent) => agent.attempts },
+      { title: 'TASKS', align: 'right', value: (agent) => agent.attempts },
     ],
     [...state.agents].sort((a, b) => (a.agentId < b.agentId ? -1 : 1)),
   );
 }
 
-function frameworksTable(state: ClusterState): string {
-  return table(
+function formatFrameworks(state: ClusterState): string {
+  return formatTable(
     [
       { title: 'FRAMEWORK', value: (framework) => framework.frameworkId },
       { title: 'NAME', value: (framework) => framework.name },
       { title: 'STATE', value: (framework) => framework.state },
-      { title: 'CPUS', align: 'right', value: ({ allocated }) => round(allocated.cpus, 2) },
-      { title: 'MEM', align: 'right', value: ({ allocated }) => mebibytes(allocated.mem) },
+      { title: 'CPUS', align: 'right', value: ({ allocated }) => formatNumber(allocated.cpus, 2) },
+      { title: 'MEM', align: 'right', value: ({ allocated }) => formatMebibytes(allocated.mem) },
       { title: 'OFFERS', align: 'right', value: (framework) => framework.offers },
-      { title: 'RUNS', align: 'right', value: (framework) => framework.tasks },
+      { title: 'TASKS', align: 'right', value: (framework) => framework.tasks },
     ],
     [...state.frameworks].sort((a, b) => (a.frameworkId < b.frameworkId ? -1 : 1)),
   );
 }
 
-function tasksText(state: ClusterState, coloured: boolean): string {
+function formatTaskCounts(state: ClusterState, coloured: boolean): string {
   const counts = taskStates
     .filter((each) => (state.tasks[each] ?? 0) > 0)
-    .map((each) => `${state.tasks[each]} ${stateText(each, coloured)}`);
+    .map((each) => `${state.tasks[each]} ${formatState(each, coloured)}`);
   return `Tasks: ${counts.length === 0 ? 'none' : counts.join(', ')}\n`;
 }
 
-function metricsText(metrics: Metrics): string {
+function formatMetrics(metrics: Metrics): string {
   const { resourceAllocationRatio: allocated, resourceUtilization: used } = metrics;
   const delay = metrics.taskSchedulingDelay;
-  const inSeconds = (value: number | null) => (value === null ? '-' : duration(value * 1000));
-  return pairs([
+  const inSeconds = (value: number | null) => (value === null ? '-' : formatDuration(value * 1000));
+  return formatPairs([
     [
       'RAR  resources allocated',
-      `cpus ${percent(allocated.cpus)}, mem ${percent(allocated.mem)}, disk ${percent(allocated.disk)}`,
+      `cpus ${formatPercent(allocated.cpus)}, mem ${formatPercent(allocated.mem)}, disk ${formatPercent(allocated.disk)}`,
     ],
-    ['RU   resources used', `cpus ${percent(used.cpus)}, mem ${percent(used.mem)}`],
+    ['RU   resources used', `cpus ${formatPercent(used.cpus)}, mem ${formatPercent(used.mem)}`],
     [
       'TSD  scheduling delay',
-      `ratio ${delay.ratio === null ? '-' : round(delay.ratio, 2)}; to the start ${inSeconds(delay.secondsMean)} on average, ${inSeconds(delay.secondsP50)} median, ${inSeconds(delay.secondsP99)} p99`,
+      `ratio ${delay.ratio === null ? '-' : formatNumber(delay.ratio, 2)}; time to start ${inSeconds(delay.secondsMean)} on average, ${inSeconds(delay.secondsP50)} median, ${inSeconds(delay.secondsP99)} p99`,
     ],
-    ['TSR  task success rate', percent(metrics.taskSuccessRate)],
+    ['TSR  task success rate', formatPercent(metrics.taskSuccessRate)],
   ]);
 }

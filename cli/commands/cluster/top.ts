@@ -1,34 +1,34 @@
-/** `mesozoo top`: the cluster, live. */
+/** `mesozoo top`: a live view of the cluster. */
 import { type Command, InvalidArgumentError } from 'commander';
-import { seconds } from '../../core/arguments.ts';
+import { parseSecondsOption } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
-import { frame } from '../../top/frame.ts';
-import { runLive, Watcher } from '../../top/live.ts';
-import { firstView } from '../../top/view.ts';
+import { renderFrame } from '../../top/frame.ts';
+import { runLive, Sampler } from '../../top/live.ts';
+import { defaultView } from '../../top/view.ts';
 
 interface TopOptions {
   readonly interval?: number;
   readonly once?: boolean;
 }
 
-const PAPER_COLUMNS = 100;
-const PAPER_TASKS = 20;
+const PRINTED_COLUMNS = 100;
+const PRINTED_TASKS = 20;
 const INTERVAL_SECONDS = { least: 0.2, most: 3600 };
 
 export function addTop(program: Command, deps: CommandDeps): void {
   const command = program
     .command('top')
-    .description('the cluster, live: quorum, masters, agents, queues, tasks, rates')
-    .option('-i, --interval <time>', 'between two looks (1s)', interval)
-    .option('--once', 'print one frame, and end; so does a pipe')
+    .description('show a live view of agents, queues, tasks and rates')
+    .option('-i, --interval <time>', 'refresh interval (default: 1s)', parseInterval)
+    .option('--once', 'print one frame and exit (the default without a terminal)')
     .addHelpText(
       'after',
       `
-Keys: q quits, space pauses, t, s, a and u choose which tasks, agents and queues stand where, ? tells all.
-Bars: █ used, ▒ allocated and not used, · free.
+Keys: q quits, space pauses, t filters tasks, s, a and u sort tasks, agents and queues, ? shows all keys.
+Bars: █ used, ▒ allocated but unused, · free.
 
 Examples:
   mesozoo top
@@ -38,7 +38,10 @@ Examples:
     );
   addClusterOptions(command).action(async (options: TopOptions) =>
     runWithCluster(deps, command, async (context) => {
-      const view = { ...firstView, intervalSeconds: options.interval ?? firstView.intervalSeconds };
+      const view = {
+        ...defaultView,
+        intervalSeconds: options.interval ?? defaultView.intervalSeconds,
+      };
       const { terminal } = context;
       const live = terminal !== undefined && options.once !== true && !context.json;
       return live ? runLive(context, terminal, view) : printOnce(context);
@@ -47,25 +50,25 @@ Examples:
 }
 
 async function printOnce(context: Context): Promise<number> {
-  const watcher = new Watcher(context);
-  const sample = await watcher.look({
-    choice: firstView.tasks,
-    order: firstView.taskOrder,
-    limit: PAPER_TASKS,
+  const sampler = new Sampler(context);
+  const sample = await sampler.takeSample({
+    filter: defaultView.tasks,
+    order: defaultView.taskOrder,
+    limit: PRINTED_TASKS,
   });
   const columns =
-    context.terminal?.size().columns ?? (Number(context.env.COLUMNS) || PAPER_COLUMNS);
-  const model = watcher.model(firstView)!;
+    context.terminal?.size().columns ?? (Number(context.env.COLUMNS) || PRINTED_COLUMNS);
+  const getModel = sampler.getModel(defaultView)!;
   if (context.json) context.printJson(sample);
   else
     context.print(
-      `${frame(model, { columns, rows: Number.POSITIVE_INFINITY }, context.coloured).join('\n')}\n`,
+      `${renderFrame(getModel, { columns, rows: Number.POSITIVE_INFINITY }, context.coloured).join('\n')}\n`,
     );
   return sample.state === undefined ? exitCodes.failed : exitCodes.ok;
 }
 
-function interval(text: string): number {
-  const value = seconds(text);
+function parseInterval(text: string): number {
+  const value = parseSecondsOption(text);
   if (value < INTERVAL_SECONDS.least || value > INTERVAL_SECONDS.most)
     throw new InvalidArgumentError(
       `Expected from ${INTERVAL_SECONDS.least}s to ${INTERVAL_SECONDS.most / 60}m.`,

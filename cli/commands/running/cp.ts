@@ -1,60 +1,64 @@
-/** `mesozoo cp TASK:PATH… TARGET` and `mesozoo ls TASK[:PATH]`: the files in a task's directory and sandbox. */
+/**
+ * `mesozoo cp TASK:PATH… TARGET` and `mesozoo ls TASK[:PATH]`: access the files in a task's working
+ * directory and sandbox.
+ */
+
 import { statSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import type { Command } from 'commander';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { TaskView } from '../../../protocol/tasks/task-api.ts';
+import { formatTaskNumber } from '../../../protocol/tasks/text/task-label.ts';
 import { piecesOf } from '../../../runtime/agent/task-files/client.ts';
 import { fileError } from '../../../runtime/agent/task-files/failures.ts';
-import { wholeNumber } from '../../core/arguments.ts';
+import { parseInteger } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
-import { foreignText } from '../../format/foreign-text.ts';
-import { localTime } from '../../format/times.ts';
-import { type Copied, copyTo, entriesOf, type Source } from '../../tasks/files/copy.ts';
+import { sanitize } from '../../format/sanitize.ts';
+import { formatLocalTime } from '../../format/times.ts';
+import { type Copied, copyTo, listEntries, type Source } from '../../tasks/files/copy.ts';
 import { openTaskDirectory } from '../../tasks/files/task-directory.ts';
-import { elementsNamed, findTask } from '../../tasks/lookup.ts';
+import { findTask, resolveElements } from '../../tasks/lookup.ts';
 
 interface FileOptions {
   readonly rank?: number;
   readonly recursive?: boolean;
 }
 
-const RANK = [
-  '--rank <number>',
-  'of a task on several nodes: which part, from 0',
-  wholeNumber,
-] as const;
-/** Elements of one array of which nothing could be copied, before the rest is not tried. */
+const RANK_OPTION = ['--rank <number>', 'rank of a multi-node task, from 0', parseInteger] as const;
+/** Stop after this many failed copies, which matters for large arrays. */
 const FAILURES_MAX = 100;
 
 export function addCp(program: Command, deps: CommandDeps): void {
   const command = program
     .command('cp')
-    .description('copy files and directories of a task to this machine')
+    .description('copy files and directories from a task to this host')
     .usage('[options] TASK:PATH... TARGET')
-    .argument('<task>', 'TASK:PATH, from the directory where it started, or its sandbox')
-    .argument('<file...>', 'more of them, and last the file or directory here; - for stdout')
-    .option('-r, --recursive', 'directories with all that is in them, as without it')
-    .option(...RANK)
+    .argument('<task>', "TASK:PATH, relative to the task's working directory or sandbox")
+    .argument('<file...>', 'more sources, then the local target; - for stdout')
+    .option(
+      '-r, --recursive',
+      'accepted for compatibility; directories are always copied recursively',
+    )
+    .option(...RANK_OPTION)
     .addHelpText(
       'after',
       `
-A copy that was interrupted goes on where it was when you repeat the command.
+Repeat the command to resume an interrupted copy.
 
 Examples:
   mesozoo cp train:result.txt .
   mesozoo cp train:checkpoints models/
-  mesozoo cp sweep:score.txt scores     of each element of an array: scores/1/score.txt, …`,
+  mesozoo cp sweep:score.txt scores     from each array element: scores/1/score.txt, …`,
     );
   addClusterOptions(command).action(async (first: string, rest: string[], options: FileOptions) => {
     const words = [first, ...rest.slice(0, -1)];
-    const wrong = words.find((word) => !/^[^:/]+:/.test(word));
-    if (wrong !== undefined)
+    const invalid = words.find((word) => !/^[^:/]+:/.test(word));
+    if (invalid !== undefined)
       return command.error(
-        `error: "${wrong}" is not TASK:PATH, as in: mesozoo cp train:result.txt . (files go to a task with submit --include)`,
+        `error: "${invalid}" is not TASK:PATH, as in: mesozoo cp train:result.txt . (to send files to a task, use submit --include)`,
       );
     return runWithCluster(deps, command, (context) =>
       copyAll(context, words, rest.at(-1)!, options),
@@ -65,17 +69,17 @@ Examples:
 export function addLs(program: Command, deps: CommandDeps): void {
   const command = program
     .command('ls')
-    .description('the files of a task')
+    .description("list a task's files")
     .argument('<task>', 'TASK, or TASK:PATH')
-    .option('-R, --recursive', 'also what is in its directories')
-    .option(...RANK)
+    .option('-R, --recursive', 'list subdirectories recursively')
+    .option(...RANK_OPTION)
     .addHelpText('after', '\nExamples:\n  mesozoo ls train\n  mesozoo ls -R train:checkpoints');
   addClusterOptions(command).action(async (word: string, options: FileOptions) =>
     runWithCluster(deps, command, async (context) => {
-      const { task, path } = await meantBy(context, word);
+      const { task, path } = await resolveSource(context, word);
       const { taskId } = task;
       const ask = await openTaskDirectory(context.connection, taskId, options.rank);
-      const all = await entriesOf({ taskId, ask, path }, options.recursive ? undefined : 1).catch(
+      const all = await listEntries({ taskId, ask, path }, options.recursive ? undefined : 1).catch(
         (error) => {
           throw fileError(error, word);
         },
@@ -86,7 +90,7 @@ export function addLs(program: Command, deps: CommandDeps): void {
         for (const { kind, bytes, modifiedAtMs, path: name } of entries) {
           const size = String(kind === 'file' ? bytes : '-').padStart(12);
           context.print(
-            `${size}  ${localTime(modifiedAtMs)}  ${foreignText(name)}${kind === 'directory' ? '/' : ''}\n`,
+            `${size}  ${formatLocalTime(modifiedAtMs)}  ${sanitize(name)}${kind === 'directory' ? '/' : ''}\n`,
           );
         }
       return exitCodes.ok;
@@ -94,14 +98,14 @@ export function addLs(program: Command, deps: CommandDeps): void {
   );
 }
 
-/** As cp(1): what fails is said, and the rest is copied. */
+/** Like cp(1), reports each failure and continues with the remaining sources. */
 async function copyAll(
   context: Context,
   words: readonly string[],
   target: string,
   { rank }: FileOptions,
 ): Promise<number> {
-  const note = (text: string) => context.note(`mesozoo: ${foreignText(text)}`);
+  const report = (text: string) => context.report(`mesozoo: ${sanitize(text)}`);
   const isDirectory =
     words.length > 1 ||
     target.endsWith('/') ||
@@ -109,8 +113,8 @@ async function copyAll(
   const copied: Copied[][] = [];
   let failures = 0;
   for (const word of words) {
-    const { task, path } = await meantBy(context, word);
-    for await (const { taskId, directory } of runsOf(context, word, task))
+    const { task, path } = await resolveSource(context, word);
+    for await (const { taskId, directory } of listRuns(context, word, task))
       try {
         const source = {
           taskId,
@@ -118,31 +122,35 @@ async function copyAll(
           ask: await openTaskDirectory(context.connection, taskId, rank),
         };
         const name = basename(path) === '..' ? '' : basename(path);
-        if (target === '-') await print(context, source);
+        if (target === '-') await printFile(context, source);
         else
           copied.push(
             await copyTo(
               source,
               isDirectory || directory !== '' ? join(target, directory, name) : target,
-              note,
+              report,
             ),
           );
       } catch (error) {
-        const { message } = fileError(error, directory === '' ? word : `${taskId}:${path}`);
-        note(
+        // After a retry, an element may belong to an earlier run, whose number is not known here.
+        const number = taskId.startsWith(task.taskId)
+          ? formatTaskNumber({ ...task, taskId })
+          : taskId;
+        const { message } = fileError(error, directory === '' ? word : `${number}:${path}`);
+        report(
           message.endsWith('no such file')
-            ? `${message} (mesozoo ls ${taskId} lists its files)`
+            ? `${message} (mesozoo ls ${number} lists its files)`
             : message,
         );
         if (++failures >= FAILURES_MAX)
-          throw new MesozooError('NO_FILE', `${failures} have failed; the rest was not tried`);
+          throw new MesozooError('NO_FILE', `${failures} copies failed; skipping the rest`);
       }
   }
   if (context.json && target !== '-') context.printJson(copied.flat());
   return failures === 0 ? exitCodes.ok : exitCodes.failed;
 }
 
-async function meantBy(
+async function resolveSource(
   { connection }: Context,
   word: string,
 ): Promise<{ task: TaskView; path: string }> {
@@ -150,18 +158,18 @@ async function meantBy(
   return { task: await findTask(connection, name!), path: path.join(':') || '.' };
 }
 
-async function* runsOf(
+async function* listRuns(
   { connection }: Context,
   word: string,
   task: TaskView,
 ): AsyncGenerator<{ taskId: string; directory: string }> {
-  const { indices, idOf } = await elementsNamed(connection, word.split(':')[0]!, task);
+  const { indices, getElementId } = await resolveElements(connection, word.split(':')[0]!, task);
   if (indices === undefined) yield { taskId: task.taskId, directory: '' };
-  else for (const index of indices) yield { taskId: idOf(index), directory: String(index) };
+  else for (const index of indices) yield { taskId: getElementId(index), directory: String(index) };
 }
 
-async function print(context: Context, { ask, path }: Source): Promise<void> {
+async function printFile(context: Context, { ask, path }: Source): Promise<void> {
   const read = (offset: number, length: number) => ask({ do: 'read', path, offset, length });
   for await (const data of piecesOf(read, 0, (await read(0, 1)).size))
-    await new Promise<void>((taken) => context.stdout.write(data, () => taken()));
+    await new Promise<void>((resolve) => context.stdout.write(data, () => resolve()));
 }

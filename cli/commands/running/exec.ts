@@ -1,12 +1,12 @@
-/** `mesozoo exec [-it] TASK -- COMMAND…`: one more command inside a task that runs. */
+/** `mesozoo exec [-it] TASK -- COMMAND…`: runs an additional command inside a running task. */
 import type { Command } from 'commander';
 import { MesozooError } from '../../../protocol/core/errors.ts';
-import { environment, wholeNumber } from '../../core/arguments.ts';
+import { createEnvParser, parseInteger } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
-import { type ExecPlace, stayWithExec } from '../../tasks/attached/exec.ts';
+import { type ExecTarget, runExecSession } from '../../tasks/attached/exec.ts';
 import { findLiveTask } from '../../tasks/lookup.ts';
 
 interface ExecOptions {
@@ -16,81 +16,79 @@ interface ExecOptions {
   readonly rank?: number;
 }
 
-const USUAL_SIZE = { columns: 80, rows: 24 };
-/** So that it may follow `submit --detach` at once. */
-const START_PATIENCE_MS = 5000;
-const AGAIN_MS = 100;
+const DEFAULT_TERMINAL_SIZE = { columns: 80, rows: 24 };
+/** How long to wait for the task to start, so that `exec` can directly follow `submit --detach`. */
+const START_TIMEOUT_MS = 5000;
+const RETRY_MS = 100;
 
 export function addExec(program: Command, deps: CommandDeps): void {
   const command = program
     .command('exec')
-    .description('run a command inside a running task, end with its exit code')
-    .argument('<task>', 'id, beginning of an id, or name')
-    .argument(
-      '<command...>',
-      'one word is a line for /bin/sh; several are a program and its arguments',
-    )
-    .option('-i, --interactive', 'what is typed or piped in is its standard input')
-    .option('-t, --tty', 'in a terminal')
+    .description('run a command inside a running task')
+    .argument('<task>', 'task number, name or id')
+    .argument('<command...>', 'a program and its arguments, or one string for /bin/sh')
+    .option('-i, --interactive', 'forward stdin to the command')
+    .option('-t, --tty', 'allocate a terminal')
     .option(
       '-e, --env <NAME=VALUE>',
-      'one more variable; may be repeated',
-      environment(deps.surroundings.env),
+      'set an environment variable (repeatable)',
+      createEnvParser(deps.platform.env),
     )
-    .option('--rank <number>', 'of a task on several nodes: which part, from 0', wholeNumber)
+    .option('--rank <number>', 'rank of a multi-node task, from 0', parseInteger)
     .addHelpText(
       'after',
       `
-It has the task's account, environment, directory, limits and container. It is killed when you leave or the task ends.
-With -it, Enter ~ . leaves.
+The command shares the task's account, environment, directory, limits and container. It is killed when you disconnect
+or the task ends. With -it, type Enter ~ . to disconnect.
 
 Examples:
   mesozoo exec web -- ls -l
   mesozoo exec -it web -- sh`,
     );
   addClusterOptions(command).action(async (word: string, words: string[], options: ExecOptions) =>
-    runWithCluster(deps, command, (context) => execCommand(context, word, words, options)),
+    runWithCluster(deps, command, (context) => runExec(context, word, words, options)),
   );
 }
 
-async function execCommand(
+async function runExec(
   context: Context,
   word: string,
   words: readonly string[],
   { interactive = false, tty, env, rank }: ExecOptions,
 ): Promise<number> {
   const { taskId } = await findLiveTask(context.connection, word);
-  const size = tty ? (context.terminal?.size() ?? USUAL_SIZE) : undefined;
-  // A bare name needs no shell, which an image may not have.
-  const isLine = words.length === 1 && !/^[\w./-]+$/.test(words[0]!);
-  const place = await askOnceItRuns(context, {
+  const size = tty ? (context.terminal?.size() ?? DEFAULT_TERMINAL_SIZE) : undefined;
+  // Run a bare program name directly, because an image may have no shell.
+  const isShellString = words.length === 1 && !/^[\w./-]+$/.test(words[0]!);
+  const target = await requestExec(context, {
     taskId,
     rank,
     stream: true,
     terminal: size,
-    ...(isLine ? { command: words[0] } : { argv: words }),
+    ...(isShellString ? { command: words[0] } : { argv: words }),
     env: { ...(tty && { TERM: context.env.TERM ?? 'xterm' }), ...env },
   });
-  const { exitCode = exitCodes.failed, failure } = await stayWithExec(context, place, {
+  const { exitCode = exitCodes.failed, failure } = await runExecSession(context, target, {
     interactive,
     size,
   });
-  if (failure !== undefined) throw new MesozooError('LAUNCH_FAILED', `in ${taskId}: ${failure}`);
-  if (context.json) context.printJson({ taskId, attemptId: place.attemptId, exitCode });
+  if (failure !== undefined)
+    throw new MesozooError('LAUNCH_FAILED', `exec in task ${taskId} failed: ${failure}`);
+  if (context.json) context.printJson({ taskId, attemptId: target.attemptId, exitCode });
   return exitCode;
 }
 
-async function askOnceItRuns({ connection }: Context, request: object): Promise<ExecPlace> {
+async function requestExec({ connection }: Context, request: object): Promise<ExecTarget> {
   const { clock } = connection.ports;
-  const untilMs = clock.monotonicMs() + START_PATIENCE_MS;
+  const untilMs = clock.monotonicMs() + START_TIMEOUT_MS;
   for (;;) {
     try {
-      // Nothing runs before we have attached ourselves.
+      // Safe to resend: the command starts only after this client has attached.
       return await connection.ask(connection.subjects.task('exec'), request, { repeatable: true });
     } catch (error) {
       const isEarly = error instanceof MesozooError && error.code === 'NOT_RUNNING';
       if (!isEarly || clock.monotonicMs() > untilMs) throw error;
     }
-    await new Promise<void>((resolve) => clock.after(AGAIN_MS, resolve));
+    await new Promise<void>((resolve) => clock.after(RETRY_MS, resolve));
   }
 }

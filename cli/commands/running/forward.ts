@@ -1,11 +1,13 @@
-/** `mesozoo forward TASK PORT`: a port of a task, here. */
+/** `mesozoo forward TASK PORT`: forwards local ports to a task. */
+
 import { type Command, InvalidArgumentError } from 'commander';
-import { wholeNumber } from '../../core/arguments.ts';
-import { type Context, interrupted } from '../../core/context.ts';
+import { formatTaskLabel } from '../../../protocol/tasks/text/task-label.ts';
+import { parseInteger } from '../../core/arguments.ts';
+import { type Context, waitForInterrupt } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
-import { type ForwardedPort, Forwarding } from '../../tasks/attached/forwarding.ts';
+import { type ForwardedPort, PortForwarder } from '../../tasks/attached/forwarding.ts';
 import { findTask } from '../../tasks/lookup.ts';
 import { followTask } from '../../tasks/stream.ts';
 
@@ -19,11 +21,11 @@ const PORT_MAX = 65_535;
 export function addForward(program: Command, deps: CommandDeps): void {
   const command = program
     .command('forward')
-    .description("bring a task's port to this machine, until the task ends")
-    .argument('<task>', 'id, beginning of an id, or name')
-    .argument('<port...>', 'the same here and there, or HERE:THERE; 0 here is any', portsValue)
-    .option('--address <address>', 'where to listen here', '127.0.0.1')
-    .option('--rank <number>', 'of a task on several nodes: which part, from 0', wholeNumber)
+    .description('forward local ports to a task until it ends')
+    .argument('<task>', 'task number, name or id')
+    .argument('<port...>', 'PORT or LOCAL:REMOTE; a local port of 0 picks a free one', collectPorts)
+    .option('--address <address>', 'local address to listen on', '127.0.0.1')
+    .option('--rank <number>', 'rank of a multi-node task, from 0', parseInteger)
     .addHelpText(
       'after',
       `
@@ -33,42 +35,48 @@ Examples:
     );
   addClusterOptions(command).action(
     async (word: string, ports: readonly ForwardedPort[], options: ForwardOptions) =>
-      runWithCluster(deps, command, (context) => forwardCommand(context, word, ports, options)),
+      runWithCluster(deps, command, (context) => runForward(context, word, ports, options)),
   );
 }
 
-async function forwardCommand(
+async function runForward(
   context: Context,
   word: string,
   ports: readonly ForwardedPort[],
   { address, rank = 0 }: ForwardOptions,
 ): Promise<number> {
-  const { connection, note } = context;
-  const { taskId, name } = await findTask(connection, word);
-  const forwarding = new Forwarding(connection, taskId, rank, (text) => note(`mesozoo: ${text}`));
+  const { connection, report } = context;
+  const target = await findTask(connection, word);
+  const { taskId } = target;
+  const forwarder = new PortForwarder(connection, taskId, rank, (text) =>
+    report(`mesozoo: ${text}`),
+  );
   try {
     for (const port of ports) {
-      const local = await forwarding.listen(address, port);
+      const local = await forwarder.listen(address, port);
       if (context.json) context.printJson({ taskId, local, remote: port.remote }, 'line');
-      else context.print(`${address}:${local} is port ${port.remote} of ${name} ${taskId}\n`);
+      else
+        context.print(
+          `${address}:${local} is port ${port.remote} of task ${formatTaskLabel(target)}\n`,
+        );
     }
     const ended = followTask(connection, taskId, { streams: [], untilEnd: true }, {});
-    ended.catch(() => undefined); // told by the race, unless it was interrupted
-    const task = await Promise.race([ended, interrupted(context), forwarding.refusal]);
+    ended.catch(() => undefined); // reported through the race below, unless the user has interrupted
+    const task = await Promise.race([ended, waitForInterrupt(context), forwarder.denied]);
     if (task instanceof Error) throw task;
-    if (typeof task !== 'string') note(`mesozoo: ${name} ${taskId} has ended`);
+    if (typeof task !== 'string') report(`mesozoo: task ${formatTaskLabel(target)} has ended`);
     return exitCodes.ok;
   } finally {
-    forwarding.close();
+    forwarder.close();
   }
 }
 
-/** `8888`, `9000:8888`. */
-function portsValue(text: string, before: readonly ForwardedPort[] = []): ForwardedPort[] {
+/** Collects `8888` or `9000:8888`. */
+function collectPorts(text: string, previous: readonly ForwardedPort[] = []): ForwardedPort[] {
   const match = /^(?:(\d{1,5}):)?(\d{1,5})$/.exec(text);
   const remote = Number(match?.[2]);
   const local = Number(match?.[1] ?? remote);
   if (match === null || remote < 1 || remote > PORT_MAX || local > PORT_MAX)
     throw new InvalidArgumentError('Expected a port such as 8888, or 9000:8888.');
-  return [...before, { local, remote }];
+  return [...previous, { local, remote }];
 }

@@ -1,17 +1,25 @@
-/** `mesozoo stats [TASK…]`: what running tasks use now, beside what is booked for them. */
+/**
+ * `mesozoo stats [TASK…]`: shows the current resource usage of running tasks, next to their
+ * allocation.
+ */
+
 import type { Command } from 'commander';
-import { healthInWords } from '../../../protocol/agents/check-results.ts';
-import type { TaskStats } from '../../../protocol/agents/inside-api.ts';
+import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
+import { formatDuration, formatMebibytes } from '../../../protocol/core/format.ts';
 import { limits } from '../../../protocol/core/limits.ts';
+import { formatHealth } from '../../../protocol/tasks/check-results.ts';
+import type { TaskStats } from '../../../protocol/tasks/exec-api.ts';
 import type { TaskReplies } from '../../../protocol/tasks/task-api.ts';
+import { isFinal, taskStates } from '../../../protocol/tasks/task-states.ts';
+import { formatTaskNumber } from '../../../protocol/tasks/text/task-label.ts';
 import type { Connection } from '../../../runtime/nats/client-connection.ts';
 import { findAgent } from '../../core/agent-lookup.ts';
-import { type Context, interrupted } from '../../core/context.ts';
-import { exitCodeOfSignal, exitCodes } from '../../core/exit-codes.ts';
+import { type Context, waitForInterrupt } from '../../core/context.ts';
+import { exitCodes, signalToExitCode } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
-import { duration, mebibytes, round, table } from '../../format/table.ts';
-import { findLiveTask } from '../../tasks/lookup.ts';
+import { formatNumber, formatTable } from '../../format/table.ts';
+import { findLiveTask, listTasks } from '../../tasks/lookup.ts';
 
 const WATCH_MS = 2000;
 const CLEAR_SCREEN = '\u001b[H\u001b[J';
@@ -24,59 +32,63 @@ interface StatsOptions {
 export function addStats(program: Command, deps: CommandDeps): void {
   const command = program
     .command('stats')
-    .description('what running tasks use: cpus, memory, processes')
-    .argument('[task...]', 'only these: id, beginning of an id, or name')
-    .option('--agent <agent>', 'only those on this agent')
-    .option('-w, --watch', 'again every two seconds, until Ctrl-C')
+    .description('show the CPU, memory and process usage of running tasks')
+    .argument('[task...]', 'only these tasks: number, name or id')
+    .option('--agent <agent>', 'only tasks on this agent')
+    .option('-w, --watch', 'refresh every two seconds until Ctrl-C')
     .addHelpText(
       'after',
       `
-CPUS and MEM are what is used, of what is booked. The busiest task comes first.
+CPUS and MEM show usage and allocation. The task that uses the most CPU comes first.
 
 Examples:
   mesozoo stats
   mesozoo stats --agent agent-1 --json`,
     );
   addClusterOptions(command).action(async (words: string[], options: StatsOptions) =>
-    runWithCluster(deps, command, (context) => statsCommand(context, words, options)),
+    runWithCluster(deps, command, (context) => runStats(context, words, options)),
   );
 }
 
-async function statsCommand(
+async function runStats(
   context: Context,
   words: readonly string[],
   { agent, watch }: StatsOptions,
 ): Promise<number> {
   const { connection } = context;
   const agentId = agent === undefined ? undefined : (await findAgent(connection, agent)).agentId;
-  const named = await Promise.all(words.map((word) => taskIdOf(connection, word)));
+  const named = await Promise.all(words.map((word) => resolveTaskId(connection, word)));
   const taskIds = words.length === 0 ? [undefined] : [...new Set(named)];
-  const interrupt = watch ? interrupted(context) : undefined;
+  const interrupt = watch ? waitForInterrupt(context) : undefined;
   for (;;) {
     const lists = await Promise.all(
-      taskIds.map((taskId) => allOf(connection, { taskId, agentId })),
+      taskIds.map((taskId) => listStats(connection, { taskId, agentId })),
     );
     const tasks = lists.flat().sort((a, b) => (b.used?.cpus ?? 0) - (a.used?.cpus ?? 0));
     if (watch && !context.json && context.stdout.isTTY) context.print(CLEAR_SCREEN);
     if (context.json) context.printJson(tasks, watch ? 'line' : 'indented');
-    else if (tasks.length > 0) context.print(statsTable(tasks));
-    else context.note('No such task runs. What ended ones have used: mesozoo ps --all');
+    else if (tasks.length > 0)
+      context.print(formatStatsTable(tasks, await readTaskNumbers(connection)));
+    else
+      context.report(
+        'No matching task is running. For the usage of ended tasks, run: mesozoo ps --all -o wide',
+      );
     if (interrupt === undefined) return exitCodes.ok;
     const pause = Promise.withResolvers<undefined>();
     const timer = connection.ports.clock.after(WATCH_MS, () => pause.resolve(undefined));
     const signal = await Promise.race([interrupt, pause.promise]);
     timer.cancel();
-    if (signal !== undefined) return exitCodeOfSignal(signal);
+    if (signal !== undefined) return signalToExitCode(signal);
   }
 }
 
-/** Tasks of other frameworks are known by their whole id alone. Rejects with NO_TASK. */
-async function taskIdOf(connection: Connection, word: string): Promise<string> {
-  const isId = (await allOf(connection, { taskId: word })).length > 0;
+/** Tasks of other frameworks can be selected only by their full id. Rejects with NO_TASK. */
+async function resolveTaskId(connection: Connection, word: string): Promise<string> {
+  const isId = (await listStats(connection, { taskId: word })).length > 0;
   return isId ? word : (await findLiveTask(connection, word)).taskId;
 }
 
-async function allOf(connection: Connection, filter: object): Promise<TaskStats[]> {
+async function listStats(connection: Connection, filter: object): Promise<TaskStats[]> {
   const tasks: TaskStats[] = [];
   for (;;) {
     const page = await connection.ask<TaskReplies['stats']>(
@@ -89,22 +101,42 @@ async function allOf(connection: Connection, filter: object): Promise<TaskStats[
   }
 }
 
-function statsTable(tasks: readonly TaskStats[]): string {
+/** Task numbers by id. Statistics come from the agents, which do not know the numbers. */
+async function readTaskNumbers(connection: Connection): Promise<Map<string, number>> {
+  const states = taskStates.filter(
+    (state) => !isFinal(state) && state !== 'TASK_QUEUED' && state !== 'TASK_BLOCKED',
+  );
+  const tasks = await listTasks(connection, { states, limit: limits.listPage });
+  return new Map(tasks.map(({ taskId, number }) => [taskId, number]));
+}
+
+function formatStatsTable(
+  tasks: readonly TaskStats[],
+  numbers: ReadonlyMap<string, number>,
+): string {
   const align = 'right';
   const cpus = ({ used, booked }: TaskStats) =>
-    used && `${round(used.cpus ?? 0, 2)} of ${booked.cpus}`;
+    used && `${formatNumber(used.cpus ?? 0, 2)} of ${booked.cpus}`;
   const memory = ({ used, booked }: TaskStats) =>
-    used && `${mebibytes(used.memMiB)} of ${mebibytes(booked.memMiB)}`;
-  return table(
+    used && `${formatMebibytes(used.memMiB)} of ${formatMebibytes(booked.memMiB)}`;
+  return formatTable(
     [
-      { title: 'TASK', value: (task) => task.taskId },
+      {
+        title: 'TASK',
+        value: ({ taskId }) =>
+          formatTaskNumber({ taskId, number: numbers.get(taskId.replace(/_\d+$/, '')) }),
+      },
       { title: 'NAME', value: (task) => task.name },
-      { title: 'AGENT', value: (task) => task.agentId },
+      { title: 'AGENT', value: (task) => getAgentName(task.agentId) },
       { title: 'CPUS', align, value: cpus },
       { title: 'MEM', align, value: memory },
-      { title: 'CPU TIME', align, value: ({ used }) => used && duration(used.cpuSeconds * 1000) },
+      {
+        title: 'CPU TIME',
+        align,
+        value: ({ used }) => used && formatDuration(used.cpuSeconds * 1000),
+      },
       { title: 'PROCESSES', align, value: ({ used }) => used?.processes },
-      { title: 'HEALTH', value: (task) => healthInWords(task) || undefined },
+      { title: 'HEALTH', value: (task) => formatHealth(task) || undefined },
     ],
     tasks,
   );

@@ -1,24 +1,27 @@
-/** `mesozoo change TASK…`: what waits gets another queue, priority, resources, machines or times. */
+/**
+ * `mesozoo change TASK…`: changes the queue, priority, resources, placement or times of waiting
+ * tasks.
+ */
 import type { Command } from 'commander';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { Connection } from '../../../runtime/nats/client-connection.ts';
 import {
-  countValue,
-  numberValue,
-  seconds,
-  sizeMebibytes,
-  wholeNumber,
+  parseCount,
+  parseInteger,
+  parseNumber,
+  parseSecondsOption,
+  parseSizeOption,
 } from '../../core/arguments.ts';
 import type { CommandDeps } from '../../core/run-command.ts';
-import { momentValue } from '../../format/times.ts';
-import { addDeed } from '../../tasks/deeds.ts';
+import { createTimeParser } from '../../format/times.ts';
+import { addTaskAction } from '../../tasks/actions.ts';
 import {
-  addMachineOptions,
-  constraintsOf,
-  type MachineOptions,
+  addHostOptions,
+  buildConstraints,
+  type HostOptions,
 } from '../../tasks/options/start-options.ts';
 
-interface Options extends MachineOptions {
+interface Options extends HostOptions {
   readonly toQueue?: string;
   readonly priority?: number;
   readonly cpus?: number;
@@ -35,32 +38,32 @@ interface Options extends MachineOptions {
 export function addChange(program: Command, deps: CommandDeps): void {
   const orNone = (read: (text: string) => number) => (text: string) =>
     text === 'none' ? text : read(text);
-  const command = addDeed(program, deps, {
+  const command = addTaskAction(program, deps, {
     name: 'change',
-    description: 'give tasks that wait another queue, priority, resources, machines or times',
-    fields,
+    description: 'change the queue, priority, resources or times of waiting tasks',
+    fields: buildChanges,
   })
-    .optionsGroup('What changes:')
-    .option('--to-queue <queue>', 'the queue in which it waits')
-    .option('--priority <number>', 'greater goes first within its queue', wholeNumber)
-    .option('-c, --cpus <number>', 'cpus', numberValue)
-    .option('-m, --mem <size>', 'memory: MiB, or with a unit, 1.5g', sizeMebibytes)
-    .option('--disk <size>', 'disk: MiB, or with a unit', sizeMebibytes)
-    .option('--gpus <count>', 'gpus', wholeNumber)
-    .option('--at-once <count>', 'so many elements of an array at one time', countValue)
-    .option('--timeout <time>', 'of one try: 90s, 5m, none', orNone(seconds))
-    .option('--begin <time>', 'not before: 22:00, 2h, now', orNone(momentValue('future')))
+    .optionsGroup('Changes:')
+    .option('--to-queue <queue>', 'move to this queue')
+    .option('--priority <number>', 'priority within the queue; higher goes first', parseInteger)
+    .option('-c, --cpus <number>', 'number of CPUs', parseNumber)
+    .option('-m, --mem <size>', 'memory in MiB, or with a unit: 1.5g', parseSizeOption)
+    .option('--disk <size>', 'disk in MiB, or with a unit', parseSizeOption)
+    .option('--gpus <count>', 'number of GPUs', parseInteger)
+    .option('--at-once <count>', 'maximum number of array elements that run at once', parseCount)
+    .option('--timeout <time>', 'time limit per attempt: 90s, 5m, none', orNone(parseSecondsOption))
+    .option('--begin <time>', 'earliest start: 22:00, 2h, now', orNone(createTimeParser('future')))
     .option(
       '--deadline <time>',
-      'also of a task that runs: 6:00, none',
-      orNone(momentValue('future')),
+      'kill time, also for a running task: 6:00, none',
+      orNone(createTimeParser('future')),
     );
-  addMachineOptions(command)
-    .option('--anywhere', 'on any machine')
+  addHostOptions(command)
+    .option('--anywhere', 'remove all placement constraints')
     .addHelpText(
       'after',
       `
-What is said about machines replaces all that was said before. Of an array, the elements change that do not run yet.
+Placement options replace all previous constraints. For an array, only elements that have not started are changed.
 
 Examples:
   mesozoo change report --priority 10 --begin now
@@ -69,15 +72,15 @@ Examples:
     );
 }
 
-async function fields(options: Options, connection: Connection): Promise<object> {
+async function buildChanges(options: Options, connection: Connection): Promise<object> {
   const { toQueue, priority, cpus, mem, disk, gpus, atOnce } = options;
   const time = (value: number | 'none' | undefined) => (value === 'none' ? null : value);
-  const changes = named({
+  const changes = omitUndefined({
     queue: toQueue,
     priority,
     atOnce,
-    resources: named({ cpus, mem, disk, gpus }),
-    constraints: options.anywhere ? [] : await constraintsOf(connection, options),
+    resources: omitUndefined({ cpus, mem, disk, gpus }),
+    constraints: options.anywhere ? [] : await buildConstraints(connection, options),
     timeoutSeconds: time(options.timeout),
     beginAtMs: time(options.begin),
     deadlineAtMs: time(options.deadline),
@@ -85,13 +88,13 @@ async function fields(options: Options, connection: Connection): Promise<object>
   if (changes === undefined)
     throw new MesozooError(
       'BAD_ARGUMENT',
-      'say what is to change, for example --priority 10 or --to-queue day (--queue chooses tasks)',
+      'specify a change, for example --priority 10 or --to-queue day (--queue only selects tasks)',
     );
   return { changes };
 }
 
-/** Those that have a value; undefined where none has. */
-function named(values: object): object | undefined {
+/** Drops undefined fields. Returns undefined if none remain. */
+function omitUndefined(values: object): object | undefined {
   const entries = Object.entries(values).filter(([, value]) => value !== undefined);
   return entries.length === 0 ? undefined : Object.fromEntries(entries);
 }

@@ -1,22 +1,27 @@
-/** `mesozoo cron`: commands that the cluster submits again and again. */
+/** `mesozoo cron`: manages schedules, from which the master submits tasks periodically. */
+
 import { Command, Option } from 'commander';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { CronReplies, ScheduleInput, ScheduleView } from '../../../protocol/tasks/cron-api.ts';
+import { abbreviateTaskIds } from '../../core/abbreviate.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
-import { pairs, table } from '../../format/table.ts';
-import { localTime } from '../../format/times.ts';
-import { callersWorld } from '../../tasks/options/callers-world.ts';
-import { addSubmit, requestOf, type SubmitOptions } from './submit.ts';
+import { formatState } from '../../format/labels.ts';
+import { sanitize } from '../../format/sanitize.ts';
+import { formatPairs, formatTable } from '../../format/table.ts';
+import { truncate } from '../../format/text-width.ts';
+import { formatLocalTime } from '../../format/times.ts';
+import { createSubmitEnvironment } from '../../tasks/options/submit-environment.ts';
+import { addSubmit, buildRequest, type SubmitOptions } from './submit.ts';
 
 interface AddOptions extends SubmitOptions, Pick<ScheduleInput, 'missed' | 'overlap' | 'replace'> {
   readonly tz?: string;
 }
 
-/** Of the options of `submit`, those that speak of one run. */
-const OF_ONE_RUN = [
+/** Options of `submit` that apply only to a single run, and so not to a schedule. */
+const SINGLE_RUN_OPTIONS = [
   'file',
   'detach',
   'pty',
@@ -27,7 +32,7 @@ const OF_ONE_RUN = [
   'deadline',
   'hold',
 ];
-const COMMAND_CHARACTERS_SHOWN = 40;
+const COMMAND_WIDTH = 40;
 
 export function addCron(program: Command, deps: CommandDeps): void {
   const cron = addClusterOptions(program.command('cron'))
@@ -43,8 +48,8 @@ Examples:
   addAdd(cron, deps);
   const ls = addClusterOptions(cron.command('ls'))
     .alias('list')
-    .description('all schedules, with their next and last runs in your time zone');
-  ls.action(() => runWithCluster(deps, ls, list));
+    .description('list schedules with their next and last runs, in your time zone');
+  ls.action(() => runWithCluster(deps, ls, listSchedules));
   const addNamed = (
     word: string,
     request: 'get' | 'remove' | 'pause' | 'resume',
@@ -52,66 +57,85 @@ Examples:
   ) => {
     const command = addClusterOptions(cron.command(word)).argument(
       '<schedule>',
-      "its name; another's is NAME@USER",
+      "schedule name (NAME@USER for another user's)",
     );
     return command.action((name: string) =>
       runWithCluster(deps, command, async (context) => {
         const { ask, subjects } = context.connection;
         const repeatable = request !== 'remove';
-        return tell(context, await ask(subjects.cron(request), { name }, { repeatable }), text);
+        return printSchedule(
+          context,
+          await ask(subjects.cron(request), { name }, { repeatable }),
+          text,
+        );
       }),
     );
   };
-  addNamed('show', 'get', details).description('all about one, and why a run was skipped');
-  addNamed('pause', 'pause', standing).description('no runs until it is resumed');
-  addNamed('resume', 'resume', standing).description('go on with its next time');
+  addNamed('show', 'get', formatDetails).description(
+    "show a schedule's details, including why a run was skipped",
+  );
+  addNamed('pause', 'pause', formatStatus).description('pause a schedule');
+  addNamed('resume', 'resume', formatStatus).description(
+    'resume a schedule from its next due time',
+  );
   addNamed('rm', 'remove', ({ id }) => `${id} is removed\n`)
     .alias('remove')
-    .description('remove one; a run that has begun goes on');
+    .description('remove a schedule; a run that has started continues');
 }
 
 function addAdd(cron: Command, deps: CommandDeps): void {
   const command = cron
     .command('add')
-    .description('submit a command whenever it is due: from this directory, with this environment')
-    .argument('<expression>', 'in quotes: minute, hour, day, month, weekday; or @hourly, @daily, …')
-    .argument('[command...]', 'as for submit')
-    .option('--tz <zone>', 'time zone of the expression: Europe/Berlin, UTC (yours)')
-    .addOption(
-      new Option('--missed <rule>', 'runs that were due while the cluster was down (once)').choices(
-        ['once', 'skip'],
-      ),
+    .description('schedule a command, with the current directory and environment')
+    .argument(
+      '<expression>',
+      'quoted cron expression (minute hour day month weekday), or @hourly, @daily, …',
     )
-    .option('--overlap', 'also while the run before still runs; else that time is skipped')
-    .option('--replace', 'in the place of the schedule of this name')
+    .argument('[command...]', 'the command, as for submit')
+    .option(
+      '--tz <zone>',
+      'time zone of the expression, such as Europe/Berlin or UTC (default: yours)',
+    )
+    .addOption(
+      new Option(
+        '--missed <rule>',
+        'how to handle runs that were due while the cluster was down (default: once)',
+      ).choices(['once', 'skip']),
+    )
+    .option(
+      '--overlap',
+      'start a run even if the previous one is still running, instead of skipping it',
+    )
+    .option('--replace', 'overwrite an existing schedule of this name')
     .passThroughOptions()
     .addHelpText(
       'after',
       `
-The schedule has the name of its tasks: mesozoo logs NAME prints what the last one wrote.
+The tasks have the schedule's name, so mesozoo logs NAME prints the output of the latest run.
 
 Examples:
   mesozoo cron add '30 2 * * mon-fri' --name backup --timeout 2h -- ./backup.sh
   mesozoo cron add @daily --tz UTC --missed skip -- sh report.sh`,
     );
-  for (const option of optionsOfSubmit(deps))
-    if (!OF_ONE_RUN.includes(option.name())) command.addOption(option);
+  for (const option of getSubmitOptions(deps))
+    if (!SINGLE_RUN_OPTIONS.includes(option.name())) command.addOption(option);
   command.action(async (schedule: string, rest: string[]) => {
-    // Options may stand behind the expression too; those behind the first word of the command are its own.
+    // Options may also follow the expression. Those after the command's first word belong to the
+    // command.
     const { operands: words, unknown } = command.parseOptions(rest);
     if (unknown[0] === '--help' || unknown[0] === '-h') command.help();
     if (unknown.length > 0) command.error(`error: unknown option '${unknown[0]}'`);
     if ((words.length === 0 && command.opts().image === undefined) || !/^@|\s/.test(schedule))
       command.error(
-        "error: give a schedule in quotes and a command, for example: mesozoo cron add '30 2 * * *' -- ./backup.sh",
+        "error: specify a quoted schedule and a command, for example: mesozoo cron add '30 2 * * *' -- ./backup.sh",
       );
     const options = command.opts<AddOptions>();
-    const { tz: timeZone = ownZone(), missed, overlap, replace } = options;
+    const { tz: timeZone = getLocalTimeZone(), missed, overlap, replace } = options;
     await runWithCluster(deps, command, async (context) => {
       const { ask, subjects } = context.connection;
-      const wanted = await requestOf(context.connection, words, options);
-      const world = callersWorld(context, options);
-      const task = world.of(wanted);
+      const baseRequest = await buildRequest(context.connection, words, options);
+      const submitEnvironment = createSubmitEnvironment(context, options);
+      const task = submitEnvironment.apply(baseRequest);
       const request: ScheduleInput = {
         schedule,
         timeZone,
@@ -121,28 +145,31 @@ Examples:
         ...(replace && { replace }),
       };
       const adding = ask<ScheduleView>(subjects.cron('add'), request, { repeatable: true });
-      return tell(context, await adding.finally(world.leave), standing);
+      return printSchedule(context, await adding.finally(submitEnvironment.cleanUp), formatStatus);
     });
   });
 }
 
-/** Taken from the command itself, so that a schedule can say whatever `submit` learns. */
-function optionsOfSubmit(deps: CommandDeps): readonly Option[] {
+/**
+ * Takes the options from `submit` itself, so that schedules support every option that is added
+ * there.
+ */
+function getSubmitOptions(deps: CommandDeps): readonly Option[] {
   const program = new Command().enablePositionalOptions();
   addSubmit(program, deps);
   return program.commands[0]!.options;
 }
 
-function ownZone(): string {
+function getLocalTimeZone(): string {
   const zone: string | undefined = Intl.DateTimeFormat().resolvedOptions().timeZone;
   if (zone !== undefined && zone !== 'Etc/Unknown') return zone;
   throw new MesozooError(
     'BAD_ARGUMENT',
-    'your time zone (TZ) has no name: say one, as in --tz Europe/Berlin',
+    'cannot determine the name of your time zone (TZ); specify one, as in --tz Europe/Berlin',
   );
 }
 
-async function list(context: Context): Promise<number> {
+async function listSchedules(context: Context): Promise<number> {
   const { ask, subjects } = context.connection;
   const all: ScheduleView[] = [];
   for (let more = true; more; ) {
@@ -155,18 +182,21 @@ async function list(context: Context): Promise<number> {
     more = page.more;
   }
   if (context.json) context.printJson(all);
-  else if (all.length === 0) context.note('There is no schedule: mesozoo cron add --help');
+  else if (all.length === 0) context.report('There are no schedules. See: mesozoo cron add --help');
   else
     context.print(
-      table(
+      formatTable(
         [
           { title: 'NAME', value: ({ id }) => id },
           { title: 'SCHEDULE', value: ({ schedule }) => schedule },
           { title: 'ZONE', value: ({ timeZone }) => timeZone },
-          { title: 'NEXT', value: nextText },
-          { title: 'LAST', value: ({ lastRun }) => lastRun && localTime(lastRun.dueAtMs) },
-          { title: 'STATE', value: ({ lastRun }) => lastRun?.state },
-          { title: 'COMMAND', value: (view) => shortened(commandText(view)) },
+          { title: 'NEXT', value: formatNextRun },
+          { title: 'LAST', value: ({ lastRun }) => lastRun && formatLocalTime(lastRun.dueAtMs) },
+          { title: 'STATE', value: ({ lastRun }) => lastRun && formatState(lastRun.state) },
+          {
+            title: 'COMMAND',
+            value: (view) => truncate(sanitize(formatCommand(view)), COMMAND_WIDTH),
+          },
         ],
         all,
       ),
@@ -174,46 +204,53 @@ async function list(context: Context): Promise<number> {
   return exitCodes.ok;
 }
 
-function tell(context: Context, view: ScheduleView, text: (view: ScheduleView) => string): number {
+async function printSchedule(
+  context: Context,
+  view: ScheduleView,
+  text: (view: ScheduleView) => string,
+): Promise<number> {
   if (context.json) context.printJson(view);
-  else context.print(text(view));
+  else {
+    const lastRun = view.lastRun && {
+      ...view.lastRun,
+      taskId: await abbreviateTaskIds(context.connection, view.lastRun.taskId),
+    };
+    context.print(text({ ...view, lastRun }));
+  }
   return exitCodes.ok;
 }
 
-function standing(view: ScheduleView): string {
+function formatStatus(view: ScheduleView): string {
   return view.paused
     ? `${view.id} is paused\n`
-    : `${view.id} (${view.schedule}, ${view.timeZone}) runs next: ${nextText(view)}\n`;
+    : `${view.id} (${view.schedule}, ${view.timeZone}) runs next: ${formatNextRun(view)}\n`;
 }
 
-function details(view: ScheduleView): string {
+function formatDetails(view: ScheduleView): string {
   const { lastRun: last, lastSkipped: skipped } = view;
-  return pairs([
+  return formatPairs([
     ['name', view.id],
     ['schedule', `${view.schedule} (${view.timeZone})`],
-    ['command', commandText(view)],
-    ['directory', view.withheld ? '-' : (view.task.cwd ?? 'an empty one')],
-    ['missed runs', view.missed === 'once' ? 'made up once' : 'skipped'],
+    ['command', formatCommand(view)],
+    ['directory', view.redacted ? '-' : (view.task.cwd ?? '(empty sandbox)')],
+    ['missed runs', view.missed === 'once' ? 'run once afterwards' : 'skipped'],
     ['overlap', view.overlap ? 'yes' : 'no'],
     ['runs', String(view.runs)],
-    ['next', nextText(view)],
-    ['last', last ? `${localTime(last.dueAtMs)} ${last.taskId} ${last.state}` : '-'],
-    ['last skipped', skipped ? `${localTime(skipped.dueAtMs)} ${skipped.why}` : '-'],
+    ['next', formatNextRun(view)],
+    [
+      'last',
+      last ? `${formatLocalTime(last.dueAtMs)} ${last.taskId} ${formatState(last.state)}` : '-',
+    ],
+    ['last skipped', skipped ? `${formatLocalTime(skipped.dueAtMs)} ${skipped.why}` : '-'],
   ]);
 }
 
-function nextText({ paused, nextAtMs }: ScheduleView): string {
+function formatNextRun({ paused, nextAtMs }: ScheduleView): string {
   if (paused) return 'paused';
-  return nextAtMs === undefined ? 'never' : localTime(nextAtMs);
+  return nextAtMs === undefined ? 'never' : formatLocalTime(nextAtMs);
 }
 
-function commandText({ task, withheld, owner }: ScheduleView): string {
-  if (withheld) return `(${owner}'s)`;
+function formatCommand({ task, redacted, owner }: ScheduleView): string {
+  if (redacted) return `(${owner}'s)`;
   return task.command ?? task.argv?.join(' ') ?? task.image!;
-}
-
-function shortened(text: string): string {
-  return text.length > COMMAND_CHARACTERS_SHOWN
-    ? `${text.slice(0, COMMAND_CHARACTERS_SHOWN)}…`
-    : text;
 }

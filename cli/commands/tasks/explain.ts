@@ -1,21 +1,29 @@
-/** `mesozoo explain TASK`: why it is where it is. */
+/** `mesozoo explain TASK`: explains a task's state and what it is waiting for. */
+
 import type { Command } from 'commander';
+import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
 import type { ExplainReply, PlanReply, TaskView } from '../../../protocol/tasks/task-api.ts';
-import { type Explanation, sentencesOf } from '../../../protocol/tasks/text/explain-words.ts';
+import {
+  type Explanation,
+  formatExplanation,
+} from '../../../protocol/tasks/text/format-explanation.ts';
+import { formatTaskNumber, type TaskRef } from '../../../protocol/tasks/text/task-label.ts';
+import type { Connection } from '../../../runtime/nats/client-connection.ts';
+import { abbreviateIds } from '../../core/abbreviate.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
-import { foreignText } from '../../format/foreign-text.ts';
-import { table } from '../../format/table.ts';
+import { formatState } from '../../format/labels.ts';
+import { sanitize } from '../../format/sanitize.ts';
+import { formatTable } from '../../format/table.ts';
 import { findTask } from '../../tasks/lookup.ts';
-import { usedBy, useText } from '../../tasks/use.ts';
-import { stateText } from '../../tasks/words.ts';
+import { formatUsage, getUsage } from '../../tasks/usage.ts';
 
 export function addExplain(program: Command, deps: CommandDeps): void {
   const command = program
     .command('explain')
-    .description('why a task is where it is, and what it waits for')
-    .argument('<task>', 'id, beginning of an id, or name')
+    .description("explain a task's state and what it is waiting for")
+    .argument('<task>', 'task number, name or id')
     .addHelpText('after', '\nExample:\n  mesozoo explain report');
   addClusterOptions(command).action(async (word: string) =>
     runWithCluster(deps, command, async (context) => {
@@ -31,54 +39,91 @@ export function addExplain(program: Command, deps: CommandDeps): void {
         context.printJson({
           ...reply,
           notification: task.notification,
-          asked: task.request.resources,
-          used: usedBy(task, nowMs),
+          requests: task.request.resources,
+          used: getUsage(task, nowMs),
         });
       else
         context.print(
-          explanation(task.name, reply, context.coloured) +
-            notificationText(task) +
-            useText(task, nowMs),
+          formatExplanation(
+            task,
+            await abbreviateExplanation(connection, reply),
+            context.coloured,
+          ) +
+            (await formatNotification(connection, task)) +
+            formatUsage(task, nowMs),
         );
       return exitCodes.ok;
     }),
   );
 }
 
-export function explanation(name: string, reply: ExplainReply, coloured: boolean): string {
+/** Replaces the task and agent ids in an explanation by numbers and names. */
+export async function abbreviateExplanation<Reply extends Explanation & { readonly why: string }>(
+  connection: Connection,
+  reply: Reply,
+): Promise<Reply> {
+  const abbreviate = (text: string) => abbreviateIds(connection, text);
+  const { why, dependencies = [], before = [], directory } = reply;
+  return {
+    ...reply,
+    why: await abbreviate(why),
+    dependencies: await Promise.all(
+      dependencies.map(async (each) => ({ ...each, taskId: await abbreviate(each.taskId) })),
+    ),
+    ...(before.length > 0 && {
+      before: await Promise.all(
+        before.map(async (each) => ({ ...each, id: await abbreviate(each.id) })),
+      ),
+    }),
+    ...(directory && { directory: { ...directory, agents: directory.agents.map(getAgentName) } }),
+  };
+}
+
+export function formatExplanation(
+  task: TaskRef & { readonly name: string },
+  reply: ExplainReply,
+  coloured: boolean,
+): string {
   const parts = [
-    `${name} ${reply.taskId} ${stateText(reply.state, coloured)}\n${foreignText(reply.why)}\n`,
+    `${formatTaskNumber(task)} ${task.name} ${formatState(reply.state, coloured)}\n${sanitize(reply.why)}\n`,
   ];
-  parts.push(...details(reply));
+  parts.push(...formatDetails(reply));
   return parts.join('\n');
 }
 
-function notificationText({ notification }: TaskView): string {
+async function formatNotification(
+  connection: Connection,
+  { notification }: TaskView,
+): Promise<string> {
   if (notification === undefined) return '';
   const { state, taskId } = notification;
-  return `Notification: ${state} ${taskId === undefined ? 'for its end' : `(mesozoo logs ${taskId})`}\n`;
+  if (taskId === undefined) return `Notification: ${state} for the task to end\n`;
+  return `Notification: ${state}; see the logs of task ${await abbreviateIds(connection, taskId)}\n`;
 }
 
-/** Of a request that was not made. */
-export function planText(reply: PlanReply): string {
-  return [`${foreignText(reply.why)}\n`, ...(reply.runsNow ? [] : details(reply))].join('\n');
+/** Formats the result of `submit --dry-run`. */
+export function formatPlan(reply: PlanReply): string {
+  return [`${sanitize(reply.why)}\n`, ...(reply.runsNow ? [] : formatDetails(reply))].join('\n');
 }
 
-function details(reply: Explanation): readonly string[] {
-  const parts = sentencesOf(reply).map((sentence) => `${foreignText(sentence)}\n`);
+function formatDetails(reply: Explanation): readonly string[] {
+  const parts = formatExplanation(reply).map((sentence) => `${sanitize(sentence)}\n`);
   if (reply.dependencies !== undefined && reply.dependencies.length > 0)
     parts.push(
-      table(
+      formatTable(
         [
           { title: 'DEPENDS ON', value: (each) => each.taskId },
-          { title: 'STATE', value: (each) => each.state },
+          {
+            title: 'STATE',
+            value: ({ state }) => (state === 'unknown' ? state : formatState(state)),
+          },
         ],
         reply.dependencies,
       ),
     );
   if (reply.ruledOut !== undefined && reply.ruledOut.length > 0)
     parts.push(
-      table(
+      formatTable(
         [
           { title: 'RULED OUT', align: 'right', value: (each) => each.agents },
           { title: `OF ${reply.agentsSeen ?? 0} AGENTS BY`, value: (each) => each.reason },
@@ -88,11 +133,11 @@ function details(reply: Explanation): readonly string[] {
     );
   if (reply.agents !== undefined && reply.agents.length > 0)
     parts.push(
-      table(
+      formatTable(
         [
-          { title: 'AGENT', value: (each) => each.agentId },
+          { title: 'AGENT', value: (each) => getAgentName(each.agentId) },
           { title: 'HOST', value: (each) => each.hostname },
-          { title: 'LACKS', value: (each) => each.lacks.join('; ') || 'nothing' },
+          { title: 'MISSING', value: (each) => each.lacks.join('; ') || 'nothing' },
         ],
         reply.agents,
       ),

@@ -3,45 +3,45 @@ import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { TaskView } from '../../../protocol/tasks/task-api.ts';
 import { FakeCluster, taskView } from '../../testing/fake-cluster.ts';
 
-function clusterWith(tasks: readonly TaskView[]): FakeCluster {
+function createCluster(tasks: readonly TaskView[]): FakeCluster {
   const cluster = new FakeCluster();
-  cluster.answers['task.get'] = ({ taskId }) => {
+  cluster.replies['task.get'] = ({ taskId }) => {
     const found = tasks.find((task) => task.taskId === taskId);
     if (found === undefined) throw new MesozooError('NO_TASK');
     return found;
   };
-  cluster.answers['task.list'] = ({ name }) => ({
+  cluster.replies['task.list'] = ({ name }) => ({
     tasks: tasks.filter(
       (task) => name === undefined || name === task.name || String(name).includes('*'),
     ),
     more: false,
   });
-  cluster.answers['task.many'] = () => ({ count: tasks.length, taskIds: [] });
-  for (const deed of ['kill', 'hold', 'release'])
-    cluster.answers[`task.${deed}`] = ({ taskId }) => ({ taskId, state: 'TASK_KILLING' });
+  cluster.replies['task.bulk'] = () => ({ count: tasks.length, taskIds: [] });
+  for (const action of ['kill', 'hold', 'release'])
+    cluster.replies[`task.${action}`] = ({ taskId }) => ({ taskId, state: 'TASK_KILLING' });
   return cluster;
 }
 const running = (count: number, name = 'sim') =>
   Array.from({ length: count }, (_, index) =>
-    taskView({ taskId: `${name}-${index}`, name, state: 'TASK_RUNNING' }),
+    taskView({ taskId: `${name}-${index}`, number: index + 1, name, state: 'TASK_RUNNING' }),
   );
-const asked = (cluster: FakeCluster, subject: string) =>
-  cluster.asked.filter((one) => one.subject === subject).map(({ request }) => request);
+const getRequests = (cluster: FakeCluster, subject: string) =>
+  cluster.requests.filter((one) => one.subject === subject).map(({ request }) => request);
 
 describe('kill', () => {
-  test('takes the one task of a name, and none where there are several', async () => {
-    const one = clusterWith([...running(1, 'sim'), ...running(1, 'other')]);
+  test('a name selects its only active task, and is rejected if there are several', async () => {
+    const one = createCluster([...running(1, 'sim'), ...running(1, 'other')]);
     expect(await one.run('kill', 'sim')).toMatchObject({ exitCode: 0 });
-    expect(asked(one, 'task.kill')).toEqual([{ taskId: 'sim-0' }]);
-    const several = clusterWith(running(3));
+    expect(getRequests(one, 'task.kill')).toEqual([{ taskId: 'sim-0' }]);
+    const several = createCluster(running(3));
     expect(await several.run('kill', 'sim')).toMatchObject({
       exitCode: 1,
-      stderr: expect.stringMatching(/3 tasks .* are called "sim": sim-0, sim-1, sim-2; name one/),
+      stderr: expect.stringMatching(/3 active tasks are named "sim": 1, 2, 3; select one/),
     });
-    expect(asked(several, 'task.kill')).toEqual([]);
+    expect(getRequests(several, 'task.kill')).toEqual([]);
   });
 
-  test('takes elements of an array', async () => {
+  test('accepts elements of an array', async () => {
     const array = {
       elements: 100,
       passed: 100,
@@ -50,40 +50,58 @@ describe('kill', () => {
       finished: 0,
       unfinished: 0,
     };
-    const cluster = clusterWith([{ ...running(1)[0]!, array }]);
+    const cluster = createCluster([{ ...running(1)[0]!, array }]);
     await cluster.run('kill', 'sim_[51-100]');
-    expect(asked(cluster, 'task.kill')).toEqual([{ taskId: 'sim-0', elements: '51-100' }]);
+    expect(getRequests(cluster, 'task.kill')).toEqual([{ taskId: 'sim-0', elements: '51-100' }]);
   });
 
-  test('takes all that a filter names; more than ten only with --yes', async () => {
-    const few = clusterWith(running(10));
+  test('a filter acts in bulk; more than ten tasks need --yes', async () => {
+    const few = createCluster(running(10));
     expect((await few.run('kill', 'si*', '--queue', 'q', '--state', 'queued')).stdout).toBe(
       'kill: 10 tasks\n',
     );
-    expect(asked(few, 'task.many')).toEqual([
+    expect(getRequests(few, 'task.bulk')).toEqual([
       expect.objectContaining({ dryRun: true }),
       { do: 'kill', name: 'si*', queue: 'q', states: ['TASK_QUEUED'] },
     ]);
-    const more = clusterWith(running(11));
+    const more = createCluster(running(11));
     expect(await more.run('hold', '--all')).toMatchObject({
       exitCode: 1,
-      stderr: expect.stringContaining('11 tasks are meant, and nothing was done; --yes does it'),
+      stderr: expect.stringContaining('11 tasks match; nothing was changed. Add --yes'),
     });
-    expect(asked(more, 'task.many')).toEqual([{ do: 'hold', dryRun: true }]);
+    expect(getRequests(more, 'task.bulk')).toEqual([{ do: 'hold', dryRun: true }]);
     expect(await more.run('release', '--all', '--yes')).toMatchObject({ exitCode: 0 });
   });
 
-  test('without anything says what is missing', async () => {
-    expect(await clusterWith([]).run('kill')).toMatchObject({ exitCode: 2 });
+  test('without a selector is a usage error', async () => {
+    expect(await createCluster([]).run('kill')).toMatchObject({ exitCode: 2 });
   });
 });
 
-test('--search sends its words, and is refused when it is empty or not alone', async () => {
-  const cluster = clusterWith(running(3));
+test('--search sends its query, and is rejected if empty or combined with other selectors', async () => {
+  const cluster = createCluster(running(3));
   expect(await cluster.run('hold', '--search', 'sim owner:me', '--yes')).toMatchObject({
     exitCode: 0,
   });
-  for (const wrong of [[' '], ['sim', '--all'], ['sim', 'other']])
-    expect((await cluster.run('hold', '--search', ...wrong)).stderr).toContain('--search takes');
-  expect(asked(cluster, 'task.many')).toEqual([{ do: 'hold', search: 'sim owner:me' }]);
+  for (const invalid of [[' '], ['sim', '--all'], ['sim', 'other']])
+    expect((await cluster.run('hold', '--search', ...invalid)).stderr).toContain('--search takes');
+  expect(getRequests(cluster, 'task.bulk')).toEqual([{ do: 'hold', search: 'sim owner:me' }]);
+});
+
+test('kill prints the number, name and new state of each task', async () => {
+  const cluster = new FakeCluster();
+  cluster.replies['task.get'] = ({ taskId }) =>
+    taskView({
+      taskId: String(taskId),
+      number: taskId === 'a' ? 1 : 2,
+      name: 'x',
+      state: 'TASK_RUNNING',
+    });
+  cluster.replies['task.kill'] = ({ taskId }) => ({ taskId, state: 'TASK_KILLING' });
+  const result = await cluster.run('kill', 'a', 'b', '--grace', '10s');
+  expect(result.stdout).toBe('1 x killing\n2 x killing\n');
+  expect(cluster.requests.filter(({ subject }) => subject === 'task.kill')[1]?.request).toEqual({
+    taskId: 'b',
+    graceSeconds: 10,
+  });
 });

@@ -1,20 +1,23 @@
-/** `mesozoo logs [-f] TASK`: what a task has written, and writes. */
+/** `mesozoo logs [-f] TASK`: prints or follows a task's output. */
+
 import { type Command, Option } from 'commander';
 import type { MesozooError } from '../../../protocol/core/errors.ts';
 import type { TaskView } from '../../../protocol/tasks/task-api.ts';
 import { isFinal, type TaskState } from '../../../protocol/tasks/task-states.ts';
+import { formatTaskNumber } from '../../../protocol/tasks/text/task-label.ts';
 import type { Connection } from '../../../runtime/nats/client-connection.ts';
-import { countValue, states, wholeNumber } from '../../core/arguments.ts';
+import { abbreviateIds, abbreviateTaskIds } from '../../core/abbreviate.ts';
+import { collectStates, parseCount, parseInteger } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
-import { foreignText } from '../../format/foreign-text.ts';
-import { type Choice, choose, elementsOf } from '../../tasks/choice.ts';
+import { sanitize } from '../../format/sanitize.ts';
 import { findTask } from '../../tasks/lookup.ts';
+import { listElements, type Selection, selectTasks } from '../../tasks/selector.ts';
 import {
-  droppedText,
   followTask,
+  formatDroppedOutput,
   type Stream,
   type TaskStreamHandlers,
 } from '../../tasks/stream.ts';
@@ -28,93 +31,98 @@ interface LogsOptions {
   readonly state?: readonly TaskState[];
 }
 
-/** Between two looks for further elements. */
-const LOOK_MS = 300;
+/** How often to poll an array for new elements. */
+const POLL_INTERVAL_MS = 300;
 
 export function addLogs(program: Command, deps: CommandDeps): void {
   const command = program
     .command('logs')
-    .description('what a task has written; of an array its elements, one after the other')
-    .argument('<task>', 'id, number, beginning of an id, or name; TASK_7 or TASK_[1-5] of an array')
+    .description("print the output of a task, or of an array's elements in order")
+    .argument('<task>', 'task number, name or id; TASK_7 or TASK_[1-5] for array elements')
     .addOption(
-      new Option('-f, --follow', 'go on until the task has ended').conflicts(['try', 'state']),
+      new Option('-f, --follow', 'follow the output until the task ends').conflicts([
+        'try',
+        'state',
+      ]),
     )
-    .option('--stderr', 'its stderr instead of its stdout')
-    .option('--both', 'its stdout to stdout, its stderr to stderr')
-    .option('--try <number>', 'of this try, from 1, instead of the last', countValue)
+    .option('--stderr', 'print stderr instead of stdout')
+    .option('--both', 'print both: stdout to stdout, stderr to stderr')
+    .option('--try <number>', 'print this attempt, counted from 1 (default: the last)', parseCount)
     .option(
       '-s, --state <states>',
-      'only of the elements in these states, for example failed',
-      states,
+      'only elements in these states, for example failed',
+      collectStates,
     )
-    .option('--rank <number>', 'of a task on several nodes: which part, from 0', wholeNumber)
+    .option('--rank <number>', 'rank of a multi-node task, from 0', parseInteger)
     .addHelpText(
       'after',
       `
 Examples:
   mesozoo logs report
-  mesozoo logs -f --both key-4f1c
+  mesozoo logs -f --both 12
   mesozoo logs --try 1 flaky
   mesozoo logs 'sweep_[1-5]'
   mesozoo logs --stderr --state failed sweep`,
     );
   addClusterOptions(command).action(async (word: string, options: LogsOptions) =>
     runWithCluster(deps, command, async (context) => {
-      const choice = await choose(context.connection, word);
-      const isOfMany = choice.task.array !== undefined;
-      const earlier = choice.task.request.labels?.retryOf;
-      if (isOfMany && earlier !== undefined)
-        context.note(
-          `mesozoo: this is a retry; the run before: mesozoo logs ${foreignText(earlier)}`,
+      const selection = await selectTasks(context.connection, word);
+      const isArray = selection.task.array !== undefined;
+      const earlier = selection.task.request.labels?.retryOf;
+      if (isArray && earlier !== undefined)
+        context.report(
+          `mesozoo: this is a retry; the other elements are in the logs of task ${sanitize(await abbreviateTaskIds(context.connection, earlier))}`,
         );
       let exitCode: number | undefined;
-      for await (const task of chosen(context.connection, choice, options)) {
-        const isWhole = await print(context, task, options, isOfMany);
-        exitCode = isWhole ? (exitCode ?? exitCodes.ok) : exitCodes.failed;
+      for await (const task of iterateSelectedTasks(context.connection, selection, options)) {
+        const isComplete = await printOutput(context, task, options, isArray);
+        exitCode = isComplete ? (exitCode ?? exitCodes.ok) : exitCodes.failed;
       }
-      if (exitCode === undefined) context.note(`Of ${word} nothing like that has run.`);
+      if (exitCode === undefined) context.report(`No matching run of ${word} was found.`);
       return exitCode ?? exitCodes.ok;
     }),
   );
 }
 
-async function* chosen(
+async function* iterateSelectedTasks(
   connection: Connection,
-  choice: Choice,
+  selection: Selection,
   options: LogsOptions,
 ): AsyncGenerator<TaskView> {
-  let { task } = choice;
+  let { task } = selection;
   if (task.array === undefined) {
     if (options.state?.includes(task.state) !== false) yield task;
     return;
   }
   let filter: object = { ...(options.state && { states: options.state }) };
   for (let count = 0; ; task = await findTask(connection, task.taskId)) {
-    for await (const element of elementsOf(connection, choice, filter)) {
+    for await (const element of listElements(connection, selection, filter)) {
       filter = { ...filter, after: element.taskId };
       count += 1;
       if (options.follow === true || element.attempts >= (options.try ?? 1)) yield element;
     }
-    if (options.follow !== true || isFinal(task.state) || count === choice.indices?.count) return;
-    await new Promise<void>((resolve) => connection.ports.clock.after(LOOK_MS, resolve));
+    if (options.follow !== true || isFinal(task.state) || count === selection.indices?.count)
+      return;
+    await new Promise<void>((resolve) => connection.ports.clock.after(POLL_INTERVAL_MS, resolve));
   }
 }
 
-/** False where it has run, and its output is not to be had. */
-async function print(
+/** Returns false if the task has run but its output cannot be read. */
+async function printOutput(
   context: Context,
   task: TaskView,
   options: LogsOptions,
-  isOfMany: boolean,
+  isArray: boolean,
 ): Promise<boolean> {
   const { taskId } = task;
+  const number = formatTaskNumber(task);
   const streams: Stream[] =
     options.both === true ? ['stdout', 'stderr'] : [options.stderr === true ? 'stderr' : 'stdout'];
-  // A character may lie across two pieces.
+  // Decode as a stream, because a character may span two chunks.
   const decoders = { stdout: new TextDecoder(), stderr: new TextDecoder() };
-  let needsHeading = isOfMany && !context.json;
+  let needsHeading = isArray && !context.json;
   let missed: MesozooError | undefined;
-  const wanted = {
+  const streamOptions = {
     streams,
     untilEnd: options.follow === true,
     rank: options.rank,
@@ -122,18 +130,18 @@ async function print(
   };
   const handlers: TaskStreamHandlers = {
     output: (stream, bytes) => {
-      if (needsHeading) context.note(`==> ${taskId} <==`);
+      if (needsHeading) context.report(`==> ${number} <==`);
       needsHeading = false;
       if (context.json) {
         const data = decoders[stream].decode(bytes, { stream: true });
-        if (data !== '') context.printJson({ ...(isOfMany && { taskId }), stream, data }, 'line');
+        if (data !== '') context.printJson({ ...(isArray && { taskId }), stream, data }, 'line');
       } else if (options.both === true && stream === 'stderr') context.stderr.write(bytes);
       else context.print(bytes);
     },
     dropped: (stream, droppedBytes) => {
       if (context.json)
-        context.printJson({ ...(isOfMany && { taskId }), stream, droppedBytes }, 'line');
-      else context.note(droppedText(taskId, stream, droppedBytes));
+        context.printJson({ ...(isArray && { taskId }), stream, droppedBytes }, 'line');
+      else context.report(formatDroppedOutput(number, stream, droppedBytes));
     },
     missed: (error) => {
       missed = error;
@@ -141,10 +149,12 @@ async function print(
   };
   const files = task.request.output && (await import('../../tasks/files/output-files.ts'));
   await Promise.all([
-    followTask(context.connection, taskId, wanted, handlers),
-    files?.followOutputFiles(context.connection, task, wanted, handlers),
+    followTask(context.connection, taskId, streamOptions, handlers),
+    files?.followOutputFiles(context.connection, task, streamOptions, handlers),
   ]);
   if (missed !== undefined)
-    context.note(`mesozoo: the output of ${taskId} cannot be read: ${missed.message}`);
+    context.report(
+      `mesozoo: cannot read the output of task ${number}: ${await abbreviateIds(context.connection, missed.message)}`,
+    );
   return missed === undefined;
 }

@@ -1,22 +1,29 @@
-/** `mesozoo ps`: the tasks. */
+/** `mesozoo ps`: lists tasks. */
+
 import type { Command } from 'commander';
-import { healthInWords } from '../../../protocol/agents/check-results.ts';
+import { Option } from 'commander';
+import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
 import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
+import { formatDuration, formatMebibytes } from '../../../protocol/core/format.ts';
+import { formatHealth } from '../../../protocol/tasks/check-results.ts';
 import type { TaskView, Used } from '../../../protocol/tasks/task-api.ts';
 import { isFinal, type TaskState, taskStates } from '../../../protocol/tasks/task-states.ts';
-import { howItEnded } from '../../../protocol/tasks/text/end-words.ts';
-import { countValue, states } from '../../core/arguments.ts';
+import { formatFailure } from '../../../protocol/tasks/text/format-result.ts';
+import { formatTaskNumber } from '../../../protocol/tasks/text/task-label.ts';
+import type { Connection } from '../../../runtime/nats/client-connection.ts';
+import { findAgent, listAgents, matchAgents } from '../../core/agent-lookup.ts';
+import { collectStates, parseCount } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
-import { duration, mebibytes, round, table } from '../../format/table.ts';
-import { momentValue } from '../../format/times.ts';
-import { bookedFor, bookedMemoryText } from '../../tasks/booked.ts';
-import { choose, elementsOf } from '../../tasks/choice.ts';
-import { pagesOf } from '../../tasks/lookup.ts';
-import { usedBy } from '../../tasks/use.ts';
-import { stateText } from '../../tasks/words.ts';
+import { formatState, paintState } from '../../format/labels.ts';
+import { type Column, formatNumber, formatTable } from '../../format/table.ts';
+import { createTimeParser } from '../../format/times.ts';
+import { formatAllocatedMemory, getAllocation } from '../../tasks/allocation.ts';
+import { listTaskPages } from '../../tasks/lookup.ts';
+import { listElements, selectTasks } from '../../tasks/selector.ts';
+import { getUsage } from '../../tasks/usage.ts';
 
 interface PsOptions {
   readonly all?: boolean;
@@ -28,69 +35,85 @@ interface PsOptions {
   readonly since?: number;
   readonly last?: number;
   readonly array?: string;
+  readonly output?: 'wide';
 }
+
+/** The default table is truncated to this many columns; `-o wide` never is. */
+const MAX_WIDTH = 100;
 
 export function addPs(program: Command, deps: CommandDeps): void {
   const command = program
     .command('ps')
-    .description('tasks that wait or run')
+    .description('list waiting and running tasks')
     .argument(
       '[task...]',
-      'only these, ended or not; of an array its elements, or some: TASK_[1-5]',
+      'only these tasks, even if ended; for an array its elements, or a range: TASK_[1-5]',
     )
-    .option('-a, --all', 'those that have ended too')
-    .option('-s, --state <states>', 'only these, for example running,queued', states)
-    .option('--name <task-name>', 'only those of this name')
-    .option('--queue <queue>', 'only those of this queue')
-    .option('--agent <agent>', 'only those whose last attempt is on this agent')
-    .option('--user <owner>', 'only those of this user')
+    .option('-a, --all', 'include ended tasks')
+    .option(
+      '-s, --state <states>',
+      'only tasks in these states, for example running,queued',
+      collectStates,
+    )
+    .option('--name <task-name>', 'only tasks with this name')
+    .option('--queue <queue>', 'only tasks in this queue')
+    .option('--agent <agent>', 'only tasks whose last attempt is on this agent')
+    .option('--user <owner>', 'only tasks of this user')
     .option(
       '--since <time>',
-      'also those that have ended since then: yesterday, 8:00, 2h',
-      momentValue('past'),
+      'include tasks that ended since this time: yesterday, 8:00, 2h',
+      createTimeParser('past'),
     )
-    .option('--last <count>', 'only so many, the newest, ended ones too', countValue)
-    .option('--array <task>', 'the elements of this array')
+    .option('--last <count>', 'only the newest tasks, including ended ones', parseCount)
+    .option('--array <task>', 'list the elements of this array')
+    .addOption(
+      new Option(
+        '-o, --output <format>',
+        'wide: also show ids, queues, resources and attempts',
+      ).choices(['wide']),
+    )
     .addHelpText(
       'after',
       `
-CPUS and MEM were asked for; TOOK is the wall time of the last try, USED its cpu time and greatest memory.
+TASK is the task number; every command accepts it in place of the name or id. TIME is the wall time of the last
+attempt. With -o wide, CPUS and MEM are the requested resources, and USED is the CPU time and peak memory.
 
 Examples:
   mesozoo ps
   mesozoo ps --all --name report
-  mesozoo ps --user ada
+  mesozoo ps --user ada -o wide
   mesozoo ps --since yesterday --state failed
   mesozoo ps 'sweep_[1-5]'
   mesozoo ps sweep --state failed,lost --json`,
     );
   addClusterOptions(command).action(async (words: string[], options: PsOptions) =>
     runWithCluster(deps, command, async (context) => {
-      const tasks = await tasksOf(context, words, options);
+      const tasks = await findTasks(context, words, options);
       const nowMs = context.connection.ports.clock.wallMs();
       if (context.json)
-        context.printJson(tasks.map((task) => ({ ...task, used: usedBy(task, nowMs) })));
-      else if (tasks.length > 0) context.print(taskTable(tasks, nowMs, context.coloured));
-      else context.note(nothingFound(words, options));
+        context.printJson(tasks.map((task) => ({ ...task, used: getUsage(task, nowMs) })));
+      else if (tasks.length > 0)
+        context.print(formatTaskTable(tasks, nowMs, context.coloured, options.output === 'wide'));
+      else context.report(formatEmptyResult(words, options));
       return exitCodes.ok;
     }),
   );
 }
 
-/** The oldest first. */
-async function tasksOf(
+/** Returns the selected tasks, oldest first. */
+async function findTasks(
   context: Context,
   words: readonly string[],
   options: PsOptions,
 ): Promise<TaskView[]> {
   const { connection } = context;
   const { all, state, name, queue, agent, user, since, last, array } = options;
-  const isOfLive = words.length === 0 && (all ?? since ?? last) === undefined;
+  const onlyActive = words.length === 0 && (all ?? since ?? last) === undefined;
   const filter = {
-    states: state ?? taskStates.filter((one) => !(isOfLive && isFinal(one))),
+    states: state ?? taskStates.filter((one) => !(onlyActive && isFinal(one))),
     ...(name !== undefined && { name }),
     ...(queue !== undefined && { queue }),
-    ...(agent !== undefined && { agentId: agent }),
+    ...(agent !== undefined && { agentId: await resolveAgentId(connection, agent) }),
     ...(user !== undefined && { owner: user }),
     ...(since !== undefined && { sinceMs: since }),
   };
@@ -98,7 +121,7 @@ async function tasksOf(
   const warnings = new Set<string>();
   const list = async (more: object) => {
     let count = 0;
-    for await (const page of pagesOf(connection, {
+    for await (const page of listTaskPages(connection, {
       ...filter,
       ...more,
       ...(last && { order: 'newest' }),
@@ -112,82 +135,100 @@ async function tasksOf(
   const named = array === undefined ? words : [...words, array];
   if (named.length === 0) await list({});
   for (const word of named) {
-    const choice = /[*?]/.test(word) ? undefined : await choose(connection, word);
-    if (choice === undefined) await list({ name: word });
-    else if (choice.task.array !== undefined)
-      for await (const element of elementsOf(connection, choice, filter))
+    const selection = /[*?]/.test(word) ? undefined : await selectTasks(connection, word);
+    if (selection === undefined) await list({ name: word });
+    else if (selection.task.array !== undefined)
+      for await (const element of listElements(connection, selection, filter))
         found.set(element.taskId, element);
-    else if (filter.states.includes(choice.task.state)) found.set(choice.task.taskId, choice.task);
+    else if (filter.states.includes(selection.task.state))
+      found.set(selection.task.taskId, selection.task);
   }
-  for (const warning of warnings) context.note(`mesozoo: ${warning}`);
+  for (const warning of warnings) context.report(`mesozoo: ${warning}`);
   return [...found.values()]
     .sort((a, b) => a.submittedAtMs - b.submittedAtMs || a.number - b.number)
     .slice(-(last ?? 0));
 }
 
-function taskTable(tasks: readonly TaskView[], nowMs: number, coloured: boolean): string {
-  const health = {
-    title: 'HEALTH',
-    value: (task: TaskView) => healthInWords(task.attempt) || undefined,
-  };
-  const isChecked = tasks.some(({ request }) => request.healthCheck ?? request.readinessCheck);
+/** An agent that the master no longer lists can still be selected by its full id. */
+async function resolveAgentId(connection: Connection, agent: string): Promise<string> {
+  const isListed = matchAgents(await listAgents(connection), agent).length > 0;
+  return isListed ? (await findAgent(connection, agent)).agentId : agent;
+}
+
+function formatTaskTable(
+  tasks: readonly TaskView[],
+  nowMs: number,
+  coloured: boolean,
+  isWide: boolean,
+): string {
+  const when = (isShown: boolean, ...columns: Column<TaskView>[]) => (isShown ? columns : []);
   const hasUsers = tasks.some(({ owner }) => owner !== LOCAL_USER);
-  return table(
+  return formatTable<TaskView>(
     [
-      { title: 'TASK', value: (task) => task.taskId },
-      { title: 'NAME', value: (task) => task.name },
-      ...(hasUsers ? [{ title: 'USER', value: (task: TaskView) => task.owner }] : []),
+      { title: 'TASK', value: formatTaskNumber },
+      { title: 'NAME', minWidth: 8, value: (task) => task.name },
+      ...when(hasUsers || isWide, { title: 'USER', minWidth: 8, value: (task) => task.owner }),
       {
         title: 'STATE',
-        value: (task) => task.state,
-        paint: (_text, task) => stateText(task.state, coloured),
+        value: (task) => formatState(task.state),
+        paint: (text, task) => paintState(text, task.state, coloured),
       },
-      ...(isChecked ? [health] : []),
-      { title: 'NUMBER', align: 'right', value: (task) => task.number },
-      { title: 'CPUS', align: 'right', value: (task) => bookedFor(task).cpus },
-      { title: 'MEM', align: 'right', value: (task) => bookedMemoryText(task) },
-      { title: 'AGENT', value: (task) => elementsText(task) ?? agentText(task) },
-      { title: 'TRIES', align: 'right', value: (task) => task.attempts },
-      { title: 'AGE', align: 'right', value: (task) => duration(nowMs - task.submittedAtMs) },
-      { title: 'TOOK', align: 'right', value: (task) => tookText(task, nowMs) },
-      { title: 'USED', value: ({ attempt, array }) => usedText((array ?? attempt)?.used) },
-      { title: 'ENDED WITH', value: (task) => howItEnded(task) || undefined },
+      { title: 'AGENT', minWidth: 8, value: formatAgents },
+      { title: 'AGE', align: 'right', value: (task) => formatDuration(nowMs - task.submittedAtMs) },
+      { title: 'TIME', align: 'right', value: (task) => formatWallTime(task, nowMs) },
+      ...when(
+        isWide,
+        { title: 'QUEUE', value: (task) => task.request.queue },
+        { title: 'CPUS', align: 'right', value: (task) => getAllocation(task).cpus },
+        { title: 'MEM', align: 'right', value: formatAllocatedMemory },
+        { title: 'ATTEMPTS', align: 'right', value: (task) => task.attempts },
+        { title: 'USED', value: ({ attempt, array }) => formatUsed((array ?? attempt)?.used) },
+        { title: 'ID', value: (task) => task.taskId },
+      ),
+      { title: 'DETAILS', minWidth: 8, value: formatDetails },
     ],
     tasks,
+    isWide ? undefined : MAX_WIDTH,
   );
 }
 
-/** Of an array, how far it has come. */
-function elementsText({ array }: TaskView): string | undefined {
+/** Why the task ended, or else the progress of an array, or else the result of its health checks. */
+function formatDetails(task: TaskView): string | undefined {
+  const health = isFinal(task.state) ? undefined : formatHealth(task.attempt);
+  return formatFailure(task) || formatArrayProgress(task) || health || undefined;
+}
+
+function formatArrayProgress({ array }: TaskView): string | undefined {
   if (array === undefined) return undefined;
   const { elements, finished, unfinished, running } = array;
-  const bad = unfinished === 0 ? '' : `, ${unfinished} did not finish`;
-  return `${finished + unfinished} of ${elements} ended, ${running} run${bad}${array.held ? ', held' : ''}`;
+  const unsuccessful = unfinished === 0 ? '' : `, ${unfinished} unsuccessful`;
+  return `${finished + unfinished}/${elements} ended, ${running} running${unsuccessful}${array.held ? ', held' : ''}`;
 }
 
-/** Of a gang the first agent, and how many others. */
-function agentText({ attempt }: TaskView): string | undefined {
+/** For a gang, shows the first agent and the number of others. */
+function formatAgents({ attempt }: TaskView): string | undefined {
   const agents = new Set(attempt?.parts?.map(({ agentId }) => agentId));
-  return agents.size > 1 ? `${attempt?.agentId} +${agents.size - 1}` : attempt?.agentId;
+  const first = attempt && getAgentName(attempt.agentId);
+  return agents.size > 1 ? `${first} +${agents.size - 1}` : first;
 }
 
-/** Processor time, and the most memory that was seen. */
-function usedText(used: Used | undefined): string | undefined {
+/** Formats CPU time and peak memory. */
+function formatUsed(used: Used | undefined): string | undefined {
   if (used === undefined) return undefined;
-  const memory = used.memMiB === undefined ? '' : `, ${mebibytes(Math.round(used.memMiB))}`;
-  return `${round(used.cpuSeconds, 2)}s${memory}`;
+  const memory = used.memMiB === undefined ? '' : `, ${formatMebibytes(Math.round(used.memMiB))}`;
+  return `${formatNumber(used.cpuSeconds, 2)}s${memory}`;
 }
 
-function tookText(task: TaskView, nowMs: number): string | undefined {
-  const seconds = usedBy(task, nowMs)?.wallSeconds;
-  return seconds === undefined ? undefined : duration(seconds * 1000);
+function formatWallTime(task: TaskView, nowMs: number): string | undefined {
+  const seconds = getUsage(task, nowMs)?.wallSeconds;
+  return seconds === undefined ? undefined : formatDuration(seconds * 1000);
 }
 
-function nothingFound(words: readonly string[], options: PsOptions): string {
+function formatEmptyResult(words: readonly string[], options: PsOptions): string {
   const { state, name, queue, agent, user, since, last } = options;
   const filtered = [words[0], state, name, queue, agent, user, since, last].some(
     (each) => each !== undefined,
   );
-  if (options.all === true || filtered) return 'There is no such task.';
-  return 'No task waits or runs. Those that have ended: mesozoo ps --all';
+  if (options.all === true || filtered) return 'No tasks match.';
+  return 'No tasks are waiting or running. To include ended tasks, run: mesozoo ps --all';
 }

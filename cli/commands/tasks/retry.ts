@@ -1,22 +1,26 @@
-/** `mesozoo retry TASK…`: what has ended runs again, as new tasks. */
+/** `mesozoo retry TASK…`: runs ended tasks again, as new tasks. */
 import type { Command } from 'commander';
 import type { CommandDeps } from '../../core/run-command.ts';
-import { momentValue } from '../../format/times.ts';
-import { addDeed } from '../../tasks/deeds.ts';
-import { newRun } from '../../tasks/jobs/run.ts';
+import { createTimeParser } from '../../format/times.ts';
+import { addTaskAction } from '../../tasks/actions.ts';
+import { createRunKey } from '../../tasks/jobs/run.ts';
 
 export function addRetry(program: Command, deps: CommandDeps): void {
-  addDeed(program, deps, {
+  addTaskAction(program, deps, {
     name: 'retry',
-    description: 'run tasks again that have ended; of an array the elements that did not finish',
-    fields: () => ({ idempotencyKey: newRun() }),
+    description: "run ended tasks, or an array's unsuccessful elements, again",
+    fields: () => ({ idempotencyKey: createRunKey() }),
   })
-    .option('--since <time>', 'all that have ended since: yesterday, 2h', momentValue('past'))
+    .option(
+      '--since <time>',
+      'select tasks that ended since this time: yesterday, 2h',
+      createTimeParser('past'),
+    )
     .addHelpText(
       'after',
       `
-Each runs as a new task, in the same directory and with the same environment. A filter or pattern leaves out what has
-been run again already.
+Each task runs as a new task, with the same directory and environment. A filter or pattern skips tasks that have already
+been retried.
 
 Examples:
   mesozoo retry report

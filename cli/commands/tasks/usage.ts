@@ -1,15 +1,22 @@
-/** `mesozoo usage`: what ended tasks have used, by user and day. */
+/** `mesozoo usage`: reports the resource usage of ended tasks, per user and period. */
+
 import { type Command, Option } from 'commander';
-import { DAY_MS, sumOf, type Usage, type UsageRow } from '../../../protocol/tasks/history-api.ts';
+import { formatDuration } from '../../../protocol/core/format.ts';
+import {
+  addUsageRecords,
+  DAY_MS,
+  type Usage,
+  type UsageRow,
+} from '../../../protocol/tasks/history-api.ts';
 import type { TaskReplies } from '../../../protocol/tasks/task-api.ts';
 import type { Connection } from '../../../runtime/nats/client-connection.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
-import { duration, round, table } from '../../format/table.ts';
-import { momentValue } from '../../format/times.ts';
+import { formatNumber, formatTable } from '../../format/table.ts';
+import { createTimeParser } from '../../format/times.ts';
 
-/** How much of `2027-01-31` names each. */
+/** The length of the prefix of `2027-01-31` that identifies each period. */
 const periods = { day: 10, month: 7, year: 4, user: 0 };
 
 interface Options {
@@ -27,20 +34,20 @@ interface Row {
 export function addUsage(program: Command, deps: CommandDeps): void {
   const command = program
     .command('usage')
-    .description('what ended tasks have used, by user and day')
-    .option('--since <time>', 'from this day on: 2027-01-01, yesterday, 30d', dayValue)
-    .option('--until <time>', 'up to and with this day', dayValue)
-    .option('--user <owner>', 'only of this user')
+    .description('report the resource usage of ended tasks per user and day')
+    .option('--since <time>', 'first day: 2027-01-01, yesterday, 30d', parseDay)
+    .option('--until <time>', 'last day, inclusive', parseDay)
+    .option('--user <owner>', 'only this user')
     .addOption(
-      new Option('--by <period>', 'what is summed in one row')
+      new Option('--by <period>', 'period that one row sums up')
         .choices(Object.keys(periods))
         .default('day'),
     )
     .addHelpText(
       'after',
       `
-A task counts with all its tries on the day (UTC) on which it ended. CPU TIME is measured; what is
-ALLOCATED is what was asked for × wall time.
+A task counts, with all its attempts, on the UTC day on which it ended. CPU TIME is measured. The ALLOCATED columns are
+the requested resources × wall time.
 
 Examples:
   mesozoo usage --since 7d
@@ -49,7 +56,7 @@ Examples:
   addClusterOptions(command).action(async (options: Options) =>
     runWithCluster(deps, command, async (context) => {
       const { by } = options;
-      const rows = summed(await readUsage(context.connection, options), by);
+      const rows = sumByPeriod(await readUsage(context.connection, options), by);
       if (context.json)
         context.printJson(
           rows.map(({ period, owner, sums }) => ({
@@ -58,16 +65,16 @@ Examples:
             ...sums,
           })),
         );
-      else if (rows.length === 0) context.note('No such task has ended.');
-      else context.print(usageTable(rows, by));
+      else if (rows.length === 0) context.report('No matching task has ended.');
+      else context.print(formatUsageTable(rows, by));
       return exitCodes.ok;
     }),
   );
 }
 
-/** A date means the row of that date, wherever the user is. */
-function dayValue(text: string): number {
-  const atMs = momentValue('past')(text);
+/** A plain date is a UTC day, like the report's rows, whatever the user's time zone. */
+function parseDay(text: string): number {
+  const atMs = createTimeParser('past')(text);
   const isDate = /^\d{4}-\d\d-\d\d$/.test(text);
   return isDate ? Date.parse(text) : Math.floor(atMs / DAY_MS) * DAY_MS;
 }
@@ -92,37 +99,37 @@ async function readUsage(
   }
 }
 
-function summed(days: readonly UsageRow[], by: Options['by']): Row[] {
+function sumByPeriod(days: readonly UsageRow[], by: Options['by']): Row[] {
   const rows = new Map<string, Row>();
   for (const { dayMs, owner, ...sums } of days) {
     const period = new Date(dayMs).toISOString().slice(0, periods[by]);
     const key = `${period} ${owner}`;
-    rows.set(key, { period, owner, sums: sumOf(rows.get(key)?.sums, sums) });
+    rows.set(key, { period, owner, sums: addUsageRecords(rows.get(key)?.sums, sums) });
   }
   return [...rows.values()];
 }
 
-function usageTable(rows: readonly Row[], by: Options['by']): string {
-  const figure = (title: string, of: (sums: Usage) => string | number) => ({
+function formatUsageTable(rows: readonly Row[], by: Options['by']): string {
+  const column = (title: string, of: (sums: Usage) => string | number) => ({
     title,
     align: 'right' as const,
     value: ({ sums }: Row) => of(sums),
   });
-  return table<Row>(
+  return formatTable<Row>(
     [
       ...(by === 'user'
         ? []
         : [{ title: `${by.toUpperCase()} (UTC)`, value: (row: Row) => row.period }]),
       { title: 'USER', value: (row) => row.owner },
-      figure('TASKS', (sums) => sums.tasks),
-      figure('FINISHED', (sums) => sums.finished),
-      figure('WALL TIME', (sums) => duration(sums.wallSeconds * 1000)),
-      figure('CPU TIME', (sums) => duration(sums.cpuSeconds * 1000)),
-      figure('CPU ALLOCATED', (sums) => duration(sums.allocatedCpuSeconds * 1000)),
-      figure('GPU ALLOCATED', (sums) => duration(sums.allocatedGpuSeconds * 1000)),
-      figure(
+      column('TASKS', (sums) => sums.tasks),
+      column('FINISHED', (sums) => sums.finished),
+      column('WALL TIME', (sums) => formatDuration(sums.wallSeconds * 1000)),
+      column('CPU TIME', (sums) => formatDuration(sums.cpuSeconds * 1000)),
+      column('CPU ALLOCATED', (sums) => formatDuration(sums.allocatedCpuSeconds * 1000)),
+      column('GPU ALLOCATED', (sums) => formatDuration(sums.allocatedGpuSeconds * 1000)),
+      column(
         'MEM ALLOCATED',
-        (sums) => `${round(sums.allocatedMemMiBSeconds / 1024 / 3600, 2)} GiB h`,
+        (sums) => `${formatNumber(sums.allocatedMemMiBSeconds / 1024 / 3600, 2)} GiB h`,
       ),
     ],
     rows,

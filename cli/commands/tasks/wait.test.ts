@@ -5,17 +5,17 @@ import { FakeCluster, taskView } from '../../testing/fake-cluster.ts';
 
 async function awaited(word: string, listed: TaskView[], others: TaskView[] = []) {
   const cluster = new FakeCluster();
-  cluster.answers['task.get'] = ({ taskId }) => {
+  cluster.replies['task.get'] = ({ taskId }) => {
     const found = others.find((task) => task.taskId === taskId);
     if (found === undefined) throw new MesozooError('NO_TASK');
     return found;
   };
-  cluster.answers['task.list'] = ({ name }) => ({
+  cluster.replies['task.list'] = ({ name }) => ({
     tasks: listed.filter((task) => name === '*' || name === task.name),
   });
-  cluster.answers['task.wait'] = () => ({ ended: true, tasks: [] });
+  cluster.replies['task.wait'] = () => ({ ended: true, tasks: [] });
   await cluster.run('wait', word);
-  return cluster.asked.at(-1)!.request.taskIds;
+  return cluster.requests.at(-1)!.request.taskIds;
 }
 
 const task = (taskId: string, name: string, minute: number, endMinute?: number) =>
@@ -28,7 +28,7 @@ const task = (taskId: string, name: string, minute: number, endMinute?: number) 
     endedAtMs: endMinute && endMinute * 60_000,
   });
 
-test('a pattern means the latest batch, with what has failed early', async () => {
+test('a pattern selects the latest batch, including tasks that failed early', async () => {
   const tasks = [
     task('last-week', 'a', 1, 2),
     task('early', 'b', 9000, 9001),
@@ -39,7 +39,7 @@ test('a pattern means the latest batch, with what has failed early', async () =>
   expect(await awaited('*', tasks)).toEqual(['early', 'long', 'again']);
 });
 
-test('an element that was not run again is still found by the name of its array', async () => {
+test("an element that was not retried is still found by its array's name", async () => {
   const retry = task('second', 'sweep', 5);
   const request = { ...retry.request, array: { indices: '3' }, labels: { retryOf: 'first' } };
   const others = ['first_1', 'first_3', 'second_3'].map((id) => task(id, 'sweep', 1, 2));

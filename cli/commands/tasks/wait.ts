@@ -1,64 +1,76 @@
-/** `mesozoo wait TASK…`: returns when tasks have ended, and says by its exit code how. */
+/** `mesozoo wait TASK…`: waits for tasks to end, and reports their result in its exit code. */
+
 import type { Command } from 'commander';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import { limits } from '../../../protocol/core/limits.ts';
 import { parseIndices } from '../../../protocol/tasks/arrays/index-ranges.ts';
 import type { TaskView } from '../../../protocol/tasks/task-api.ts';
-import type { TaskSummary, WaitReply } from '../../../protocol/tasks/task-endings.ts';
+import type { TaskSummary, WaitReply } from '../../../protocol/tasks/task-completion.ts';
 import { isFinal } from '../../../protocol/tasks/task-states.ts';
-import { howItEnded } from '../../../protocol/tasks/text/end-words.ts';
+import { formatFailure } from '../../../protocol/tasks/text/format-result.ts';
+import { formatTaskNumber } from '../../../protocol/tasks/text/task-label.ts';
 import type { Connection } from '../../../runtime/nats/client-connection.ts';
-import { seconds } from '../../core/arguments.ts';
+import { parseSecondsOption } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
-import { foreignText } from '../../format/foreign-text.ts';
+import { formatState } from '../../format/labels.ts';
+import { sanitize } from '../../format/sanitize.ts';
 import { findLiveTask, listTasks } from '../../tasks/lookup.ts';
-import { exitCodeOfTask, stateText } from '../../tasks/words.ts';
+import { taskToExitCode } from '../../tasks/task-end.ts';
 
 interface Options {
   readonly any?: boolean;
   readonly timeout?: number;
 }
 
-/** As timeout(1) has it. */
+/** The same code as timeout(1). */
 const TIMED_OUT = 124;
-/** Of one request: a leader that was killed says nothing, and is found out when this and the slack are over. */
-const ROUND_MS = 3_000;
+/**
+ * The duration of one long poll. A killed leader never replies; that is detected after this time
+ * plus the slack.
+ */
+const LONG_POLL_MS = 3_000;
 const SLACK_MS = 2_000;
-const AGAIN_MS = 250;
-/** So long a pause parts one batch of tasks from the next. */
+const RETRY_MS = 250;
+/** A gap of this length separates one batch of tasks from the next. */
 const BATCH_GAP_MS = 3_600_000;
-const PASSING = ['UNAVAILABLE', 'NOT_LEADER', 'TIMEOUT', 'CONNECTION_LOST', 'TOO_MANY_REQUESTS'];
+const TRANSIENT_ERRORS = [
+  'UNAVAILABLE',
+  'NOT_LEADER',
+  'TIMEOUT',
+  'CONNECTION_LOST',
+  'TOO_MANY_REQUESTS',
+];
 
 export function addWait(program: Command, deps: CommandDeps): void {
   const command = program
     .command('wait')
-    .description('wait until tasks have ended; end with 0 if all have finished')
+    .description('wait for tasks to end; exit with 0 if all finished')
     .argument(
       '<task...>',
-      "ids, numbers, names, patterns ('sim-*'), elements (TASK_7, 'TASK_[1-5]')",
+      "numbers, names, ids, patterns ('sim-*') or array elements (TASK_7, 'TASK_[1-5]')",
     )
-    .option('--any', 'until the first has ended')
-    .option('-t, --timeout <time>', 'no longer than this: 30, 90s, 5m, 1h', seconds)
+    .option('--any', 'return when the first task ends')
+    .option('-t, --timeout <time>', 'give up after this time: 30, 90s, 5m, 1h', parseSecondsOption)
     .addHelpText(
       'after',
       `
-The exit code is that of the first task named that did not finish, and ${TIMED_OUT} when the time is over.
-Neither that nor Ctrl-C does anything to the tasks. A pattern leaves out what had ended when its name was used
-again, or an hour before the others were submitted.
+The exit code is that of the first listed task that did not finish, or ${TIMED_OUT} on timeout. Neither a timeout nor Ctrl-C
+affects the tasks. A pattern skips tasks that ended before their name was reused, or more than an hour before the
+others were submitted.
 
 Examples:
   mesozoo wait fetch count && echo both have finished
   mesozoo wait --timeout 1h 'sim-*'`,
     );
   addClusterOptions(command).action((words: string[], options: Options) =>
-    runWithCluster(deps, command, (context) => wait(context, words, options)),
+    runWithCluster(deps, command, (context) => runWait(context, words, options)),
   );
 }
 
-async function wait(
+async function runWait(
   context: Context,
   words: readonly string[],
   { any = false, timeout = Number.POSITIVE_INFINITY }: Options,
@@ -66,17 +78,17 @@ async function wait(
   const { connection } = context;
   const untilMs = connection.ports.clock.monotonicMs() + timeout * 1000;
   const named = new Set<string>();
-  for (const word of words) for (const id of await idsOf(connection, word)) named.add(id);
+  for (const word of words) for (const id of await resolveTaskIds(connection, word)) named.add(id);
   const ids = [...named];
   if (any && ids.length > limits.tasksPerWait)
     throw new MesozooError(
       'BAD_ARGUMENT',
-      `--any takes ${limits.tasksPerWait} tasks at most: name fewer`,
+      `--any supports at most ${limits.tasksPerWait} tasks; select fewer`,
     );
   const tasks: TaskSummary[] = [];
   let ended = true;
   for (let from = 0; from < ids.length; from += limits.tasksPerWait) {
-    const reply = await askUntil(
+    const reply = await pollUntilEnded(
       context,
       ids.slice(from, from + limits.tasksPerWait),
       any,
@@ -88,30 +100,30 @@ async function wait(
   if (context.json) context.printJson(tasks);
   else
     for (const task of tasks) {
-      const line = `${foreignText(task.name)} ${task.taskId} ${stateText(task.state, context.coloured)} ${foreignText(howItEnded(task))}`;
+      const line = `${formatTaskNumber(task)} ${sanitize(task.name)} ${formatState(task.state, context.coloured)} ${sanitize(formatFailure(task))}`;
       context.print(`${line.trimEnd()}\n`);
     }
   if (!ended) {
-    context.note('mesozoo: the time is over; what has not ended goes on');
+    context.report('mesozoo: timed out; the remaining tasks keep running');
     return TIMED_OUT;
   }
   const unfinished = tasks.find(({ state }) => isFinal(state) && state !== 'TASK_FINISHED');
-  return unfinished === undefined ? exitCodes.ok : exitCodeOfTask(unfinished);
+  return unfinished === undefined ? exitCodes.ok : taskToExitCode(unfinished);
 }
 
-/** Throws NO_TASK, BAD_ARGUMENT. */
-async function idsOf(connection: Connection, word: string): Promise<readonly string[]> {
+/** Throws NO_TASK or BAD_ARGUMENT. */
+async function resolveTaskIds(connection: Connection, word: string): Promise<readonly string[]> {
   if (/[*?]/.test(word)) {
     const tasks = await listTasks(connection, { name: word });
-    if (tasks.length === 0) throw new MesozooError('NO_TASK', `No task is called like "${word}".`);
-    return latestBatch(tasks).map(({ taskId }) => taskId);
+    if (tasks.length === 0) throw new MesozooError('NO_TASK', `No task name matches "${word}".`);
+    return selectLatestBatch(tasks).map(({ taskId }) => taskId);
   }
   const [, arrayWord, one, range] = /^(.+)_(?:(\d+)|\[(.+)\])$/.exec(word) ?? [];
   if (range === undefined)
     try {
       return [(await findLiveTask(connection, word)).taskId];
     } catch (error) {
-      // An element is no task until its turn is near.
+      // An element becomes a task only shortly before it is scheduled.
       if (one === undefined || (error as MesozooError).code !== 'NO_TASK') throw error;
     }
   const indices = parseIndices(range ?? one!);
@@ -119,13 +131,16 @@ async function idsOf(connection: Connection, word: string): Promise<readonly str
   if (indices === undefined || indices.count > (array?.elements ?? 0))
     throw new MesozooError(
       'BAD_ARGUMENT',
-      `${word}: expected elements that an array has, as in TASK_[1-5,9]`,
+      `${word}: expected elements of an array, as in TASK_[1-5,9]`,
     );
   return Array.from({ length: indices.count }, (_, at) => `${taskId}_${indices.at(at)}`);
 }
 
-/** Oldest first. What has failed before `wait` was typed counts; what was run again since, or failed last week, does not. */
-function latestBatch(tasks: readonly TaskView[]): TaskView[] {
+/**
+ * Returns the latest batch, oldest first. It includes tasks that failed before `wait` was called,
+ * but not tasks whose name was reused since, nor those of an earlier batch.
+ */
+function selectLatestBatch(tasks: readonly TaskView[]): TaskView[] {
   const batch: TaskView[] = [];
   const lastUsedMs = new Map<string, number>();
   for (const task of tasks.toSorted((a, b) => b.number - a.number)) {
@@ -138,18 +153,21 @@ function latestBatch(tasks: readonly TaskView[]): TaskView[] {
   return batch.reverse();
 }
 
-/** However long nobody leads: the tasks go on meanwhile. `untilMs` is monotonic. */
-async function askUntil(
-  { connection: { ask, subjects, ports }, note }: Context,
+/**
+ * Long-polls until the tasks end or `untilMs` (monotonic) passes. Keeps trying while no master
+ * leads, because tasks keep running then.
+ */
+async function pollUntilEnded(
+  { connection: { ask, subjects, ports }, report }: Context,
   taskIds: readonly string[],
   any: boolean,
   untilMs: number,
 ): Promise<WaitReply> {
   const { clock } = ports;
   let reply: WaitReply = { ended: false, tasks: [] };
-  let isTold = false;
+  let hasWarned = false;
   do {
-    const roundMs = Math.max(0, Math.min(ROUND_MS, untilMs - clock.monotonicMs()));
+    const roundMs = Math.max(0, Math.min(LONG_POLL_MS, untilMs - clock.monotonicMs()));
     try {
       reply = await ask<WaitReply>(
         subjects.task('wait'),
@@ -157,10 +175,10 @@ async function askUntil(
         { deadlineMs: roundMs + SLACK_MS, patienceMs: 0, isSlow: true },
       );
     } catch (error) {
-      if (!(error instanceof MesozooError && PASSING.includes(error.code))) throw error;
-      if (!isTold) note('mesozoo: no master answers at the moment; still waiting');
-      isTold = true;
-      await new Promise<void>((resolve) => clock.after(AGAIN_MS, resolve));
+      if (!(error instanceof MesozooError && TRANSIENT_ERRORS.includes(error.code))) throw error;
+      if (!hasWarned) report('mesozoo: no master is responding; still waiting');
+      hasWarned = true;
+      await new Promise<void>((resolve) => clock.after(RETRY_MS, resolve));
     }
   } while (!reply.ended && clock.monotonicMs() < untilMs);
   return reply;

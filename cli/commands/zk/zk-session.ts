@@ -1,22 +1,22 @@
-/** What needs a session of its own: an ephemeral znode that is held, and a watch. */
+/** The `zk` subcommands that need a session: holding an ephemeral znode, and watching a path. */
 
-import { type CoordSession, connect } from '../../../actors/client/async.ts';
-import type { Followed } from '../../../actors/client/contract.ts';
-import { dataForJson } from '../../../protocol/core/codec.ts';
+import type { FollowResult } from '../../../actors/client/contract.ts';
+import { type CoordSession, connect } from '../../../actors/client/session/async.ts';
+import { toJsonData } from '../../../protocol/core/codec.ts';
 import type { ZnodeRequest } from '../../../protocol/znodes/znode-api.ts';
-import { type Context, interrupted } from '../../core/context.ts';
-import { exitCodeOfSignal, exitCodes } from '../../core/exit-codes.ts';
-import { localClock } from '../../format/times.ts';
+import { type Context, waitForInterrupt } from '../../core/context.ts';
+import { exitCodes, signalToExitCode } from '../../core/exit-codes.ts';
+import { formatLocalClock } from '../../format/times.ts';
 import type { ZkOptions } from './zk.ts';
 
 const SESSION_TIMEOUT_MS = 6_000;
-/** After so long without a session it is said what is waited for. */
-const SILENCE_MS = 2_000;
+/** If there is no session after this time, print a notice. */
+const NOTICE_AFTER_MS = 2_000;
 
 async function openSession(context: Context, options: ZkOptions): Promise<CoordSession> {
   const { ports, cluster } = context.connection;
-  const silence = ports.clock.after(SILENCE_MS, () =>
-    context.note('mesozoo: no coord answers yet; still trying'),
+  const noticeTimer = ports.clock.after(NOTICE_AFTER_MS, () =>
+    context.report('mesozoo: no coord has responded yet; still trying'),
   );
   try {
     return await connect(ports, {
@@ -26,7 +26,7 @@ async function openSession(context: Context, options: ZkOptions): Promise<CoordS
       ...(options.auth !== undefined && { digest: options.auth }),
     });
   } finally {
-    silence.cancel();
+    noticeTimer.cancel();
   }
 }
 
@@ -40,7 +40,7 @@ export async function holdEphemeral(
     const reply = await session.request('create', { ...request, ephemeral: true });
     if (context.json) context.printJson(reply, 'line');
     else context.print(`${reply.path}\n`);
-    context.note('mesozoo: held until Ctrl-C');
+    context.report('mesozoo: holding the ephemeral znode until Ctrl-C');
     return await untilInterrupted(context, session);
   } finally {
     await session.close();
@@ -49,34 +49,34 @@ export async function holdEphemeral(
 
 export async function watchPath(context: Context, options: ZkOptions, path = ''): Promise<number> {
   const session = await openSession(context, options);
-  const seen = new Map<Followed['kind'], string>();
-  const tell = (what: string, detail: string, body: object) => {
-    if (context.json) context.printJson({ path, event: what, ...body }, 'line');
+  const seen = new Map<FollowResult['kind'], string>();
+  const printEvent = (event: string, detail: string, body: object) => {
+    if (context.json) context.printJson({ path, event: event, ...body }, 'line');
     else {
-      const line = `${localClock(Date.now())}  ${what}  ${detail}`;
+      const line = `${formatLocalClock(Date.now())}  ${event}  ${detail}`;
       context.print(`${line.trimEnd()}\n`);
     }
   };
   try {
-    // What is wrong with the path or the rights is told before anything is followed.
+    // Fail early on an invalid path or missing permissions.
     await session.request('exists', { path });
     session.client.follow('get', path, (answer) => {
       const before = seen.get('get');
       if (answer.ok && answer.value.kind === 'get') {
         const { data, version } = answer.value;
         const text = Buffer.from(data).toString('utf8');
-        const what = before === undefined ? 'data' : before === 'gone' ? 'created' : 'changed';
+        const event = before === undefined ? 'data' : before === 'gone' ? 'created' : 'changed';
         seen.set('get', 'there');
-        tell(what, `version ${version}: ${text}`, { version, ...dataForJson(data) });
+        printEvent(event, `version ${version}: ${text}`, { version, ...toJsonData(data) });
       } else if (!answer.ok && answer.error.code === 'NO_NODE') {
-        tell(before === undefined ? 'missing' : 'deleted', '', {});
+        printEvent(before === undefined ? 'missing' : 'deleted', '', {});
         seen.set('get', 'gone');
-      } else if (!answer.ok) tell('error', answer.error.message, { code: answer.error.code });
+      } else if (!answer.ok) printEvent('error', answer.error.message, { code: answer.error.code });
     });
     session.client.follow('children', path, (answer) => {
       if (!answer.ok || answer.value.kind !== 'children') return;
       const { children } = answer.value;
-      tell('children', children.length === 0 ? 'none' : children.join(' '), { children });
+      printEvent('children', children.length === 0 ? 'none' : children.join(' '), { children });
     });
     return await untilInterrupted(context, session);
   } finally {
@@ -87,15 +87,15 @@ export async function watchPath(context: Context, options: ZkOptions, path = '')
 async function untilInterrupted(context: Context, session: CoordSession): Promise<number> {
   const expired = new Promise<'expired'>((resolve) => {
     session.client.onState((state) => {
-      if (state === 'suspended') context.note('mesozoo: no coord answers; still trying');
-      if (state === 'connected') context.note('mesozoo: connected again');
+      if (state === 'suspended') context.report('mesozoo: no coord is responding; still trying');
+      if (state === 'connected') context.report('mesozoo: reconnected');
       if (state === 'expired') resolve('expired');
     });
   });
-  const why = await Promise.race([interrupted(context), expired]);
-  if (why === 'expired') {
-    context.note('mesozoo: the session has expired');
+  const outcome = await Promise.race([waitForInterrupt(context), expired]);
+  if (outcome === 'expired') {
+    context.report('mesozoo: the session has expired');
     return exitCodes.failed;
   }
-  return exitCodeOfSignal(why);
+  return signalToExitCode(outcome);
 }

@@ -1,7 +1,7 @@
-/** `mesozoo zk …`: the tree, as ZooKeeper's own command line shows it. */
+/** `mesozoo zk …`: reads and changes znodes, like ZooKeeper's own command line. */
 
 import type { Command } from 'commander';
-import { dataForJson } from '../../../protocol/core/codec.ts';
+import { toJsonData } from '../../../protocol/core/codec.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type {
   StatBody,
@@ -9,19 +9,22 @@ import type {
   ZnodeRequest,
   ZnodeRequestName,
 } from '../../../protocol/znodes/znode-api.ts';
-import { wholeNumber } from '../../core/arguments.ts';
+import { parseInteger } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
-import { pairs } from '../../format/table.ts';
-import { localTime } from '../../format/times.ts';
-import { aclText, readAcl } from '../../format/znode-acl.ts';
-import { bytesOf } from '../../tasks/stream.ts';
+import { decodeReplyData } from '../../format/reply-bytes.ts';
+import { formatPairs } from '../../format/table.ts';
+import { formatLocalTime } from '../../format/times.ts';
+import { formatAcl, parseAcl } from '../../format/znode-acl.ts';
 import { holdEphemeral, watchPath } from './zk-session.ts';
 
-/** Paths in one request or asked for at one time: so many fit, however long they are. */
-const TOGETHER = 100;
+/**
+ * Paths per multi request, or concurrent reads. This many fit in one message at the maximum path
+ * length.
+ */
+const BATCH_SIZE = 100;
 
 export interface ZkOptions {
   readonly auth?: string;
@@ -30,11 +33,11 @@ export interface ZkOptions {
 export function addZk(program: Command, deps: CommandDeps): void {
   const zk = program
     .command('zk')
-    .description('look into the znode tree and change it')
+    .description('read and change znodes')
     .addHelpText(
       'after',
       `
-DATA of "-" is read from stdin. With --auth user:password the requests carry that identity.
+If DATA is "-", it is read from stdin. With --auth user:password, requests are authenticated as that user.
 
 Examples:
   mesozoo zk ls /
@@ -45,7 +48,7 @@ Examples:
   mesozoo zk watch /config/colour`,
     );
   addClusterOptions(zk);
-  /** One subcommand: `run` is called with a connection. */
+  /** Adds a subcommand whose `run` gets a cluster connection. */
   const add = (
     usage: string,
     description: string,
@@ -59,43 +62,43 @@ Examples:
   ) => {
     const command = set(zk.command(usage).description(description));
     addClusterOptions(command)
-      .option('--auth <user:password>', 'identity of the scheme digest')
+      .option('--auth <user:password>', 'authenticate with the digest scheme')
       .addHelpText(
         'after',
         `\nExamples:\n${examples.map((line) => `  mesozoo zk ${line}`).join('\n')}`,
       )
-      .action(async (...given: unknown[]) => {
+      .action(async (...actionArguments: unknown[]) => {
         const options = command.opts<ZkOptions & Record<string, unknown>>();
-        const args = given.slice(0, command.registeredArguments.length) as string[];
+        const args = actionArguments.slice(0, command.registeredArguments.length) as string[];
         await runWithCluster(deps, command, (context) => run(context, options, ...args));
       });
   };
 
   add(
     'ls',
-    'names of the children',
+    "list a znode's children",
     ['ls /', 'ls /mesozoo/agents --json'],
     (command) => withPath(command, '/'),
     list,
   );
   add(
     'get',
-    'the data',
+    "print a znode's data",
     ['get /config/colour', 'get --auth me:secret /private'],
     (command) => withPath(command),
     get,
   );
-  add('stat', 'the Stat', ['stat /mesos'], (command) => withPath(command), stat);
+  add('stat', "print a znode's Stat", ['stat /mesos'], (command) => withPath(command), stat);
   add(
     'set',
-    'replaces the data',
+    "replace a znode's data",
     ['set /config/colour blue', 'set -v 3 /config/colour blue', 'set /config/page - < page.html'],
     (command) => withVersion(withPath(command)).argument('<data>', 'text, or "-" for stdin'),
     set,
   );
   add(
     'create',
-    'creates a znode, and prints its path',
+    'create a znode and print its path',
     [
       'create -p /config/colour green',
       'create -s /queue/item- first',
@@ -104,29 +107,32 @@ Examples:
     (command) =>
       withPath(command)
         .argument('[data]', 'text, or "-" for stdin')
-        .option('-e, --ephemeral', 'in a session that is held until Ctrl-C')
-        .option('-s, --sequential', 'ten digits of a counter are appended to the path')
-        .option('-p, --parents', 'those that are missing are created too'),
+        .option('-e, --ephemeral', 'create an ephemeral znode and hold its session until Ctrl-C')
+        .option('-s, --sequential', 'append a ten-digit sequence number to the path')
+        .option('-p, --parents', 'create missing parents'),
     create,
   );
   add(
     'delete',
-    'deletes a znode without children',
+    'delete a znode',
     ['delete /config/colour', 'delete -v 3 /config/colour', 'delete -r /config'],
     (command) =>
-      withVersion(withPath(command)).option('-r, --recursive', 'its children too, in batches'),
+      withVersion(withPath(command)).option(
+        '-r, --recursive',
+        'also delete its descendants, in batches',
+      ),
     remove,
   );
   add(
     'watch',
-    'tells of every change, until Ctrl-C',
+    'print every change of a znode until Ctrl-C',
     ['watch /config/colour', 'watch /mesos --json'],
     (command) => withPath(command),
     watchPath,
   );
   add(
     'acl',
-    'shows the access control list, or replaces it',
+    "show or replace a znode's ACL",
     ['acl /config', 'acl /private auth:me:secret:cdrwa world:anyone:r'],
     (command) =>
       withVersion(withPath(command)).argument('[acl...]', 'scheme:id:permissions (cdrwa)'),
@@ -136,16 +142,20 @@ Examples:
 
 function withPath(command: Command, byDefault?: string): Command {
   return byDefault === undefined
-    ? command.argument('<path>', 'begins with "/"')
-    : command.argument('[path]', 'begins with "/"', byDefault);
+    ? command.argument('<path>', 'absolute znode path')
+    : command.argument('[path]', 'absolute znode path', byDefault);
 }
 
 function withVersion(command: Command): Command {
-  return command.option('-v, --version <number>', 'only if it has this version', wholeNumber);
+  return command.option(
+    '-v, --version <number>',
+    'only if the znode has this version',
+    parseInteger,
+  );
 }
 
-/** For one call, without a session. */
-export function askZnode<Name extends ZnodeRequestName>(
+/** Sends one znode request without a session. */
+export function requestZnode<Name extends ZnodeRequestName>(
   context: Context,
   options: ZkOptions,
   name: Name,
@@ -162,29 +172,29 @@ export function askZnode<Name extends ZnodeRequestName>(
       { repeatable: isRead },
     )
     .catch((error: unknown) => {
-      throw namingThePath(error, (request as { path?: string }).path);
+      throw addPathToError(error, (request as { path?: string }).path);
     });
 }
 
-/** "the znode does not exist" does not say which. */
-function namingThePath(error: unknown, path: string | undefined): unknown {
+/** Adds the path to errors such as "the znode does not exist". */
+function addPathToError(error: unknown, path: string | undefined): unknown {
   if (!(error instanceof MesozooError) || path === undefined || error.message.includes(path))
     return error;
   return new MesozooError(error.code, `${path}: ${error.message}`, { cause: error });
 }
 
 async function list(context: Context, options: ZkOptions, path = '/'): Promise<number> {
-  const names = await childrenOf(context, options, path);
+  const names = await listChildren(context, options, path);
   if (context.json) context.printJson(names);
   else for (const name of names) context.print(`${name}\n`);
   return exitCodes.ok;
 }
 
-async function childrenOf(context: Context, options: ZkOptions, path: string): Promise<string[]> {
+async function listChildren(context: Context, options: ZkOptions, path: string): Promise<string[]> {
   const names: string[] = [];
   for (;;) {
     const after = names.at(-1);
-    const page = await askZnode(context, options, 'children', {
+    const page = await requestZnode(context, options, 'children', {
       path,
       ...(after !== undefined && { after }),
     });
@@ -194,9 +204,9 @@ async function childrenOf(context: Context, options: ZkOptions, path: string): P
 }
 
 async function get(context: Context, options: ZkOptions, path = ''): Promise<number> {
-  const reply = await askZnode(context, options, 'get', { path });
-  const data = bytesOf(reply);
-  if (context.json) context.printJson({ path, ...dataForJson(data), stat: reply.stat });
+  const reply = await requestZnode(context, options, 'get', { path });
+  const data = decodeReplyData(reply);
+  if (context.json) context.printJson({ path, ...toJsonData(data), stat: reply.stat });
   else {
     context.print(data);
     if (context.stdout.isTTY === true && data.length > 0 && data.at(-1) !== 0x0a)
@@ -206,23 +216,23 @@ async function get(context: Context, options: ZkOptions, path = ''): Promise<num
 }
 
 async function stat(context: Context, options: ZkOptions, path = ''): Promise<number> {
-  const { exists, stat: found } = await askZnode(context, options, 'exists', { path });
+  const { exists, stat: found } = await requestZnode(context, options, 'exists', { path });
   if (!exists || found === undefined) {
-    context.note(`mesozoo: ${path} does not exist`);
+    context.report(`mesozoo: ${path} does not exist`);
     return exitCodes.failed;
   }
   if (context.json) context.printJson(found);
-  else context.print(statText(found));
+  else context.print(formatStat(found));
   return exitCodes.ok;
 }
 
-/** The names that ZooKeeper's command line uses. */
-export function statText(found: StatBody): string {
-  return pairs([
+/** Formats a Stat with the field names of ZooKeeper's command line. */
+export function formatStat(found: StatBody): string {
+  return formatPairs([
     ['cZxid', String(found.czxid)],
-    ['ctime', localTime(found.ctimeMs)],
+    ['ctime', formatLocalTime(found.ctimeMs)],
     ['mZxid', String(found.mzxid)],
-    ['mtime', localTime(found.mtimeMs)],
+    ['mtime', formatLocalTime(found.mtimeMs)],
     ['pZxid', String(found.pzxid)],
     ['cversion', String(found.cversion)],
     ['dataVersion', String(found.version)],
@@ -239,9 +249,9 @@ async function set(
   path = '',
   data = '',
 ): Promise<number> {
-  const reply = await askZnode(context, options, 'set', {
+  const reply = await requestZnode(context, options, 'set', {
     path,
-    data: await dataOf(context, data),
+    data: await readData(context, data),
     version: options.version ?? -1,
   });
   if (context.json) context.printJson(reply);
@@ -257,11 +267,11 @@ async function create(
   if (options.parents === true) await createParents(context, options, path);
   const request = {
     path,
-    data: await dataOf(context, data ?? ''),
+    data: await readData(context, data ?? ''),
     sequential: options.sequential === true,
   };
   if (options.ephemeral === true) return holdEphemeral(context, options, request);
-  const reply = await askZnode(context, options, 'create', request);
+  const reply = await requestZnode(context, options, 'create', request);
   if (context.json) context.printJson(reply);
   else context.print(`${reply.path}\n`);
   return exitCodes.ok;
@@ -271,20 +281,20 @@ async function createParents(context: Context, options: ZkOptions, path: string)
   const names = path.split('/').slice(1, -1);
   for (let depth = 1; depth <= names.length; depth++) {
     const parent = `/${names.slice(0, depth).join('/')}`;
-    if (await isThere(context, options, parent)) continue;
+    if (await znodeExists(context, options, parent)) continue;
     try {
-      await askZnode(context, options, 'create', { path: parent });
+      await requestZnode(context, options, 'create', { path: parent });
     } catch (error) {
-      // Somebody else was faster: what was wanted is there.
+      // Another client created it first, which is fine.
       if (!(error instanceof MesozooError) || error.code !== 'NODE_EXISTS') throw error;
     }
   }
 }
 
-/** One that may not be read is there, and may take children all the same. */
-async function isThere(context: Context, options: ZkOptions, path: string): Promise<boolean> {
+/** A znode that the caller may not read exists, and may still allow creating children. */
+async function znodeExists(context: Context, options: ZkOptions, path: string): Promise<boolean> {
   try {
-    return (await askZnode(context, options, 'exists', { path })).exists;
+    return (await requestZnode(context, options, 'exists', { path })).exists;
   } catch (error) {
     if (!(error instanceof MesozooError) || error.code !== 'NO_AUTH') throw error;
     return true;
@@ -297,46 +307,50 @@ async function remove(
   path = '',
 ): Promise<number> {
   const { recursive, version = -1 } = options;
-  // Before anything below it is gone.
+  // Check the version before deleting any descendant.
   if (recursive === true && version !== -1)
-    await askZnode(context, options, 'multi', { operations: [{ op: 'check', path, version }] });
-  if (recursive === true) await removeBelow(context, options, path);
-  await askZnode(context, options, 'delete', { path, version });
+    await requestZnode(context, options, 'multi', { operations: [{ op: 'check', path, version }] });
+  if (recursive === true) await removeDescendants(context, options, path);
+  await requestZnode(context, options, 'delete', { path, version });
   return exitCodes.ok;
 }
 
-async function removeBelow(context: Context, options: ZkOptions, top: string): Promise<void> {
-  const paths = await pathsBelow(context, options, top);
-  for (let start = 0; start < paths.length; start += TOGETHER) {
-    const some = paths.slice(start, start + TOGETHER);
-    const operations = some.map((path) => ({ op: 'delete', path }) as const);
+async function removeDescendants(context: Context, options: ZkOptions, top: string): Promise<void> {
+  const paths = await listDescendants(context, options, top);
+  for (let start = 0; start < paths.length; start += BATCH_SIZE) {
+    const batch = paths.slice(start, start + BATCH_SIZE);
+    const operations = batch.map((path) => ({ op: 'delete', path }) as const);
     try {
-      await askZnode(context, options, 'multi', { operations });
+      await requestZnode(context, options, 'multi', { operations });
     } catch (error) {
       if (!(error instanceof MesozooError && error.definite)) throw error;
-      // Nothing was deleted. Each on its own, the one that cannot be is named.
-      for (const path of some)
-        await askZnode(context, options, 'delete', { path }).catch(unlessGone);
+      // The multi failed as a whole. Delete one by one, so that the error names the znode.
+      for (const path of batch)
+        await requestZnode(context, options, 'delete', { path }).catch(ignoreNoNode);
     }
   }
 }
 
-/** Somebody else was faster: what was wanted is so. */
-function unlessGone(error: unknown): [] {
+/** Ignores NO_NODE: another client has already deleted the znode. */
+function ignoreNoNode(error: unknown): [] {
   if (error instanceof MesozooError && error.code === 'NO_NODE') return [];
   throw error;
 }
 
-/** Each behind all that is below it. */
-async function pathsBelow(context: Context, options: ZkOptions, top: string): Promise<string[]> {
+/** Lists all descendants, children before their parents. */
+async function listDescendants(
+  context: Context,
+  options: ZkOptions,
+  top: string,
+): Promise<string[]> {
   const paths = [top];
-  for (let asked = 0; asked < paths.length; ) {
-    const some = paths.slice(asked, asked + TOGETHER);
-    asked += some.length;
+  for (let visited = 0; visited < paths.length; ) {
+    const batch = paths.slice(visited, visited + BATCH_SIZE);
+    visited += batch.length;
     const names = await Promise.all(
-      some.map((path) => childrenOf(context, options, path).catch(unlessGone)),
+      batch.map((path) => listChildren(context, options, path).catch(ignoreNoNode)),
     );
-    for (const [index, path] of some.entries())
+    for (const [index, path] of batch.entries())
       for (const name of names[index]!) paths.push(`${path === '/' ? '' : path}/${name}`);
   }
   return paths.slice(1).reverse();
@@ -350,19 +364,19 @@ async function acl(
 ): Promise<number> {
   const entries = words as readonly string[];
   if (entries.length > 0) {
-    await askZnode(context, options, 'acl.set', {
+    await requestZnode(context, options, 'acl.set', {
       path,
-      acl: entries.map(readAcl),
+      acl: entries.map(parseAcl),
       version: options.version ?? -1,
     });
     return exitCodes.ok;
   }
-  const reply = await askZnode(context, options, 'acl.get', { path });
+  const reply = await requestZnode(context, options, 'acl.get', { path });
   if (context.json) context.printJson(reply);
-  else for (const entry of reply.acl) context.print(`${aclText(entry)}\n`);
+  else for (const entry of reply.acl) context.print(`${formatAcl(entry)}\n`);
   return exitCodes.ok;
 }
 
-export async function dataOf(context: Context, data: string): Promise<Uint8Array> {
+export async function readData(context: Context, data: string): Promise<Uint8Array> {
   return data === '-' ? context.readStdin() : Buffer.from(data);
 }

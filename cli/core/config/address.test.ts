@@ -2,7 +2,7 @@ import { chmodSync, chownSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } f
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { startOf } from '../../../supervisor/children/process-identity.ts';
+import { readStartTime } from '../../../supervisor/core/process-identity.ts';
 import { DEFAULT_URL, resolveAddress } from './address.ts';
 
 let home: string;
@@ -32,10 +32,10 @@ const prod = {
   credentials: { kind: 'user', user: 'me', password: 'secret' },
 };
 
-describe('in a directory whose cluster runs at other ports', () => {
+describe('in a directory whose cluster runs with a port offset', () => {
   const natsUrl = 'nats://127.0.0.1:4522';
   const urlOf = async (env = {}) => (await resolveAddress({}, env, home)).address.url;
-  const record = (startedAt = startOf(process.pid)) => {
+  const record = (startedAt = readStartTime(process.pid)) => {
     const supervisor = { pid: process.pid, startedAt };
     const file = join(home, '.mesozoo', 'processes.json');
     mkdirSync(dirname(file));
@@ -43,7 +43,7 @@ describe('in a directory whose cluster runs at other ports', () => {
     return file;
   };
 
-  test('a command goes there, unless it is told otherwise', async () => {
+  test('that cluster is the default', async () => {
     record();
     expect(await urlOf()).toBe(natsUrl);
     expect(await urlOf({ MESOZOO_NATS: 'nats://e:4' })).toBe('nats://e:4');
@@ -51,18 +51,18 @@ describe('in a directory whose cluster runs at other ports', () => {
     expect(await urlOf({ HOME: home })).toBe(prod.url);
   });
 
-  test('not when its supervisor is gone', async () => {
+  test('it is ignored if its supervisor is not running', async () => {
     record('before the last boot');
     expect(await urlOf()).toBe(DEFAULT_URL);
   });
 
-  test.runIf(process.getuid?.() === 0)("not when it is somebody else's", async () => {
+  test.runIf(process.getuid?.() === 0)('it is ignored if another user owns it', async () => {
     chownSync(record(), 65534, 65534);
     expect(await urlOf()).toBe(DEFAULT_URL);
   });
 });
 
-describe('where a command goes', () => {
+describe('address precedence', () => {
   test.each([
     ['the default', {}, { HOME: '' }, { url: 'nats://127.0.0.1:4222', cluster: 'mz' }],
     ['the context in use', {}, {}, prod],
@@ -104,7 +104,7 @@ describe('where a command goes', () => {
     expect(resolved.warnings).toEqual([]);
   });
 
-  test('creds and TLS files are seen from the file, and tls:// alone asks for TLS', async () => {
+  test('creds and TLS paths are relative to the file, and tls:// alone enables TLS', async () => {
     for (const name of ['me.creds', 'ca.pem'])
       writeFileSync(join(home, '.config', 'mesozoo', name), '', { mode: 0o600 });
     write({
@@ -121,10 +121,12 @@ describe('where a command goes', () => {
     expect((await resolveAddress({ nats: 'tls://a' }, {})).address.tls).toEqual({});
   });
 
-  test('it is said when others may read secrets, and only then', async () => {
+  test('warns only if other users can read secrets', async () => {
     write(config, 0o640);
     const { warnings } = await resolveAddress({}, { HOME: home });
-    expect(warnings).toEqual([`others may read ${path}, which holds secrets: chmod 600 ${path}`]);
+    expect(warnings).toEqual([
+      `${path} contains secrets and is readable by other users; run: chmod 600 ${path}`,
+    ]);
     write({ current: 'test', contexts: { test: config.contexts.test } }, 0o644);
     expect((await resolveAddress({}, { HOME: home })).warnings).toEqual([]);
     writeFileSync(join(home, 'open.creds'), '', { mode: 0o644 });
@@ -135,9 +137,9 @@ describe('where a command goes', () => {
   });
 });
 
-describe('what is wrong in the file is named', () => {
+describe('errors name the invalid key', () => {
   test.each([
-    ['{"contexts": {"password": "secret" x}}', /is no JSON( \(line 1, column \d+\))?$/],
+    ['{"contexts": {"password": "secret" x}}', /is not valid JSON( \(line 1, column \d+\))?$/],
     [{ context: {} }, /unknown key "context"\. Did you mean "contexts"\?/],
     [
       { contexts: { a: { nats: 'a', pasword: 'secret' } } },
@@ -150,19 +152,22 @@ describe('what is wrong in the file is named', () => {
     ],
     [
       { contexts: { a: { nats: 'a', user: 'b' } } },
-      /"contexts\.a": user and password belong together/,
+      /"contexts\.a": user and password must be set together/,
     ],
-    [{ contexts: { a: { nats: 'a', token: 'secret', creds: 'd' } } }, /"contexts\.a": give one of/],
+    [
+      { contexts: { a: { nats: 'a', token: 'secret', creds: 'd' } } },
+      /"contexts\.a": set only one of/,
+    ],
     [{ contexts: { a: { nats: 'a', tls: { cert: 'c' } } } }, /"contexts\.a": tls: cert and key/],
     [{ contexts: { 'a b': { nats: 'a' } } }, /"contexts\.a b": letters, digits/],
-    [{ current: 'b', contexts: { a: { nats: 'a' } } }, /no context "b".*There are a\./],
+    [{ current: 'b', contexts: { a: { nats: 'a' } } }, /no context "b".*Available contexts: a\./],
     [
       { current: 'a', contexts: { a: { nats: 'x://secret@a' } } },
       /"contexts\.a\.nats": "x:\/\/\*\*\*@a" is no address/,
     ],
     [
       { current: 'a', contexts: { a: { nats: 't@a', token: 'secret' } } },
-      /has credentials, and the context has others/,
+      /contains credentials, but the context also defines credentials/,
     ],
     [
       { current: 'a', contexts: { a: { nats: 'a', creds: '/none' } } },
@@ -175,7 +180,7 @@ describe('what is wrong in the file is named', () => {
     expect(String(error)).not.toMatch(/secret/);
   });
 
-  test('a file or a context that was asked for must be there', async () => {
+  test('an explicitly selected file or context must exist', async () => {
     await expect(resolveAddress({ config: '/none.json' }, {})).rejects.toThrow(
       /no configuration file \/none\.json/,
     );
@@ -189,7 +194,7 @@ describe('what is wrong in the file is named', () => {
     await expect(resolveAddress({ nats: 'a', context: 'b' }, {})).rejects.toThrow(/not both/);
     write(config);
     await expect(resolveAddress({ context: 'tset' }, { HOME: home })).rejects.toThrow(
-      /no context "tset"\. Did you mean "test"\? There are prod, test\./,
+      /no context "tset"\. Did you mean "test"\? Available contexts: prod, test\./,
     );
     await expect(resolveAddress({ context: 'toString' }, { HOME: home })).rejects.toThrow(
       /no context/,

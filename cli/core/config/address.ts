@@ -1,8 +1,10 @@
 /**
- * Which cluster a command speaks to, and as whom. What is nearest counts: option, environment, configuration file,
- * the cluster of this directory, default. Address and credentials are taken together from one place: a password never
- * goes to a server that it was not given with.
+ * Resolves which cluster a command connects to, and with which credentials. Precedence:
+ * command-line option, environment, configuration file, the cluster running in this directory,
+ * default. Address and credentials always come from the same source, so a password is never sent to
+ * a server that it was not configured for.
  */
+
 import { accessSync, constants } from 'node:fs';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { ClusterAddress } from '../../../runtime/nats/client-connection.ts';
@@ -12,20 +14,21 @@ import {
   DEFAULT_CLUSTER,
 } from '../../../runtime/nats/cluster-name.ts';
 import { type Credentials, readServers, type TlsFiles } from '../../../runtime/nats/servers.ts';
-import { authorityIn } from '../../../runtime/net/tls/authority-word.ts';
+import { readCaFromEnv } from '../../../runtime/net/tls/ca-data.ts';
+import { DEFAULT_DATA_DIRECTORY } from '../../../supervisor/core/paths.ts';
 import {
-  configPath,
-  contextOf,
-  fileSeenFrom,
   hasSecrets,
-  isOpenToOthers,
+  isAccessibleToOthers,
   readConfigFile,
+  requireContext,
+  resolveConfigPath,
+  resolveConfiguredPath,
 } from './config-file.ts';
 import type { Config, ContextEntry } from './config-schema.ts';
-import { movedClusterIn, USUAL_DATA } from './directory-cluster.ts';
+import { findLocalClusterUrl } from './local-cluster.ts';
 
-/** The options of the command line. */
-export interface GivenAddress {
+/** The connection options of the command line. */
+export interface AddressOptions {
   readonly nats?: string | undefined;
   readonly cluster?: string | undefined;
   readonly context?: string | undefined;
@@ -34,59 +37,65 @@ export interface GivenAddress {
 
 export interface ResolvedAddress {
   readonly address: ClusterAddress;
-  /** Where the address and its credentials are from, for people: `--nats`, `MESOZOO_NATS`, `context prod of …`. */
+  /**
+   * Where the address and credentials came from, for display: `--nats`, `MESOZOO_NATS`, `context
+   * prod of …`.
+   */
   readonly source: string;
-  /** Of the configuration file, where one is in use. */
+  /** The name of the configuration file's context, if one is in use. */
   readonly context?: string;
-  /** What is not wrong, but unwise. */
+  /** For example, a file with secrets that other users can read. */
   readonly warnings: readonly string[];
 }
 
 type Environment = Readonly<Record<string, string | undefined>>;
 export const DEFAULT_URL = 'nats://127.0.0.1:4222';
 
-/** Rejects with BAD_ARGUMENT that names the option, the variable, or the key of the file. */
+/** Rejects with BAD_ARGUMENT, naming the invalid option, variable or configuration key. */
 export async function resolveAddress(
-  given: GivenAddress,
+  options: AddressOptions,
   env: Environment,
   directory = '.',
 ): Promise<ResolvedAddress> {
-  if (given.nats !== undefined && given.context !== undefined)
-    throw new MesozooError('BAD_ARGUMENT', 'give --nats or --context, not both');
+  if (options.nats !== undefined && options.context !== undefined)
+    throw new MesozooError('BAD_ARGUMENT', 'use either --nats or --context, not both');
   const variable = (name: string) => env[name] || undefined;
   const cluster = (context?: ContextEntry) =>
-    nameOfCluster([
-      ['--cluster', given.cluster],
-      // A context that was asked for by option goes before the environment.
-      ['', given.context === undefined ? undefined : context?.cluster],
+    resolveClusterName([
+      ['--cluster', options.cluster],
+      // A context selected with --context takes precedence over the environment.
+      ['', options.context === undefined ? undefined : context?.cluster],
       ['MESOZOO_CLUSTER', variable('MESOZOO_CLUSTER')],
       ['', context?.cluster],
     ]);
-  const url = given.nats ?? (given.context === undefined ? variable('MESOZOO_NATS') : undefined);
+  const url =
+    options.nats ?? (options.context === undefined ? variable('MESOZOO_NATS') : undefined);
   if (url !== undefined) {
-    const source = given.nats === undefined ? 'MESOZOO_NATS' : '--nats';
-    const servers = serversOf(url, source);
-    const tls = servers.tls && { tls: authorityIn(env) };
+    const source = options.nats === undefined ? 'MESOZOO_NATS' : '--nats';
+    const servers = parseServers(url, source);
+    const tls = servers.tls && { tls: readCaFromEnv(env) };
     return { address: { ...servers, ...tls, cluster: cluster() }, source, warnings: [] };
   }
-  const chosen = await chooseContext(given, env);
+  const chosen = await chooseContext(options, env);
   if (chosen === undefined) {
-    const moved = await movedClusterIn(directory);
+    const localUrl = await findLocalClusterUrl(directory);
     return {
-      address: { url: moved ?? DEFAULT_URL, cluster: cluster() },
-      source: moved === undefined ? 'default' : `the cluster in ${USUAL_DATA}`,
+      address: { url: localUrl ?? DEFAULT_URL, cluster: cluster() },
+      source: localUrl === undefined ? 'default' : `the cluster in ${DEFAULT_DATA_DIRECTORY}`,
       warnings: [],
     };
   }
   const { name, entry, path, config } = chosen;
-  const { connection, secretFiles } = connectionOf(name, entry, path);
+  const { connection, secretFiles } = resolveConnection(name, entry, path);
   return {
     address: { ...connection, cluster: cluster(entry) },
     source: `context ${name} of ${path}`,
     context: name,
     warnings: [...(hasSecrets(config) ? [path] : []), ...secretFiles]
-      .filter(isOpenToOthers)
-      .map((file) => `others may read ${file}, which holds secrets: chmod 600 ${file}`),
+      .filter(isAccessibleToOthers)
+      .map(
+        (file) => `${file} contains secrets and is readable by other users; run: chmod 600 ${file}`,
+      ),
   };
 }
 
@@ -98,83 +107,94 @@ interface ChosenContext {
 }
 
 async function chooseContext(
-  given: GivenAddress,
+  options: AddressOptions,
   env: Environment,
 ): Promise<ChosenContext | undefined> {
-  const wanted = given.context ?? (env.MESOZOO_CONTEXT || undefined);
-  const place = configPath(given.config, env);
-  const config = place === undefined ? undefined : await readConfigFile(place.path);
-  if (place === undefined || config === undefined) {
-    if (wanted === undefined && place?.named !== true) return undefined;
-    const file = place === undefined ? 'HOME is not set: no configuration file' : place.path;
+  const requested = options.context ?? (env.MESOZOO_CONTEXT || undefined);
+  const location = resolveConfigPath(options.config, env);
+  const config = location === undefined ? undefined : await readConfigFile(location.path);
+  if (location === undefined || config === undefined) {
+    if (requested === undefined && location?.isExplicit !== true) return undefined;
+    const file =
+      location === undefined
+        ? 'HOME is not set, so there is no default configuration file; use --config FILE'
+        : location.path;
     throw new MesozooError(
       'BAD_ARGUMENT',
-      place === undefined ? file : `there is no configuration file ${file}: mesozoo context add`,
+      location === undefined
+        ? file
+        : `there is no configuration file ${file}; create it with: mesozoo context add`,
     );
   }
-  const name = wanted ?? config.current;
+  const name = requested ?? config.current;
   if (name === undefined) return undefined;
-  return { name, entry: contextOf(config, name, place.path), path: place.path, config };
+  return { name, entry: requireContext(config, name, location.path), path: location.path, config };
 }
 
-function serversOf(url: string, what: string): Omit<ClusterAddress, 'cluster'> {
-  const { secure, ...servers } = readServers(url, what);
+function parseServers(url: string, label: string): Omit<ClusterAddress, 'cluster'> {
+  const { secure, ...servers } = readServers(url, label);
   return { ...servers, ...(secure && { tls: {} }) };
 }
 
-/** Of one context: what connects, and the files with secrets that it names. */
-function connectionOf(
+/** Returns the connection settings of a context, and the files with secrets that it refers to. */
+function resolveConnection(
   name: string,
   entry: ContextEntry,
   path: string,
 ): { connection: Omit<ClusterAddress, 'cluster'>; secretFiles: string[] } {
-  const what = (key: string) => `${path}: "contexts.${name}.${key}"`;
-  const named = (key: string, file: string) => readable(what(key), fileSeenFrom(file, path));
-  const servers = serversOf([entry.nats].flat().join(','), what('nats'));
-  const own = credentialsOf(entry, (file) => named('creds', file));
-  if (own !== undefined && servers.credentials !== undefined)
+  const label = (key: string) => `${path}: "contexts.${name}.${key}"`;
+  const isExplicit = (key: string, file: string) =>
+    requireReadable(label(key), resolveConfiguredPath(file, path));
+  const servers = parseServers([entry.nats].flat().join(','), label('nats'));
+  const credentials = resolveCredentials(entry, (file) => isExplicit('creds', file));
+  if (credentials !== undefined && servers.credentials !== undefined)
     throw new MesozooError(
       'BAD_ARGUMENT',
-      `${what('nats')} has credentials, and the context has others`,
+      `${label('nats')} contains credentials, but the context also defines credentials; remove one of them`,
     );
   const tls: TlsFiles = Object.fromEntries(
-    Object.entries(entry.tls ?? {}).map(([key, file]) => [key, named(`tls.${key}`, file)]),
+    Object.entries(entry.tls ?? {}).map(([key, file]) => [key, isExplicit(`tls.${key}`, file)]),
   );
   return {
     connection: {
       ...servers,
-      ...(own !== undefined && { credentials: own }),
+      ...(credentials !== undefined && { credentials: credentials }),
       ...(entry.tls !== undefined && { tls }),
     },
-    secretFiles: [...(own?.kind === 'creds' ? [own.file] : []), ...(tls.key ? [tls.key] : [])],
+    secretFiles: [
+      ...(credentials?.kind === 'creds' ? [credentials.file] : []),
+      ...(tls.key ? [tls.key] : []),
+    ],
   };
 }
 
-function credentialsOf(
+function resolveCredentials(
   { user, password, token, creds }: ContextEntry,
-  named: (file: string) => string,
+  isExplicit: (file: string) => string,
 ): Credentials | undefined {
   if (user !== undefined && password !== undefined) return { kind: 'user', user, password };
   if (token !== undefined) return { kind: 'token', token };
-  if (creds !== undefined) return { kind: 'creds', file: named(creds) };
+  if (creds !== undefined) return { kind: 'creds', file: isExplicit(creds) };
   return undefined;
 }
 
-function readable(what: string, file: string): string {
+function requireReadable(label: string, file: string): string {
   try {
     accessSync(file, constants.R_OK);
   } catch (cause) {
-    throw new MesozooError('BAD_ARGUMENT', `${what}: ${file} cannot be read`, { cause });
+    throw new MesozooError('BAD_ARGUMENT', `${label}: ${file} cannot be read`, { cause });
   }
   return file;
 }
 
-/** The first that is there. */
-function nameOfCluster(given: readonly (readonly [what: string, name: string | undefined])[]) {
-  const [what, name = DEFAULT_CLUSTER] = given.find(([, each]) => each !== undefined) ?? [];
+/** Validates and returns the first name that is defined. */
+function resolveClusterName(
+  options: readonly (readonly [label: string, name: string | undefined])[],
+) {
+  const [label, name = DEFAULT_CLUSTER] = options.find(([, each]) => each !== undefined) ?? [];
   if (CLUSTER_NAME.test(name)) return name;
   throw new MesozooError(
     'BAD_ARGUMENT',
-    `${what}: ${CLUSTER_NAME_EXPECTED} (given: ${JSON.stringify(name)})`,
+    `${label}: ${CLUSTER_NAME_EXPECTED} (given: ${JSON.stringify(name)})`,
   );
 }

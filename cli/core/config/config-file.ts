@@ -1,33 +1,37 @@
 /**
- * The configuration file of the command line: named contexts, each a cluster's address with its credentials, and which
- * one is in use. By default `~/.config/mesozoo/config.json` ($XDG_CONFIG_HOME); `--config` or MESOZOO_CONFIG name another.
+ * Reads and writes the configuration file: named contexts (a cluster's address and credentials) and
+ * the current one. The default path is `~/.config/mesozoo/config.json` ($XDG_CONFIG_HOME);
+ * `--config` or MESOZOO_CONFIG override it.
  */
 import { chmodSync, mkdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { MesozooError } from '../../../protocol/core/errors.ts';
-import { didYouMean } from '../../format/nearest.ts';
+import { didYouMean } from '../../../runtime/basics/suggest.ts';
 import type { Config, ContextEntry } from './config-schema.ts';
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
 export interface ConfigPath {
   readonly path: string;
-  /** Somebody named it: it must be there. */
-  readonly named: boolean;
+  /** The user specified the path, so the file must exist. */
+  readonly isExplicit: boolean;
 }
 
-/** Undefined where there is neither a name nor a home directory. */
-export function configPath(option: string | undefined, env: Environment): ConfigPath | undefined {
-  const named = option ?? (env.MESOZOO_CONFIG || undefined);
-  if (named !== undefined) return { path: resolve(named), named: true };
+/** Returns undefined if no path was specified and there is no home directory. */
+export function resolveConfigPath(
+  option: string | undefined,
+  env: Environment,
+): ConfigPath | undefined {
+  const isExplicit = option ?? (env.MESOZOO_CONFIG || undefined);
+  if (isExplicit !== undefined) return { path: resolve(isExplicit), isExplicit: true };
   const base = env.XDG_CONFIG_HOME || (env.HOME ? join(env.HOME, '.config') : undefined);
   return base === undefined
     ? undefined
-    : { path: join(base, 'mesozoo', 'config.json'), named: false };
+    : { path: join(base, 'mesozoo', 'config.json'), isExplicit: false };
 }
 
-/** Undefined when there is no such file. Rejects with BAD_ARGUMENT that names what is wrong in it. */
+/** Returns undefined if the file does not exist. Rejects with BAD_ARGUMENT if it is invalid. */
 export async function readConfigFile(path: string): Promise<Config | undefined> {
   let content: string;
   try {
@@ -38,12 +42,12 @@ export async function readConfigFile(path: string): Promise<Config | undefined> 
       cause,
     });
   }
-  // Most have no such file, and every command would wait for the schemas.
+  // Loaded lazily: most users have no such file, and loading the schema would slow every command.
   const { parseConfig } = await import('./config-schema.ts');
   return parseConfig(content, path);
 }
 
-/** The whole content at once, for its owner alone. */
+/** Replaces the file atomically. Only its owner can read it. */
 export function writeConfigFile(path: string, config: Config): void {
   const temporary = `${path}.${process.pid}.new`;
   try {
@@ -60,16 +64,18 @@ export function writeConfigFile(path: string, config: Config): void {
   }
 }
 
-/** Throws BAD_ARGUMENT. */
-export function contextOf(config: Config, name: string, path: string): ContextEntry {
+/** Throws BAD_ARGUMENT if the context does not exist. */
+export function requireContext(config: Config, name: string, path: string): ContextEntry {
   const found = Object.hasOwn(config.contexts, name) ? config.contexts[name] : undefined;
   if (found !== undefined) return found;
   const names = Object.keys(config.contexts);
-  const there =
-    names.length === 0 ? 'It has none: mesozoo context add.' : `There are ${names.join(', ')}.`;
+  const available =
+    names.length === 0
+      ? 'The file has no contexts; add one with: mesozoo context add'
+      : `Available contexts: ${names.join(', ')}.`;
   throw new MesozooError(
     'BAD_ARGUMENT',
-    `${path}: there is no context "${name}".${didYouMean(name, names)} ${there}`,
+    `${path}: there is no context "${name}".${didYouMean(name, names)} ${available}`,
   );
 }
 
@@ -82,12 +88,12 @@ export function hasSecrets({ contexts }: Config): boolean {
   );
 }
 
-export function isOpenToOthers(path: string): boolean {
+export function isAccessibleToOthers(path: string): boolean {
   return (statSync(path).mode & 0o077) !== 0;
 }
 
-/** As a path in the file is meant. */
-export function fileSeenFrom(path: string, configFile: string): string {
+/** Resolves a path from the configuration file against that file's directory, and expands `~`. */
+export function resolveConfiguredPath(path: string, configFile: string): string {
   const home = path === '~' || path.startsWith('~/') ? join(homedir(), path.slice(1)) : path;
   return resolve(dirname(configFile), home);
 }

@@ -1,11 +1,11 @@
-/** What may stand in the configuration file, and what is said of the rest. */
+/** The schema of the configuration file, and its validation errors. */
 import { z } from 'zod';
 import { MesozooError } from '../../../protocol/core/errors.ts';
+import { didYouMean } from '../../../runtime/basics/suggest.ts';
 import { CLUSTER_NAME, CLUSTER_NAME_EXPECTED } from '../../../runtime/nats/cluster-name.ts';
-import { didYouMean } from '../../format/nearest.ts';
 
 const text = z.string().min(1).max(4096);
-/** Seen from the file's directory; `~/` is the home directory. */
+/** Relative to the configuration file's directory; `~/` is the home directory. */
 const file = text;
 const clusterName = z.string().regex(CLUSTER_NAME, CLUSTER_NAME_EXPECTED);
 export const contextName = z
@@ -25,13 +25,13 @@ const contextSchema = z
       .optional(),
   })
   .refine((context) => (context.user === undefined) === (context.password === undefined), {
-    message: 'user and password belong together',
+    message: 'user and password must be set together',
   })
-  .refine(({ user, token, creds }) => [user, token, creds].filter(isThere).length <= 1, {
-    message: 'give one of user and password, token, and creds',
+  .refine(({ user, token, creds }) => [user, token, creds].filter(isDefined).length <= 1, {
+    message: 'set only one of: user and password, token, creds',
   })
   .refine(({ tls }) => (tls?.cert === undefined) === (tls?.key === undefined), {
-    message: 'tls: cert and key belong together',
+    message: 'tls: cert and key must be set together',
   });
 
 const configSchema = z.strictObject({
@@ -41,28 +41,29 @@ const configSchema = z.strictObject({
 export type Config = z.output<typeof configSchema>;
 export type ContextEntry = z.output<typeof contextSchema>;
 
-function isThere(value: unknown): boolean {
+function isDefined(value: unknown): boolean {
   return value !== undefined;
 }
 
-/** Throws BAD_ARGUMENT that names what is wrong. */
+/** Throws BAD_ARGUMENT, naming each invalid key. */
 export function parseConfig(content: string, path: string): Config {
   let value: unknown;
   try {
     value = JSON.parse(content);
   } catch (cause) {
-    // V8 quotes the text around the fault, which may be a password: its place is enough.
-    const place = /\(line (\d+) column (\d+)\)/.exec((cause as Error).message);
-    const where = place === null ? '' : ` (line ${place[1]}, column ${place[2]})`;
-    throw new MesozooError('BAD_ARGUMENT', `${path} is no JSON${where}`);
+    // V8's message quotes the surrounding text, which may contain a password. Report only the
+    // position.
+    const position = /\(line (\d+) column (\d+)\)/.exec((cause as Error).message);
+    const where = position === null ? '' : ` (line ${position[1]}, column ${position[2]})`;
+    throw new MesozooError('BAD_ARGUMENT', `${path} is not valid JSON${where}`);
   }
   const result = configSchema.safeParse(value);
   if (result.success) return result.data;
-  const problems = result.error.issues.flatMap(problemsOf);
-  throw new MesozooError('BAD_ARGUMENT', `${path}: ${problems.join('; ')}`);
+  const messages = result.error.issues.flatMap(formatIssue);
+  throw new MesozooError('BAD_ARGUMENT', `${path}: ${messages.join('; ')}`);
 }
 
-function problemsOf(issue: z.core.$ZodIssue): string[] {
+function formatIssue(issue: z.core.$ZodIssue): string[] {
   const name = (...more: string[]) => [...issue.path.map(String), ...more].join('.');
   if (issue.code === 'unrecognized_keys') {
     const known = issue.path.length === 0 ? configSchema : contextSchema;

@@ -1,20 +1,21 @@
 /**
- * sacctmgr(1) and sshare(1), as far as tools ask them which accounts a user has. There are none: a job may name any.
- * Snakemake then goes on with the one that it was given, where it would stop at a list without it.
+ * Minimal sacctmgr(1) and sshare(1), for tools that query a user's accounts. mesozoo has no
+ * accounts, and a job may specify any. With an empty list Snakemake uses the account that it was
+ * given; it would stop at a list without that account.
  */
-import { refuse, type SlurmCommand } from '../call.ts';
+import { failUsage, type SlurmCommand } from '../command.ts';
 import { ACCOUNTING_OPTIONS } from '../formats.ts';
 
 const NO_ACCOUNTS =
-  'mesozoo has no accounts, and a job may name any; shares are those of queues: mesozoo role --help';
+  'mesozoo has no accounts, and a job may specify any; shares are set per queue: mesozoo role --help';
 
 export const sacctmgr: SlurmCommand = {
   usage: 'sacctmgr list|show ENTITY',
   options: ACCOUNTING_OPTIONS,
   ignored: 's|associations i|immediate Q|quiet r|readonly',
   async run(call, options, [verb]) {
-    if (verb !== 'list' && verb !== 'show') refuse(NO_ACCOUNTS);
-    if (!options.has('noheader')) call.note(NO_ACCOUNTS);
+    if (verb !== 'list' && verb !== 'show') failUsage(NO_ACCOUNTS);
+    if (!options.has('noheader')) call.report(NO_ACCOUNTS);
   },
 };
 
@@ -23,6 +24,6 @@ export const sshare: SlurmCommand = {
   options: ACCOUNTING_OPTIONS,
   ignored: 'A|accounts= a|all o|format= l|long u|users= U|Users',
   async run(call, options) {
-    if (!options.has('noheader')) call.note(NO_ACCOUNTS);
+    if (!options.has('noheader')) call.report(NO_ACCOUNTS);
   },
 };

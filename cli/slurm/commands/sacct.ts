@@ -1,17 +1,22 @@
-/** sacct(1): jobs that have ended too, and what they used. One row for a job: of its steps nothing is kept. */
-import { refuse, type SlurmCommand } from '../call.ts';
-import { ACCOUNTING_OPTIONS, type AccountingFields, accountingTable } from '../formats.ts';
+/** sacct(1): accounting for active and ended jobs. One row per job; steps are not recorded. */
+import { failUsage, type SlurmCommand } from '../command.ts';
+import { ACCOUNTING_OPTIONS, type AccountingFields, createAccountingTable } from '../formats.ts';
 import type { Options } from '../getopt.ts';
-import { explainWaiting, Job, jobFilter } from '../job.ts';
-import { findJobs, jobIdsOf } from '../jobs.ts';
-import { durationText, memoryText, momentMs, momentText } from '../values.ts';
+import { createJobFilter, explainWaiting, Job } from '../job.ts';
+import { findJobs, parseJobIds } from '../jobs.ts';
+import {
+  createTimeReader,
+  formatSlurmDuration,
+  formatSlurmMemory,
+  formatSlurmTime,
+} from '../values.ts';
 
 const formats: Readonly<Record<string, string>> = {
   usual: 'JobID,JobName,Partition,Account,AllocCPUS,State,ExitCode',
   brief: 'JobID,State,ExitCode',
   long: 'JobID,JobName,Partition,MaxRSS,TotalCPU,NTasks,AllocCPUS,Elapsed,State,ExitCode,ReqMem,AllocTRES',
 };
-/** Slurm has them, and nothing here knows them. */
+/** Slurm fields that are accepted but always empty. */
 const EMPTY_FIELDS = `QOS Group Reservation AveRSS AveCPU MinCPU UserCPU SystemCPU MaxVMSize AveVMSize MaxRSSNode
   MaxDiskRead MaxDiskWrite AveDiskRead AveDiskWrite ConsumedEnergy`;
 
@@ -22,49 +27,55 @@ export const sacct: SlurmCommand = {
   ignored: 'L|allclusters M|clusters= D|duplicates federation local noconvert T|truncate v|verbose',
   async run(call, options, operands) {
     if (operands.length > 0)
-      refuse(`Unknown arguments: ${operands.join(' ')}; jobs are named with -j`);
-    if (options.has('helpformat')) return call.print(Object.keys(fieldsOf(options, '')));
-    const fields = fieldsOf(options, (await call.connect()).cluster);
-    const usual =
+      failUsage(`Unknown arguments: ${operands.join(' ')}; select jobs with -j`);
+    if (options.has('helpformat')) return call.print(Object.keys(createFields(options, '')));
+    const fields = createFields(options, (await call.connect()).cluster);
+    const defaultFormat =
       formats[options.last('brief', 'long')?.name ?? ''] ??
-      (call.surroundings.env.SACCT_FORMAT || formats.usual!);
-    const wanted = (options.list('format', 'fields') ?? usual.split(',')).flatMap((word) =>
-      /^all$/i.test(word) ? Object.keys(fields) : [word],
+      (call.platform.env.SACCT_FORMAT || formats.usual!);
+    const requested = (options.list('format', 'fields') ?? defaultFormat.split(',')).flatMap(
+      (word) => (/^all$/i.test(word) ? Object.keys(fields) : [word]),
     );
-    const [table, isWanted] = [accountingTable(fields, wanted, options), jobFilter(options)];
+    const [table, matches] = [
+      createAccountingTable(fields, requested, options),
+      createJobFilter(options),
+    ];
     const named = options.list('jobs')?.filter((id) => !/\.(\d+|extern)$/.test(id));
-    const ids = named && jobIdsOf(named.map((id) => id.replace(/\.batch$/, '')));
-    // The cluster's clock may be ahead of ours.
+    const ids = named && parseJobIds(named.map((id) => id.replace(/\.batch$/, '')));
+    // Treat `now` as unbounded, because the cluster's clock may be ahead of the local one.
     const untilMs =
-      options.get('endtime') === 'now' ? undefined : options.read('endtime', momentMs('past'));
+      options.get('endtime') === 'now'
+        ? undefined
+        : options.read('endtime', createTimeReader('past'));
     const found = await findJobs(call, {
       ids,
       names: options.list('name'),
       sinceMs:
-        options.read('starttime', momentMs('past')) ?? (ids ? 0 : new Date().setHours(0, 0, 0, 0)),
-      // A raw id is never a range: Snakemake looks for each element.
-      unfolds: options.has('array') || wanted.some((word) => /^jobidraw/i.test(word)),
+        options.read('starttime', createTimeReader('past')) ??
+        (ids ? 0 : new Date().setHours(0, 0, 0, 0)),
+      // JobIDRaw is never a range: Snakemake looks up each element.
+      expandsArrays: options.has('array') || requested.some((word) => /^jobidraw/i.test(word)),
     });
     const { owner } = await call.connect();
     const jobs = found
-      .map(asAccounted)
+      .map(toAccountingJob)
       .filter(
         (job) =>
-          isWanted(job, owner) && (untilMs === undefined || job.task.submittedAtMs <= untilMs),
+          matches(job, owner) && (untilMs === undefined || job.task.submittedAtMs <= untilMs),
       );
-    if (wanted.some((word) => /^reason/i.test(word))) await explainWaiting(call, jobs);
+    if (requested.some((word) => /^reason/i.test(word))) await explainWaiting(call, jobs);
     call.print(table(jobs));
   },
 };
 
-/** Accounting has no COMPLETING: a job is cancelled from the moment at which somebody says so. */
-function asAccounted(job: Job): Job {
+/** Accounting has no COMPLETING state: a job counts as cancelled as soon as that is requested. */
+function toAccountingJob(job: Job): Job {
   if (job.state !== 'COMPLETING') return job;
   const isCancelled = job.task.history.at(-1)?.reason === 'REASON_TASK_KILLED';
   return new Job(job.task, job.elements, isCancelled ? 'CANCELLED' : 'RUNNING');
 }
 
-function fieldsOf(options: Options, cluster: string): AccountingFields<Job> {
+function createFields(options: Options, cluster: string): AccountingFields<Job> {
   const unit = options.read('units', {
     expected: 'K, M, G or T',
     read: (text) => /^[KMGT]$/.exec(text.toUpperCase())?.[0],
@@ -92,22 +103,25 @@ function fieldsOf(options: Options, cluster: string): AccountingFields<Job> {
     NTasks: [8, (job) => job.label('ntasks')],
     NCPUS: [10, (job) => job.total('cpus')],
     AllocCPUS: [10, (job) => job.total('cpus')],
-    AllocNodes: [10, (job) => job.places.length],
+    AllocNodes: [10, (job) => job.agents.length],
     AllocTRES: [10, (job) => job.attempt && job.trackedResources],
     ReqCPUS: [8, (job) => job.total('cpus')],
     ReqNodes: [8, (job) => job.nodes],
-    ReqMem: [10, (job) => (unit ? size(job.total('mem'), unit) : memoryText(job.total('mem')))],
+    ReqMem: [
+      10,
+      (job) => (unit ? size(job.total('mem'), unit) : formatSlurmMemory(job.total('mem'))),
+    ],
     ReqTRES: [10, (job) => job.trackedResources],
-    Submit: [19, (job) => momentText(job.task.submittedAtMs)],
-    Start: [19, (job) => momentText(job.startMs)],
-    End: [19, (job) => momentText(job.endMs)],
-    Elapsed: [10, (job) => durationText(job.elapsedSeconds)],
+    Submit: [19, (job) => formatSlurmTime(job.task.submittedAtMs)],
+    Start: [19, (job) => formatSlurmTime(job.startMs)],
+    End: [19, (job) => formatSlurmTime(job.endMs)],
+    Elapsed: [10, (job) => formatSlurmDuration(job.elapsedSeconds)],
     ElapsedRaw: [10, (job) => job.elapsedSeconds],
-    Timelimit: [10, (job) => job.timeLimit(durationText)],
+    Timelimit: [10, (job) => job.timeLimit(formatSlurmDuration)],
     TimelimitRaw: [12, (job) => job.timeLimit((seconds) => Math.ceil(seconds / 60))],
-    CPUTime: [10, (job) => durationText(job.elapsedSeconds * job.total('cpus'))],
+    CPUTime: [10, (job) => formatSlurmDuration(job.elapsedSeconds * job.total('cpus'))],
     CPUTimeRAW: [10, (job) => job.elapsedSeconds * job.total('cpus')],
-    TotalCPU: [10, (job) => cpuText(job.attempt?.used?.cpuSeconds ?? 0)],
+    TotalCPU: [10, (job) => formatCpuTime(job.attempt?.used?.cpuSeconds ?? 0)],
     MaxRSS: [10, (job) => size(job.attempt?.used?.memMiB, unit)],
     WorkDir: [20, (job) => job.task.request.cwd],
     StdOut: [20, (job) => job.file('stdout')],
@@ -116,9 +130,9 @@ function fieldsOf(options: Options, cluster: string): AccountingFields<Job> {
   };
 }
 
-/** Below an hour with milliseconds: `01:02.345`. */
-function cpuText(seconds: number): string {
+/** Includes milliseconds below one hour: `01:02.345`. */
+function formatCpuTime(seconds: number): string {
   return seconds > 0 && seconds < 3600
     ? new Date(seconds * 1000).toISOString().slice(14, 23)
-    : durationText(seconds);
+    : formatSlurmDuration(seconds);
 }

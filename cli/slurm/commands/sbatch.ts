@@ -5,15 +5,15 @@ import { fillPattern } from '../../../protocol/tasks/spec/file-patterns.ts';
 import type { TaskView } from '../../../protocol/tasks/task-api.ts';
 import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
 import { followTask } from '../../tasks/stream.ts';
-import { exitCodeOfTask } from '../../tasks/words.ts';
-import { type Call, refuse, type SlurmCommand } from '../call.ts';
+import { taskToExitCode } from '../../tasks/task-end.ts';
+import { failUsage, type SlurmCommand, type SlurmContext } from '../command.ts';
 import { Options } from '../getopt.ts';
 import {
-  directivesOf,
   IGNORED_JOB_OPTIONS,
   JOB_OPTIONS,
-  nameIgnored,
-  optionsOfVariables,
+  parseDirectives,
+  readOptionVariables,
+  warnAboutIgnored,
 } from '../job-options.ts';
 import { findJobs } from '../jobs.ts';
 import { submitJob } from '../submission.ts';
@@ -24,16 +24,16 @@ export const sbatch: SlurmCommand = {
   options: `${JOB_OPTIONS} a|array= no-requeue requeue parsable W|wait wrap=`,
   ignored: `${IGNORED_JOB_OPTIONS} batch= export-file= get-user-env? ignore-pbs kill-on-invalid-dep= wait-all-nodes=`,
   endsAtOperand: true,
-  async run(call, given, [path, ...words]) {
-    const script = await scriptOf(call, given.get('wrap'), path);
+  async run(call, commandLine, [path, ...words]) {
+    const script = await readScript(call, commandLine.get('wrap'), path);
     const options = new Options([
-      ...directivesOf(script.toString(), sbatch),
-      ...optionsOfVariables(call.surroundings.env),
-      ...given.all,
+      ...parseDirectives(script.toString(), sbatch),
+      ...readOptionVariables(call.platform.env),
+      ...commandLine.all,
     ]);
-    nameIgnored(call, options);
+    warnAboutIgnored(call, options);
     const name =
-      options.get('job-name') || basename(path ?? (given.has('wrap') ? 'wrap' : 'sbatch'));
+      options.get('job-name') || basename(path ?? (commandLine.has('wrap') ? 'wrap' : 'sbatch'));
     const command = path === undefined ? '(null)' : resolve(path);
     const task = await submitJob(call, {
       name,
@@ -41,49 +41,50 @@ export const sbatch: SlurmCommand = {
       script,
       words,
       command,
-      fields: fieldsOf(options, name),
+      fields: buildFields(options, name),
     });
     if (task === undefined) return 0;
     if (options.has('parsable')) call.print([String(task.number)]);
     else if (!options.has('quiet')) call.print([`Submitted batch job ${task.number}`]);
-    return options.has('wait') ? waitFor(call, task) : 0;
+    return options.has('wait') ? waitForJob(call, task) : 0;
   },
 };
 
-async function scriptOf(
-  { surroundings }: Call,
+async function readScript(
+  { platform }: SlurmContext,
   wrap: string | undefined,
   path: string | undefined,
 ): Promise<Buffer> {
   if (wrap !== undefined && path !== undefined)
-    refuse('Script arguments not permitted with --wrap option');
+    failUsage('Script arguments not permitted with --wrap option');
   if (wrap !== undefined) return Buffer.from(`#!/bin/sh\n${wrap}\n`);
   let script: Buffer;
   try {
     script =
       path === undefined || path === '/dev/stdin'
-        ? Buffer.from(await surroundings.readStdin())
+        ? Buffer.from(await platform.readStdin())
         : readFileSync(path);
   } catch (error) {
-    refuse(`Unable to open file ${path}: ${(error as Error).message}`);
+    failUsage(`Unable to open file ${path}: ${(error as Error).message}`);
   }
-  if (script.length === 0) refuse('Batch script is empty!');
+  if (script.length === 0) failUsage('Batch script is empty!');
   if (script.toString('latin1', 0, 2) !== '#!')
-    refuse(
+    failUsage(
       'This does not look like a batch script. The first line must start with #! followed by the path to an interpreter. For instance: #!/bin/sh',
     );
   if (script.includes('\r\n'))
-    refuse(
+    failUsage(
       'Batch script contains DOS line breaks (\\r\\n) instead of expected UNIX line breaks (\\n).',
     );
   return script;
 }
 
-function fieldsOf(options: Options, name: string): Partial<SubmitInput> {
+function buildFields(options: Options, name: string): Partial<SubmitInput> {
   const array = options.read('array', arrayIndices);
   const mode = options.get('open-mode') ?? 'truncate';
-  if (mode !== 'append' && mode !== 'truncate') refuse('--open-mode is append or truncate');
-  // The cluster would fill in the task's name, and make a file for each node.
+  if (mode !== 'append' && mode !== 'truncate') failUsage('--open-mode must be append or truncate');
+  // Expand these here: the cluster would substitute the sanitized task name, and create one file
+  // per node.
   const file = (pattern: string) =>
     fillPattern(pattern, { x: name.replaceAll('%', '%%'), t: 0, n: 0 });
   return {
@@ -92,17 +93,19 @@ function fieldsOf(options: Options, name: string): Partial<SubmitInput> {
     output: {
       stdout: file(options.get('output') ?? 'slurm-%j.out'),
       ...(options.has('error') && { stderr: file(options.get('error')!) }),
-      // Elements that share a file append to it, unless they are told otherwise.
+      // Array elements that share a file append to it, unless --open-mode is set.
       ...((options.has('open-mode') || !array) && { append: mode === 'append' }),
     },
   };
 }
 
-/** Of an array the highest exit code of its elements. */
-async function waitFor(call: Call, { taskId, number }: TaskView): Promise<number> {
+/**
+ * Waits for the job and returns its exit code; for an array, the highest exit code of its elements.
+ */
+async function waitForJob(call: SlurmContext, { taskId, number }: TaskView): Promise<number> {
   const ended = await followTask(await call.connect(), taskId, { streams: [], untilEnd: true }, {});
-  const exitCode = exitCodeOfTask(ended);
+  const exitCode = taskToExitCode(ended);
   if (ended.array === undefined || exitCode === 0) return exitCode;
   const jobs = await findJobs(call, { ids: [{ number }], sinceMs: 0 });
-  return jobs.reduce((highest, { task }) => Math.max(highest, exitCodeOfTask(task)), exitCode);
+  return jobs.reduce((highest, { task }) => Math.max(highest, taskToExitCode(task)), exitCode);
 }

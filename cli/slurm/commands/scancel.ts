@@ -1,9 +1,9 @@
-/** scancel(1): ends jobs, or signals them. */
+/** scancel(1): cancels or signals jobs. */
 import { MesozooError } from '../../../protocol/core/errors.ts';
-import { askTask, type Call, refuse, type SlurmCommand } from '../call.ts';
+import { failUsage, requestTask, type SlurmCommand, type SlurmContext } from '../command.ts';
 import type { Options } from '../getopt.ts';
-import { Job, jobFilter } from '../job.ts';
-import { findJobs, jobIdsOf, tasksByNumber } from '../jobs.ts';
+import { createJobFilter, Job } from '../job.ts';
+import { findJobs, findTasksByNumber, parseJobIds } from '../jobs.ts';
 import { signalName } from '../values.ts';
 
 const FILTERS = ['account', 'name', 'jobname', 'me', 'nodelist', 'partition', 'state', 'user'];
@@ -16,14 +16,14 @@ export const scancel: SlurmCommand = {
   ignored: 'M|clusters= ctld H|hurry v|verbose',
   async run(call, options, operands) {
     if (operands.length === 0 && !options.last(...FILTERS))
-      refuse('No job identification provided');
+      failUsage('No job identification provided');
     const signal = options.read('signal', signalName);
     const to = options.has('full') ? 'all' : options.has('batch') ? 'command' : 'steps';
     const cancels = signal === undefined || (signal === 'SIGKILL' && to !== 'command');
     let exitCode = 0;
-    const fail = (id: string | number, why: string) => {
+    const fail = (id: string | number, reason: string) => {
       if (options.has('quiet')) return;
-      call.note(`error: Kill job error on job id ${id}: ${why}`);
+      call.report(`error: Kill job error on job id ${id}: ${reason}`);
       exitCode = 1;
     };
     const act = async (job: Job) => {
@@ -31,14 +31,15 @@ export const scancel: SlurmCommand = {
       const elements = array && job.elements;
       try {
         if (cancels)
-          await askTask(call, 'kill', {
+          await requestTask(call, 'kill', {
             taskId,
             ...(elements && { elements }),
             ...(signal && { graceSeconds: 0 }),
           });
-        // A task that no sbatch has submitted has no steps.
+        // A task that was not submitted through sbatch has no steps, so all its processes are
+        // signalled.
         else if (!elements)
-          await askTask(call, 'signal', {
+          await requestTask(call, 'signal', {
             taskId,
             signal,
             to: to === 'steps' && !job.label('name') ? 'all' : to,
@@ -49,44 +50,44 @@ export const scancel: SlurmCommand = {
         else if (error.code !== 'TASK_ENDED') throw error;
       }
     };
-    const jobs = await jobsOf(call, options, operands, (number) =>
+    const jobs = await selectJobs(call, options, operands, (number) =>
       fail(number, 'Invalid job id specified'),
     );
-    // Those that wait first: they would start in the room of the others.
+    // Cancel pending jobs first, or they would start on the resources that the running ones free.
     jobs.sort((a, b) => Number(b.state === 'PENDING') - Number(a.state === 'PENDING'));
     while (jobs.length > 0) await Promise.all(jobs.splice(0, REQUESTS_AT_ONCE).map(act));
     return exitCode;
   },
 };
 
-async function jobsOf(
-  call: Call,
+async function selectJobs(
+  call: SlurmContext,
   options: Options,
   operands: readonly string[],
-  unknown: (number: number) => void,
+  onUnknownJob: (number: number) => void,
 ): Promise<Job[]> {
-  const isWanted = jobFilter(options);
-  const ids = jobIdsOf(operands);
-  const tasks = await tasksByNumber(call, ids);
+  const matches = createJobFilter(options);
+  const ids = parseJobIds(operands);
+  const tasks = await findTasksByNumber(call, ids);
   for (const { number, elements } of ids)
-    if (!tasks.has(number) || (elements && !tasks.get(number)!.array)) unknown(number);
+    if (!tasks.has(number) || (elements && !tasks.get(number)!.array)) onUnknownJob(number);
   const hasElements = ids.some(({ elements }) => elements !== undefined);
   if (!hasElements && !options.last(...FILTERS))
     return [...tasks.values()].map((task) => new Job(task));
   const { owner } = await call.connect();
-  // As in Slurm a filter passes over the jobs of others, unless they are named.
+  // As in Slurm, a filter skips other users' jobs unless they are selected explicitly.
   const areOthersNamed = operands.length > 0 || options.last('user');
   const jobs = (
     await findJobs(call, {
       ...(operands.length > 0 && { ids }),
       names: options.list('name', 'jobname'),
     })
-  ).filter((job) => isWanted(job, owner) && (areOthersNamed || !job.task.withheld));
+  ).filter((job) => matches(job, owner) && (areOthersNamed || !job.task.redacted));
   if (hasElements || options.last('state', 'nodelist')) return jobs;
-  // An array is ended as a whole, by one request.
-  const meant = await tasksByNumber(
+  // Cancel each array as a whole, with one request.
+  const arrays = await findTasksByNumber(
     call,
     jobs.map(({ task }) => task),
   );
-  return [...meant.values()].map((task) => new Job(task));
+  return [...arrays.values()].map((task) => new Job(task));
 }

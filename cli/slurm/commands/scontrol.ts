@@ -1,30 +1,30 @@
 /** scontrol(1): shows jobs, nodes and settings; holds, releases, requeues and changes jobs. */
 import { limits } from '../../../protocol/core/limits.ts';
 import type { TaskChanges } from '../../../protocol/tasks/task-request.ts';
-import { isCalled } from '../allocation.ts';
+import { matchesNodeName } from '../allocation.ts';
 import {
-  askTask,
-  type Call,
   DEFAULT_PARTITION,
-  refuse,
+  failUsage,
+  requestTask,
   SLURM_VERSION,
   type SlurmCommand,
-} from '../call.ts';
+  type SlurmContext,
+} from '../command.ts';
 import { Options } from '../getopt.ts';
 import { explainWaiting, type Job } from '../job.ts';
-import { findJobs, jobIdsOf, tasksByNumber } from '../jobs.ts';
-import { allNodes, allPartitions, sumOf } from '../nodes.ts';
+import { findJobs, findTasksByNumber, parseJobIds } from '../jobs.ts';
+import { listNodes, listPartitions, sumNodes } from '../nodes.ts';
 import { KILL_WAIT_SECONDS } from '../submission.ts';
 import {
   count,
-  durationText,
+  createTimeReader,
+  formatSlurmDuration,
+  formatSlurmMemory,
+  formatSlurmTime,
   hostList,
   integer,
   limitSeconds,
   mebibytes,
-  memoryText,
-  momentMs,
-  momentText,
 } from '../values.ts';
 import { MIN_JOB_AGE_SECONDS } from './squeue.ts';
 
@@ -38,80 +38,92 @@ export const scontrol: SlurmCommand = {
        scontrol ping`,
   options: 'o|oneliner',
   ignored: 'a|all M|clusters= d|details Q|quiet v|verbose',
-  async run(call, options, [given = '', ...words]) {
-    const verb = given.toLowerCase().replace('uhold', 'hold');
+  async run(call, options, [input = '', ...words]) {
+    const verb = input.toLowerCase().replace('uhold', 'hold');
     if (verb === 'show') call.print(await show(call, options, words));
     else if (verb === 'update') await update(call, words);
     else if (verb === 'requeue') await requeue(call, words);
     else if (verb === 'hold' || verb === 'release')
-      for (const taskId of await taskIdsOf(call, words)) await askTask(call, verb, { taskId });
+      for (const taskId of await resolveTaskIds(call, words))
+        await requestTask(call, verb, { taskId });
     else if (verb === 'ping') {
-      await allPartitions(call);
+      await listPartitions(call);
       call.print([`Slurmctld(primary) at ${(await call.connect()).cluster} is UP`]);
     } else
-      refuse(`invalid keyword "${given}"; there are show, hold, release, requeue, update and ping`);
+      failUsage(
+        `invalid keyword "${input}"; supported: show, hold, release, requeue, update and ping`,
+      );
   },
 };
 
-async function requeue(call: Call, words: readonly string[]): Promise<void> {
-  const jobs = await findJobs(call, { ids: jobIdsOf(words) });
+async function requeue(call: SlurmContext, words: readonly string[]): Promise<void> {
+  const jobs = await findJobs(call, { ids: parseJobIds(words) });
   if (jobs.length === 0)
-    refuse('Invalid job id specified, or the job has ended: then mesozoo retry runs it again');
-  // Until this process ends: a job that requeues itself gets SIGTERM, and submitit takes our death for a failure.
-  call.surroundings.onInterrupt(() => undefined);
+    failUsage('Invalid job id specified, or the job has ended; to run it again, use mesozoo retry');
+  // Ignore signals from here on: a job that requeues itself gets SIGTERM, and submitit would treat
+  // this process's death as a failure.
+  call.platform.onInterrupt(() => undefined);
   for (const { task, attempt } of jobs)
-    if (attempt !== undefined) await askTask(call, 'requeue', { taskId: task.taskId });
+    if (attempt !== undefined) await requestTask(call, 'requeue', { taskId: task.taskId });
 }
 
-async function taskIdsOf(call: Call, words: readonly string[]): Promise<string[]> {
-  const ids = jobIdsOf(words.map((word) => word.replace(/^job(id)?=/i, '')));
-  if (ids.length === 0) refuse('name a job by its id');
-  const tasks = await tasksByNumber(call, ids);
+async function resolveTaskIds(call: SlurmContext, words: readonly string[]): Promise<string[]> {
+  const ids = parseJobIds(words.map((word) => word.replace(/^job(id)?=/i, '')));
+  if (ids.length === 0) failUsage('specify a job id');
+  const tasks = await findTasksByNumber(call, ids);
   for (const { number } of ids)
-    if (!tasks.has(number)) refuse(`Invalid job id specified: ${number}`);
-  const some = ids.filter(({ elements }) => elements !== undefined);
-  const elements = await findJobs(call, { ids: some, unfolds: true });
-  if (some.length > 0 && (elements.length === 0 || elements.some(({ task }) => task.array)))
-    refuse('only elements whose turn is near can be named one by one: name the whole array');
-  const whole = ids.filter((id) => !some.includes(id)).map(({ number }) => tasks.get(number)!);
+    if (!tasks.has(number)) failUsage(`Invalid job id specified: ${number}`);
+  const elementIds = ids.filter(({ elements }) => elements !== undefined);
+  const elements = await findJobs(call, { ids: elementIds, expandsArrays: true });
+  if (elementIds.length > 0 && (elements.length === 0 || elements.some(({ task }) => task.array)))
+    failUsage(
+      'array elements can be selected only shortly before they start; select the whole array',
+    );
+  const whole = ids
+    .filter((id) => !elementIds.includes(id))
+    .map(({ number }) => tasks.get(number)!);
   return [...whole, ...elements.map(({ task }) => task)].map(({ taskId }) => taskId);
 }
 
-const changesByName: Readonly<Record<string, (given: Options, name: string) => TaskChanges>> = {
-  Partition: (given, name) => ({ queue: given.get(name) }),
-  Priority: (given, name) => ({ priority: given.read(name, integer) }),
-  Nice: (given, name) => ({ priority: 0 - given.read(name, integer)! }),
-  TimeLimit: (given, name) => ({ timeoutSeconds: given.read(name, limitSeconds) || null }),
-  StartTime: (given, name) => ({ beginAtMs: given.read(name, momentMs('future')) }),
-  Deadline: (given, name) => ({ deadlineAtMs: given.read(name, momentMs('future')) }),
-  MinMemoryNode: (given, name) => ({ resources: { mem: given.read(name, mebibytes) } }),
-  ArrayTaskThrottle: (given, name) => ({
-    atOnce: given.get(name) === '0' ? limits.arrayElements : given.read(name, count),
+const changesByName: Readonly<Record<string, (input: Options, name: string) => TaskChanges>> = {
+  Partition: (input, name) => ({ queue: input.get(name) }),
+  Priority: (input, name) => ({ priority: input.read(name, integer) }),
+  Nice: (input, name) => ({ priority: 0 - input.read(name, integer)! }),
+  TimeLimit: (input, name) => ({ timeoutSeconds: input.read(name, limitSeconds) || null }),
+  StartTime: (input, name) => ({ beginAtMs: input.read(name, createTimeReader('future')) }),
+  Deadline: (input, name) => ({ deadlineAtMs: input.read(name, createTimeReader('future')) }),
+  MinMemoryNode: (input, name) => ({ resources: { mem: input.read(name, mebibytes) } }),
+  ArrayTaskThrottle: (input, name) => ({
+    atOnce: input.get(name) === '0' ? limits.arrayElements : input.read(name, count),
   }),
 };
 
-async function update(call: Call, words: readonly string[]): Promise<void> {
+async function update(call: SlurmContext, words: readonly string[]): Promise<void> {
   const names = Object.keys(changesByName);
   const ids = words.filter((word) => /^(job(id)?=|\d)/i.test(word));
   const changes: TaskChanges = {};
   for (const word of words.filter((each) => !ids.includes(each) && !/^job(id)?$/i.test(each))) {
-    const [given = '', value = ''] = word.split('=');
+    const [input = '', value = ''] = word.split('=');
     const name =
-      names.find((each) => each.toLowerCase() === given.toLowerCase()) ??
-      refuse(`${given} cannot be updated; of a job these can: ${names.join(', ')}`);
+      names.find((each) => each.toLowerCase() === input.toLowerCase()) ??
+      failUsage(`${input} cannot be updated; supported job fields: ${names.join(', ')}`);
     Object.assign(changes, changesByName[name]!(new Options([{ name, value }]), name));
   }
-  for (const taskId of await taskIdsOf(call, ids))
-    await askTask(call, 'change', { taskId, changes });
+  for (const taskId of await resolveTaskIds(call, ids))
+    await requestTask(call, 'change', { taskId, changes });
 }
 
-async function show(call: Call, options: Options, words: readonly string[]): Promise<string[]> {
+async function show(
+  call: SlurmContext,
+  options: Options,
+  words: readonly string[],
+): Promise<string[]> {
   const [entity = '', name] = words.flatMap((word) => word.split('='));
   const is = (...names: string[]) =>
     entity.length > 2 && names.some((each) => each.startsWith(entity.toLowerCase()));
   const lines = (all: readonly Description[]) => {
     if (all.length === 0 && name !== undefined)
-      refuse(is('jobs', 'jobid') ? 'Invalid job id specified' : `${entity} ${name} not found`);
+      failUsage(is('jobs', 'jobid') ? 'Invalid job id specified' : `${entity} ${name} not found`);
     return all.map((description) => {
       const parts = description.map((line) =>
         Object.entries(line)
@@ -121,18 +133,18 @@ async function show(call: Call, options: Options, words: readonly string[]): Pro
       return options.has('oneliner') ? parts.join(' ') : `${parts.join('\n   ')}\n`;
     });
   };
-  if (is('hostnames')) return hostsOf(name ?? call.surroundings.env.SLURM_JOB_NODELIST);
-  if (is('hostlist')) return [hostsOf(name).join()];
-  if (is('configuration')) return configuration((await call.connect()).cluster);
-  if (is('nodes')) return lines(await nodes(call, name));
-  if (is('partitions')) return lines(await partitions(call, name));
+  if (is('hostnames')) return expandHosts(name ?? call.platform.env.SLURM_JOB_NODELIST);
+  if (is('hostlist')) return [expandHosts(name).join()];
+  if (is('configuration')) return describeConfiguration((await call.connect()).cluster);
+  if (is('nodes')) return lines(await describeNodes(call, name));
+  if (is('partitions')) return lines(await describePartitions(call, name));
   if (!is('jobs', 'jobid'))
-    refuse(`invalid entity "${entity}"; there are job, node, partition, hostnames and config`);
+    failUsage(`invalid entity "${entity}"; supported: job, node, partition, hostnames and config`);
   const jobs = await findJobs(
     call,
     name === undefined
       ? { sinceMs: Date.now() - MIN_JOB_AGE_SECONDS * 1000 }
-      : { ids: jobIdsOf([name]), sinceMs: 0 },
+      : { ids: parseJobIds([name]), sinceMs: 0 },
   );
   await explainWaiting(call, jobs);
   return jobs.length === 0 && name === undefined
@@ -140,11 +152,11 @@ async function show(call: Call, options: Options, words: readonly string[]): Pro
     : lines(jobs.map(describeJob));
 }
 
-function hostsOf(text: string | undefined): string[] {
-  return (text && hostList.read(text)) || refuse(`expected ${hostList.expected}`);
+function expandHosts(text: string | undefined): string[] {
+  return (text && hostList.read(text)) || failUsage(`expected ${hostList.expected}`);
 }
 
-function configuration(cluster: string): string[] {
+function describeConfiguration(cluster: string): string[] {
   const settings = {
     ClusterName: cluster,
     DefMemPerNode: 'UNLIMITED',
@@ -156,7 +168,7 @@ function configuration(cluster: string): string[] {
     SLURM_VERSION,
   };
   return [
-    `Configuration data as of ${momentText(Date.now())}`,
+    `Configuration data as of ${formatSlurmTime(Date.now())}`,
     ...Object.entries(settings).map(([name, value]) => `${name.padEnd(23)} = ${value}`),
   ];
 }
@@ -177,22 +189,25 @@ function describeJob(job: Job): Description {
       Restarts: attempts - (job.attempt ? 1 : 0),
       ExitCode: job.exitCode,
     },
-    { RunTime: durationText(job.elapsedSeconds), TimeLimit: job.timeLimit(durationText) },
     {
-      SubmitTime: momentText(submittedAtMs),
-      EligibleTime: momentText(request.beginAtMs ?? submittedAtMs),
+      RunTime: formatSlurmDuration(job.elapsedSeconds),
+      TimeLimit: job.timeLimit(formatSlurmDuration),
     },
     {
-      StartTime: momentText(job.startMs),
-      EndTime: momentText(job.expectedEndMs),
-      Deadline: momentText(request.deadlineAtMs, 'N/A'),
+      SubmitTime: formatSlurmTime(submittedAtMs),
+      EligibleTime: formatSlurmTime(request.beginAtMs ?? submittedAtMs),
+    },
+    {
+      StartTime: formatSlurmTime(job.startMs),
+      EndTime: formatSlurmTime(job.expectedEndMs),
+      Deadline: formatSlurmTime(request.deadlineAtMs, 'N/A'),
     },
     { Partition: job.partition },
     { NodeList: job.nodeList || undefined },
     { BatchHost: job.attempt?.hostname },
     { NumNodes: job.nodes, NumCPUs: job.total('cpus'), NumTasks: job.label('ntasks') ?? 1 },
     { TRES: job.trackedResources },
-    { MinMemoryNode: memoryText(job.perNode('mem')) },
+    { MinMemoryNode: formatSlurmMemory(job.perNode('mem')) },
     { Command: job.command },
     { WorkDir: request.cwd },
     { Comment: job.label('comment') },
@@ -201,10 +216,10 @@ function describeJob(job: Job): Description {
   ];
 }
 
-async function nodes(call: Call, name: string | undefined): Promise<Description[]> {
-  const hosts = name === undefined ? undefined : hostsOf(name);
-  return (await allNodes(call))
-    .filter((node) => hosts?.some((host) => isCalled(node, host)) ?? true)
+async function describeNodes(call: SlurmContext, name: string | undefined): Promise<Description[]> {
+  const hosts = name === undefined ? undefined : expandHosts(name);
+  return (await listNodes(call))
+    .filter((node) => hosts?.some((host) => matchesNodeName(node, host)) ?? true)
     .map((node) => [
       { NodeName: node.hostname, MesozooAgentId: node.agentId },
       { CPUAlloc: node.cpus - node.idleCpus, CPUTot: node.cpus },
@@ -215,14 +230,17 @@ async function nodes(call: Call, name: string | undefined): Promise<Description[
     ]);
 }
 
-async function partitions(call: Call, name: string | undefined): Promise<Description[]> {
-  const all = await allNodes(call);
-  return (name === undefined ? await allPartitions(call) : [name]).map((partition) => [
+async function describePartitions(
+  call: SlurmContext,
+  name: string | undefined,
+): Promise<Description[]> {
+  const all = await listNodes(call);
+  return (name === undefined ? await listPartitions(call) : [name]).map((partition) => [
     { PartitionName: partition },
     { Default: partition === DEFAULT_PARTITION ? 'YES' : 'NO' },
-    { MaxNodes: limits.partsPerTask, MaxTime: 'UNLIMITED' },
+    { MaxNodes: limits.ranksPerTask, MaxTime: 'UNLIMITED' },
     { Nodes: all.map(({ hostname }) => hostname).join() },
-    { State: 'UP', TotalCPUs: sumOf(all, ({ cpus }) => cpus), TotalNodes: all.length },
+    { State: 'UP', TotalCPUs: sumNodes(all, ({ cpus }) => cpus), TotalNodes: all.length },
     { DefMemPerNode: 'UNLIMITED', MaxMemPerNode: 'UNLIMITED' },
   ]);
 }

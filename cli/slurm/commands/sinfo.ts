@@ -1,9 +1,11 @@
-/** sinfo(1): partitions and nodes. Nodes that are alike in all that is shown share a row. */
-import { isCalled } from '../allocation.ts';
-import { DEFAULT_PARTITION, type SlurmCommand } from '../call.ts';
-import { type Field, fieldsIn, formatOf, formatted } from '../formats.ts';
+/**
+ * sinfo(1): lists partitions and nodes. Nodes that are equal in all displayed fields share a row.
+ */
+import { matchesNodeName } from '../allocation.ts';
+import { DEFAULT_PARTITION, type SlurmCommand } from '../command.ts';
+import { type Field, formatRows, listFields, parseFormat } from '../formats.ts';
 import type { Options } from '../getopt.ts';
-import { allNodes, allPartitions, type Node, shortNodeStates, sumOf } from '../nodes.ts';
+import { listNodes, listPartitions, type Node, shortNodeStates, sumNodes } from '../nodes.ts';
 import { hostList } from '../values.ts';
 
 interface Row {
@@ -11,7 +13,7 @@ interface Row {
   readonly nodes: readonly Node[];
 }
 
-const ofEach =
+const perNode =
   (value: (node: Node) => string | number | undefined) =>
   ({ nodes: [node] }: Row) =>
     node === undefined ? 'n/a' : value(node);
@@ -24,7 +26,7 @@ const sums: readonly Field<Row>[] = [
     'NodeAIOT',
     'NODES(A/I/O/T)',
     (row) =>
-      byUse(
+      formatUsageCounts(
         row,
         () => 1,
         ({ state }) => Number(state === 'idle'),
@@ -35,7 +37,7 @@ const sums: readonly Field<Row>[] = [
     'CPUsState',
     'CPUS(A/I/O/T)',
     (row) =>
-      byUse(
+      formatUsageCounts(
         row,
         ({ cpus }) => cpus,
         ({ idleCpus }) => idleCpus,
@@ -52,15 +54,15 @@ const fields: readonly Field<Row>[] = [
   ['R', 'PartitionName', 'PARTITION', ({ partition }) => partition],
   ['a', 'Available', 'AVAIL', () => 'up'],
   ['l', 'Time', 'TIMELIMIT', () => 'infinite'],
-  ['t', 'StateCompact', 'STATE', ofEach(({ state }) => shortNodeStates[state])],
-  ['T', 'StateLong', 'STATE', ofEach(({ state }) => state)],
-  ['n', 'NodeHost', 'HOSTNAMES', ofEach(({ hostname }) => hostname)],
-  ['c', 'CPUs', 'CPUS', ofEach(({ cpus }) => cpus)],
-  ['m', 'Memory', 'MEMORY', ofEach(({ memMiB }) => memMiB)],
-  ['e', 'FreeMem', 'FREE_MEM', ofEach(({ freeMemMiB }) => freeMemMiB)],
-  ['d', 'Disk', 'TMP_DISK', ofEach(({ diskMiB }) => diskMiB)],
-  ['G', 'Gres', 'GRES', ofEach(({ gres }) => gres)],
-  ['f', 'Features', 'AVAIL_FEATURES', ofEach(({ features }) => features)],
+  ['t', 'StateCompact', 'STATE', perNode(({ state }) => shortNodeStates[state])],
+  ['T', 'StateLong', 'STATE', perNode(({ state }) => state)],
+  ['n', 'NodeHost', 'HOSTNAMES', perNode(({ hostname }) => hostname)],
+  ['c', 'CPUs', 'CPUS', perNode(({ cpus }) => cpus)],
+  ['m', 'Memory', 'MEMORY', perNode(({ memMiB }) => memMiB)],
+  ['e', 'FreeMem', 'FREE_MEM', perNode(({ freeMemMiB }) => freeMemMiB)],
+  ['d', 'Disk', 'TMP_DISK', perNode(({ diskMiB }) => diskMiB)],
+  ['G', 'Gres', 'GRES', perNode(({ gres }) => gres)],
+  ['f', 'Features', 'AVAIL_FEATURES', perNode(({ features }) => features)],
   ...sums,
 ];
 
@@ -70,46 +72,50 @@ export const sinfo: SlurmCommand = {
     'e|exact o|format= O|Format= l|long N|Node n|nodes= h|noheader p|partition= t|states= s|summarize',
   ignored: 'a|all M|clusters= hide local noconvert v|verbose',
   async run(call, options) {
-    const format = formatOf(fields, options, usualFormat(options));
+    const format = parseFormat(fields, options, getDefaultFormat(options));
     const hosts = options.read('nodes', hostList);
     const states = options.list('states')?.map((state) => state.toLowerCase());
-    const nodes = (await allNodes(call))
-      .filter((node) => hosts?.some((host) => isCalled(node, host)) ?? true)
+    const nodes = (await listNodes(call))
+      .filter((node) => hosts?.some((host) => matchesNodeName(node, host)) ?? true)
       .filter(
         ({ state }) =>
           states?.some((each) => state.startsWith(each) || shortNodeStates[state] === each) ?? true,
       );
-    const single = (options.list('partition') ?? (await allPartitions(call))).flatMap(
+    const single = (options.list('partition') ?? (await listPartitions(call))).flatMap(
       (partition): Row[] =>
         nodes.length === 0 && !options.has('Node')
           ? [{ partition, nodes }]
           : nodes.map((node) => ({ partition, nodes: [node] })),
     );
-    const compared = fieldsIn(format).filter((field) => !sums.includes(field));
-    const alike = Map.groupBy(single, (row) =>
+    const compared = listFields(format).filter((field) => !sums.includes(field));
+    const groups = Map.groupBy(single, (row) =>
       JSON.stringify([
         options.has('Node') && row.nodes[0]!.agentId,
         compared.map((field) => field[3](row)),
       ]),
     );
-    const rows = [...alike.values()].map((group) => ({
+    const rows = [...groups.values()].map((group) => ({
       partition: group[0]!.partition,
       nodes: [...new Set(group.flatMap((row) => row.nodes))],
     }));
-    call.print(formatted(format, rows, options));
+    call.print(formatRows(format, rows, options));
   },
 };
 
-function usualFormat(options: Options): string {
+function getDefaultFormat(options: Options): string {
   if (options.has('summarize')) return '%#P %.5a %.10l %.16F  %N';
   if (options.has('Node'))
     return options.has('long') ? '%#N %.6D %#P %.11T %.4c %.8m %.8d %#G %f' : '%#N %.6D %#P %6t';
   return `%#P %.5a %.10l %.6D ${options.has('long') ? '%.11T' : '%.6t'} %N`;
 }
 
-/** Allocated, idle, other, total. */
-function byUse({ nodes }: Row, all: (node: Node) => number, idle: (node: Node) => number): string {
-  const usable = nodes.filter(({ takesJobs }) => takesJobs);
-  const [total, up, free] = [sumOf(nodes, all), sumOf(usable, all), sumOf(usable, idle)];
+/** Formats counts as allocated/idle/other/total. */
+function formatUsageCounts(
+  { nodes }: Row,
+  all: (node: Node) => number,
+  idle: (node: Node) => number,
+): string {
+  const usable = nodes.filter(({ acceptsJobs }) => acceptsJobs);
+  const [total, up, free] = [sumNodes(nodes, all), sumNodes(usable, all), sumNodes(usable, idle)];
   return [up - free, free, total - up, total].join('/');
 }

@@ -1,13 +1,13 @@
-/** squeue(1): what waits and runs. */
+/** squeue(1): lists pending and running jobs. */
 import { setTimeout as pause } from 'node:timers/promises';
-import { type Call, refuse, type SlurmCommand } from '../call.ts';
-import { type Field, fieldsIn, formatOf, formatted } from '../formats.ts';
+import { failUsage, type SlurmCommand, type SlurmContext } from '../command.ts';
+import { type Field, formatRows, listFields, parseFormat } from '../formats.ts';
 import type { Options } from '../getopt.ts';
-import { explainWaiting, type Job, jobFilter, stateCodes } from '../job.ts';
-import { findJobs, jobIdsOf, tasksByNumber } from '../jobs.ts';
-import { count, memoryText, momentText, shortDurationText } from '../values.ts';
+import { createJobFilter, explainWaiting, type Job, stateCodes } from '../job.ts';
+import { findJobs, findTasksByNumber, parseJobIds } from '../jobs.ts';
+import { count, formatShortDuration, formatSlurmMemory, formatSlurmTime } from '../values.ts';
 
-/** For so long `--states` shows what has ended. */
+/** How long `--states` still shows an ended job (Slurm's MinJobAge). */
 export const MIN_JOB_AGE_SECONDS = 300;
 
 const formats: Readonly<Record<string, string>> = {
@@ -42,7 +42,7 @@ const fields: readonly Field<Job>[] = [
   ['D', 'NumNodes', 'NODES', (job) => job.nodes],
   ['C', 'NumCPUs', 'CPUS', (job) => job.total('cpus')],
   ['c', 'MinCpus', 'MIN_CPUS', (job) => Math.ceil(job.perNode('cpus'))],
-  ['m', 'MinMemory', 'MIN_MEMORY', (job) => memoryText(job.perNode('mem'))],
+  ['m', 'MinMemory', 'MIN_MEMORY', (job) => formatSlurmMemory(job.perNode('mem'))],
   ['d', 'MinTmpDisk', 'MIN_TMP_DISK', (job) => job.task.request.resources.disk],
   [
     'b',
@@ -50,23 +50,23 @@ const fields: readonly Field<Job>[] = [
     'TRES_PER_NODE',
     (job) => (job.total('gpus') > 0 ? `gres:gpu:${job.task.request.resources.gpus}` : 'N/A'),
   ],
-  ['M', 'TimeUsed', 'TIME', (job) => shortDurationText(job.elapsedSeconds)],
-  ['l', 'TimeLimit', 'TIME_LIMIT', (job) => job.timeLimit(shortDurationText)],
+  ['M', 'TimeUsed', 'TIME', (job) => formatShortDuration(job.elapsedSeconds)],
+  ['l', 'TimeLimit', 'TIME_LIMIT', (job) => job.timeLimit(formatShortDuration)],
   [
     'L',
     'TimeLeft',
     'TIME_LEFT',
     (job) =>
-      job.timeLimit((seconds) => shortDurationText(Math.max(0, seconds - job.elapsedSeconds))),
+      job.timeLimit((seconds) => formatShortDuration(Math.max(0, seconds - job.elapsedSeconds))),
   ],
-  ['V', 'SubmitTime', 'SUBMIT_TIME', (job) => momentText(job.task.submittedAtMs)],
+  ['V', 'SubmitTime', 'SUBMIT_TIME', (job) => formatSlurmTime(job.task.submittedAtMs)],
   [
     'S',
     'StartTime',
     'START_TIME',
-    (job) => momentText(job.startMs ?? job.task.request.beginAtMs, 'N/A'),
+    (job) => formatSlurmTime(job.startMs ?? job.task.request.beginAtMs, 'N/A'),
   ],
-  ['e', 'EndTime', 'END_TIME', (job) => momentText(job.expectedEndMs, 'N/A')],
+  ['e', 'EndTime', 'END_TIME', (job) => formatSlurmTime(job.expectedEndMs, 'N/A')],
   ['p', 'Priority', 'PRIORITY', (job) => job.task.request.priority],
   ['Q', 'PriorityLong', 'PRIORITY', (job) => job.task.request.priority],
   ['o', 'Command', 'COMMAND', (job) => job.command],
@@ -96,39 +96,46 @@ export const squeue: SlurmCommand = {
   },
 };
 
-async function show(call: Call, options: Options, operands: readonly string[]): Promise<void> {
-  const usual = call.surroundings.env.SQUEUE_FORMAT || formats.usual!;
-  const format = formatOf(
+async function show(
+  call: SlurmContext,
+  options: Options,
+  operands: readonly string[],
+): Promise<void> {
+  const defaultFormat = call.platform.env.SQUEUE_FORMAT || formats.usual!;
+  const format = parseFormat(
     fields,
     options,
-    formats[options.last('long', 'start')?.name ?? ''] ?? usual,
+    formats[options.last('long', 'start')?.name ?? ''] ?? defaultFormat,
   );
-  const [isWanted, order] = [jobFilter(options), orderOf(options.list('sort') ?? ['P', 't', '-p'])];
+  const [matches, order] = [
+    createJobFilter(options),
+    createComparator(options.list('sort') ?? ['P', 't', '-p']),
+  ];
   const ids =
     options.has('jobs') || operands.length > 0
-      ? jobIdsOf([...(options.list('jobs') ?? []), ...operands])
+      ? parseJobIds([...(options.list('jobs') ?? []), ...operands])
       : undefined;
   const found = await findJobs(call, {
     ids,
     names: options.list('name'),
-    unfolds: options.has('array'),
+    expandsArrays: options.has('array'),
     ...(options.has('states') && { sinceMs: ids ? 0 : Date.now() - MIN_JOB_AGE_SECONDS * 1000 }),
   });
-  if (ids?.length === 1 && found.length === 0 && (await tasksByNumber(call, ids)).size === 0)
-    refuse('Invalid job id specified');
+  if (ids?.length === 1 && found.length === 0 && (await findTasksByNumber(call, ids)).size === 0)
+    failUsage('Invalid job id specified');
   const { owner } = await call.connect();
   const jobs = found.filter(
-    (job) => isWanted(job, owner) && (!options.has('start') || job.state === 'PENDING'),
+    (job) => matches(job, owner) && (!options.has('start') || job.state === 'PENDING'),
   );
-  if (fieldsIn(format).some(([, name]) => name.startsWith('Reason')))
+  if (listFields(format).some(([, name]) => name.startsWith('Reason')))
     await explainWaiting(call, jobs);
-  // Scripts skip this line.
+  // Slurm prints the time here, and scripts rely on skipping this line.
   if (options.last('long', 'iterate') && !options.has('noheader'))
-    call.print([momentText(Date.now())]);
-  call.print(formatted(format, jobs.sort(order), options));
+    call.print([formatSlurmTime(Date.now())]);
+  call.print(formatRows(format, jobs.sort(order), options));
 }
 
-function orderOf(keys: readonly string[]): (a: Job, b: Job) => number {
+function createComparator(keys: readonly string[]): (a: Job, b: Job) => number {
   const numeric: Readonly<Record<string, (job: Job) => number>> = {
     i: (job) => job.task.number,
     A: (job) => job.task.number,
@@ -139,7 +146,7 @@ function orderOf(keys: readonly string[]): (a: Job, b: Job) => number {
   const orders = keys.map((key) => {
     const field =
       fields.find(([letter]) => letter === key.replace(/^[+-]/, '')) ??
-      refuse(`Invalid sort specification: ${key}`);
+      failUsage(`Invalid sort specification: ${key}`);
     return { value: numeric[field[0]] ?? field[3], sign: key.startsWith('-') ? -1 : 1 };
   });
   return (a, b) => {

@@ -1,33 +1,37 @@
 /**
- * The way between the nodes of a job whose script runs on a machine with only an agent. There srun has no login, and
- * cannot go through the cluster: it goes over the network, by TLS with a key that only the job has.
+ * Direct connections between a job's nodes, over TLS with a pre-shared key that only the job has.
+ * Used when the script runs on an agent-only host, where srun has no login and so cannot forward
+ * through the cluster.
  */
 import type { Server, Socket } from 'node:net';
 import { connect, createServer } from 'node:tls';
-import { type OwnJob, tokenOf } from './own-job.ts';
+import { type CurrentJob, deriveToken } from './current-job.ts';
 
 const HANDSHAKE_MS = 10_000;
-/** TLS 1.3 takes shared keys with the hash SHA-256 alone, and still makes a new key for each connection. */
+/**
+ * TLS 1.3 supports these pre-shared keys only with SHA-256. Each connection still gets a fresh
+ * session key.
+ */
 const SETTINGS = { minVersion: 'TLSv1.3', ciphers: 'TLS_AES_128_GCM_SHA256' } as const;
 
-const keyOf = (job: OwnJob) => Buffer.from(tokenOf(job, 'network'), 'hex');
+const deriveKey = (job: CurrentJob) => Buffer.from(deriveToken(job, 'network'), 'hex');
 
-export function directServer(job: OwnJob, serve: (socket: Socket) => void): Server {
+export function createDirectServer(job: CurrentJob, serve: (socket: Socket) => void): Server {
   const options = { ...SETTINGS, noDelay: true, handshakeTimeout: HANDSHAKE_MS };
-  return createServer({ ...options, pskCallback: () => keyOf(job) }, serve).on(
+  return createServer({ ...options, pskCallback: () => deriveKey(job) }, serve).on(
     'tlsClientError',
     (_, socket) => socket.destroy(),
   );
 }
 
-/** No certificate is trusted: only who has the key gets through the handshake. */
-export function connectDirectly(job: OwnJob, node: number, port: number): Socket {
+/** No certificate is trusted, so only a peer with the pre-shared key completes the handshake. */
+export function connectDirectly(job: CurrentJob, node: number, port: number): Socket {
   return connect({
     ...SETTINGS,
     host: job.hostnames[node]!,
     port,
     ca: [],
-    pskCallback: () => ({ psk: keyOf(job), identity: 'srun' }),
+    pskCallback: () => ({ psk: deriveKey(job), identity: 'srun' }),
     checkServerIdentity: () => undefined,
   }).setNoDelay();
 }

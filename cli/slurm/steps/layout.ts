@@ -1,46 +1,51 @@
-/** How many tasks a step has, on which of its job's nodes they may run, and what each is told of that. */
+/**
+ * Computes the layout of a step: its number of tasks, the nodes that they may run on, and their
+ * SLURM_* variables.
+ */
 import { STEP_VARIABLE } from '../../../protocol/tasks/spec/signals.ts';
-import { isCalled, spread, tasksPerNodeOf } from '../allocation.ts';
-import { refuse } from '../call.ts';
+import { distributeTasks, getTasksPerNode, matchesNodeName } from '../allocation.ts';
+import { failUsage } from '../command.ts';
 import type { Options } from '../getopt.ts';
-import { count, countRange, countsText, hostList, integer } from '../values.ts';
-import type { OwnJob } from './own-job.ts';
+import { count, countRange, formatCounts, hostList, integer } from '../values.ts';
+import type { CurrentJob } from './current-job.ts';
 
-/** As many as an agent gives connections to one client. */
+/** The number of forwarded connections that an agent allows one client. */
 const TASKS_PER_NODE_MAX = 256;
 
 export interface Layout {
-  /** Of tasks, for each node of the step. */
+  /** The number of tasks on each node of the step. */
   readonly counts: readonly number[];
-  /** Nodes of the job, of which it takes as many. */
+  /** The nodes of the job from which the step's nodes are chosen. */
   readonly candidates: readonly number[];
   readonly cpusPerTask: number;
 }
 
-/** Throws BAD_ARGUMENT for more than the job has. */
-export function layoutOf(job: OwnJob, options: Options): Layout {
-  const unable = (why: string) => refuse(`Unable to create step for job ${job.number}: ${why}`);
-  const [wanted, excluded] = [
+/** Throws BAD_ARGUMENT if the step needs more than the job has. */
+export function computeLayout(job: CurrentJob, options: Options): Layout {
+  const unable = (reason: string) =>
+    failUsage(`Unable to create step for job ${job.number}: ${reason}`);
+  const [included, excluded] = [
     options.read('nodelist', hostList),
     options.read('exclude', hostList),
   ];
   const first = options.read('relative', integer) ?? 0;
   const candidates = job.hostnames.flatMap((hostname, node) => {
-    const isIn = (names?: string[]) => names?.some((name) => isCalled({ hostname }, name));
-    return node >= first && isIn(wanted) !== false && !isIn(excluded) ? [node] : [];
+    const isIn = (names?: string[]) => names?.some((name) => matchesNodeName({ hostname }, name));
+    return node >= first && isIn(included) !== false && !isIn(excluded) ? [node] : [];
   });
-  const { least = 1, most = wanted?.length ?? candidates.length } =
+  const { min = 1, max = included?.length ?? candidates.length } =
     options.read('nodes', countRange) ?? {};
-  if (least > candidates.length)
+  if (min > candidates.length)
     unable(`Requested node configuration is not available: it has ${job.hostnames.join()}`);
-  const nodes = Math.min(most, candidates.length);
-  const perNode = tasksPerNodeOf(options);
-  const ofJob =
+  const nodes = Math.min(max, candidates.length);
+  const perNode = getTasksPerNode(options);
+  const defaultTasks =
     job.tasks === undefined
       ? (job.tasksPerNode ?? 1) * nodes
       : Math.ceil((job.tasks * nodes) / job.hostnames.length);
-  const tasks = options.read('ntasks', count) ?? (perNode === undefined ? ofJob : perNode * nodes);
-  const counts = spread(tasks, Math.min(nodes, tasks));
+  const tasks =
+    options.read('ntasks', count) ?? (perNode === undefined ? defaultTasks : perNode * nodes);
+  const counts = distributeTasks(tasks, Math.min(nodes, tasks));
   const fullest = counts[0]!;
   const cpusPerTask =
     options.read('cpus-per-task', count) ??
@@ -49,13 +54,17 @@ export function layoutOf(job: OwnJob, options: Options): Layout {
     unable(
       `More processors requested than permitted: it has ${job.cpusPerNode} on a node; --overcommit shares them`,
     );
-  if (fullest > TASKS_PER_NODE_MAX) unable(`${TASKS_PER_NODE_MAX} tasks on a node are the most`);
+  if (fullest > TASKS_PER_NODE_MAX)
+    unable(`at most ${TASKS_PER_NODE_MAX} tasks can run on one node`);
   return { counts, candidates, cpusPerTask };
 }
 
-/** The same for all its tasks. */
-export function stepVariables(stepId: number, counts: readonly number[]): Record<string, string> {
-  const [step, nodes, perNode] = [String(stepId), String(counts.length), countsText(counts)];
+/** The variables that are the same for all tasks of the step. */
+export function buildStepVariables(
+  stepId: number,
+  counts: readonly number[],
+): Record<string, string> {
+  const [step, nodes, perNode] = [String(stepId), String(counts.length), formatCounts(counts)];
   const tasks = String(counts.reduce((sum, each) => sum + each));
   return {
     [STEP_VARIABLE]: step,

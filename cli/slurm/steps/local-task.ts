@@ -1,4 +1,7 @@
-/** One task of a step on this node. It stays in the job's session, so the agent counts what it uses and ends it with the job. */
+/**
+ * Runs one task of a step on this node. It stays in the job's session, so the agent accounts for it
+ * and kills it with the job.
+ */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, constants, openSync, rmSync } from 'node:fs';
@@ -7,11 +10,14 @@ import { join } from 'node:path';
 import type { Writable } from 'node:stream';
 import type { Stream } from '../../tasks/stream.ts';
 import { JOB_DIRECTORY_VARIABLE } from '../prologue.ts';
-import type { Environment } from './own-job.ts';
+import type { Environment } from './current-job.ts';
 
-/** What the task has left running may keep its pipes open: they are closed after so long a silence. */
+/**
+ * Background processes of an exited task may keep its pipes open. The pipes are closed after this
+ * long without output.
+ */
 const LINGER_MS = 1_000;
-/** Neither srun nor a server of steps ends of them while its tasks run. */
+/** srun and the step server survive these signals while their tasks run. */
 export const PASSED_SIGNALS = [
   'SIGHUP',
   'SIGINT',
@@ -23,46 +29,46 @@ export const PASSED_SIGNALS = [
   'SIGXCPU',
 ] as const;
 
-export interface TaskOrder {
+export interface TaskSpec {
   readonly argv: readonly string[];
   readonly env: Environment;
   readonly cwd: string;
 }
 
 export type TaskEnd =
-  | { readonly exitCode: number; readonly problem?: string }
+  | { readonly exitCode: number; readonly error?: string }
   | { readonly signal: string };
 
 export interface StepTask {
-  /** Null where it reads a descriptor itself. */
+  /** Null if the task reads directly from a file descriptor. */
   readonly stdin: Writable | null;
-  /** After all its output; never rejects. */
+  /** Resolves after all output has been delivered. Never rejects. */
   readonly ended: Promise<TaskEnd>;
   signal(signal: NodeJS.Signals): void;
 }
 
-/** Nothing more is read of that stream until a promise that it returns is resolved. */
-export type TakeOutput = (stream: Stream, bytes: Buffer) => Promise<unknown> | undefined;
+/** Returning a promise applies backpressure: the stream is not read until it resolves. */
+export type OutputHandler = (stream: Stream, bytes: Buffer) => Promise<unknown> | undefined;
 
-/** `descriptors`: its stdin, stdout and stderr, in the place of pipes. */
+/** `descriptors` are used as the task's stdin, stdout and stderr instead of pipes. */
 export function startLocalTask(
-  { argv, env, cwd }: TaskOrder,
-  output: TakeOutput,
+  { argv, env, cwd }: TaskSpec,
+  output: OutputHandler,
   descriptors?: readonly number[],
 ): StepTask {
-  const pipes = descriptors ? [] : outputPipes(env[JOB_DIRECTORY_VARIABLE]!);
+  const pipes = descriptors ? [] : createOutputPipes(env[JOB_DIRECTORY_VARIABLE]!);
   const child = spawn(argv[0]!, argv.slice(1), {
     env,
     cwd,
     stdio: descriptors ? [...descriptors] : ['pipe', ...pipes.map(({ writer }) => writer)],
   });
-  // It need not read its input.
+  // Ignore EPIPE: the task does not have to read its input.
   child.stdin?.on('error', () => undefined);
   const exited = new Promise<TaskEnd>((resolve) => {
     child.on('error', ({ code, errno = -1 }: NodeJS.ErrnoException) =>
       resolve({
         exitCode: -errno,
-        problem: `execve(): ${argv[0]} in ${cwd}: ${code === 'ENOENT' ? 'No such file or directory' : code}`,
+        error: `execve(): ${argv[0]} in ${cwd}: ${code === 'ENOENT' ? 'No such file or directory' : code}`,
       }),
     );
     child.on('exit', (exitCode, signal) =>
@@ -77,36 +83,36 @@ export function startLocalTask(
   return { stdin: child.stdin, ended, signal: (signal) => child.kill(signal) };
 }
 
-/** Node's own are sockets, which `echo >/dev/stderr` cannot open. */
-function outputPipes(directory: string) {
+/** Creates FIFOs, because Node's own pipes are sockets, which `echo >/dev/stderr` cannot open. */
+function createOutputPipes(directory: string) {
   const streams = ['stdout', 'stderr'] as const;
-  const pathOf = (stream: Stream) => join(directory, `${stream}-${process.pid}`);
-  execFileSync('mkfifo', streams.map(pathOf), { env: { PATH: '/usr/bin:/bin' } });
+  const getPath = (stream: Stream) => join(directory, `${stream}-${process.pid}`);
+  execFileSync('mkfifo', streams.map(getPath), { env: { PATH: '/usr/bin:/bin' } });
   return streams.map((stream) => {
-    const fd = openSync(pathOf(stream), constants.O_RDONLY | constants.O_NONBLOCK);
-    const writer = openSync(pathOf(stream), constants.O_WRONLY);
-    rmSync(pathOf(stream));
+    const fd = openSync(getPath(stream), constants.O_RDONLY | constants.O_NONBLOCK);
+    const writer = openSync(getPath(stream), constants.O_WRONLY);
+    rmSync(getPath(stream));
     return { stream, reader: new Socket({ fd, writable: false }), writer };
   });
 }
 
 async function readAll(
   pipe: Socket,
-  take: (bytes: Buffer) => unknown,
+  onData: (bytes: Buffer) => unknown,
   exited: Promise<unknown>,
 ): Promise<void> {
-  let isSilent = false;
+  let isIdle = false;
   pipe.on('data', async (bytes: Buffer) => {
     pipe.pause();
-    await take(bytes);
-    isSilent = false;
+    await onData(bytes);
+    isIdle = false;
     pipe.resume();
   });
-  const look = () => {
-    if (isSilent && !pipe.isPaused()) pipe.destroy();
-    isSilent = true;
-    if (!pipe.destroyed) setTimeout(() => setImmediate(look), LINGER_MS).unref();
+  const checkIdle = () => {
+    if (isIdle && !pipe.isPaused()) pipe.destroy();
+    isIdle = true;
+    if (!pipe.destroyed) setTimeout(() => setImmediate(checkIdle), LINGER_MS).unref();
   };
-  void exited.then(look);
+  void exited.then(checkIdle);
   await once(pipe, 'close');
 }

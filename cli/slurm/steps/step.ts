@@ -1,37 +1,43 @@
-/** srun inside a job: starts the tasks of one step within what the job holds, and ends as the worst of them. */
+/**
+ * srun inside a job: runs the tasks of one step on the job's resources, and exits with their
+ * highest exit code.
+ */
 import { mkdirSync, readdirSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { join, resolve } from 'node:path';
 import { patternValues } from '../../../protocol/tasks/spec/file-patterns.ts';
 import { STEP_VARIABLE } from '../../../protocol/tasks/spec/signals.ts';
-import { exitCodeOfSignal } from '../../core/exit-codes.ts';
-import { exported } from '../../tasks/options/callers-world.ts';
-import type { Call } from '../call.ts';
+import { signalToExitCode } from '../../core/exit-codes.ts';
+import { selectExported } from '../../tasks/options/submit-environment.ts';
+import type { SlurmContext } from '../command.ts';
 import type { Options } from '../getopt.ts';
-import { ownUser } from '../job.ts';
+import { getOwnUser } from '../job.ts';
 import { KILL_WAIT_SECONDS } from '../submission.ts';
 import { limitSeconds } from '../values.ts';
-import { takeCpus } from './cpus.ts';
-import { layoutOf, stepVariables } from './layout.ts';
+import { acquireCpus } from './cpus.ts';
+import { type CurrentJob, type Environment, readCurrentJob } from './current-job.ts';
+import { buildStepVariables, computeLayout } from './layout.ts';
 import {
   PASSED_SIGNALS,
   type StepTask,
   startLocalTask,
   type TaskEnd,
-  type TaskOrder,
+  type TaskSpec,
 } from './local-task.ts';
-import { OtherNodes, startRemoteTask } from './other-nodes.ts';
-import { type Environment, type OwnJob, ownJob } from './own-job.ts';
-import { type Descriptors, inputOf, StepFiles, TaskOutput } from './streams.ts';
+import { RemoteNodes, startRemoteTask } from './remote-nodes.ts';
+import { type Descriptors, openInput, StepFiles, TaskOutput } from './streams.ts';
 
-/** A timer holds no more. */
+/** The maximum delay of setTimeout. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
 interface Step {
-  readonly job: OwnJob;
+  readonly job: CurrentJob;
   readonly options: Options;
   readonly argv: readonly string[];
-  /** For each of its nodes: which of the job it is, how many tasks it has, and their connections unless it is this one. */
+  /**
+   * Three parallel lists with one entry per node of the step: its index in the job, its task count,
+   * and its connections (none for the local node).
+   */
   readonly nodes: readonly number[];
   readonly counts: readonly number[];
   readonly sockets: readonly (readonly Socket[])[];
@@ -39,28 +45,28 @@ interface Step {
 
 interface PlannedTask {
   readonly hostname: string;
-  readonly order: TaskOrder;
+  readonly spec: TaskSpec;
   readonly descriptors: Descriptors;
   readonly socket: Socket | undefined;
 }
 
-/** No task starts before all nodes have answered and all files are open. */
+/** No task starts until all nodes are connected and all files are open. */
 export async function runStep(
-  call: Call,
+  call: SlurmContext,
   options: Options,
   argv: readonly string[],
 ): Promise<number> {
-  const { env } = call.surroundings;
-  const job = ownJob(env);
-  const layout = layoutOf(job, options);
+  const { env } = call.platform;
+  const job = readCurrentJob(env);
+  const layout = computeLayout(job, options);
   const { counts, candidates } = layout;
-  // A step inside a step would wait for the cpus of that one.
+  // A nested step must not wait for the CPUs that its parent step holds.
   const overlaps = options.has('overlap') || env[STEP_VARIABLE] !== undefined;
-  const nodes = overlaps ? candidates.slice(0, counts.length) : await takeCpus(job, layout);
-  const others = new OtherNodes(call, job);
+  const nodes = overlaps ? candidates.slice(0, counts.length) : await acquireCpus(job, layout);
+  const remoteNodes = new RemoteNodes(call, job);
   try {
     const sockets = await Promise.all(
-      nodes.map((node, at) => (node === job.node ? [] : others.reach(node, counts[at]!))),
+      nodes.map((node, at) => (node === job.node ? [] : remoteNodes.connect(node, counts[at]!))),
     );
     return await runTasks(
       call,
@@ -68,16 +74,16 @@ export async function runStep(
       planTasks({ job, options, argv, nodes, counts, sockets }, env),
     );
   } finally {
-    others.close();
+    remoteNodes.close();
   }
 }
 
-/** By rank. */
+/** Returns the tasks in rank order. */
 function planTasks(
   { job, options, argv, nodes, counts, sockets }: Step,
   env: Environment,
 ): PlannedTask[] {
-  const stepId = nextStepId(job);
+  const stepId = claimStepId(job);
   const cwd = resolve(options.get('chdir') ?? '');
   const files = new StepFiles(
     options,
@@ -89,8 +95,8 @@ function planTasks(
     ...Object.fromEntries(
       Object.entries(env).filter(([name]) => /^(SLURM|MESOZOO_|PATH$|HOSTNAME$)/.test(name)),
     ),
-    ...exported(env, options.get('export')),
-    ...stepVariables(stepId, counts),
+    ...selectExported(env, options.get('export')),
+    ...buildStepVariables(stepId, counts),
     ...(options.has('cpus-per-task') && { SLURM_CPUS_PER_TASK: options.get('cpus-per-task') }),
     SLURM_JOB_ID: jobId,
     SLURM_STEP_NODELIST: nodes.map((node) => job.hostnames[node]).join(),
@@ -105,11 +111,11 @@ function planTasks(
       J: `${jobId}.${stepId}`,
       s: stepId,
       n: at,
-      u: ownUser(),
+      u: getOwnUser(),
       '%': '%',
     };
     for (const [local, rank] of ranks.entries()) {
-      const own = {
+      const rankVariables = {
         SLURM_PROCID: String(rank),
         SLURM_LOCALID: String(local),
         SLURM_NODEID: String(at),
@@ -118,7 +124,7 @@ function planTasks(
       };
       tasks.push({
         hostname,
-        order: { argv, cwd, env: { ...common, ...own } },
+        spec: { argv, cwd, env: { ...common, ...rankVariables } },
         descriptors: files.open({ ...values, t: rank }),
         socket: sockets[at]![local],
       });
@@ -128,7 +134,7 @@ function planTasks(
 }
 
 async function runTasks(
-  call: Call,
+  call: SlurmContext,
   options: Options,
   planned: readonly PlannedTask[],
 ): Promise<number> {
@@ -145,19 +151,19 @@ async function runTasks(
   process.on('exit', () => signalAll('SIGKILL'));
   if (limitMs > 0 && limitMs < TIMER_MS_MAX) setTimeout(terminate, limitMs).unref();
   for (const [rank, task] of planned.entries())
-    tasks.push(start(task, rank, planned.length, options));
+    tasks.push(startTask(task, rank, planned.length, options));
   const inputs = tasks.map(({ stdin }, rank) => {
-    const input = stdin && inputOf(planned[rank]!.descriptors);
-    // What cannot be read has nothing more to say.
+    const input = stdin && openInput(planned[rank]!.descriptors);
+    // A read error counts as the end of input.
     if (stdin) input?.on('error', () => stdin.end()).pipe(stdin);
     return input;
   });
   const exitCodes = await Promise.all(
     tasks.map(async ({ ended }, rank) => {
       const end = await ended;
-      const exitCode = 'signal' in end ? exitCodeOfSignal(end.signal) : end.exitCode;
+      const exitCode = 'signal' in end ? signalToExitCode(end.signal) : end.exitCode;
       if (exitCode === 0) return 0;
-      call.note(`error: ${planned[rank]!.hostname}: task ${rank}: ${endText(end)}`);
+      call.report(`error: ${planned[rank]!.hostname}: task ${rank}: ${formatEnd(end)}`);
       if ((options.get('kill-on-bad-exit') ?? '0') !== '0') terminate();
       return exitCode;
     }),
@@ -166,8 +172,8 @@ async function runTasks(
   return Math.max(...exitCodes);
 }
 
-function start(
-  { order, descriptors, socket }: PlannedTask,
+function startTask(
+  { spec, descriptors, socket }: PlannedTask,
   rank: number,
   tasks: number,
   options: Options,
@@ -175,22 +181,22 @@ function start(
   const label = options.has('label') ? `${String(rank).padStart(String(tasks - 1).length)}: ` : '';
   const output = new TaskOutput(descriptors, label, options.has('unbuffered'));
   const task = socket
-    ? startRemoteTask(socket, order, output.take)
-    : startLocalTask(order, output.take, tasks === 1 && label === '' ? descriptors : undefined);
+    ? startRemoteTask(socket, spec, output.onOutput)
+    : startLocalTask(spec, output.onOutput, tasks === 1 && label === '' ? descriptors : undefined);
   const ended = task.ended.then((end) => {
     output.end();
-    return output.problem === undefined ? end : { exitCode: 1, problem: output.problem };
+    return output.error === undefined ? end : { exitCode: 1, error: output.error };
   });
   return { ...task, ended };
 }
 
-function endText(end: TaskEnd): string {
+function formatEnd(end: TaskEnd): string {
   if ('signal' in end) return `Ended by ${end.signal}`;
-  return end.problem ?? `Exited with exit code ${end.exitCode}`;
+  return end.error ?? `Exited with exit code ${end.exitCode}`;
 }
 
-/** Whoever makes the directory of that number has it. */
-function nextStepId({ directory }: OwnJob): number {
+/** Claims a step id atomically by creating its directory. */
+function claimStepId({ directory }: CurrentJob): number {
   const steps = join(directory, 'steps');
   mkdirSync(steps, { recursive: true });
   for (let id = readdirSync(steps).length; ; id++)

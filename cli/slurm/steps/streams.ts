@@ -1,13 +1,16 @@
-/** Where the tasks of a step read and write: the streams of srun, or files by `--input`, `--output` and `--error`. */
+/**
+ * The stdin, stdout and stderr of a step's tasks: srun's own streams, or the files of `--input`,
+ * `--output` and `--error`.
+ */
 import { appendFileSync, constants, createReadStream, mkdirSync, openSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import type { Readable } from 'node:stream';
 import { fillPattern, type PatternValues } from '../../../protocol/tasks/spec/file-patterns.ts';
 import type { Stream } from '../../tasks/stream.ts';
 import type { Options } from '../getopt.ts';
-import type { TakeOutput } from './local-task.ts';
+import type { OutputHandler } from './local-task.ts';
 
-/** A longer line is passed on in pieces. */
+/** A longer line is written in parts. */
 const LINE_BYTES_MAX = 64 * 1024;
 
 export type Descriptors = readonly [stdin: number, stdout: number, stderr: number];
@@ -25,19 +28,22 @@ export class StepFiles {
     this.flags = O_WRONLY | O_CREAT | O_APPEND | (appends ? 0 : O_TRUNC);
   }
 
-  /** For the task with these values. Throws what the system says. */
+  /** Opens the files of the task with these pattern values. Throws the system's error. */
   open(values: PatternValues): Descriptors {
     const { options } = this;
-    /** Undefined for the stream of srun, which a number gives to that task alone. */
-    const pathOf = (pattern = 'all') => {
+    /**
+     * Returns undefined for srun's own stream. A numeric pattern connects that stream to the task
+     * of that rank only.
+     */
+    const resolvePattern = (pattern = 'all') => {
       if (pattern === 'all' || pattern === String(values.t)) return undefined;
       return /^(none|\d+)$/.test(pattern)
         ? '/dev/null'
         : resolve(this.cwd, fillPattern(pattern, values));
     };
-    const input = pathOf(options.get('input'));
-    const output = pathOf(options.get('output'));
-    const error = pathOf(options.get('error') ?? options.get('output'));
+    const input = resolvePattern(options.get('input'));
+    const output = resolvePattern(options.get('output'));
+    const error = resolvePattern(options.get('error') ?? options.get('output'));
     return [
       input ? openSync(input, 'r') : 0,
       output ? this.create(output) : 1,
@@ -54,39 +60,43 @@ export class StepFiles {
   }
 }
 
-export function inputOf([fd]: Descriptors): Readable {
+export function openInput([fd]: Descriptors): Readable {
   return fd === 0 ? process.stdin.setMaxListeners(0) : createReadStream('', { fd });
 }
 
-/** Of one task: whole lines, so that those of several are not mixed, each behind the label. */
+/**
+ * Writes one task's output in whole, optionally labelled lines, so that lines of different tasks
+ * never interleave.
+ */
 export class TaskOutput {
-  /** Why something could not be written. */
-  problem: string | undefined;
+  /** The error message, if a write has failed. */
+  error: string | undefined;
   private readonly descriptors: Descriptors;
   private readonly label: string;
-  private readonly keptMax: number;
-  /** In latin1, which keeps every byte. */
-  private readonly kept = { stdout: '', stderr: '' };
+  private readonly partialMax: number;
+  /** The unterminated last line of each stream, in latin1, which preserves every byte. */
+  private readonly partial = { stdout: '', stderr: '' };
 
   constructor(descriptors: Descriptors, label: string, isUnbuffered: boolean) {
     this.descriptors = descriptors;
     this.label = label;
-    this.keptMax = isUnbuffered && label === '' ? 0 : LINE_BYTES_MAX;
+    this.partialMax = isUnbuffered && label === '' ? 0 : LINE_BYTES_MAX;
   }
 
-  readonly take: TakeOutput = (stream, bytes) => {
-    const text = this.kept[stream] + bytes.toString('latin1');
+  readonly onOutput: OutputHandler = (stream, bytes) => {
+    const text = this.partial[stream] + bytes.toString('latin1');
     const whole = text.lastIndexOf('\n') + 1;
-    const cut = text.length - whole > this.keptMax ? text.length : whole;
-    this.kept[stream] = text.slice(cut);
+    const cut = text.length - whole > this.partialMax ? text.length : whole;
+    this.partial[stream] = text.slice(cut);
     return this.write(stream, text.slice(0, cut));
   };
 
   end(): void {
-    for (const stream of ['stdout', 'stderr'] as const) void this.write(stream, this.kept[stream]);
+    for (const stream of ['stdout', 'stderr'] as const)
+      void this.write(stream, this.partial[stream]);
   }
 
-  private write(stream: Stream, text: string): ReturnType<TakeOutput> {
+  private write(stream: Stream, text: string): ReturnType<OutputHandler> {
     if (text === '') return undefined;
     const { label } = this;
     const labelled =
@@ -97,7 +107,7 @@ export class TaskOutput {
     try {
       appendFileSync(descriptor, labelled, 'latin1');
     } catch (error) {
-      this.problem = `its ${stream} cannot be written: ${(error as Error).message}`;
+      this.error = `its ${stream} cannot be written: ${(error as Error).message}`;
     }
     return undefined;
   }

@@ -1,118 +1,139 @@
 /**
- * What the elements of an array have written: each as a whole, as soon as it has ended, so that lines of different ones
- * do not mix.
+ * Prints the output of an array's elements. Each element is printed in one piece when it ends, so
+ * that lines of different elements never interleave.
  */
+
 import type { Timer } from '../../../actors/ports/actor.ts';
 import type { TaskView, Used } from '../../../protocol/tasks/task-api.ts';
 import { finalTaskStates, isFinal } from '../../../protocol/tasks/task-states.ts';
+import { formatTaskNumber, type TaskRef } from '../../../protocol/tasks/text/task-label.ts';
 import type { Connection } from '../../../runtime/nats/client-connection.ts';
 import { listTasks } from '../lookup.ts';
-import { droppedText, followTask, readEnded, type Stream, watchTaskEvents } from '../stream.ts';
+import {
+  followTask,
+  formatDroppedOutput,
+  readEndedOutput,
+  type Stream,
+  watchTaskEvents,
+} from '../stream.ts';
 
-/** Requests that travel together wake client, NATS, master and agents once. */
-const READ_AT_ONCE = 24;
-const GATHER_MS = 100;
+/** Reads are batched, so that client, NATS, master and agents wake once per batch. */
+const READ_BATCH_SIZE = 24;
+const BATCH_DELAY_MS = 100;
 const STREAMS: readonly Stream[] = ['stdout', 'stderr'];
 
 export type PrintOutput = (stream: Stream, bytes: Uint8Array) => void;
 
-interface Ended {
+interface EndedElement {
   readonly taskId: string;
   readonly used: Used | undefined;
 }
 
 export class ArrayOutput {
-  /** Some element has written more than its agent keeps. */
+  /** True if an element wrote more output than its agent keeps. */
   hasGaps = false;
   private readonly connection: Connection;
-  private readonly arrayId: string;
+  private readonly array: TaskRef;
   private readonly print: PrintOutput;
-  private readonly watching: { unsubscribe(): void };
+  private readonly subscription: { unsubscribe(): void };
   private readonly seen = new Set<string>();
-  private readonly waiting: Ended[] = [];
+  private readonly queue: EndedElement[] = [];
   private isLastChance = false;
   private reading = Promise.resolve();
   private timer: Timer | undefined;
 
-  constructor(connection: Connection, arrayId: string, print: PrintOutput) {
+  constructor(connection: Connection, array: TaskRef, print: PrintOutput) {
     this.connection = connection;
-    this.arrayId = arrayId;
+    this.array = array;
     this.print = print;
-    this.watching = watchTaskEvents(connection, undefined, ({ taskId, state, used }) => {
-      if (taskId.startsWith(`${arrayId}_`) && isFinal(state)) this.ended({ taskId, used });
+    this.subscription = watchTaskEvents(connection, undefined, ({ taskId, state, used }) => {
+      if (taskId.startsWith(`${array.taskId}_`) && isFinal(state))
+        this.onElementEnded({ taskId, used });
     });
   }
 
-  /** When the array has ended: also what no event has told. Gives its elements, unless all is well with them. */
+  /**
+   * Call after the array has ended. Also prints elements whose events were lost. Returns the ended
+   * elements, or none if all succeeded and were printed.
+   */
   async finish({ state, array }: TaskView): Promise<readonly TaskView[]> {
-    this.watching.unsubscribe();
-    this.readOn();
+    this.subscription.unsubscribe();
+    this.flush();
     await this.reading;
     if (state === 'TASK_FINISHED' && this.seen.size === array?.elements) return [];
     const elements: readonly TaskView[] = await listTasks(this.connection, {
-      array: this.arrayId,
+      array: this.array.taskId,
       states: finalTaskStates,
     });
     this.isLastChance = true;
-    for (const { taskId, attempt } of elements) this.ended({ taskId, used: attempt?.used });
-    this.readOn();
+    for (const { taskId, attempt } of elements)
+      this.onElementEnded({ taskId, used: attempt?.used });
+    this.flush();
     await this.reading;
     return elements;
   }
 
   stop(): void {
-    this.watching.unsubscribe();
+    this.subscription.unsubscribe();
     this.timer?.cancel();
-    this.waiting.length = 0;
+    this.queue.length = 0;
   }
 
-  private ended(element: Ended): void {
+  private onElementEnded(element: EndedElement): void {
     if (this.seen.has(element.taskId)) return;
     this.seen.add(element.taskId);
-    if (writtenStreams(element)?.length === 0) return;
-    this.waiting.push(element);
-    this.timer ??= this.connection.ports.clock.after(GATHER_MS, () => this.readOn());
+    if (getWrittenStreams(element)?.length === 0) return;
+    this.queue.push(element);
+    this.timer ??= this.connection.ports.clock.after(BATCH_DELAY_MS, () => this.flush());
   }
 
-  private readOn(): void {
+  private flush(): void {
     this.timer?.cancel();
     this.timer = undefined;
-    this.reading = this.reading.then(() => this.printWaiting());
+    this.reading = this.reading.then(() => this.printQueued());
   }
 
-  /** In the order in which they ended. */
-  private async printWaiting(): Promise<void> {
-    for (let left = this.waiting.length; left > 0; left -= READ_AT_ONCE)
-      for (const pieces of this.waiting.splice(0, READ_AT_ONCE).map((one) => this.read(one)))
-        for (const [stream, bytes] of await pieces) this.print(stream, bytes);
+  /** Prints the queued elements in the order in which they ended. */
+  private async printQueued(): Promise<void> {
+    for (let left = this.queue.length; left > 0; left -= READ_BATCH_SIZE)
+      for (const chunks of this.queue.splice(0, READ_BATCH_SIZE).map((one) => this.read(one)))
+        for (const [stream, bytes] of await chunks) this.print(stream, bytes);
   }
 
-  private async read(element: Ended): Promise<[Stream, Uint8Array][]> {
+  private async read(element: EndedElement): Promise<[Stream, Uint8Array][]> {
     const { taskId } = element;
-    const pieces: [Stream, Uint8Array][] = [];
-    const output = (stream: Stream, bytes: Uint8Array) => void pieces.push([stream, bytes]);
+    const chunks: [Stream, Uint8Array][] = [];
+    const output = (stream: Stream, bytes: Uint8Array) => void chunks.push([stream, bytes]);
     const dropped = (stream: Stream, bytes: number) => {
       this.hasGaps = true;
-      output('stderr', Buffer.from(`${droppedText(taskId, stream, bytes)}\n`));
+      output(
+        'stderr',
+        Buffer.from(
+          `${formatDroppedOutput(formatTaskNumber({ ...this.array, taskId }), stream, bytes)}\n`,
+        ),
+      );
     };
-    let isWhole = true;
+    let isComplete = true;
     const missed = () => {
-      isWhole = false;
+      isComplete = false;
     };
-    const [streams, handlers] = [writtenStreams(element), { output, missed, dropped }];
+    const [streams, handlers] = [getWrittenStreams(element), { output, missed, dropped }];
     await (streams === undefined
       ? followTask(this.connection, taskId, { streams: STREAMS, untilEnd: false }, handlers)
-      : readEnded(this.connection, taskId, streams, handlers)
+      : readEndedOutput(this.connection, taskId, streams, handlers)
     ).catch(missed);
-    if (isWhole || this.isLastChance) return pieces;
-    // Its agent may be starting again: `finish` asks again.
+    if (isComplete || this.isLastChance) return chunks;
+    // The agent may be restarting; `finish` tries again.
     this.seen.delete(taskId);
     return [];
   }
 }
 
-/** Undefined where its agent has not counted: it has not run, or was lost. */
-function writtenStreams({ used }: Ended): readonly Stream[] | undefined {
+/**
+ * Returns the non-empty streams; undefined if the agent reported no sizes, because the element
+ * never ran or was lost.
+ */
+function getWrittenStreams({ used }: EndedElement): readonly Stream[] | undefined {
   if (used?.stdoutBytes === undefined) return undefined;
   return STREAMS.filter((stream) => used[`${stream}Bytes`] !== 0);
 }

@@ -1,46 +1,56 @@
-/** Waits for an array that was submitted here: what each element has written as it ends, and how many did not finish. */
+/**
+ * Waits for an array that `submit` has created, prints each element's output, and reports failures.
+ */
 
 import type { TaskView } from '../../../protocol/tasks/task-api.ts';
-import { causeInWords, howItEnded } from '../../../protocol/tasks/text/end-words.ts';
+import { formatCause } from '../../../protocol/tasks/text/format-result.ts';
+import { formatTaskNumber, type TaskRef } from '../../../protocol/tasks/text/task-label.ts';
 import type { Context } from '../../core/context.ts';
-import { exitCodeOfSignal, exitCodes } from '../../core/exit-codes.ts';
-import { foreignText } from '../../format/foreign-text.ts';
+import { exitCodes, signalToExitCode } from '../../core/exit-codes.ts';
+import { sanitize } from '../../format/sanitize.ts';
 import { followTask } from '../stream.ts';
+import { reportTaskEnd } from '../task-end.ts';
 import { ArrayOutput } from './output.ts';
 
-/** 0 where all elements have finished, and none of their output was dropped. The first Ctrl-C kills them, a second one leaves them. */
-export async function stayWithArray(context: Context, taskId: string): Promise<number> {
+/**
+ * Resolves with 0 if all elements finished and no output was dropped. The first Ctrl-C kills the
+ * array; the second detaches.
+ */
+export async function waitForArray(context: Context, array: TaskRef): Promise<number> {
   const { connection } = context;
-  const output = new ArrayOutput(connection, taskId, (stream, bytes) => {
+  const { taskId } = array;
+  const number = formatTaskNumber(array);
+  const output = new ArrayOutput(connection, array, (stream, bytes) => {
     if (context.json || stream === 'stderr') context.stderr.write(bytes);
     else context.print(bytes);
   });
-  let leave: (() => void) | undefined;
-  const left = new Promise<undefined>((resolve) => {
-    leave = () => resolve(undefined);
+  let detach: (() => void) | undefined;
+  const detached = new Promise<undefined>((resolve) => {
+    detach = () => resolve(undefined);
   });
-  let asked = 0;
+  let interruptCount = 0;
   const interrupts = context.onInterrupt(() => {
-    asked += 1;
-    if (asked > 1) {
-      context.note(`mesozoo: ${taskId} goes on; mesozoo ps --array ${taskId}`);
-      leave?.();
+    interruptCount += 1;
+    if (interruptCount > 1) {
+      context.report(`mesozoo: task ${number} keeps running; see: mesozoo ps ${number}`);
+      detach?.();
       return;
     }
-    context.note(`mesozoo: killing ${taskId}; Ctrl-C again leaves it`);
+    context.report(`mesozoo: killing task ${number}; press Ctrl-C again to detach`);
     connection
       .ask(connection.subjects.task('kill'), { taskId }, { repeatable: true })
-      .catch((error: Error) => context.note(`mesozoo: ${error.message}`));
+      .catch((error: Error) => context.report(`mesozoo: ${error.message}`));
   });
   try {
     const following = followTask(connection, taskId, { streams: [], untilEnd: true }, {});
-    following.catch(() => undefined); // told by the race, unless it was left
-    const task = await Promise.race([following, left]);
-    if (task === undefined) return exitCodeOfSignal('SIGINT');
+    following.catch(() => undefined); // reported through the race below, unless the user has detached
+    const task = await Promise.race([following, detached]);
+    if (task === undefined) return signalToExitCode('SIGINT');
     const elements = await output.finish(task);
     if (!context.json)
-      for (const line of causesOf(elements)) context.note(`mesozoo: ${foreignText(line)}`);
-    tell(context, task);
+      for (const line of formatFailureCauses(elements))
+        context.report(`mesozoo: ${sanitize(line)}`);
+    reportResult(context, task);
     return task.state === 'TASK_FINISHED' && !output.hasGaps ? exitCodes.ok : exitCodes.failed;
   } finally {
     interrupts.stop();
@@ -48,17 +58,19 @@ export async function stayWithArray(context: Context, taskId: string): Promise<n
   }
 }
 
-/** One line for each reason: an element that a limit has ended, or that never started, has said nothing itself. */
-export function causesOf(elements: readonly TaskView[]): string[] {
-  const silent = elements.filter((element) => causeInWords(element) !== undefined);
+/**
+ * Returns one line per failure reason. An element that hit a limit or never started has no output
+ * that explains why.
+ */
+export function formatFailureCauses(elements: readonly TaskView[]): string[] {
+  const silent = elements.filter((element) => formatCause(element) !== undefined);
   return Array.from(Map.groupBy(silent, ({ reason }) => reason).values(), ([first, ...others]) => {
     const more = others.length === 0 ? '' : ` (and ${others.length} more)`;
-    return `${first!.taskId}${more}: ${causeInWords(first!)}`;
+    return `task ${formatTaskNumber(first!)}${more}: ${formatCause(first!)}`;
   });
 }
 
-function tell(context: Context, task: TaskView): void {
+function reportResult(context: Context, task: TaskView): void {
   if (context.json) context.printJson(task);
-  else if (task.state !== 'TASK_FINISHED')
-    context.note(`mesozoo: ${task.name} ${task.taskId} ${task.state}: ${howItEnded(task)}`);
+  else if (task.state !== 'TASK_FINISHED') reportTaskEnd(context, task);
 }

@@ -1,12 +1,13 @@
 /**
- * A client that is attached to a running task: it speaks with the task's agent itself (protocol/agents/attachment.ts), says
- * every second that it is there, and hears whether the agent is.
+ * The client side of an attachment to a running task. It talks directly to the task's agent
+ * (protocol/agents/attachment.ts), sends a heartbeat every second, and watches the agent's
+ * heartbeats.
  */
 import type { Subscription, Timer } from '../../../actors/ports/actor.ts';
 import { ByteChannel } from '../../../actors/shared/byte-channel.ts';
 import {
-  ATTACHED_SILENCE_MS,
-  ATTACHED_WORD_MS,
+  ATTACH_HEARTBEAT_MS,
+  ATTACH_TIMEOUT_MS,
   type AttachedAgentMessage,
   type AttachedClientMessage,
   type ChannelMessage,
@@ -17,24 +18,27 @@ import {
   type TerminalSize,
 } from '../../../protocol/agents/attachment.ts';
 import { pack } from '../../../protocol/core/codec.ts';
-import { inboxFor, machineAt } from '../../../protocol/nats/subjects.ts';
+import { hostWritableInbox, parseSubjectHost } from '../../../protocol/nats/subjects.ts';
 import type { TaskReplies } from '../../../protocol/tasks/task-api.ts';
 import type { Connection } from '../../../runtime/nats/client-connection.ts';
 
 export interface AttachmentOptions {
   readonly rank?: number | undefined;
-  /** To write the standard input. */
+  /** Whether this client writes to the task's stdin. */
   readonly input?: boolean;
   readonly size?: TerminalSize | undefined;
-  /** What the agent says of the standard input, every second. */
-  heard?(input: InputState): void;
-  /** Of a command inside the task. */
+  /** Called with the state of the task's stdin at each heartbeat of the agent. */
+  onInputState?(input: InputState): void;
+  /** Called when the command of an exec session exits. */
   exited?(end: ExecEnd): void;
-  /** Nothing more comes of this attachment: the agent is silent, or says `why` this client may not stay. */
-  lost?(why?: string): void;
+  /**
+   * Called when the attachment is lost: the agent's heartbeats stopped, or it expelled this client
+   * with the given reason.
+   */
+  lost?(reason?: string): void;
 }
 
-/** Rejects with MesozooError: NO_OUTPUT while the task does not run, TASK_ENDED. */
+/** Rejects with NO_OUTPUT while the task is not running, and with TASK_ENDED after it has ended. */
 export async function attach(
   connection: Connection,
   taskId: string,
@@ -57,12 +61,15 @@ export class Attachment {
   private readonly options: AttachmentOptions;
   private readonly subscription: Subscription;
   private readonly channels = new Map<number, ByteChannel>();
-  /** Connections that the agent has not spoken of yet, with their ports. */
-  private readonly asked = new Map<number, number>();
+  /**
+   * Forwarded connections that the agent has not acknowledged yet: the task's port by channel
+   * number.
+   */
+  private readonly pendingConnections = new Map<number, number>();
   private size: TerminalSize | undefined;
   private interrupts = 0;
   private connections = INPUT_CHANNEL;
-  private heardAtMs: number;
+  private lastReceivedAtMs: number;
   private timer: Timer | undefined;
   private isClosed = false;
 
@@ -78,50 +85,52 @@ export class Attachment {
     this.options = options;
     this.size = options.size;
     const token = subject.slice(subject.lastIndexOf('.') + 1);
-    this.inbox = `${inboxFor(transport.inbox, machineAt(subject))}.attached.${token}`;
-    this.heardAtMs = clock.monotonicMs();
+    this.inbox = `${hostWritableInbox(transport.inbox, parseSubjectHost(subject))}.attached.${token}`;
+    this.lastReceivedAtMs = clock.monotonicMs();
     this.subscription = transport.subscribe(this.inbox, ({ payload }) =>
       this.receive(readFromAgent(payload)),
     );
-    this.tell();
-    this.arm();
+    this.sendHeartbeat();
+    this.scheduleHeartbeat();
   }
 
   interrupt(): void {
     this.interrupts += 1;
-    this.tell();
+    this.sendHeartbeat();
   }
 
   resize(size: TerminalSize): void {
     this.size = size;
-    this.tell();
+    this.sendHeartbeat();
   }
 
-  /** For the standard input, or an output of a command inside the task. */
+  /** Registers a channel for stdin, or for an output stream of an exec session. */
   setChannel(number: number, channel: ByteChannel): void {
     this.channels.set(number, channel);
   }
 
-  /** Should the agent send more there, it is told that this is over. */
+  /** Unregisters a channel. If the agent sends more data on it, the reply is `gone`. */
   dropChannel(number: number): void {
     this.channels.delete(number);
   }
 
-  /** To a port of the task; give its pipe to what is returned. */
+  /**
+   * Opens a connection to a port of the task. The caller must set `pipe` on the returned channel.
+   */
   connect(port: number): ByteChannel {
     this.connections += 1;
     const number = this.connections;
     const channel = new ByteChannel({
       channel: number,
       direction: 'both',
-      say: (message) => this.say(message),
-      over: () => {
+      sendMessage: (message) => this.say(message),
+      onClose: () => {
         this.channels.delete(number);
-        this.asked.delete(number);
+        this.pendingConnections.delete(number);
       },
     });
     this.channels.set(number, channel);
-    this.asked.set(number, port);
+    this.pendingConnections.set(number, port);
     this.say({ type: 'connect', channel: number, port });
     return channel;
   }
@@ -139,44 +148,51 @@ export class Attachment {
     for (const [number, channel] of this.channels) if (number !== INPUT_CHANNEL) channel.destroy();
   }
 
-  private tell(): void {
+  private sendHeartbeat(): void {
     const { inbox, interrupts, size, options } = this;
     const input = options.input === true;
-    this.say({ type: 'here', inbox, input, interrupts, ...(size !== undefined && { size }) });
+    this.say({
+      type: 'clientHeartbeat',
+      inbox,
+      input,
+      interrupts,
+      ...(size !== undefined && { size }),
+    });
   }
 
-  private arm(): void {
+  private scheduleHeartbeat(): void {
     const { clock } = this.connection.ports;
-    this.timer = clock.after(ATTACHED_WORD_MS, () => {
-      if (clock.monotonicMs() - this.heardAtMs > ATTACHED_SILENCE_MS) {
-        this.lose();
+    this.timer = clock.after(ATTACH_HEARTBEAT_MS, () => {
+      if (clock.monotonicMs() - this.lastReceivedAtMs > ATTACH_TIMEOUT_MS) {
+        this.handleLoss();
         return;
       }
-      this.tell();
-      for (const [channel, port] of this.asked) this.say({ type: 'connect', channel, port });
-      for (const channel of this.channels.values()) channel.look();
-      this.arm();
+      this.sendHeartbeat();
+      for (const [channel, port] of this.pendingConnections)
+        this.say({ type: 'connect', channel, port });
+      for (const channel of this.channels.values()) channel.tick();
+      this.scheduleHeartbeat();
     });
   }
 
   private receive(message: AttachedAgentMessage): void {
     if (this.isClosed) return;
-    this.heardAtMs = this.connection.ports.clock.monotonicMs();
-    if (message.type === 'there') this.options.heard?.(message.input);
+    this.lastReceivedAtMs = this.connection.ports.clock.monotonicMs();
+    if (message.type === 'agentHeartbeat') this.options.onInputState?.(message.input);
     else if (message.type === 'exited') this.options.exited?.(message);
-    else if (message.type === 'expelled') this.lose(message.why);
-    else this.pass(message);
+    else if (message.type === 'revoked') this.handleLoss(message.reason);
+    else this.dispatch(message);
   }
 
-  private lose(why?: string): void {
+  private handleLoss(reason?: string): void {
     this.close();
-    this.options.lost?.(why);
+    this.options.lost?.(reason);
   }
 
-  private pass(message: ChannelMessage): void {
+  private dispatch(message: ChannelMessage): void {
     const { channel: number } = message;
     const channel = this.channels.get(number);
-    if (this.asked.delete(number)) channel?.tell();
+    if (this.pendingConnections.delete(number)) channel?.sendAck();
     if (channel !== undefined) channel.receive(message);
     else if (message.type === 'data') this.say({ type: 'gone', channel: number });
   }

@@ -9,7 +9,7 @@ test.each([
   ['~.', '', true],
   ['ls\r~.rest', 'ls\r', true],
   ['a~.', 'a~.', false],
-])('%j types %j, and leaves: %s', (typed, expected, leaves) => {
+])('%j sends %j, and detaches: %s', (typed, expected, leaves) => {
   for (const pieces of [[typed], [...typed]]) {
     let type: (bytes: Uint8Array) => void = () => undefined;
     const nothing = () => undefined;

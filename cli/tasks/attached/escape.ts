@@ -1,16 +1,20 @@
-/** A terminal that belongs to a task has no key left for us. As in ssh, Enter, `~` and `.` leave it; `~~` is one `~`. */
+/**
+ * The detach sequence for a raw terminal, where every key goes to the task. As in ssh, Enter `~`
+ * `.` detaches, and `~~` sends one `~`.
+ */
 import type { InputSource } from '../../core/context.ts';
 
 const [ENTER, NEWLINE, TILDE, DOT] = [0x0d, 0x0a, 0x7e, 0x2e];
 
-export function withEscape(source: InputSource, leave: () => void): InputSource {
+export function withEscape(source: InputSource, detach: () => void): InputSource {
   let isLineStart = true;
   let isTildeHeld = false;
   return {
     ...source,
     start: ({ data }) =>
       source.start({
-        // Our terminal has closed, and SIGHUP is on its way. The task's stays open for whoever attaches next.
+        // The local terminal has closed and SIGHUP will follow. Keep the task's terminal open for
+        // the next attach.
         ended: () => undefined,
         data: (bytes) => {
           const passed: number[] = [];
@@ -19,7 +23,7 @@ export function withEscape(source: InputSource, leave: () => void): InputSource 
               isTildeHeld = false;
               if (byte === DOT) {
                 if (passed.length > 0) data(Uint8Array.from(passed));
-                leave();
+                detach();
                 return;
               }
               if (byte !== TILDE) passed.push(TILDE);

@@ -1,6 +1,9 @@
-/** The client's end of a command inside a task: its three streams are ours until it has ended. */
+/**
+ * The client side of an exec session: connects the remote command's stdin, stdout and stderr to
+ * this process.
+ */
 
-import { IDLE_PIPE } from '../../../actors/ports/inside.ts';
+import { NULL_PIPE } from '../../../actors/ports/exec.ts';
 import { ByteChannel } from '../../../actors/shared/byte-channel.ts';
 import {
   type ExecEnd,
@@ -9,42 +12,45 @@ import {
   type TerminalSize,
 } from '../../../protocol/agents/attachment.ts';
 import type { Context, InputSource, Output } from '../../core/context.ts';
-import { exitCodeOfSignal } from '../../core/exit-codes.ts';
+import { signalToExitCode } from '../../core/exit-codes.ts';
 import { Attachment } from './attachment.ts';
 import { withEscape } from './escape.ts';
 
-export interface ExecPlace {
+export interface ExecTarget {
   readonly attemptId: string;
   readonly subject: string;
 }
 
-/** `size`: of the terminal that the command runs in. Whoever leaves early has it killed. */
-export async function stayWithExec(
+/**
+ * Resolves when the command exits. `size` is set if it runs in a terminal. Disconnecting early
+ * kills the command.
+ */
+export async function runExecSession(
   context: Context,
-  place: ExecPlace,
+  target: ExecTarget,
   { interactive, size }: { readonly interactive: boolean; readonly size: TerminalSize | undefined },
 ): Promise<ExecEnd> {
   const { promise: ended, resolve: end } = Promise.withResolvers<ExecEnd>();
-  const leave = (signal = 'SIGINT') => end({ exitCode: exitCodeOfSignal(signal) });
+  const disconnect = (signal = 'SIGINT') => end({ exitCode: signalToExitCode(signal) });
   const terminal = size && context.terminal;
-  const sourceOf = () =>
+  const openSource = () =>
     terminal
-      ? withEscape(terminal.input('raw'), leave)
+      ? withEscape(terminal.input('raw'), disconnect)
       : (context.piped ?? context.terminal?.input('lines'));
-  const source = interactive ? sourceOf() : undefined;
-  const attachment = new Attachment(context.connection, place, {
+  const source = interactive ? openSource() : undefined;
+  const attachment = new Attachment(context.connection, target, {
     input: source !== undefined,
     size,
     exited: end,
-    lost: () => end({ failure: 'its agent is not heard any more, which ends the command' }),
+    lost: () => end({ failure: 'lost contact with the agent, which ends the command' }),
   });
-  receive(attachment, OUTPUT_CHANNELS.stdout, context.json ? context.stderr : context.stdout);
-  receive(attachment, OUTPUT_CHANNELS.stderr, context.stderr);
-  if (source !== undefined) send(attachment, source);
+  forwardOutput(attachment, OUTPUT_CHANNELS.stdout, context.json ? context.stderr : context.stdout);
+  forwardOutput(attachment, OUTPUT_CHANNELS.stderr, context.stderr);
+  if (source !== undefined) forwardInput(attachment, source);
   const listeners = [
     source,
-    context.onInterrupt(leave),
-    context.onReaderGone(() => attachment.close()),
+    context.onInterrupt(disconnect),
+    context.onOutputClosed(() => attachment.close()),
     terminal?.onResize(() => attachment.resize(terminal.size())),
   ];
   return ended.finally(() => {
@@ -53,32 +59,32 @@ export async function stayWithExec(
   });
 }
 
-function send(attachment: Attachment, source: InputSource): void {
+function forwardInput(attachment: Attachment, source: InputSource): void {
   const channel = new ByteChannel({
     channel: INPUT_CHANNEL,
     direction: 'out',
-    say: (message) => attachment.say(message),
-    over: () => undefined,
+    sendMessage: (message) => attachment.say(message),
+    onClose: () => undefined,
   });
-  channel.pipe = { ...IDLE_PIPE, pause: () => source.pause(), resume: () => source.resume() };
+  channel.pipe = { ...NULL_PIPE, pause: () => source.pause(), resume: () => source.resume() };
   attachment.setChannel(INPUT_CHANNEL, channel);
   source.start(channel.handlers);
 }
 
-function receive(attachment: Attachment, number: number, output: Output): void {
+function forwardOutput(attachment: Attachment, number: number, output: Output): void {
   const channel = new ByteChannel({
     channel: number,
     direction: 'in',
-    say: (message) => attachment.say(message),
-    over: () => attachment.dropChannel(number),
+    sendMessage: (message) => attachment.say(message),
+    onClose: () => attachment.dropChannel(number),
   });
   channel.pipe = {
-    ...IDLE_PIPE,
+    ...NULL_PIPE,
     get waitingBytes() {
       return output.writableLength ?? 0;
     },
     write: (bytes) => output.write(bytes, channel.handlers.drained),
   };
   attachment.setChannel(number, channel);
-  channel.tell();
+  channel.sendAck();
 }

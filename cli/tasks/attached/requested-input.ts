@@ -1,12 +1,12 @@
-/** What a new task is to read, as it is submitted: what is piped in here, a terminal, or nothing. */
+/** Chooses the stdin of a new task: the piped input of this process, a terminal, or nothing. */
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
 import type { Context } from '../../core/context.ts';
 
-/** Of a terminal that nobody looks at yet. */
-const USUAL_SIZE = { columns: 80, rows: 24 };
+/** The terminal size of a task that is submitted detached. */
+const DEFAULT_TERMINAL_SIZE = { columns: 80, rows: 24 };
 
-/** Throws BAD_ARGUMENT where a terminal is wanted and there is none. */
+/** Throws BAD_ARGUMENT if --pty is set and this process has no terminal. */
 export function withInput(
   context: Context,
   request: SubmitInput,
@@ -14,22 +14,23 @@ export function withInput(
 ): SubmitInput {
   const { piped, env } = context;
   if (options.pty === true) {
-    // Only here: to ask for it opens the standard input.
+    // Read only here, because accessing `terminal` opens stdin.
     const { terminal } = context;
     if (terminal === undefined && options.detach !== true)
       throw new MesozooError(
         'BAD_ARGUMENT',
-        '--pty: input and output are no terminal here; with --detach the task waits for mesozoo attach',
+        '--pty requires a terminal on stdin and stdout; or add --detach and connect later with mesozoo attach',
       );
     const { TERM = 'xterm-256color' } = env;
     return {
       ...request,
-      terminal: terminal?.size() ?? USUAL_SIZE,
+      terminal: terminal?.size() ?? DEFAULT_TERMINAL_SIZE,
       env: { TERM, ...request.env },
     };
   }
-  // Whoever does not stay has nobody to send it: it is not read either, `while read …; do` loops go on with it.
-  const isRead = request.array === undefined && options.detach !== true;
-  if (piped === undefined || !isRead) return request;
+  // A detached submit cannot forward stdin. It must not consume it either, or `while read …; do`
+  // loops would break.
+  const forwardsStdin = request.array === undefined && options.detach !== true;
+  if (piped === undefined || !forwardsStdin) return request;
   return { ...request, stdin: 'stream' };
 }

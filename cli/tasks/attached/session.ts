@@ -1,38 +1,44 @@
 /**
- * Stays with a task until it ends, as `submit` and `attach` do: its output comes here, what is typed or piped in here goes
- * to it, and so does Ctrl-C.
+ * The foreground session of `submit` and `attach`. Until the task ends, it prints the task's output
+ * and forwards stdin and Ctrl-C.
  */
+
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { ExplainReply, TaskView } from '../../../protocol/tasks/task-api.ts';
 import { isFinal } from '../../../protocol/tasks/task-states.ts';
+import { formatTaskNumber, type TaskRef } from '../../../protocol/tasks/text/task-label.ts';
+import { abbreviateIds } from '../../core/abbreviate.ts';
 import type { Context, InputSource, Interrupt } from '../../core/context.ts';
-import { droppedText, followTask } from '../stream.ts';
+import { followTask, formatDroppedOutput } from '../stream.ts';
 import { type Attachment, attach } from './attachment.ts';
 import { withEscape } from './escape.ts';
 import { TaskInput } from './task-input.ts';
 
 export interface SessionOptions {
-  /** Of a gang: whose output. */
+  /** The ranks whose output is printed; `[0]` unless the task is a gang. */
   readonly ranks: readonly number[];
-  /** For the first of them. */
+  /** Sent to the first of `ranks`. */
   readonly input?: InputSource | undefined;
-  /** The task runs in a terminal, which is to be this one. */
+  /** The task runs in a pseudo-terminal, which is connected to this process's terminal. */
   readonly isTerminal?: boolean;
-  /** The task was there before: its output from now on, and input behind what it has got. */
+  /** The task already existed: print only new output, and append input to what it has received. */
   readonly joins?: boolean;
   readonly fromStart?: boolean;
 }
 
-/** After so long without starting, it is said what the task waits for. */
+/** If the task has not started after this time, print the reason. */
 const EXPLAIN_AFTER_MS = 2_000;
 
-/** `left`: the task goes on without us. Rejects with NO_OUTPUT where it has finished, and some of its output has not come here. */
-export async function stayWith(
+/**
+ * Resolves with the ended task, or with `detached` if the user detached. Rejects with NO_OUTPUT if the
+ * task finished but some of its output is missing.
+ */
+export async function runSession(
   context: Context,
-  taskId: string,
+  task: TaskRef,
   options: SessionOptions,
-): Promise<TaskView | 'left'> {
-  const session = new Session(context, taskId, options);
+): Promise<TaskView | 'detached'> {
+  const session = new Session(context, task, options);
   try {
     return await session.run();
   } finally {
@@ -43,46 +49,53 @@ export async function stayWith(
 class Session {
   private readonly context: Context;
   private readonly taskId: string;
+  /** The task number, as messages show it. */
+  private readonly number: string;
   private readonly options: SessionOptions;
-  private readonly left: Promise<'left'>;
-  private leave: () => void = () => undefined;
-  private refuse: (error: MesozooError) => void = () => undefined;
+  private readonly detached: Promise<'detached'>;
+  private detach: () => void = () => undefined;
+  private reject: (error: MesozooError) => void = () => undefined;
   private readonly input: TaskInput | undefined;
-  /** For Ctrl-C, where there is no input. */
+  /** Attachments that were opened only to deliver Ctrl-C. */
   private readonly attachments: Attachment[] = [];
-  private readonly stops: (() => void)[] = [];
+  private readonly cleanups: (() => void)[] = [];
   private readonly following = new AbortController();
   private task: TaskView | undefined;
   private interrupts = 0;
   private isKilled = false;
 
-  constructor(context: Context, taskId: string, options: SessionOptions) {
+  constructor(context: Context, task: TaskRef, options: SessionOptions) {
     this.context = context;
-    this.taskId = taskId;
+    this.taskId = task.taskId;
+    this.number = formatTaskNumber(task);
     this.options = options;
-    this.left = new Promise((resolve, reject) => {
-      this.refuse = reject;
-      this.leave = () => {
-        context.note(`mesozoo: ${taskId} goes on; mesozoo attach ${taskId}`);
-        resolve('left');
+    this.detached = new Promise((resolve, reject) => {
+      this.reject = reject;
+      this.detach = () => {
+        context.report(
+          `mesozoo: task ${this.number} keeps running; to return, run: mesozoo attach ${this.number}`,
+        );
+        resolve('detached');
       };
     });
     this.input = this.openInput();
   }
 
-  async run(): Promise<TaskView | 'left'> {
+  async run(): Promise<TaskView | 'detached'> {
     const { context, taskId, options } = this;
     const { connection } = context;
-    const interrupts = context.onInterrupt((signal) => this.interrupted(signal));
-    const readerGone = context.onReaderGone(() =>
-      context.note(`mesozoo: nobody reads any more, ${taskId} goes on; mesozoo kill ${taskId}`),
+    const interrupts = context.onInterrupt((signal) => this.onInterrupt(signal));
+    const outputClosed = context.onOutputClosed(() =>
+      context.report(
+        `mesozoo: stdout was closed, but task ${this.number} keeps running; to stop it, run: mesozoo kill ${this.number}`,
+      ),
     );
     const explaining = connection.ports.clock.after(EXPLAIN_AFTER_MS, () => {
       if (this.isWaiting()) void this.explain();
     });
-    this.stops.push(
+    this.cleanups.push(
       () => interrupts.stop(),
-      () => readerGone.stop(),
+      () => outputClosed.stop(),
       () => explaining.cancel(),
     );
     const { signal } = this.following;
@@ -98,12 +111,12 @@ class Session {
           rank,
           fromNow,
           signal,
-          insists: !options.joins,
+          waitsForOutput: !options.joins,
         },
         {
           changed: (task) => this.changed(task),
           dropped: (stream, bytes) => {
-            context.note(droppedText(taskId, stream, bytes));
+            context.report(formatDroppedOutput(this.number, stream, bytes));
             missed = 'some was dropped';
           },
           missed: ({ message }) => {
@@ -116,13 +129,13 @@ class Session {
         },
       );
     const following = Promise.all(options.ranks.map(follow)).then(([task]) => task!);
-    following.catch(() => undefined); // told by the race, unless it was left
-    const end = await Promise.race([following, this.left]);
-    if (end === 'left' || end.state !== 'TASK_FINISHED' || options.joins) return end;
+    following.catch(() => undefined); // reported through the race below, unless the user has detached
+    const end = await Promise.race([following, this.detached]);
+    if (end === 'detached' || end.state !== 'TASK_FINISHED' || options.joins) return end;
     if (missed === undefined) return end;
     throw new MesozooError(
       'NO_OUTPUT',
-      `${taskId} has finished, but its output here is not whole: ${missed}`,
+      `task ${this.number} finished, but its output is incomplete: ${missed}`,
     );
   }
 
@@ -130,14 +143,14 @@ class Session {
     this.following.abort();
     this.input?.close();
     for (const attachment of this.attachments) attachment.close();
-    for (const stop of this.stops) stop();
+    for (const stop of this.cleanups) stop();
   }
 
   private openInput(): TaskInput | undefined {
     const { context, taskId, options } = this;
     const terminal = options.isTerminal === true ? context.terminal : undefined;
     const isTerminal = terminal !== undefined;
-    const source = isTerminal ? withEscape(terminal.input('raw'), this.leave) : options.input;
+    const source = isTerminal ? withEscape(terminal.input('raw'), this.detach) : options.input;
     if (source === undefined) return undefined;
     const input = new TaskInput({
       connection: context.connection,
@@ -145,18 +158,18 @@ class Session {
       rank: options.ranks[0],
       source,
       ...(isTerminal && { size: terminal.size() }),
-      // What is typed into a terminal is for whoever runs there now.
+      // Terminal input is meant for the current attempt, so it is not replayed after a retry.
       joins: options.joins === true || isTerminal,
       redraws: options.joins === true,
-      broken: (why) => {
-        context.note(`mesozoo: ${taskId} is killed: ${why}`);
+      onBroken: (reason) => {
+        context.report(`mesozoo: killing task ${this.number}: ${reason}`);
         this.kill();
       },
-      refused: this.refuse,
+      onDenied: this.reject,
     });
     if (isTerminal) {
       const resizes = terminal.onResize(() => input.resize(terminal.size()));
-      this.stops.push(() => resizes.stop());
+      this.cleanups.push(() => resizes.stop());
     }
     return input;
   }
@@ -164,7 +177,7 @@ class Session {
   private changed(task: TaskView): void {
     this.task = task;
     this.input?.changed(task);
-    // Its try has ended of our Ctrl-C: another one is not what was meant.
+    // The attempt ended because of Ctrl-C, so the user does not want a retry.
     if (this.interrupts > 0 && !this.isKilled && this.isWaiting()) this.kill();
   }
 
@@ -173,15 +186,15 @@ class Session {
     return state === undefined || state === 'TASK_BLOCKED' || state === 'TASK_QUEUED';
   }
 
-  private interrupted(signal: Interrupt): void {
-    const { context, taskId } = this;
+  private onInterrupt(signal: Interrupt): void {
+    const { context } = this;
     this.interrupts += 1;
-    if (this.isKilled) this.leave();
+    if (this.isKilled) this.detach();
     else if (this.interrupts > 1 || signal === 'SIGTERM' || this.isWaiting()) {
-      context.note(`mesozoo: killing ${taskId}; Ctrl-C again leaves it`);
+      context.report(`mesozoo: killing task ${this.number}; press Ctrl-C again to detach`);
       this.kill();
     } else {
-      context.note(`mesozoo: ${taskId} is interrupted; Ctrl-C again kills it`);
+      context.report(`mesozoo: sent SIGINT to task ${this.number}; press Ctrl-C again to kill it`);
       void this.interruptTask();
     }
   }
@@ -197,7 +210,8 @@ class Session {
         attachment.interrupt();
       }
     } catch (error) {
-      // It has no process yet, or its agent cannot be reached: the master sees to it.
+      // The task has no process yet, or its agent is unreachable. Kill it through the master
+      // instead.
       if (!(error instanceof MesozooError)) throw error;
       if (!this.isKilled) this.kill();
     }
@@ -211,21 +225,24 @@ class Session {
       .ask(connection.subjects.task('kill'), { taskId }, { repeatable: true })
       .catch((error: Error) => {
         if (!(error instanceof MesozooError && error.code === 'TASK_ENDED'))
-          context.note(`mesozoo: ${error.message}`);
+          context.report(`mesozoo: ${error.message}`);
       });
   }
 
   private async explain(): Promise<void> {
-    const { connection, note } = this.context;
+    const { connection, report } = this.context;
     try {
-      const { why, state } = await connection.ask<ExplainReply>(
+      const { why: reason, state } = await connection.ask<ExplainReply>(
         connection.subjects.task('explain'),
         { taskId: this.taskId },
         { repeatable: true },
       );
-      if (!isFinal(state)) note(`mesozoo: ${this.taskId} waits: ${why}`);
+      if (!isFinal(state))
+        report(
+          `mesozoo: task ${this.number} is waiting: ${await abbreviateIds(connection, reason)}`,
+        );
     } catch (error) {
-      // Only a help: whatever is wrong, the waiting itself will tell.
+      // The explanation is optional. A real failure also surfaces while following the task.
       if (!(error instanceof MesozooError)) throw error;
     }
   }

@@ -1,9 +1,9 @@
 /**
- * Gives a task its standard input, from one source, whichever attempt runs. What was sent is kept, up to a bound: when
- * the task is tried again, the new attempt gets everything from the beginning.
+ * Forwards one input source to the stdin of a task's current attempt. Input is buffered up to a
+ * limit, so that it can be replayed from the start if the task is retried.
  */
 
-import { IDLE_PIPE } from '../../../actors/ports/inside.ts';
+import { NULL_PIPE } from '../../../actors/ports/exec.ts';
 import { ByteChannel } from '../../../actors/shared/byte-channel.ts';
 import {
   INPUT_CHANNEL,
@@ -16,60 +16,66 @@ import type { Connection } from '../../../runtime/nats/client-connection.ts';
 import type { InputSource } from '../../core/context.ts';
 import { type Attachment, attach } from './attachment.ts';
 
-/** For another attempt. */
-const KEPT_BYTES = 16 * 1024 * 1024;
-const AGAIN_MIN_MS = 20;
-const AGAIN_MAX_MS = 500;
-/** A program that looks only when the size is the old one again sees no change, and draws nothing. */
-const SMALLER_MS = 1000;
+/** The limit of the replay buffer. */
+const REPLAY_BYTES_MAX = 16 * 1024 * 1024;
+const RETRY_MIN_MS = 20;
+const RETRY_MAX_MS = 500;
+/**
+ * How long the terminal stays shrunk to force a redraw. A program that checks the size only
+ * afterwards sees no change.
+ */
+const REDRAW_RESIZE_MS = 1000;
 
 export interface TaskInputOptions {
   readonly connection: Connection;
   readonly taskId: string;
   readonly rank?: number | undefined;
   readonly source: InputSource;
-  /** The task may have got something before, from others: ours comes behind it, and is not kept. */
+  /**
+   * The task may already have input from other clients. This input is appended, and is not buffered
+   * for replay.
+   */
   readonly joins: boolean;
-  /** Of the terminal, where the task runs in one. */
+  /** The terminal size, if the task runs in a terminal. */
   readonly size?: TerminalSize | undefined;
-  /** What fills the screen is to be drawn again: its program has done so for another terminal. */
+  /** Make a full-screen program redraw, because it last drew for another terminal. */
   readonly redraws?: boolean;
-  /** The task cannot get what it should: why. */
-  broken(why: string): void;
-  /** This client may not write to it. */
-  refused(error: MesozooError): void;
+  /** Called when the input can no longer be delivered completely. */
+  onBroken(reason: string): void;
+  /** Called when this client is not allowed to write to the task. */
+  onDenied(error: MesozooError): void;
 }
 
 export class TaskInput {
   private readonly options: TaskInputOptions;
   private attachment: Attachment | undefined;
   private channel: ByteChannel | undefined;
-  /** Whose the channel is. */
+  /** The attempt that `channel` belongs to. */
   private attemptId: string | undefined;
-  private kept: Uint8Array[] | undefined = [];
-  private keptBytes = 0;
+  private replayBuffer: Uint8Array[] | undefined = [];
+  private replayBytes = 0;
   private hasStarted = false;
   private hasEnded = false;
   private isAttaching = false;
   private isClosed = false;
   private size: TerminalSize | undefined;
-  private restoring: { cancel(): void } | undefined;
-  private again: (() => void) | undefined;
+  private restoreTimer: { cancel(): void } | undefined;
+  private wake: (() => void) | undefined;
 
   constructor(options: TaskInputOptions) {
     this.options = options;
     this.size = options.size;
   }
 
-  /** At each change of the task's state. */
+  /** Call on each state change of the task. */
   changed({ state, attempt }: TaskView): void {
     const current = (attempt?.parts?.[this.options.rank ?? 0] ?? attempt)?.attemptId;
     if (state === 'TASK_BLOCKED' || state === 'TASK_QUEUED' || current === undefined) return;
-    this.again?.();
+    this.wake?.();
     if (this.attachment?.attemptId !== current) void this.attach();
   }
 
-  /** False where there is no attempt that could be told. */
+  /** Sends SIGINT to the task. Returns false if no attempt is attached. */
   interrupt(): boolean {
     this.attachment?.interrupt();
     return this.attachment !== undefined;
@@ -82,8 +88,8 @@ export class TaskInput {
 
   close(): void {
     this.isClosed = true;
-    this.restoring?.cancel();
-    this.again?.();
+    this.restoreTimer?.cancel();
+    this.wake?.();
     this.attachment?.close();
     this.options.source.stop();
   }
@@ -94,18 +100,18 @@ export class TaskInput {
     this.attachment?.close();
     this.attachment = undefined;
     const { connection, taskId, rank, redraws = false } = this.options;
-    for (let waitMs = AGAIN_MIN_MS; !this.isClosed; waitMs = Math.min(2 * waitMs, AGAIN_MAX_MS)) {
+    for (let waitMs = RETRY_MIN_MS; !this.isClosed; waitMs = Math.min(2 * waitMs, RETRY_MAX_MS)) {
       try {
         const attachment = await attach(connection, taskId, {
           rank,
           input: true,
-          size: redraws ? this.size && smaller(this.size) : this.size,
-          heard: (state) => this.heard(state),
+          size: redraws ? this.size && shrink(this.size) : this.size,
+          onInputState: (state) => this.onInputState(state),
           lost: () => void this.attach(),
         });
         this.attachment = attachment;
         if (this.isClosed) attachment.close();
-        // Programs do that when the size changes.
+        // Programs redraw when the terminal size changes.
         else if (redraws) this.restoreSizeSoon();
         break;
       } catch (error) {
@@ -113,7 +119,7 @@ export class TaskInput {
         if (error.code === 'TASK_ENDED' || error.code === 'NO_TASK') break;
         if (error.code === 'NOT_ALLOWED') {
           this.close();
-          this.options.refused(error);
+          this.options.onDenied(error);
         }
       }
       await this.pause(waitMs);
@@ -122,23 +128,23 @@ export class TaskInput {
   }
 
   private restoreSizeSoon(): void {
-    this.restoring?.cancel();
-    this.restoring = this.options.connection.ports.clock.after(SMALLER_MS, () => {
+    this.restoreTimer?.cancel();
+    this.restoreTimer = this.options.connection.ports.clock.after(REDRAW_RESIZE_MS, () => {
       if (this.size !== undefined) this.resize(this.size);
     });
   }
 
-  private heard(state: InputState): void {
-    const { source, broken } = this.options;
+  private onInputState(state: InputState): void {
+    const { source, onBroken } = this.options;
     if (this.isClosed) return;
     if (state === 'open') this.open();
     else if (state === 'lost') {
       this.close();
-      broken('its agent was started again while it read its input, of which a part is lost');
+      onBroken('its agent restarted while it was reading stdin, so part of the input is lost');
     } else if (!this.hasEnded && this.attachment?.attemptId === this.attemptId) source.pause();
   }
 
-  /** The present attempt reads. */
+  /** Connects the source to the current attempt, after replaying buffered input. */
   private open(): void {
     const { attachment } = this;
     if (attachment === undefined) return;
@@ -146,11 +152,11 @@ export class TaskInput {
       attachment.setChannel(INPUT_CHANNEL, this.channel);
       return;
     }
-    const { source, joins, broken } = this.options;
-    if (this.kept === undefined && !joins) {
+    const { source, joins, onBroken } = this.options;
+    if (this.replayBuffer === undefined && !joins) {
       this.close();
-      broken(
-        `it is tried again, and its input was longer than the ${KEPT_BYTES / 1024 / 1024} MiB that are kept for that`,
+      onBroken(
+        `it is being retried, but its input exceeded the ${REPLAY_BYTES_MAX / 1024 / 1024} MiB that can be replayed`,
       );
       return;
     }
@@ -159,26 +165,26 @@ export class TaskInput {
       channel: INPUT_CHANNEL,
       direction: 'out',
       joins,
-      say: (message) => this.attachment?.say(message),
-      over: () => {
-        if (!this.hasEnded) source.pause(); // the task reads no more
+      sendMessage: (message) => this.attachment?.say(message),
+      onClose: () => {
+        if (!this.hasEnded) source.pause(); // the task has closed its stdin
       },
     });
     channel.pipe = {
-      ...IDLE_PIPE,
+      ...NULL_PIPE,
       pause: () => source.pause(),
       resume: () => source.resume(),
     };
     this.channel = channel;
     attachment.setChannel(INPUT_CHANNEL, channel);
     if (this.hasStarted) source.resume();
-    for (const bytes of this.kept ?? []) channel.handlers.data(bytes);
+    for (const bytes of this.replayBuffer ?? []) channel.handlers.data(bytes);
     if (this.hasEnded) channel.handlers.ended();
     if (this.hasStarted) return;
     this.hasStarted = true;
     source.start({
       data: (bytes) => {
-        if (!joins) this.keep(bytes);
+        if (!joins) this.bufferForReplay(bytes);
         this.channel?.handlers.data(bytes);
       },
       ended: () => {
@@ -188,17 +194,17 @@ export class TaskInput {
     });
   }
 
-  private keep(bytes: Uint8Array): void {
-    this.keptBytes += bytes.length;
-    if (this.keptBytes > KEPT_BYTES) this.kept = undefined;
-    this.kept?.push(bytes);
+  private bufferForReplay(bytes: Uint8Array): void {
+    this.replayBytes += bytes.length;
+    if (this.replayBytes > REPLAY_BYTES_MAX) this.replayBuffer = undefined;
+    this.replayBuffer?.push(bytes);
   }
 
   private pause(ms: number): Promise<void> {
     return new Promise((resolve) => {
-      const timer = this.options.connection.ports.clock.after(ms, () => this.again?.());
-      this.again = () => {
-        this.again = undefined;
+      const timer = this.options.connection.ports.clock.after(ms, () => this.wake?.());
+      this.wake = () => {
+        this.wake = undefined;
         timer.cancel();
         resolve();
       };
@@ -206,6 +212,6 @@ export class TaskInput {
   }
 }
 
-function smaller({ columns, rows }: TerminalSize): TerminalSize {
+function shrink({ columns, rows }: TerminalSize): TerminalSize {
   return { columns, rows: Math.max(1, rows - 1) };
 }

@@ -1,4 +1,7 @@
-/** Copies a file or directory of a task to this machine. A file gets its name only when it is whole. */
+/**
+ * Copies a file or directory from a task to this host. Each file is downloaded under a temporary
+ * name and then renamed.
+ */
 import { createHash } from 'node:crypto';
 import { mkdir, realpath, rename, stat, writeFile } from 'node:fs/promises';
 import { basename, dirname, join, relative } from 'node:path';
@@ -14,7 +17,7 @@ import {
 import { fileError } from '../../../runtime/agent/task-files/failures.ts';
 import { walk } from '../../../runtime/agent/task-files/walk.ts';
 
-const AT_ONCE = 4;
+const CONCURRENT_COPIES = 4;
 
 export interface Source {
   readonly taskId: string;
@@ -27,32 +30,32 @@ export interface Copied {
   readonly bytes: number;
 }
 
-/** The source itself first. */
-export function entriesOf({ ask, path }: Source, depth?: number): Promise<Entry[]> {
+/** Lists the source itself, then its descendants. */
+export function listEntries({ ask, path }: Source, depth?: number): Promise<Entry[]> {
   return Array.fromAsync(
     walk((below, after) => ask({ do: 'list', path: below, after }), path, depth),
   );
 }
 
-/** `target` is what the source is to be called. Rejects with MesozooError. */
+/** `target` is the new path of the source itself. Rejects with MesozooError. */
 export async function copyTo(
   source: Source,
   target: string,
-  note: (text: string) => void,
+  report: (text: string) => void,
 ): Promise<Copied[]> {
-  // All of them first: the target may lie in the source.
-  const entries = await entriesOf(source);
-  if (entries[0]!.kind === 'other') throw new MesozooError('NO_FILE', 'it is no regular file');
+  // List everything before copying, because the target may be inside the source.
+  const entries = await listEntries(source);
+  if (entries[0]!.kind === 'other') throw new MesozooError('NO_FILE', 'not a regular file');
   const copied: Copied[] = [];
-  await forEach(entries, AT_ONCE, async (entry) => {
+  await forEach(entries, CONCURRENT_COPIES, async (entry) => {
     const path = join(target, relative(source.path, entry.path));
     if (entry.kind === 'other')
-      return note(`${entry.path} is left out: it is no regular file of the task`);
+      return report(`skipping ${entry.path}: not a regular file of the task`);
     try {
       await mkdir(entry.kind === 'directory' ? path : dirname(path), { recursive: true });
       if (entry.kind === 'directory') return;
       if (!(await copyFile(source, entry, path)))
-        note(`${entry.path} was written to while it was copied`);
+        report(`${entry.path} changed while it was being copied`);
       copied.push({ path, bytes: entry.bytes });
     } catch (error) {
       throw fileError(error, `not copied to ${path}`);
@@ -61,9 +64,9 @@ export async function copyTo(
   return copied;
 }
 
-/** Says whether it has stayed as it was. */
+/** Returns false if the file changed during the copy. */
 async function copyFile({ ask, taskId }: Source, entry: Entry, target: string): Promise<boolean> {
-  // A link is written through, as by cp(1).
+  // Write through a symbolic link, as cp(1) does.
   const path = await realpath(target).catch(() => target);
   let isUnchanged = true;
   const read: ReadPiece = async (offset, length) => {
@@ -71,24 +74,26 @@ async function copyFile({ ask, taskId }: Source, entry: Entry, target: string): 
     isUnchanged &&= piece.modifiedAtMs === entry.modifiedAtMs;
     return piece;
   };
-  const there = await stat(path).catch(() => undefined);
-  // The very file, in a directory that both see: to replace it would cut off a task that still writes it.
-  // Some file systems know no time of birth.
-  const isAsOld =
+  const existing = await stat(path).catch(() => undefined);
+  // On a shared file system the target may be the source itself. Replacing it would disconnect a
+  // task that is still writing to it. Some file systems have no birth time.
+  const hasSameAge =
     entry.createdAtMs > 0
-      ? there?.birthtimeMs === entry.createdAtMs
-      : there?.mtimeMs === entry.modifiedAtMs;
-  if (there?.ino === entry.inode && isAsOld && there.mtimeMs >= entry.modifiedAtMs) return true;
-  // /dev/null stays what it is.
-  if (there?.isFile() === false) await writeFile(path, piecesOf(read, 0, entry.bytes));
+      ? existing?.birthtimeMs === entry.createdAtMs
+      : existing?.mtimeMs === entry.modifiedAtMs;
+  if (existing?.ino === entry.inode && hasSameAge && existing.mtimeMs >= entry.modifiedAtMs)
+    return true;
+  // Do not replace a special file such as /dev/null.
+  if (existing?.isFile() === false) await writeFile(path, piecesOf(read, 0, entry.bytes));
   else {
-    // The same command finds it again, unless the file has changed.
+    // The name is deterministic, so repeating the command resumes the download unless the file has
+    // changed.
     const version = JSON.stringify([taskId, basename(path), entry]);
     const part = join(
       dirname(path),
       `.mesozoo-${createHash('sha256').update(version).digest('hex').slice(0, 16)}.part`,
     );
-    // A file that may not be read leaves nothing behind.
+    // Fail before creating the partial file if the source is unreadable.
     await read(0, 1);
     await download(part, entry, read);
     await rename(part, path);

@@ -1,4 +1,4 @@
-/** What a task writes to the files that its request names, for `logs`. */
+/** Follows output that a task redirects to files (`submit -o`), for `logs`. */
 import type { TaskView } from '../../../protocol/tasks/task-api.ts';
 import { isFinal } from '../../../protocol/tasks/task-states.ts';
 import type { AskFiles } from '../../../runtime/agent/task-files/client.ts';
@@ -12,9 +12,9 @@ import {
 } from '../stream.ts';
 import { openTaskDirectory } from './task-directory.ts';
 
-const LOOK_MS = 300;
+const POLL_INTERVAL_MS = 300;
 
-/** As `followTask`, which tells what goes to the sandbox. */
+/** The counterpart of `followTask`, which follows the output in the sandbox. */
 export async function followOutputFiles(
   connection: Connection,
   { taskId, request, attempts }: TaskView,
@@ -30,16 +30,16 @@ export async function followOutputFiles(
   const miss = (error: unknown) =>
     handlers.missed?.(fileError(error, streams.map((stream) => names[stream]).join(', ')));
   if ((options.attempt ?? attempts) !== attempts)
-    return miss(new Error('a later try has written there; leave out --try'));
+    return miss(new Error('a later attempt has overwritten the file; remove --try'));
   let opened: { attemptId: string; ask: AskFiles } | undefined;
   let offsets: Partial<Record<Stream, number>> = {};
-  const readOn = async (attemptId: string) => {
+  const readNewOutput = async (attemptId: string) => {
     if (opened?.attemptId !== attemptId) {
       opened = { attemptId, ask: await openTaskDirectory(connection, taskId, options.rank) };
       if (request.output?.append !== true) offsets = {};
     }
     for (const stream of streams)
-      offsets[stream] = await tell(opened.ask, stream, offsets[stream] ?? 0, handlers);
+      offsets[stream] = await readOutputFile(opened.ask, stream, offsets[stream] ?? 0, handlers);
   };
   for (;;) {
     const { state, attempt } = await followTask(
@@ -49,16 +49,16 @@ export async function followOutputFiles(
       {},
     );
     const isLast = isFinal(state) || !options.untilEnd;
-    // Until then the file is that of an earlier task.
+    // Until the attempt starts, the file holds the output of an earlier task.
     if (attempt?.startedAtMs !== undefined)
-      await readOn(attempt.attemptId).catch((error) => isLast && miss(error));
+      await readNewOutput(attempt.attemptId).catch((error) => isLast && miss(error));
     if (isLast) return;
-    await new Promise<void>((resolve) => connection.ports.clock.after(LOOK_MS, resolve));
+    await new Promise<void>((resolve) => connection.ports.clock.after(POLL_INTERVAL_MS, resolve));
   }
 }
 
-/** Resolves with the offset of its end. */
-async function tell(
+/** Passes the file's content from the given offset to the handler. Resolves with the new offset. */
+async function readOutputFile(
   ask: AskFiles,
   stream: Stream,
   from: number,
@@ -66,7 +66,7 @@ async function tell(
 ): Promise<number> {
   for (let offset = from; ; ) {
     const { data, size } = await ask({ do: 'readOutput', stream, offset });
-    // It was emptied.
+    // The file was truncated.
     if (size < offset) offset = 0;
     else if (data.length === 0) return offset;
     else output?.(stream, data);

@@ -1,5 +1,10 @@
-/** Reaches the files of a task: on its agent's HTTP port, or, where that is out of reach from here, over NATS. */
+/**
+ * Access to a task's files: through the agent's HTTP port, or over NATS if that port is
+ * unreachable.
+ */
+
 import { hostname } from 'node:os';
+import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { FileAccess, FileReplies } from '../../../protocol/tasks/spec/task-files.ts';
 import {
@@ -11,13 +16,16 @@ import {
 } from '../../../runtime/agent/task-files/client.ts';
 import type { Connection } from '../../../runtime/nats/client-connection.ts';
 
-/** Less is not worth the try, which a firewall may leave unanswered for `PROBE_MS`. */
+/** Smaller reads use NATS, because a firewall can stall the HTTP probe for `PROBE_MS`. */
 const DIRECT_FROM_BYTES = 1024 * 1024;
 const PROBE_MS = 2_000;
-/** With an agent that has not answered once. */
-const FIRST_PATIENCE_MS = 3_000;
+/** The retry timeout until the agent has answered once. */
+const FIRST_TIMEOUT_MS = 3_000;
 
-/** Rejects as `mz.task.files` does; questions reject with NO_FILE, and with NO_AGENT when it stays away. */
+/**
+ * Rejects like `mz.task.files`. The returned function rejects with NO_FILE, or with NO_AGENT if the
+ * agent stays unreachable.
+ */
 export async function openTaskDirectory(
   connection: Connection,
   taskId: string,
@@ -32,18 +40,19 @@ export async function openTaskDirectory(
   const overNats = (request: object) => connection.ask<object>(subject, request, { patienceMs: 0 });
   const findUrl = async () => {
     const { url }: FileReplies['locate'] = await overNats({ do: 'locate', grant });
-    // On this machine's loopback a stranger would get the grant.
+    // Never send the grant to a loopback URL of another host: here it would reach an unrelated
+    // process.
     if (url === undefined || (isLoopback(url) && access.hostname !== hostname())) return undefined;
     await post(url, { do: 'locate', grant }, AbortSignal.timeout(PROBE_MS));
     return url;
   };
   let direct: Promise<string | undefined> | undefined;
-  let patienceMs = FIRST_PATIENCE_MS;
-  return async (question) => {
-    if ('length' in question && Number(question.length) > DIRECT_FROM_BYTES)
+  let patienceMs = FIRST_TIMEOUT_MS;
+  return async (query) => {
+    if ('length' in query && Number(query.length) > DIRECT_FROM_BYTES)
       direct ??= findUrl().catch(() => undefined);
     const url = await direct;
-    const request = { ...question, grant };
+    const request = { ...query, grant };
     try {
       return await patiently<never>(
         () => (url === undefined ? overNats(request) : post(url, request)),
@@ -53,7 +62,7 @@ export async function openTaskDirectory(
       if (!mayPass(cause)) throw cause;
       throw new MesozooError(
         'NO_AGENT',
-        `agent ${access.agentId} on ${access.hostname}, which has the files, does not answer; try again when it is back`,
+        `agent ${getAgentName(access.agentId)} on ${access.hostname}, which has the files, does not answer; try again when it is back`,
         { cause },
       );
     } finally {

@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { idOfKey } from '../../../actors/framework/tasks/submit/identity.ts';
+import { deriveTaskId } from '../../../actors/framework/tasks/model/identity.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import { FakeCluster } from '../../testing/fake-cluster.ts';
 
@@ -15,25 +15,25 @@ async function submit(content: string | Buffer, ...options: string[]) {
   const path = join(directory, 'job.yaml');
   writeFileSync(path, content);
   const cluster = new FakeCluster();
-  cluster.answers['task.plan'] = () => ({ never: true, why: 'too few agents' });
-  cluster.answers['task.kill'] = () => ({});
-  cluster.answers['task.submit'] = ({ name }) => {
+  cluster.replies['task.plan'] = () => ({ never: true, why: 'too few agents' });
+  cluster.replies['task.kill'] = () => ({});
+  cluster.replies['task.submit'] = ({ name }) => {
     if (name === 'refused') throw new MesozooError('IDEMPOTENCY_CONFLICT');
     return { taskId: `id-${name}`, state: 'TASK_QUEUED' };
   };
-  const ran = await cluster.run('submit', '--detach', '-f', path, ...options);
+  const result = await cluster.run('submit', '--detach', '-f', path, ...options);
   const sent = (name: string) =>
-    cluster.asked.filter(({ subject }) => subject === name).map(({ request }) => request);
-  return { ...ran, submitted: sent('task.submit'), killed: sent('task.kill') };
+    cluster.requests.filter(({ subject }) => subject === name).map(({ request }) => request);
+  return { ...result, submitted: sent('task.submit'), killed: sent('task.kill') };
 }
 
 test.each(['utf8', 'utf16le'] as const)(
-  'the example, as Windows writes it in %s',
+  'the example with a byte order mark and CRLF, in %s',
   async (encoding) => {
     const bytes = Buffer.from(`\ufeff${example.replaceAll('\n', '\r\n')}`, encoding);
     const { submitted } = await submit(bytes, '--notify', 'http://hook');
     const [fetch, check, report] = submitted.map((one) =>
-      idOfKey(String(one.idempotencyKey), 'local'),
+      deriveTaskId(String(one.idempotencyKey), 'local'),
     );
     expect(submitted).toMatchObject([
       { name: 'fetch', resources: { mem: 64 }, notify: 'http://hook' },
@@ -49,30 +49,30 @@ test.each([
   ['{name: b, command: x, command: y}', /unique at line 3/],
   ['{name: b, command: !not x}', /tag/],
   ['{name: b, command: x}\n---\ntasks: []', /several documents/],
-  ['{name: b, command: x, dependsOn: [{task: b, when: failed}]}', /circle: b → b/],
+  ['{name: b, command: x, dependsOn: [{task: b, when: failed}]}', /cycle: b → b/],
   ['{name: b, command: x, dependsOn: [{task: a, when: later}]}', /finished/],
-  ['{name: b, command: x, dependsOn: [{task: a, elements: same}]}', /"b" is no array/],
+  ['{name: b, command: x, dependsOn: [{task: a, elements: same}]}', /"b" is not an array/],
   ['{name: b, command: x, dependsOn: [{task: a, elements: 2-3}]}', /"a" has no element 3/],
   ['{name: b, command: x, deadlineAtMs: 1}', /later time/],
   ['{name: b, command: x, gang: {parts: 9}}', /"b": gang: too few agents; no task was submitted/],
-])('with %j nothing is sent', async (task, message) => {
-  const ran = await submit(`tasks:\n- {name: a, command: x, array: {indices: 1-2}}\n- ${task}`);
-  expect(ran).toMatchObject({ stderr: expect.stringMatching(message), submitted: [] });
-  expect(ran.exitCode).not.toBe(0);
+])('nothing is submitted if the file contains %j', async (task, message) => {
+  const result = await submit(`tasks:\n- {name: a, command: x, array: {indices: 1-2}}\n- ${task}`);
+  expect(result).toMatchObject({ stderr: expect.stringMatching(message), submitted: [] });
+  expect(result.exitCode).not.toBe(0);
 });
 
-test('nor with --dry-run, or an option that would be ignored', async () => {
+test('nothing is submitted with --dry-run, or with an option that would be ignored', async () => {
   expect(await submit(example, '--dry-run')).toMatchObject({ exitCode: 0, submitted: [] });
   expect(await submit(example, '--cpus', '2')).toMatchObject({ exitCode: 2, submitted: [] });
 });
 
-test('what was sent before a refusal is killed, dependents first', async () => {
-  const ran = await submit(`${example}  - {name: refused, command: x, dependsOn: [tidy]}`);
-  expect(ran.killed.map(({ taskId }) => taskId)).toEqual([
+test('after a rejection, submitted tasks are killed, dependents first', async () => {
+  const result = await submit(`${example}  - {name: refused, command: x, dependsOn: [tidy]}`);
+  expect(result.killed.map(({ taskId }) => taskId)).toEqual([
     'id-tidy',
     'id-report',
     'id-check',
     'id-fetch',
   ]);
-  expect(ran.stderr).toContain('none of them goes on');
+  expect(result.stderr).toContain('all of them were killed');
 });

@@ -39,31 +39,31 @@ describe('a job file', () => {
       file([task('fetch'), task('b', 'fecth')]),
       /"b" depends on "fecth", which is not in the file\. Did you mean "fetch"\?/,
     ],
-    [file([task('a', 'b'), task('b', 'c'), task('c', 'a')]), /a circle: a → b → c → a/],
-    [file([task('a', 'a')]), /a circle: a → a/],
-  ])('%s is refused with the place', (text, message) => {
+    [file([task('a', 'b'), task('b', 'c'), task('c', 'a')]), /cycle: a → b → c → a/],
+    [file([task('a', 'a')]), /cycle: a → a/],
+  ])("%s is rejected with the error's location", (text, message) => {
     expect(() => parseJob(text, 'job.json')).toThrowError(message);
   });
 
-  test('that is not there is named', () => {
+  test('that does not exist is named in the error', () => {
     expect(() => readJob('/none/job.json')).toThrowError(/^\/none\/job\.json cannot be read: /);
   });
 });
 
-test('ten thousand tasks, each before the one that it depends on, are put in order', () => {
+test('a reversed chain of ten thousand tasks is sorted', () => {
   const chain = Array.from({ length: 10_000 }, (_, index) =>
     task(`t${index}`, ...(index < 9_999 ? [`t${index + 1}`] : [])),
   );
   const { tasks } = parseJob(file(chain), 'job.json');
   expect(tasks).toHaveLength(10_000);
   expect(tasks[0]?.name).toBe('t9999');
-  const circle = [...chain.slice(0, -1), task('t9999', 't0')];
-  expect(() => parseJob(file(circle), 'job.json')).toThrowError(
-    /circle: t0 → t1 → .* … 99\d+ more … .*→ t0$/,
+  const cycle = [...chain.slice(0, -1), task('t9999', 't0')];
+  expect(() => parseJob(file(cycle), 'job.json')).toThrowError(
+    /cycle: t0 → t1 → .* … 99\d+ more … .*→ t0$/,
   );
 });
 
-test('a byte order mark is no part of the file', () => {
+test('a byte order mark is ignored', () => {
   const directory = mkdtempSync(join(tmpdir(), 'mesozoo-job-'));
   const path = join(directory, 'job.json');
   writeFileSync(path, `\ufeff${file([task('a')])}`);
@@ -71,7 +71,7 @@ test('a byte order mark is no part of the file', () => {
   rmSync(directory, { recursive: true });
 });
 
-test('the example is a job', () => {
+test('the example is a valid job', () => {
   const path = new URL('../../../examples/hello.json', import.meta.url).pathname;
   expect(readJob(path).tasks.map(({ name }) => name)).toEqual([
     'fetch-north',

@@ -1,45 +1,52 @@
-/** Submits a job and tells what happens to its tasks: states as they are decided, output line by line. */
+/**
+ * Runs a job: submits its tasks, then reports their state changes and their output line by line.
+ */
 
+import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
 import type { MesozooError } from '../../../protocol/core/errors.ts';
 import { AUTOMATIC_KEY_PREFIX } from '../../../protocol/tasks/history-api.ts';
 import type { TaskEvent, TaskReplies, TaskView } from '../../../protocol/tasks/task-api.ts';
 import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
 import { isFinal, type TaskState } from '../../../protocol/tasks/task-states.ts';
-import { endInWords } from '../../../protocol/tasks/text/end-words.ts';
+import { formatExit } from '../../../protocol/tasks/text/format-result.ts';
+import { formatTaskNumber } from '../../../protocol/tasks/text/task-label.ts';
 import { entropy } from '../../../runtime/basics/entropy.ts';
 import type { AskOptions, Connection } from '../../../runtime/nats/client-connection.ts';
-import { foreignText } from '../../format/foreign-text.ts';
-import { LineCutter } from '../../format/line-cutter.ts';
-import { droppedText, followTask, type Stream, watchTaskEvents } from '../stream.ts';
+import { LineSplitter } from '../../format/line-splitter.ts';
+import { sanitize } from '../../format/sanitize.ts';
+import { followTask, formatDroppedOutput, type Stream, watchTaskEvents } from '../stream.ts';
 import type { Job } from './job.ts';
 import { type SubmittedTask, submitJob } from './submit.ts';
 
 export interface JobListener {
   submitted?(tasks: readonly SubmittedTask[]): void;
-  /** Each change of state, in the order in which they were heard. */
+  /** Called for each state change, in the order received. */
   changed(
     event: Pick<
       TaskEvent,
       'name' | 'taskId' | 'state' | 'agentId' | 'exitCode' | 'signal' | 'reason' | 'message'
     >,
   ): void;
-  /** A line without its end. */
+  /** Called for each line of output, without its newline. */
   line(task: SubmittedTask, stream: Stream, text: string): void;
 }
 
-/** A leader may be elected meanwhile, and an answer may be lost: the key finds the task again. */
+/**
+ * Allows for a leader election. Resending after a lost reply is safe because of the idempotency
+ * key.
+ */
 const SUBMIT: AskOptions = { repeatable: true, patienceMs: 30_000 };
 /**
- * Of many at one time, on processors that the first of them keep busy already: what is answered late is not sent again,
- * which would only add to the work. What is lost with a leader is.
+ * For concurrent submissions, which may overload the master. The deadline is long, because
+ * resending a request that is merely slow adds load. Requests lost in a failover are still resent.
  */
-const SUBMIT_MANY: AskOptions = {
+const SUBMIT_PIPELINED: AskOptions = {
   repeatable: true,
   patienceMs: 120_000,
   deadlineMs: 30_000,
   tellsBusy: true,
 };
-/** Followed at one time; the others' output is read when it is their turn. */
+/** How many tasks are followed concurrently. The output of the others is read later. */
 const FOLLOWED_AT_ONCE = 32;
 
 export function submitTask(
@@ -49,21 +56,21 @@ export function submitTask(
 ): Promise<TaskReplies['submit']> {
   return connection.ask(
     connection.subjects.task('submit'),
-    request.idempotencyKey === undefined ? { ...request, idempotencyKey: newRun() } : request,
+    request.idempotencyKey === undefined ? { ...request, idempotencyKey: createRunKey() } : request,
     options,
   );
 }
 
-/** Sends a whole job; see submitJob. */
+/** Submits all tasks of a job; see `submitJob`. */
 export function submitTasks(
   connection: Connection,
   job: Job,
   signal?: AbortSignal,
 ): Promise<SubmittedTask[]> {
-  return submitJob(job, newRun(), {
+  return submitJob(job, createRunKey(), {
     owner: connection.owner,
     signal,
-    submit: (request) => submitTask(connection, request, SUBMIT_MANY),
+    submit: (request) => submitTask(connection, request, SUBMIT_PIPELINED),
     kill: (taskId) =>
       connection
         .ask<void>(connection.subjects.task('kill'), { taskId }, { repeatable: true })
@@ -73,39 +80,42 @@ export function submitTasks(
   });
 }
 
-/** Names one run of a job: its tasks' keys begin with it. */
-export function newRun(): string {
+/** Returns a random idempotency key. For a job it is the common prefix of the tasks' keys. */
+export function createRunKey(): string {
   return `${AUTOMATIC_KEY_PREFIX}${Buffer.from(entropy(9)).toString('base64url')}`;
 }
 
-/** Resolves with the tasks as they ended, in the job's order. */
+/** Resolves with the ended tasks, in the job's order. */
 export async function runJob(
   connection: Connection,
   job: Job,
   listener: JobListener,
   sending?: AbortSignal,
 ): Promise<TaskView[]> {
-  const teller = new Teller(listener);
-  const watching = watchTaskEvents(connection, undefined, (event) => teller.heard(event));
+  const reporter = new StateReporter(listener);
+  const subscription = watchTaskEvents(connection, undefined, (event) => reporter.onEvent(event));
   try {
     const tasks = await submitTasks(connection, job, sending);
     listener.submitted?.(tasks);
-    teller.begin(tasks);
-    return await inTurns(tasks, (task) =>
-      teller.follow(task.taskId, followLines(connection, task, listener)),
+    reporter.begin(tasks);
+    return await mapConcurrently(tasks, (task) =>
+      reporter.follow(task.taskId, followLines(connection, task, listener)),
     );
   } finally {
-    watching.unsubscribe();
+    subscription.unsubscribe();
   }
 }
 
 type Change = Parameters<JobListener['changed']>[0];
 
-/** Tells the changes of the job's tasks in the order in which they were heard; an end only after the task's output. */
-class Teller {
+/**
+ * Reports the state changes of a job's tasks in the order received, but a final state only after
+ * the task's output.
+ */
+class StateReporter {
   private readonly listener: JobListener;
-  /** Events that came before the ids were known. */
-  private early: Change[] | undefined = [];
+  /** Events that arrived before the task ids were known. */
+  private earlyEvents: Change[] | undefined = [];
   private ids: ReadonlySet<string> = new Set();
   private readonly states = new Map<string, TaskState>();
   private readonly followed = new Map<string, Promise<unknown>>();
@@ -117,20 +127,20 @@ class Teller {
 
   begin(tasks: readonly SubmittedTask[]): void {
     this.ids = new Set(tasks.map(({ taskId }) => taskId));
-    const early = this.early ?? [];
-    this.early = undefined;
-    for (const event of early) this.heard(event);
+    const earlyEvents = this.earlyEvents ?? [];
+    this.earlyEvents = undefined;
+    for (const event of earlyEvents) this.onEvent(event);
   }
 
-  heard(event: Change): void {
-    if (this.early !== undefined) {
-      this.early.push(event);
+  onEvent(event: Change): void {
+    if (this.earlyEvents !== undefined) {
+      this.earlyEvents.push(event);
       return;
     }
     if (!this.ids.has(event.taskId)) return;
     this.before = this.before.then(async () => {
       if (isFinal(event.state)) await this.followed.get(event.taskId);
-      this.tell(event);
+      this.reportChange(event);
     });
   }
 
@@ -141,11 +151,11 @@ class Teller {
     );
     const task = await following;
     await this.before;
-    this.tell({ ...task, agentId: task.attempt?.agentId }); // in case the event was lost
+    this.reportChange({ ...task, agentId: task.attempt?.agentId }); // in case the event was lost
     return task;
   }
 
-  private tell(event: Change): void {
+  private reportChange(event: Change): void {
     const before = this.states.get(event.taskId);
     if (before === event.state || (before !== undefined && isFinal(before))) return;
     this.states.set(event.taskId, event.state);
@@ -159,25 +169,25 @@ async function followLines(
   listener: JobListener,
 ): Promise<TaskView> {
   const streams: readonly Stream[] = ['stdout', 'stderr'];
-  const cutters = { stdout: new LineCutter(), stderr: new LineCutter() };
+  const splitters = { stdout: new LineSplitter(), stderr: new LineSplitter() };
   const ended = await followTask(
     connection,
     task.taskId,
     { streams, untilEnd: true },
     {
       dropped: (stream, bytes) =>
-        listener.line(task, 'stderr', droppedText(task.taskId, stream, bytes)),
+        listener.line(task, 'stderr', formatDroppedOutput(formatTaskNumber(task), stream, bytes)),
       output: (stream, bytes) => {
-        for (const line of cutters[stream].add(bytes)) listener.line(task, stream, line);
+        for (const line of splitters[stream].add(bytes)) listener.line(task, stream, line);
       },
     },
   );
   for (const stream of streams)
-    for (const line of cutters[stream].rest()) listener.line(task, stream, line);
+    for (const line of splitters[stream].flush()) listener.line(task, stream, line);
   return ended;
 }
 
-async function inTurns<Item, Result>(
+async function mapConcurrently<Item, Result>(
   items: readonly Item[],
   run: (item: Item) => Promise<Result>,
 ): Promise<Result[]> {
@@ -193,8 +203,11 @@ async function inTurns<Item, Result>(
   return results;
 }
 
-/** Lines of a job for people: names lined up, states and output told apart. */
-export function jobPrinter(
+/**
+ * Returns a listener that prints a job's state changes and output, each line prefixed with the
+ * task's name.
+ */
+export function createJobPrinter(
   job: Job,
   line: (text: string) => void,
   style: { state(state: TaskEvent['state']): string; dim(text: string): string },
@@ -202,17 +215,17 @@ export function jobPrinter(
   const width = job.tasks.reduce((widest, { name }) => Math.max(widest, name.length), 0);
   return {
     changed: (event) => {
-      const detail = detailOf(event) ?? '';
-      const name = foreignText(event.name).padEnd(width);
-      line(`${name}  ${style.state(event.state)} ${style.dim(foreignText(detail))}`.trimEnd());
+      const detail = formatDetail(event) ?? '';
+      const name = sanitize(event.name).padEnd(width);
+      line(`${name}  ${style.state(event.state)} ${style.dim(sanitize(detail))}`.trimEnd());
     },
     line: (task, stream, text) =>
       line(`${task.name.padEnd(width)}  ${style.dim(stream === 'stdout' ? '│' : '┆')} ${text}`),
   };
 }
 
-function detailOf(event: Change): string | undefined {
+function formatDetail(event: Change): string | undefined {
   const { state, agentId, message, exitCode } = event;
-  if (state === 'TASK_RUNNING' && agentId !== undefined) return `on ${agentId}`;
-  return exitCode === 0 ? message : (endInWords(event) ?? message);
+  if (state === 'TASK_RUNNING' && agentId !== undefined) return `on ${getAgentName(agentId)}`;
+  return exitCode === 0 ? message : (formatExit(event) ?? message);
 }

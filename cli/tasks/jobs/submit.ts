@@ -1,41 +1,47 @@
 /**
- * Sends the tasks of a job, many at one time. An id follows from its key, so a task is sent right behind those that it
- * depends on. What the cluster cannot take at the moment waits here, and less is sent at one time from then on.
+ * Submits the tasks of a job with pipelining. A task's id is derived from its idempotency key, so a
+ * dependent task can be sent before its dependencies are acknowledged. When the master is
+ * overloaded, the client backs off and halves its window.
  */
-import { idOfKey } from '../../../actors/framework/tasks/submit/identity.ts';
+
+import { deriveTaskId } from '../../../actors/framework/tasks/model/identity.ts';
 import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { TaskReplies } from '../../../protocol/tasks/task-api.ts';
 import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
 import type { TaskState } from '../../../protocol/tasks/task-states.ts';
+import type { TaskRef } from '../../../protocol/tasks/text/task-label.ts';
 import type { Job, JobTask } from './job.ts';
 
-export interface SubmittedTask {
+export interface SubmittedTask extends TaskRef {
   readonly name: string;
-  readonly taskId: string;
   readonly state: TaskState;
 }
 
 export interface SubmitDeps {
-  /** Who submits: the ids of keys are his own. */
+  /** The submitting user. Task ids are derived from owner and key. */
   readonly owner?: string;
   submit(request: SubmitInput): Promise<TaskReplies['submit']>;
-  /** Resolves for a task that has ended, too. */
+  /** Also resolves if the task has already ended. */
   kill?(taskId: string): Promise<void>;
   pause?(milliseconds: number): Promise<void>;
-  /** Aborted before the last task is sent, it has the effect of a refusal. */
+  /** Aborting before the last task is sent rolls the job back, like a rejected task. */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Answers that are waited for: a quick master always has work, and a slow one answers each within its deadline. */
+/**
+ * The maximum window of unanswered requests: it keeps a fast master busy, and a slow one still
+ * meets the deadline.
+ */
 const OUTSTANDING_MAX = 128;
 const PAUSE_MIN_MS = 50;
 const PAUSE_MAX_MS = 5_000;
 
 /**
- * Resolves with the tasks in the job's order. `run` makes the idempotency keys: the same run again finds the same tasks;
- * a key in the file is kept as it is. TOO_MANY_REQUESTS is waited out, however long it takes. After any other refusal
- * nothing more is sent; it rejects with that one when what was sent before is killed, and says how many tasks are left.
+ * Resolves with the tasks in the job's order. `run` prefixes the idempotency keys, so repeating a
+ * run finds the same tasks; keys from the job file are used unchanged. TOO_MANY_REQUESTS is retried
+ * indefinitely. Any other error stops the submission, kills the tasks submitted so far, and rejects
+ * with that error and the number of tasks that may still run.
  */
 export function submitJob(job: Job, run: string, deps: SubmitDeps): Promise<SubmittedTask[]> {
   return new JobSubmission(job, run, deps).done;
@@ -47,16 +53,19 @@ class JobSubmission {
   private readonly run: string;
   private readonly deps: SubmitDeps;
   private readonly submitted = new Map<string, SubmittedTask>();
-  /** Such a key may be that of another request: nobody depends on its task before the answer. */
+  /**
+   * Tasks with a key from the job file. Such a key may conflict with another request, so their
+   * dependents wait for the reply.
+   */
   private readonly withOwnKey: ReadonlySet<string>;
-  /** Each behind all that it depends on. */
-  private line: readonly JobTask[];
+  /** The tasks to send, in dependency order. */
+  private queue: readonly JobTask[];
   private next = 0;
   private outstanding = 0;
   private outstandingMax = OUTSTANDING_MAX;
   private pauseMs = PAUSE_MIN_MS;
   private paused = false;
-  private refusal: { readonly task: JobTask; readonly error: unknown } | undefined;
+  private failure: { readonly task: JobTask; readonly error: unknown } | undefined;
   private settle!: {
     resolve(tasks: SubmittedTask[]): void;
     reject(error: unknown): void;
@@ -74,16 +83,16 @@ class JobSubmission {
         .filter(({ request }) => request.idempotencyKey !== undefined)
         .map(({ name }) => name),
     );
-    this.line = byDepth(job.tasks);
-    this.sendOn();
+    this.queue = sortByDepth(job.tasks);
+    this.sendMore();
   }
 
-  private sendOn(): void {
-    while (!this.paused && this.refusal === undefined && this.outstanding < this.outstandingMax) {
-      const task = this.line[this.next];
+  private sendMore(): void {
+    while (!this.paused && this.failure === undefined && this.outstanding < this.outstandingMax) {
+      const task = this.queue[this.next];
       if (task === undefined) break;
       if (this.deps.signal?.aborted) {
-        this.refusal = {
+        this.failure = {
           task,
           error: new MesozooError('BAD_ARGUMENT', 'interrupted before it was sent'),
         };
@@ -96,66 +105,75 @@ class JobSubmission {
       void this.send(task, unanswered.length > 0);
     }
     if (this.outstanding > 0) return;
-    if (this.refusal !== undefined) void this.takeBack(this.refusal).then(this.settle.reject);
-    else if (this.paused) void this.slowDown();
+    if (this.failure !== undefined) void this.rollBack(this.failure).then(this.settle.reject);
+    else if (this.paused) void this.backOff();
     else this.settle.resolve(this.job.tasks.map(({ name }) => this.submitted.get(name)!));
   }
 
   private async send(task: JobTask, isAhead: boolean): Promise<void> {
     try {
-      const { taskId, state } = await this.deps.submit({
+      const reply = await this.deps.submit({
         idempotencyKey: `${this.run}/${task.name}`,
         ...task.request,
         dependsOn: task.dependsOn.map(({ task: name, ...how }) => {
           const taskId =
             this.submitted.get(name)?.taskId ??
-            idOfKey(`${this.run}/${name}`, this.deps.owner ?? LOCAL_USER);
+            deriveTaskId(`${this.run}/${name}`, this.deps.owner ?? LOCAL_USER);
           return how.when === undefined ? taskId : { taskId, ...how };
         }),
       });
-      this.accepted(task, { name: task.name, taskId, state });
+      this.onAccepted(task, { name: task.name, ...reply });
     } catch (error) {
       const code = error instanceof MesozooError && error.code;
-      // It may have overtaken one that was refused, or lost with a leader.
+      // NO_DEPENDENCY is transient if this task overtook a dependency that was rejected or lost in
+      // a failover.
       if (code === 'TOO_MANY_REQUESTS' || (code === 'NO_DEPENDENCY' && isAhead)) this.paused = true;
-      else this.refusal ??= { task, error };
+      else this.failure ??= { task, error };
     }
     this.outstanding -= 1;
-    this.sendOn();
+    this.sendMore();
   }
 
-  private accepted(task: JobTask, submitted: SubmittedTask): void {
+  private onAccepted(task: JobTask, submitted: SubmittedTask): void {
     this.submitted.set(task.name, submitted);
     this.pauseMs = PAUSE_MIN_MS;
     if (!this.paused) this.outstandingMax = Math.min(OUTSTANDING_MAX, this.outstandingMax + 1);
   }
 
-  /** All that are refused at one time are one reason to wait. */
-  private async slowDown(): Promise<void> {
+  /** Backs off once for all requests that were rejected in the same window. */
+  private async backOff(): Promise<void> {
     const { pause = systemPause } = this.deps;
     await pause(this.pauseMs);
     this.pauseMs = Math.min(PAUSE_MAX_MS, this.pauseMs * 2);
     this.outstandingMax = Math.max(1, Math.floor(this.outstandingMax / 2));
-    this.line = this.line.filter(({ name }) => !this.submitted.has(name));
+    this.queue = this.queue.filter(({ name }) => !this.submitted.has(name));
     this.next = 0;
     this.paused = false;
-    this.sendOn();
+    this.sendMore();
   }
 
-  /** Resolves with the error to tell. */
-  private async takeBack({ task, error }: { task: JobTask; error: unknown }): Promise<unknown> {
+  /** Kills the submitted tasks, and resolves with the error to report. */
+  private async rollBack({ task, error }: { task: JobTask; error: unknown }): Promise<unknown> {
     if (!(error instanceof MesozooError)) return error;
     const { size } = this.submitted;
-    const left = size - (await this.killSubmitted());
-    const fate = left === 0 ? 'none of them goes on' : `${left} of them may go on: mesozoo ps`;
+    const remaining = size - (await this.killSubmitted());
+    const outcome =
+      remaining === 0
+        ? 'all of them were killed'
+        : `${remaining} of them may still run; see mesozoo ps`;
     const before =
-      size === 0 ? 'no task was submitted' : `${size} others were submitted before; ${fate}`;
+      size === 0
+        ? 'no task was submitted'
+        : `${size} other tasks were already submitted; ${outcome}`;
     return new MesozooError(error.code, `"${task.name}": ${error.message}; ${before}`, {
       cause: error,
     });
   }
 
-  /** How many. Dependents first, which the end of another might start; one with its own key may be an earlier run's. */
+  /**
+   * Returns how many were killed. Dependents go first, because killing a dependency could start
+   * them. Tasks with a key from the job file are spared, because they may belong to an earlier run.
+   */
   private async killSubmitted(): Promise<number> {
     const { kill } = this.deps;
     const ids = this.job.tasks
@@ -164,10 +182,10 @@ class JobSubmission {
       .reverse();
     let killed = 0;
     while (kill !== undefined && ids.length > 0) {
-      const answers = await Promise.allSettled(
+      const results = await Promise.allSettled(
         ids.splice(0, OUTSTANDING_MAX).map((id) => kill(id)),
       );
-      const done = answers.filter(({ status }) => status === 'fulfilled').length;
+      const done = results.filter(({ status }) => status === 'fulfilled').length;
       killed += done;
       if (done === 0) break;
     }
@@ -175,8 +193,11 @@ class JobSubmission {
   }
 }
 
-/** Of tasks that stand behind their dependencies; so one that waits for an answer holds up few others. */
-function byDepth(tasks: readonly JobTask[]): JobTask[] {
+/**
+ * Sorts topologically ordered tasks by dependency depth, so that a task that waits for a reply
+ * blocks few others.
+ */
+function sortByDepth(tasks: readonly JobTask[]): JobTask[] {
   const depths = new Map<string, number>();
   for (const { name, dependsOn } of tasks)
     depths.set(

@@ -1,4 +1,4 @@
-/** The options of `submit` that say in what a task runs. */
+/** The container and sandbox options of `submit`. */
 import { resolve } from 'node:path';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { ContainerRequest } from '../../../protocol/tasks/spec/container-request.ts';
@@ -14,18 +14,33 @@ export interface ContainerOptions extends Omit<Container, 'mounts' | 'parameters
 
 export function addContainerOptions(command: Command): void {
   command
-    .option('--image <name>', 'in a container of this image, without your variables (--export)')
-    .option('--sandbox', "it sees the machine's programs and your directory, and nothing else")
-    .option('--mount <path[:target][:ro]>', 'with either: one more directory or file', mounts)
-    .option('--network <name>', 'with either: host or none; with an image also bridge (host)')
-    .option('--publish <port[/udp]>', 'a port of the container, on $PORT0 of the agent', ports)
-    .option('--entrypoint <program>', "instead of the image's")
-    .addOption(new Option('--pull <when>', 'the image').choices(['missing', 'always']))
-    .option('--privileged', 'the container may do all that root may; for operators')
-    .option('--docker <NAME=VALUE>', 'an option of docker run: shm-size=1g', parameters);
+    .option(
+      '--image <name>',
+      'run in a container of this image; your variables are passed only with --export',
+    )
+    .option('--sandbox', "isolate the task: it sees only the host's programs and your directory")
+    .option(
+      '--mount <path[:target][:ro]>',
+      'mount a directory or file into the container or sandbox',
+      collectMounts,
+    )
+    .option('--network <name>', 'host or none; with --image also bridge (default: host)')
+    .option(
+      '--publish <port[/udp]>',
+      "publish a container port on the agent's $PORT0",
+      collectPorts,
+    )
+    .option('--entrypoint <program>', "override the image's entrypoint")
+    .addOption(new Option('--pull <when>', 'when to pull the image').choices(['missing', 'always']))
+    .option('--privileged', 'run a privileged container (operators only)')
+    .option(
+      '--docker <NAME=VALUE>',
+      'pass an option to docker run, such as shm-size=1g',
+      collectParameters,
+    );
 }
 
-export function containerFields(options: ContainerOptions): ContainerRequest {
+export function buildContainerFields(options: ContainerOptions): ContainerRequest {
   const { image, sandbox, network, publish, entrypoint, pull, privileged } = options;
   const container = Object.entries({
     network,
@@ -43,25 +58,25 @@ export function containerFields(options: ContainerOptions): ContainerRequest {
   };
 }
 
-function mounts(text: string, before: readonly object[] = []): object[] {
+function collectMounts(text: string, previous: readonly object[] = []): object[] {
   const [, path, target, mode] = /^([^:]+)(?::(\/[^:]*))?(?::(ro|rw))?$/.exec(text) ?? [];
   if (path === undefined)
     throw new InvalidArgumentError('Expected a path such as /data, /data:/in or /data:/in:ro.');
   const source = resolve(path);
-  return [...before, { source, target: target ?? source, readOnly: mode === 'ro' }];
+  return [...previous, { source, target: target ?? source, readOnly: mode === 'ro' }];
 }
 
-function ports(text: string, before: readonly object[] = []): object[] {
+function collectPorts(text: string, previous: readonly object[] = []): object[] {
   const [, port, protocol = 'tcp'] = /^(\d+)(?:\/(tcp|udp))?$/.exec(text) ?? [];
   if (port === undefined)
     throw new InvalidArgumentError(
-      "Expected the container's port alone, 80 or 53/udp: the agent gives it a free one of its own.",
+      "Expected only the container's port, such as 80 or 53/udp. The agent chooses the host port.",
     );
-  return [...before, { port: Number(port), protocol }];
+  return [...previous, { port: Number(port), protocol }];
 }
 
-function parameters(text: string, before: readonly object[] = []): object[] {
+function collectParameters(text: string, previous: readonly object[] = []): object[] {
   const [, key, value] = /^([a-z-]+)=(.*)$/s.exec(text) ?? [];
   if (key === undefined) throw new InvalidArgumentError('Expected NAME=VALUE: shm-size=1g.');
-  return [...before, { key, value }];
+  return [...previous, { key, value }];
 }

@@ -1,7 +1,7 @@
-/** The options of `mesozoo submit` that say how much a task may use beyond what is booked for it. */
+/** The options of `submit` for hard limits, which may exceed the task's allocation. */
 import type { Command } from 'commander';
 import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
-import { countValue, numberValue, sizeMebibytes } from '../../core/arguments.ts';
+import { parseCount, parseNumber, parseSizeOption } from '../../core/arguments.ts';
 
 type Limit = number | 'Infinity';
 
@@ -13,12 +13,24 @@ export interface LimitOptions {
 
 export function addLimitOptions(command: Command): void {
   command
-    .option('--limit-cpus <number>', 'the most, also on an idle agent (none)', orNone(numberValue))
-    .option('--limit-mem <size>', 'it is killed above this, or none (--mem)', orNone(sizeMebibytes))
-    .option('--limit-processes <count>', 'with threads, or none (4096)', orNone(countValue));
+    .option(
+      '--limit-cpus <number>',
+      'CPU limit, enforced even on an idle agent (default: none)',
+      orNone(parseNumber),
+    )
+    .option(
+      '--limit-mem <size>',
+      'kill the task above this much memory, or none (default: --mem)',
+      orNone(parseSizeOption),
+    )
+    .option(
+      '--limit-processes <count>',
+      'limit of processes and threads, or none (default: 4096)',
+      orNone(parseCount),
+    );
 }
 
-export function limitsOf(options: LimitOptions): SubmitInput['limits'] {
+export function buildLimits(options: LimitOptions): SubmitInput['limits'] {
   const { limitCpus: cpus, limitMem: mem, limitProcesses: processes } = options;
   return (cpus ?? mem ?? processes) === undefined ? undefined : { cpus, mem, processes };
 }

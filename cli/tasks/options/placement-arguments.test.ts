@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
 import {
-  checkConstraints,
-  constraintValue,
-  placementValue,
-  resourceValue,
+  collectConstraints,
+  collectResources,
+  parsePlacement,
+  validateConstraints,
 } from './placement-arguments.ts';
 
 describe('--constraint', () => {
@@ -16,30 +16,30 @@ describe('--constraint', () => {
     ['rack:unique', { attribute: 'rack', unique: true }],
     ['rack:2', { attribute: 'rack', atMost: 2 }],
   ])('%s', async (text, expected) => {
-    expect(constraintValue(text)).toEqual([expected]);
-    await checkConstraints(constraintValue(text));
+    expect(collectConstraints(text)).toEqual([expected]);
+    await validateConstraints(collectConstraints(text));
   });
 
   test.each(['', '=r1', 'rack:0', 'rack:many', 'host~[', 'a b=c'])(
-    '%j is refused',
+    '%j is rejected',
     async (text) => {
-      const check = async () => checkConstraints(constraintValue(text));
+      const check = async () => validateConstraints(collectConstraints(text));
       await expect(check()).rejects.toThrow(/Expected for example/);
     },
   );
 
   test('several are collected', () => {
-    expect(constraintValue('zone=a', constraintValue('rack'))).toHaveLength(2);
+    expect(collectConstraints('zone=a', collectConstraints('rack'))).toHaveLength(2);
   });
 });
 
-test('--resource takes names of one’s own, and no others', () => {
-  expect(resourceValue('licence=3', { token: 1 })).toEqual({ token: 1, licence: 3 });
+test('--resource accepts only custom resource names', () => {
+  expect(collectResources('licence=3', { token: 1 })).toEqual({ token: 1, licence: 3 });
   for (const text of ['licence', 'licence=many', 'cpus=1', 'cpu=1', '=3'])
-    expect(() => resourceValue(text)).toThrow(/licence=3/);
+    expect(() => collectResources(text)).toThrow(/licence=3/);
 });
 
-test('--place is one of two', () => {
-  expect(placementValue('pack')).toBe('pack');
-  expect(() => placementValue('random')).toThrow(/spread/);
+test('--place accepts only pack and spread', () => {
+  expect(parsePlacement('pack')).toBe('pack');
+  expect(() => parsePlacement('random')).toThrow(/spread/);
 });

@@ -1,22 +1,28 @@
-/** Reads what `submit` is told about where a task is to run. */
+/** Parsers for the placement and resource options of `submit`. */
 import { InvalidArgumentError } from 'commander';
 import { MesozooError } from '../../../protocol/core/errors.ts';
-import { constraintIn, RULE_EXPECTED } from '../../../protocol/core/typed-values.ts';
-import type { Constraint } from '../../../protocol/frameworks/constraints.ts';
-import { isOwnName } from '../../../protocol/resources/names.ts';
-import { expected } from '../../core/arguments.ts';
+import type { Constraint } from '../../../protocol/resources/constraints.ts';
+import { isCustomName } from '../../../protocol/resources/names.ts';
+import { parseConstraint, RULE_EXPECTED } from '../../../protocol/tasks/text/parse-values.ts';
+import { requireValue } from '../../core/arguments.ts';
 
-/** `rack=r1` and the like; collects several. What the rules themselves refuse is said by checkConstraints. */
-export function constraintValue(
+/**
+ * Collects constraints such as `rack=r1`. Checks only their syntax; the schema is checked
+ * separately below.
+ */
+export function collectConstraints(
   text: string,
-  before: readonly Constraint[] = [],
+  previous: readonly Constraint[] = [],
 ): readonly Constraint[] {
-  return [...before, expected(constraintIn(text), RULE_EXPECTED)];
+  return [...previous, requireValue(parseConstraint(text), RULE_EXPECTED)];
 }
 
-/** Rejects with BAD_ARGUMENT. Apart, since the rules and their patterns take longer to load than all else of `submit`. */
-export async function checkConstraints(constraints: readonly Constraint[]): Promise<void> {
-  const { constraint } = await import('../../../protocol/frameworks/constraints.ts');
+/**
+ * Rejects with BAD_ARGUMENT. The schema is loaded lazily, because its regex engine loads more
+ * slowly than the rest of `submit`.
+ */
+export async function validateConstraints(constraints: readonly Constraint[]): Promise<void> {
+  const { constraint } = await import('../../../protocol/resources/constraints.ts');
   for (const each of constraints) {
     const { error } = constraint.safeParse(each);
     if (error !== undefined)
@@ -27,20 +33,20 @@ export async function checkConstraints(constraints: readonly Constraint[]): Prom
   }
 }
 
-/** `licence=3`: a resource under a name of one's own; collects several. */
-export function resourceValue(
+/** Collects custom resources such as `licence=3`. */
+export function collectResources(
   text: string,
-  before: Readonly<Record<string, number>> = {},
+  previous: Readonly<Record<string, number>> = {},
 ): Readonly<Record<string, number>> {
   const [, name = '', amount = ''] = /^([^=]+)=(\d+(?:\.\d+)?)$/.exec(text.trim()) ?? [];
-  if (!isOwnName(name))
+  if (!isCustomName(name))
     throw new InvalidArgumentError(
-      'Expected NAME=AMOUNT, for example licence=3; cpus, mem, disk, gpus and ports have options of their own.',
+      'Expected NAME=AMOUNT, for example licence=3; cpus, mem, disk, gpus and ports have their own options.',
     );
-  return { ...before, [name]: Number(amount) };
+  return { ...previous, [name]: Number(amount) };
 }
 
-export function placementValue(text: string): 'pack' | 'spread' {
+export function parsePlacement(text: string): 'pack' | 'spread' {
   if (text !== 'pack' && text !== 'spread')
     throw new InvalidArgumentError('Expected pack (the fullest agent) or spread (the emptiest).');
   return text;

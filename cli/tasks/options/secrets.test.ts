@@ -2,22 +2,22 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import { exposedIn, secretsOf } from './secrets.ts';
+import { findExposedSecret, readSecrets } from './secrets.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'mesozoo-secrets-'));
 writeFileSync(join(directory, 'text'), 'two\nlines\n');
 writeFileSync(join(directory, 'binary'), Buffer.from([0xff, 1]));
 afterAll(() => rmSync(directory, { recursive: true }));
 const read = (...words: string[]) =>
-  secretsOf(words, { A: 'a=1', EMPTY: '' }, (file) => join(directory, file));
+  readSecrets(words, { A: 'a=1', EMPTY: '' }, (file) => join(directory, file));
 
-it('takes variables and files', () => {
+it('reads secrets from variables and files', () => {
   expect(read('A', 'EMPTY', 'B=@text')).toEqual({ A: 'a=1', EMPTY: '', B: 'two\nlines' });
 });
 
 it.each([
   ['MISSING', /no such variable/],
-  ['A=hunter2', /everybody on this machine sees arguments/],
+  ['A=hunter2', /can see command-line arguments/],
   ['hunter2!', /the name of a variable/],
   ['A=@none', /ENOENT/],
   ['A=@binary', /base64/],
@@ -26,8 +26,8 @@ it.each([
   expect(() => read(word)).not.toThrow(/hunter2/);
 });
 
-it('finds a value that the shell has put into the command', () => {
+it('detects a secret that the shell has expanded into the command', () => {
   const secrets = { SHORT: 'curl', TOKEN: 'with "quotes"' };
-  expect(exposedIn({ command: 'curl $TOKEN' }, secrets)).toBeUndefined();
-  expect(exposedIn({ command: 'curl with "quotes"' }, secrets)).toBe('TOKEN');
+  expect(findExposedSecret({ command: 'curl $TOKEN' }, secrets)).toBeUndefined();
+  expect(findExposedSecret({ command: 'curl with "quotes"' }, secrets)).toBe('TOKEN');
 });

@@ -1,31 +1,40 @@
-/** `--secret NAME` and `--secret NAME=@FILE`: values come from where no list of processes and no shell history shows them. */
+/**
+ * `--secret NAME` and `--secret NAME=@FILE`. Values come from the environment or a file, so they
+ * never appear in `ps` or the shell history.
+ */
 import { readFileSync } from 'node:fs';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import { SECRET_RECOGNISED_LENGTH } from '../../../protocol/tasks/spec/task-secrets.ts';
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-/** `pathOf`: of a file as it was named. Throws BAD_ARGUMENT, which repeats no value. */
-export function secretsOf(
-  given: readonly string[],
+/** `resolvePath` resolves a file argument. Throws BAD_ARGUMENT, whose message never contains a value. */
+export function readSecrets(
+  specifications: readonly string[],
   env: Environment,
-  pathOf: (file: string) => string,
+  resolvePath: (file: string) => string,
 ): Record<string, string> {
   return Object.fromEntries(
-    given.map((word) => {
+    specifications.map((word) => {
       const [, name = '', source] = /^([^=]*)(?:=(.*))?$/s.exec(word)!;
       if (!/^[A-Za-z_]\w*$/.test(name))
         throw new MesozooError(
           'BAD_ARGUMENT',
           '--secret takes the name of a variable, without "$"',
         );
-      return [name, source === undefined ? variable(name, env) : fileText(name, source, pathOf)];
+      return [
+        name,
+        source === undefined ? readVariable(name, env) : readSecretFile(name, source, resolvePath),
+      ];
     }),
   );
 }
 
-/** The name of a secret whose value the shell has put into the request: `"… $TOKEN"` in double quotes. */
-export function exposedIn(
+/**
+ * Returns the name of a secret whose value appears in the request, usually because the shell
+ * expanded `"… $TOKEN"`.
+ */
+export function findExposedSecret(
   request: object,
   secrets: Readonly<Record<string, string>>,
 ): string | undefined {
@@ -36,31 +45,38 @@ export function exposedIn(
   return values.find(([, value]) => text.includes(JSON.stringify(value).slice(1, -1)))?.[0];
 }
 
-function variable(name: string, env: Environment): string {
+function readVariable(name: string, env: Environment): string {
   const value = env[name];
   if (value !== undefined) return value;
-  throw wrong(name, `you have no such variable: export it, or name a file: ${name}=@FILE`);
+  throw invalidSecret(
+    name,
+    `no such variable in your environment; export it, or read it from a file: ${name}=@FILE`,
+  );
 }
 
-/** Without the line's end that editors and `echo` add, as in `$(cat FILE)`. */
-function fileText(name: string, source: string, pathOf: (file: string) => string): string {
+/** Strips one trailing newline, which editors and `echo` add. */
+function readSecretFile(
+  name: string,
+  source: string,
+  resolvePath: (file: string) => string,
+): string {
   if (!source.startsWith('@'))
-    throw wrong(
+    throw invalidSecret(
       name,
-      `everybody on this machine sees arguments: export it, or name a file: ${name}=@FILE`,
+      `other users of this host can see command-line arguments; export the variable, or read it from a file: ${name}=@FILE`,
     );
   let bytes: Buffer;
   try {
-    bytes = readFileSync(pathOf(source.slice(1)));
+    bytes = readFileSync(resolvePath(source.slice(1)));
   } catch (cause) {
-    throw wrong(name, `its file cannot be read (${(cause as NodeJS.ErrnoException).code})`);
+    throw invalidSecret(name, `cannot read the file (${(cause as NodeJS.ErrnoException).code})`);
   }
   const text = bytes.toString();
   if (text.includes('\0') || !Buffer.from(text).equals(bytes))
-    throw wrong(name, 'a variable holds text: put the file into base64 first');
+    throw invalidSecret(name, 'a variable can only hold text; encode the file as base64 first');
   return text.replace(/\r?\n$/, '');
 }
 
-function wrong(name: string, what: string): MesozooError {
-  return new MesozooError('BAD_ARGUMENT', `--secret ${name}: ${what}`);
+function invalidSecret(name: string, reason: string): MesozooError {
+  return new MesozooError('BAD_ARGUMENT', `--secret ${name}: ${reason}`);
 }

@@ -1,53 +1,56 @@
-/** What `submit` is told about when a task may start, and on which machines. */
+/** The options of `submit` for when a task may start and on which hosts. */
 import type { Command } from 'commander';
-import type { Constraint } from '../../../protocol/frameworks/constraints.ts';
+import type { Constraint } from '../../../protocol/resources/constraints.ts';
 import type { DependencyEnd, SubmitInput } from '../../../protocol/tasks/task-request.ts';
 import type { Connection } from '../../../runtime/nats/client-connection.ts';
-import { agentsMeant, allAgents } from '../../core/agent-lookup.ts';
-import { list } from '../../core/arguments.ts';
-import { momentValue } from '../../format/times.ts';
-import { choose } from '../choice.ts';
-import { checkConstraints, constraintValue } from './placement-arguments.ts';
+import { listAgents, requireAgents } from '../../core/agent-lookup.ts';
+import { collectList } from '../../core/arguments.ts';
+import { createTimeParser } from '../../format/times.ts';
+import { selectTasks } from '../selector.ts';
+import { collectConstraints, validateConstraints } from './placement-arguments.ts';
 
-export interface MachineOptions {
+export interface HostOptions {
   readonly on?: readonly string[];
   readonly notOn?: readonly string[];
-  /** Also as `--where`. */
+  /** Also spelled `--where`. */
   readonly constraint?: readonly Constraint[];
 }
 
-export function addMachineOptions(command: Command): Command {
+export function addHostOptions(command: Command): Command {
   return command
-    .option('--on <agent>', 'only there: an agent or a host, or several with commas', list)
-    .option('--not-on <agent>', 'anywhere but there', list)
+    .option('--on <agent>', 'run only on these agents or hosts (comma-separated)', collectList)
+    .option('--not-on <agent>', 'never run on these agents or hosts', collectList)
     .option(
       '--where, --constraint <rule>',
-      'on which it may run: gpu=a100, host~web.*, …',
-      constraintValue,
+      'run only on agents that match: gpu=a100, host~web.*, …',
+      collectConstraints,
     );
 }
 
-/** Undefined where nothing is said. Rejects with BAD_ARGUMENT, and NO_AGENT for a machine that nobody knows. */
-export async function constraintsOf(
+/**
+ * Returns undefined if no placement option is set. Rejects with BAD_ARGUMENT, or with NO_AGENT for
+ * an unknown host.
+ */
+export async function buildConstraints(
   connection: Connection,
-  { on = [], notOn = [], constraint }: MachineOptions,
+  { on = [], notOn = [], constraint }: HostOptions,
 ): Promise<Constraint[] | undefined> {
-  if (constraint !== undefined) await checkConstraints(constraint);
+  if (constraint !== undefined) await validateConstraints(constraint);
   if (on.length + notOn.length === 0) return constraint && [...constraint];
-  const agents = await allAgents(connection, [...on, ...notOn]);
+  const agents = await listAgents(connection, [...on, ...notOn]);
   const isHost = (word: string) => agents.some(({ hostname }) => hostname === word);
-  const idsOf = (word: string) => agentsMeant(agents, word).map(({ agentId }) => agentId);
-  // By its name where that will do: a host that is set up again has another agent.
+  const resolveIds = (word: string) => requireAgents(agents, word).map(({ agentId }) => agentId);
+  // Prefer hostnames, because a reinstalled host gets a new agent id.
   const among = on.every(isHost)
     ? { attribute: 'hostname', in: [...on] }
-    : { attribute: 'agentId', in: on.flatMap(idsOf) };
+    : { attribute: 'agentId', in: on.flatMap(resolveIds) };
   return [
     ...(constraint ?? []),
     ...(on.length > 0 ? [among] : []),
     ...notOn.flatMap((word) =>
       isHost(word)
         ? [{ attribute: 'hostname', not: word }]
-        : idsOf(word).map((id) => ({ attribute: 'agentId', not: id })),
+        : resolveIds(word).map((id) => ({ attribute: 'agentId', not: id })),
     ),
   ];
 }
@@ -63,30 +66,34 @@ export function addWaitOptions(command: Command): Command {
   return command
     .option(
       '--depends-on <tasks>',
-      'wait until these have finished; failed:TASK or ended:TASK for another end; of an array TASK_[1-5], or each:TASK element by element',
-      // Commas in brackets part elements, not tasks.
+      'wait for these tasks to finish; also failed:TASK, ended:TASK, TASK_[1-5], or each:TASK to pair array elements',
+      // Commas inside brackets separate elements, not tasks.
       (text, before: readonly string[] = []) => [
         ...before,
         ...(text.match(/(?:\[[^\]]*\]|[^,\s])+/g) ?? []),
       ],
     )
-    .option('--begin <time>', 'not before: 22:00, "tomorrow 8:30", 2h', momentValue('future'))
+    .option(
+      '--begin <time>',
+      'do not start before this time: 22:00, "tomorrow 8:30", 2h',
+      createTimeParser('future'),
+    )
     .option(
       '--deadline <time>',
-      'it is killed then, whether it waits or runs',
-      momentValue('future'),
+      'kill the task at this time, whether it is waiting or running',
+      createTimeParser('future'),
     )
-    .option('--hold', 'not before mesozoo release');
+    .option('--hold', 'do not start until mesozoo release');
 }
 
 /** Rejects with NO_TASK. */
-export async function waitFields(
+export async function buildWaitFields(
   connection: Connection,
   options: WaitOptions,
 ): Promise<Partial<SubmitInput>> {
   const { dependsOn: words = [], begin, deadline, hold } = options;
   const dependsOn: Dependency[] = [];
-  for (const word of words) dependsOn.push(await dependencyOf(connection, word));
+  for (const word of words) dependsOn.push(await resolveDependency(connection, word));
   return {
     ...(dependsOn.length > 0 && { dependsOn }),
     ...(begin !== undefined && { beginAtMs: begin }),
@@ -97,10 +104,10 @@ export async function waitFields(
 
 type Dependency = NonNullable<SubmitInput['dependsOn']>[number];
 
-async function dependencyOf(connection: Connection, word: string): Promise<Dependency> {
+async function resolveDependency(connection: Connection, word: string): Promise<Dependency> {
   const [, each, when, rest = word] =
     /^(each:)?(?:(failed|ended|finished):)?(.+)$/.exec(word) ?? [];
-  const { task, elements: named } = await choose(connection, rest);
+  const { task, elements: named } = await selectTasks(connection, rest);
   const elements = each === undefined ? named : 'same';
   if (when === undefined && elements === undefined) return task.taskId;
   return {

@@ -1,20 +1,23 @@
-/** `--uri` of `submit`: a URI, and behind commas what is to be done with it. The master checks both. */
+/**
+ * The `--uri` option of `submit`: a URI followed by comma-separated fetch settings. The master
+ * validates both.
+ */
 import { resolve } from 'node:path';
 import type { RequestedUri } from '../../../protocol/tasks/spec/uris.ts';
 
-/** Only these, and only at the end: a URI may have commas of its own. */
+/** Matches only known settings at the end, because the URI itself may contain commas. */
 const SETTING = /,(?:(cache|executable|no-extract)|(as|sha256|sha512)=([^,]*))$/;
 
-export function uriValue(text: string, before: readonly RequestedUri[] = []): RequestedUri[] {
+export function collectUris(text: string, previous: readonly RequestedUri[] = []): RequestedUri[] {
   const uri: Exclude<RequestedUri, string> = { value: text };
   for (let found = SETTING.exec(text); found !== null; found = SETTING.exec(uri.value)) {
-    const [, flag, name, given] = found;
+    const [, flag, name, value] = found;
     if (flag === 'cache' || flag === 'executable') uri[flag] = true;
     else if (flag === 'no-extract') uri.extract = false;
-    else if (name === 'as') uri.outputFile = given;
-    else uri.checksum = `${name}:${given}`;
+    else if (name === 'as') uri.outputFile = value;
+    else uri.checksum = `${name}:${value}`;
     uri.value = uri.value.slice(0, found.index);
   }
   if (/^[^:]+$/.test(uri.value)) uri.value = resolve(uri.value);
-  return [...before, uri];
+  return [...previous, uri];
 }

@@ -1,4 +1,4 @@
-/** What a cluster of some size would tell. */
+/** Sample cluster data for the tests of `top`. */
 import type {
   AgentView,
   ClusterState,
@@ -8,16 +8,16 @@ import type {
 import type { TaskView } from '../../../protocol/tasks/task-api.ts';
 import { type TaskState, taskStates } from '../../../protocol/tasks/task-states.ts';
 import { taskView } from '../../testing/fake-cluster.ts';
-import { someMetrics } from '../../testing/metrics.ts';
+import { sampleMetrics } from '../../testing/metrics.ts';
 import type { Model } from '../frame.ts';
 import type { Sample } from '../sample.ts';
-import { firstView } from '../view.ts';
+import { defaultView } from '../view.ts';
 
 export const NOW_MS = Date.UTC(2026, 0, 2, 3, 4, 5);
 
 export function agents(count: number): AgentView[] {
   return Array.from({ length: count }, (_, index) => ({
-    agentId: `agent-${index}-3e92f5d396224484`,
+    agentId: `agent-${index}-3e92f5d396224484-S7`,
     hostname: `machine-${index}.example`,
     state: index % 5 === 4 ? 'unreachable' : 'active',
     total: { cpus: 64, mem: 262_144, disk: 0, gpus: 0, ports: [] },
@@ -63,7 +63,7 @@ export function metrics(
   queueNames: readonly string[],
   counters: Record<string, number> = {},
 ): Metrics {
-  return someMetrics({
+  return sampleMetrics({
     taskSchedulingDelay: { ratio: 1, secondsMean: 0.1, secondsP50: 0.1, secondsP99: 2 },
     taskSuccessRate: 0.5,
     counters,
@@ -103,7 +103,7 @@ export function sample(given: Partial<Sample> = {}): Sample {
     isConnected: true,
     state: state(3, { TASK_QUEUED: 2, TASK_RUNNING: 3, TASK_FAILED: 1 }),
     metrics: metrics(['default']),
-    coordsAnswer: true,
+    coordsRespond: true,
     masters: [
       {
         znode: '/mesos/a',
@@ -111,7 +111,7 @@ export function sample(given: Partial<Sample> = {}): Sample {
         hostname: 'vm',
         port: 5050,
         version: '0.1.0',
-        leads: true,
+        isLeader: true,
       },
     ],
     tasks: tasks(3),
@@ -124,10 +124,10 @@ export function model(given: Partial<Sample> = {}, more: Partial<Model> = {}): M
   return {
     cluster: 'mz',
     sample: seen,
-    known: seen.state === undefined ? undefined : seen,
-    silentSinceMs: seen.state === undefined ? 97_000 : undefined,
+    lastGoodSample: seen.state === undefined ? undefined : seen,
+    unavailableSinceMs: seen.state === undefined ? 97_000 : undefined,
     rates: { submittedPerSecond: 1.26, endedPerSecond: 0.5, decidedPerSecond: 12 },
-    view: firstView,
+    view: defaultView,
     ...more,
   };
 }

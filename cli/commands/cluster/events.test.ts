@@ -1,0 +1,45 @@
+import { describe, expect, test } from 'vitest';
+import { FakeCluster, FakeTask, taskView } from '../../testing/fake-cluster.ts';
+import { settle, untilTrue } from '../../testing/until.ts';
+
+describe('events', () => {
+  test('prints each state change until Ctrl-C', async () => {
+    const cluster = new FakeCluster();
+    const running = cluster.run('events');
+    await untilTrue(() => cluster.isSubscribed('task.events.'));
+    cluster.publish('task.events.t1', {
+      taskId: 't1',
+      number: 4,
+      name: 'x',
+      state: 'TASK_RUNNING',
+      atMs: 0,
+      agentId: 'agent-1',
+    });
+    cluster.publish('task.events.t1', {
+      taskId: 't1',
+      number: 4,
+      name: 'x',
+      state: 'TASK_FAILED',
+      atMs: 1500,
+      exitCode: 3,
+    });
+    cluster.interrupt();
+    expect(await running).toEqual({
+      exitCode: 130,
+      stdout: '00:00:00.000  4  x  running  on agent-1\n00:00:01.500  4  x  failed  exit code 3\n',
+      stderr: '',
+    });
+  });
+
+  test('exits when the selected task ends', async () => {
+    const cluster = new FakeCluster();
+    const task = new FakeTask(cluster, taskView({ taskId: 't1', state: 'TASK_RUNNING' }));
+    const running = cluster.run('events', 't1', '--json');
+    await untilTrue(() => cluster.requests.length > 0);
+    await settle();
+    task.step('TASK_FINISHED', { exitCode: 0 });
+    const result = await running;
+    expect(result.exitCode).toBe(0);
+    expect(JSON.parse(result.stdout)).toMatchObject({ taskId: 't1', state: 'TASK_FINISHED' });
+  });
+});

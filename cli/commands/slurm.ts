@@ -1,0 +1,102 @@
+/** `mesozoo slurm COMMAND`, which the scripts in cli/slurm/bin/ call. See docs/guides/slurm.md. */
+import type { Command } from 'commander';
+import type { Connection } from '../../runtime/nats/client-connection.ts';
+import { version } from '../../runtime/process/version.ts';
+import { exitCodes, formatError } from '../core/exit-codes.ts';
+import { addClusterOptions, getOption, resolveClusterOptions } from '../core/options.ts';
+import type { CommandDeps } from '../core/run-command.ts';
+import {
+  commandsDirectory,
+  SLURM_VERSION,
+  type SlurmCommand,
+  type SlurmContext,
+} from '../slurm/command.ts';
+import { formatHelp, readOptions } from '../slurm/getopt.ts';
+
+const commands: Readonly<Record<string, () => Promise<SlurmCommand>>> = {
+  sbatch: async () => (await import('../slurm/commands/sbatch.ts')).sbatch,
+  srun: async () => (await import('../slurm/commands/srun.ts')).srun,
+  squeue: async () => (await import('../slurm/commands/squeue.ts')).squeue,
+  sacct: async () => (await import('../slurm/commands/sacct.ts')).sacct,
+  scancel: async () => (await import('../slurm/commands/scancel.ts')).scancel,
+  scontrol: async () => (await import('../slurm/commands/scontrol.ts')).scontrol,
+  sinfo: async () => (await import('../slurm/commands/sinfo.ts')).sinfo,
+  sacctmgr: async () => (await import('../slurm/commands/accounts.ts')).sacctmgr,
+  sshare: async () => (await import('../slurm/commands/accounts.ts')).sshare,
+};
+
+export function addSlurm(program: Command, deps: CommandDeps): void {
+  const names = Object.keys(commands).join(', ');
+  const command = program
+    .command('slurm')
+    .description('run Slurm commands such as sbatch, srun and squeue')
+    .argument('<command>', `${names}; or path, to print the directory that contains them`)
+    .argument('[arguments...]', 'the same arguments as in Slurm')
+    .passThroughOptions()
+    .addHelpText(
+      'after',
+      `
+Examples:
+  mesozoo slurm sbatch --wrap hostname
+  mesozoo slurm squeue --help
+  export PATH="$(mesozoo slurm path):$PATH"`,
+    );
+  addClusterOptions(command).action(async (name: string, words: string[]) => {
+    if (name === 'path') deps.platform.stdout.write(`${commandsDirectory}\n`);
+    else if (Object.hasOwn(commands, name))
+      deps.setExitCode(await runSlurmCommand(deps, command, name, words));
+    else command.error(`error: unknown Slurm command ${name}; supported: ${names}`);
+  });
+}
+
+/** As in Slurm, every error exits with 1. */
+async function runSlurmCommand(
+  { platform }: CommandDeps,
+  command: Command,
+  name: string,
+  words: readonly string[],
+): Promise<number> {
+  const report = (text: string) => platform.stderr.write(`${name}: ${text}\n`);
+  const connect = async () => {
+    const { address } = await resolveClusterOptions(command, platform.env);
+    return platform.connect(address);
+  };
+  let connecting: Promise<Connection> | undefined;
+  const call: SlurmContext = {
+    platform,
+    clusterVariables: getClusterVariables(command, platform.env),
+    connect: () => (connecting ??= connect()),
+    print: (lines) => platform.stdout.write(lines.map((line) => `${line}\n`).join('')),
+    report,
+  };
+  try {
+    const slurmCommand = await commands[name]!();
+    const { options, operands } = readOptions(words, slurmCommand);
+    if (options.has('help') || options.has('usage')) call.print(formatHelp(slurmCommand));
+    else if (options.has('version')) call.print([`slurm ${SLURM_VERSION} (mesozoo ${version})`]);
+    else return (await slurmCommand.run(call, options, operands)) ?? exitCodes.ok;
+    return exitCodes.ok;
+  } catch (error) {
+    report(`error: ${formatError(error)}`);
+    return exitCodes.failed;
+  } finally {
+    // A failed connection has already been reported above.
+    await (await connecting?.catch(() => undefined))?.close();
+  }
+}
+
+function getClusterVariables(
+  command: Command,
+  env: SlurmContext['platform']['env'],
+): Record<string, string> {
+  const variables: Record<string, string> = {};
+  for (const option of ['nats', 'cluster', 'context', 'config']) {
+    const name = `MESOZOO_${option.toUpperCase()}`;
+    const value = (getOption(command, option) as string | undefined) ?? env[name];
+    if (value !== undefined) variables[name] = value;
+  }
+  if (env.MESOZOO_CA) variables.MESOZOO_CA = env.MESOZOO_CA;
+  // Otherwise MESOZOO_NATS would take precedence over MESOZOO_CONTEXT inside the job.
+  if (getOption(command, 'context') !== undefined) variables.MESOZOO_NATS = '';
+  return variables;
+}

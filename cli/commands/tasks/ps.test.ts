@@ -1,0 +1,104 @@
+import { describe, expect, test } from 'vitest';
+import type { TaskView } from '../../../protocol/tasks/task-api.ts';
+import { FakeCluster, taskView } from '../../testing/fake-cluster.ts';
+
+describe('ps', () => {
+  const tasks = [
+    taskView({ taskId: 'b', number: 2, name: 'later', state: 'TASK_QUEUED', submittedAtMs: 2_000 }),
+    taskView({
+      taskId: 'a',
+      name: 'first',
+      state: 'TASK_FAILED',
+      exitCode: 3,
+      attempts: 2,
+      attempt: {
+        attemptId: 'a.2',
+        agentId: 'agent-1-3e92f5d396224484-S7',
+        hostname: 'vm',
+        resources: { cpus: 0.1, mem: 32, disk: 0, gpus: 0, ports: [] },
+        stagedAtMs: 1_000,
+        startedAtMs: 1_500,
+        endedAtMs: 2_700,
+      },
+    }),
+  ];
+
+  async function runPs(listed: readonly TaskView[], ...args: string[]): Promise<string[]> {
+    const cluster = new FakeCluster();
+    cluster.replies['task.list'] = () => ({ tasks: listed, more: false });
+    return (await cluster.run('ps', '--all', ...args)).stdout.trimEnd().split('\n');
+  }
+  const joinCells = (line: string) => line.replace(/\d+d( \d+h)?/, 'AGE').replace(/ {2,}/g, '|');
+
+  test('shows numbers, agent names and short states, oldest task first', async () => {
+    expect((await runPs(tasks)).map(joinCells)).toEqual([
+      'TASK|NAME|STATE|AGENT|AGE|TIME|DETAILS',
+      '1|first|failed|agent-1|AGE|1.2s|exit code 3',
+      '2|later|queued|-|AGE|-|-',
+    ]);
+  });
+
+  test('-o wide adds users, queues, resources, attempts and ids', async () => {
+    expect((await runPs(tasks, '-o', 'wide')).map(joinCells)).toEqual([
+      'TASK|NAME|USER|STATE|AGENT|AGE|TIME|QUEUE|CPUS|MEM|ATTEMPTS|USED|ID|DETAILS',
+      '1|first|local|failed|agent-1|AGE|1.2s|default|0.1|32 MiB|2|-|a|exit code 3',
+      '2|later|local|queued|-|AGE|-|default|0.1|32 MiB|0|-|b|-',
+    ]);
+  });
+
+  test('fits 100 columns without cutting the number or the state; -o wide cuts nothing', async () => {
+    const name = 'n'.repeat(63);
+    const long = taskView({
+      taskId: 'key-fa5289175db524a2_999999',
+      number: 1_234_567,
+      name,
+      owner: 'u'.repeat(32),
+      state: 'TASK_FAILED',
+      message: 'm'.repeat(200),
+    });
+    const lines = await runPs([...tasks, long]);
+    expect(Math.max(...lines.map(({ length }) => length))).toBe(100);
+    expect(lines.join('\n')).toMatch(/^1234567_999999 +n+… +u+… +failed /m);
+    expect((await runPs([long], '-o', 'wide'))[1]).toContain(name);
+  });
+
+  test.each([
+    ['agent-1', 'agent-1-3e92f5d396224484-S7'],
+    ['removed-0000000000000000-S1', 'removed-0000000000000000-S1'],
+  ])('--agent %s selects %s', async (word, agentId) => {
+    const cluster = new FakeCluster();
+    const agents = [
+      { agentId: 'agent-1-3e92f5d396224484-S7', hostname: 'vm', state: 'active' },
+      { agentId: 'agent-1-49a9353864d0035a-S3', hostname: 'vm', state: 'gone' },
+    ];
+    cluster.replies['cluster.agents'] = () => ({ agents, more: false });
+    await cluster.run('ps', '--agent', word);
+    expect(cluster.requests.at(-1)).toMatchObject({ subject: 'task.list', request: { agentId } });
+  });
+
+  test('reads all pages, and passes the filter', async () => {
+    const cluster = new FakeCluster();
+    cluster.replies['task.list'] = ({ after }) =>
+      after === undefined ? { tasks: [tasks[0]], more: true } : { tasks: [tasks[1]], more: false };
+    const result = await cluster.run('ps', '--json', '-s', 'queued,TASK_FAILED', '--name', 'x');
+    expect(JSON.parse(result.stdout).map(({ taskId }: { taskId: string }) => taskId)).toEqual([
+      'a',
+      'b',
+    ]);
+    expect(cluster.requests.map(({ request }) => request)).toEqual([
+      { states: ['TASK_QUEUED', 'TASK_FAILED'], name: 'x' },
+      { states: ['TASK_QUEUED', 'TASK_FAILED'], name: 'x', after: 'b' },
+    ]);
+  });
+
+  test('suggests --all if no task is active', async () => {
+    const cluster = new FakeCluster();
+    cluster.replies['task.list'] = () => ({ tasks: [], more: false });
+    expect(await cluster.run('ps')).toMatchObject({
+      exitCode: 0,
+      stdout: '',
+      stderr: expect.stringContaining('mesozoo ps --all'),
+    });
+    expect(JSON.parse((await cluster.run('ps', '--json')).stdout)).toEqual([]);
+  });
+});

@@ -1,0 +1,51 @@
+/** The interface of a Slurm command, and the context that it runs with. */
+import { join } from 'node:path';
+import { MesozooError } from '../../protocol/core/errors.ts';
+import type { TaskReplies } from '../../protocol/tasks/task-api.ts';
+import type { Connection } from '../../runtime/nats/client-connection.ts';
+import type { Platform } from '../core/context.ts';
+import type { Options, Syntax } from './getopt.ts';
+
+/** The Slurm release whose manual these commands follow. */
+export const SLURM_VERSION = '22.05.8';
+export const DEFAULT_PARTITION = 'default';
+export const commandsDirectory = join(import.meta.dirname, 'bin');
+
+export interface SlurmCommand extends Syntax {
+  /** Resolves with the exit code; no value means 0. */
+  run(
+    call: SlurmContext,
+    options: Options,
+    operands: readonly string[],
+  ): Promise<number> | Promise<void>;
+}
+
+export interface SlurmContext {
+  readonly platform: Platform;
+  /** Environment variables that point commands inside a job at this command's cluster. */
+  readonly clusterVariables: Readonly<Record<string, string>>;
+  /**
+   * Connects on the first call and returns the same connection afterwards. It is closed when the
+   * command ends.
+   */
+  connect(): Promise<Connection>;
+  print(lines: readonly string[]): void;
+  /** Writes a line to stderr, prefixed with the command's name. */
+  report(text: string): void;
+}
+
+/** Throws BAD_ARGUMENT. */
+export function failUsage(reason: string): never {
+  throw new MesozooError('BAD_ARGUMENT', reason);
+}
+
+/** Sends `mz.task.<name>`. Idempotent requests are resent after a lost reply. */
+export async function requestTask<Name extends keyof TaskReplies>(
+  call: SlurmContext,
+  name: Name,
+  request: object,
+): Promise<TaskReplies[Name]> {
+  const { ask, subjects } = await call.connect();
+  const repeatable = name !== 'signal' && name !== 'requeue';
+  return ask(subjects.task(name), request, { repeatable });
+}

@@ -1,0 +1,49 @@
+/**
+ * Describes the job that this process runs in, from the agent's environment variables and the
+ * prologue's files.
+ */
+import { createHmac } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { JOB_DIRECTORY_VARIABLE, JOB_INFO_FILE, type JobInfo } from '../prologue.ts';
+
+export type Environment = Readonly<Record<string, string | undefined>>;
+
+export interface CurrentJob extends JobInfo {
+  readonly directory: string;
+  readonly taskId: string;
+  readonly number: number;
+  /** The array index, if the job is an array element. */
+  readonly index: number | undefined;
+  /** Indexed by node. */
+  readonly hostnames: readonly string[];
+  /**
+   * The port range of each node, such as `31000-31003`. Set if the nodes connect directly
+   * (direct.ts).
+   */
+  readonly directPorts: readonly string[] | undefined;
+  /** The index of the node that this process runs on. */
+  readonly node: number;
+}
+
+export function readCurrentJob(env: Environment): CurrentJob {
+  const directory = env[JOB_DIRECTORY_VARIABLE]!;
+  return {
+    ...(JSON.parse(readFileSync(join(directory, JOB_INFO_FILE), 'utf8')) as JobInfo),
+    directory,
+    taskId: env.MESOZOO_TASK_ID!,
+    number: Number(env.MESOZOO_TASK_NUMBER),
+    index: env.MESOZOO_INDEX === undefined ? undefined : Number(env.MESOZOO_INDEX),
+    hostnames: (env.MESOZOO_HOSTS ?? env.HOSTNAME ?? '').split(','),
+    directPorts: env.MESOZOO_PART_PORTS?.split(';'),
+    node: Number(env.MESOZOO_RANK ?? 0),
+  };
+}
+
+/**
+ * Derives a token from the job's secret. A token for one purpose reveals nothing about those for
+ * others.
+ */
+export function deriveToken({ secret, taskId }: CurrentJob, purpose: string): string {
+  return createHmac('sha256', secret).update(`${taskId} ${purpose}`).digest('hex');
+}

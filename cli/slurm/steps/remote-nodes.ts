@@ -1,0 +1,127 @@
+/**
+ * Runs a step's tasks on the job's other nodes. Connections use port forwarding through the
+ * cluster, like `mesozoo forward`, so nodes need not reach each other. Without a login they use
+ * direct.ts.
+ */
+import { connect, type Socket } from 'node:net';
+import { Writable } from 'node:stream';
+import { setTimeout as pause } from 'node:timers/promises';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import { parseIndices } from '../../../protocol/tasks/arrays/index-ranges.ts';
+import type { TaskView } from '../../../protocol/tasks/task-api.ts';
+import { PortForwarder } from '../../tasks/attached/forwarding.ts';
+import { requestTask, type SlurmContext } from '../command.ts';
+import { type CurrentJob, deriveToken } from './current-job.ts';
+import { connectDirectly } from './direct.ts';
+import type { OutputHandler, StepTask, TaskEnd, TaskSpec } from './local-task.ts';
+import { onMessage, sendMessage, verifyToken } from './wire.ts';
+
+/** The batch script may start before the step servers of the other nodes. */
+const CONNECT_TIMEOUT_MS = 120_000;
+const RETRY_MS = 100;
+
+/** A route to one port of a node. */
+interface Route {
+  readonly port: number;
+  connect(): Socket;
+}
+
+export class RemoteNodes {
+  private readonly call: SlurmContext;
+  private readonly job: CurrentJob;
+  private readonly forwarders: PortForwarder[] = [];
+  private task: Promise<TaskView> | undefined;
+
+  constructor(call: SlurmContext, job: CurrentJob) {
+    this.call = call;
+    this.job = job;
+  }
+
+  /** Opens one authenticated connection per task. Rejects with MesozooError. */
+  async connect(node: number, tasks: number): Promise<Socket[]> {
+    const { job } = this;
+    let reason = "the job's step server is not listening";
+    const failed = (text: string) => {
+      reason = text;
+    };
+    const routes =
+      job.directPorts === undefined
+        ? await this.forwardPorts(node, failed)
+        : [...(parseIndices(job.directPorts[node]!) ?? [])].map((port) => ({
+            port,
+            connect: () =>
+              connectDirectly(job, node, port).on('error', ({ message }) => failed(message)),
+          }));
+    const open = async () => {
+      for (
+        const untilMs = performance.now() + CONNECT_TIMEOUT_MS;
+        performance.now() < untilMs;
+        await pause(RETRY_MS)
+      )
+        for (const route of routes) {
+          const socket = route.connect();
+          if (!(await verifyToken(socket, deriveToken(job, `node ${node} port ${route.port}`))))
+            continue;
+          socket.write(deriveToken(job, 'srun'));
+          return socket;
+        }
+      throw new MesozooError(
+        'UNAVAILABLE',
+        `node ${job.hostnames[node]} cannot be reached: ${reason}`,
+      );
+    };
+    return [await open(), ...(await Promise.all(Array.from({ length: tasks - 1 }, open)))];
+  }
+
+  close(): void {
+    for (const forwarder of this.forwarders) forwarder.close();
+  }
+
+  private async forwardPorts(node: number, failed: (reason: string) => void): Promise<Route[]> {
+    const { call, job } = this;
+    this.task ??= requestTask(call, 'get', { taskId: job.taskId });
+    const ranges = (await this.task).attempt?.parts?.[node]?.resources.ports ?? [];
+    const forwarder = new PortForwarder(await call.connect(), job.taskId, node, failed);
+    void forwarder.denied.then(({ message }) => failed(message));
+    this.forwarders.push(forwarder);
+    const routes: Route[] = [];
+    for (const [first, last] of ranges)
+      for (let port = first; port <= last; port++) {
+        const local = await forwarder.listen('127.0.0.1', { local: 0, remote: port });
+        routes.push({
+          port,
+          connect: () => connect({ port: local, host: '127.0.0.1', noDelay: true }),
+        });
+      }
+    return routes;
+  }
+}
+
+export function startRemoteTask(socket: Socket, spec: TaskSpec, output: OutputHandler): StepTask {
+  let onAcknowledged: (() => void) | undefined;
+  const stdin = new Writable({
+    write(bytes: Buffer, _, done) {
+      onAcknowledged = done;
+      void sendMessage(socket, { type: 'input', dataBase64: bytes.toString('base64') });
+    },
+  }).on('finish', () => void sendMessage(socket, { type: 'input' }));
+  const ended = new Promise<TaskEnd>((resolve) => {
+    const lost = () => resolve({ exitCode: 1, error: 'lost the connection to its node' });
+    if (socket.destroyed) lost();
+    socket.on('close', lost);
+    onMessage(socket, (message) => {
+      if (message.type === 'acknowledged') onAcknowledged?.();
+      else if (message.type === 'ended') resolve(message.end);
+      else if (message.type === 'output') {
+        const full = output(message.stream, Buffer.from(message.dataBase64, 'base64'));
+        if (full !== undefined) socket.pause();
+        void full?.then(() => socket.resume());
+      }
+    });
+  }).finally(() => {
+    socket.destroy();
+    stdin.destroy();
+  });
+  void sendMessage(socket, { type: 'start', spec });
+  return { stdin, ended, signal: (signal) => void sendMessage(socket, { type: 'signal', signal }) };
+}

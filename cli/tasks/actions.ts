@@ -1,0 +1,235 @@
+/**
+ * The shared implementation of `kill`, `hold`, `release`, `change` and `retry`: they act on named
+ * tasks, or in bulk on all that match a filter.
+ */
+
+import type { Command } from 'commander';
+import { MesozooError } from '../../protocol/core/errors.ts';
+import type { TaskReplies } from '../../protocol/tasks/task-api.ts';
+import type { TaskState } from '../../protocol/tasks/task-states.ts';
+import { formatTaskNumber } from '../../protocol/tasks/text/task-label.ts';
+import type { AskOptions, Connection } from '../../runtime/nats/client-connection.ts';
+import { abbreviateTaskIds } from '../core/abbreviate.ts';
+import { findAgent } from '../core/agent-lookup.ts';
+import { collectStates } from '../core/arguments.ts';
+import type { Context } from '../core/context.ts';
+import { exitCodes } from '../core/exit-codes.ts';
+import { addClusterOptions } from '../core/options.ts';
+import { type CommandDeps, runWithCluster } from '../core/run-command.ts';
+import { formatState } from '../format/labels.ts';
+import { findLiveTask, findTask } from './lookup.ts';
+import { selectTasks } from './selector.ts';
+
+/**
+ * An action on tasks. Its name is both the command and the request that is sent for a single task.
+ */
+export interface TaskAction<Options> {
+  readonly name: 'kill' | 'hold' | 'release' | 'change' | 'retry';
+  readonly description: string;
+  /** Additional request fields. Called once per request. */
+  readonly fields?: (options: Options, connection: Connection) => object | Promise<object>;
+}
+
+interface SelectorOptions {
+  readonly all?: boolean;
+  readonly state?: readonly TaskState[];
+  readonly queue?: string;
+  readonly user?: string;
+  readonly agent?: string;
+  readonly since?: number;
+  readonly search?: string;
+  readonly yes?: boolean;
+}
+
+interface ActionRun {
+  readonly context: Context;
+  readonly action: TaskAction<never>['name'];
+  readonly fields: () => Promise<object | undefined>;
+}
+
+/** A bulk action on more tasks than this needs confirmation. */
+const UNCONFIRMED_MAX = 10;
+/**
+ * A long deadline: 100,000 tasks take seconds, and a resent request would report that none matched.
+ */
+const BULK_REQUEST: AskOptions = { repeatable: true, deadlineMs: 60_000 };
+
+export function addTaskAction<Options>(
+  program: Command,
+  deps: CommandDeps,
+  { name: action, description, fields }: TaskAction<Options>,
+): Command {
+  const command = program
+    .command(action)
+    .description(description)
+    .argument('[task...]', 'task numbers, names, ids or name patterns')
+    .option(
+      '-s, --state <states>',
+      'select by state; with an array, select its elements',
+      collectStates,
+    )
+    .option('--queue <queue>', 'select the tasks in this queue')
+    .option('-u, --user <owner>', 'select the tasks of this user')
+    .option('--agent <agent>', 'select the tasks on this agent')
+    .option(
+      '--search <words>',
+      "select by a search query, as in the web UI: 'state:failed owner:me since:1h'",
+    )
+    .option(
+      '--all',
+      action === 'retry'
+        ? 'select all tasks that did not finish'
+        : 'select all tasks that have not ended',
+    )
+    .option('-y, --yes', `do not ask for confirmation for more than ${UNCONFIRMED_MAX} tasks`);
+  return addClusterOptions(command).action(
+    async (words: string[], options: Options & SelectorOptions) => {
+      const { state, queue, user, agent, since, all, search } = options;
+      const hasFilter = (state ?? queue ?? user ?? agent ?? since ?? all) !== undefined;
+      if (search !== undefined && (hasFilter || words.length > 0 || search.trim() === ''))
+        return command.error(
+          'error: --search takes a non-empty query and cannot be combined with other selectors',
+        );
+      const isFiltered = hasFilter || search !== undefined;
+      if (words.length === 0 && !isFiltered)
+        return command.error(`error: specify which tasks, for example: mesozoo ${action} report`);
+      return runWithCluster(deps, command, (context) => {
+        const run = { context, action, fields: async () => fields?.(options, context.connection) };
+        return isFiltered || words.some(isPattern)
+          ? runInBulk(run, words, options)
+          : runOnEach(run, words);
+      });
+    },
+  );
+}
+
+async function runOnEach(
+  { context, action, fields }: ActionRun,
+  words: readonly string[],
+): Promise<number> {
+  const { connection } = context;
+  const done: TaskReplies['kill'][] = [];
+  let failed = false;
+  for (const word of words) {
+    try {
+      const { task, elements } = await selectTasks(
+        connection,
+        word,
+        action === 'retry' ? findTask : findLiveTask,
+      );
+      if (elements !== undefined && action !== 'kill' && action !== 'retry')
+        throw new MesozooError(
+          'BAD_ARGUMENT',
+          `${action} takes a whole array, or one of the elements listed by: mesozoo ps --array ${task.number}`,
+        );
+      const reply = await connection.ask<TaskReplies['kill']>(
+        connection.subjects.task(action),
+        { taskId: task.taskId, ...(elements && { elements }), ...(await fields()) },
+        { repeatable: true },
+      );
+      done.push(reply);
+      // A retry is a new task, with a number of its own.
+      const number = formatTaskNumber(action === 'retry' ? reply : task);
+      if (action === 'retry' && (task.request.stdin ?? task.request.terminal) !== undefined)
+        context.report(
+          `mesozoo: the task's stdin was not saved; to provide input, run: mesozoo attach ${number}`,
+        );
+      if (!context.json) context.print(`${number} ${task.name} ${formatState(reply.state)}\n`);
+    } catch (error) {
+      // Continue with the other tasks after a definite error. Any other error means that the
+      // cluster is unavailable.
+      if (words.length === 1 || !(error instanceof MesozooError && error.definite)) throw error;
+      failed = true;
+      context.report(`mesozoo: ${await abbreviateTaskIds(connection, error.message)}`);
+    }
+  }
+  if (context.json) context.printJson(done);
+  return failed ? exitCodes.failed : exitCodes.ok;
+}
+
+async function runInBulk(
+  { context, action, fields }: ActionRun,
+  words: readonly string[],
+  options: SelectorOptions,
+): Promise<number> {
+  const { connection } = context;
+  const filters = await buildFilters(connection, action, words, options);
+  const sendAll = async (more: object) => {
+    const replies: TaskReplies['bulk'][] = [];
+    for (const filter of filters)
+      replies.push(
+        await connection.ask(
+          connection.subjects.task('bulk'),
+          { do: action, ...filter, ...(await fields()), ...more },
+          BULK_REQUEST,
+        ),
+      );
+    return replies;
+  };
+  const sum = (replies: readonly TaskReplies['bulk'][]) =>
+    replies.reduce((all, { count }) => all + count, 0);
+  const matchCount = options.yes === true ? 0 : sum(await sendAll({ dryRun: true }));
+  if (matchCount > UNCONFIRMED_MAX && !(await confirm(context, `${action} ${matchCount} tasks?`))) {
+    context.report(`mesozoo: ${matchCount} tasks match; nothing was changed. Add --yes to confirm`);
+    return exitCodes.failed;
+  }
+  const replies = await sendAll({});
+  const count = sum(replies);
+  if (context.json)
+    context.printJson({ count, taskIds: replies.flatMap(({ taskIds }) => taskIds) });
+  else context.print(`${action}: ${count} ${count === 1 ? 'task' : 'tasks'}\n`);
+  for (const { leftOut } of replies)
+    if (leftOut !== undefined)
+      context.report(
+        `mesozoo: ${leftOut.count} skipped: ${await abbreviateTaskIds(connection, leftOut.why)}`,
+      );
+  return count === 0 && replies.some(({ leftOut }) => leftOut) ? exitCodes.failed : exitCodes.ok;
+}
+
+async function buildFilters(
+  connection: Connection,
+  action: ActionRun['action'],
+  words: readonly string[],
+  { state, queue, user, agent, since, all, search }: SelectorOptions,
+): Promise<object[]> {
+  if (search !== undefined) return [{ search }];
+  const common = {
+    ...(state !== undefined && { states: state }),
+    ...(queue !== undefined && { queue }),
+    ...(user !== undefined && { owner: user }),
+    ...(agent !== undefined && { agentId: (await findAgent(connection, agent)).agentId }),
+    ...(since !== undefined && { sinceMs: since }),
+  };
+  const filters: object[] = words.length === 0 ? [common] : [];
+  for (const word of words) {
+    const task = isPattern(word) ? undefined : await findTask(connection, word);
+    if (task?.array !== undefined && all !== true && (state ?? agent) !== undefined) {
+      const { taskId } = action === 'retry' ? task : await findLiveTask(connection, word);
+      filters.push({ ...common, array: taskId });
+    } else if (task === undefined || task.name === word) filters.push({ ...common, name: word });
+    else if (/_\d+$/.test(task.taskId))
+      throw new MesozooError(
+        'BAD_ARGUMENT',
+        `${word} is an array element, which cannot be combined with a filter or pattern`,
+      );
+    else filters.push({ ...common, numbers: [task.number] });
+  }
+  return filters;
+}
+
+function isPattern(word: string): boolean {
+  return /[*?]/.test(word);
+}
+
+/** Asks a yes/no question. Without a terminal the answer is no. */
+function confirm({ terminal, stderr }: Context, question: string): Promise<boolean> {
+  if (terminal === undefined) return Promise.resolve(false);
+  return new Promise((resolve) => {
+    stderr.write(`${question} [y/N] `);
+    const keys = terminal.onKey((key) => {
+      keys.stop();
+      stderr.write(`${/\w/.test(key) ? key : ''}\n`);
+      resolve(key === 'y' || key === 'Y');
+    });
+  });
+}

@@ -1,0 +1,267 @@
+/**
+ * The submit environment: what a task inherits from the submitting process, as with srun. That is
+ * the working directory, environment variables and umask, plus secrets and small files.
+ */
+
+import { isUtf8 } from 'node:buffer';
+import { readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { basename, isAbsolute, join, normalize, resolve } from 'node:path';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import { limits } from '../../../protocol/core/limits.ts';
+import { SECRET_NAMES_VARIABLE } from '../../../protocol/tasks/spec/task-secrets.ts';
+import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
+import { entropy } from '../../../runtime/basics/entropy.ts';
+import type { Platform, WorkingDirectory } from '../../core/context.ts';
+import { signalToExitCode } from '../../core/exit-codes.ts';
+import { findExposedSecret, readSecrets } from './secrets.ts';
+
+export interface SubmitEnvironmentOptions {
+  /** A path that is used as is on any agent; false selects the task's sandbox. */
+  readonly cwd?: string | false;
+  readonly include?: readonly string[];
+  /** As in Slurm: `ALL`, `NONE`, or comma-separated names. */
+  readonly export?: string;
+  /** `NAME` or `NAME=@FILE`. */
+  readonly secret?: readonly string[];
+}
+
+type Environment = Readonly<Record<string, string | undefined>>;
+type File = NonNullable<SubmitInput['files']>[number];
+
+export interface SubmitEnvironment {
+  /**
+   * Returns the request with the environment applied; the request's own fields win. `secrets` adds
+   * secrets for this request only.
+   */
+  apply<Request extends Partial<SubmitInput>>(
+    request: Request,
+    secrets?: readonly string[],
+  ): Request;
+  /** Removes the marker file. Call it after all requests have been answered. */
+  cleanUp(): void;
+}
+
+/** Throws BAD_ARGUMENT if a file cannot be included or the working directory no longer exists. */
+export function createSubmitEnvironment(
+  platform: Platform,
+  options: SubmitEnvironmentOptions,
+): SubmitEnvironment {
+  const workingDirectory = platform.workingDirectory?.();
+  const files = options.include?.map((path) => readIncludedFile(path, workingDirectory));
+  const env = selectExported(platform.env, options.export);
+  const loadSecrets = (words: readonly string[] = []) =>
+    readSecrets(words, platform.env, (file) => resolvePath(file, workingDirectory));
+  // Read only once, because the file may be a pipe.
+  const common = loadSecrets(options.secret);
+  let marker: MarkerFile | undefined;
+  const getDirectoryFields = () => {
+    if (typeof options.cwd === 'string') return { cwd: resolvePath(options.cwd, workingDirectory) };
+    if (options.cwd === false || files !== undefined || workingDirectory === undefined) return {};
+    const directory = workingDirectory.directory();
+    marker ??= createMarkerFile(directory, platform);
+    return { cwd: directory, cwdMarker: marker.name };
+  };
+  return {
+    apply: (request, own) => {
+      const secrets = { ...common, ...loadSecrets(own) };
+      const exposed = findExposedSecret(request, secrets);
+      if (exposed !== undefined)
+        platform.stderr.write(
+          `mesozoo: the value of ${exposed} appears in the task's request, where it is not secret; write '$${exposed}' in single quotes\n`,
+        );
+      const hasImage = request.image !== undefined;
+      // An image's default command expects the image's working directory.
+      const runsImageCommand =
+        hasImage && (request.command ?? request.argv ?? options.cwd) === undefined;
+      const hasOwnDirectory =
+        runsImageCommand || request.cwd !== undefined || request.files !== undefined;
+      const selected = hasImage ? selectForImage(env, options) : env;
+      const variables = request.user === undefined ? selected : withoutUserVariables(selected);
+      const complete = {
+        ...(workingDirectory !== undefined && {
+          umask: workingDirectory.umask.toString(8).padStart(3, '0'),
+        }),
+        ...(Object.keys(variables).length > 0 && { sealedEnv: variables }),
+        ...(Object.keys(secrets).length > 0 && { secrets }),
+        ...(files !== undefined && { files }),
+        ...request,
+      };
+      // Check before creating the marker file, which the caller would not remove after an error.
+      checkSize(complete);
+      // A task with URIs starts in its sandbox, where they are fetched to, unless --cwd is set.
+      if (request.uris?.length && typeof options.cwd !== 'string') return complete;
+      return hasOwnDirectory ? complete : { ...getDirectoryFields(), ...complete };
+    },
+    cleanUp: () => marker?.remove(),
+  };
+}
+
+export function getWorkingDirectory(process: NodeJS.Process): WorkingDirectory {
+  return { directory: () => getLogicalDirectory(process), umask: process.umask() };
+}
+
+/**
+ * Prefers the shell's logical path ($PWD), because a symbolic link may resolve differently on other
+ * hosts.
+ */
+function getLogicalDirectory(process: NodeJS.Process): string {
+  let directory: string;
+  try {
+    directory = process.cwd();
+  } catch (cause) {
+    throw new MesozooError(
+      'BAD_ARGUMENT',
+      'the current directory no longer exists; change to another one, or use --cwd',
+      { cause },
+    );
+  }
+  const named = process.env.PWD;
+  const isSame =
+    named !== undefined &&
+    isAbsolute(named) &&
+    getFileIdentity(named) === getFileIdentity(directory);
+  return isSame ? named : directory;
+}
+
+// ── The directory ──────────────────────────────────────────────────────────────────────────────────────────────
+
+interface MarkerFile {
+  readonly name: string;
+  remove(): void;
+}
+
+/**
+ * Creates a marker file, by which an agent proves that it sees the same directory. For a read-only
+ * directory, the marker is its inode number and timestamps instead.
+ */
+function createMarkerFile(directory: string, platform: Platform): MarkerFile {
+  const name = `.mesozoo-${Buffer.from(entropy(16)).toString('hex')}`;
+  const path = join(directory, name);
+  try {
+    writeFileSync(path, '', { flag: 'wx' });
+  } catch {
+    const { ino, ctimeNs, mtimeNs } = statSync(directory, { bigint: true });
+    return { name: `${ino}:${ctimeNs}:${mtimeNs}`, remove: () => undefined };
+  }
+  const erase = () => rmSync(path, { force: true });
+  const interrupts = platform.onInterrupt((signal) => {
+    erase();
+    process.exit(signalToExitCode(signal));
+  });
+  return {
+    name,
+    remove: () => {
+      interrupts.stop();
+      erase();
+    },
+  };
+}
+
+function getFileIdentity(path: string): string | undefined {
+  const found = statSync(path, { bigint: true, throwIfNoEntry: false });
+  return found && `${found.dev}:${found.ino}`;
+}
+
+// ── The environment ─────────────────────────────────────────────────────────────────────────────────────────
+
+/** Variables that npx and `npm run` set for their child process. */
+const NPM_VARIABLES =
+  /^(INIT_CWD|NODE|npm_(lifecycle_.*|package_.*|command|execpath|node_execpath|config_(user_agent|local_prefix|global_prefix|prefix|cache|node_gyp|noproxy|userconfig|globalconfig|init_module)))$/;
+/**
+ * Variables that describe the submitting user. They are wrong for a task that runs as another
+ * account.
+ */
+const USER_VARIABLES =
+  /^(HOME|USER|LOGNAME|USERNAME|MAIL|SHELL|XDG_.*|DBUS_SESSION_BUS_ADDRESS|SSH_AUTH_SOCK|SUDO_.*)$/;
+
+export function selectExported(env: Environment, selection = 'ALL'): Record<string, string> {
+  const words = selection.split(',').map((word) => word.trim());
+  const isNamed = (word: string) => words.some((each) => each.toUpperCase() === word);
+  if (isNamed('NONE') || isNamed('NIL')) return {};
+  const isViaNpm = env.npm_command !== undefined || env.npm_lifecycle_event !== undefined;
+  const isOurs = (name: string, value: string) =>
+    (name === 'NODE_COMPILE_CACHE' && value.includes('.cache/mesozoo')) ||
+    (isViaNpm && NPM_VARIABLES.test(name));
+  const selected: Record<string, string> = {};
+  for (const [name, value] of Object.entries(env))
+    if (value !== undefined && !isOurs(name, value) && (isNamed('ALL') || words.includes(name)))
+      selected[name] = value;
+  // Always exported, because it lists which variables are secrets.
+  const secretNames = env[SECRET_NAMES_VARIABLE];
+  if (secretNames !== undefined) selected[SECRET_NAMES_VARIABLE] = secretNames;
+  for (const word of words) {
+    const equals = word.indexOf('=');
+    if (equals > 0) selected[word.slice(0, equals)] = word.slice(equals + 1);
+  }
+  return selected;
+}
+
+/**
+ * A container gets variables only with --export: most refer to files of this host, and the image
+ * may be untrusted.
+ */
+function selectForImage(env: Readonly<Record<string, string>>, options: SubmitEnvironmentOptions) {
+  const { PATH: _, TMPDIR: __, ...others } = withoutUserVariables(env);
+  return options.export === undefined ? {} : others;
+}
+
+function withoutUserVariables(env: Readonly<Record<string, string>>): Record<string, string> {
+  return Object.fromEntries(Object.entries(env).filter(([name]) => !USER_VARIABLES.test(name)));
+}
+
+// ── Files ───────────────────────────────────────────────────────────────────────────────────────────────────
+
+/**
+ * Reads a file for --include. A relative path below the working directory is kept; any other file
+ * is sent under its base name.
+ */
+function readIncludedFile(argument: string, workingDirectory: WorkingDirectory | undefined): File {
+  const invalid = (reason: string, cause?: unknown) =>
+    new MesozooError('BAD_ARGUMENT', `--include ${argument}: ${reason}`, { cause });
+  const source = resolvePath(argument, workingDirectory);
+  const found = statSync(source, { throwIfNoEntry: false });
+  if (found === undefined) throw invalid('there is no such file');
+  if (found.isDirectory()) throw invalid('this is a directory; list its files instead');
+  if (found.size > limits.submissionBytes)
+    throw invalid(
+      `the file is ${formatKibibytes(found.size)}, but the limit is ${formatKibibytes(limits.submissionBytes)}`,
+    );
+  let bytes: Buffer;
+  try {
+    bytes = readFileSync(source);
+  } catch (cause) {
+    throw invalid((cause as Error).message, cause);
+  }
+  const short = normalize(argument);
+  const path = isAbsolute(short) || short.startsWith('..') ? basename(source) : short;
+  return {
+    path,
+    ...(isUtf8(bytes) ? { data: bytes.toString() } : { dataBase64: bytes.toString('base64') }),
+    ...((found.mode & 0o111) !== 0 && { executable: true }),
+  };
+}
+
+function resolvePath(argument: string, workingDirectory: WorkingDirectory | undefined): string {
+  return isAbsolute(argument)
+    ? normalize(argument)
+    : resolve(workingDirectory?.directory() ?? '/', argument);
+}
+
+function checkSize(request: Partial<SubmitInput>): void {
+  const bytes = Buffer.byteLength(JSON.stringify(request));
+  const values = request.array?.values ?? [];
+  if (bytes > limits.submissionBytes && JSON.stringify(values).length > bytes / 4)
+    throw new MesozooError(
+      'BAD_ARGUMENT',
+      `the task with its array values is ${formatKibibytes(bytes)}, but the limit is ${formatKibibytes(limits.submissionBytes)}; split the values, or let each element read its own line: --array 1-${values.length} -- 'COMMAND "$(sed -n "$MESOZOO_INDEX"p FILE)"'`,
+    );
+  if (bytes > limits.submissionBytes)
+    throw new MesozooError(
+      'BAD_ARGUMENT',
+      `the task with its environment and files is ${formatKibibytes(bytes)}, but the limit is ${formatKibibytes(limits.submissionBytes)}; put large files on a shared file system, or export fewer variables with --export`,
+    );
+}
+
+function formatKibibytes(bytes: number): string {
+  return `${Math.ceil(bytes / 1024)} KiB`;
+}
