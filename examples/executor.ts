@@ -15,7 +15,11 @@ const RECOVERY_MS = 15 * 60_000;
 const tasks = new Map<string, TaskInfo>();
 const unacknowledged = new Map<string, ExecutorStatus>();
 
-for (let heardAtMs = Date.now(); Date.now() - heardAtMs < RECOVERY_MS; await setTimeout(200)) {
+for (
+  let connectedAtMs = Date.now();
+  Date.now() - connectedAtMs < RECOVERY_MS;
+  await setTimeout(200)
+) {
   const subscribe = {
     unacknowledged_tasks: [...tasks.values()],
     unacknowledged_updates: Array.from(unacknowledged.values(), (status) => ({ status })),
@@ -24,11 +28,11 @@ for (let heardAtMs = Date.now(); Date.now() - heardAtMs < RECOVERY_MS; await set
   if (stream === undefined) continue;
   if (stream.statusCode !== 200) throw new Error(`SUBSCRIBE: ${stream.statusCode}`);
   try {
-    for await (const event of eventsOf(stream)) await handle(event);
+    for await (const event of readEvents(stream)) await handle(event);
   } catch (error) {
     console.error(`lost the connection to the agent: ${error}`);
   }
-  heardAtMs = Date.now();
+  connectedAtMs = Date.now();
 }
 
 async function handle(event: ExecutorEvent): Promise<void> {
@@ -78,10 +82,10 @@ function post(call: object): Promise<IncomingMessage> {
 }
 
 /** Parses RecordIO: each record is its decimal length, a newline, and that many bytes. */
-async function* eventsOf(stream: IncomingMessage): AsyncGenerator<ExecutorEvent> {
+async function* readEvents(stream: IncomingMessage): AsyncGenerator<ExecutorEvent> {
   let bytes = Buffer.alloc(0);
-  for await (const piece of stream) {
-    bytes = Buffer.concat([bytes, piece]);
+  for await (const chunk of stream) {
+    bytes = Buffer.concat([bytes, chunk]);
     for (let at = bytes.indexOf('\n'); at >= 0; at = bytes.indexOf('\n')) {
       const end = at + 1 + Number(bytes.subarray(0, at));
       if (bytes.length < end) break;

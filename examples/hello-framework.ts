@@ -14,7 +14,7 @@ await framework.run({
     for (const agent of byAgent(offers)) {
       const tasks = [];
       for (let id = waiting[0]; id !== undefined; id = waiting[0]) {
-        const resources = agent.take({ cpus: 0.1, mem: 32 });
+        const resources = agent.allocate({ cpus: 0.1, mem: 32 });
         if (resources === undefined) break;
         tasks.push(taskInfo({ id, on: agent, resources, command: `echo ${id}` }));
         waiting.shift();

@@ -11,7 +11,7 @@
 import { connectNats, NatsLink, openSession } from 'mesozoo/framework';
 import { ServiceController } from '../actors/framework/services/controller.ts';
 import { ServiceRegistry } from '../actors/framework/services/registry.ts';
-import { logForPeople } from './service/log.ts';
+import { createConsoleLogger } from './service/log.ts';
 import { readOptions, type ServiceOptions, usage } from './service/options.ts';
 import { ServiceTree } from './service/tree.ts';
 
@@ -25,41 +25,41 @@ type End = 'drained' | 'left' | 'forgotten' | { readonly failure: string };
 const SAME_SIGNAL_MS = 500;
 const EXIT_SIGNALLED = 130;
 
-const options = optionsOrLeave();
+const options = readOptionsOrExit();
 const { spec, cluster } = options;
-const log = logForPeople();
-const leaveFor = (error: Error) => leave(1, error.message);
+const log = createConsoleLogger();
+const exitWithError = (error: Error) => exit(1, error.message);
 const connection = await connectNats({
   nats: options.nats,
   name: `service-${spec.name}`,
   log,
-}).catch(leaveFor);
+}).catch(exitWithError);
 const { ports } = connection;
 const session = await openSession(ports, {
   cluster,
   timeoutMs: 10_000,
   reopen: true,
-}).catch(leaveFor);
+}).catch(exitWithError);
 const tree = new ServiceTree(session, spec.name);
-if (options.teardown && !(await tree.exists())) leave(1, `there is no service ${spec.name}`);
+if (options.teardown && !(await tree.exists())) exit(1, `there is no service ${spec.name}`);
 
-let askToEnd: () => void = () => leave(EXIT_SIGNALLED);
+let requestShutdown: () => void = () => exit(EXIT_SIGNALLED);
 let signalledAtMs: number | undefined;
-for (const signal of ['SIGTERM', 'SIGINT'] as const) process.on(signal, signalled);
+for (const signal of ['SIGTERM', 'SIGINT'] as const) process.on(signal, onSignal);
 
 let end: End;
 do {
-  end = await keep(await tree.claim(options.instances));
+  end = await runService(await tree.claim(options.instances));
   if (end === 'drained' || end === 'forgotten') await tree.forget();
 } while (end === 'forgotten');
 if (end === 'drained') await tree.forgetScale();
 await session.close();
 await connection.close();
-if (typeof end === 'object') leave(1, end.failure);
-leave(0);
+if (typeof end === 'object') exit(1, end.failure);
+exit(0);
 
 /** Runs the service under this framework id until it is drained, detached or removed. */
-async function keep(frameworkId: string): Promise<End> {
+async function runService(frameworkId: string): Promise<End> {
   const { promise: ended, resolve: ends } = Promise.withResolvers<End>();
   const records = await tree.records();
   const link = new NatsLink(ports, {
@@ -76,19 +76,19 @@ async function keep(frameworkId: string): Promise<End> {
   const { clock, random } = ports;
   const present = records.keys();
   const registry = new ServiceRegistry(session.client, { clock, log, name: spec.name, present });
-  const keeper = new ServiceController(link, {
+  const controller = new ServiceController(link, {
     clock,
     random,
     log,
     spec,
     registry,
     records,
-    over: (message) => ends(link.state() === 'tornDown' ? 'forgotten' : { failure: message }),
+    onEnded: (message) => ends(link.state() === 'tornDown' ? 'forgotten' : { failure: message }),
   });
-  const drain = () => keeper.drain(() => keeper.teardown(() => ends('drained')));
-  askToEnd = options.keepRunning ? () => ends('left') : drain;
+  const drain = () => controller.drain(() => controller.teardown(() => ends('drained')));
+  requestShutdown = options.keepRunning ? () => ends('left') : drain;
   const following = tree.followScale(
-    (instances) => keeper.scaleTo(instances),
+    (instances) => controller.scaleTo(instances),
     (text) => log.warn('not a number of instances', { text }),
   );
   if (options.teardown) drain();
@@ -96,34 +96,34 @@ async function keep(frameworkId: string): Promise<End> {
 
   const end = await ended;
   following.stop();
-  keeper.stop();
+  controller.stop();
   link.close();
   await new Promise<void>((resolve) => registry.whenWritten(resolve));
   return end;
 }
 
 /** The first signal starts a graceful shutdown; a second one exits immediately. */
-function signalled(): void {
+function onSignal(): void {
   const nowMs = performance.now();
   if (signalledAtMs === undefined) {
     signalledAtMs = nowMs;
-    askToEnd();
-  } else if (nowMs - signalledAtMs > SAME_SIGNAL_MS) leave(EXIT_SIGNALLED);
+    requestShutdown();
+  } else if (nowMs - signalledAtMs > SAME_SIGNAL_MS) exit(EXIT_SIGNALLED);
 }
 
-function optionsOrLeave(): ServiceOptions {
+function readOptionsOrExit(): ServiceOptions {
   let read: ServiceOptions | undefined;
   try {
     read = readOptions(process.argv.slice(2), process.env);
   } catch (error) {
-    leave(2, `${(error as Error).message}\n\n${usage}`);
+    exit(2, `${(error as Error).message}\n\n${usage}`);
   }
   if (read !== undefined) return read;
   console.log(usage);
-  leave(0);
+  exit(0);
 }
 
-function leave(exitCode: number, message?: string): never {
+function exit(exitCode: number, message?: string): never {
   if (message !== undefined) console.error(message);
   process.exit(exitCode);
 }

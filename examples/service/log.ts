@@ -1,7 +1,7 @@
 /** A human-readable logger that prints the time, the message and its fields. */
 import type { Logger } from '../../actors/ports/actor.ts';
 
-export function logForPeople(): Logger {
+export function createConsoleLogger(): Logger {
   const line = (message: string, fields: Record<string, unknown> = {}) => {
     const time = new Date().toTimeString().slice(0, 8);
     const about = Object.entries(fields)

@@ -65,18 +65,18 @@ export function readOptions(
       command,
       env: {},
       resources: {
-        cpus: amountOf('cpus', values.cpus),
-        mem: amountOf('mem', values.mem ?? '32'),
+        cpus: parseAmount('cpus', values.cpus),
+        mem: parseAmount('mem', values.mem ?? '32'),
         disk: 0,
         gpus: 0,
-        ports: countOf('ports', values.ports),
+        ports: parseCount('ports', values.ports),
       },
       ...(values.mem === undefined && { limits: { mem: 'Infinity' } }),
       killGraceSeconds: 3,
-      ...healthOf(values['health-http'], values['health-cmd'], Number(values.ports)),
+      ...parseHealthCheck(values['health-http'], values['health-cmd'], Number(values.ports)),
     },
-    instances: countOf('instances', values.instances),
-    failoverSeconds: amountOf('failover-seconds', values['failover-seconds']),
+    instances: parseCount('instances', values.instances),
+    failoverSeconds: parseAmount('failover-seconds', values['failover-seconds']),
     keepRunning: values['keep-running'],
     teardown,
     nats: values.nats,
@@ -84,7 +84,7 @@ export function readOptions(
   };
 }
 
-function healthOf(
+function parseHealthCheck(
   path: string | undefined,
   command: string | undefined,
   ports: number,
@@ -96,12 +96,12 @@ function healthOf(
   return command ? { healthCheck: { ...times, command } } : {};
 }
 
-function amountOf(name: string, text: string): number {
+function parseAmount(name: string, text: string): number {
   if (!/^\d+(\.\d+)?$/.test(text)) throw new Error(`--${name}: expected a number, not "${text}"`);
   return Number(text);
 }
 
-function countOf(name: string, text: string): number {
+function parseCount(name: string, text: string): number {
   if (!/^\d{1,4}$/.test(text)) throw new Error(`--${name}: expected a count, not "${text}"`);
   return Number(text);
 }

@@ -25,11 +25,11 @@ export class ServiceTree {
 
   /** Returns the framework id that all runs of the service share. The first run creates it. */
   async claim(instances: number): Promise<string> {
-    for (const path of ['/services', '/config', '/config/services']) await this.make(path, '');
-    await this.make(servicePaths.instances(this.name), String(instances));
+    for (const path of ['/services', '/config', '/config/services']) await this.create(path, '');
+    await this.create(servicePaths.instances(this.name), String(instances));
     const path = servicePaths.service(this.name);
     const frameworkId = `service-${this.name}-${randomBytes(4).toString('hex')}`;
-    await this.make(path, JSON.stringify({ frameworkId }));
+    await this.create(path, JSON.stringify({ frameworkId }));
     const claimed = (await this.read(path)) as { frameworkId: string };
     return claimed.frameworkId;
   }
@@ -59,13 +59,13 @@ export class ServiceTree {
    */
   followScale(
     handler: (instances: number) => void,
-    wrong: (text: string) => void,
+    onInvalid: (text: string) => void,
   ): { stop(): void } {
     return this.session.client.follow('get', servicePaths.instances(this.name), (answer) => {
       if (!answer.ok || answer.value.kind !== 'get') return;
       const text = new TextDecoder().decode(answer.value.data).trim();
       if (/^\d{1,4}$/.test(text)) handler(Number(text));
-      else wrong(text);
+      else onInvalid(text);
     });
   }
 
@@ -79,7 +79,7 @@ export class ServiceTree {
     return JSON.parse(new TextDecoder().decode(data as Uint8Array));
   }
 
-  private async make(path: string, data: string): Promise<void> {
+  private async create(path: string, data: string): Promise<void> {
     await this.session.request('create', { path, data }).catch(unless('NODE_EXISTS'));
   }
 

@@ -30,9 +30,10 @@ import type { CheckStatus } from '../tasks/check-results.ts';
 import { type ExecReply, execFields, validateExecRequest } from '../tasks/exec-api.ts';
 import type { ContainerStatus } from '../tasks/spec/container-info.ts';
 import { id, idValue, nanoseconds, signalFields } from '../tasks/spec/task-info.ts';
-import type { ExplainReply, TaskReplies, Used } from '../tasks/task-api.ts';
+import type { TaskReplies } from '../tasks/task-api.ts';
 import { gang } from '../tasks/task-request.ts';
 import type { TaskReason, TaskState } from '../tasks/task-states.ts';
+import type { ExplainReply, Used } from '../tasks/task-views.ts';
 import { messageData, type StatusDetails } from './executor-api.ts';
 import {
   frameworkDescription,

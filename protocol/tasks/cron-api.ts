@@ -9,9 +9,9 @@ import {
   requestSchemas,
 } from '../core/endpoint.ts';
 import { limits } from '../core/limits.ts';
-import type { PayloadView } from './task-api.ts';
 import { submitRequest, type TaskRequest } from './task-request.ts';
 import type { TaskState } from './task-states.ts';
+import type { PayloadView } from './task-views.ts';
 
 const { name } = submitRequest.shape;
 const id = z

@@ -11,9 +11,7 @@ import {
   requestSchemas,
 } from '../core/endpoint.ts';
 import { limits } from '../core/limits.ts';
-import type { Resources } from '../resources/resources.ts';
 import { parseIndices } from './arrays/index-ranges.ts';
-import type { HealthView } from './check-results.ts';
 import {
   type ExecReply,
   execFields,
@@ -24,18 +22,11 @@ import {
 import type { HistoryView, UsageRow } from './history-api.ts';
 import type { FileAccess, InputSource } from './spec/task-files.ts';
 import { signalFields } from './spec/task-info.ts';
-import type { NotificationView, WaitReply } from './task-completion.ts';
-import {
-  changes,
-  type DependencyEnd,
-  indices,
-  indicesExpected,
-  submitRequest,
-  type TaskRequest,
-  taskId,
-} from './task-request.ts';
+import type { WaitReply } from './task-completion.ts';
+import { changes, indices, indicesExpected, submitRequest, taskId } from './task-request.ts';
 import { type SearchReply, searchQuery, searchRequest } from './task-search.ts';
-import { type TaskReason, type TaskState, taskStates } from './task-states.ts';
+import { type TaskState, taskStates } from './task-states.ts';
+import type { ExplainReply, PlanReply, TaskView } from './task-views.ts';
 
 const namePattern = z.string().min(1).max(128);
 const rank = z
@@ -186,13 +177,13 @@ export const taskEndpoints = {
     reply: replyType<{
       count: number;
       taskIds: readonly string[];
-      leftOut?: { count: number; why: string };
+      skipped?: { count: number; why: string };
     }>(),
     permission: 'object',
-    audit: ({ changes: _, ...request }, { leftOut }) =>
+    audit: ({ changes: _, ...request }, { skipped }) =>
       request.dryRun
         ? undefined
-        : auditFrequent(auditSettings({ ...request, leftOut: leftOut?.count }).target),
+        : auditFrequent(auditSettings({ ...request, skipped: skipped?.count }).target),
     webUi: true,
   }),
   /** For an array, retries the elements that did not finish. */
@@ -439,210 +430,3 @@ export const agentInputEndpoints = {
 };
 
 export type TaskRequestName = keyof typeof taskRequests;
-
-/** The resource usage of an ended attempt: CPU time and peak memory. */
-export interface Used {
-  readonly cpuSeconds: number;
-  readonly memMiB?: number | undefined;
-  /** Set only if the host's clock was adjusted during the run. */
-  readonly wallSeconds?: number | undefined;
-  /** Bytes written, including those that the agent has dropped. Not summed for gangs or arrays. */
-  readonly stdoutBytes?: number | undefined;
-  readonly stderrBytes?: number | undefined;
-}
-export interface AttemptView extends HealthView {
-  readonly attemptId: string;
-  readonly agentId: string;
-  readonly hostname: string;
-  readonly resources: Resources;
-  readonly stagedAtMs: number;
-  readonly startedAtMs?: number;
-  readonly endedAtMs?: number;
-  readonly exitCode?: number;
-  readonly signal?: string;
-  readonly used?: Used | undefined;
-  /** For a gang, by rank. The fields above then cover all ranks, and name the agent of rank 0. */
-  readonly parts?: readonly RankView[];
-}
-export interface RankView extends HealthView {
-  readonly attemptId: string;
-  readonly agentId: string;
-  readonly hostname: string;
-  readonly state: TaskState;
-  readonly resources: Resources;
-  readonly startedAtMs?: number;
-  readonly endedAtMs?: number;
-  readonly exitCode?: number;
-  readonly signal?: string;
-  readonly used?: Used | undefined;
-}
-export interface HistoryEntry {
-  readonly state: TaskState;
-  readonly atMs: number;
-  readonly reason?: TaskReason;
-  readonly message?: string;
-  readonly attemptId?: string;
-}
-/** The number of array elements in each state. */
-export interface ArrayView {
-  readonly elements: number;
-  readonly waiting: number;
-  readonly running: number;
-  readonly finished: number;
-  /** Failed or killed. */
-  readonly unfinished: number;
-  /**
-   * The number of leading elements that have been created or skipped. The rest have no task record
-   * yet.
-   */
-  readonly passed: number;
-  readonly unfinishedIndices?: string;
-  /** No further element starts until the array is released. */
-  readonly held?: boolean;
-  /** The total CPU time and the highest peak memory of the ended elements. */
-  readonly used?: Used | undefined;
-}
-/** The names in a task's payload. Only its agent can decrypt the values and contents. */
-export interface PayloadView {
-  readonly variables: readonly string[];
-  /** The names of the secrets. */
-  readonly secrets?: readonly string[] | undefined;
-  readonly files: readonly {
-    readonly path: string;
-    readonly bytes: number;
-    readonly sha256: string;
-  }[];
-}
-export interface TaskView {
-  readonly taskId: string;
-  /** The submission number, from 1. An element has the number of its array. */
-  readonly number: number;
-  /** The submitting user, which may differ from the account that the task runs as. */
-  readonly owner: string;
-  readonly name: string;
-  readonly state: TaskState;
-  readonly request: TaskRequest;
-  /**
-   * Set for another user's task: `request` has only the scheduling fields, and messages are
-   * omitted.
-   */
-  readonly redacted?: true;
-  /** The task does not start until it is released. For an array, see `array.held`. */
-  readonly held?: true;
-  readonly payload?: PayloadView;
-  /** Set if the task was submitted with `notify`. */
-  readonly notification?: NotificationView;
-  readonly submittedAtMs: number;
-  readonly endedAtMs?: number;
-  readonly reason?: TaskReason;
-  readonly message?: string;
-  readonly exitCode?: number;
-  readonly signal?: string;
-  readonly attempt?: AttemptView;
-  /** Up to 100 earlier attempts; the last one has the number `attempts - 1`. */
-  readonly earlierAttempts?: readonly AttemptView[];
-  readonly attempts: number;
-  readonly history: readonly HistoryEntry[];
-  /**
-   * Set for an array. Its elements become tasks with the ids `<taskId>_<index>` shortly before they
-   * can run.
-   */
-  readonly array?: ArrayView;
-}
-export interface SubmitReply {
-  readonly taskId: string;
-  /** Absent when an idempotency key finds a task that has already moved to the history. */
-  readonly number?: number;
-  readonly state: TaskState;
-}
-export interface ExplainReply {
-  readonly taskId: string;
-  readonly state: TaskState;
-  /** One human-readable sentence that explains the task's state. */
-  readonly why: string;
-  /** Set if the task is waiting for something. */
-  readonly waitingFor?:
-    | 'dependencies'
-    | 'begin'
-    | 'release'
-    | 'resources'
-    | 'constraints'
-    | 'bound'
-    | 'agents'
-    | 'retry'
-    | 'turn'
-    | 'agent'
-    | 'end';
-  readonly dependencies?: readonly {
-    readonly taskId: string;
-    readonly state: TaskState | 'unknown';
-    /** The required outcome. */
-    readonly when: DependencyEnd;
-    readonly elements?: string | undefined;
-  }[];
-  /** The number of agents that were considered. */
-  readonly agentsSeen?: number;
-  /** The number of agents that each reason excludes. */
-  readonly ruledOut?: readonly { readonly reason: string; readonly agents: number }[];
-  /** Up to 20 agents that come closest to fitting, with what each lacks. */
-  readonly agents?: readonly {
-    readonly agentId: string;
-    readonly hostname: string;
-    readonly lacks: readonly string[];
-  }[];
-  /** The number of agents that were not considered because they are drained. */
-  readonly agentsDrained?: number;
-  /**
-   * The number of requests ahead of this one, in all roles. Under drf and capacity, only the next
-   * request of each other role counts.
-   */
-  readonly ahead?: number;
-  /** The first 5 of those requests, as task ids or FRAMEWORK/REQUEST. */
-  readonly before?: readonly { readonly id: string; readonly role: string }[];
-  /** A human-readable hint on what would let the task run. */
-  readonly remedy?: string;
-  /** The required working directory, if any, and the agents known to have it. */
-  readonly directory?: { readonly path: string; readonly agents: readonly string[] };
-  /** The gang would not fit on the current agents even if they were idle. */
-  readonly never?: true;
-}
-/** The result of a dry run: what would happen if the request were submitted now. */
-export interface PlanReply extends Omit<ExplainReply, 'taskId' | 'state'> {
-  readonly runsNow: boolean;
-  /** The agent on which the task would be placed. */
-  readonly agentId?: string;
-  readonly hostname?: string;
-}
-/**
- * Published on `mz.task.events.<taskId>` for every committed change of state, health or readiness,
- * and for a rejected submission that had no reply subject.
- */
-export interface TaskEvent extends Pick<HealthView, 'healthy' | 'ready'> {
-  readonly taskId: string;
-  /** Absent for a rejected request. */
-  readonly number?: number;
-  readonly name: string;
-  readonly state: TaskState;
-  readonly atMs: number;
-  readonly reason?: TaskReason;
-  readonly message?: string;
-  readonly attemptId?: string;
-  readonly agentId?: string;
-  readonly exitCode?: number;
-  readonly signal?: string;
-  /** With a final state: the usage of the last attempt. */
-  readonly used?: Used | undefined;
-}
-/**
- * Published as JSON on `mz.task.logs.<taskId>.<stream>`. `offset` is the byte position of the
- * chunk, which is in `data` if it is valid UTF-8, otherwise in `dataBase64`.
- */
-export interface OutputChunk {
-  readonly taskId: string;
-  readonly attemptId: string;
-  readonly offset: number;
-  readonly data?: string;
-  readonly dataBase64?: string;
-  /** The attempt has ended and all its output has been published. */
-  readonly end?: boolean;
-}

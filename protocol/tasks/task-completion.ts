@@ -1,6 +1,6 @@
 /** Public types for task completion: the reply of `mz.task.wait` and the `notify` webhook. */
 import { z } from 'zod';
-import type { TaskView } from './task-api.ts';
+import type { TaskView } from './task-views.ts';
 
 export const notifyUrl = z
   .string()

@@ -4,10 +4,10 @@
  */
 import { z } from 'zod';
 import { limits } from '../core/limits.ts';
-import type { ArrayView } from './task-api.ts';
 import type { StateGroup } from './task-groups.ts';
 import { type TaskRequest, taskId } from './task-request.ts';
 import type { TaskState } from './task-states.ts';
+import type { ArrayView } from './task-views.ts';
 
 export const searchQuery = z
   .string()
@@ -65,7 +65,7 @@ export interface TaskRow {
    * Why the task waits, where it runs, or how it ended; for an array, why its next element waits.
    * May be empty.
    */
-  readonly what: string;
+  readonly statusText: string;
   readonly resources: TaskRequest['resources'];
   readonly submittedAtMs: number;
   readonly startedAtMs?: number | undefined;
@@ -96,9 +96,9 @@ export interface SearchReply {
    */
   readonly listId?: string;
   /** The number of rows in the whole list. */
-  readonly lineCount: number;
+  readonly rowCount: number;
   /** The rows starting at `offset`. */
-  readonly lines: readonly (TaskRow | PrunedRow)[];
+  readonly rows: readonly (TaskRow | PrunedRow)[];
   /**
    * Set if a fresh search would give a different list; counts its rows for tasks that were
    * submitted since.

@@ -16,7 +16,7 @@ export class AgentOffers {
   readonly hostname: string;
   readonly attributes: Readonly<Record<string, string>>;
   readonly offers: readonly Offer[];
-  private left: Resources;
+  private remaining: Resources;
 
   /** Requires at least one offer; all must come from the same agent. */
   constructor(offers: readonly [Offer, ...Offer[]]) {
@@ -27,20 +27,22 @@ export class AgentOffers {
       first.attributes.map(({ name, text }) => [name, text.value]),
     );
     this.offers = offers;
-    this.left = offers.map(({ resources }) => fromMesos(resources)).reduce(addResources, NOTHING);
+    this.remaining = offers
+      .map(({ resources }) => fromMesos(resources))
+      .reduce(addResources, NOTHING);
   }
 
   /** The offered resources that have not been allocated yet. */
-  get room(): Resources {
-    return this.left;
+  get available(): Resources {
+    return this.remaining;
   }
 
   /**
    * Allocates the requested resources (`ports` is a count). Returns undefined, and allocates
    * nothing, if they do not fit.
    */
-  take(request: Partial<ResourceRequest>): Resources | undefined {
-    const taken = takeRequested(this.left, {
+  allocate(request: Partial<ResourceRequest>): Resources | undefined {
+    const taken = takeRequested(this.remaining, {
       cpus: 0,
       mem: 0,
       disk: 0,
@@ -48,7 +50,7 @@ export class AgentOffers {
       ports: 0,
       ...request,
     });
-    if (taken !== undefined) this.left = subtractResources(this.left, taken);
+    if (taken !== undefined) this.remaining = subtractResources(this.remaining, taken);
     return taken;
   }
 }

@@ -37,7 +37,7 @@ const subscribe = (name = 'f1', info = {}) =>
 
 function sleeper(id: string, offers: readonly Offer[]) {
   const [agent] = byAgent(offers);
-  const resources = agent!.take({ cpus: 1, mem: 64, ports: 1 })!;
+  const resources = agent!.allocate({ cpus: 1, mem: 64, ports: 1 })!;
   return taskInfo({ id, on: agent!, resources, command: 'sleep 1' });
 }
 

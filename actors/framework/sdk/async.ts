@@ -5,7 +5,7 @@
  * ```ts
  * for await (const offers of framework.offers())
  *   for (const agent of byAgent(offers)) {
- *     const resources = agent.take({ cpus: 0.1, mem: 32 });
+ *     const resources = agent.allocate({ cpus: 0.1, mem: 32 });
  *     if (resources) await framework.launch(agent.offers, [taskInfo({ id, on: agent, resources, command })]);
  *     else await framework.decline(agent.offers);
  *   }
@@ -19,8 +19,8 @@ import {
   type ExecutorMessage,
   type Filters,
   type frameworkInfo,
+  getFrameworkRoles,
   type Offer,
-  rolesOf,
   type TaskStatus,
 } from '../../../protocol/frameworks/framework-api.ts';
 import type { FrameworkInfoInput } from '../../../protocol/frameworks/framework-info.ts';
@@ -64,7 +64,7 @@ export interface Handlers {
 }
 
 /** Maps each final state of a subscription that ended involuntarily to an error code. */
-const codeOfEnd: Readonly<Record<string, ErrorCode>> = {
+const errorCodeByState: Readonly<Record<string, ErrorCode>> = {
   tornDown: 'NO_FRAMEWORK',
   dismissed: 'NOT_SUBSCRIBED',
   rejected: 'BAD_REQUEST',
@@ -83,7 +83,7 @@ export class Framework {
   private readonly waitingUpdates = new Map<string, TaskStatus>();
   private waiters: (() => void)[] = [];
   private end: { readonly error?: MesozooError } | undefined;
-  private begun: () => void = () => undefined;
+  private onFirstSubscribed: () => void = () => undefined;
 
   /**
    * Rejects with the master's error (BAD_REQUEST, or NO_FRAMEWORK for an id that was torn down), or
@@ -118,7 +118,7 @@ export class Framework {
       ...options.executors,
       subscribed: () => {
         this.openOffers.clear();
-        this.begun();
+        this.onFirstSubscribed();
       },
       offers: (offers) => {
         for (const offer of offers) this.openOffers.set(offer.id.value, offer);
@@ -130,7 +130,7 @@ export class Framework {
         this.wake();
       },
       error: (message) =>
-        this.over(new MesozooError(codeOfEnd[this.link.state()] ?? 'INTERNAL', message)),
+        this.finish(new MesozooError(errorCodeByState[this.link.state()] ?? 'INTERNAL', message)),
     });
   }
 
@@ -143,7 +143,7 @@ export class Framework {
    * subscription fails.
    */
   async *offers(): AsyncGenerator<readonly Offer[], void, undefined> {
-    while (await this.somethingIn(() => this.openOffers.size)) {
+    while (await this.waitForItems(() => this.openOffers.size)) {
       const batch = [...this.openOffers.values()];
       this.openOffers.clear();
       yield batch;
@@ -158,7 +158,7 @@ export class Framework {
   async *updates(
     options: { acknowledge?: boolean } = {},
   ): AsyncGenerator<TaskStatus, void, undefined> {
-    while (await this.somethingIn(() => this.waitingUpdates.size)) {
+    while (await this.waitForItems(() => this.waitingUpdates.size)) {
       const [key, status] = this.waitingUpdates.entries().next().value!;
       // The update stays in the map while it is handled, so that a redelivery in the meantime is
       // ignored.
@@ -191,7 +191,7 @@ export class Framework {
     tasks: readonly TaskInfoInput[],
     filters?: Filters,
   ): Promise<CallReply<'ACCEPT'>> {
-    return ask((answer) => this.scheduler.launch(offers, tasks, filters, answer));
+    return promisify((callback) => this.scheduler.launch(offers, tasks, filters, callback));
   }
 
   launchGroup(
@@ -199,15 +199,15 @@ export class Framework {
     group: TaskGroup,
     filters?: Filters,
   ): Promise<CallReply<'ACCEPT'>> {
-    return ask((answer) => this.scheduler.launchGroup(offers, group, filters, answer));
+    return promisify((callback) => this.scheduler.launchGroup(offers, group, filters, callback));
   }
 
   message(message: ExecutorMessage): Promise<CallReply<'MESSAGE'>> {
-    return ask((answer) => this.scheduler.message(message, answer));
+    return promisify((callback) => this.scheduler.message(message, callback));
   }
 
   shutdown(executor: ExecutorReference): Promise<CallReply<'SHUTDOWN'>> {
-    return ask((answer) => this.scheduler.shutdown(executor, answer));
+    return promisify((callback) => this.scheduler.shutdown(executor, callback));
   }
 
   accept(
@@ -215,11 +215,11 @@ export class Framework {
     operations: readonly Operation[],
     filters?: Filters,
   ): Promise<CallReply<'ACCEPT'>> {
-    return ask((answer) => this.scheduler.accept(offers, operations, filters, answer));
+    return promisify((callback) => this.scheduler.accept(offers, operations, filters, callback));
   }
 
   decline(offers: readonly Pick<Offer, 'id'>[], filters?: Filters): Promise<CallReply<'DECLINE'>> {
-    return ask((answer) => this.scheduler.decline(offers, filters, answer));
+    return promisify((callback) => this.scheduler.decline(offers, filters, callback));
   }
 
   /**
@@ -227,19 +227,21 @@ export class Framework {
    * framework).
    */
   async revive(roles: readonly string[] = []): Promise<CallReply<'REVIVE'>> {
-    const reply = await ask<CallReply<'REVIVE'>>((answer) => this.scheduler.revive(answer, roles));
-    const revived = this.rolesNamed(roles);
-    const left = [...this.suppressedRoles].filter((role) => !revived.includes(role));
-    this.suppressedRoles = new Set(left);
+    const reply = await promisify<CallReply<'REVIVE'>>((callback) =>
+      this.scheduler.revive(callback, roles),
+    );
+    const revived = this.resolveRoles(roles);
+    const remaining = [...this.suppressedRoles].filter((role) => !revived.includes(role));
+    this.suppressedRoles = new Set(remaining);
     return reply;
   }
 
   /** Stops offers for these roles (default: all) until `revive` is called. */
   async suppress(roles: readonly string[] = []): Promise<CallReply<'SUPPRESS'>> {
-    const reply = await ask<CallReply<'SUPPRESS'>>((answer) =>
-      this.scheduler.suppress(answer, roles),
+    const reply = await promisify<CallReply<'SUPPRESS'>>((callback) =>
+      this.scheduler.suppress(callback, roles),
     );
-    this.suppressedRoles = new Set([...this.suppressedRoles, ...this.rolesNamed(roles)]);
+    this.suppressedRoles = new Set([...this.suppressedRoles, ...this.resolveRoles(roles)]);
     return reply;
   }
 
@@ -252,8 +254,8 @@ export class Framework {
     suppressedRoles: readonly string[] = [],
   ): Promise<CallReply<'UPDATE_FRAMEWORK'>> {
     const info = { ...this.info, ...change };
-    const reply = await ask<CallReply<'UPDATE_FRAMEWORK'>>((answer) =>
-      this.scheduler.updateFramework(info, suppressedRoles, answer),
+    const reply = await promisify<CallReply<'UPDATE_FRAMEWORK'>>((callback) =>
+      this.scheduler.updateFramework(info, suppressedRoles, callback),
     );
     this.info = info;
     this.suppressedRoles = new Set(suppressedRoles.map(normalizeRole));
@@ -261,19 +263,19 @@ export class Framework {
   }
 
   kill(taskId: string, options: { graceSeconds?: number } = {}): Promise<CallReply<'KILL'>> {
-    return ask((answer) => this.scheduler.kill({ value: taskId }, options, answer));
+    return promisify((callback) => this.scheduler.kill({ value: taskId }, options, callback));
   }
 
   acknowledge(status: TaskStatus): Promise<CallReply<'ACKNOWLEDGE'>> {
     if (status.uuid === undefined) return Promise.resolve({});
-    return ask((answer) => this.scheduler.acknowledge(status, answer));
+    return promisify((callback) => this.scheduler.acknowledge(status, callback));
   }
 
   reconcile(taskIds: readonly string[] = []): Promise<CallReply<'RECONCILE'>> {
-    return ask((answer) =>
+    return promisify((callback) =>
       this.scheduler.reconcile(
         taskIds.map((value) => ({ value })),
-        answer,
+        callback,
       ),
     );
   }
@@ -282,12 +284,12 @@ export class Framework {
     requests: readonly RequestInput[],
     withdraw: readonly string[] = [],
   ): Promise<CallReply<'REQUEST'>> {
-    return ask((answer) => this.scheduler.request(requests, withdraw, answer));
+    return promisify((callback) => this.scheduler.request(requests, withdraw, callback));
   }
 
   explain(of: { requestId: string } | { taskId: string }): Promise<CallReply<'EXPLAIN'>> {
-    const what = 'taskId' in of ? { taskId: { value: of.taskId } } : of;
-    return ask((answer) => this.scheduler.explain(what, answer));
+    const target = 'taskId' in of ? { taskId: { value: of.taskId } } : of;
+    return promisify((callback) => this.scheduler.explain(target, callback));
   }
 
   /**
@@ -296,17 +298,17 @@ export class Framework {
    */
   readOutput(
     task: string | Pick<TaskStatus, 'task_id' | 'agent_id'>,
-    piece: { stream?: 'stdout' | 'stderr'; offset?: number; length?: number } = {},
+    range: { stream?: 'stdout' | 'stderr'; offset?: number; length?: number } = {},
   ): Promise<CallReply<'READ_OUTPUT'>> {
     const { task_id, agent_id } =
       typeof task === 'string' ? { task_id: { value: task }, agent_id: undefined } : task;
-    const of = { taskId: task_id, ...(agent_id && { agentId: agent_id }), ...piece };
-    return ask((answer) => this.scheduler.readOutput(of, answer));
+    const of = { taskId: task_id, ...(agent_id && { agentId: agent_id }), ...range };
+    return promisify((callback) => this.scheduler.readOutput(of, callback));
   }
 
   /** Removes the framework permanently, kills its tasks and closes the connection. */
   async teardown(): Promise<void> {
-    await ask((answer) => this.scheduler.teardown(answer));
+    await promisify((callback) => this.scheduler.teardown(callback));
     await this.close();
   }
 
@@ -316,12 +318,12 @@ export class Framework {
    */
   async close(): Promise<void> {
     this.link.close();
-    this.over();
+    this.finish();
     await this.closed();
   }
 
-  private rolesNamed(roles: readonly string[]): readonly string[] {
-    return roles.length === 0 ? rolesOf(this.info) : roles.map(normalizeRole);
+  private resolveRoles(roles: readonly string[]): readonly string[] {
+    return roles.length === 0 ? getFrameworkRoles(this.info) : roles.map(normalizeRole);
   }
 
   private firstSubscription(ports: Ports, deadlineMs: number): Promise<void> {
@@ -334,7 +336,7 @@ export class Framework {
           ),
         ),
       );
-      this.begun = () => {
+      this.onFirstSubscribed = () => {
         deadline.cancel();
         resolve();
       };
@@ -351,14 +353,14 @@ export class Framework {
    * Waits until `count` is positive (true) or the framework is closed (false). Throws if the
    * subscription failed.
    */
-  private async somethingIn(count: () => number): Promise<boolean> {
+  private async waitForItems(count: () => number): Promise<boolean> {
     while (count() === 0 && this.end === undefined)
       await new Promise<void>((resolve) => this.waiters.push(resolve));
     if (this.end?.error !== undefined) throw this.end.error;
     return this.end === undefined;
   }
 
-  private over(error?: MesozooError): void {
+  private finish(error?: MesozooError): void {
     this.end ??= { ...(error && { error }) };
     this.wake();
   }
@@ -368,9 +370,9 @@ export class Framework {
   }
 }
 
-function ask<Reply>(
+function promisify<Reply>(
   call: (
-    answer: (result: { ok: true; reply: Reply } | { ok: false; error: MesozooError }) => void,
+    callback: (result: { ok: true; reply: Reply } | { ok: false; error: MesozooError }) => void,
   ) => void,
 ): Promise<Reply> {
   return new Promise((resolve, reject) => {

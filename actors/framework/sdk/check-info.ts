@@ -6,21 +6,21 @@ import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { Resources } from '../../../protocol/resources/resources.ts';
 import {
   type CheckRequests,
-  indexOfPort,
   NEVER_KILLED,
+  parsePortIndex,
 } from '../../../protocol/tasks/spec/health.ts';
 import type { TaskInfoInput } from './scheduler.ts';
 
 /** Throws BAD_REQUEST if a check refers to a port that is not in `ports`. */
-export function checkInfoOf(
+export function toMesosChecks(
   { healthCheck: health, readinessCheck }: CheckRequests,
   { ports }: Resources,
 ): Pick<TaskInfoInput, 'health_check' | 'check'> {
-  const readiness = readinessCheck && commonOf(readinessCheck, ports);
+  const readiness = readinessCheck && toCommonFields(readinessCheck, ports);
   return {
     ...(health && {
       health_check: {
-        ...commonOf(health, ports),
+        ...toCommonFields(health, ports),
         consecutive_failures:
           health.consecutiveFailures === 0 ? NEVER_KILLED : health.consecutiveFailures,
         grace_period_seconds: health.gracePeriodSeconds,
@@ -32,7 +32,7 @@ export function checkInfoOf(
   };
 }
 
-function commonOf(
+function toCommonFields(
   check: NonNullable<CheckRequests['readinessCheck']>,
   ports: Resources['ports'],
 ): NonNullable<TaskInfoInput['health_check']> {
@@ -42,8 +42,9 @@ function commonOf(
     interval_seconds: check.intervalSeconds,
     timeout_seconds: check.timeoutSeconds,
   };
-  if (http) return { ...times, type: 'HTTP', http: { ...http, port: numberOf(ports, http.port) } };
-  if (tcp) return { ...times, type: 'TCP', tcp: { port: numberOf(ports, tcp.port) } };
+  if (http)
+    return { ...times, type: 'HTTP', http: { ...http, port: resolvePort(ports, http.port) } };
+  if (tcp) return { ...times, type: 'TCP', tcp: { port: resolvePort(ports, tcp.port) } };
   return {
     ...times,
     type: 'COMMAND',
@@ -53,9 +54,9 @@ function commonOf(
   };
 }
 
-function numberOf(ports: Resources['ports'], port: number | string = 'PORT0'): number {
+function resolvePort(ports: Resources['ports'], port: number | string = 'PORT0'): number {
   if (typeof port === 'number') return port;
-  let index = indexOfPort(port);
+  let index = parsePortIndex(port);
   for (const [first, last] of ports) {
     if (index <= last - first) return first + index;
     index -= last - first + 1;

@@ -7,7 +7,7 @@ import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { FrameworkEvent } from '../../../protocol/frameworks/framework-api.ts';
 
 export type NumberedEvent = FrameworkEvent & { readonly sequence: number };
-export type Verdict = 'next' | 'repeat' | 'gap';
+export type SequenceCheck = 'next' | 'repeat' | 'gap';
 
 /**
  * Throws BAD_REQUEST if the payload is not an event. Unknown types are accepted: a newer master may
@@ -27,7 +27,7 @@ export class EventStream {
    * Classifies an event by its sequence number, and advances on `next`. The first event must be
    * SUBSCRIBED.
    */
-  judge({ sequence, type }: NumberedEvent): Verdict {
+  classify({ sequence, type }: NumberedEvent): SequenceCheck {
     if (sequence <= this.last) return 'repeat';
     if (sequence !== this.last + 1 || (sequence === 1) !== (type === 'SUBSCRIBED')) return 'gap';
     this.last = sequence;

@@ -18,11 +18,11 @@ beforeEach(() => {
 });
 
 function subscribed(
-  ...given: ConstructorParameters<typeof TestFramework> extends [unknown, ...infer Rest]
+  ...configured: ConstructorParameters<typeof TestFramework> extends [unknown, ...infer Rest]
     ? Rest
     : never
 ): TestFramework {
-  const framework = new TestFramework(world, ...given);
+  const framework = new TestFramework(world, ...configured);
   world.runUntil(() => framework.offers.length > 0);
   return framework;
 }
@@ -112,9 +112,9 @@ describe('subscribing', () => {
   test('resubscribes with the same id if the reply or the SUBSCRIBED event is lost', () => {
     master.lead();
     master.isSilent = ({ type }) => type === 'SUBSCRIBE' && master.calls.length === 0;
-    const lost = once('lose', ({ type }) => type === 'SUBSCRIBED' && master.calls.length === 1);
+    const onLost = once('lose', ({ type }) => type === 'SUBSCRIBED' && master.calls.length === 1);
     const framework = subscribed('f1');
-    expect(lost.met).toBe(true);
+    expect(onLost.met).toBe(true);
     expect(master.calls.filter((type) => type === 'SUBSCRIBE').length).toBe(3);
     expect([...master.cluster.frameworks.keys()]).toEqual([framework.link.frameworkId]);
     expect(framework.heard).toEqual(['subscribed', 'offers']);
@@ -167,9 +167,9 @@ describe('events', () => {
     master.lead();
     const framework = subscribed('f1');
     framework.scheduler.launch(framework.take(), [framework.task('t1', 'a1')]);
-    const lost = once('lose', ({ type }) => type === 'UPDATE');
+    const onLost = once('lose', ({ type }) => type === 'UPDATE');
     world.runUntil(() => framework.updates.length > 0);
-    expect(lost.met).toBe(true);
+    expect(onLost.met).toBe(true);
     expect(framework.heard).toEqual(['subscribed', 'offers', 'subscribed', 't1 TASK_RUNNING']);
   });
 
@@ -274,8 +274,8 @@ describe('calls', () => {
     master.lead();
     const framework = subscribed('f1');
     let result: CallResult<'READ_OUTPUT'> | undefined;
-    framework.scheduler.readOutput({ taskId: { value: 't1' }, offset: 7 }, (answer) => {
-      result = answer;
+    framework.scheduler.readOutput({ taskId: { value: 't1' }, offset: 7 }, (callback) => {
+      result = callback;
     });
     world.run(10);
     expect(result).toEqual({ ok: true, reply: { data: 'of t1', offset: 7, size: 12 } });

@@ -13,7 +13,10 @@ import { encode, type PayloadFormat } from '../../../protocol/core/codec.ts';
 import { type ErrorCode, MesozooError } from '../../../protocol/core/errors.ts';
 import { limits } from '../../../protocol/core/limits.ts';
 import type { FrameworkEvent } from '../../../protocol/frameworks/framework-api.ts';
-import { type FrameworkInfoInput, rolesOf } from '../../../protocol/frameworks/framework-info.ts';
+import {
+  type FrameworkInfoInput,
+  getFrameworkRoles,
+} from '../../../protocol/frameworks/framework-info.ts';
 import type { OfferConstraints } from '../../../protocol/frameworks/offer-constraints.ts';
 import { createSubjects } from '../../../protocol/nats/subjects.ts';
 import { normalizeRole } from '../../../protocol/resources/role-names.ts';
@@ -27,7 +30,7 @@ import type {
   SchedulerLink,
 } from '../../shared/scheduler/scheduler-link.ts';
 import { EventStream, type NumberedEvent, readEvent } from './event-stream.ts';
-import { OpenCalls } from './pending-calls.ts';
+import { PendingCalls } from './pending-calls.ts';
 
 export interface NatsLinkOptions {
   readonly cluster: string;
@@ -57,7 +60,7 @@ const HEARTBEATS_MISSED_MAX = 3;
  * Minimum delay of the heartbeat timer. A timer can fire slightly early, and would otherwise be
  * re-armed in a tight loop.
  */
-const LOOK_MIN_MS = 20;
+const HEARTBEAT_CHECK_MIN_MS = 20;
 /**
  * Maximum number of events buffered until the SUBSCRIBE reply arrives (the master sends the reply
  * first).
@@ -68,7 +71,7 @@ const EMPTY = new Uint8Array();
 /**
  * Calls that do not change the master's state. If one times out, there is no need to resubscribe.
  */
-const questions: ReadonlySet<CallBody['type']> = new Set([
+const readOnlyCalls: ReadonlySet<CallBody['type']> = new Set([
   'EXPLAIN',
   'READ_OUTPUT',
   'FOLLOW_OUTPUT',
@@ -77,10 +80,10 @@ const questions: ReadonlySet<CallBody['type']> = new Set([
   'SIGNAL',
 ]);
 /** Errors meaning that the master does not know the subscription or is no longer the leader. */
-const lostAfter: ReadonlySet<ErrorCode> = new Set(['NOT_SUBSCRIBED', 'NOT_LEADER']);
+const subscriptionLostErrors: ReadonlySet<ErrorCode> = new Set(['NOT_SUBSCRIBED', 'NOT_LEADER']);
 /** Errors after which SUBSCRIBE is retried. */
-const passing: ReadonlySet<ErrorCode> = new Set([
-  ...lostAfter,
+const retryableErrors: ReadonlySet<ErrorCode> = new Set([
+  ...subscriptionLostErrors,
   'UNAVAILABLE',
   'TOO_MANY_REQUESTS',
   'TIMEOUT',
@@ -89,7 +92,7 @@ const passing: ReadonlySet<ErrorCode> = new Set([
 ]);
 
 /** SUBSCRIBE errors that lead to a more specific final state than `rejected`. */
-const endAfter: Readonly<Partial<Record<ErrorCode, End>>> = {
+const endByError: Readonly<Partial<Record<ErrorCode, End>>> = {
   NO_FRAMEWORK: 'TORN_DOWN',
   // Another instance subscribed while this one was being persisted; treat it as a regular takeover.
   FAILED_OVER: 'DISMISSED',
@@ -107,7 +110,7 @@ export class NatsLink implements SchedulerLink {
   private readonly form: PayloadFormat;
   private readonly lifecycle: Lifecycle<typeof subscriptionMachine>;
   private readonly requests: RequestMultiplexer;
-  private readonly calls: OpenCalls;
+  private readonly calls: PendingCalls;
   private readonly inbox: string;
   private readonly subscription: Subscription;
   private handler: (event: FrameworkEvent) => void = () => undefined;
@@ -115,16 +118,16 @@ export class NatsLink implements SchedulerLink {
   /** The number of the current subscription attempt; also the last token of its inbox. */
   private attempt = 0;
   /** Attempts since the last heartbeat; determines the backoff. */
-  private tries = 0;
+  private attemptsSinceHeartbeat = 0;
   private subscribeCall: Call | undefined;
   private streamId: string | undefined;
   /** The number of calls sent on the current subscription. */
   private callCount = 0;
   private stream = new EventStream();
   private early: NumberedEvent[] = [];
-  private heardAtMs = 0;
-  private silenceMs = 0;
-  private silenceTimer: Timer | undefined;
+  private lastEventAtMs = 0;
+  private heartbeatTimeoutMs = 0;
+  private heartbeatTimer: Timer | undefined;
 
   /** Starts listening on the inbox. SUBSCRIBE is sent only by `open`. */
   constructor(ports: Ports, options: NatsLinkOptions) {
@@ -134,9 +137,9 @@ export class NatsLink implements SchedulerLink {
     this.log = ports.log.child({ part: 'subscription' });
     this.subject = createSubjects(options.cluster, ports.transport.owner).frameworkCall();
     this.form = options.form ?? 'msgpack';
-    this.frameworkId = options.info.id?.value ?? newId(options.info.name, ports);
+    this.frameworkId = options.info.id?.value ?? generateFrameworkId(options.info.name, ports);
     this.requests = new RequestMultiplexer(ports);
-    this.calls = new OpenCalls(this.requests);
+    this.calls = new PendingCalls(this.requests);
     this.inbox = `${ports.transport.inbox}.${hex(ports.random.bytes(8))}`;
     this.subscription = ports.transport.subscribe(`${this.inbox}.*`, (delivery) =>
       this.receive(delivery),
@@ -144,7 +147,7 @@ export class NatsLink implements SchedulerLink {
     ports.transport.onConnection((connected) =>
       this.lifecycle.offer({ type: connected ? 'CONNECTED' : 'DISCONNECTED' }),
     );
-    this.lifecycle = this.newLifecycle();
+    this.lifecycle = this.createLifecycle();
   }
 
   open(): void {
@@ -171,14 +174,17 @@ export class NatsLink implements SchedulerLink {
 
   call<Type extends CallBody['type']>(
     call: CallBodyFor<Type>,
-    answer: (result: CallResult<Type>) => void = () => undefined,
+    callback: (result: CallResult<Type>) => void = () => undefined,
   ): void {
     const settle = (result: CallResult<Type>) => {
-      if (result.ok) this.noteUpdate(call as CallBody);
-      answer(result);
+      if (result.ok) this.recordInfo(call as CallBody);
+      callback(result);
     };
     if (!this.lifecycle.matches('subscribed')) {
-      settle({ ok: false, error: new MesozooError('NOT_SUBSCRIBED', this.whyNotSubscribed()) });
+      settle({
+        ok: false,
+        error: new MesozooError('NOT_SUBSCRIBED', this.describeNotSubscribed()),
+      });
       return;
     }
     const { attempt, streamId } = this;
@@ -193,10 +199,10 @@ export class NatsLink implements SchedulerLink {
       this.calls.send(
         this.subject,
         encode(payload, this.form),
-        deadlineMsOf(call as CallBody),
+        getDeadlineMs(call as CallBody),
         settle as never,
         (outcome) => {
-          if (attempt === this.attempt) this.answered((call as CallBody).type, outcome);
+          if (attempt === this.attempt) this.onCallOutcome((call as CallBody).type, outcome);
         },
       );
     } catch (error) {
@@ -212,29 +218,31 @@ export class NatsLink implements SchedulerLink {
   }
 
   private constraintsFor(info: FrameworkInfoInput) {
-    const given = Object.entries(this.options.offerConstraints?.role_constraints ?? {});
+    const configured = Object.entries(this.options.offerConstraints?.role_constraints ?? {});
     // Drop constraints only for roles that the framework has left. A role that it never had is an
     // error for the master to report.
-    const left = rolesOf(this.options.info).filter((role) => !rolesOf(info).includes(role));
-    const kept = given.filter(([role]) => !left.includes(normalizeRole(role)));
+    const left = getFrameworkRoles(this.options.info).filter(
+      (role) => !getFrameworkRoles(info).includes(role),
+    );
+    const kept = configured.filter(([role]) => !left.includes(normalizeRole(role)));
     return kept.length > 0 && { offer_constraints: { role_constraints: Object.fromEntries(kept) } };
   }
 
   /** Remembers an accepted UPDATE_FRAMEWORK, so that a resubscription sends the latest info. */
-  private noteUpdate(call: CallBody): void {
+  private recordInfo(call: CallBody): void {
     if (call.type === 'UPDATE_FRAMEWORK')
       this.info = { failover_timeout: 0, ...call.update_framework.framework_info };
   }
 
   // ── Subscribing ───────────────────────────────────────────────────────────────────────────────────────────
 
-  private newLifecycle(): Lifecycle<typeof subscriptionMachine> {
+  private createLifecycle(): Lifecycle<typeof subscriptionMachine> {
     return new Lifecycle(
       subscriptionMachine.provide({
         actions: {
           sendSubscribe: () => this.sendSubscribe(),
           forgetSubscribe: () => this.subscribeCall?.end(),
-          beginSubscription: () => this.watchSilence(),
+          beginSubscription: () => this.checkHeartbeat(),
           endSubscription: () => this.endSubscription(),
           release: () => this.release(),
         },
@@ -246,7 +254,7 @@ export class NatsLink implements SchedulerLink {
 
   private sendSubscribe(): void {
     this.attempt += 1;
-    this.tries += 1;
+    this.attemptsSinceHeartbeat += 1;
     this.streamId = undefined;
     this.callCount = 0;
     this.stream = new EventStream();
@@ -263,11 +271,11 @@ export class NatsLink implements SchedulerLink {
       },
       events: `${this.inbox}.${this.attempt}`,
     };
-    this.subscribeCall = this.requests.open((outcome) => this.subscribeAnswered(outcome));
+    this.subscribeCall = this.requests.open((outcome) => this.onSubscribeReply(outcome));
     this.subscribeCall.send(this.subject, encode(call, this.form));
   }
 
-  private subscribeAnswered(outcome: Outcome): void {
+  private onSubscribeReply(outcome: Outcome): void {
     if (outcome.kind === 'reply') {
       this.streamId = String(outcome.value.stream_id);
       const { attempt, early } = this;
@@ -275,20 +283,23 @@ export class NatsLink implements SchedulerLink {
       for (const event of early) if (this.isOpen(attempt)) this.take(event);
       return;
     }
-    if (outcome.kind !== 'error' || passing.has(outcome.error.code)) {
+    if (outcome.kind !== 'error' || retryableErrors.has(outcome.error.code)) {
       this.log.debug('subscription failed; will retry', {
-        why: outcome.kind === 'error' ? outcome.error.code : outcome.kind,
+        reason: outcome.kind === 'error' ? outcome.error.code : outcome.kind,
       });
       this.lifecycle.send({ type: 'PUT_OFF' });
       return;
     }
     const { error } = outcome;
-    this.end(endAfter[error.code] ?? 'REJECTED', error.message);
+    this.end(endByError[error.code] ?? 'REJECTED', error.message);
   }
 
   private backoffMs(): number {
-    const wholeMs = Math.min(BACKOFF_MAX_MS, BACKOFF_MIN_MS * 2 ** Math.max(0, this.tries - 1));
-    return wholeMs * (0.5 + this.ports.random.next() / 2);
+    const ceilingMs = Math.min(
+      BACKOFF_MAX_MS,
+      BACKOFF_MIN_MS * 2 ** Math.max(0, this.attemptsSinceHeartbeat - 1),
+    );
+    return ceilingMs * (0.5 + this.ports.random.next() / 2);
   }
 
   // ── Events ────────────────────────────────────────────────────────────────────────────────────────────────
@@ -300,7 +311,7 @@ export class NatsLink implements SchedulerLink {
       event = readEvent(delivery.payload);
     } catch (error) {
       this.log.warn('cannot decode event', { error });
-      this.lost('an event could not be decoded');
+      this.onLost('an event could not be decoded');
       return;
     }
     if (this.streamId === undefined) {
@@ -324,63 +335,63 @@ export class NatsLink implements SchedulerLink {
 
   /** Delivers the event if it is the next in sequence. Returns whether it was delivered. */
   private take(event: NumberedEvent): boolean {
-    const verdict = this.stream.judge(event);
-    if (verdict === 'gap') this.lost('an event is missing');
-    if (verdict !== 'next') return false;
-    this.heardAtMs = this.ports.clock.monotonicMs();
+    const check = this.stream.classify(event);
+    if (check === 'gap') this.onLost('an event is missing');
+    if (check !== 'next') return false;
+    this.lastEventAtMs = this.ports.clock.monotonicMs();
     if (event.type === 'ERROR') {
       this.end('DISMISSED', event.error.message);
       return false;
     }
     if (event.type === 'SUBSCRIBED') {
       const { heartbeat_interval_seconds, master_info } = event.subscribed;
-      this.silenceMs = heartbeat_interval_seconds * 1000 * HEARTBEATS_MISSED_MAX;
+      this.heartbeatTimeoutMs = heartbeat_interval_seconds * 1000 * HEARTBEATS_MISSED_MAX;
       this.log.info('subscribed', { frameworkId: this.frameworkId, master: master_info.id });
       this.lifecycle.send({ type: 'SUBSCRIBED' });
     }
-    if (event.type === 'HEARTBEAT') this.tries = 0;
+    if (event.type === 'HEARTBEAT') this.attemptsSinceHeartbeat = 0;
     this.handler(event);
     return true;
   }
 
-  private lost(why: string): void {
+  private onLost(reason: string): void {
     if (this.lifecycle.offer({ type: 'LOST' }))
-      this.log.info('subscription lost', { frameworkId: this.frameworkId, why });
+      this.log.info('subscription lost', { frameworkId: this.frameworkId, reason });
   }
 
   /**
    * Checks for missed heartbeats with a single timer that re-arms itself; resetting a timer per
    * event would be too costly.
    */
-  private watchSilence(): void {
-    const dueMs = this.heardAtMs + this.silenceMs - this.ports.clock.monotonicMs();
-    if (dueMs <= 0) this.lost('no heartbeat');
+  private checkHeartbeat(): void {
+    const dueMs = this.lastEventAtMs + this.heartbeatTimeoutMs - this.ports.clock.monotonicMs();
+    if (dueMs <= 0) this.onLost('no heartbeat');
     else
-      this.silenceTimer = this.ports.clock.after(Math.max(LOOK_MIN_MS, dueMs), () =>
-        this.watchSilence(),
+      this.heartbeatTimer = this.ports.clock.after(Math.max(HEARTBEAT_CHECK_MIN_MS, dueMs), () =>
+        this.checkHeartbeat(),
       );
   }
 
   // ── Answers, and the end ──────────────────────────────────────────────────────────────────────────────────
 
-  private answered(type: CallBody['type'], outcome: Outcome): void {
-    if (outcome.kind === 'noResponder') this.lost('there is no leading master');
+  private onCallOutcome(type: CallBody['type'], outcome: Outcome): void {
+    if (outcome.kind === 'noResponder') this.onLost('there is no leading master');
     else if (outcome.kind === 'timeout') {
-      if (!questions.has(type)) this.lost(`${type} timed out`);
+      if (!readOnlyCalls.has(type)) this.onLost(`${type} timed out`);
     } else if (outcome.kind === 'error') {
       if (outcome.error.code === 'NO_FRAMEWORK') this.end('TORN_DOWN', outcome.error.message);
-      else if (lostAfter.has(outcome.error.code)) this.lost(outcome.error.message);
+      else if (subscriptionLostErrors.has(outcome.error.code)) this.onLost(outcome.error.message);
     } else if (type === 'TEARDOWN') this.lifecycle.offer({ type: 'TORN_DOWN' });
   }
 
   private end(type: End, message: string): void {
     if (!this.lifecycle.offer({ type })) return;
-    this.log.warn('subscription ended', { frameworkId: this.frameworkId, why: message });
+    this.log.warn('subscription ended', { frameworkId: this.frameworkId, reason: message });
     this.handler({ type: 'ERROR', error: { message } });
   }
 
   private endSubscription(): void {
-    this.silenceTimer?.cancel();
+    this.heartbeatTimer?.cancel();
     this.calls.failAll(
       new MesozooError('CONNECTION_LOST', 'the subscription ended before the reply arrived'),
     );
@@ -391,14 +402,14 @@ export class NatsLink implements SchedulerLink {
     this.requests.close();
   }
 
-  private whyNotSubscribed(): string {
+  private describeNotSubscribed(): string {
     return this.lifecycle.isDone()
       ? `the subscription has ended: ${this.lifecycle.state()}`
       : `not subscribed at the moment: ${this.lifecycle.state()}`;
   }
 }
 
-function newId(name: string, ports: Ports): string {
+function generateFrameworkId(name: string, ports: Ports): string {
   const letters = name.replace(/[^A-Za-z0-9_-]+/g, '-').replace(/^[^A-Za-z0-9]+/, '');
   return `${letters.slice(0, 100) || 'framework'}-${hex(ports.random.bytes(4))}`;
 }
@@ -407,7 +418,7 @@ function hex(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString('hex');
 }
 
-function deadlineMsOf(call: CallBody): number {
+function getDeadlineMs(call: CallBody): number {
   const runsSeconds = call.type === 'EXEC' ? (call.exec.timeoutSeconds ?? limits.execSeconds) : 0;
   return CALL_DEADLINE_MS + runsSeconds * 1000;
 }

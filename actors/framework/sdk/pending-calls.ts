@@ -9,7 +9,7 @@ export type Settle = (
   result: { ok: true; reply: object } | { ok: false; error: MesozooError },
 ) => void;
 
-export class OpenCalls {
+export class PendingCalls {
   private readonly requests: RequestMultiplexer;
   private readonly open = new Map<Settle, Call>();
 
@@ -37,7 +37,7 @@ export class OpenCalls {
       (outcome) => {
         // The call was already failed by `failAll`.
         if (!this.open.delete(once)) return;
-        once(resultOf(outcome, subject));
+        once(toResult(outcome, subject));
         settled(outcome);
       },
       { deadlineMs },
@@ -60,7 +60,7 @@ export class OpenCalls {
   }
 }
 
-function resultOf(outcome: Outcome, subject: string): Parameters<Settle>[0] {
+function toResult(outcome: Outcome, subject: string): Parameters<Settle>[0] {
   switch (outcome.kind) {
     case 'reply':
       return { ok: true, reply: outcome.value };

@@ -198,7 +198,7 @@ describe('a leader change', () => {
     expect(framework.updates.length).toBeGreaterThan(seen);
     expect(framework.updates.at(-1)!.uuid).toBe(framework.updates[seen - 1]!.uuid);
     expect(running()).toHaveLength(1);
-    expect(agents.flatMap(({ began }) => began)).toHaveLength(1);
+    expect(agents.flatMap(({ started }) => started)).toHaveLength(1);
     expect(cluster.crashes).toEqual([]);
   });
 });
@@ -275,7 +275,7 @@ describe('a service', () => {
       info: { user: '', name: 'web', id: { value: 'service-web' }, failover_timeout: 3600 },
     });
     const { clock, random, log } = ports;
-    const keeper = new ServiceController(link, {
+    const controller = new ServiceController(link, {
       clock,
       random,
       log,
@@ -288,18 +288,18 @@ describe('a service', () => {
         resources: { cpus: 1, mem: 64, disk: 0, gpus: 0, ports: 1 },
       },
       registry: { register: () => undefined, withdraw: () => undefined },
-      over: (message) => {
+      onEnded: (message) => {
         throw new Error(message);
       },
     });
-    keeper.scaleTo(3);
+    controller.scaleTo(3);
     link.open();
-    return keeper;
+    return controller;
   }
 
   test('keeps its instance count through failures of an instance, the leader and an agent', () => {
-    const keeper = keep('keeper1');
-    const began = () => agents.flatMap((agent) => agent.began);
+    const controller = keep('keeper1');
+    const began = () => agents.flatMap((agent) => agent.started);
     cluster.world.runUntil(() => running().length === 3, 10_000);
     expect(agents.map(({ attempts }) => attempts.size)).toEqual([1, 1, 1]);
 
@@ -314,7 +314,7 @@ describe('a service', () => {
 
     agents[2]!.silent = true;
     cluster.world.runUntil(() => running().length === 4, 60_000);
-    expect(keeper.ids).toHaveLength(3);
+    expect(controller.ids).toHaveLength(3);
     expect(began()).toHaveLength(5);
     expect(new Set(began()).size).toBe(5);
     expect(cluster.crashes).toEqual([]);

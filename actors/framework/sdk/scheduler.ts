@@ -51,7 +51,7 @@ export type RequestInput = Partial<Omit<ResourcesRequest, 'resources' | 'constra
   readonly resources?: readonly MesosResource[];
   readonly constraints?: readonly ResourcesRequest['constraints'][number][];
 };
-export type Explained =
+export type ExplainTarget =
   | { requestId: string; skipQueuePosition?: boolean }
   | { taskId: Id }
   | { request: RequestInput };
@@ -59,7 +59,7 @@ export type Explained =
 interface Id {
   readonly value: string;
 }
-type Answer<Type extends CallType> = (result: CallResult<Type>) => void;
+type ReplyCallback<Type extends CallType> = (result: CallResult<Type>) => void;
 
 export interface Subscribed {
   readonly frameworkId: string;
@@ -128,7 +128,7 @@ export class Scheduler {
     offers: readonly Pick<Offer, 'id'>[],
     operations: readonly Operation[],
     filters?: Filters,
-    answer?: Answer<'ACCEPT'>,
+    callback?: ReplyCallback<'ACCEPT'>,
   ): void {
     const offer_ids = offers.map(({ id }) => id);
     // The cast is safe: links do not modify their arguments.
@@ -137,7 +137,7 @@ export class Scheduler {
       operations: operations as Operation[],
       ...(filters && { filters }),
     };
-    this.call({ type: 'ACCEPT', accept }, answer);
+    this.call({ type: 'ACCEPT', accept }, callback);
   }
 
   /** Accepts the offers with a single LAUNCH operation. Every task must name the offers' agent. */
@@ -145,13 +145,13 @@ export class Scheduler {
     offers: readonly Pick<Offer, 'id'>[],
     tasks: readonly TaskInfoInput[],
     filters?: Filters,
-    answer?: Answer<'ACCEPT'>,
+    callback?: ReplyCallback<'ACCEPT'>,
   ): void {
     const launch: Operation = {
       type: 'LAUNCH',
       launch: { task_infos: tasks as TaskInfoInput[] },
     };
-    this.accept(offers, [launch], filters, answer);
+    this.accept(offers, [launch], filters, callback);
   }
 
   /**
@@ -162,23 +162,26 @@ export class Scheduler {
     offers: readonly Pick<Offer, 'id'>[],
     { executor, tasks }: TaskGroup,
     filters?: Filters,
-    answer?: Answer<'ACCEPT'>,
+    callback?: ReplyCallback<'ACCEPT'>,
   ): void {
     const launch_group = { executor, task_group: { tasks: [...tasks] } };
-    this.accept(offers, [{ type: 'LAUNCH_GROUP', launch_group }], filters, answer);
+    this.accept(offers, [{ type: 'LAUNCH_GROUP', launch_group }], filters, callback);
   }
 
   /**
    * Sends a message to a custom executor. Best effort: it is dropped if the executor is not
    * subscribed.
    */
-  message(message: ExecutorMessage, answer?: Answer<'MESSAGE'>): void {
-    this.call({ type: 'MESSAGE', message }, answer);
+  message(message: ExecutorMessage, callback?: ReplyCallback<'MESSAGE'>): void {
+    this.call({ type: 'MESSAGE', message }, callback);
   }
 
   /** Shuts down an executor and its tasks. An unknown executor is ignored. */
-  shutdown({ agent_id, executor_id }: ExecutorReference, answer?: Answer<'SHUTDOWN'>): void {
-    this.call({ type: 'SHUTDOWN', shutdown: { agent_id, executor_id } }, answer);
+  shutdown(
+    { agent_id, executor_id }: ExecutorReference,
+    callback?: ReplyCallback<'SHUTDOWN'>,
+  ): void {
+    this.call({ type: 'SHUTDOWN', shutdown: { agent_id, executor_id } }, callback);
   }
 
   /**
@@ -188,20 +191,20 @@ export class Scheduler {
   decline(
     offers: readonly Pick<Offer, 'id'>[],
     filters?: Filters,
-    answer?: Answer<'DECLINE'>,
+    callback?: ReplyCallback<'DECLINE'>,
   ): void {
     const offer_ids = offers.map(({ id }) => id);
-    this.call({ type: 'DECLINE', decline: { offer_ids, ...(filters && { filters }) } }, answer);
+    this.call({ type: 'DECLINE', decline: { offer_ids, ...(filters && { filters }) } }, callback);
   }
 
   /**
    * Resumes offers after `suppress` and clears decline filters, for these roles (default: all).
    * Fails with BAD_REQUEST for a role that the framework does not have.
    */
-  revive(answer?: Answer<'REVIVE'>, roles: readonly string[] = []): void {
+  revive(callback?: ReplyCallback<'REVIVE'>, roles: readonly string[] = []): void {
     this.call(
       { type: 'REVIVE', ...(roles.length > 0 && { revive: { roles: [...roles] } }) },
-      answer,
+      callback,
     );
   }
 
@@ -209,9 +212,9 @@ export class Scheduler {
    * Stops offers for these roles (default: all) until `revive`. Fails with BAD_REQUEST for a role
    * that the framework does not have.
    */
-  suppress(answer?: Answer<'SUPPRESS'>, roles: readonly string[] = []): void {
+  suppress(callback?: ReplyCallback<'SUPPRESS'>, roles: readonly string[] = []): void {
     const suppress = roles.length > 0 && { suppress: { roles: [...roles] } };
-    this.call({ type: 'SUPPRESS', ...suppress }, answer);
+    this.call({ type: 'SUPPRESS', ...suppress }, callback);
   }
 
   /**
@@ -221,31 +224,35 @@ export class Scheduler {
   updateFramework(
     info: z.input<typeof frameworkInfo>,
     suppressedRoles: readonly string[] = [],
-    answer?: Answer<'UPDATE_FRAMEWORK'>,
+    callback?: ReplyCallback<'UPDATE_FRAMEWORK'>,
   ): void {
     const update_framework = { framework_info: info, suppressed_roles: [...suppressedRoles] };
-    this.call({ type: 'UPDATE_FRAMEWORK', update_framework }, answer);
+    this.call({ type: 'UPDATE_FRAMEWORK', update_framework }, callback);
   }
 
   /**
    * Sends SIGTERM, then SIGKILL after the grace period (default: that of the task's kill policy).
    */
-  kill(taskId: Id, options: { graceSeconds?: number } = {}, answer?: Answer<'KILL'>): void {
+  kill(
+    taskId: Id,
+    options: { graceSeconds?: number } = {},
+    callback?: ReplyCallback<'KILL'>,
+  ): void {
     const { graceSeconds } = options;
     const kill_policy = graceSeconds !== undefined && { grace_period: nanoseconds(graceSeconds) };
     const kill = { task_id: taskId, ...(kill_policy && { kill_policy }) };
-    this.call({ type: 'KILL', kill }, answer);
+    this.call({ type: 'KILL', kill }, callback);
   }
 
   /**
    * Acknowledges an update, after which the master sends the task's next one. Does nothing for a
    * status without a `uuid`.
    */
-  acknowledge(status: TaskStatus, answer?: Answer<'ACKNOWLEDGE'>): void {
+  acknowledge(status: TaskStatus, callback?: ReplyCallback<'ACKNOWLEDGE'>): void {
     const { task_id, agent_id, uuid } = status;
     if (uuid === undefined) return;
     const acknowledge = { task_id, uuid, ...(agent_id && { agent_id }) };
-    this.call({ type: 'ACKNOWLEDGE', acknowledge }, answer);
+    this.call({ type: 'ACKNOWLEDGE', acknowledge }, callback);
   }
 
   /**
@@ -253,28 +260,28 @@ export class Scheduler {
    * update with REASON_RECONCILIATION, or as TASK_LOST with REASON_TASK_UNKNOWN if the master does
    * not know the task.
    */
-  reconcile(taskIds: readonly Id[] = [], answer?: Answer<'RECONCILE'>): void {
+  reconcile(taskIds: readonly Id[] = [], callback?: ReplyCallback<'RECONCILE'>): void {
     const tasks = taskIds.map((task_id) => ({ task_id }));
-    this.call({ type: 'RECONCILE', reconcile: { tasks } }, answer);
+    this.call({ type: 'RECONCILE', reconcile: { tasks } }, callback);
   }
 
   /** Adds resource requests, and withdraws earlier ones by id. */
   request(
     requests: readonly RequestInput[],
     withdraw: readonly string[] = [],
-    answer?: Answer<'REQUEST'>,
+    callback?: ReplyCallback<'REQUEST'>,
   ): void {
     const request = { requests, withdraw } as CallBodyFor<'REQUEST'>['request'];
-    this.call({ type: 'REQUEST', request }, answer);
+    this.call({ type: 'REQUEST', request }, callback);
   }
 
   /**
    * Explains why a request is pending, what a launched task waits for, or where a hypothetical
    * request would be placed. Fails with NO_REQUEST or NO_TASK.
    */
-  explain(of: Explained, answer: Answer<'EXPLAIN'>): void {
-    const explain = explainOf(of) as CallBodyFor<'EXPLAIN'>['explain'];
-    this.call({ type: 'EXPLAIN', explain }, answer);
+  explain(target: ExplainTarget, callback: ReplyCallback<'EXPLAIN'>): void {
+    const explain = toExplainCall(target) as CallBodyFor<'EXPLAIN'>['explain'];
+    this.call({ type: 'EXPLAIN', explain }, callback);
   }
 
   /**
@@ -282,18 +289,18 @@ export class Scheduler {
    * update has been acknowledged, `agentId` is required. Fails with NO_OUTPUT.
    */
   readOutput(
-    of: {
+    target: {
       taskId: Id;
       agentId?: Id;
       stream?: 'stdout' | 'stderr';
       offset?: number;
       length?: number;
     },
-    answer: Answer<'READ_OUTPUT'>,
+    callback: ReplyCallback<'READ_OUTPUT'>,
   ): void {
-    const { taskId, agentId, ...piece } = of;
-    const read_output = { task_id: taskId, ...(agentId && { agent_id: agentId }), ...piece };
-    this.call({ type: 'READ_OUTPUT', read_output }, answer);
+    const { taskId, agentId, ...range } = target;
+    const read_output = { task_id: taskId, ...(agentId && { agent_id: agentId }), ...range };
+    this.call({ type: 'READ_OUTPUT', read_output }, callback);
   }
 
   /**
@@ -302,64 +309,71 @@ export class Scheduler {
    * choose it.
    */
   followOutput(
-    of: { taskId: Id; agentId?: Id; topic?: string; listeners?: string[] },
-    answer: Answer<'FOLLOW_OUTPUT'>,
+    target: { taskId: Id; agentId?: Id; topic?: string; listeners?: string[] },
+    callback: ReplyCallback<'FOLLOW_OUTPUT'>,
   ): void {
-    const { taskId, agentId, topic, listeners } = of;
+    const { taskId, agentId, topic, listeners } = target;
     const follow_output = {
       task_id: taskId,
       ...(agentId && { agent_id: agentId }),
       ...(topic && { topic }),
       ...(listeners && { listeners }),
     };
-    this.call({ type: 'FOLLOW_OUTPUT', follow_output }, answer);
+    this.call({ type: 'FOLLOW_OUTPUT', follow_output }, callback);
   }
 
   /**
    * Returns the subject on which the task's agent receives the task's input. Fails with NO_OUTPUT
    * unless the task is running.
    */
-  attach(of: { taskId: Id; agentId?: Id; visitor?: string }, answer: Answer<'ATTACH'>): void {
-    const { taskId, agentId, visitor } = of;
+  attach(
+    target: { taskId: Id; agentId?: Id; visitor?: string },
+    callback: ReplyCallback<'ATTACH'>,
+  ): void {
+    const { taskId, agentId, visitor } = target;
     const attach = {
       task_id: taskId,
       ...(agentId && { agent_id: agentId }),
       ...(visitor && { visitor }),
     };
-    this.call({ type: 'ATTACH', attach }, answer);
+    this.call({ type: 'ATTACH', attach }, callback);
   }
 
   /**
    * Runs a command inside a running task. Replies when the command exits, or immediately with
    * `stream`. Fails with NOT_RUNNING or LAUNCH_FAILED.
    */
-  exec(taskId: Id, what: ExecInput & { visitor?: string }, answer: Answer<'EXEC'>): void {
-    this.call({ type: 'EXEC', exec: { task_id: taskId, ...what } }, answer);
+  exec(
+    taskId: Id,
+    fields: ExecInput & { visitor?: string },
+    callback: ReplyCallback<'EXEC'>,
+  ): void {
+    this.call({ type: 'EXEC', exec: { task_id: taskId, ...fields } }, callback);
   }
 
   /**
    * Replies once the agent has sent the signal. Fails with NOT_RUNNING unless the task is running.
    */
   signal(
-    of: { taskId: Id; signal: TaskSignal; to?: SignalTarget },
-    answer?: Answer<'SIGNAL'>,
+    target: { taskId: Id; signal: TaskSignal; to?: SignalTarget },
+    callback?: ReplyCallback<'SIGNAL'>,
   ): void {
-    const { taskId, ...what } = of;
-    this.call({ type: 'SIGNAL', signal: { task_id: taskId, ...what } }, answer);
+    const { taskId, ...fields } = target;
+    this.call({ type: 'SIGNAL', signal: { task_id: taskId, ...fields } }, callback);
   }
 
   /** Removes the framework: its tasks are killed, and its id cannot subscribe again. */
-  teardown(answer?: Answer<'TEARDOWN'>): void {
-    this.call({ type: 'TEARDOWN' }, answer);
+  teardown(callback?: ReplyCallback<'TEARDOWN'>): void {
+    this.call({ type: 'TEARDOWN' }, callback);
   }
 
   private call<Type extends CallBody['type']>(
     call: CallBodyFor<Type>,
-    answer: Answer<Type> | undefined,
+    callback: ReplyCallback<Type> | undefined,
   ): void {
     this.link.call<Type>(
       call,
-      answer ??
+      callback ??
         ((result) => {
           if (!result.ok) this.handlers.callFailed?.(call as CallBody, result.error);
         }),
@@ -417,8 +431,11 @@ export class Scheduler {
   }
 }
 
-function explainOf(of: Explained) {
-  if ('requestId' in of)
-    return { request_id: of.requestId, ...(of.skipQueuePosition && { skip_queue_position: true }) };
-  return 'taskId' in of ? { task_id: of.taskId } : { request: of.request };
+function toExplainCall(target: ExplainTarget) {
+  if ('requestId' in target)
+    return {
+      request_id: target.requestId,
+      ...(target.skipQueuePosition && { skip_queue_position: true }),
+    };
+  return 'taskId' in target ? { task_id: target.taskId } : { request: target.request };
 }

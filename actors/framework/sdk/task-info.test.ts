@@ -31,7 +31,7 @@ describe('offers of agents', () => {
   ];
 
   test('are grouped by agent', () => {
-    expect(byAgent(offers).map(({ agent_id, room }) => [agent_id.value, room])).toEqual([
+    expect(byAgent(offers).map(({ agent_id, available }) => [agent_id.value, available])).toEqual([
       ['a1', { cpus: 1.5, mem: 150, disk: 0, gpus: 0, ports: [[1, 4]] }],
       ['a2', { ...NOTHING, cpus: 8 }],
     ]);
@@ -40,10 +40,10 @@ describe('offers of agents', () => {
 
   test('allocate the requested resources until they are exhausted', () => {
     const agent = new AgentOffers([offers[0]!, offers[2]!]);
-    expect(agent.take({ cpus: 1, ports: 2 })).toEqual({ ...NOTHING, cpus: 1, ports: [[1, 2]] });
-    expect(agent.take({ cpus: 1 })).toBeUndefined();
-    expect(agent.take({ cpus: 0.5, mem: 150, ports: 2 })?.ports).toEqual([[3, 4]]);
-    expect(agent.room).toEqual(NOTHING);
+    expect(agent.allocate({ cpus: 1, ports: 2 })).toEqual({ ...NOTHING, cpus: 1, ports: [[1, 2]] });
+    expect(agent.allocate({ cpus: 1 })).toBeUndefined();
+    expect(agent.allocate({ cpus: 0.5, mem: 150, ports: 2 })?.ports).toEqual([[3, 4]]);
+    expect(agent.available).toEqual(NOTHING);
   });
 });
 
@@ -63,8 +63,8 @@ describe('a task', () => {
         user: 'nobody',
       },
     ],
-  ])('%o gives a valid TaskInfo', (what, command) => {
-    const info = taskInfo({ id: 't1', on, resources, ...what });
+  ])('%o gives a valid TaskInfo', (program, command) => {
+    const info = taskInfo({ id: 't1', on, resources, ...program });
     expect(schema.parse(info)).toMatchObject({ name: 't1', task_id: { value: 't1' }, command });
     expect(fromMesos(schema.parse(info).resources)).toEqual(resources);
   });

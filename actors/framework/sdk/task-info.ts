@@ -3,14 +3,14 @@
 import type { Offer } from '../../../protocol/frameworks/framework-api.ts';
 import { toMesos } from '../../../protocol/resources/mesos-resources.ts';
 import type { Resources } from '../../../protocol/resources/resources.ts';
-import { containerInfoOf } from '../../../protocol/tasks/spec/container-request.ts';
+import { toContainerInfo } from '../../../protocol/tasks/spec/container-request.ts';
 import type { ExecutionSettings } from '../../../protocol/tasks/spec/execution-settings.ts';
 import { pickProcessSettings } from '../../../protocol/tasks/spec/process-settings.ts';
-import type { OutputFiles, Promised } from '../../../protocol/tasks/spec/task-info.ts';
+import type { DeclaredArtifacts, OutputFiles } from '../../../protocol/tasks/spec/task-info.ts';
 import { toMesosRlimits } from '../../../protocol/tasks/spec/task-limits.ts';
-import { commandUriOf } from '../../../protocol/tasks/spec/uris.ts';
+import { toCommandUri } from '../../../protocol/tasks/spec/uris.ts';
 import type { ProcessLimits } from '../../../protocol/tasks/task-request.ts';
-import { checkInfoOf } from './check-info.ts';
+import { toMesosChecks } from './check-info.ts';
 import type { ExecutorInfoInput, TaskInfoInput } from './scheduler.ts';
 
 /** The execution fields of a task request, plus the task's identity and placement. */
@@ -32,7 +32,7 @@ export interface TaskDescription extends ExecutionSettings {
   readonly sealed?: string;
   readonly secretsId?: string;
   /** Used by the `tasks` framework only; see `makes` and `inputs` of `TaskInfo`. */
-  readonly makes?: Promised;
+  readonly makes?: DeclaredArtifacts;
   readonly inputs?: boolean;
 
   readonly labels?: Readonly<Record<string, string>>;
@@ -40,15 +40,15 @@ export interface TaskDescription extends ExecutionSettings {
 
 export function taskInfo(task: TaskDescription): TaskInfoInput {
   const { limits, terminal, killGraceSeconds, timeoutSeconds, timeoutWarning, labels } = task;
-  const container = containerInfoOf(task, task.resources.ports);
+  const container = toContainerInfo(task, task.resources.ports);
   const rlimits = limits && toMesosRlimits(limits);
   return {
     name: task.name ?? task.id,
     task_id: { value: task.id },
     agent_id: task.on.agent_id,
     resources: toMesos(task.resources),
-    ...(limits && limitsOf(limits)),
-    ...(task.executor ? { executor: task.executor } : { command: commandOf(task) }),
+    ...(limits && toMesosLimits(limits)),
+    ...(task.executor ? { executor: task.executor } : { command: toCommandInfo(task) }),
     ...(task.data !== undefined && { data: task.data }),
     ...(task.volumes && { volumes: [...task.volumes] }),
     ...((container ?? rlimits ?? terminal) !== undefined && {
@@ -69,31 +69,31 @@ export function taskInfo(task: TaskDescription): TaskInfoInput {
         before: nanoseconds(timeoutWarning.beforeSeconds),
       },
     }),
-    ...checkInfoOf(task, task.resources),
+    ...toMesosChecks(task, task.resources),
     ...(labels && {
       labels: { labels: Object.entries(labels).map(([key, value]) => ({ key, value })) },
     }),
   };
 }
 
-function commandOf(task: TaskDescription): TaskInfoInput['command'] {
+function toCommandInfo(task: TaskDescription): TaskInfoInput['command'] {
   const { command, argv, image, env, user, cwd, stdin, uris } = task;
   const { output, makes, inputs, sealed, secretsId } = task;
   // With an image, `arguments` does not repeat the program as argv[0].
-  const what =
+  const program =
     argv === undefined
       ? { shell: command !== undefined || image === undefined, value: command ?? '' }
       : { shell: false, value: argv[0] ?? '', arguments: argv.slice(image === undefined ? 0 : 1) };
   const variables = Object.entries(env ?? {}).map(([name, value]) => ({ name, value }));
   return {
-    ...what,
+    ...program,
     ...(variables.length > 0 && { environment: { variables } }),
     ...(user !== undefined && { user }),
     ...(stdin !== undefined && { input: stdin }),
     ...(cwd !== undefined && { working_directory: cwd }),
     ...pickProcessSettings(task),
     ...(output !== undefined && { output }),
-    ...(uris !== undefined && { uris: uris.map(commandUriOf) }),
+    ...(uris !== undefined && { uris: uris.map(toCommandUri) }),
     ...(makes !== undefined && { makes }),
     ...(inputs === true && { inputs }),
     ...(sealed !== undefined && { sealed }),
@@ -101,7 +101,7 @@ function commandOf(task: TaskDescription): TaskInfoInput['command'] {
   };
 }
 
-function limitsOf({ cpus, mem, processes }: ProcessLimits): Pick<TaskInfoInput, 'limits'> {
+function toMesosLimits({ cpus, mem, processes }: ProcessLimits): Pick<TaskInfoInput, 'limits'> {
   if ((cpus ?? mem ?? processes) === undefined) return {};
   return {
     limits: {

@@ -21,9 +21,9 @@ let registered: Map<string, InstanceRecord>;
 let runs = 0;
 
 interface Run {
-  readonly keeper: ServiceController;
+  readonly controller: ServiceController;
   readonly transport: VirtualTransport;
-  readonly over: string[];
+  readonly onEnded: string[];
   /** Simulates a crash: the process neither receives nor sends anything. */
   crash(): void;
 }
@@ -35,8 +35,8 @@ function start(instances = 3, more: Partial<ServiceSpec> = {}): Run {
     cluster: 'mz',
     info: { user: '', name: 'web', id: { value: 'service-web' }, failover_timeout: 3600 },
   });
-  const over: string[] = [];
-  const keeper = new ServiceController(link, {
+  const onEnded: string[] = [];
+  const controller = new ServiceController(link, {
     clock: ports.clock,
     random: ports.random,
     log: ports.log,
@@ -46,16 +46,16 @@ function start(instances = 3, more: Partial<ServiceSpec> = {}): Run {
       withdraw: (id) => registered.delete(id),
     },
     records: new Map(registered),
-    over: (message) => over.push(message),
+    onEnded: (message) => onEnded.push(message),
   });
-  keeper.scaleTo(instances);
+  controller.scaleTo(instances);
   link.open();
   const crash = () => {
-    keeper.stop();
+    controller.stop();
     ports.transport.setConnected(false);
     link.close();
   };
-  return { keeper, transport: ports.transport, over, crash };
+  return { controller, transport: ports.transport, onEnded, crash };
 }
 
 const running = () => master.cluster.running('service-web');
@@ -93,7 +93,7 @@ describe('a service', () => {
   });
 
   test('with a health check, registers only healthy instances as running, and kills unhealthy ones first', () => {
-    const { keeper } = start(2, { healthCheck: { http: {} } });
+    const { controller } = start(2, { healthCheck: { http: {} } });
     world.run(5000);
     const states = () => [...registered.values()].map(({ state }) => state);
     const checked = (id: string, healthy: boolean) => {
@@ -101,10 +101,10 @@ describe('a service', () => {
       world.run(1000);
     };
     expect(states()).toEqual(['starting', 'starting']);
-    for (const id of keeper.ids) checked(id, true);
-    checked(keeper.ids[0]!, false);
+    for (const id of controller.ids) checked(id, true);
+    checked(controller.ids[0]!, false);
     expect(states()).toEqual(['unhealthy', 'running']);
-    keeper.scaleTo(1);
+    controller.scaleTo(1);
     world.run(5000);
     expect(states()).toEqual(['running']);
   });
@@ -198,30 +198,30 @@ describe('a service', () => {
 
 describe('scaling', () => {
   test('up: the emptiest agents get the new ones', () => {
-    const { keeper } = start();
+    const { controller } = start();
     untilRunning(3);
     const before = running();
-    keeper.scaleTo(5);
+    controller.scaleTo(5);
     untilRunning(5);
     expect(running()).toEqual(expect.arrayContaining(before));
     expect(agentsOf().filter((id) => id === 'a1').length).toBeLessThanOrEqual(2);
   });
 
   test('down: the fullest agents lose theirs, the youngest first', () => {
-    const { keeper } = start(5);
+    const { controller } = start(5);
     untilRunning(5);
-    keeper.scaleTo(3);
+    controller.scaleTo(3);
     untilRunning(3);
     expect(agentsOf()).toEqual(['a1', 'a2', 'a3']);
-    keeper.scaleTo(0);
+    controller.scaleTo(0);
     untilRunning(0);
   });
 
   test('down, even if the kill was lost in a failover', () => {
-    const { keeper } = start();
+    const { controller } = start();
     untilRunning(3);
     world.intercept = ({ from }) => (from.startsWith('keeper') ? 'lose' : 'deliver');
-    keeper.scaleTo(2);
+    controller.scaleTo(2);
     world.run(100);
     master.lead();
     world.intercept = () => 'deliver';
@@ -241,7 +241,7 @@ describe('a restarted process', () => {
     world.run(20_000);
     expect(running()).toEqual(before);
     expect(began()).toBe(3);
-    expect([...second.keeper.ids].sort()).toEqual([...before].sort());
+    expect([...second.controller.ids].sort()).toEqual([...before].sort());
   });
 
   test('replaces and unregisters instances that ended in the meantime', () => {
@@ -283,7 +283,7 @@ describe('a restarted process', () => {
     untilRunning(3);
     start(4);
     untilRunning(4);
-    expect(first.over).toEqual(['Framework failed over']);
+    expect(first.onEnded).toEqual(['Framework failed over']);
     world.run(30_000);
     expect(running()).toHaveLength(4);
   });
@@ -291,26 +291,26 @@ describe('a restarted process', () => {
 
 describe('the end', () => {
   test('drain kills all instances and then reports completion', () => {
-    const { keeper } = start();
+    const { controller } = start();
     untilRunning(3);
     const done: string[] = [];
-    keeper.drain(() => done.push('drained'));
+    controller.drain(() => done.push('drained'));
     expect(done).toEqual([]);
     untilRunning(0);
     world.run(100);
     expect(done).toEqual(['drained']);
-    keeper.teardown(() => done.push('torn down'));
+    controller.teardown(() => done.push('torn down'));
     world.run(60_000);
     expect(done).toEqual(['drained', 'torn down']);
     expect(began()).toBe(3);
   });
 
   test('reports an external teardown', () => {
-    const { over } = start();
+    const { onEnded } = start();
     untilRunning(3);
     master.tearDown('service-web');
     world.run(1000);
-    expect(over).toEqual(['Framework has been removed']);
+    expect(onEnded).toEqual(['Framework has been removed']);
   });
 });
 

@@ -17,16 +17,16 @@ import type { SchedulerLink } from '../../shared/scheduler/scheduler-link.ts';
 import { byAgent } from '../sdk/agent-offers.ts';
 import { Scheduler } from '../sdk/scheduler.ts';
 import { CrashBackoff } from './backoff.ts';
-import { type Place, spread, surplus } from './placement.ts';
+import { type Placement, selectSurplus, spread } from './placement.ts';
 import {
+  buildInstanceTask,
   type InstanceRecord,
-  instanceTask,
-  portsOf,
+  listPorts,
   type Registry,
   type ServiceSpec,
 } from './spec.ts';
 
-export interface KeeperDeps {
+export interface ControllerDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
@@ -35,7 +35,7 @@ export interface KeeperDeps {
   /** The instances that an earlier run registered. */
   readonly records: ReadonlyMap<string, InstanceRecord>;
   /** Called when the subscription has ended permanently. */
-  readonly over: (message: string) => void;
+  readonly onEnded: (message: string) => void;
 }
 
 interface Instance {
@@ -56,46 +56,46 @@ const TICK_MS = 1000;
 /**
  * KILL is resent after this time if the task has not ended, because the call may have been lost.
  */
-const KILL_AGAIN_MS = 10_000;
+const KILL_RETRY_MS = 10_000;
 /** Reconciliation is restarted if the master has not completed it within this time. */
-const ASK_AGAIN_MS = 10_000;
+const RECONCILE_RETRY_MS = 10_000;
 /** The filter for unneeded offers. `revive` clears it when an instance must be replaced. */
 const NOT_NEEDED = { refuse_seconds: 60 };
 /** Terminal states that the command itself causes. */
 const crashes: ReadonlySet<TaskState> = new Set(['TASK_FINISHED', 'TASK_FAILED', 'TASK_ERROR']);
 
 export class ServiceController {
-  private readonly deps: KeeperDeps;
+  private readonly deps: ControllerDeps;
   private readonly scheduler: Scheduler;
   private readonly instances = new Map<string, Instance>();
   private readonly backoff = new CrashBackoff();
-  private wanted: number | undefined;
+  private desired: number | undefined;
   /** The id of the barrier task while reconciliation is in progress. */
   private barrier: string | undefined;
-  private askedAtMs = 0;
+  private reconcileStartedAtMs = 0;
   private isSubscribed = false;
   /** Instances that the master has confirmed during this subscription. */
   private confirmed = new Set<string>();
-  private held: Offer[] = [];
+  private offers: Offer[] = [];
   private isSuppressed = false;
   private drained: (() => void) | undefined;
   private timer: Timer;
 
-  constructor(link: SchedulerLink, deps: KeeperDeps) {
+  constructor(link: SchedulerLink, deps: ControllerDeps) {
     this.deps = deps;
     this.scheduler = new Scheduler(link, {
-      subscribed: () => this.findOut(),
+      subscribed: () => this.startReconciliation(),
       offers: (offers) => {
-        this.held.push(...offers);
-        this.balance();
+        this.offers.push(...offers);
+        this.converge();
       },
       rescinded: (id) => {
-        this.held = this.held.filter((offer) => offer.id.value !== id);
+        this.offers = this.offers.filter((offer) => offer.id.value !== id);
       },
       update: (status) => this.update(status),
       error: (message) => {
         this.stop();
-        deps.over(message);
+        deps.onEnded(message);
       },
       callFailed: ({ type }, error) => {
         // No retry is needed here: the next tick detects the missing effect.
@@ -113,17 +113,17 @@ export class ServiceController {
   }
 
   scaleTo(instances: number): void {
-    if (this.wanted === instances) return;
-    this.wanted = instances;
+    if (this.desired === instances) return;
+    this.desired = instances;
     this.deps.log.info('scaled', { instances });
-    this.balance();
+    this.converge();
   }
 
   /** Kills all instances, and calls `done` once when all reachable ones have ended. */
   drain(done: () => void): void {
     this.drained = done;
     this.deps.log.info('draining', { instances: this.instances.size });
-    this.balance();
+    this.converge();
   }
 
   /** Removes the framework, including any tasks that still run. */
@@ -143,14 +143,14 @@ export class ServiceController {
 
   // ── What runs ─────────────────────────────────────────────────────────────────────────────────────────────
 
-  private findOut(): void {
+  private startReconciliation(): void {
     this.isSubscribed = true;
     this.isSuppressed = false;
-    this.held = [];
+    this.offers = [];
     this.confirmed = new Set();
     const barrier = this.newId('barrier');
     this.barrier = barrier;
-    this.askedAtMs = this.deps.clock.monotonicMs();
+    this.reconcileStartedAtMs = this.deps.clock.monotonicMs();
     this.scheduler.reconcile([], (result) => {
       // Send the barrier only now: if the first call were lost, the barrier's answer would imply
       // that nothing runs.
@@ -158,26 +158,26 @@ export class ServiceController {
     });
   }
 
-  private foundOut(): void {
+  private finishReconciliation(): void {
     this.barrier = undefined;
     for (const { id } of [...this.instances.values()]) if (!this.confirmed.has(id)) this.forget(id);
     for (const id of this.deps.records.keys())
       if (!this.instances.has(id)) this.deps.registry.withdraw(id);
     this.deps.log.info('found', { instances: this.instances.size });
-    this.balance();
+    this.converge();
   }
 
   private update(status: TaskStatus): void {
     const id = status.task_id.value;
     if (id === this.barrier) {
-      this.foundOut();
+      this.finishReconciliation();
       return;
     }
     this.confirmed.add(id);
     if (isFinal(status.state)) this.ended(id, status);
-    else this.goesOn(this.instances.get(id) ?? this.adopt(status), status);
+    else this.onInstanceUpdate(this.instances.get(id) ?? this.adopt(status), status);
     this.scheduler.acknowledge(status);
-    this.balance();
+    this.converge();
   }
 
   private adopt(status: TaskStatus): Instance {
@@ -195,7 +195,7 @@ export class ServiceController {
     return instance;
   }
 
-  private goesOn(instance: Instance, status: TaskStatus): void {
+  private onInstanceUpdate(instance: Instance, status: TaskStatus): void {
     const { state } = status;
     const { registry, clock, log } = this.deps;
     const { id, record } = instance;
@@ -204,7 +204,7 @@ export class ServiceController {
       instance.state = 'unreachable';
       registry.withdraw(id);
     } else if (state === 'TASK_RUNNING') {
-      const next = stateOf(instance, status);
+      const next = deriveState(instance, status);
       if (next === instance.state) return;
       instance.state = next;
       if (next === 'running') instance.startedAtMs ??= clock.monotonicMs();
@@ -245,46 +245,46 @@ export class ServiceController {
 
   // ── What should run ───────────────────────────────────────────────────────────────────────────────────────
 
-  private balance(): void {
+  private converge(): void {
     if (!this.isSubscribed || this.barrier !== undefined) return;
-    const wanted = this.drained === undefined ? this.wanted : 0;
-    if (wanted === undefined) return;
+    const desired = this.drained === undefined ? this.desired : 0;
+    if (desired === undefined) return;
     const alive = this.alive();
     const unhealthy = alive.filter(({ state }) => state === 'unhealthy');
     const others = alive.filter(({ state }) => state !== 'unhealthy');
-    for (const instance of surplus(unhealthy, alive.length - wanted)) this.kill(instance);
-    for (const instance of surplus(others, others.length - wanted)) this.kill(instance);
-    const missing = wanted - alive.length;
+    for (const instance of selectSurplus(unhealthy, alive.length - desired)) this.kill(instance);
+    for (const instance of selectSurplus(others, others.length - desired)) this.kill(instance);
+    const missing = desired - alive.length;
     if (missing > 0 && this.backoff.waitMs(this.deps.clock.monotonicMs()) === 0)
-      this.launchSome(missing);
-    else this.beContent();
+      this.launchMissing(missing);
+    else this.suppressOffers();
     if (this.drained !== undefined) this.finishDraining(this.drained);
   }
 
-  private launchSome(missing: number): void {
+  private launchMissing(missing: number): void {
     if (this.isSuppressed) {
       this.isSuppressed = false;
       this.scheduler.revive();
     }
-    const agents = byAgent(this.held.splice(0));
+    const agents = byAgent(this.offers.splice(0));
     const present = (agentId: string) =>
       this.alive().filter((instance) => instance.agentId === agentId).length;
-    const places = spread(agents, missing, this.deps.spec.resources, present);
+    const placements = spread(agents, missing, this.deps.spec.resources, present);
     for (const agent of agents) {
-      const here = places.filter((place) => place.agent === agent);
+      const here = placements.filter((placement) => placement.agent === agent);
       if (here.length === 0) this.scheduler.decline(agent.offers);
       else this.launch(here);
     }
   }
 
   /** Launches instances that are all placed on the same agent. */
-  private launch(places: readonly Place[]): void {
+  private launch(placements: readonly Placement[]): void {
     const { spec, registry, log } = this.deps;
-    const tasks = places.map(({ agent, resources }) => {
+    const tasks = placements.map(({ agent, resources }) => {
       const id = this.newId();
       const agentId = agent.agent_id.value;
       const { hostname } = agent;
-      const ports = portsOf(resources);
+      const ports = listPorts(resources);
       const record: InstanceRecord = {
         id,
         agentId,
@@ -304,10 +304,10 @@ export class ServiceController {
       this.confirmed.add(id);
       registry.register(record);
       log.info('instance launched', { id, hostname });
-      return instanceTask(spec, id, agent, resources);
+      return buildInstanceTask(spec, id, agent, resources);
     });
     const ids = tasks.map(({ task_id }) => task_id);
-    this.scheduler.launch(places[0]!.agent.offers, tasks, undefined, (result) => {
+    this.scheduler.launch(placements[0]!.agent.offers, tasks, undefined, (result) => {
       if (result.ok) return;
       log.warn('launch failed', { ids, code: result.error.code });
       if (result.error.definite) for (const { value } of ids) this.forget(value);
@@ -321,8 +321,8 @@ export class ServiceController {
     this.scheduler.kill({ value: instance.id });
   }
 
-  private beContent(): void {
-    const offers = this.held.splice(0);
+  private suppressOffers(): void {
+    const offers = this.offers.splice(0);
     if (offers.length > 0) this.scheduler.decline(offers, NOT_NEEDED);
     if (this.isSuppressed) return;
     this.isSuppressed = true;
@@ -340,11 +340,12 @@ export class ServiceController {
     this.timer = this.deps.clock.after(TICK_MS, () => this.tick());
     if (!this.isSubscribed) return;
     const nowMs = this.deps.clock.monotonicMs();
-    if (this.barrier !== undefined && nowMs - this.askedAtMs > ASK_AGAIN_MS) this.findOut();
+    if (this.barrier !== undefined && nowMs - this.reconcileStartedAtMs > RECONCILE_RETRY_MS)
+      this.startReconciliation();
     for (const instance of this.instances.values())
-      if (instance.killedAtMs !== undefined && nowMs - instance.killedAtMs > KILL_AGAIN_MS)
+      if (instance.killedAtMs !== undefined && nowMs - instance.killedAtMs > KILL_RETRY_MS)
         this.kill(instance);
-    this.balance();
+    this.converge();
   }
 
   private newId(kind = ''): string {
@@ -354,7 +355,10 @@ export class ServiceController {
 }
 
 /** Derives the state of an instance whose task is TASK_RUNNING. */
-function stateOf({ record, startedAtMs }: Instance, status: TaskStatus): InstanceRecord['state'] {
+function deriveState(
+  { record, startedAtMs }: Instance,
+  status: TaskStatus,
+): InstanceRecord['state'] {
   const { healthy = !record?.hasHealthCheck, check_status: readiness } = status;
   if (healthy && (readiness === undefined || hasPassed(readiness))) return 'running';
   const hadPassed = Number.isFinite(startedAtMs) || record?.state !== 'starting';

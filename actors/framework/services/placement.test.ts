@@ -3,7 +3,7 @@ import { toMesos } from '../../../protocol/resources/mesos-resources.ts';
 import { NOTHING } from '../../../protocol/resources/resources.ts';
 import { AgentOffers } from '../sdk/agent-offers.ts';
 import { CrashBackoff } from './backoff.ts';
-import { spread, surplus } from './placement.ts';
+import { selectSurplus, spread } from './placement.ts';
 
 const agent = (id: string, cpus: number) =>
   new AgentOffers([
@@ -28,8 +28,8 @@ describe('new instances go to the agents with the fewest', () => {
     ['no offers', {}, {}, 2, []],
   ])('%s', (_name, cpus, present: Record<string, number>, count, expected) => {
     const agents = Object.entries(cpus).map(([id, amount]) => agent(id, amount));
-    const places = spread(agents, count, one, (id) => present[id] ?? 0);
-    expect(places.map((place) => place.agent.agent_id.value)).toEqual(expected);
+    const placements = spread(agents, count, one, (id) => present[id] ?? 0);
+    expect(placements.map((placement) => placement.agent.agent_id.value)).toEqual(expected);
   });
 });
 
@@ -41,7 +41,7 @@ test.each([
   ['a1', -1, []],
 ])('of the instances %s, oldest first, %i too many: %j', (names, count, expected) => {
   const instances = names.split(' ').map((id) => ({ id, agentId: id[0]! }));
-  expect(surplus(instances, count).map(({ id }) => id)).toEqual(expected);
+  expect(selectSurplus(instances, count).map(({ id }) => id)).toEqual(expected);
 });
 
 describe('after instances crash', () => {

@@ -2,7 +2,7 @@
 import type { ResourceRequest, Resources } from '../../../protocol/resources/resources.ts';
 import type { AgentOffers } from '../sdk/agent-offers.ts';
 
-export interface Place {
+export interface Placement {
   readonly agent: AgentOffers;
   readonly resources: Resources;
 }
@@ -16,34 +16,37 @@ export function spread(
   count: number,
   request: ResourceRequest,
   present: (agentId: string) => number,
-): Place[] {
+): Placement[] {
   const open = agents.map((agent) => ({ agent, instances: present(agent.agent_id.value) }));
-  const places: Place[] = [];
-  while (places.length < count && open.length > 0) {
+  const placements: Placement[] = [];
+  while (placements.length < count && open.length > 0) {
     const best = open.reduce((one, other) => (other.instances < one.instances ? other : one));
-    const resources = best.agent.take(request);
+    const resources = best.agent.allocate(request);
     if (resources === undefined) open.splice(open.indexOf(best), 1);
     else {
       best.instances += 1;
-      places.push({ agent: best.agent, resources });
+      placements.push({ agent: best.agent, resources });
     }
   }
-  return places;
+  return placements;
 }
 
 /**
  * Selects instances to kill when scaling down: from the agents with the most instances, youngest
  * first.
  */
-export function surplus<Item extends { readonly agentId: string }>(
+export function selectSurplus<Item extends { readonly agentId: string }>(
   oldestFirst: readonly Item[],
   count: number,
 ): Item[] {
   const left = [...oldestFirst];
   const victims: Item[] = [];
   while (victims.length < count && left.length > 0) {
-    const sizeOf = (item: Item) => left.filter(({ agentId }) => agentId === item.agentId).length;
-    const victim = left.reduceRight((one, other) => (sizeOf(other) > sizeOf(one) ? other : one));
+    const countOnAgent = (item: Item) =>
+      left.filter(({ agentId }) => agentId === item.agentId).length;
+    const victim = left.reduceRight((one, other) =>
+      countOnAgent(other) > countOnAgent(one) ? other : one,
+    );
     left.splice(left.indexOf(victim), 1);
     victims.push(victim);
   }

@@ -24,7 +24,7 @@ export class ServiceRegistry implements Registry {
   private readonly log: Logger;
   private readonly name: string;
   /** Desired records that are not written yet; undefined means that the znode must be deleted. */
-  private readonly told = new Map<string, InstanceRecord | undefined>();
+  private readonly pending = new Map<string, InstanceRecord | undefined>();
   private readonly writing = new Set<string>();
   /** Ids that are believed to have a znode. */
   private readonly present: Set<string>;
@@ -32,38 +32,38 @@ export class ServiceRegistry implements Registry {
 
   constructor(
     client: CoordClient,
-    parts: { clock: Clock; log: Logger; name: string; present: Iterable<string> },
+    deps: { clock: Clock; log: Logger; name: string; present: Iterable<string> },
   ) {
     this.client = client;
-    this.clock = parts.clock;
-    this.log = parts.log;
-    this.name = parts.name;
-    this.present = new Set(parts.present);
+    this.clock = deps.clock;
+    this.log = deps.log;
+    this.name = deps.name;
+    this.present = new Set(deps.present);
   }
 
   register(record: InstanceRecord): void {
-    this.told.set(record.id, record);
+    this.pending.set(record.id, record);
     this.write(record.id);
   }
 
   withdraw(id: string): void {
-    this.told.set(id, undefined);
+    this.pending.set(id, undefined);
     this.write(id);
   }
 
   /** Calls `done` once all pending changes have been written. */
   whenWritten(done: () => void): void {
-    if (this.told.size === 0) done();
+    if (this.pending.size === 0) done();
     else this.waiters.push(done);
   }
 
   private write(id: string): void {
     if (this.writing.has(id)) return;
     this.writing.add(id);
-    const record = this.told.get(id);
+    const record = this.pending.get(id);
     const path = servicePaths.instance(this.name, id);
     const settle = (answer: { ok: true } | { ok: false; error: MesozooError }) =>
-      this.written(id, record, answer.ok ? undefined : answer.error);
+      this.onWritten(id, record, answer.ok ? undefined : answer.error);
     if (record === undefined) this.client.request('delete', { path }, settle);
     else {
       const data = JSON.stringify(record);
@@ -72,20 +72,20 @@ export class ServiceRegistry implements Registry {
     }
   }
 
-  private written(id: string, record: InstanceRecord | undefined, error?: MesozooError): void {
+  private onWritten(id: string, record: InstanceRecord | undefined, error?: MesozooError): void {
     this.writing.delete(id);
     if (error === undefined && record !== undefined) this.present.add(id);
     else if (error?.code === 'NODE_EXISTS') this.present.add(id);
     else if (error === undefined || error.code === 'NO_NODE') this.present.delete(id);
     const isDone = error === undefined || (record === undefined && error.code === 'NO_NODE');
-    if (isDone && this.told.get(id) === record) {
-      this.told.delete(id);
-      if (this.told.size === 0) for (const waiter of this.waiters.splice(0)) waiter();
+    if (isDone && this.pending.get(id) === record) {
+      this.pending.delete(id);
+      if (this.pending.size === 0) for (const waiter of this.waiters.splice(0)) waiter();
     } else if (isDone || error.code === 'NODE_EXISTS') this.write(id);
     else {
       this.log.warn('cannot write instance record; will retry', { id, code: error.code });
       this.clock.after(RETRY_MS, () => {
-        if (this.told.has(id)) this.write(id);
+        if (this.pending.has(id)) this.write(id);
       });
     }
   }

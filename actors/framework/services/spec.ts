@@ -46,7 +46,7 @@ export interface Registry {
   withdraw(id: string): void;
 }
 
-export function instanceTask(
+export function buildInstanceTask(
   spec: ServiceSpec,
   id: string,
   on: AgentOffers,
@@ -57,7 +57,7 @@ export function instanceTask(
   return taskInfo({ ...spec, id, on, resources, env: withNames });
 }
 
-export function portsOf({ ports }: Resources): number[] {
+export function listPorts({ ports }: Resources): number[] {
   return ports.flatMap(([first, last]) =>
     Array.from({ length: last - first + 1 }, (_, index) => first + index),
   );

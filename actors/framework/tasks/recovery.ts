@@ -6,26 +6,26 @@ import { taskBuckets, treePaths } from '../../../protocol/znodes/paths.ts';
 import { type ReadRecord, TreeReader, type TreeReaderDeps } from '../../client/tree-reader.ts';
 import { forEachInSteps, TimeSlicer } from '../../core/time-slicer.ts';
 import { internSubtrees } from '../../shared/interning.ts';
-import type { Accounts } from './history/accounting.ts';
+import type { Accounting } from './history/accounting.ts';
 import type { Task } from './model/task.ts';
 import {
   decodeTaskNode,
   decodeTaskState,
-  recoveredTask,
+  restoreTask,
   type TaskNode,
   type TaskStateNode,
 } from './model/task-codec.ts';
 
 /** An array element that is turned into a task once its array has been read. */
-interface FoundElement {
+interface RecoveredElement {
   readonly id: TaskId;
   readonly node: TaskNode;
   readonly state: TaskStateNode;
 }
 
-type Found = Task | FoundElement;
+type RecoveredRecord = Task | RecoveredElement;
 
-type TakeUp = (tasks: readonly Task[], orphans: readonly TaskId[]) => Steps<void>;
+type Restore = (tasks: readonly Task[], orphans: readonly TaskId[]) => Steps<void>;
 
 export class TaskRecovery {
   /** The ids of tasks whose znodes could not be decoded. */
@@ -36,7 +36,7 @@ export class TaskRecovery {
   /** Includes the arrays. */
   private readonly tasks: Task[] = [];
   private readonly arrays: Task[] = [];
-  private readonly elements: FoundElement[] = [];
+  private readonly elements: RecoveredElement[] = [];
 
   constructor(deps: TreeReaderDeps) {
     this.deps = deps;
@@ -49,17 +49,17 @@ export class TaskRecovery {
    * array was never committed. Works in time slices, so that the master keeps its session, and then
    * calls `done`.
    */
-  start(accounts: Accounts, takeUp: TakeUp, done: () => void): void {
+  start(accounting: Accounting, restore: Restore, done: () => void): void {
     const begin = () => {
-      accounts.recover(this.reader, this.deps.log);
+      accounting.recover(this.reader, this.deps.log);
       readTasks(
         this.reader,
-        (found) => this.take(found),
-        (id, error) => this.noteUnreadable(id, error),
+        (found) => this.collect(found),
+        (id, error) => this.markUnreadable(id, error),
       );
     };
     this.reader.start(treePaths.tasks, begin, () =>
-      this.work.begin('tasks', this.make(takeUp), done),
+      this.work.begin('tasks', this.buildTasks(restore), done),
     );
   }
 
@@ -68,7 +68,7 @@ export class TaskRecovery {
     this.work.end();
   }
 
-  private *make(takeUp: TakeUp): Steps<void> {
+  private *buildTasks(restore: Restore): Steps<void> {
     // Empty the lists, which would otherwise keep the records in memory for the whole leadership.
     const tasks = this.tasks.splice(0);
     const arrays = new Map(this.arrays.splice(0).map((array) => [array.id, array]));
@@ -77,18 +77,18 @@ export class TaskRecovery {
       const array = arrays.get(node.element!.array);
       try {
         if (array === undefined) orphans.push(id);
-        else tasks.push(recoveredTask(id, node, state, array));
+        else tasks.push(restoreTask(id, node, state, array));
       } catch (error) {
-        this.noteUnreadable(id, error);
+        this.markUnreadable(id, error);
       }
     });
-    yield* takeUp(
+    yield* restore(
       tasks.sort((a, b) => a.order - b.order),
       orphans,
     );
   }
 
-  private take(found: Found): void {
+  private collect(found: RecoveredRecord): void {
     if ('node' in found) this.elements.push(found);
     else {
       this.tasks.push(found);
@@ -100,7 +100,7 @@ export class TaskRecovery {
    * Masters never write invalid records, so this one was modified externally. It is left in the
    * tree.
    */
-  private noteUnreadable(id: TaskId, error: unknown): void {
+  private markUnreadable(id: TaskId, error: unknown): void {
     this.unreadable.add(id);
     this.deps.log.error('cannot decode task', { taskId: id, error: String(error) });
   }
@@ -112,17 +112,17 @@ export class TaskRecovery {
  */
 export function readTasks(
   reader: TreeReader,
-  found: (task: Found) => void = () => undefined,
+  found: (task: RecoveredRecord) => void = () => undefined,
   unreadable: (id: TaskId, error: unknown) => void = () => undefined,
 ): void {
   let last: TaskNode | undefined;
-  const read: ReadRecord<Found> = (name, keep) => {
+  const read: ReadRecord<RecoveredRecord> = (name, keep) => {
     const id = name as TaskId;
-    const take = (node: TaskNode, state: TaskStateNode) => {
+    const collect = (node: TaskNode, state: TaskStateNode) => {
       if (node.element !== undefined) keep({ id, node, state });
       else {
         last = internSubtrees(node, last);
-        keep(recoveredTask(id, last, state, undefined));
+        keep(restoreTask(id, last, state, undefined));
       }
     };
     const get = (path: string, use: (data: Uint8Array) => void) =>
@@ -136,8 +136,8 @@ export function readTasks(
     // The state znode of an ended task includes the task znode's data.
     get(treePaths.taskState(id), (data) => {
       const state = decodeTaskState(data);
-      if (state.task !== undefined) take(state.task, state);
-      else get(treePaths.task(id), (node) => take(decodeTaskNode(node), state));
+      if (state.task !== undefined) collect(state.task, state);
+      else get(treePaths.task(id), (node) => collect(decodeTaskNode(node), state));
     });
   };
   for (const bucket of taskBuckets) reader.records(`${treePaths.tasks}/${bucket}`, read, found);

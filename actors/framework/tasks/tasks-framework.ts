@@ -30,36 +30,36 @@ import type { HistoryStore } from '../../ports/history-store.ts';
 import type { BundledEndpoint, EndpointHandlers } from '../../shared/scheduler/handlers.ts';
 import type { Sums, TimeWindow } from '../../shared/sliding-window.ts';
 import { Scheduler } from '../sdk/scheduler.ts';
-import { Output } from './actions/task-io.ts';
+import { TaskIo } from './actions/task-io.ts';
 import { createCronHandlers } from './api/cron-handlers.ts';
 import { createTaskHandlers } from './api/handlers.ts';
 import type { TaskServices } from './api/services.ts';
-import { Notifications } from './completion/notifications.ts';
-import { Waits } from './completion/waits.ts';
-import { Schedules } from './cron/schedules.ts';
-import { Archive } from './history/archiver.ts';
+import { NotificationController } from './completion/notifications.ts';
+import { WaitRegistry } from './completion/waits.ts';
+import { CronScheduler } from './cron/schedules.ts';
+import { Archiver } from './history/archiver.ts';
 import { HistoryHealth } from './history/health.ts';
 import { MemoryHistory } from './history/memory-store.ts';
 import { defaultRetention, type Retention } from './history/options.ts';
-import { type CopyOptions, HistoryCopy } from './history/replica.ts';
+import { HistoryReplica, type ReplicaOptions } from './history/replica.ts';
 import { TaskEventPublisher } from './lifecycle/events.ts';
-import { MetricsKeeper } from './lifecycle/metrics.ts';
+import { MetricsCollector } from './lifecycle/metrics.ts';
 import { ResourceRequests } from './lifecycle/resource-requests.ts';
-import { TaskLife, type TaskObserver } from './lifecycle/task-lifecycle.ts';
+import { TaskLifecycle, type TaskObserver } from './lifecycle/task-lifecycle.ts';
 import type { Submission } from './model/submission.ts';
 import type { Task } from './model/task.ts';
-import { checkSubmission } from './queries/authorization.ts';
+import { authorizeSubmission } from './queries/authorization.ts';
 import { readTasks, TaskRecovery } from './recovery.ts';
-import { Searches } from './search/search-service.ts';
-import { PastTasks } from './store/archived-tasks.ts';
-import { TaskBook } from './store/task-store.ts';
+import { SearchService } from './search/search-service.ts';
+import { ArchivedTasks } from './store/archived-tasks.ts';
+import { TaskStore } from './store/task-store.ts';
 import { TaskDirectories } from './submit/directories.ts';
-import { secretIdsOf } from './submit/secrets.ts';
+import { collectSecretIds } from './submit/secrets.ts';
 import { submitTask } from './submit/submit.ts';
 
 const ID = 'tasks' as FrameworkId;
 
-export interface TasksOptions extends CopyOptions {
+export interface TasksOptions extends ReplicaOptions {
   readonly retention?: Partial<Retention>;
 }
 
@@ -72,12 +72,12 @@ export function bundledTasks(
   options: TasksOptions,
 ): BundledFrameworkFactory {
   const history = ports.history ?? new MemoryHistory((run) => ports.clock.after(0, run));
-  const copy = new HistoryCopy({ ...ports, history }, options);
-  const timeMs = Math.min(defaultRetention.timeMs, copy.bounds.timeMs);
+  const replica = new HistoryReplica({ ...ports, history }, options);
+  const timeMs = Math.min(defaultRetention.timeMs, replica.bounds.timeMs);
   const retention = { ...defaultRetention, timeMs, ...options.retention };
   return {
     id: ID,
-    make: (parts) => new TasksFramework(parts, copy, retention),
+    create: (deps) => new TasksFramework(deps, replica, retention),
     preload: (reader) => readTasks(reader),
   };
 }
@@ -96,61 +96,61 @@ export class TasksFramework implements BundledFramework, TaskServices, TaskObser
   };
   readonly handlers: EndpointHandlers<BundledEndpoint>;
   readonly deps: BundledDeps;
-  readonly book = new TaskBook();
-  readonly keeper: MetricsKeeper;
-  readonly life: TaskLife;
-  readonly output: Output;
+  readonly taskStore = new TaskStore();
+  readonly metricsCollector: MetricsCollector;
+  readonly lifecycle: TaskLifecycle;
+  readonly output: TaskIo;
   readonly scheduler: Scheduler;
   readonly directories: TaskDirectories;
-  readonly schedules: Schedules;
-  readonly waits: Waits;
-  readonly searches: Searches;
-  private readonly notifications: Notifications;
+  readonly schedules: CronScheduler;
+  readonly waits: WaitRegistry;
+  readonly searches: SearchService;
+  private readonly notifications: NotificationController;
   private readonly subjects: Subjects;
   readonly events: TaskEventPublisher;
   private readonly requests: ResourceRequests;
   private readonly recovery: TaskRecovery;
-  readonly archive: Archive;
+  readonly archiver: Archiver;
   readonly health: HistoryHealth;
 
   private readonly historyMs: number;
 
-  constructor(deps: BundledDeps, copy: HistoryCopy, retention: Retention) {
+  constructor(deps: BundledDeps, replica: HistoryReplica, retention: Retention) {
     const { clock, log } = deps.ports;
-    const { book } = this;
-    const metrics = new MetricsKeeper(clock);
-    this.keeper = metrics;
-    this.historyMs = copy.bounds.timeMs;
+    const { taskStore } = this;
+    const metrics = new MetricsCollector(clock);
+    this.metricsCollector = metrics;
+    this.historyMs = replica.bounds.timeMs;
     this.deps = deps;
-    book.past = new PastTasks(copy.store, (id) => book.get(id));
-    const archiving = { bundled: deps, book, copy, retention, metrics };
-    this.archive = new Archive(archiving);
-    this.health = new HistoryHealth(archiving, this.archive);
+    taskStore.archived = new ArchivedTasks(replica.store, (id) => taskStore.get(id));
+    const archiverDeps = { bundled: deps, taskStore, replica, retention, metrics };
+    this.archiver = new Archiver(archiverDeps);
+    this.health = new HistoryHealth(archiverDeps, this.archiver);
     this.subjects = createSubjects(deps.cluster);
     this.scheduler = new Scheduler(deps.link, {
-      subscribed: () => this.life.attempts.reconcile(book.all()),
-      offers: (offers) => this.life.attempts.launch(offers),
-      update: (status) => this.life.attempts.update(status),
+      subscribed: () => this.lifecycle.attempts.reconcile(taskStore.all()),
+      offers: (offers) => this.lifecycle.attempts.acceptOffers(offers),
+      update: (status) => this.lifecycle.attempts.onStatusUpdate(status),
       callFailed: (call, error) =>
         log.error('scheduler call failed', { type: call.type, error: error.message }),
     });
     const { scheduler } = this;
     this.requests = new ResourceRequests(scheduler, deps.injectedBugs);
     this.events = new TaskEventPublisher(deps);
-    this.output = new Output(clock, scheduler);
+    this.output = new TaskIo(clock, scheduler);
     this.directories = new TaskDirectories({
       clock,
       search: deps.directories,
       // The user `local` is an operator, and may run tasks under any account.
-      accountOf: (owner) => (owner === LOCAL_USER ? undefined : deps.getAccount(owner)),
-      spread: (task) => {
+      getAccount: (owner) => (owner === LOCAL_USER ? undefined : deps.getAccount(owner)),
+      onMoreAgents: (task) => {
         // The task may have been launched or held in the meantime.
         if (this.requests.taskIds.has(task.id)) this.requests.enqueue(task);
       },
     });
-    this.life = new TaskLife({
+    this.lifecycle = new TaskLifecycle({
       clock,
-      book,
+      taskStore,
       metrics,
       inspection: deps.ports.inspection,
       scheduler,
@@ -162,74 +162,80 @@ export class TasksFramework implements BundledFramework, TaskServices, TaskObser
     // Scheduled submissions have no client to reject: an oversized gang waits, and `explain` shows
     // why.
     const submit = (submission: Submission) =>
-      submitTask({ ...deps.ports, book, life: this.life, whyNever: () => undefined }, submission);
-    this.schedules = new Schedules({
+      submitTask(
+        { ...deps.ports, taskStore, lifecycle: this.lifecycle, explainImpossible: () => undefined },
+        submission,
+      );
+    this.schedules = new CronScheduler({
       client: deps.client,
       clock,
       log,
-      book,
+      taskStore,
       submit: (submission) => {
-        checkSubmission(deps, book, submission);
+        authorizeSubmission(deps, taskStore, submission);
         return submit(submission);
       },
     });
-    this.notifications = new Notifications(book, submit);
-    this.waits = new Waits(clock, book);
-    this.searches = new Searches({ book, scheduler, clock, random: deps.ports.random });
+    this.notifications = new NotificationController(taskStore, submit);
+    this.waits = new WaitRegistry(clock, taskStore);
+    this.searches = new SearchService({ taskStore, scheduler, clock, random: deps.ports.random });
     this.handlers = { ...createTaskHandlers(this, this.subjects), ...createCronHandlers(this) };
   }
 
   recover(ready: () => void): void {
     this.schedules.store.recover(() =>
-      this.recovery.start(this.archive.accounts, (...found) => this.takeUp(...found), ready),
+      this.recovery.start(this.archiver.accounting, (...found) => this.restore(...found), ready),
     );
   }
 
-  private *takeUp(tasks: readonly Task[], orphans: readonly TaskId[]): Steps<void> {
-    const { book, life } = this;
+  private *restore(tasks: readonly Task[], orphans: readonly TaskId[]): Steps<void> {
+    const { taskStore, lifecycle } = this;
     const arrays: Task[] = [];
-    book.skipOrders(this.archive.accounts.numbersUpTo);
-    for (const id of orphans) book.removeOrphan(id);
+    taskStore.skipOrders(this.archiver.accounting.numbersUpTo);
+    for (const id of orphans) taskStore.removeOrphan(id);
     yield* forEachInSteps(tasks, (task) => {
-      book.addRecovered(task);
-      if (task.element !== undefined) life.arrays.recovered(task);
+      taskStore.addRecovered(task);
+      if (task.element !== undefined) lifecycle.arrays.onElementRecovered(task);
       if (task.array !== undefined) arrays.push(task);
-      this.keeper.recovered(task);
+      this.metricsCollector.onRecovered(task);
     });
-    this.schedules.recovered();
-    this.notifications.recovered();
+    this.schedules.onRecovered();
+    this.notifications.onRecovered();
     yield* forEachInSteps(tasks, (task) => {
-      if (!task.chart.isFinal) life.resume(task, this.recovery.unreadable);
+      if (!task.chart.isFinal) lifecycle.resume(task, this.recovery.unreadable);
     });
-    for (const array of arrays) if (array.chart.isActive) life.resumeArray(array);
-    life.recovered();
+    for (const array of arrays) if (array.chart.isActive) lifecycle.resumeArray(array);
+    lifecycle.onRecovered();
     this.deps.secrets.watchUse({
       keptMs: this.historyMs,
       ids: ({ endedToo }) => this.secretIds(endedToo),
     });
-    this.deps.ports.log.info('tasks recovered', { tasks: book.size, live: book.liveCount });
+    this.deps.ports.log.info('tasks recovered', {
+      tasks: taskStore.size,
+      live: taskStore.liveCount,
+    });
   }
 
   tick(): void {
-    this.life.tick();
+    this.lifecycle.tick();
     this.output.tick();
     this.schedules.tick();
     this.waits.tick();
-    this.directories.tick(this.inLine());
-    this.archive.tick();
+    this.directories.tick(this.queuedTasks());
+    this.archiver.tick();
     this.health.tick();
-    this.book.past?.tick();
+    this.taskStore.archived?.tick();
     this.requests.suppressIfIdle();
   }
 
   onTaskLaunched(task: Task): void {
-    this.output.launched(task);
+    this.output.onLaunched(task);
   }
 
   onTaskEnded(task: Task): void {
-    this.notifications.ended(task);
-    this.schedules.ended(task);
-    this.waits.ended(task);
+    this.notifications.onTaskEnded(task);
+    this.schedules.onTaskEnded(task);
+    this.waits.onTaskEnded(task);
   }
 
   beforeWrites(): void {
@@ -241,9 +247,9 @@ export class TasksFramework implements BundledFramework, TaskServices, TaskObser
     const acl = this.deps.privateAcl();
     // Write a scheduled run's task before the schedule that records it.
     return concatWriteGroups([
-      this.book.takeChanges(acl),
+      this.taskStore.takeChanges(acl),
       this.schedules.store.takeChanges(acl, this.deps.acl),
-      this.archive.takeChanges(),
+      this.archiver.takeChanges(),
     ]);
   }
 
@@ -252,56 +258,59 @@ export class TasksFramework implements BundledFramework, TaskServices, TaskObser
   }
 
   metrics() {
-    return this.keeper.report();
+    return this.metricsCollector.report();
   }
 
   outcomes(span?: TimeWindow): Sums {
-    return this.keeper.outcomes(span);
+    return this.metricsCollector.outcomes(span);
   }
 
   outcomesByMinute() {
-    return this.keeper.outcomesByMinute();
+    return this.metricsCollector.outcomesByMinute();
   }
 
   *pastAllocations(): Generator<PastAllocation> {
-    for (const { request, attempt, endedAtMs } of this.book.ended()) {
+    for (const { request, attempt, endedAtMs } of this.taskStore.ended()) {
       if (attempt === undefined) continue;
       const { resources, stagedAtMs: fromMs } = attempt;
       yield { role: request.queue, resources, fromMs, toMs: attempt.endedAtMs ?? endedAtMs! };
     }
   }
 
-  taskWithVolume(name: string, of: string): string | undefined {
-    for (const { id, owner, chart, request } of this.book.all())
-      if (!chart.isFinal && owner === of && request.volumes?.some((one) => one.name === name))
+  taskWithVolume(name: string, user: string): string | undefined {
+    for (const { id, owner, chart, request } of this.taskStore.all())
+      if (!chart.isFinal && owner === user && request.volumes?.some((one) => one.name === name))
         return id;
     return undefined;
   }
 
   hasLiveTasks(): boolean {
-    return this.book.liveCount > 0;
+    return this.taskStore.liveCount > 0;
   }
 
   countByState() {
-    return this.book.countByState();
+    return this.taskStore.countByState();
   }
 
   end(): void {
     this.recovery.cancel();
     this.schedules.store.cancel();
-    this.archive.end();
+    this.archiver.end();
 
-    this.life.end();
+    this.lifecycle.end();
     this.searches.end();
   }
 
   private secretIds(endedToo: boolean): Set<string> {
-    const tasks = [...this.book.all()].filter(({ chart }) => endedToo || !chart.isFinal);
+    const tasks = [...this.taskStore.all()].filter(({ chart }) => endedToo || !chart.isFinal);
     const schedules = [...this.schedules.store.byName.values()];
-    return secretIdsOf([...tasks, ...schedules.map(({ definition }) => definition.submission)]);
+    return collectSecretIds([
+      ...tasks,
+      ...schedules.map(({ definition }) => definition.submission),
+    ]);
   }
 
-  private *inLine(): Generator<Task> {
-    for (const id of this.requests.taskIds) yield this.book.get(id)!;
+  private *queuedTasks(): Generator<Task> {
+    for (const id of this.requests.taskIds) yield this.taskStore.get(id)!;
   }
 }

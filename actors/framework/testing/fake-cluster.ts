@@ -79,7 +79,7 @@ export class FakeCluster {
   }
 
   /** Returns the reason why the task cannot be launched from these resources, or undefined. */
-  problemOf(info: TaskInfo, offered: Resources): string | undefined {
+  validateTask(info: TaskInfo, offered: Resources): string | undefined {
     if (this.tasks.has(info.task_id.value)) return `the task ${info.task_id.value} exists already`;
     const wanted = fromMesos(info.resources);
     return contains(offered, wanted) ? undefined : 'the task uses more than the offers hold';
@@ -129,7 +129,7 @@ export class FakeCluster {
       .map(([id]) => id);
   }
 
-  attributesOf(agent: FakeAgent): Offer['attributes'] {
+  getAttributes(agent: FakeAgent): Offer['attributes'] {
     return toMesosAttributes(agent.attributes);
   }
 

@@ -51,9 +51,9 @@ type Subscribed = Exclude<FrameworkCall, { type: 'SUBSCRIBE' }>;
 
 export const HEARTBEAT_MS = 2000;
 const OFFER_TIMEOUT_MS = 10_000;
-const SILENCE_MS = 10_000;
+const FRAMEWORK_TIMEOUT_MS = 10_000;
 const TICK_MS = 100;
-const UPDATE_AGAIN_MS = 5000;
+const UPDATE_RETRY_MS = 5000;
 
 export class FakeMaster {
   readonly cluster = new FakeCluster();
@@ -69,7 +69,7 @@ export class FakeMaster {
 
   constructor(world: VirtualWorld) {
     this.world = world;
-    this.cluster.changed = (task) => this.tellUpdate(task);
+    this.cluster.changed = (task) => this.sendUpdate(task);
   }
 
   lead(): void {
@@ -84,9 +84,9 @@ export class FakeMaster {
       { queue: name },
     );
     this.every(leader, TICK_MS, () => this.tick(leader));
-    this.every(leader, HEARTBEAT_MS, () => this.beat(leader));
-    this.every(leader, UPDATE_AGAIN_MS, () => {
-      for (const task of this.cluster.tasks.values()) this.tellUpdate(task);
+    this.every(leader, HEARTBEAT_MS, () => this.sendHeartbeats(leader));
+    this.every(leader, UPDATE_RETRY_MS, () => {
+      for (const task of this.cluster.tasks.values()) this.sendUpdate(task);
     });
   }
 
@@ -101,7 +101,7 @@ export class FakeMaster {
     for (const stream of this.leader?.streams.values() ?? []) {
       for (const offer of stream.offers.values())
         if (offer.agentId === id) this.rescind(stream, offer);
-      this.tell(stream, { type: 'FAILURE', failure: { agent_id: { value: id } } });
+      this.send(stream, { type: 'FAILURE', failure: { agent_id: { value: id } } });
     }
   }
 
@@ -122,7 +122,7 @@ export class FakeMaster {
     const stream = this.leader?.streams.get(frameworkId);
     this.cluster.tearDown(this.cluster.frameworks.get(frameworkId)!);
     if (stream === undefined) return;
-    this.tell(stream, { type: 'ERROR', error: { message: 'Framework has been removed' } });
+    this.send(stream, { type: 'ERROR', error: { message: 'Framework has been removed' } });
     this.leader?.streams.delete(frameworkId);
   }
 
@@ -133,11 +133,11 @@ export class FakeMaster {
     const answer = (body: object) =>
       delivery.reply !== undefined && leader.transport.publish(delivery.reply, encode(body, form));
     const parsed = frameworkCall.safeParse(value);
-    const problem = parsed.success
+    const error = parsed.success
       ? this.refuse(parsed.data)
       : new MesozooError('BAD_REQUEST', parsed.error.message);
-    if (problem !== undefined || !parsed.success) {
-      answer({ error: problem!.toBody() });
+    if (error !== undefined || !parsed.success) {
+      answer({ error: error!.toBody() });
       return;
     }
     try {
@@ -145,7 +145,7 @@ export class FakeMaster {
       const reply =
         call.type === 'SUBSCRIBE'
           ? this.subscribe(leader, call, form, answer)
-          : this.carryOut(leader, call);
+          : this.handleCall(leader, call);
       this.calls.push(call.type);
       if (!this.isSilent(call) && call.type !== 'SUBSCRIBE') answer(reply);
     } catch (error) {
@@ -173,7 +173,7 @@ export class FakeMaster {
       return repeated;
     }
     if (older !== undefined)
-      this.tell(older, { type: 'ERROR', error: { message: 'Framework failed over' } });
+      this.send(older, { type: 'ERROR', error: { message: 'Framework failed over' } });
     const stream: Stream = {
       id: `stream-${++this.counter}`,
       inbox: call.events,
@@ -188,7 +188,7 @@ export class FakeMaster {
     const reply = { framework_id: { value: id }, stream_id: stream.id };
     if (!this.isSilent(call)) answer(reply);
     const master_info = { id: leader.name, hostname: 'here', port: 5050, version: '1' };
-    this.tell(stream, {
+    this.send(stream, {
       type: 'SUBSCRIBED',
       subscribed: {
         framework_id: { value: id },
@@ -196,11 +196,11 @@ export class FakeMaster {
         heartbeat_interval_seconds: HEARTBEAT_MS / 1000,
       },
     });
-    for (const task of this.cluster.tasks.values()) this.tellUpdate(task);
+    for (const task of this.cluster.tasks.values()) this.sendUpdate(task);
     return reply;
   }
 
-  private carryOut(leader: Leader, call: Subscribed): object {
+  private handleCall(leader: Leader, call: Subscribed): object {
     const id = call.framework_id.value;
     const framework = this.cluster.frameworks.get(id);
     if (framework === undefined || framework.tornDown) throw new MesozooError('NO_FRAMEWORK');
@@ -272,23 +272,24 @@ export class FakeMaster {
     let left = this.cluster.sum(offers.flatMap((offer) => (offer ? [offer.resources] : [])));
     for (const { value } of accept.offer_ids)
       this.close(stream, value, accept.filters?.refuse_seconds ?? 5);
-    for (const given of infos) {
-      const info = taskInfo.parse(given);
+    for (const input of infos) {
+      const info = taskInfo.parse(input);
       // A duplicate ACCEPT must not affect the task that the original launched.
       if (!valid && this.cluster.tasks.has(info.task_id.value)) continue;
       if (!valid)
-        this.tellLocally(stream, info.task_id.value, 'TASK_LOST', 'REASON_INVALID_OFFERS');
+        this.sendMasterUpdate(stream, info.task_id.value, 'TASK_LOST', 'REASON_INVALID_OFFERS');
       else {
-        const problem = this.cluster.problemOf(info, left);
-        if (problem === undefined) left = subtractResources(left, this.cluster.launch(id, info));
-        else this.tellLocally(stream, info.task_id.value, 'TASK_ERROR', 'REASON_TASK_INVALID');
+        const error = this.cluster.validateTask(info, left);
+        if (error === undefined) left = subtractResources(left, this.cluster.launch(id, info));
+        else this.sendMasterUpdate(stream, info.task_id.value, 'TASK_ERROR', 'REASON_TASK_INVALID');
       }
     }
   }
 
   private killTask(stream: Stream, taskId: string): void {
     const task = this.cluster.tasks.get(taskId);
-    if (task === undefined) this.tellLocally(stream, taskId, 'TASK_LOST', 'REASON_TASK_UNKNOWN');
+    if (task === undefined)
+      this.sendMasterUpdate(stream, taskId, 'TASK_LOST', 'REASON_TASK_UNKNOWN');
     else if (!isFinal(task.state))
       this.cluster.enterById(taskId, 'TASK_KILLED', 'REASON_TASK_KILLED');
   }
@@ -301,28 +302,29 @@ export class FakeMaster {
     const named = reconcile.tasks.map(({ task_id }) => task_id.value);
     for (const taskId of named.length > 0 ? named : this.cluster.running(id)) {
       const task = this.cluster.tasks.get(taskId);
-      if (task === undefined) this.tellLocally(stream, taskId, 'TASK_LOST', 'REASON_TASK_UNKNOWN');
-      else this.tellLocally(stream, taskId, task.state, 'REASON_RECONCILIATION', task.agentId);
+      if (task === undefined)
+        this.sendMasterUpdate(stream, taskId, 'TASK_LOST', 'REASON_TASK_UNKNOWN');
+      else this.sendMasterUpdate(stream, taskId, task.state, 'REASON_RECONCILIATION', task.agentId);
     }
   }
 
   // ── Events ────────────────────────────────────────────────────────────────────────────────────────────────
 
-  private tell(stream: Stream, event: FrameworkEvent, reply?: string): void {
+  private send(stream: Stream, event: FrameworkEvent, reply?: string): void {
     stream.sequence += 1;
     const payload = encode({ ...event, sequence: stream.sequence }, stream.form);
     this.leader?.transport.publish(stream.inbox, payload, reply === undefined ? {} : { reply });
   }
 
-  private tellUpdate(task: FakeTask): void {
+  private sendUpdate(task: FakeTask): void {
     const stream = this.leader?.streams.get(task.frameworkId);
     const status = task.updates[0];
     if (stream !== undefined && status !== undefined)
-      this.tell(stream, { type: 'UPDATE', update: { status } });
+      this.send(stream, { type: 'UPDATE', update: { status } });
   }
 
   /** Sends a master-generated update, which has no uuid and is not retried. */
-  private tellLocally(
+  private sendMasterUpdate(
     stream: Stream,
     taskId: string,
     state: TaskStatus['state'],
@@ -337,14 +339,14 @@ export class FakeMaster {
       ...(reason && { reason }),
       ...(agentId !== undefined && { agent_id: { value: agentId } }),
     };
-    this.tell(stream, { type: 'UPDATE', update: { status } });
+    this.send(stream, { type: 'UPDATE', update: { status } });
   }
 
   // ── Time ──────────────────────────────────────────────────────────────────────────────────────────────────
 
   private tick(leader: Leader): void {
     for (const [id, stream] of leader.streams) {
-      if (this.nowMs() - stream.answeredAtMs > SILENCE_MS) this.disconnect(leader, id);
+      if (this.nowMs() - stream.answeredAtMs > FRAMEWORK_TIMEOUT_MS) this.disconnect(leader, id);
       for (const offer of stream.offers.values())
         if (this.nowMs() - offer.madeAtMs >= OFFER_TIMEOUT_MS) this.rescind(stream, offer);
       if (!stream.suppressed) this.offer(leader, id, stream);
@@ -374,10 +376,10 @@ export class FakeMaster {
           agent_id: { value: agent.id },
           hostname: agent.hostname,
           resources: toMesos(resources),
-          attributes: this.cluster.attributesOf(agent),
+          attributes: this.cluster.getAttributes(agent),
         };
       });
-    if (offers.length > 0) this.tell(stream, { type: 'OFFERS', offers: { offers } });
+    if (offers.length > 0) this.send(stream, { type: 'OFFERS', offers: { offers } });
   }
 
   private close(stream: Stream, offerId: string, refuseSeconds = 5): void {
@@ -389,17 +391,17 @@ export class FakeMaster {
 
   private rescind(stream: Stream, { id }: OpenOffer): void {
     stream.offers.delete(id);
-    this.tell(stream, { type: 'RESCIND', rescind: { offer_id: { value: id } } });
+    this.send(stream, { type: 'RESCIND', rescind: { offer_id: { value: id } } });
   }
 
-  private beat(leader: Leader): void {
+  private sendHeartbeats(leader: Leader): void {
     for (const stream of leader.streams.values()) {
       const reply = `${leader.transport.inbox}.beat.${++this.counter}`;
       const waiting = leader.transport.subscribe(reply, ({ status }) => {
         waiting.unsubscribe();
         if (status === undefined) stream.answeredAtMs = this.nowMs();
       });
-      this.tell(stream, { type: 'HEARTBEAT' }, reply);
+      this.send(stream, { type: 'HEARTBEAT' }, reply);
     }
   }
 

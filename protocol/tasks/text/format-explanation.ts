@@ -2,7 +2,7 @@
  * Formats the output of `mesozoo explain`. This file also runs in the browser, so that the web UI
  * shows the same text.
  */
-import type { ExplainReply } from '../task-api.ts';
+import type { ExplainReply } from '../task-views.ts';
 
 export type Explanation = Omit<ExplainReply, 'taskId' | 'state'>;
 

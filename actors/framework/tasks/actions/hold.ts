@@ -1,30 +1,30 @@
 /** Holds or releases a waiting task. A held array starts no further elements. */
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { Clock } from '../../../ports/actor.ts';
-import type { TaskLife } from '../lifecycle/task-lifecycle.ts';
+import type { TaskLifecycle } from '../lifecycle/task-lifecycle.ts';
 import type { Task } from '../model/task.ts';
 
 export interface HoldDeps {
   readonly clock: Clock;
-  readonly life: TaskLife;
+  readonly lifecycle: TaskLifecycle;
 }
 
 /** Idempotent. Throws TASK_ENDED, or BAD_REQUEST if the task is running. */
 export function holdTask(deps: HoldDeps, task: Task, isHeld: boolean): Task {
-  const { clock, life } = deps;
+  const { clock, lifecycle } = deps;
   const { chart, array, id } = task;
   if (chart.isFinal) throw new MesozooError('TASK_ENDED', `task ${id} has ended as ${chart.state}`);
   if (array !== undefined) {
-    life.arrays.hold(task, isHeld, (element) => holdTask(deps, element, isHeld));
+    lifecycle.arrays.hold(task, isHeld, (element) => holdTask(deps, element, isHeld));
     return task;
   }
   if (chart.context.held === isHeld) return task;
   const event = isHeld ? 'HELD' : 'RELEASED';
-  if (!life.knows(task, event))
+  if (!lifecycle.accepts(task, event))
     throw new MesozooError(
       'BAD_REQUEST',
       `task ${id} is already running: only waiting tasks can be held`,
     );
-  life.send(task, event, { atMs: clock.wallMs() });
+  lifecycle.send(task, event, { atMs: clock.wallMs() });
   return task;
 }

@@ -1,7 +1,7 @@
 /** Kills and requeues tasks. */
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { Clock } from '../../../ports/actor.ts';
-import type { TaskLife } from '../lifecycle/task-lifecycle.ts';
+import type { TaskLifecycle } from '../lifecycle/task-lifecycle.ts';
 import type { Task } from '../model/task.ts';
 
 /**
@@ -9,13 +9,13 @@ import type { Task } from '../model/task.ts';
  * kill can only shorten the grace period. Throws TASK_ENDED.
  */
 export function killTask(
-  { life }: { readonly life: TaskLife },
+  { lifecycle }: { readonly lifecycle: TaskLifecycle },
   task: Task,
   graceSeconds: number | undefined,
 ): Task {
   if (task.chart.isFinal)
     throw new MesozooError('TASK_ENDED', `task ${task.id} has ended as ${task.chart.state}`);
-  life.kill(task, graceSeconds);
+  lifecycle.kill(task, graceSeconds);
   return task;
 }
 
@@ -24,7 +24,7 @@ export function killTask(
  * task that is being killed.
  */
 export function requeueTask(
-  { clock, life }: { readonly clock: Clock; readonly life: TaskLife },
+  { clock, lifecycle }: { readonly clock: Clock; readonly lifecycle: TaskLifecycle },
   task: Task,
 ): Task {
   const { id, chart, array } = task;
@@ -36,11 +36,11 @@ export function requeueTask(
   if (array !== undefined)
     throw new MesozooError('BAD_REQUEST', `task ${id} is an array: specify one of its elements`);
   if (!chart.isActive || chart.value === 'requeueing') return task;
-  if (!life.knows(task, 'REQUEUE_REQUESTED'))
+  if (!lifecycle.accepts(task, 'REQUEUE_REQUESTED'))
     throw new MesozooError(
       'BAD_REQUEST',
       `task ${id} is ${chart.state}: only running tasks can be requeued`,
     );
-  life.send(task, 'REQUEUE_REQUESTED', { atMs: clock.wallMs(), reason: 'REASON_REQUEUED' });
+  lifecycle.send(task, 'REQUEUE_REQUESTED', { atMs: clock.wallMs(), reason: 'REASON_REQUEUED' });
   return task;
 }

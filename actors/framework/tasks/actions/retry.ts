@@ -21,20 +21,20 @@ import { finalTaskStates, isFinal } from '../../../../protocol/tasks/task-states
 import { treePaths } from '../../../../protocol/znodes/paths.ts';
 import type { CoordClient } from '../../../client/contract.ts';
 import type { Caller } from '../../../shared/auth/caller.ts';
-import { madeBefore, suppliersOf } from '../files/files.ts';
+import { findProducers, inheritArtifacts } from '../files/files.ts';
 import { Condition } from '../model/condition.ts';
-import { idOfKey } from '../model/identity.ts';
+import { deriveTaskId } from '../model/identity.ts';
 import { lacksContent, type SealedPayload, type Submission } from '../model/submission.ts';
-import { submittedAs, type Task } from '../model/task.ts';
+import { getSubmittedTask, type Task } from '../model/task.ts';
 import { decodeTaskNode } from '../model/task-codec.ts';
-import { openTo } from '../queries/authorization.ts';
-import { pageOf } from '../queries/list.ts';
-import { conditionsOf } from '../store/dependencies.ts';
-import { findTask, type TaskBook } from '../store/task-store.ts';
-import { actOnEach, type Many, type Target } from './bulk.ts';
+import { requireControl } from '../queries/authorization.ts';
+import { selectPage } from '../queries/list.ts';
+import { resolveConditions } from '../store/dependencies.ts';
+import { findTask, type TaskStore } from '../store/task-store.ts';
+import { actOnEach, type BulkRequest, type Target } from './bulk.ts';
 
 export interface RetryDeps {
-  readonly book: TaskBook;
+  readonly taskStore: TaskStore;
   readonly caller: Caller;
   readonly client: Pick<CoordClient, 'request'>;
   /** Throws MesozooError. */
@@ -42,14 +42,14 @@ export interface RetryDeps {
   readonly refuse: (error: MesozooError) => void;
 }
 
-interface Wanted {
+interface RetryOptions {
   readonly elements?: string | undefined;
   readonly idempotencyKey?: string | undefined;
   /** The idempotency key of the new task, if it differs from the key of the retry request. */
   readonly ownKey?: string | undefined;
 }
-export type RetryTarget = Target & Pick<Wanted, 'elements'>;
-type Contents = ReadonlyMap<Task, SealedPayload | undefined>;
+export type RetryTarget = Target & Pick<RetryOptions, 'elements'>;
+type Payloads = ReadonlyMap<Task, SealedPayload | undefined>;
 
 /**
  * Fails with BAD_REQUEST if the task has not ended, has nothing left to run, or has a dependency
@@ -58,34 +58,34 @@ type Contents = ReadonlyMap<Task, SealedPayload | undefined>;
 export function retryTask(
   deps: RetryDeps,
   task: Task,
-  wanted: Wanted,
+  options: RetryOptions,
   respond: (reply: TaskReplies['retry']) => void,
 ): void {
-  openTo(deps.caller, task);
-  withContents(deps, [task], (contents) => respond(submitAgain(deps, task, wanted, contents)));
+  requireControl(deps.caller, task);
+  loadPayloads(deps, [task], (payloads) => respond(resubmit(deps, task, options, payloads)));
 }
 
 /**
  * Retries the oldest task first, so that each finds the successors of its dependencies. Throws
  * BAD_REQUEST if too many tasks match.
  */
-export function retryMany(
+export function retryBulk(
   deps: RetryDeps,
-  request: Many,
+  request: BulkRequest,
   respond: (reply: TaskReplies['bulk']) => void,
 ): void {
-  const { book, caller } = deps;
+  const { taskStore, caller } = deps;
   const { array, dryRun, idempotencyKey } = request;
-  if (array !== undefined) openTo(caller, findTask(book, array));
+  if (array !== undefined) requireControl(caller, findTask(taskStore, array));
   const states =
     request.states?.filter(isFinal) ?? finalTaskStates.filter((state) => state !== 'TASK_FINISHED');
   const limit = limits.retriesPerRequest;
-  const { first, offered } = pageOf(book, { ...request, states, order: 'oldest', limit });
-  checkRetryCount(offered);
+  const { first, offered } = selectPage(taskStore, { ...request, states, order: 'oldest', limit });
+  validateRetryCount(offered);
   if (array === undefined) {
     const tasks = first
-      .flatMap(({ id }) => book.find(id as TaskId) ?? [])
-      .filter((task) => isYetToRunAgain(book, task, request));
+      .flatMap(({ id }) => taskStore.find(id as TaskId) ?? [])
+      .filter((task) => isRetryCandidate(taskStore, task, request));
     retryEach(
       deps,
       request,
@@ -95,14 +95,14 @@ export function retryMany(
   } else if (dryRun || offered === 0) respond({ count: offered, taskIds: [] });
   else {
     const elements = first.map(({ id }) => id.slice(array.length + 1)).join(',');
-    retryTask(deps, findTask(book, array), { elements, idempotencyKey }, ({ taskId }) =>
+    retryTask(deps, findTask(taskStore, array), { elements, idempotencyKey }, ({ taskId }) =>
       respond({ count: offered, taskIds: [taskId] }),
     );
   }
 }
 
 /** Throws BAD_REQUEST if `count` exceeds the limit for one retry request. */
-export function checkRetryCount(count: number): void {
+export function validateRetryCount(count: number): void {
   if (count > limits.retriesPerRequest)
     throw new MesozooError(
       'BAD_REQUEST',
@@ -114,33 +114,35 @@ export function checkRetryCount(count: number): void {
  * False for a task that this request created, and for one that a different request has already
  * retried.
  */
-export function isYetToRunAgain(book: TaskBook, task: Task, request: Wanted): boolean {
-  const successor = successorOf(book, task);
-  return !isMadeBy(task, request) && (successor === undefined || isMadeBy(successor, request));
+export function isRetryCandidate(taskStore: TaskStore, task: Task, request: RetryOptions): boolean {
+  const successor = findSuccessor(taskStore, task);
+  return (
+    !isCreatedBy(task, request) && (successor === undefined || isCreatedBy(successor, request))
+  );
 }
 
 export function retryEach(
   deps: RetryDeps,
-  request: Many,
+  request: BulkRequest,
   targets: readonly RetryTarget[],
   respond: (reply: TaskReplies['bulk']) => void,
 ): void {
   if (request.dryRun) {
-    respond(actOnEach(targets, ({ task }) => openTo(deps.caller, task).id));
+    respond(actOnEach(targets, ({ task }) => requireControl(deps.caller, task).id));
     return;
   }
   const { idempotencyKey: key } = request;
-  const again = ({ task, elements }: RetryTarget, contents: Contents) => {
-    openTo(deps.caller, task);
+  const retry = ({ task, elements }: RetryTarget, payloads: Payloads) => {
+    requireControl(deps.caller, task);
     // Partial retries of several arrays create several tasks, which cannot share one idempotency
     // key.
     const ownKey = key && elements !== undefined ? `${key}/${task.order}` : key;
-    return submitAgain(deps, task, { elements, idempotencyKey: key, ownKey }, contents).taskId;
+    return resubmit(deps, task, { elements, idempotencyKey: key, ownKey }, payloads).taskId;
   };
-  withContents(
+  loadPayloads(
     deps,
     targets.map(({ task }) => task),
-    (contents) => respond(actOnEach(targets, (target) => again(target, contents))),
+    (payloads) => respond(actOnEach(targets, (target) => retry(target, payloads))),
   );
 }
 
@@ -148,23 +150,23 @@ export function retryEach(
  * Loads the tasks' payloads. After a task has ended, its environment and files are only in its
  * znode.
  */
-function withContents(
+function loadPayloads(
   { client, refuse }: RetryDeps,
   tasks: readonly Task[],
-  goOn: (contents: Contents) => void,
+  onLoaded: (payloads: Payloads) => void,
 ): void {
-  const contents = new Map(tasks.map((task) => [task, submittedAs(task).brought]));
-  const unread = [...contents].filter(([, brought]) => brought && lacksContent(brought));
+  const payloads = new Map(tasks.map((task) => [task, getSubmittedTask(task).payload]));
+  const unread = [...payloads].filter(([, payload]) => payload && lacksContent(payload));
   const next = () => {
     const [task] = unread.pop() ?? [];
-    if (task === undefined) return goOn(contents);
-    client.request('get', { path: treePaths.task(submittedAs(task).id) }, (answer) => {
+    if (task === undefined) return onLoaded(payloads);
+    client.request('get', { path: treePaths.task(getSubmittedTask(task).id) }, (answer) => {
       if (!answer.ok)
         return refuse(
           new MesozooError('UNAVAILABLE', `cannot read task ${task.id} at the moment: try again`),
         );
       try {
-        contents.set(task, decodeTaskNode(answer.value.data as Uint8Array).brought);
+        payloads.set(task, decodeTaskNode(answer.value.data as Uint8Array).payload);
         next();
       } catch (error) {
         if (error instanceof SyntaxError)
@@ -177,22 +179,22 @@ function withContents(
   next();
 }
 
-function submitAgain(
-  { book, submit }: RetryDeps,
+function resubmit(
+  { taskStore, submit }: RetryDeps,
   task: Task,
-  wanted: Wanted,
-  contents: Contents,
+  options: RetryOptions,
+  payloads: Payloads,
 ): TaskReplies['retry'] {
   const { id, chart, request } = task;
-  const { elements, idempotencyKey, ownKey = idempotencyKey } = wanted;
+  const { elements, idempotencyKey, ownKey = idempotencyKey } = options;
   if (!chart.isFinal && elements === undefined)
     throw new MesozooError('BAD_REQUEST', `task ${id} has not ended: it is ${chart.state}`);
-  const successor = successorOf(book, task);
-  if (successor && isMadeBy(successor, wanted))
+  const successor = findSuccessor(taskStore, task);
+  if (successor && isCreatedBy(successor, options))
     return { taskId: successor.id, state: successor.chart.state };
-  const array = elementsAgain(task, elements);
+  const array = selectRetryElements(task, elements);
   const isWhole =
-    chart.isFinal && (elements === undefined || array!.indices === unfinishedOf(task).toString());
+    chart.isFinal && (elements === undefined || array!.indices === listUnfinished(task).toString());
   return submit({
     owner: task.owner,
     request: {
@@ -201,40 +203,40 @@ function submitAgain(
       beginAtMs: undefined,
       deadlineAtMs: undefined,
       array,
-      dependsOn: dependenciesAgain(book, task, array),
+      dependsOn: remapDependencies(taskStore, task, array),
       labels: { ...request.labels, retryOf: id, retryKey: idempotencyKey ?? '' },
-      idempotencyKey: isWhole && successor === undefined ? successorKey(task) : ownKey,
+      idempotencyKey: isWhole && successor === undefined ? buildSuccessorKey(task) : ownKey,
     },
-    made: madeBefore(task),
-    brought: contents.get(task),
-    directoryAgents: submittedAs(task).directoryAgents,
+    artifacts: inheritArtifacts(task),
+    payload: payloads.get(task),
+    directoryAgents: getSubmittedTask(task).directoryAgents,
   });
 }
 
-function successorKey({ id, order }: Task): string {
+function buildSuccessorKey({ id, order }: Task): string {
   return `${AUTOMATIC_KEY_PREFIX}retry-${order}-${id}`;
 }
 
-function successorOf(book: TaskBook, task: Task): Task | undefined {
-  return book.find(idOfKey(successorKey(task), task.owner));
+function findSuccessor(taskStore: TaskStore, task: Task): Task | undefined {
+  return taskStore.find(deriveTaskId(buildSuccessorKey(task), task.owner));
 }
 
 /** Whether the task was created by an earlier delivery of the same retry request. */
-function isMadeBy({ request }: Task, { idempotencyKey }: Wanted): boolean {
+function isCreatedBy({ request }: Task, { idempotencyKey }: RetryOptions): boolean {
   return idempotencyKey !== undefined && request.labels?.retryKey === idempotencyKey;
 }
 
 /**
  * Selects the array elements to retry. Each keeps its index, because its file names depend on it.
  */
-function elementsAgain(task: Task, elements: string | undefined): TaskRequest['array'] {
+function selectRetryElements(task: Task, elements: string | undefined): TaskRequest['array'] {
   const { id, request, array: progress } = task;
   if (progress === undefined) {
     if (elements === undefined) return undefined;
     throw new MesozooError('BAD_REQUEST', `elements: task ${id} is not an array`);
   }
   const indices = new IndexSet();
-  for (const index of elements === undefined ? unfinishedOf(task) : parseIndices(elements)!) {
+  for (const index of elements === undefined ? listUnfinished(task) : parseIndices(elements)!) {
     if (progress.elements.positionOf(index) === undefined) continue;
     if (progress.hasFinished(index) === undefined)
       throw new MesozooError('BAD_REQUEST', `element ${index} of task ${id} has not ended`);
@@ -257,7 +259,7 @@ function elementsAgain(task: Task, elements: string | undefined): TaskRequest['a
   };
 }
 
-function unfinishedOf({ array }: Task): IndexSet {
+function listUnfinished({ array }: Task): IndexSet {
   const indices = new IndexSet();
   for (const position of array!.unfinished) indices.add(array!.elements.at(position));
   return indices;
@@ -267,21 +269,28 @@ function unfinishedOf({ array }: Task): IndexSet {
  * Keeps the satisfied dependencies, which may supply artifacts, and replaces each failed one with
  * its latest successor.
  */
-function dependenciesAgain(book: TaskBook, task: Task, array: TaskRequest['array']): Dependency[] {
-  const ofArray = task.element
-    ? suppliersOf(book, task.element.array).filter(({ elements }) => elements !== SAME_ELEMENT)
+function remapDependencies(
+  taskStore: TaskStore,
+  task: Task,
+  array: TaskRequest['array'],
+): Dependency[] {
+  const inherited = task.element
+    ? findProducers(taskStore, task.element.array).filter(
+        ({ elements }) => elements !== SAME_ELEMENT,
+      )
     : [];
-  return conditionsOf(book, { dependsOn: [...task.request.dependsOn, ...ofArray] }).map(
+  return resolveConditions(taskStore, { dependsOn: [...task.request.dependsOn, ...inherited] }).map(
     ({ on, dependency }) => {
       const needed = dependency.elements === SAME_ELEMENT ? array!.indices : dependency.elements;
       const condition = new Condition(on, { ...dependency, elements: needed });
-      if (dependency.when !== 'finished' || condition.verdict() !== 'never') return dependency;
+      if (dependency.when !== 'finished' || condition.evaluate() !== 'never') return dependency;
       let last = on;
-      for (let next = successorOf(book, on); next; next = successorOf(book, next)) last = next;
+      for (let next = findSuccessor(taskStore, on); next; next = findSuccessor(taskStore, next))
+        last = next;
       if (last.chart.state !== 'TASK_FINISHED' && (last === on || last.chart.isFinal))
         throw new MesozooError(
           'BAD_REQUEST',
-          `task ${task.id} cannot run: ${condition.whyNever()}; retry ${last.id} first`,
+          `task ${task.id} cannot run: ${condition.describeFailure()}; retry ${last.id} first`,
         );
       const hasAll =
         needed !== undefined &&

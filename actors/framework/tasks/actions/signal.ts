@@ -27,21 +27,21 @@ export function signalTask(
       ? (attempt.parts?.filter(isLive) ?? [attempt]).map(({ attemptId }) => attemptId)
       : [],
   );
-  let open = running.length;
+  let pending = running.length;
   let signalled = 0;
-  let silent = 0;
-  const answer = () => {
+  let unanswered = 0;
+  const finish = () => {
     // Not UNAVAILABLE, because clients retry that error automatically and would repeat the signal.
-    if (silent > 0)
+    if (unanswered > 0)
       refuse(new MesozooError('TIMEOUT', `an agent of task ${task.id} did not reply`));
     else if (signalled > 0) respond({ taskId: task.id, signalled });
     else refuse(new MesozooError('NOT_RUNNING', `task ${task.id} is not running`));
   };
-  if (open === 0) answer();
+  if (pending === 0) finish();
   for (const value of running)
     scheduler.signal({ taskId: { value }, signal, to }, (result) => {
       if (result.ok) signalled += 1;
-      else if (result.error.code !== 'NOT_RUNNING') silent += 1;
-      if (--open === 0) answer();
+      else if (result.error.code !== 'NOT_RUNNING') unanswered += 1;
+      if (--pending === 0) finish();
     });
 }

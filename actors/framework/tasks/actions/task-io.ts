@@ -8,11 +8,12 @@ import { MesozooError } from '../../../../protocol/core/errors.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
 import { outputTopic } from '../../../../protocol/nats/subjects.ts';
 import type { ExecFields } from '../../../../protocol/tasks/exec-api.ts';
-import type { AttemptView, TaskReplies } from '../../../../protocol/tasks/task-api.ts';
+import type { TaskReplies } from '../../../../protocol/tasks/task-api.ts';
+import type { AttemptView } from '../../../../protocol/tasks/task-views.ts';
 import type { Clock } from '../../../ports/actor.ts';
 import type { Respond } from '../../../shared/scheduler/handlers.ts';
 import type { Scheduler } from '../../sdk/scheduler.ts';
-import { tryOf } from '../model/earlier-attempts.ts';
+import { getAttempt } from '../model/earlier-attempts.ts';
 import type { Task } from '../model/task.ts';
 
 type Refuse = (error: MesozooError) => void;
@@ -24,12 +25,12 @@ interface Lease {
 }
 
 /** The user who attaches or executes a command, and the target rank. */
-interface Visit {
+interface SessionTarget {
   readonly rank: number;
   readonly visitor: string;
 }
 
-export class Output {
+export class TaskIo {
   private readonly clock: Clock;
   private readonly scheduler: Scheduler;
   /**
@@ -46,7 +47,7 @@ export class Output {
   /** Fails with NO_OUTPUT if the task has no output or its agent is gone. */
   read(
     task: Task,
-    piece: {
+    range: {
       stream: 'stdout' | 'stderr';
       offset: number;
       length: number;
@@ -56,14 +57,14 @@ export class Output {
     respond: Respond,
     refuse: Refuse,
   ): void {
-    const { stream, offset, length, rank } = piece;
-    checkRank(task, rank);
-    const attempt = piece.attempt === undefined ? task.attempt : tryOf(task, piece.attempt);
-    if (attempt === undefined) throw noOutput(task);
-    const of = { ...whose(attempt, rank), stream, offset, length };
-    this.scheduler.readOutput(of, (result) => {
+    const { stream, offset, length, rank } = range;
+    validateRank(task, rank);
+    const attempt = range.attempt === undefined ? task.attempt : getAttempt(task, range.attempt);
+    if (attempt === undefined) throw createNoOutputError(task);
+    const target = { ...locateRank(attempt, rank), stream, offset, length };
+    this.scheduler.readOutput(target, (result) => {
       if (!result.ok) refuse(result.error);
-      else respond(inForm(result.reply, respond.form));
+      else respond(encodeOutput(result.reply, respond.form));
     });
   }
 
@@ -77,10 +78,10 @@ export class Output {
     respond: Respond,
     refuse: Refuse,
   ): void {
-    checkRank(task, rank);
+    validateRank(task, rank);
     const leaseMs = limits.followLeaseMs;
     const { isFinal, isActive } = task.chart;
-    const answer = (stdoutOffset: number, stderrOffset: number) => {
+    const sendReply = (stdoutOffset: number, stderrOffset: number) => {
       const reply: TaskReplies['follow'] = {
         taskId: task.id,
         leaseMs,
@@ -90,19 +91,19 @@ export class Output {
       respond(reply);
     };
     if (!isFinal) {
-      const ofTask = this.leases.get(task) ?? new Map<string, Lease>();
+      const leases = this.leases.get(task) ?? new Map<string, Lease>();
       const untilMs = this.clock.monotonicMs() + leaseMs;
-      this.leases.set(task, ofTask.set(`${rank} ${follower}`, { rank, follower, untilMs }));
+      this.leases.set(task, leases.set(`${rank} ${follower}`, { rank, follower, untilMs }));
     }
     if (task.attempt === undefined || (!isActive && !isFinal)) {
-      if (isFinal) throw noOutput(task);
-      answer(0, 0);
+      if (isFinal) throw createNoOutputError(task);
+      sendReply(0, 0);
       return;
     }
-    this.scheduler.followOutput(followed(task, rank, follower), (result) => {
-      if (result.ok) answer(result.reply.stdout_offset, result.reply.stderr_offset);
+    this.scheduler.followOutput(buildFollowCall(task, rank, follower), (result) => {
+      if (result.ok) sendReply(result.reply.stdout_offset, result.reply.stderr_offset);
       // The attempt was just launched; the lease will cover it.
-      else if (result.error.code === 'NO_OUTPUT' && task.chart.value === 'staging') answer(0, 0);
+      else if (result.error.code === 'NO_OUTPUT' && task.chart.value === 'staging') sendReply(0, 0);
       else refuse(result.error);
     });
   }
@@ -110,31 +111,31 @@ export class Output {
   /** Returns the subject for the task's input. Fails with NO_OUTPUT unless the task is running. */
   attach(
     task: Task,
-    { rank, visitor }: Visit,
+    { rank, visitor }: SessionTarget,
     respond: (reply: TaskReplies['attach']) => void,
     refuse: Refuse,
   ): void {
-    checkRank(task, rank);
+    validateRank(task, rank);
     if (task.chart.isFinal)
       throw new MesozooError('TASK_ENDED', `task ${task.id} has ended as ${task.chart.state}`);
     if (task.attempt === undefined || !task.chart.isActive)
       throw new MesozooError('NO_OUTPUT', `task ${task.id} is not running yet`);
-    const of = whose(task.attempt, rank);
-    this.scheduler.attach({ ...of, visitor }, (result) => {
+    const target = locateRank(task.attempt, rank);
+    this.scheduler.attach({ ...target, visitor }, (result) => {
       if (!result.ok) refuse(result.error);
-      else respond({ taskId: task.id, attemptId: of.taskId.value, ...result.reply });
+      else respond({ taskId: task.id, attemptId: target.taskId.value, ...result.reply });
     });
   }
 
   /** Throws TASK_ENDED, NOT_RUNNING, or BAD_REQUEST for a whole array. */
   exec(
     task: Task,
-    { rank, ...what }: ExecFields & Visit,
+    { rank, ...command }: ExecFields & SessionTarget,
     respond: (reply: TaskReplies['exec']) => void,
     refuse: Refuse,
   ): void {
     const { id, chart, attempt, array } = task;
-    checkRank(task, rank);
+    validateRank(task, rank);
     if (chart.isFinal)
       throw new MesozooError('TASK_ENDED', `task ${id} has ended as ${chart.state}`);
     if (array !== undefined)
@@ -144,30 +145,30 @@ export class Output {
         'NOT_RUNNING',
         `task ${id} is not running yet: mesozoo explain shows why`,
       );
-    const { taskId } = whose(attempt, rank);
-    this.scheduler.exec(taskId, what, (result) => {
+    const { taskId } = locateRank(attempt, rank);
+    this.scheduler.exec(taskId, command, (result) => {
       if (result.ok) respond({ taskId: id, attemptId: taskId.value, ...result.reply });
       else refuse(result.error);
     });
   }
 
   /** Applies the active leases to the task's new attempt. */
-  launched(task: Task): void {
+  onLaunched(task: Task): void {
     for (const { rank, follower, untilMs } of this.leases.get(task)?.values() ?? [])
       if (untilMs > this.clock.monotonicMs())
-        this.scheduler.followOutput(followed(task, rank, follower), () => undefined);
+        this.scheduler.followOutput(buildFollowCall(task, rank, follower), () => undefined);
   }
 
   tick(): void {
     const nowMs = this.clock.monotonicMs();
-    for (const [task, ofTask] of this.leases) {
-      for (const [key, { untilMs }] of ofTask) if (untilMs <= nowMs) ofTask.delete(key);
-      if (ofTask.size === 0 || task.chart.isFinal) this.leases.delete(task);
+    for (const [task, leases] of this.leases) {
+      for (const [key, { untilMs }] of leases) if (untilMs <= nowMs) leases.delete(key);
+      if (leases.size === 0 || task.chart.isFinal) this.leases.delete(task);
     }
   }
 }
 
-function checkRank({ id, request }: Task, rank: number): void {
+function validateRank({ id, request }: Task, rank: number): void {
   const parts = request.gang?.parts ?? 1;
   if (rank >= parts)
     throw new MesozooError(
@@ -176,7 +177,7 @@ function checkRank({ id, request }: Task, rank: number): void {
     );
 }
 
-function whose(attempt: AttemptView, rank: number) {
+function locateRank(attempt: AttemptView, rank: number) {
   const { attemptId, agentId } = attempt.parts?.[rank] ?? attempt;
   return { taskId: { value: attemptId }, agentId: { value: agentId } };
 }
@@ -185,17 +186,17 @@ function whose(attempt: AttemptView, rank: number) {
  * A role manager cannot subscribe to the owner's subjects, so the output is also published for the
  * follower.
  */
-function followed({ id, owner, attempt }: Task, rank: number, follower: string) {
+function buildFollowCall({ id, owner, attempt }: Task, rank: number, follower: string) {
   const listeners = follower === owner ? [owner] : [owner, follower];
-  return { ...whose(attempt!, rank), topic: outputTopic(id, rank), listeners };
+  return { ...locateRank(attempt!, rank), topic: outputTopic(id, rank), listeners };
 }
 
-function noOutput(task: Task): MesozooError {
+function createNoOutputError(task: Task): MesozooError {
   return new MesozooError('NO_OUTPUT', `no output of task ${task.id} is available`);
 }
 
 /** Encodes the output for JSON clients: as text if it is valid UTF-8, otherwise as base64. */
-function inForm(reply: TaskReplies['output'], form: Respond['form']): TaskReplies['output'] {
+function encodeOutput(reply: TaskReplies['output'], form: Respond['form']): TaskReplies['output'] {
   const { data, offset, size } = reply;
   if (form === 'msgpack' || !(data instanceof Uint8Array)) return reply;
   return { ...toJsonData(data), offset, size };

@@ -1,32 +1,32 @@
 /** The handlers of the endpoints `mz.cron.*`. */
 import type { EndpointHandlers, EndpointsIn } from '../../../shared/scheduler/handlers.ts';
-import type { Unpacked } from '../model/submission.ts';
-import { checkSubmission } from '../queries/authorization.ts';
-import { checkFound } from '../submit/directories.ts';
-import { unpackWithSecrets } from '../submit/secrets.ts';
-import { checkSize } from '../submit/size.ts';
+import type { SealedRequest } from '../model/submission.ts';
+import { authorizeSubmission } from '../queries/authorization.ts';
+import { requireDirectoryFound } from '../submit/directories.ts';
+import { sealRequest } from '../submit/secrets.ts';
+import { validateSize } from '../submit/size.ts';
 import type { TaskServices } from './services.ts';
 
 export function createCronHandlers({
   schedules,
   directories,
   deps,
-  book,
+  taskStore,
 }: TaskServices): EndpointHandlers<EndpointsIn<'cron'>> {
   return {
     'cron.add': {
       handle: (request, { caller, respond, refuse }) => {
-        const wanted = { request: request.task, owner: caller.name };
-        checkSubmission(deps, book, wanted);
-        directories.whoHas(
-          wanted,
+        const submission = { request: request.task, owner: caller.name };
+        authorizeSubmission(deps, taskStore, submission);
+        directories.findAgents(
+          submission,
           (directoryAgents, ...search) => {
-            checkFound(request.task.cwd, directoryAgents, ...search);
-            const add = (unpacked: Unpacked) => {
-              checkSize({ ...wanted, ...unpacked, directoryAgents });
-              respond(schedules.add(request, { ...unpacked, directoryAgents }, caller));
+            requireDirectoryFound(request.task.cwd, directoryAgents, ...search);
+            const add = (sealed: SealedRequest) => {
+              validateSize({ ...submission, ...sealed, directoryAgents });
+              respond(schedules.add(request, { ...sealed, directoryAgents }, caller));
             };
-            unpackWithSecrets(deps, wanted, add, refuse);
+            sealRequest(deps, submission, add, refuse);
           },
           refuse,
         );

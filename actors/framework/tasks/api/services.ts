@@ -2,30 +2,30 @@
 
 import type { BundledDeps } from '../../../client/system/bundled-framework.ts';
 import type { Scheduler } from '../../sdk/scheduler.ts';
-import type { Output } from '../actions/task-io.ts';
-import type { Waits } from '../completion/waits.ts';
-import type { Schedules } from '../cron/schedules.ts';
-import type { Archive } from '../history/archiver.ts';
+import type { TaskIo } from '../actions/task-io.ts';
+import type { WaitRegistry } from '../completion/waits.ts';
+import type { CronScheduler } from '../cron/schedules.ts';
+import type { Archiver } from '../history/archiver.ts';
 import type { HistoryHealth } from '../history/health.ts';
 import type { TaskEventPublisher } from '../lifecycle/events.ts';
-import type { MetricsKeeper } from '../lifecycle/metrics.ts';
-import type { TaskLife } from '../lifecycle/task-lifecycle.ts';
-import type { Searches } from '../search/search-service.ts';
-import type { TaskBook } from '../store/task-store.ts';
+import type { MetricsCollector } from '../lifecycle/metrics.ts';
+import type { TaskLifecycle } from '../lifecycle/task-lifecycle.ts';
+import type { SearchService } from '../search/search-service.ts';
+import type { TaskStore } from '../store/task-store.ts';
 import type { TaskDirectories } from '../submit/directories.ts';
 
 export interface TaskServices {
   readonly deps: BundledDeps;
-  readonly book: TaskBook;
-  readonly life: TaskLife;
-  readonly keeper: MetricsKeeper;
+  readonly taskStore: TaskStore;
+  readonly lifecycle: TaskLifecycle;
+  readonly metricsCollector: MetricsCollector;
   readonly events: TaskEventPublisher;
   readonly scheduler: Scheduler;
-  readonly output: Output;
+  readonly output: TaskIo;
   readonly directories: TaskDirectories;
-  readonly schedules: Schedules;
-  readonly waits: Waits;
-  readonly searches: Searches;
-  readonly archive: Archive;
+  readonly schedules: CronScheduler;
+  readonly waits: WaitRegistry;
+  readonly searches: SearchService;
+  readonly archiver: Archiver;
   readonly health: HistoryHealth;
 }

@@ -5,43 +5,43 @@
  */
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { TaskId } from '../../../../protocol/core/ids.ts';
-import { idOfKey } from '../model/identity.ts';
+import { deriveTaskId } from '../model/identity.ts';
 import type { Submission } from '../model/submission.ts';
 import type { Task } from '../model/task.ts';
-import { viewOf } from '../model/task-view.ts';
-import type { TaskBook } from '../store/task-store.ts';
-import { senderRequest } from './sender.ts';
-import { summaryOf } from './summary.ts';
+import { toTaskView } from '../model/task-view.ts';
+import type { TaskStore } from '../store/task-store.ts';
+import { buildSenderRequest } from './sender.ts';
+import { toSummary } from './summary.ts';
 
 const SENDERS_MAX = 10;
 
-export class Notifications {
-  private readonly book: TaskBook;
+export class NotificationController {
+  private readonly taskStore: TaskStore;
   private readonly submit: (submission: Submission) => Task;
   /**
    * Tasks with a pending notification, by the id of their sender task. They are pinned in the task
    * store until it ends.
    */
-  private readonly owed = new Map<TaskId, Task>();
+  private readonly pending = new Map<TaskId, Task>();
   private readonly unsubmitted = new Map<TaskId, Submission>();
 
-  constructor(book: TaskBook, submit: (submission: Submission) => Task) {
-    this.book = book;
+  constructor(taskStore: TaskStore, submit: (submission: Submission) => Task) {
+    this.taskStore = taskStore;
     this.submit = submit;
   }
 
   /** Called after recovery, before any task changes state. */
-  recovered(): void {
-    for (const task of this.book.ended())
-      if (task.notification?.state === 'sending') this.owe(task);
+  onRecovered(): void {
+    for (const task of this.taskStore.ended())
+      if (task.notification?.state === 'sending') this.scheduleSender(task);
   }
 
   /**
    * Called for every task that ends. Elements have no payload, so an array is notified once, as a
    * whole.
    */
-  ended(task: Task): void {
-    if (task.brought?.notify !== undefined) this.owe(task);
+  onTaskEnded(task: Task): void {
+    if (task.payload?.notify !== undefined) this.scheduleSender(task);
     else this.settle(task.id, task.chart);
   }
 
@@ -52,7 +52,7 @@ export class Notifications {
   submitSenders(): void {
     for (const [id, submission] of this.unsubmitted) {
       try {
-        const { chart } = this.book.get(id) ?? this.submit(submission);
+        const { chart } = this.taskStore.get(id) ?? this.submit(submission);
         if (chart.isFinal) this.settle(id, chart);
       } catch (error) {
         if (!(error instanceof MesozooError)) throw error;
@@ -63,31 +63,31 @@ export class Notifications {
     }
   }
 
-  private owe(task: Task, senders = task.notification?.senders ?? 1): void {
+  private scheduleSender(task: Task, senders = task.notification?.senders ?? 1): void {
     const key = `notify/${task.id}/${task.order}/${task.endedAtMs}/${senders}`;
-    const taskId = idOfKey(key, task.owner);
+    const taskId = deriveTaskId(key, task.owner);
     task.notification = { state: 'sending', taskId, senders };
     task.pins += 1;
-    this.owed.set(taskId, task);
+    this.pending.set(taskId, task);
     this.unsubmitted.set(taskId, {
       owner: task.owner,
-      request: senderRequest(summaryOf(viewOf(task)), task.request.user, key),
-      brought: { variables: ['NOTIFY_URL'], files: [], sealed: task.brought!.notify },
+      request: buildSenderRequest(toSummary(toTaskView(task)), task.request.user, key),
+      payload: { variables: ['NOTIFY_URL'], files: [], sealed: task.payload!.notify },
     });
   }
 
   /** `end` is the final state of the sender task, or undefined if its submission was rejected. */
   private settle(taskId: TaskId, end: Task['chart'] | undefined): void {
-    const task = this.owed.get(taskId);
+    const task = this.pending.get(taskId);
     if (task === undefined) return;
-    this.owed.delete(taskId);
+    this.pending.delete(taskId);
     task.pins -= 1;
     const { senders = 1 } = task.notification!;
     // The sender was killed by an agent shutdown, not by a user.
-    const wasCutOff = end?.state === 'TASK_KILLED' && !end.context.killRequested;
+    const wasInterrupted = end?.state === 'TASK_KILLED' && !end.context.killRequested;
     const state = end?.state === 'TASK_FINISHED' ? 'delivered' : 'failed';
-    if (wasCutOff && senders < SENDERS_MAX) this.owe(task, senders + 1);
+    if (wasInterrupted && senders < SENDERS_MAX) this.scheduleSender(task, senders + 1);
     else task.notification = { state, taskId, senders };
-    this.book.changed(task, task.chart.state);
+    this.taskStore.changed(task, task.chart.state);
   }
 }

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { afterAll, describe, expect, onTestFinished, test } from 'vitest';
-import { senderRequest, senderVariables } from './sender.ts';
+import { buildSenderRequest, buildSenderVariables } from './sender.ts';
 
 const programs = mkdtempSync(join(tmpdir(), 'mesozoo-sender-'));
 symlinkSync(process.execPath, join(programs, 'node'));
@@ -35,25 +35,30 @@ describe.each([
     [[307], 1, /^refused: HTTP 307\n$/],
     [Array(10).fill(500), 1, /given up\n$/],
   ])('answered with %j', { timeout: 60_000 }, async (statuses, exitCode, output) => {
-    const heard: unknown[] = [];
+    const received: unknown[] = [];
     const server = createServer(async (request, response) => {
-      const status = statuses[heard.length];
-      heard.push([request.method, request.url, request.headers.authorization, await json(request)]);
+      const status = statuses[received.length];
+      received.push([
+        request.method,
+        request.url,
+        request.headers.authorization,
+        await json(request),
+      ]);
       if (status === HANG_UP) response.destroy();
       else response.writeHead(status, { location: '/elsewhere' }).end();
     }).listen(0, '127.0.0.1');
     onTestFinished(() => void server.close());
     await once(server, 'listening');
     const url = `http://a:b@127.0.0.1:${(server.address() as AddressInfo).port}/x?y=[1-2]&$z`;
-    const request = senderRequest(summary, undefined, 'key');
-    const env = { PATH, ...request.env, ...senderVariables(url, { PATH }) };
+    const request = buildSenderRequest(summary, undefined, 'key');
+    const env = { PATH, ...request.env, ...buildSenderVariables(url, { PATH }) };
     const ran = await new Promise((resolve) =>
       execFile('/bin/sh', ['-c', request.command!], { env }, (error, stdout) =>
         resolve([error?.code ?? 0, stdout]),
       ),
     );
     expect(ran).toEqual([exitCode, expect.stringMatching(output)]);
-    expect(heard).toMatchObject(
+    expect(received).toMatchObject(
       statuses.map(() => ['POST', '/x?y=[1-2]&$z', 'Basic YTpi', summary]),
     );
   });

@@ -6,10 +6,10 @@
 
 import type { NotificationBody, TaskSummary } from '../../../../protocol/tasks/task-completion.ts';
 import { submitRequest, type TaskRequest } from '../../../../protocol/tasks/task-request.ts';
-import { endInWords } from '../../../../protocol/tasks/text/format-result.ts';
+import { formatExit } from '../../../../protocol/tasks/text/format-result.ts';
 
 /** The submitter's proxy and CA variables. */
-const OF_THE_WEB =
+const NETWORK_VARIABLES =
   /^((https?|all|no)_proxy|SSL_CERT_(FILE|DIR)|CURL_CA_BUNDLE|NODE_EXTRA_CA_CERTS)$/i;
 
 /**
@@ -47,11 +47,11 @@ echo 'given up'; exit 1`;
  * Returns the variables that are encrypted for the sender task. `env` is the environment of the
  * completed task.
  */
-export function senderVariables(
+export function buildSenderVariables(
   url: string,
   env: Readonly<Record<string, string>>,
 ): Record<string, string> {
-  const web = Object.entries(env).filter(([name]) => OF_THE_WEB.test(name));
+  const web = Object.entries(env).filter(([name]) => NETWORK_VARIABLES.test(name));
   return {
     ...Object.fromEntries(web),
     NOTIFY_URL: new URL(url).href,
@@ -63,14 +63,14 @@ export function senderVariables(
  * The sender requests no resources and has its own queue, so that a full cluster does not delay
  * notifications.
  */
-export function senderRequest(
+export function buildSenderRequest(
   summary: TaskSummary,
   user: string | undefined,
   idempotencyKey: string,
 ): TaskRequest {
   const { name, taskId, state, message } = summary;
-  const how = endInWords(summary) ?? message;
-  const text = `${name} (${taskId}) has ended as ${state}${how === undefined ? '' : `: ${how}`}`;
+  const result = formatExit(summary) ?? message;
+  const text = `${name} (${taskId}) has ended as ${state}${result === undefined ? '' : `: ${result}`}`;
   return submitRequest.parse({
     name: `notify.${summary.number}`,
     command: SCRIPT,

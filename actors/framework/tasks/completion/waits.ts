@@ -12,9 +12,9 @@ import { isFinal, type TaskState } from '../../../../protocol/tasks/task-states.
 import type { Clock } from '../../../ports/actor.ts';
 import type { Caller } from '../../../shared/auth/caller.ts';
 import type { Task } from '../model/task.ts';
-import { viewFor } from '../queries/authorization.ts';
-import type { TaskBook } from '../store/task-store.ts';
-import { summaryOf } from './summary.ts';
+import { toAuthorizedView } from '../queries/authorization.ts';
+import type { TaskStore } from '../store/task-store.ts';
+import { toSummary } from './summary.ts';
 
 interface Wait {
   readonly caller: Caller;
@@ -28,21 +28,21 @@ interface Wait {
   readonly refuse: (error: MesozooError) => void;
 }
 
-export class Waits {
+export class WaitRegistry {
   private readonly clock: Clock;
-  private readonly book: TaskBook;
+  private readonly taskStore: TaskStore;
   private readonly waits = new Set<Wait>();
   private readonly byTask = new Map<string, Set<Wait>>();
   /**
    * Awaited array elements that have not been created. They are polled, because cancelling them
    * causes no event.
    */
-  private readonly unmade = new Set<string>();
+  private readonly uncreated = new Set<string>();
   private awaited = 0;
 
-  constructor(clock: Clock, book: TaskBook) {
+  constructor(clock: Clock, taskStore: TaskStore) {
     this.clock = clock;
-    this.book = book;
+    this.taskStore = taskStore;
   }
 
   /** Replies exactly once, immediately or later. Throws NO_TASK or TOO_MANY_REQUESTS. */
@@ -54,12 +54,12 @@ export class Waits {
   ): void {
     const tasks = new Map<string, TaskSummary>();
     for (const id of taskIds) {
-      const summary = this.look(id, caller);
+      const summary = this.getSummary(id, caller);
       if (summary === undefined) throw new MesozooError('NO_TASK', `there is no task ${id}`);
       tasks.set(id, summary);
     }
-    const open = [...tasks.values()].filter(({ state }) => !isFinal(state));
-    const missing = any ? Number(open.length === tasks.size) : open.length;
+    const pending = [...tasks.values()].filter(({ state }) => !isFinal(state));
+    const missing = any ? Number(pending.length === tasks.size) : pending.length;
     if (missing === 0 || timeoutSeconds === 0) {
       respond({ ended: missing === 0, tasks: [...tasks.values()] });
       return;
@@ -73,55 +73,56 @@ export class Waits {
     const wait = { caller, tasks, missing, untilMs, respond, refuse };
     this.waits.add(wait);
     this.awaited += tasks.size;
-    for (const { taskId } of open) {
+    for (const { taskId } of pending) {
       this.byTask.set(taskId, (this.byTask.get(taskId) ?? new Set()).add(wait));
-      if (this.book.findIfReadable(taskId as TaskId) === undefined) this.unmade.add(taskId);
+      if (this.taskStore.findIfReadable(taskId as TaskId) === undefined) this.uncreated.add(taskId);
     }
   }
 
   /** Called for every task that ends. */
-  ended(task: Task): void {
-    if (this.byTask.has(task.id)) this.tell(task.id, (caller) => summaryOf(viewFor(caller, task)));
+  onTaskEnded(task: Task): void {
+    if (this.byTask.has(task.id))
+      this.notify(task.id, (caller) => toSummary(toAuthorizedView(caller, task)));
   }
 
   /** Must run before old tasks are archived. */
   tick(): void {
-    for (const id of this.unmade) {
+    for (const id of this.uncreated) {
       const [wait] = this.byTask.get(id) ?? [];
-      const summary = wait && this.look(id, wait.caller);
-      if (summary === undefined || summary.attempts > 0) this.unmade.delete(id);
-      else if (isFinal(summary.state)) this.tell(id, (caller) => this.look(id, caller)!);
+      const summary = wait && this.getSummary(id, wait.caller);
+      if (summary === undefined || summary.attempts > 0) this.uncreated.delete(id);
+      else if (isFinal(summary.state)) this.notify(id, (caller) => this.getSummary(id, caller)!);
     }
     const nowMs = this.clock.monotonicMs();
-    for (const wait of this.waits) if (wait.untilMs <= nowMs) this.answer(wait);
+    for (const wait of this.waits) if (wait.untilMs <= nowMs) this.reply(wait);
   }
 
   /** Fails all pending requests, which would otherwise delay the master's shutdown. */
-  dismiss(): void {
+  failAll(): void {
     for (const wait of this.waits) {
-      this.forget(wait);
+      this.remove(wait);
       wait.refuse(new MesozooError('UNAVAILABLE', 'the master is shutting down: try again'));
     }
   }
 
-  private tell(taskId: string, summaryFor: (caller: Caller) => TaskSummary): void {
+  private notify(taskId: string, summaryFor: (caller: Caller) => TaskSummary): void {
     const waits = this.byTask.get(taskId) ?? [];
     this.byTask.delete(taskId);
     for (const wait of waits) {
       wait.tasks.set(taskId, summaryFor(wait.caller));
-      if (--wait.missing === 0) this.answer(wait);
+      if (--wait.missing === 0) this.reply(wait);
     }
   }
 
-  private answer(wait: Wait): void {
-    this.forget(wait);
+  private reply(wait: Wait): void {
+    this.remove(wait);
     const tasks = [...wait.tasks.values()].map((seen) =>
-      isFinal(seen.state) ? seen : (this.look(seen.taskId, wait.caller) ?? seen),
+      isFinal(seen.state) ? seen : (this.getSummary(seen.taskId, wait.caller) ?? seen),
     );
     wait.respond({ ended: wait.missing === 0, tasks });
   }
 
-  private forget(wait: Wait): void {
+  private remove(wait: Wait): void {
     this.waits.delete(wait);
     this.awaited -= wait.tasks.size;
     for (const id of wait.tasks.keys()) {
@@ -130,15 +131,17 @@ export class Waits {
     }
   }
 
-  private look(taskId: string, caller: Caller): TaskSummary | undefined {
-    const task = this.book.findIfReadable(taskId as TaskId);
-    return task === undefined ? this.lookAtArray(taskId) : summaryOf(viewFor(caller, task));
+  private getSummary(taskId: string, caller: Caller): TaskSummary | undefined {
+    const task = this.taskStore.findIfReadable(taskId as TaskId);
+    return task === undefined
+      ? this.getElementSummary(taskId)
+      : toSummary(toAuthorizedView(caller, task));
   }
 
   /** Derives the summary of an element that has no task record from the progress of its array. */
-  private lookAtArray(taskId: string): TaskSummary | undefined {
+  private getElementSummary(taskId: string): TaskSummary | undefined {
     const [, arrayId = '', index] = /^(.+)_(0|[1-9]\d*)$/.exec(taskId) ?? [];
-    const array = this.book.findIfReadable(arrayId as TaskId);
+    const array = this.taskStore.findIfReadable(arrayId as TaskId);
     const position = array?.array?.elements.positionOf(Number(index));
     if (array?.array === undefined || position === undefined) return undefined;
     const { next, unfinished } = array.array;

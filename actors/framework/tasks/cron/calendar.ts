@@ -12,14 +12,14 @@ export class Calendar {
 
   /** Throws BAD_REQUEST for an invalid expression or time zone. */
   constructor(expression: string, timeZone: string) {
-    checkZone(timeZone);
-    const wrong = (why: string) =>
+    validateZone(timeZone);
+    const invalid = (reason: string) =>
       new MesozooError(
         'BAD_REQUEST',
-        `the schedule ${JSON.stringify(expression)} is not valid (${why}): ${EXPECTED}`,
+        `the schedule ${JSON.stringify(expression)} is not valid (${reason}): ${EXPECTED}`,
       );
     // Croner would parse this as a date.
-    if (expression.includes(':')) throw wrong('use submit --begin to run a task once');
+    if (expression.includes(':')) throw invalid('use submit --begin to run a task once');
     try {
       this.cron = new Cron(expression.trim(), {
         timezone: timeZone,
@@ -28,7 +28,7 @@ export class Calendar {
         fixedTimeRule: 'no-wildcard',
       });
     } catch (error) {
-      throw wrong((error as Error).message.replace(/^Cron\w*: |\.$/g, ''));
+      throw invalid((error as Error).message.replace(/^Cron\w*: |\.$/g, ''));
     }
   }
 
@@ -38,7 +38,7 @@ export class Calendar {
   }
 }
 
-function checkZone(timeZone: string): void {
+function validateZone(timeZone: string): void {
   try {
     new Intl.DateTimeFormat('en', { timeZone });
   } catch {

@@ -19,16 +19,16 @@ import type {
 } from '../../../../protocol/tasks/cron-api.ts';
 import type { TreeReaderDeps } from '../../../client/tree-reader.ts';
 import { type Caller, requireManagePermission } from '../../../shared/auth/caller.ts';
-import { canonical, idOfKey, isSameRequest } from '../model/identity.ts';
+import { deriveTaskId, isSameRequest, toCanonicalJson } from '../model/identity.ts';
 import { type Submission, toPayloadView } from '../model/submission.ts';
 import type { Task } from '../model/task.ts';
-import { mayLookInto, whatItHolds } from '../queries/authorization.ts';
-import type { TaskBook } from '../store/task-store.ts';
+import { mayControlTask, redactRequest } from '../queries/authorization.ts';
+import type { TaskStore } from '../store/task-store.ts';
 import { Calendar } from './calendar.ts';
 import { type Definition, type Schedule, ScheduleStore } from './store.ts';
 
-export interface SchedulesDeps extends TreeReaderDeps {
-  readonly book: TaskBook;
+export interface CronSchedulerDeps extends TreeReaderDeps {
+  readonly taskStore: TaskStore;
   /** Throws MesozooError. */
   readonly submit: (submission: Submission) => Task;
 }
@@ -39,11 +39,11 @@ const LATE_MS = 60_000;
 const RUNS_PER_TICK = 50;
 const PAGE_BYTES = limits.natsPayloadBytes / 2;
 
-export class Schedules {
+export class CronScheduler {
   readonly store: ScheduleStore;
-  private readonly deps: SchedulesDeps;
+  private readonly deps: CronSchedulerDeps;
 
-  constructor(deps: SchedulesDeps) {
+  constructor(deps: CronSchedulerDeps) {
     this.deps = deps;
     this.store = new ScheduleStore(deps);
   }
@@ -52,13 +52,16 @@ export class Schedules {
    * Called after schedules and tasks have been recovered. Records the runs that the previous leader
    * submitted but did not record.
    */
-  recovered(): void {
+  onRecovered(): void {
     for (const schedule of this.store.byName.values()) {
       const { nextAtMs } = schedule.progress;
-      const unnoted = this.deps.book.get(idOfKey(keyOfNextRun(schedule), ownerOf(schedule)));
-      if (unnoted !== undefined) this.noteRun(schedule, nextAtMs ?? unnoted.submittedAtMs, unnoted);
+      const unrecorded = this.deps.taskStore.get(
+        deriveTaskId(buildRunKey(schedule), getOwner(schedule)),
+      );
+      if (unrecorded !== undefined)
+        this.recordRun(schedule, nextAtMs ?? unrecorded.submittedAtMs, unrecorded);
       const last = this.lastTask(schedule);
-      if (last?.chart.isFinal) this.ended(last);
+      if (last?.chart.isFinal) this.onTaskEnded(last);
     }
   }
 
@@ -68,8 +71,8 @@ export class Schedules {
     submission: Definition['submission'],
     caller: Caller,
   ): ScheduleView {
-    const { task, name: given = task.name, replace, ...when } = request;
-    const name = qualifyName(given, caller.name);
+    const { task, name: requestedName = task.name, replace, ...when } = request;
+    const name = qualifyName(requestedName, caller.name);
     const definition = { ...when, submission, addedAtMs: this.deps.clock.wallMs() };
     const calendar = new Calendar(when.schedule, when.timeZone);
     const before = this.store.byName.get(name);
@@ -82,10 +85,10 @@ export class Schedules {
         `the schedule ${JSON.stringify(when.schedule)} is never due: specify a date that exists; the fields are minute, hour, day, month and weekday`,
       );
     if (before !== undefined && !replace) {
-      if (isSameDefinition(before.definition, definition)) return this.viewOf(before, caller);
+      if (isSameDefinition(before.definition, definition)) return this.toView(before, caller);
       throw new MesozooError(
         'SCHEDULE_EXISTS',
-        `a different schedule called ${given} already exists: choose another --name, or use --replace`,
+        `a different schedule called ${requestedName} already exists: choose another --name, or use --replace`,
       );
     }
     if (before === undefined && this.store.byName.size >= limits.schedules)
@@ -95,35 +98,35 @@ export class Schedules {
       );
     this.store.put(schedule);
     if (!progress.paused) this.store.update(schedule, { nextAtMs });
-    return this.viewOf(schedule, caller);
+    return this.toView(schedule, caller);
   }
 
   /** Throws NO_SCHEDULE. `remove` and `setPaused` also throw NOT_ALLOWED. */
   get(id: string, caller: Caller): ScheduleView {
-    return this.viewOf(this.find(id, caller), caller);
+    return this.toView(this.find(id, caller), caller);
   }
 
   remove(id: string, caller: Caller): ScheduleView {
-    const schedule = this.findToSteer(id, caller);
+    const schedule = this.findControllable(id, caller);
     this.store.remove(schedule.name);
-    return this.viewOf(schedule, caller);
+    return this.toView(schedule, caller);
   }
 
   /** Runs that were due during a pause are skipped. */
   setPaused(id: string, paused: boolean, caller: Caller): ScheduleView {
-    const schedule = this.findToSteer(id, caller);
+    const schedule = this.findControllable(id, caller);
     if (schedule.progress.paused !== paused)
       this.store.update(schedule, {
         paused,
         nextAtMs: paused ? undefined : this.nextFromNow(schedule),
       });
-    return this.viewOf(schedule, caller);
+    return this.toView(schedule, caller);
   }
 
   /** Lists schedules in id order. A page is cut short if it would not fit into one message. */
   list(after: string, limit: number, caller: Caller): CronReplies['list'] {
     const ids = [...this.store.byName.values()]
-      .map((one) => idOf(one, caller))
+      .map((one) => getPublicId(one, caller))
       .filter((id) => id > after)
       .sort();
     const schedules: ScheduleView[] = [];
@@ -149,7 +152,7 @@ export class Schedules {
    * Called for every task that ends. A schedule stores the result of its last run, because the task
    * is archived eventually.
    */
-  ended({ id, owner, request, chart }: Task): void {
+  onTaskEnded({ id, owner, request, chart }: Task): void {
     const schedule = this.store.byName.get(qualifyName(request.env.MESOZOO_SCHEDULE ?? '', owner));
     const lastRun = schedule?.progress.lastRun;
     if (schedule !== undefined && lastRun?.taskId === id && lastRun.state !== chart.state)
@@ -172,14 +175,14 @@ export class Schedules {
       skip(`the previous run, ${last.id}, was still ${last.chart.state}`);
     else
       try {
-        this.noteRun(schedule, dueAtMs, this.deps.submit(nextRunOf(schedule, dueAtMs)));
+        this.recordRun(schedule, dueAtMs, this.deps.submit(buildRun(schedule, dueAtMs)));
       } catch (error) {
         if (!(error instanceof MesozooError)) throw error;
         skip(error.message);
       }
   }
 
-  private noteRun(schedule: Schedule, dueAtMs: number, { id, chart, submittedAtMs }: Task): void {
+  private recordRun(schedule: Schedule, dueAtMs: number, { id, chart, submittedAtMs }: Task): void {
     const { calendar, progress } = schedule;
     this.store.update(schedule, {
       runs: progress.runs + 1,
@@ -194,7 +197,7 @@ export class Schedules {
   }
 
   private lastTask({ progress: { lastRun } }: Schedule): Task | undefined {
-    return lastRun && this.deps.book.get(lastRun.taskId as TaskId);
+    return lastRun && this.deps.taskStore.get(lastRun.taskId as TaskId);
   }
 
   private find(id: string, caller: Caller): Schedule {
@@ -203,21 +206,21 @@ export class Schedules {
     return schedule;
   }
 
-  private findToSteer(id: string, caller: Caller): Schedule {
+  private findControllable(id: string, caller: Caller): Schedule {
     const schedule = this.find(id, caller);
     const { queue } = schedule.definition.submission.request;
-    requireManagePermission(caller, ownerOf(schedule), queue, `the schedule ${id}`);
+    requireManagePermission(caller, getOwner(schedule), queue, `the schedule ${id}`);
     return schedule;
   }
 
-  private viewOf(schedule: Schedule, caller: Caller): ScheduleView {
+  private toView(schedule: Schedule, caller: Caller): ScheduleView {
     const { definition, progress } = schedule;
     const { name, owner } = parseQualifiedName(schedule.name);
     const { submission, ...when } = definition;
-    const { request, brought } = submission;
+    const { request, payload } = submission;
     const { lastRun } = progress;
     const view = {
-      id: idOf(schedule, caller),
+      id: getPublicId(schedule, caller),
       name,
       owner,
       ...when,
@@ -227,30 +230,30 @@ export class Schedules {
         state: this.lastTask(schedule)?.chart.state ?? lastRun.state,
       },
     };
-    if (!mayLookInto(caller, { owner, request }))
-      return { ...view, lastSkipped: undefined, withheld: true, task: whatItHolds(request) };
+    if (!mayControlTask(caller, { owner, request }))
+      return { ...view, lastSkipped: undefined, redacted: true, task: redactRequest(request) };
     return {
       ...view,
       task: request,
-      brought: brought && toPayloadView(brought),
+      payload: payload && toPayloadView(payload),
     };
   }
 }
 
-function ownerOf({ name }: Schedule): string {
+function getOwner({ name }: Schedule): string {
   return parseQualifiedName(name).owner;
 }
 
-function idOf(schedule: Schedule, caller: Caller): string {
+function getPublicId(schedule: Schedule, caller: Caller): string {
   const { name, owner } = parseQualifiedName(schedule.name);
   return qualifyName(name, owner, caller.name);
 }
 
-function keyOfNextRun({ name, definition, progress }: Schedule): string {
+function buildRunKey({ name, definition, progress }: Schedule): string {
   return `cron/${name}/${definition.addedAtMs}/${progress.runs + 1}`;
 }
 
-function nextRunOf(schedule: Schedule, dueAtMs: number): Submission {
+function buildRun(schedule: Schedule, dueAtMs: number): Submission {
   const { submission } = schedule.definition;
   const { name, owner } = parseQualifiedName(schedule.name);
   const env = {
@@ -258,7 +261,7 @@ function nextRunOf(schedule: Schedule, dueAtMs: number): Submission {
     MESOZOO_SCHEDULE: name,
     MESOZOO_DUE_AT: new Date(dueAtMs).toISOString(),
   };
-  const idempotencyKey = keyOfNextRun(schedule);
+  const idempotencyKey = buildRunKey(schedule);
   return { ...submission, owner, request: { ...submission.request, env, idempotencyKey } };
 }
 
@@ -267,7 +270,12 @@ function nextRunOf(schedule: Schedule, dueAtMs: number): Submission {
  * difference.
  */
 function isSameDefinition(a: Definition, b: Definition): boolean {
-  const rest = ({ submission: { brought }, addedAtMs, ...when }: Definition) =>
-    canonical([when, brought?.files ?? [], brought?.notify !== undefined, brought?.secretsId]);
+  const rest = ({ submission: { payload }, addedAtMs, ...when }: Definition) =>
+    toCanonicalJson([
+      when,
+      payload?.files ?? [],
+      payload?.notify !== undefined,
+      payload?.secretsId,
+    ]);
   return rest(a) === rest(b) && isSameRequest(a.submission.request, b.submission.request);
 }

@@ -69,7 +69,7 @@ export class ScheduleStore {
     const { reader } = this;
     const read = (name: string) =>
       reader.get(treePaths.schedule(name), (definition) =>
-        reader.get(treePaths.scheduleState(name), (state) => this.take(name, definition, state)),
+        reader.get(treePaths.scheduleState(name), (state) => this.load(name, definition, state)),
       );
     const begin = () =>
       reader.children(treePaths.root, (child) => {
@@ -90,14 +90,14 @@ export class ScheduleStore {
    */
   takeChanges(acl: AclEntry[], rootAcl: AclEntry[]): WriteGroup[] {
     if (this.dirty.size === 0) return [];
-    const groups = [...this.dirty].map((name) => this.writesOf(name, acl));
+    const groups = [...this.dirty].map((name) => this.buildWrites(name, acl));
     if (!this.hasRoot) groups.unshift([{ op: 'create', path: treePaths.schedules, acl: rootAcl }]);
     this.hasRoot = true;
     this.dirty.clear();
     return groups;
   }
 
-  private writesOf(name: string, acl: AclEntry[]): WriteGroup {
+  private buildWrites(name: string, acl: AclEntry[]): WriteGroup {
     const [path, statePath] = [treePaths.schedule(name), treePaths.scheduleState(name)];
     const schedule = this.schedules.get(name);
     if (schedule === undefined)
@@ -121,7 +121,7 @@ export class ScheduleStore {
    * A schedule that cannot be loaded (for example, with a time zone unknown to this Node.js) stays
    * in the tree until it is replaced.
    */
-  private take(name: string, data: Uint8Array | undefined, state: Uint8Array | undefined): void {
+  private load(name: string, data: Uint8Array | undefined, state: Uint8Array | undefined): void {
     try {
       const definition = JSON.parse(new TextDecoder().decode(data)) as Definition;
       const progress = JSON.parse(new TextDecoder().decode(state)) as Progress;

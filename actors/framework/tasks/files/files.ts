@@ -15,33 +15,38 @@ import type {
   Granted,
   InputSource,
 } from '../../../../protocol/tasks/spec/task-files.ts';
-import type { Promised } from '../../../../protocol/tasks/spec/task-info.ts';
+import type { DeclaredArtifacts } from '../../../../protocol/tasks/spec/task-info.ts';
 import type { TaskReplies } from '../../../../protocol/tasks/task-api.ts';
 import {
   type Dependency,
-  dependenciesOf,
+  normalizeDependencies,
   SAME_ELEMENT,
 } from '../../../../protocol/tasks/task-request.ts';
 import type { BundledDeps } from '../../../client/system/bundled-framework.ts';
 import type { Clock } from '../../../ports/actor.ts';
 import type { Seal } from '../../../shared/auth/seal.ts';
-import type { MadeByArray } from '../model/array-progress.ts';
-import { submittedAs, type Task } from '../model/task.ts';
-import type { TaskBook } from '../store/task-store.ts';
-import { fileNameOf, outputFilesOf, type Run } from './file-names.ts';
+import type { ArrayArtifacts } from '../model/array-progress.ts';
+import { getSubmittedTask, type Task } from '../model/task.ts';
+import type { TaskStore } from '../store/task-store.ts';
+import { expandFileName, type RankRun, resolveOutputFiles } from './file-names.ts';
 
 export interface GrantDeps {
   readonly clock: Clock;
   readonly seal: Seal;
   readonly subjects: Subjects;
-  readonly accountOf: BundledDeps['getAccount'];
+  readonly getAccount: BundledDeps['getAccount'];
   readonly getCredentialVersion: BundledDeps['getCredentialVersion'];
 }
 
 const PAGE_BYTES = 256 * 1024;
 
 /** Grants the user `name` access to the task's directory. Throws NO_OUTPUT or BAD_REQUEST. */
-export function accessTo(deps: GrantDeps, task: Task, rank: number, name: string): FileAccess {
+export function grantTaskFiles(
+  deps: GrantDeps,
+  task: Task,
+  rank: number,
+  name: string,
+): FileAccess {
   const { id, request, attempt, order: number } = task;
   if (task.array !== undefined)
     throw new MesozooError(
@@ -53,82 +58,89 @@ export function accessTo(deps: GrantDeps, task: Task, rank: number, name: string
   const part = (attempt.parts ?? [attempt])[rank];
   if (part === undefined)
     throw new MesozooError('BAD_REQUEST', `rank: task ${id} has no part ${rank}`);
-  const user = request.user ?? deps.accountOf(task.owner);
+  const user = request.user ?? deps.getAccount(task.owner);
   const visitor = {
     name,
     asOperator: name !== task.owner,
     credentialVersion: deps.getCredentialVersion(name),
   };
-  return access(deps, [part.agentId, part.hostname], {
+  return signGrant(deps, [part.agentId, part.hostname], {
     to: 'attempt',
     attemptId: part.attemptId,
     user,
     directory: request.cwd,
-    output: outputFilesOf({ number, request, attempt, rank }),
+    output: resolveOutputFiles({ number, request, attempt, rank }),
     ...(name !== LOCAL_USER && { visitor }),
   });
 }
 
 /** Returns the artifacts that the agent must store. In a gang, rank 0 produces them. */
-export function promisedBy(task: Task, run: Run): Promised | undefined {
+export function declareArtifacts(task: Task, run: RankRun): DeclaredArtifacts | undefined {
   const { makes } = task.request;
   if (makes === undefined || run.rank > 0) return undefined;
-  const paths = makes.map((pattern) => fileNameOf(pattern, run));
+  const paths = makes.map((pattern) => expandFileName(pattern, run));
   return {
     paths,
-    submission: submissionOf(task),
-    index: indexOf(task),
+    submission: getSubmissionKey(task),
+    index: getElementIndex(task),
     stagedAtMs: run.attempt.stagedAtMs,
   };
 }
 
 /** Returns the artifact locations that the retry of an array inherits. */
-export function madeBefore(task: Task): MadeByArray | undefined {
-  const made = task.array?.made;
-  if (made === undefined) return undefined;
-  const indices = finishedOf(task, [undefined]).toString();
-  return { ...made, earlier: { submission: submissionOf(task), indices } };
+export function inheritArtifacts(task: Task): ArrayArtifacts | undefined {
+  const artifacts = task.array?.artifacts;
+  if (artifacts === undefined) return undefined;
+  const indices = findFinishedIndices(task, [undefined]).toString();
+  return { ...artifacts, earlier: { submission: getSubmissionKey(task), indices } };
 }
 
 /**
  * Caches the producers per array: all its elements need them, and each lookup may read the history.
  */
-const suppliersOfArrays = new WeakMap<Task, readonly Dependency[]>();
+const producersByArray = new WeakMap<Task, readonly Dependency[]>();
 
 /**
  * Returns the task's dependencies that produce artifacts. An element also inherits those of its
  * array.
  */
-export function suppliersOf(book: TaskBook, { request, element }: Task): readonly Dependency[] {
-  const own = dependenciesOf(request).filter(
-    ({ taskId }) => book.findIfReadable(taskId as TaskId)?.request.makes !== undefined,
+export function findProducers(
+  taskStore: TaskStore,
+  { request, element }: Task,
+): readonly Dependency[] {
+  const direct = normalizeDependencies(request).filter(
+    ({ taskId }) => taskStore.findIfReadable(taskId as TaskId)?.request.makes !== undefined,
   );
-  if (element === undefined) return own;
-  const ofArray = suppliersOfArrays.get(element.array) ?? suppliersOf(book, element.array);
-  suppliersOfArrays.set(element.array, ofArray);
-  return [...own, ...ofArray.filter(({ elements }) => elements !== SAME_ELEMENT)];
+  if (element === undefined) return direct;
+  const inherited = producersByArray.get(element.array) ?? findProducers(taskStore, element.array);
+  producersByArray.set(element.array, inherited);
+  return [...direct, ...inherited.filter(({ elements }) => elements !== SAME_ELEMENT)];
 }
 
 /**
  * Returns one page of input sources for the agent that starts the task. Throws NO_HISTORY or
  * NO_FILE.
  */
-export function inputsOf(
+export function listInputs(
   deps: GrantDeps,
-  book: TaskBook,
+  taskStore: TaskStore,
   task: Task,
   from: number,
 ): TaskReplies['inputs'] {
-  const byId = Map.groupBy(suppliersOf(book, task), ({ taskId }) => taskId);
-  const makers = [...byId].map(([id, dependencies]) => [makerOf(book, id), dependencies] as const);
-  const submissions = new Map(makers.map(([maker]) => [submittedAs(maker).id, maker.request.name]));
+  const byId = Map.groupBy(findProducers(taskStore, task), ({ taskId }) => taskId);
+  const producers = [...byId].map(
+    ([id, dependencies]) => [getProducer(taskStore, id), dependencies] as const,
+  );
+  const submissions = new Map(
+    producers.map(([producer]) => [getSubmittedTask(producer).id, producer.request.name]),
+  );
   const byName = Map.groupBy(submissions.values(), (name) => name);
   const sources: InputSource[] = [];
   let bytes = 0;
-  for (const [maker, dependencies] of makers.slice(from)) {
-    const { id, request, array } = submittedAs(maker);
-    const indices = finishedOf(
-      maker,
+  for (const [producer, dependencies] of producers.slice(from)) {
+    const { id, request, array } = getSubmittedTask(producer);
+    const indices = findFinishedIndices(
+      producer,
       dependencies.map(({ elements }) => elements),
     );
     if (indices.size === 0) continue;
@@ -137,34 +149,36 @@ export function inputsOf(
         'NO_FILE',
         `a task can receive at most ${limits.inputFilesPerTask} files, and ${id} has produced more; collect them in several steps`,
       );
-    const granted = { to: 'artifacts', submission: submissionOf(maker) } as const;
+    const granted = { to: 'artifacts', submission: getSubmissionKey(producer) } as const;
     const source = {
-      taskId: maker.id,
+      taskId: producer.id,
       name: byName.get(request.name)!.length === 1 ? request.name : id,
       indices: indices.toString(),
       byIndex: array !== undefined,
-      agents: keepersOf(book, maker, indices).map((agent) => access(deps, agent, granted)),
+      agents: findArtifactAgents(taskStore, producer, indices).map((agent) =>
+        signGrant(deps, agent, granted),
+      ),
     };
     bytes += JSON.stringify(source).length;
     if (bytes > PAGE_BYTES && sources.length > 0)
-      return { sources, next: makers.findIndex(([one]) => one === maker) };
+      return { sources, next: producers.findIndex(([one]) => one === producer) };
     sources.push(source);
   }
   return { sources };
 }
 
 /** Requires that the task runs on the host that owns the reply subject `inbox`. Throws NO_AUTH. */
-export function requireRunsThere(book: TaskBook, taskId: unknown, inbox = ''): void {
-  const task = typeof taskId === 'string' ? book.get(taskId as TaskId) : undefined;
+export function requireTaskOnHost(taskStore: TaskStore, taskId: unknown, inbox = ''): void {
+  const task = typeof taskId === 'string' ? taskStore.get(taskId as TaskId) : undefined;
   const parts = task?.chart.isActive ? (task.attempt!.parts ?? [task.attempt!]) : [];
-  const machine = parseInboxHost(inbox);
-  if (machine === undefined || !parts.some(({ agentId }) => parseJoinedHost(agentId) === machine))
+  const host = parseInboxHost(inbox);
+  if (host === undefined || !parts.some(({ agentId }) => parseJoinedHost(agentId) === host))
     throw new MesozooError('NO_AUTH', 'a host may request the inputs only of tasks that it runs');
 }
 
-function makerOf(book: TaskBook, id: string): Task {
-  const maker = book.find(id as TaskId);
-  if (maker !== undefined) return maker;
+function getProducer(taskStore: TaskStore, id: string): Task {
+  const producer = taskStore.find(id as TaskId);
+  if (producer !== undefined) return producer;
   throw new MesozooError('NO_FILE', `the artifacts of ${id} are no longer available; run it again`);
 }
 
@@ -172,12 +186,14 @@ function makerOf(book: TaskBook, id: string): Task {
  * Returns the finished indices among `choices`, each of which is an index list, or undefined for
  * all elements.
  */
-function finishedOf(maker: Task, choices: readonly (string | undefined)[]): IndexSet {
-  const { array } = maker;
+function findFinishedIndices(producer: Task, choices: readonly (string | undefined)[]): IndexSet {
+  const { array } = producer;
   if (array === undefined)
-    return IndexSet.parse(maker.chart.state === 'TASK_FINISHED' ? String(indexOf(maker)) : '');
+    return IndexSet.parse(
+      producer.chart.state === 'TASK_FINISHED' ? String(getElementIndex(producer)) : '',
+    );
   const isWhole = choices.includes(undefined);
-  const finished = IndexSet.parse((isWhole && array.made?.earlier?.indices) || '');
+  const finished = IndexSet.parse((isWhole && array.artifacts?.earlier?.indices) || '');
   for (const indices of isWhole ? [array.elements] : choices.map((text) => parseIndices(text!)))
     for (const index of indices ?? []) if (array.hasFinished(index) === true) finished.add(index);
   return finished;
@@ -189,18 +205,24 @@ type Agent = readonly [agentId: string, hostname: string];
  * Returns the smallest known set of agents that store these artifacts, so that an unrelated lost
  * agent does not block the consumer.
  */
-function keepersOf(book: TaskBook, maker: Task, indices: IndexSet): readonly Agent[] {
+function findArtifactAgents(
+  taskStore: TaskStore,
+  producer: Task,
+  indices: IndexSet,
+): readonly Agent[] {
   const agents = new Map<string, string>();
   for (const index of indices) {
     const { attempt } =
-      (maker.array === undefined ? maker : book.get(`${maker.id}_${index}` as TaskId)) ?? {};
-    if (attempt === undefined) return Object.entries(maker.array?.made?.agents ?? {});
+      (producer.array === undefined
+        ? producer
+        : taskStore.get(`${producer.id}_${index}` as TaskId)) ?? {};
+    if (attempt === undefined) return Object.entries(producer.array?.artifacts?.agents ?? {});
     agents.set(attempt.agentId, attempt.hostname);
   }
   return [...agents];
 }
 
-function access(
+function signGrant(
   { clock, seal, subjects }: GrantDeps,
   [agentId, hostname]: Agent,
   granted: Granted,
@@ -214,11 +236,11 @@ function access(
  * Identifies a submission. The task id is not unique enough, because reusing an idempotency key
  * reproduces it.
  */
-function submissionOf(task: Task): string {
-  const { array, order, submittedAtMs } = submittedAs(task);
-  return array?.made?.earlier?.submission ?? `${order}-${Math.floor(submittedAtMs)}`;
+function getSubmissionKey(task: Task): string {
+  const { array, order, submittedAtMs } = getSubmittedTask(task);
+  return array?.artifacts?.earlier?.submission ?? `${order}-${Math.floor(submittedAtMs)}`;
 }
 
-function indexOf({ element }: Task): number {
+function getElementIndex({ element }: Task): number {
   return element === undefined ? 0 : element.array.array!.elements.at(element.position);
 }

@@ -5,8 +5,8 @@
  * even if leaders or their disks fail.
  */
 import {
+  addUsageRecords,
   DAY_MS,
-  sumOf,
   type Usage,
   type UsageRow,
 } from '../../../../protocol/tasks/history-api.ts';
@@ -17,16 +17,16 @@ import type { Write } from '../../../client/system/bundled-framework.ts';
 import type { TreeReader } from '../../../client/tree-reader.ts';
 import type { Logger } from '../../../ports/actor.ts';
 import type { Watermark } from '../../../ports/history-store.ts';
-import { spentBy } from '../model/earlier-attempts.ts';
+import { sumSpent } from '../model/earlier-attempts.ts';
 import type { Task } from '../model/task.ts';
-import { columnsOf } from '../store/filter.ts';
+import { toColumns } from '../store/filter.ts';
 
 /** Ten years, counting only days on which a task ended. */
 const DAYS_KEPT = 3653;
 /** A page ends after the day on which it reaches this many rows. */
 const PAGE_ROWS = 2000;
 
-export interface OwedMark extends Watermark {
+export interface RequiredWatermark extends Watermark {
   /** The serial of the last record that has a user-chosen idempotency key. */
   readonly keysUpTo: number;
 }
@@ -34,25 +34,25 @@ export interface OwedMark extends Watermark {
 /** Usage by day since the Unix epoch, then by owner. */
 type Days = Map<number, Map<string, Usage>>;
 
-export class Accounts {
+export class Accounting {
   numbersUpTo = 0;
-  marks: readonly OwedMark[] = [];
+  marks: readonly RequiredWatermark[] = [];
   private readonly days: Days = new Map();
   /** The paths of the existing accounting znodes. */
   private readonly paths = new Set<string>();
 
   recover(reader: TreeReader, log: Logger): void {
-    const read = <Value>(path: string, take: (value: Value) => void) =>
+    const read = <Value>(path: string, apply: (value: Value) => void) =>
       reader.get(path, (data) => {
         if (data === undefined) return;
         this.paths.add(path);
         try {
-          take(JSON.parse(new TextDecoder().decode(data)));
+          apply(JSON.parse(new TextDecoder().decode(data)));
         } catch (error) {
           log.error('cannot decode accounting record', { path, error: String(error) });
         }
       });
-    read<Pick<Accounts, 'numbersUpTo' | 'marks'>>(treePaths.history, ({ numbersUpTo, marks }) => {
+    read<Pick<Accounting, 'numbersUpTo' | 'marks'>>(treePaths.history, ({ numbersUpTo, marks }) => {
       this.marks = [...marks];
       this.numbersUpTo = numbersUpTo;
     });
@@ -67,7 +67,7 @@ export class Accounts {
    * Accounts for tasks that are archived. The returned writes, which include the watermarks, must
    * be committed atomically with the tasks' removal.
    */
-  count(tasks: readonly Task[], acl: AclEntry[]): Write[] {
+  recordArchived(tasks: readonly Task[], acl: AclEntry[]): Write[] {
     const put = (path: string, value: object): Write => {
       const data = JSON.stringify(value);
       if (this.paths.has(path)) return { op: 'set', path, data };
@@ -76,7 +76,7 @@ export class Accounts {
     };
     for (const { order } of tasks) this.numbersUpTo = Math.max(this.numbersUpTo, order);
     const writes = [put(treePaths.history, { numbersUpTo: this.numbersUpTo, marks: this.marks })];
-    for (const day of addTo(this.days, tasks))
+    for (const day of addUsage(this.days, tasks))
       writes.push(put(treePaths.usage(day), Object.fromEntries(this.days.get(day)!)));
     if (this.days.size > DAYS_KEPT) {
       const oldest = Math.min(...this.days.keys());
@@ -90,33 +90,33 @@ export class Accounts {
   /** Returns the usage of the archived tasks plus that of `ended`, which are still in the tree. */
   usage(
     ended: Iterable<Task>,
-    wanted: { readonly sinceMs?: number; readonly untilMs?: number; readonly owner?: string },
+    filter: { readonly sinceMs?: number; readonly untilMs?: number; readonly owner?: string },
   ): TaskReplies['usage'] {
-    const { sinceMs = 0, untilMs = Number.POSITIVE_INFINITY } = wanted;
+    const { sinceMs = 0, untilMs = Number.POSITIVE_INFINITY } = filter;
     const days: Days = new Map([...this.days].map(([day, owners]) => [day, new Map(owners)]));
-    addTo(days, ended);
+    addUsage(days, ended);
     const usage: UsageRow[] = [];
     for (const [day, owners] of [...days].sort(([a], [b]) => a - b)) {
       const dayMs = day * DAY_MS;
       if (dayMs + DAY_MS <= sinceMs || dayMs >= untilMs) continue;
       if (usage.length >= PAGE_ROWS) return { usage, more: true };
       for (const [owner, sums] of owners)
-        if (owner === (wanted.owner ?? owner)) usage.push({ dayMs, owner, ...sums });
+        if (owner === (filter.owner ?? owner)) usage.push({ dayMs, owner, ...sums });
     }
     return { usage, more: false };
   }
 }
 
 /** Returns the days that have changed. */
-function addTo(days: Days, tasks: Iterable<Task>): ReadonlySet<number> {
+function addUsage(days: Days, tasks: Iterable<Task>): ReadonlySet<number> {
   const changed = new Set<number>();
   for (const task of tasks) {
     if (task.array !== undefined) continue;
-    const { owner, endedAtMs, state } = columnsOf(task);
+    const { owner, endedAtMs, state } = toColumns(task);
     const day = Math.floor(endedAtMs / DAY_MS);
     const owners = days.get(day) ?? new Map<string, Usage>();
-    const usage = { tasks: 1, finished: state === 'TASK_FINISHED' ? 1 : 0, ...spentBy(task) };
-    days.set(day, owners.set(owner, sumOf(owners.get(owner), usage)));
+    const usage = { tasks: 1, finished: state === 'TASK_FINISHED' ? 1 : 0, ...sumSpent(task) };
+    days.set(day, owners.set(owner, addUsageRecords(owners.get(owner), usage)));
     changed.add(day);
   }
   return changed;

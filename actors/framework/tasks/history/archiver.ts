@@ -6,28 +6,28 @@
 import { treePaths } from '../../../../protocol/znodes/paths.ts';
 import type { BundledDeps, WriteGroup } from '../../../client/system/bundled-framework.ts';
 import { TreeReader } from '../../../client/tree-reader.ts';
-import type { MetricsKeeper } from '../lifecycle/metrics.ts';
+import type { MetricsCollector } from '../lifecycle/metrics.ts';
 import type { SealedPayload } from '../model/submission.ts';
 import type { Task } from '../model/task.ts';
-import { decodeTaskNode, removalOf } from '../model/task-codec.ts';
-import type { TaskBook } from '../store/task-store.ts';
-import { Accounts, type OwedMark } from './accounting.ts';
+import { buildDeleteWrites, decodeTaskNode } from '../model/task-codec.ts';
+import type { TaskStore } from '../store/task-store.ts';
+import { Accounting, type RequiredWatermark } from './accounting.ts';
 import type { Retention } from './options.ts';
-import { isLasting, recordOf } from './records.ts';
-import { type HistoryCopy, reachOf } from './replica.ts';
-import { dueTasks, mayLeave } from './retention.ts';
+import { isUserKey, toHistoryRecord } from './records.ts';
+import { getWatermark, type HistoryReplica } from './replica.ts';
+import { canArchive, selectDueTasks } from './retention.ts';
 
 /** The pause between batches when few tasks are due. Each batch costs every master an fsync. */
-const PAUSE_MS = 1_000;
+const BATCH_INTERVAL_MS = 1_000;
 /** A replica that takes longer than this is not awaited again until it has caught up. */
-const COPY_PATIENCE_MS = 10_000;
+const REPLICATION_TIMEOUT_MS = 10_000;
 
-export interface ArchiveDeps {
+export interface ArchiverDeps {
   readonly bundled: BundledDeps;
-  readonly book: TaskBook;
-  readonly copy: HistoryCopy;
+  readonly taskStore: TaskStore;
+  readonly replica: HistoryReplica;
   readonly retention: Retention;
-  readonly metrics: MetricsKeeper;
+  readonly metrics: MetricsCollector;
 }
 
 interface Batch {
@@ -35,31 +35,31 @@ interface Batch {
   /** Whether more tasks are due. */
   readonly more: boolean;
   /** Set once the batch is on the leader's disk. `atMs` is monotonic. */
-  saved?: { readonly mark: OwedMark; readonly atMs: number };
+  saved?: { readonly mark: RequiredWatermark; readonly atMs: number };
 }
 
-export class Archive {
-  readonly accounts = new Accounts();
+export class Archiver {
+  readonly accounting = new Accounting();
   /** The number of tasks that this leader removed from the tree without archiving them. */
   dropped = 0;
-  private readonly deps: ArchiveDeps;
+  private readonly deps: ArchiverDeps;
   private batch: Batch | undefined;
   private reader: TreeReader | undefined;
   private serial: number;
   /** The watermark of the last completed batch. */
   private last = { upTo: 0, keysUpTo: 0 };
   private nextAtMs = 0;
-  private haveMarksChanged = false;
+  private haveWatermarksChanged = false;
   private isDropDue = false;
 
-  constructor(deps: ArchiveDeps) {
+  constructor(deps: ArchiverDeps) {
     this.deps = deps;
-    this.serial = reachOf(deps.copy.own(), deps.bundled.epoch);
+    this.serial = getWatermark(deps.replica.status(), deps.bundled.epoch);
   }
 
   tick(): void {
-    this.isDropDue = this.deps.copy.problem !== undefined;
-    if (this.batch === undefined && this.nowMs >= this.nextAtMs) this.begin();
+    this.isDropDue = this.deps.replica.problem !== undefined;
+    if (this.batch === undefined && this.nowMs >= this.nextAtMs) this.startBatch();
   }
 
   /**
@@ -67,12 +67,12 @@ export class Archive {
    * as lost.
    */
   acceptLoss(): void {
-    const own = this.deps.copy.own();
-    this.accounts.marks = this.accounts.marks.map((mark) => {
-      const upTo = Math.min(mark.upTo, reachOf(own, mark.epoch));
+    const status = this.deps.replica.status();
+    this.accounting.marks = this.accounting.marks.map((mark) => {
+      const upTo = Math.min(mark.upTo, getWatermark(status, mark.epoch));
       return { ...mark, upTo, keysUpTo: Math.min(mark.keysUpTo, upTo) };
     });
-    this.haveMarksChanged = true;
+    this.haveWatermarksChanged = true;
   }
 
   /**
@@ -80,11 +80,11 @@ export class Archive {
    * the tree until its new state is there.
    */
   takeChanges(): WriteGroup[] {
-    const groups = this.isDropDue ? this.drop() : [];
+    const groups = this.isDropDue ? this.dropOldest() : [];
     const { batch } = this;
-    if (batch?.saved !== undefined && this.isCopied(batch.saved))
-      groups.push(this.finish(batch, batch.saved.mark));
-    if (this.haveMarksChanged) groups.push(this.remove([]));
+    if (batch?.saved !== undefined && this.isReplicated(batch.saved))
+      groups.push(this.commitBatch(batch, batch.saved.mark));
+    if (this.haveWatermarksChanged) groups.push(this.remove([]));
     return groups;
   }
 
@@ -96,51 +96,51 @@ export class Archive {
     return this.deps.bundled.ports.clock.monotonicMs();
   }
 
-  private begin(): void {
-    const { book, retention, bundled } = this.deps;
-    const { tasks, more } = dueTasks(book, retention, bundled.ports.clock.wallMs());
-    this.nextAtMs = this.nowMs + PAUSE_MS;
+  private startBatch(): void {
+    const { taskStore, retention, bundled } = this.deps;
+    const { tasks, more } = selectDueTasks(taskStore, retention, bundled.ports.clock.wallMs());
+    this.nextAtMs = this.nowMs + BATCH_INTERVAL_MS;
     if (tasks.length === 0) return;
     const batch = { tasks, more };
     this.batch = batch;
     // Archive only final states that are committed.
-    bundled.afterwards(() => this.readBrought(tasks, (brought) => this.save(batch, brought)));
+    bundled.afterCommit(() => this.readPayloads(tasks, (payload) => this.save(batch, payload)));
   }
 
   /**
    * Loads the payloads, which a retry needs. After a task has ended, its environment and files are
    * only in its znode.
    */
-  private readBrought(
+  private readPayloads(
     tasks: readonly Task[],
-    done: (found: ReadonlyMap<Task, SealedPayload | undefined>) => void,
+    done: (payloads: ReadonlyMap<Task, SealedPayload | undefined>) => void,
   ): void {
     const { client, ports } = this.deps.bundled;
     const reader = new TreeReader({ client, ...ports });
-    const found = new Map<Task, SealedPayload | undefined>();
+    const payloads = new Map<Task, SealedPayload | undefined>();
     const read = (task: Task) =>
       reader.get(treePaths.task(task.id), (data) => {
         try {
-          found.set(task, data && decodeTaskNode(data).brought);
+          payloads.set(task, data && decodeTaskNode(data).payload);
         } catch (error) {
           ports.log.error('cannot decode task', { taskId: task.id, error: String(error) });
         }
       });
-    const begin = () => {
-      for (const task of tasks) if (task.brought !== undefined) read(task);
+    const startBatch = () => {
+      for (const task of tasks) if (task.payload !== undefined) read(task);
     };
     this.reader = reader;
-    reader.start(treePaths.tasks, begin, () => done(found));
+    reader.start(treePaths.tasks, startBatch, () => done(payloads));
   }
 
-  private save(batch: Batch, brought: ReadonlyMap<Task, SealedPayload | undefined>): void {
-    const { copy, bundled } = this.deps;
+  private save(batch: Batch, payload: ReadonlyMap<Task, SealedPayload | undefined>): void {
+    const { replica, bundled } = this.deps;
     const { epoch } = bundled;
     const nowMs = bundled.ports.clock.wallMs();
-    const keptMs = copy.bounds.timeMs;
+    const keptMs = replica.bounds.timeMs;
     const { tasks } = batch;
     const records = tasks.map((task) =>
-      recordOf(task, brought.get(task) ?? task.brought, {
+      toHistoryRecord(task, payload.get(task) ?? task.payload, {
         epoch,
         serial: ++this.serial,
         nowMs,
@@ -148,34 +148,37 @@ export class Archive {
       }),
     );
     const mark = { epoch, upTo: this.serial, untilMs: nowMs + keptMs };
-    const keysUpTo = tasks.some(hasLastingKey) ? mark.upTo : this.last.keysUpTo;
-    copy.write(records, mark, (failure) => {
+    const keysUpTo = tasks.some(hasUserKey) ? mark.upTo : this.last.keysUpTo;
+    replica.write(records, mark, (failure) => {
       if (failure === undefined) batch.saved = { mark: { ...mark, keysUpTo }, atMs: this.nowMs };
       else this.batch = undefined;
     });
   }
 
-  private isCopied({ mark, atMs }: NonNullable<Batch['saved']>): boolean {
-    const { copy } = this.deps;
-    if (this.nowMs - atMs > COPY_PATIENCE_MS) return true;
-    const reaches = copy.others().map((other) => reachOf(other, mark.epoch));
-    return copy.isSettled && reaches.every((upTo) => upTo >= mark.upTo || upTo < this.last.upTo);
+  private isReplicated({ mark, atMs }: NonNullable<Batch['saved']>): boolean {
+    const { replica } = this.deps;
+    if (this.nowMs - atMs > REPLICATION_TIMEOUT_MS) return true;
+    const watermarks = replica.peerStatuses().map((other) => getWatermark(other, mark.epoch));
+    return (
+      replica.hasDiscoveredPeers &&
+      watermarks.every((upTo) => upTo >= mark.upTo || upTo < this.last.upTo)
+    );
   }
 
-  private finish(batch: Batch, mark: OwedMark): WriteGroup {
+  private commitBatch(batch: Batch, mark: RequiredWatermark): WriteGroup {
     const wallMs = this.deps.bundled.ports.clock.wallMs();
-    const others = this.accounts.marks.filter(
+    const others = this.accounting.marks.filter(
       ({ epoch, untilMs }) => epoch !== mark.epoch && untilMs > wallMs,
     );
-    this.accounts.marks = [...others, mark];
+    this.accounting.marks = [...others, mark];
     this.last = mark;
     this.batch = undefined;
     // In the meantime a task may have been dropped, or pinned by a new dependent.
-    const { book } = this.deps;
+    const { taskStore } = this.deps;
     const group = this.remove(
-      batch.tasks.filter((task) => book.get(task.id) === task && mayLeave(task)),
+      batch.tasks.filter((task) => taskStore.get(task.id) === task && canArchive(task)),
     );
-    if (batch.more) this.begin();
+    if (batch.more) this.startBatch();
     return group;
   }
 
@@ -183,10 +186,10 @@ export class Archive {
    * While the history is not writable, drops the oldest tasks so that the tree does not overflow.
    * Tasks with a user-chosen idempotency key are kept.
    */
-  private drop(): WriteGroup[] {
-    const { book, retention, bundled } = this.deps;
-    const bound = { timeMs: Number.POSITIVE_INFINITY, count: retention.countMax };
-    const { tasks, more } = dueTasks(book, bound, 0, hasLastingKey);
+  private dropOldest(): WriteGroup[] {
+    const { taskStore, retention, bundled } = this.deps;
+    const limit = { timeMs: Number.POSITIVE_INFINITY, count: retention.countMax };
+    const { tasks, more } = selectDueTasks(taskStore, limit, 0, hasUserKey);
     this.isDropDue = more;
     if (tasks.length === 0) return [];
     if (this.dropped === 0)
@@ -196,19 +199,19 @@ export class Archive {
   }
 
   private remove(tasks: readonly Task[]): WriteGroup {
-    const { book, metrics, bundled } = this.deps;
+    const { taskStore, metrics, bundled } = this.deps;
     for (const task of tasks) {
-      book.remove(task);
-      metrics.removed(task);
+      taskStore.remove(task);
+      metrics.onRemoved(task);
     }
-    this.haveMarksChanged = false;
+    this.haveWatermarksChanged = false;
     return [
-      ...this.accounts.count(tasks, bundled.acl),
-      ...tasks.flatMap(({ id }) => removalOf(id)),
+      ...this.accounting.recordArchived(tasks, bundled.acl),
+      ...tasks.flatMap(({ id }) => buildDeleteWrites(id)),
     ];
   }
 }
 
-function hasLastingKey({ request }: Task): boolean {
-  return isLasting(request.idempotencyKey);
+function hasUserKey({ request }: Task): boolean {
+  return isUserKey(request.idempotencyKey);
 }

@@ -5,23 +5,23 @@
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { HistoryView } from '../../../../protocol/tasks/history-api.ts';
 import type { KeyRecord } from '../../../ports/history-store.ts';
-import { idOfKey } from '../model/identity.ts';
-import type { Archive, ArchiveDeps } from './archiver.ts';
-import { isLasting } from './records.ts';
-import { type CopyState, reachOf } from './replica.ts';
+import { deriveTaskId } from '../model/identity.ts';
+import type { Archiver, ArchiverDeps } from './archiver.ts';
+import { isUserKey } from './records.ts';
+import { getWatermark, type ReplicaStatus } from './replica.ts';
 
 const LOG_MS = 60_000;
 const REMEDY =
   'start the master that has it, or continue without it: mesozoo history --accept-loss';
 
 export class HistoryHealth {
-  private readonly deps: ArchiveDeps;
-  private readonly archive: Archive;
+  private readonly deps: ArchiverDeps;
+  private readonly archiver: Archiver;
   private logAtMs = 0;
 
-  constructor(deps: ArchiveDeps, archive: Archive) {
+  constructor(deps: ArchiverDeps, archiver: Archiver) {
     this.deps = deps;
-    this.archive = archive;
+    this.archiver = archiver;
   }
 
   /**
@@ -29,18 +29,19 @@ export class HistoryHealth {
    * is still in memory. Throws if a user-chosen key cannot be checked or stored: UNAVAILABLE while
    * the history is being fetched, otherwise NO_HISTORY.
    */
-  recordOfKey(key: string | undefined, owner: string): KeyRecord | undefined {
-    const { copy, book, retention } = this.deps;
-    if (key === undefined || book.get(idOfKey(key, owner)) !== undefined) return undefined;
+  findKeyRecord(key: string | undefined, owner: string): KeyRecord | undefined {
+    const { replica, taskStore, retention } = this.deps;
+    if (key === undefined || taskStore.get(deriveTaskId(key, owner)) !== undefined)
+      return undefined;
     try {
-      const record = copy.store.get(idOfKey(key, owner));
-      if (record !== undefined || !isLasting(key)) return record;
+      const record = replica.store.get(deriveTaskId(key, owner));
+      if (record !== undefined || !isUserKey(key)) return record;
     } catch (error) {
-      if (isLasting(key) || !(error instanceof MesozooError)) throw error;
+      if (isUserKey(key) || !(error instanceof MesozooError)) throw error;
       return undefined;
     }
-    if (this.missing([copy.own()], 'keysUpTo') > 0)
-      throw this.isComing('keysUpTo')
+    if (this.missing([replica.status()], 'keysUpTo') > 0)
+      throw this.isBeingFetched('keysUpTo')
         ? new MesozooError(
             'UNAVAILABLE',
             'the leading master is still fetching the history, which contains the idempotency keys: try again shortly',
@@ -49,10 +50,10 @@ export class HistoryHealth {
             'NO_HISTORY',
             `the idempotency key may have been used, in a part of the history that the leading master lacks; ${REMEDY}`,
           );
-    if (copy.problem !== undefined && book.endedCount >= 2 * retention.countMax)
+    if (replica.problem !== undefined && taskStore.endedCount >= 2 * retention.countMax)
       throw new MesozooError(
         'NO_HISTORY',
-        `cannot store more idempotency keys; ${problemOf(copy.own())}`,
+        `cannot store more idempotency keys; ${formatWriteError(replica.status())}`,
       );
     return undefined;
   }
@@ -67,27 +68,29 @@ export class HistoryHealth {
   }
 
   warnings(): string[] {
-    const { copy } = this.deps;
-    const { dropped } = this.archive;
-    const own = copy.own();
-    const warnings = [own, ...copy.others()].filter(({ problem }) => problem).map(problemOf);
-    const missing = this.missing([own], 'upTo');
+    const { replica } = this.deps;
+    const { dropped } = this.archiver;
+    const status = replica.status();
+    const warnings = [status, ...replica.peerStatuses()]
+      .filter(({ problem }) => problem)
+      .map(formatWriteError);
+    const missing = this.missing([status], 'upTo');
     if (missing > 0)
       warnings.push(
-        `the leading master lacks a part of the history, up to ${missing} tasks; ${this.isComing('upTo') ? 'it is being fetched' : REMEDY}`,
+        `the leading master lacks a part of the history, up to ${missing} tasks; ${this.isBeingFetched('upTo') ? 'it is being fetched' : REMEDY}`,
       );
-    if (dropped > 0 && own.problem !== undefined)
+    if (dropped > 0 && status.problem !== undefined)
       warnings.push(`as a result, ${dropped} ended tasks have been dropped`);
     return warnings;
   }
 
-  view(): HistoryView {
-    const { copy, book } = this.deps;
+  getView(): HistoryView {
+    const { replica, taskStore } = this.deps;
     return {
-      keptMs: copy.bounds.timeMs,
-      bytesMax: copy.bounds.bytesMax,
-      tasksInTree: book.endedCount,
-      copies: [copy.own(), ...copy.others()].map((one) => {
+      keptMs: replica.bounds.timeMs,
+      bytesMax: replica.bounds.bytesMax,
+      tasksInTree: taskStore.endedCount,
+      copies: [replica.status(), ...replica.peerStatuses()].map((one) => {
         const { from: masterId, tasks, bytes, problem } = one;
         return { masterId, tasks, bytes, missing: this.missing([one], 'upTo'), problem };
       }),
@@ -95,23 +98,26 @@ export class HistoryHealth {
     };
   }
 
-  private isComing(owed: 'upTo' | 'keysUpTo'): boolean {
-    const { copy } = this.deps;
-    return copy.problem === undefined && this.missing([copy.own(), ...copy.others()], owed) === 0;
+  private isBeingFetched(required: 'upTo' | 'keysUpTo'): boolean {
+    const { replica } = this.deps;
+    return (
+      replica.problem === undefined &&
+      this.missing([replica.status(), ...replica.peerStatuses()], required) === 0
+    );
   }
 
   /** Counts the required records that none of these replicas has. */
-  private missing(copies: readonly CopyState[], owed: 'upTo' | 'keysUpTo'): number {
+  private missing(copies: readonly ReplicaStatus[], required: 'upTo' | 'keysUpTo'): number {
     const wallMs = this.deps.bundled.ports.clock.wallMs();
     let count = 0;
-    for (const mark of this.archive.accounts.marks) {
-      const reach = Math.max(...copies.map((one) => reachOf(one, mark.epoch)));
-      if (mark.untilMs > wallMs) count += Math.max(0, mark[owed] - reach);
+    for (const mark of this.archiver.accounting.marks) {
+      const watermark = Math.max(...copies.map((one) => getWatermark(one, mark.epoch)));
+      if (mark.untilMs > wallMs) count += Math.max(0, mark[required] - watermark);
     }
     return count;
   }
 }
 
-function problemOf({ from, problem }: CopyState): string {
+function formatWriteError({ from, problem }: ReplicaStatus): string {
   return `${from} cannot write its history (${problem}): free space on its disk, or repair it`;
 }

@@ -15,7 +15,7 @@ import {
   type TaskRecord,
   type Watermark,
 } from '../../../ports/history-store.ts';
-import { matcherOf } from '../store/filter.ts';
+import { createMatcher } from '../store/filter.ts';
 
 export class MemoryHistory implements HistoryStore {
   private readonly tasks = new Map<string, TaskRecord>();
@@ -39,7 +39,7 @@ export class MemoryHistory implements HistoryStore {
 
   list(query: HistoryQuery): readonly ListPosition[] {
     return [...this.tasks.values()]
-      .filter(matcherOf(query))
+      .filter(createMatcher(query))
       .sort(comparisons[query.order])
       .slice(0, query.limit);
   }

@@ -10,10 +10,10 @@ export interface Retention {
 }
 export const defaultRetention: Retention = { timeMs: 3_600_000, count: 10_000, countMax: 100_000 };
 
-export interface HistoryBounds {
+export interface HistoryLimits {
   /** Measured from the task's end. Also the lifetime of its idempotency key. */
   readonly timeMs: number;
   /** Applies to task records; idempotency keys are not counted. */
   readonly bytesMax: number;
 }
-export const defaultHistoryBounds: HistoryBounds = { timeMs: 7 * DAY_MS, bytesMax: 1024 ** 3 };
+export const defaultHistoryLimits: HistoryLimits = { timeMs: 7 * DAY_MS, bytesMax: 1024 ** 3 };

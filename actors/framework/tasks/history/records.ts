@@ -2,17 +2,17 @@
 
 import { AUTOMATIC_KEY_PREFIX } from '../../../../protocol/tasks/history-api.ts';
 import type { TaskRecord } from '../../../ports/history-store.ts';
-import { digestOf } from '../model/identity.ts';
+import { hashRequest } from '../model/identity.ts';
 import type { SealedPayload } from '../model/submission.ts';
 import type { Task } from '../model/task.ts';
-import { nodeOf, stateNodeOf, type TaskStateNode } from '../model/task-codec.ts';
-import { columnsOf } from '../store/filter.ts';
+import { type TaskStateNode, toStateNode, toTaskNode } from '../model/task-codec.ts';
+import { toColumns } from '../store/filter.ts';
 
 /** How long a client-generated key is kept: much longer than any client retries a request. */
 const AUTOMATIC_KEY_MS = 3_600_000;
 
 /** Whether the key was chosen by a user, who relies on it for the whole retention period. */
-export function isLasting(key: string | undefined): boolean {
+export function isUserKey(key: string | undefined): boolean {
   return key !== undefined && !key.startsWith(AUTOMATIC_KEY_PREFIX);
 }
 
@@ -20,18 +20,18 @@ export function isLasting(key: string | undefined): boolean {
  * `payload` must include its content. A key's lifetime starts now, because the task's end time
  * comes from another host's clock.
  */
-export function recordOf(
+export function toHistoryRecord(
   task: Task,
-  brought: SealedPayload | undefined,
+  payload: SealedPayload | undefined,
   { epoch, serial, nowMs, keptMs }: Record<'epoch' | 'serial' | 'nowMs' | 'keptMs', number>,
 ): TaskRecord {
   const key = task.request.idempotencyKey;
-  const body: TaskStateNode = { ...stateNodeOf(task), task: { ...nodeOf(task), brought } };
-  return Object.assign(columnsOf(task), {
+  const body: TaskStateNode = { ...toStateNode(task), task: { ...toTaskNode(task), payload } };
+  return Object.assign(toColumns(task), {
     epoch,
     serial,
-    digest: key === undefined ? '' : digestOf(task),
-    keyUntilMs: key === undefined ? 0 : nowMs + (isLasting(key) ? keptMs : AUTOMATIC_KEY_MS),
+    digest: key === undefined ? '' : hashRequest(task),
+    keyUntilMs: key === undefined ? 0 : nowMs + (isUserKey(key) ? keptMs : AUTOMATIC_KEY_MS),
     body: JSON.stringify(body),
   });
 }

@@ -19,21 +19,21 @@ import {
   type HistorySummary,
   type Watermark,
 } from '../../../ports/history-store.ts';
-import { defaultHistoryBounds, type HistoryBounds } from './options.ts';
+import { defaultHistoryLimits, type HistoryLimits } from './options.ts';
 
-const TELL_MS = 1_000;
+const ANNOUNCE_INTERVAL_MS = 1_000;
 /**
  * The announcement interval while all replicas are in sync. Changes are still announced
  * immediately.
  */
-const TELL_IN_STEP_MS = 3_000;
+const IN_SYNC_ANNOUNCE_INTERVAL_MS = 3_000;
 /** The time after startup within which all live peers are expected to have announced themselves. */
-const SETTLED_MS = 2_000;
-const FORGOTTEN_MS = 10_000;
-const FETCH_AGAIN_MS = 3_000;
+const PEER_DISCOVERY_MS = 2_000;
+const PEER_EXPIRY_MS = 10_000;
+const FETCH_RETRY_MS = 3_000;
 const PRUNE_MS = 60_000;
 /** A disk whose write takes longer than this is considered failed. */
-const WRITE_PATIENCE_MS = 30_000;
+const WRITE_TIMEOUT_MS = 30_000;
 const PAGE_RECORDS = 500;
 const PAGE_BYTES = limits.natsPayloadBytes / 2;
 
@@ -78,56 +78,56 @@ const message = z.discriminatedUnion('type', [
   }),
 ]);
 type Message<Type = string> = Extract<z.output<typeof message>, { type: Type }>;
-export type CopyState = Message<'has'>;
+export type ReplicaStatus = Message<'has'>;
 
-export interface CopyOptions {
+export interface ReplicaOptions {
   readonly cluster: string;
   readonly masterId: MasterId;
-  readonly bounds?: Partial<HistoryBounds> | undefined;
+  readonly bounds?: Partial<HistoryLimits> | undefined;
 }
 
-export class HistoryCopy {
+export class HistoryReplica {
   readonly store: HistoryStore;
-  readonly bounds: HistoryBounds;
+  readonly bounds: HistoryLimits;
   private readonly ports: Ports;
   private readonly masterId: MasterId;
   private readonly subjects: Subjects;
-  private readonly peers = new Map<MasterId, CopyState & { readonly heardAtMs: number }>();
+  private readonly peers = new Map<MasterId, ReplicaStatus & { readonly lastSeenAtMs: number }>();
   /** The start times of the pending writes. All times in this class are monotonic. */
   private readonly writes: number[] = [];
   private failure: string | undefined;
-  private begunAtMs: number | undefined;
+  private startedAtMs: number | undefined;
   private fetchAtMs = 0;
   private pruneAtMs = 0;
 
   /** The replica lives as long as its ports. It sends nothing until some history exists. */
-  constructor(ports: Ports & { readonly history: HistoryStore }, options: CopyOptions) {
+  constructor(ports: Ports & { readonly history: HistoryStore }, options: ReplicaOptions) {
     this.ports = ports;
     this.store = ports.history;
     this.masterId = options.masterId;
-    this.bounds = { ...defaultHistoryBounds, ...options.bounds };
+    this.bounds = { ...defaultHistoryLimits, ...options.bounds };
     this.subjects = createSubjects(options.cluster);
     for (const subject of [this.subjects.historyAll(), this.subjects.historyTo(this.masterId)])
       ports.transport.subscribe(subject, ({ payload }) => this.receive(payload));
-    if (this.store.summary().marks.length > 0) this.begin();
+    if (this.store.summary().marks.length > 0) this.start();
   }
 
   /** Whether enough time has passed for all peers to be known. */
-  get isSettled(): boolean {
-    return this.begunAtMs !== undefined && this.nowMs - this.begunAtMs >= SETTLED_MS;
+  get hasDiscoveredPeers(): boolean {
+    return this.startedAtMs !== undefined && this.nowMs - this.startedAtMs >= PEER_DISCOVERY_MS;
   }
 
   /** The reason why the replica cannot be written, if any. */
   get problem(): string | undefined {
-    const hangs = this.nowMs - (this.writes[0] ?? this.nowMs) > WRITE_PATIENCE_MS;
-    return hangs ? 'the disk is not responding' : this.failure;
+    const isHung = this.nowMs - (this.writes[0] ?? this.nowMs) > WRITE_TIMEOUT_MS;
+    return isHung ? 'the disk is not responding' : this.failure;
   }
 
-  own(): CopyState {
+  status(): ReplicaStatus {
     return { type: 'has', from: this.masterId, ...this.store.summary(), problem: this.problem };
   }
 
-  others(): readonly CopyState[] {
+  peerStatuses(): readonly ReplicaStatus[] {
     return [...this.peers.values()];
   }
 
@@ -138,7 +138,7 @@ export class HistoryCopy {
     const nowMs = clock.wallMs();
     this.pruneAtMs = this.nowMs + PRUNE_MS;
     this.writes.push(this.nowMs);
-    this.begin();
+    this.start();
     this.store.write({ records, mark, nowMs, oldestMs: nowMs - timeMs, bytesMax }, (failure) => {
       this.writes.shift();
       if (failure !== undefined && this.failure === undefined)
@@ -146,7 +146,7 @@ export class HistoryCopy {
       if (failure === undefined && this.failure !== undefined)
         log.info('history is writable again');
       this.failure = failure?.message;
-      this.send(this.subjects.historyAll(), this.own());
+      this.send(this.subjects.historyAll(), this.status());
       saved(failure);
     });
   }
@@ -155,30 +155,34 @@ export class HistoryCopy {
     return this.ports.clock.monotonicMs();
   }
 
-  private get isInStep(): boolean {
-    const own = this.store.summary();
-    const isSame = (peer: CopyState) =>
-      [...own.marks, ...peer.marks].every(
-        ({ epoch }) => reachOf(own, epoch) === reachOf(peer, epoch),
+  private get isInSync(): boolean {
+    const status = this.store.summary();
+    const isSame = (peer: ReplicaStatus) =>
+      [...status.marks, ...peer.marks].every(
+        ({ epoch }) => getWatermark(status, epoch) === getWatermark(peer, epoch),
       );
-    return this.isSettled && this.writes.length === 0 && this.others().every(isSame);
+    return this.hasDiscoveredPeers && this.writes.length === 0 && this.peerStatuses().every(isSame);
   }
 
-  private begin(): void {
-    if (this.begunAtMs !== undefined) return;
-    this.begunAtMs = this.nowMs;
+  private start(): void {
+    if (this.startedAtMs !== undefined) return;
+    this.startedAtMs = this.nowMs;
     this.tick();
   }
 
   private tick(): void {
     const { nowMs } = this;
     const { clock } = this.ports;
-    clock.after(msUntilAlignedTick(clock, this.isInStep ? TELL_IN_STEP_MS : TELL_MS), () =>
-      this.tick(),
+    clock.after(
+      msUntilAlignedTick(
+        clock,
+        this.isInSync ? IN_SYNC_ANNOUNCE_INTERVAL_MS : ANNOUNCE_INTERVAL_MS,
+      ),
+      () => this.tick(),
     );
-    for (const [id, { heardAtMs }] of this.peers)
-      if (nowMs - heardAtMs > FORGOTTEN_MS) this.peers.delete(id);
-    this.send(this.subjects.historyAll(), this.own());
+    for (const [id, { lastSeenAtMs }] of this.peers)
+      if (nowMs - lastSeenAtMs > PEER_EXPIRY_MS) this.peers.delete(id);
+    this.send(this.subjects.historyAll(), this.status());
     if (nowMs >= this.pruneAtMs && this.writes.length === 0)
       this.write([], undefined, () => undefined);
   }
@@ -191,49 +195,49 @@ export class HistoryCopy {
       this.ports.log.warn('cannot decode history replication message', { error: String(error) });
       return;
     }
-    if (read.type === 'has') this.hear(read);
-    else if (read.type === 'fetch') this.serve(read);
-    else this.take(read);
+    if (read.type === 'has') this.onAnnouncement(read);
+    else if (read.type === 'fetch') this.onFetch(read);
+    else this.onRecords(read);
   }
 
-  private hear(peer: CopyState): void {
+  private onAnnouncement(peer: ReplicaStatus): void {
     if (peer.from === this.masterId) return;
     // Reply to a new peer immediately: it must learn of all replicas during its discovery period.
-    if (this.isSettled && !this.peers.has(peer.from))
-      this.send(this.subjects.historyTo(peer.from), this.own());
-    this.peers.set(peer.from, { ...peer, heardAtMs: this.nowMs });
+    if (this.hasDiscoveredPeers && !this.peers.has(peer.from))
+      this.send(this.subjects.historyTo(peer.from), this.status());
+    this.peers.set(peer.from, { ...peer, lastSeenAtMs: this.nowMs });
     this.fetch([peer]);
-    this.begin();
+    this.start();
   }
 
   /**
    * Fetches one page at a time, latest epoch first, because the current leader is waiting for that
    * one.
    */
-  private fetch(peers: readonly CopyState[]): void {
+  private fetch(peers: readonly ReplicaStatus[]): void {
     if (this.nowMs < this.fetchAtMs) return;
-    const own = this.store.summary();
+    const status = this.store.summary();
     const wallMs = this.ports.clock.wallMs();
-    const [wanted] = peers
+    const [missing] = peers
       .flatMap((peer) => peer.marks.map((mark) => ({ ...mark, peer })))
-      .filter(({ epoch, upTo, untilMs }) => untilMs > wallMs && upTo > reachOf(own, epoch))
+      .filter(({ epoch, upTo, untilMs }) => untilMs > wallMs && upTo > getWatermark(status, epoch))
       .sort((a, b) => b.epoch - a.epoch);
-    if (wanted === undefined) return;
-    const { epoch, peer } = wanted;
-    this.fetchAtMs = this.nowMs + FETCH_AGAIN_MS;
+    if (missing === undefined) return;
+    const { epoch, peer } = missing;
+    this.fetchAtMs = this.nowMs + FETCH_RETRY_MS;
     this.send(this.subjects.historyTo(peer.from), {
       type: 'fetch',
       from: this.masterId,
       epoch,
-      after: reachOf(own, epoch),
+      after: getWatermark(status, epoch),
     });
   }
 
-  private serve({ from, epoch, after }: Message<'fetch'>): void {
+  private onFetch({ from, epoch, after }: Message<'fetch'>): void {
     const mark = this.store.summary().marks.find((one) => one.epoch === epoch);
     if (mark === undefined) return;
     try {
-      const { records, more } = this.page(epoch, after);
+      const { records, more } = this.readPage(epoch, after);
       const upTo = more ? (records.at(-1)?.serial ?? after) : mark.upTo;
       this.send(this.subjects.historyTo(from), {
         type: 'records',
@@ -247,7 +251,7 @@ export class HistoryCopy {
     }
   }
 
-  private page(epoch: number, after: number): { records: HistoryRecord[]; more: boolean } {
+  private readPage(epoch: number, after: number): { records: HistoryRecord[]; more: boolean } {
     const ids = this.store.after(epoch, after, PAGE_RECORDS);
     const records: HistoryRecord[] = [];
     let bytes = 0;
@@ -262,21 +266,21 @@ export class HistoryCopy {
     return { records, more: ids.length === PAGE_RECORDS };
   }
 
-  private take({ after, mark, records }: Message<'records'>): void {
-    if (after !== reachOf(this.store.summary(), mark.epoch)) return;
+  private onRecords({ after, mark, records }: Message<'records'>): void {
+    if (after !== getWatermark(this.store.summary(), mark.epoch)) return;
     this.fetchAtMs = Number.POSITIVE_INFINITY;
     this.write(records, mark, (failure) => {
-      this.fetchAtMs = failure === undefined ? 0 : this.nowMs + FETCH_AGAIN_MS;
-      this.fetch([...this.peers.values()].sort((a, b) => b.heardAtMs - a.heardAtMs));
+      this.fetchAtMs = failure === undefined ? 0 : this.nowMs + FETCH_RETRY_MS;
+      this.fetch([...this.peers.values()].sort((a, b) => b.lastSeenAtMs - a.lastSeenAtMs));
     });
   }
 
-  private send(subject: string, sent: Message): void {
-    this.ports.transport.publish(subject, pack(sent));
+  private send(subject: string, outgoing: Message): void {
+    this.ports.transport.publish(subject, pack(outgoing));
   }
 }
 
 /** Returns the serial up to which a replica has the records of an epoch. */
-export function reachOf({ marks }: Pick<HistorySummary, 'marks'>, epoch: number): number {
+export function getWatermark({ marks }: Pick<HistorySummary, 'marks'>, epoch: number): number {
   return marks.find((one) => one.epoch === epoch)?.upTo ?? 0;
 }

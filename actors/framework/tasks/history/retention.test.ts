@@ -4,16 +4,16 @@ import type { TaskId } from '../../../../protocol/core/ids.ts';
 import { submitRequest } from '../../../../protocol/tasks/task-request.ts';
 import { taskChart } from '../model/chart.ts';
 import type { Task } from '../model/task.ts';
-import { TaskBook } from '../store/task-store.ts';
-import { dueTasks } from './retention.ts';
+import { TaskStore } from '../store/task-store.ts';
+import { selectDueTasks } from './retention.ts';
 
 const NOW = 1_000_000;
 
 /**
  * Tasks ended one second apart, oldest first. `-` is running; `+` is pinned by a blocked dependent.
  */
-function bookOf(tasks: string): TaskBook {
-  const book = new TaskBook();
+function createStore(tasks: string): TaskStore {
+  const taskStore = new TaskStore();
   [...tasks].forEach((kind, index) => {
     const value = kind === '-' ? 'running' : 'finished';
     const task: Task = {
@@ -32,9 +32,9 @@ function bookOf(tasks: string): TaskBook {
       openDependencies: 0,
       pins: kind === '+' ? 1 : 0,
     };
-    book.addRecovered(task);
+    taskStore.addRecovered(task);
   });
-  return book;
+  return taskStore;
 }
 
 test.each([
@@ -44,12 +44,16 @@ test.each([
   ['never one that is waited for', '+fff', { timeMs: 500, count: 0 }, 't0'],
   ['never one that has not ended', '-f-f', { timeMs: 500, count: 0 }, 't0 t2'],
 ])('%s', (_, tasks, retention, left) => {
-  const book = bookOf(tasks);
-  for (const task of dueTasks(book, retention, NOW).tasks) book.remove(task);
-  expect([...book.all()].map(({ id }) => id).join(' ')).toBe(left);
+  const taskStore = createStore(tasks);
+  for (const task of selectDueTasks(taskStore, retention, NOW).tasks) taskStore.remove(task);
+  expect([...taskStore.all()].map(({ id }) => id).join(' ')).toBe(left);
 });
 
 test('many tasks are archived one batch at a time', () => {
-  const { tasks, more } = dueTasks(bookOf('f'.repeat(500)), { timeMs: 0, count: 0 }, NOW);
+  const { tasks, more } = selectDueTasks(
+    createStore('f'.repeat(500)),
+    { timeMs: 0, count: 0 },
+    NOW,
+  );
   expect([tasks.length, more]).toEqual([300, true]);
 });

@@ -9,30 +9,30 @@ import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { TaskId } from '../../../../protocol/core/ids.ts';
 import { parseIndices } from '../../../../protocol/tasks/arrays/index-ranges.ts';
 import type { Clock } from '../../../ports/actor.ts';
-import { unfinishedOf } from '../model/array-progress.ts';
-import { newTaskChart } from '../model/chart.ts';
-import { spentBy } from '../model/earlier-attempts.ts';
-import { requestOf } from '../model/request.ts';
-import type { Fact, Task } from '../model/task.ts';
-import { elementsThatCanRun } from '../store/dependencies.ts';
-import type { TaskBook } from '../store/task-store.ts';
-import type { TaskLife } from './task-lifecycle.ts';
+import { formatUnfinished } from '../model/array-progress.ts';
+import { createTaskChart } from '../model/chart.ts';
+import { sumSpent } from '../model/earlier-attempts.ts';
+import { buildElementRequest } from '../model/request.ts';
+import type { Task, TransitionDetails } from '../model/task.ts';
+import { createRunnableFilter } from '../store/dependencies.ts';
+import type { TaskStore } from '../store/task-store.ts';
+import type { TaskLifecycle } from './task-lifecycle.ts';
 
 /**
  * The maximum number of queued elements per array: enough to use the resources that one turn frees.
  */
-const WAITING_MAX = 256;
+const QUEUED_ELEMENTS_MAX = 256;
 
-export interface ArraysDeps {
+export interface ArrayControllerDeps {
   readonly clock: Clock;
-  readonly book: TaskBook;
-  readonly life: TaskLife;
+  readonly taskStore: TaskStore;
+  readonly lifecycle: TaskLifecycle;
 }
 
-export class Arrays {
-  private readonly deps: ArraysDeps;
+export class ArrayController {
+  private readonly deps: ArrayControllerDeps;
 
-  constructor(deps: ArraysDeps) {
+  constructor(deps: ArrayControllerDeps) {
     this.deps = deps;
   }
 
@@ -40,18 +40,18 @@ export class Arrays {
    * Creates further elements, and ends the array if all have ended. A recovered array's elements
    * must be in the store first.
    */
-  goOn(array: Task): void {
-    this.feed(array);
-    this.deps.life.elementsEnded(array);
+  advance(array: Task): void {
+    this.createElements(array);
+    this.deps.lifecycle.onElementsEnded(array);
     this.endIfDone(array);
   }
 
   /** Updates an array from a recovered element, whose znode may be newer than the array's. */
-  recovered(task: Task): void {
+  onElementRecovered(task: Task): void {
     const { array, position } = task.element!;
     const progress = array.array!;
     progress.next = Math.max(progress.next, position + 1);
-    noteMaker(task);
+    recordArtifactLocation(task);
     if (!task.chart.isFinal) {
       progress.live.set(position, task);
       if (task.attempts > 0) progress.started += 1;
@@ -59,29 +59,29 @@ export class Arrays {
   }
 
   /** Called after every launch of a task. */
-  launched({ element, attempts }: Task): void {
+  onLaunched({ element, attempts }: Task): void {
     if (element === undefined || attempts !== 1) return;
     const { array } = element;
     array.array!.started += 1;
-    this.run(array);
-    this.goOn(array);
+    this.markRunning(array);
+    this.advance(array);
   }
 
-  ended(task: Task): void {
+  onElementEnded(task: Task): void {
     const { element, chart, attempts } = task;
     const { array, position } = element!;
     const progress = array.array!;
     progress.live.delete(position);
-    noteMaker(task);
+    recordArtifactLocation(task);
     if (attempts > 0) progress.started -= 1;
     if (chart.state !== 'TASK_FINISHED') progress.unfinished.add(position);
     if (task.attempt?.used !== undefined)
       progress.used = {
-        cpuSeconds: (progress.used?.cpuSeconds ?? 0) + spentBy(task).cpuSeconds,
+        cpuSeconds: (progress.used?.cpuSeconds ?? 0) + sumSpent(task).cpuSeconds,
         memMiB: Math.max(progress.used?.memMiB ?? 0, task.attempt.used.memMiB ?? 0) || undefined,
       };
-    this.deps.book.changed(array, array.chart.state);
-    this.goOn(array);
+    this.deps.taskStore.changed(array, array.chart.state);
+    this.advance(array);
   }
 
   /** Kills the live elements with `kill`, and cancels those that have not been created. */
@@ -90,66 +90,68 @@ export class Arrays {
     const { count } = progress.elements;
     for (; progress.next < count; progress.next++) progress.unfinished.add(progress.next);
     for (const element of [...progress.live.values()]) kill(element);
-    this.goOn(array);
+    this.advance(array);
   }
 
   /** Holds or releases an array. Running elements are not affected. */
-  hold(array: Task, isHeld: boolean, each: (element: Task) => void): void {
+  hold(array: Task, isHeld: boolean, applyHold: (element: Task) => void): void {
     const progress = array.array!;
     progress.held = isHeld;
-    for (const element of [...progress.live.values()]) if (!element.chart.isActive) each(element);
-    this.deps.book.changed(array, array.chart.state);
-    if (!isHeld) this.goOn(array);
+    for (const element of [...progress.live.values()])
+      if (!element.chart.isActive) applyHold(element);
+    this.deps.taskStore.changed(array, array.chart.state);
+    if (!isHeld) this.advance(array);
   }
 
   /** Kills or cancels the elements with these indices. Throws BAD_REQUEST or TASK_ENDED. */
-  stopSome(array: Task, indices: string, kill: (element: Task) => void): void {
+  stopElements(array: Task, indices: string, kill: (element: Task) => void): void {
     const progress = array.array;
     if (progress === undefined)
       throw new MesozooError('BAD_REQUEST', `elements: task ${array.id} is not an array`);
     if (array.chart.isFinal)
       throw new MesozooError('TASK_ENDED', `task ${array.id} has ended as ${array.chart.state}`);
     // Iterate over the elements, not over the indices, of which there may be far more.
-    const wanted = parseIndices(indices)!;
+    const selected = parseIndices(indices)!;
     const { elements, next, unfinished } = progress;
-    const isWanted = (position: number) => wanted.positionOf(elements.at(position)) !== undefined;
+    const isSelected = (position: number) =>
+      selected.positionOf(elements.at(position)) !== undefined;
     for (let position = next; position < elements.count; position++)
-      if (isWanted(position)) unfinished.add(position);
+      if (isSelected(position)) unfinished.add(position);
     for (const element of [...progress.live.values()])
-      if (isWanted(element.element!.position)) kill(element);
-    this.deps.book.changed(array, array.chart.state);
-    this.goOn(array);
+      if (isSelected(element.element!.position)) kill(element);
+    this.deps.taskStore.changed(array, array.chart.state);
+    this.advance(array);
   }
 
   /** Creates elements up to the concurrency and queue limits. */
-  private feed(array: Task): void {
-    const { book } = this.deps;
+  private createElements(array: Task): void {
+    const { taskStore } = this.deps;
     const progress = array.array!;
     const { live, elements } = progress;
     const atOnce = array.request.array!.atOnce ?? Number.POSITIVE_INFINITY;
     const before = progress.next;
     let canRun: ((index: number) => boolean) | undefined;
     while (
-      isUnderWay(array) &&
+      isQueuedOrActive(array) &&
       !progress.held &&
       progress.next < elements.count &&
       live.size < atOnce &&
-      live.size - progress.started < WAITING_MAX
+      live.size - progress.started < QUEUED_ELEMENTS_MAX
     ) {
       const position = progress.next++;
       if (progress.unfinished.has(position)) continue;
-      canRun ??= elementsThatCanRun(book, array.request);
+      canRun ??= createRunnableFilter(taskStore, array.request);
       const index = elements.at(position);
-      if (canRun(index)) this.make(array, position, index);
+      if (canRun(index)) this.createElement(array, position, index);
       // Up to a million elements may fail at once here, so no task is created for them.
       else progress.unfinished.add(position);
     }
-    if (progress.next !== before) book.changed(array, array.chart.state);
+    if (progress.next !== before) taskStore.changed(array, array.chart.state);
   }
 
-  private make(array: Task, position: number, index: number): void {
-    const { life, clock } = this.deps;
-    const request = requestOf(array, position);
+  private createElement(array: Task, position: number, index: number): void {
+    const { lifecycle, clock } = this.deps;
+    const request = buildElementRequest(array, position);
     const element: Task = {
       id: `${array.id}_${index}` as TaskId,
       owner: array.owner,
@@ -157,51 +159,59 @@ export class Arrays {
       submittedAtMs: array.submittedAtMs,
       request,
       element: { array, position },
-      chart: newTaskChart(request.retry.attempts),
+      chart: createTaskChart(request.retry.attempts),
       attempts: 0,
       history: [],
       openDependencies: 0,
       pins: 0,
     };
     array.array!.live.set(position, element);
-    life.accept(element, { atMs: clock.wallMs() });
+    lifecycle.accept(element, { atMs: clock.wallMs() });
   }
 
-  private run(array: Task): void {
-    const { life, clock } = this.deps;
-    const fact: Fact = { atMs: clock.wallMs() };
+  private markRunning(array: Task): void {
+    const { lifecycle, clock } = this.deps;
+    const details: TransitionDetails = { atMs: clock.wallMs() };
     if (array.chart.value !== 'queued') return;
-    life.send(array, 'LAUNCHED', fact);
-    life.send(array, 'ATTEMPT_RUNNING', fact);
+    lifecycle.send(array, 'LAUNCHED', details);
+    lifecycle.send(array, 'ATTEMPT_RUNNING', details);
   }
 
   private endIfDone(array: Task): void {
-    const { life, clock } = this.deps;
+    const { lifecycle, clock } = this.deps;
     const { next, live, unfinished, elements } = array.array!;
     const { count } = elements;
-    if (live.size > 0 || next < count || !isUnderWay(array)) return;
+    if (live.size > 0 || next < count || !isQueuedOrActive(array)) return;
     // The array is still queued if all its elements were killed before any started.
-    this.run(array);
-    const fact: Fact = { atMs: clock.wallMs() };
-    if (unfinished.size === 0) life.send(array, 'ATTEMPT_FINISHED', { ...fact, exitCode: 0 });
+    this.markRunning(array);
+    const details: TransitionDetails = { atMs: clock.wallMs() };
+    if (unfinished.size === 0)
+      lifecycle.send(array, 'ATTEMPT_FINISHED', { ...details, exitCode: 0 });
     else
-      life.send(array, array.chart.context.killRequested ? 'ATTEMPT_KILLED' : 'ATTEMPT_FAILED', {
-        ...fact,
-        message: `${unfinished.size} of ${count} elements did not finish: ${unfinishedOf(array.array!)}`,
-      });
+      lifecycle.send(
+        array,
+        array.chart.context.killRequested ? 'ATTEMPT_KILLED' : 'ATTEMPT_FAILED',
+        {
+          ...details,
+          message: `${unfinished.size} of ${count} elements did not finish: ${formatUnfinished(array.array!)}`,
+        },
+      );
   }
 }
 
 /** Whether the array is queued or running: not blocked, scheduled for later, or ended. */
-function isUnderWay({ chart }: Task): boolean {
+function isQueuedOrActive({ chart }: Task): boolean {
   return chart.value === 'queued' || chart.isActive;
 }
 
 /** Records the agent of a finished element. */
-function noteMaker({ element, attempt, request, chart }: Task): void {
+function recordArtifactLocation({ element, attempt, request, chart }: Task): void {
   const progress = element!.array.array!;
   if (request.makes === undefined || chart.state !== 'TASK_FINISHED') return;
   const { agentId, hostname } = attempt!;
-  if (progress.made?.agents[agentId] !== undefined) return;
-  progress.made = { ...progress.made, agents: { ...progress.made?.agents, [agentId]: hostname } };
+  if (progress.artifacts?.agents[agentId] !== undefined) return;
+  progress.artifacts = {
+    ...progress.artifacts,
+    agents: { ...progress.artifacts?.agents, [agentId]: hostname },
+  };
 }

@@ -1,17 +1,17 @@
 /** Unblocks or fails tasks when their dependencies end, and pins dependencies against archival. */
 
-import { dependenciesOf, SAME_ELEMENT } from '../../../../protocol/tasks/task-request.ts';
+import { normalizeDependencies, SAME_ELEMENT } from '../../../../protocol/tasks/task-request.ts';
 import type { Clock } from '../../../ports/actor.ts';
 import type { Condition } from '../model/condition.ts';
-import type { Fact, Task } from '../model/task.ts';
-import { conditionsOf } from '../store/dependencies.ts';
-import type { TaskBook } from '../store/task-store.ts';
-import type { TaskLife } from './task-lifecycle.ts';
+import type { Task, TransitionDetails } from '../model/task.ts';
+import { resolveConditions } from '../store/dependencies.ts';
+import type { TaskStore } from '../store/task-store.ts';
+import type { TaskLifecycle } from './task-lifecycle.ts';
 
 export interface DependencyTrackerDeps {
   readonly clock: Clock;
-  readonly book: TaskBook;
-  readonly life: TaskLife;
+  readonly taskStore: TaskStore;
+  readonly lifecycle: TaskLifecycle;
 }
 
 export class DependencyTracker {
@@ -27,31 +27,33 @@ export class DependencyTracker {
   }
 
   /** Evaluates a blocked task's dependencies: fails it, unblocks it, or leaves it waiting. */
-  track(task: Task, fact: Fact): void {
-    const conditions = conditionsOf(this.deps.book, task.request);
-    const never = conditions.find((condition) => condition.verdict() === 'never');
+  track(task: Task, details: TransitionDetails): void {
+    const conditions = resolveConditions(this.deps.taskStore, task.request);
+    const never = conditions.find((condition) => condition.evaluate() === 'never');
     if (never !== undefined) {
-      this.fail(task, never.whyNever());
+      this.fail(task, never.describeFailure());
       return;
     }
     this.pin(task, conditions);
     for (const condition of conditions) {
-      if (condition.verdict() === 'met') continue;
+      if (condition.evaluate() === 'met') continue;
       condition.on.dependents ??= new Map();
       condition.on.dependents.set(condition, task);
       task.openDependencies += 1;
     }
-    if (task.openDependencies === 0) this.deps.life.unblock(task, fact);
+    if (task.openDependencies === 0) this.deps.lifecycle.unblock(task, details);
   }
 
   /** Resumes tracking a recovered task. `unreadable` has the ids of tasks with corrupt znodes. */
   resume(task: Task, unreadable: ReadonlySet<string>): void {
-    const { book, clock } = this.deps;
+    const { taskStore, clock } = this.deps;
     if (task.chart.value !== 'blocked') {
-      this.pin(task, conditionsOf(book, task.request).filter(isNeededLater));
+      this.pin(task, resolveConditions(taskStore, task.request).filter(isNeededLater));
       return;
     }
-    const corrupt = dependenciesOf(task.request).find(({ taskId }) => unreadable.has(taskId));
+    const corrupt = normalizeDependencies(task.request).find(({ taskId }) =>
+      unreadable.has(taskId),
+    );
     // A dependency that no longer exists was already archived and satisfied at submission; all others are pinned.
     if (corrupt === undefined) this.track(task, { atMs: clock.wallMs() });
     else this.fail(task, `the record of the dependency ${corrupt.taskId} cannot be read`);
@@ -86,18 +88,18 @@ export class DependencyTracker {
 
   /** Returns false if the task still waits for this condition. */
   private resolve(task: Task, condition: Condition): boolean {
-    const { life, clock } = this.deps;
+    const { lifecycle, clock } = this.deps;
     if (task.chart.value !== 'blocked') return true;
-    const verdict = condition.verdict();
+    const verdict = condition.evaluate();
     if (verdict === 'open') return false;
-    if (verdict === 'never') this.fail(task, condition.whyNever());
-    else if (--task.openDependencies === 0) life.unblock(task, { atMs: clock.wallMs() });
+    if (verdict === 'never') this.fail(task, condition.describeFailure());
+    else if (--task.openDependencies === 0) lifecycle.unblock(task, { atMs: clock.wallMs() });
     return true;
   }
 
   private fail(task: Task, message: string): void {
     const atMs = this.deps.clock.wallMs();
-    this.deps.life.send(task, 'DEPENDENCY_FAILED', {
+    this.deps.lifecycle.send(task, 'DEPENDENCY_FAILED', {
       atMs,
       reason: 'REASON_DEPENDENCY_FAILED',
       message,

@@ -3,9 +3,9 @@
 import { encode } from '../../../../protocol/core/codec.ts';
 import type { TaskId } from '../../../../protocol/core/ids.ts';
 import { createSubjects, type Subjects } from '../../../../protocol/nats/subjects.ts';
-import type { TaskEvent } from '../../../../protocol/tasks/task-api.ts';
+import type { TaskEvent } from '../../../../protocol/tasks/task-views.ts';
 import type { BundledDeps } from '../../../client/system/bundled-framework.ts';
-import type { Fact, Task } from '../model/task.ts';
+import type { Task, TransitionDetails } from '../model/task.ts';
 
 type PublisherDeps = Pick<BundledDeps, 'cluster' | 'ports' | 'afterwards'>;
 
@@ -23,7 +23,7 @@ export class TaskEventPublisher {
   }
 
   /** Publishes the task's current state once all changes so far are committed. */
-  publishState(task: Task, fact: Fact, attemptId: string | undefined): void {
+  publishState(task: Task, details: TransitionDetails, attemptId: string | undefined): void {
     const { healthy, ready } = (attemptId && task.attempt) || {};
     const event: TaskEvent = {
       taskId: task.id,
@@ -32,18 +32,18 @@ export class TaskEventPublisher {
       state: task.chart.state,
       healthy,
       ready,
-      atMs: fact.atMs,
-      reason: fact.reason,
-      message: fact.message,
+      atMs: details.atMs,
+      reason: details.reason,
+      message: details.message,
       attemptId,
       agentId: attemptId && task.attempt?.agentId,
-      exitCode: fact.exitCode,
-      signal: fact.signal,
+      exitCode: details.exitCode,
+      signal: details.signal,
       used: task.chart.isFinal ? task.attempt?.used : undefined,
     };
     const bytes = encode(event, 'json');
     const subject = this.getSubject(event, task.owner);
-    this.deps.afterwards(() => this.deps.ports.transport.publish(subject, bytes));
+    this.deps.afterCommit(() => this.deps.ports.transport.publish(subject, bytes));
   }
 
   private getSubject({ taskId }: TaskEvent, owner: string): string {

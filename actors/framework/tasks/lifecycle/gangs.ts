@@ -6,121 +6,122 @@
  */
 
 import type { TaskStatus } from '../../../../protocol/frameworks/framework-api.ts';
-import type { Used } from '../../../../protocol/tasks/task-api.ts';
+import type { Used } from '../../../../protocol/tasks/task-views.ts';
 import type { Scheduler } from '../../sdk/scheduler.ts';
 import type { TaskEventType } from '../model/chart.ts';
-import { type Attempt, type Gang, killGraceMsOf, type Part, type Task } from '../model/task.ts';
-import type { TaskBook } from '../store/task-store.ts';
-import { eventOfStatus, factOf, isLive } from './statuses.ts';
-import type { TaskLife } from './task-lifecycle.ts';
+import { type Attempt, type Gang, getKillGraceMs, type Rank, type Task } from '../model/task.ts';
+import type { TaskStore } from '../store/task-store.ts';
+import { isLive, toDetails, toTaskEvent } from './statuses.ts';
+import type { TaskLifecycle } from './task-lifecycle.ts';
 
-export interface PartsDeps {
-  readonly book: TaskBook;
-  readonly life: TaskLife;
+export interface GangControllerDeps {
+  readonly taskStore: TaskStore;
+  readonly lifecycle: TaskLifecycle;
   readonly scheduler: Scheduler;
   /** All parts have started. */
   readonly started: (task: Task, attempt: Attempt, atMs: number) => void;
 }
 
-export class Parts {
-  private readonly deps: PartsDeps;
+export class GangController {
+  private readonly deps: GangControllerDeps;
 
-  constructor(deps: PartsDeps) {
+  constructor(deps: GangControllerDeps) {
     this.deps = deps;
   }
 
-  take(task: Task, gang: Gang, part: Part, status: TaskStatus): void {
+  applyStatus(task: Task, gang: Gang, rank: Rank, status: TaskStatus): void {
     if (status.reason === 'REASON_RECONCILIATION') {
       // Other changes arrive as regular updates; only a return from TASK_UNREACHABLE is applied
       // here.
-      if (part.state === 'TASK_UNREACHABLE' && isLive(status)) part.state = status.state;
-      const isToEnd = gang.breach !== undefined || task.chart.state === 'TASK_KILLING';
-      if (isToEnd && status.state !== 'TASK_KILLING') this.kill(task, part);
+      if (rank.state === 'TASK_UNREACHABLE' && isLive(status)) rank.state = status.state;
+      const mustKill = gang.firstFailure !== undefined || task.chart.state === 'TASK_KILLING';
+      if (mustKill && status.state !== 'TASK_KILLING') this.kill(task, rank);
     } else {
-      this.note(gang, part, status);
+      this.recordStatus(gang, rank, status);
       const endsAll =
-        part.state !== 'TASK_FINISHED' ||
-        (task.request.gang?.endsWithFirst && part === gang.parts[0]);
-      if (!isLive(part) && endsAll && gang.breach === undefined)
-        this.break(task, gang, part, status);
+        rank.state !== 'TASK_FINISHED' ||
+        (task.request.gang?.endsWithFirst && rank === gang.parts[0]);
+      if (!isLive(rank) && endsAll && gang.firstFailure === undefined)
+        this.recordFirstFailure(task, gang, rank, status);
     }
-    this.settle(task, gang, status);
+    this.updateTaskState(task, gang, status);
   }
 
   killAll(task: Task, gang: Gang): void {
-    for (const part of gang.parts) if (isLive(part)) this.kill(task, part);
+    for (const rank of gang.parts) if (isLive(rank)) this.kill(task, rank);
   }
 
-  private note(gang: Gang, part: Part, status: TaskStatus): void {
+  private recordStatus(gang: Gang, rank: Rank, status: TaskStatus): void {
     const { state, exit_code: exitCode, signal } = status;
     const atMs = status.timestamp * 1000;
-    part.state = state;
-    if (state === 'TASK_RUNNING' || state === 'TASK_FINISHED') part.startedAtMs ??= atMs;
+    rank.state = state;
+    if (state === 'TASK_RUNNING' || state === 'TASK_FINISHED') rank.startedAtMs ??= atMs;
     if (isLive(status)) return;
-    part.endedAtMs = atMs;
-    part.exitCode = exitCode;
-    part.used = status.used;
-    gang.used = sumOf(gang.parts);
-    part.signal = signal;
+    rank.endedAtMs = atMs;
+    rank.exitCode = exitCode;
+    rank.used = status.used;
+    gang.used = sumUsage(gang.parts);
+    rank.signal = signal;
     gang.endedAtMs = atMs;
   }
 
-  private break(task: Task, gang: Gang, part: Part, status: TaskStatus): void {
-    const fact = factOf(status);
+  private recordFirstFailure(task: Task, gang: Gang, rank: Rank, status: TaskStatus): void {
+    const details = toDetails(status);
     const { state, message } = status;
-    const how = message ?? state;
-    const words = `part ${gang.parts.indexOf(part)} on ${part.hostname}: ${how}`;
-    gang.breach = {
-      event: eventOfStatus(task, status),
-      fact: state === 'TASK_FINISHED' ? fact : { ...fact, message: words },
+    const cause = message ?? state;
+    const description = `part ${gang.parts.indexOf(rank)} on ${rank.hostname}: ${cause}`;
+    gang.firstFailure = {
+      event: toTaskEvent(task, status),
+      details: state === 'TASK_FINISHED' ? details : { ...details, message: description },
     };
-    gang.exitCode = part.exitCode;
-    gang.signal = part.signal;
+    gang.exitCode = rank.exitCode;
+    gang.signal = rank.signal;
     this.killAll(task, gang);
   }
 
   /** Derives the task's state from the states of its ranks. */
-  private settle(task: Task, gang: Gang, status: TaskStatus): void {
-    const { life, book, started } = this.deps;
-    const { parts, breach } = gang;
+  private updateTaskState(task: Task, gang: Gang, status: TaskStatus): void {
+    const { lifecycle, taskStore, started } = this.deps;
+    const { parts, firstFailure } = gang;
     const before = task.chart.state;
-    const fact = factOf(status);
+    const details = toDetails(status);
     if (!parts.some(isLive)) {
-      if (breach === undefined) {
+      if (firstFailure === undefined) {
         gang.exitCode = 0;
-        this.noteStart(task, gang, started);
-        life.send(task, 'ATTEMPT_FINISHED', fact);
-      } else life.send(task, breach.event, { ...breach.fact, atMs: fact.atMs });
+        this.recordStart(task, gang, started);
+        lifecycle.send(task, 'ATTEMPT_FINISHED', details);
+      } else
+        lifecycle.send(task, firstFailure.event, { ...firstFailure.details, atMs: details.atMs });
       return;
     }
-    this.noteStart(task, gang, started);
-    const event = eventOfAll(gang);
+    this.recordStart(task, gang, started);
+    const event = deriveGangEvent(gang);
     // Most updates of a rank do not change the task's state.
-    if (life.knows(task, event)) life.send(task, event, fact);
-    else book.changed(task, before);
+    if (lifecycle.accepts(task, event)) lifecycle.send(task, event, details);
+    else taskStore.changed(task, before);
   }
 
-  private noteStart(task: Task, gang: Gang, started: PartsDeps['started']): void {
+  private recordStart(task: Task, gang: Gang, started: GangControllerDeps['started']): void {
     if (gang.startedAtMs !== undefined || !hasStarted(gang)) return;
     const atMs = Math.max(...gang.parts.map(({ startedAtMs }) => startedAtMs!));
     gang.startedAtMs = atMs;
     started(task, gang, atMs);
   }
 
-  private kill(task: Task, { attemptId }: Part): void {
-    const graceSeconds = killGraceMsOf(task) / 1000;
+  private kill(task: Task, { attemptId }: Rank): void {
+    const graceSeconds = getKillGraceMs(task) / 1000;
     this.deps.scheduler.kill({ value: attemptId }, { graceSeconds });
   }
 }
 
 /** Sums the ranks' usage. Memory is an upper bound, because their peaks need not coincide. */
-function sumOf(parts: readonly Part[]): Used {
-  const sum = (of: (used: Used | undefined) => number | undefined) =>
-    parts.reduce((all, { used }) => all + (of(used) ?? 0), 0);
+function sumUsage(parts: readonly Rank[]): Used {
+  const sum = (select: (used: Used | undefined) => number | undefined) =>
+    parts.reduce((all, { used }) => all + (select(used) ?? 0), 0);
   return { cpuSeconds: sum((used) => used?.cpuSeconds), memMiB: sum((used) => used?.memMiB) };
 }
 
-function eventOfAll(gang: Gang): TaskEventType {
+function deriveGangEvent(gang: Gang): TaskEventType {
   if (gang.parts.some(({ state }) => state === 'TASK_UNREACHABLE')) return 'AGENT_UNREACHABLE';
   return hasStarted(gang) ? 'ATTEMPT_RUNNING' : 'ATTEMPT_STAGING';
 }

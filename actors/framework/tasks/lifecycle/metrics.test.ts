@@ -5,7 +5,7 @@ import { NOTHING } from '../../../../protocol/resources/resources.ts';
 import { submitRequest } from '../../../../protocol/tasks/task-request.ts';
 import { type TaskPhase, taskChart } from '../model/chart.ts';
 import type { Task } from '../model/task.ts';
-import { MetricsKeeper } from './metrics.ts';
+import { MetricsCollector } from './metrics.ts';
 
 const NOW = 10_000;
 
@@ -40,7 +40,7 @@ function ran(value: TaskPhase, startedAtMs: number, endedAtMs: number): Task {
   return taskIn(value, 'default', { attempt });
 }
 test('without tasks, every ratio is null', () => {
-  expect(new MetricsKeeper({ wallMs: () => NOW }).report()).toMatchObject({
+  expect(new MetricsCollector({ wallMs: () => NOW }).report()).toMatchObject({
     taskSchedulingDelay: { ratio: null, secondsMean: null, secondsP50: null, secondsP99: null },
     taskSuccessRate: null,
     counters: {},
@@ -49,45 +49,45 @@ test('without tasks, every ratio is null', () => {
 });
 
 test('the success rate is finished over ended; the delay ratio is execution time over time since submission', () => {
-  const metrics = new MetricsKeeper({ wallMs: () => NOW });
+  const metrics = new MetricsCollector({ wallMs: () => NOW });
   // Submitted at 1 s: waited 1 s and ran 3 s; waited 0 s and ran 4 s; never ran.
   for (const task of [ran('finished', 2000, 5000), ran('failed', 1000, 5000), taskIn('killed')])
-    metrics.recovered(task);
+    metrics.onRecovered(task);
   const report = metrics.report();
   expect(report.taskSuccessRate).toBeCloseTo(1 / 3, 5);
   expect(report.taskSchedulingDelay.ratio).toBe(7 / 8);
 });
 
 test('delays in seconds: mean and nearest-rank percentiles; clock skew causes no negative delay', () => {
-  const metrics = new MetricsKeeper({ wallMs: () => NOW });
+  const metrics = new MetricsCollector({ wallMs: () => NOW });
   const task = taskIn('running');
-  for (let second = 1; second <= 100; second++) metrics.taskStarted(task, 1000 + second * 1000);
-  metrics.taskStarted(task, 0);
+  for (let second = 1; second <= 100; second++) metrics.onStarted(task, 1000 + second * 1000);
+  metrics.onStarted(task, 0);
   const { secondsMean, secondsP50, secondsP99 } = metrics.report().taskSchedulingDelay;
   expect([secondsMean, secondsP50, secondsP99]).toEqual([50, 50, 99]);
 });
 
 test('a queue is reported while it has tasks, and dropped with its last one', () => {
-  const metrics = new MetricsKeeper({ wallMs: () => NOW });
+  const metrics = new MetricsCollector({ wallMs: () => NOW });
   const waiting = taskIn('queued', 'q');
-  metrics.added(waiting);
-  metrics.allocated(waiting, { ...NOTHING, cpus: 0.3, mem: 32 });
+  metrics.onAdded(waiting);
+  metrics.onAllocated(waiting, { ...NOTHING, cpus: 0.3, mem: 32 });
   expect(metrics.report().queues.q).toMatchObject({ waiting: 1, running: 0, allocatedCpus: 0.3 });
   waiting.chart = taskChart.restore({
     value: 'running',
     context: { attemptsLeft: 0, killRequested: false, held: false },
   });
-  metrics.stateChanged(waiting, 'TASK_QUEUED');
+  metrics.onStateChanged(waiting, 'TASK_QUEUED');
   expect(metrics.report().queues.q).toMatchObject({ waiting: 0, running: 1 });
-  metrics.freed(waiting, { ...NOTHING, cpus: 0.3, mem: 32 });
-  metrics.removed(waiting);
+  metrics.onFreed(waiting, { ...NOTHING, cpus: 0.3, mem: 32 });
+  metrics.onRemoved(waiting);
   expect(metrics.report().queues).toEqual({});
 });
 
 test('recent outcomes are summed by role with subroles, and include recovered tasks', () => {
   const hour = 3_600_000;
   const clock = { wallMs: () => 2 * hour };
-  const metrics = new MetricsKeeper(clock);
+  const metrics = new MetricsCollector(clock);
   const ended = (value: TaskPhase, queue: string, agoMs: number) => {
     const endedAtMs = clock.wallMs() - agoMs;
     const task = ran(value, endedAtMs - 3000, endedAtMs);
@@ -104,19 +104,19 @@ test('recent outcomes are summed by role with subroles, and include recovered ta
     ended('finished', 'team', hour / 2),
     ended('failed', 'x//y', 1.5 * hour),
   ])
-    metrics.recovered(task);
-  const told = (span?: 'lastMinute' | 'lastHour') =>
+    metrics.onRecovered(task);
+  const reported = (span?: 'lastMinute' | 'lastHour') =>
     Object.fromEntries(
       [...metrics.outcomes(span)].map(([role, { ended, finished }]) => [role, [finished, ended]]),
     );
-  expect(told('lastMinute')).toEqual({
+  expect(reported('lastMinute')).toEqual({
     '': [1, 2],
     team: [1, 2],
     'team/a': [1, 1],
     'team/b': [0, 1],
   });
-  expect(told('lastHour')).toEqual({ ...told('lastMinute'), '': [2, 3], team: [2, 3] });
-  expect(told()).toEqual({ ...told('lastHour'), '': [2, 4], default: [0, 1] });
+  expect(reported('lastHour')).toEqual({ ...reported('lastMinute'), '': [2, 3], team: [2, 3] });
+  expect(reported()).toEqual({ ...reported('lastHour'), '': [2, 4], default: [0, 1] });
   expect(metrics.outcomes('lastMinute').get('team')).toMatchObject({
     runSeconds: 6,
     sinceSubmissionSeconds: 8,

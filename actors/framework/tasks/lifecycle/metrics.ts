@@ -35,13 +35,13 @@ interface QueueCounts {
 }
 
 /** Counts the elements of an array, not the array itself. */
-export class MetricsKeeper {
+export class MetricsCollector {
   private readonly counters = new Map<string, number>();
   private readonly queues = new Map<string, QueueCounts>();
   private readonly delays: number[] = [];
   private delayNext = 0;
   /** Includes queues that no longer exist. */
-  private readonly outcomesOfAll: Tally = {};
+  private readonly totalOutcomes: Tally = {};
   /** Recent outcomes by queue. */
   private readonly recent = new SlidingWindowSums();
   private readonly clock: Pick<Clock, 'wallMs'>;
@@ -54,77 +54,77 @@ export class MetricsKeeper {
     this.counters.set(name, (this.counters.get(name) ?? 0) + by);
   }
 
-  added(task: Task): void {
+  onAdded(task: Task): void {
     if (task.array !== undefined) return;
-    const queue = this.queueOf(task);
+    const queue = this.getQueue(task);
     queue.tasks += 1;
     this.classify(queue, task.chart.state, 1);
   }
 
-  recovered(task: Task): void {
+  onRecovered(task: Task): void {
     if (task.array !== undefined) return;
-    this.added(task);
+    this.onAdded(task);
     if (task.chart.isActive && task.attempt !== undefined)
-      this.allocated(task, task.attempt.resources);
+      this.onAllocated(task, task.attempt.resources);
     // A short task may end without ever reporting TASK_RUNNING, so its state history lacks the
     // start time.
     const startedAtMs =
       (task.attempts === 1 ? task.attempt?.startedAtMs : undefined) ??
       task.history.find(({ state }) => state === 'TASK_RUNNING')?.atMs;
-    if (startedAtMs !== undefined) this.taskStarted(task, startedAtMs);
-    if (task.chart.isFinal) this.concluded(task);
+    if (startedAtMs !== undefined) this.onStarted(task, startedAtMs);
+    if (task.chart.isFinal) this.onEnded(task);
   }
 
-  removed(task: Task): void {
+  onRemoved(task: Task): void {
     if (task.array !== undefined) return;
-    const queue = this.queueOf(task);
+    const queue = this.getQueue(task);
     queue.tasks -= 1;
     if (queue.tasks === 0) this.queues.delete(task.request.queue);
   }
 
   /** Records that a waiting task has moved from the queue `from`. */
-  moved(task: Task, from: string): void {
+  onMoved(task: Task, from: string): void {
     if (task.array !== undefined || from === task.request.queue) return;
     const before = { ...task, request: { ...task.request, queue: from } };
-    this.classify(this.queueOf(before), task.chart.state, -1);
-    this.removed(before);
-    this.added(task);
+    this.classify(this.getQueue(before), task.chart.state, -1);
+    this.onRemoved(before);
+    this.onAdded(task);
   }
 
-  stateChanged(task: Task, before: TaskState): void {
+  onStateChanged(task: Task, before: TaskState): void {
     if (task.array !== undefined) return;
-    const queue = this.queueOf(task);
+    const queue = this.getQueue(task);
     this.classify(queue, before, -1);
     this.classify(queue, task.chart.state, 1);
     this.count(task.chart.state);
   }
 
-  allocated(task: Task, resources: Resources): void {
-    const queue = this.queueOf(task);
+  onAllocated(task: Task, resources: Resources): void {
+    const queue = this.getQueue(task);
     queue.allocatedCpus += resources.cpus;
     queue.allocatedMem += resources.mem;
   }
 
-  freed(task: Task, resources: Resources): void {
-    const queue = this.queueOf(task);
+  onFreed(task: Task, resources: Resources): void {
+    const queue = this.getQueue(task);
     queue.allocatedCpus -= resources.cpus;
     queue.allocatedMem -= resources.mem;
   }
 
   /** Records the start of the task's first attempt. */
-  taskStarted(task: Task, atMs: number): void {
+  onStarted(task: Task, atMs: number): void {
     // The times come from different hosts, so clamp negative delays to zero.
     const seconds = Math.max(0, atMs - task.submittedAtMs) / 1000;
-    this.happened(task, { started: 1, delaySeconds: seconds }, atMs);
+    this.recordOutcome(task, { started: 1, delaySeconds: seconds }, atMs);
     this.delays[this.delayNext] = seconds;
     this.delayNext = (this.delayNext + 1) % DELAYS_MAX;
   }
 
-  concluded(task: Task): void {
+  onEnded(task: Task): void {
     if (task.array !== undefined) return;
     const { startedAtMs, endedAtMs } = task.attempt ?? {};
     const hasRun = startedAtMs !== undefined && endedAtMs !== undefined;
-    this.happened(
+    this.recordOutcome(
       task,
       {
         ended: 1,
@@ -141,7 +141,7 @@ export class MetricsKeeper {
 
   report(): TaskMetrics {
     const sorted = [...this.delays].sort((a, b) => a - b);
-    const all = this.outcomesOfAll;
+    const all = this.totalOutcomes;
     return {
       taskSchedulingDelay: {
         ratio: ratio(all.runSeconds, all.sinceSubmissionSeconds),
@@ -172,12 +172,12 @@ export class MetricsKeeper {
    * covers all known tasks.
    */
   outcomes(span?: TimeWindow): Sums {
-    const ofQueues =
+    const queueOutcomes =
       span === undefined
         ? [...this.queues].map(([name, { outcomes }]) => [name, outcomes] as const)
         : this.recent.over(span, this.clock.wallMs());
     const sums = new Map<string, Tally>();
-    for (const [queue, outcomes] of ofQueues)
+    for (const [queue, outcomes] of queueOutcomes)
       for (const role of ['', ...listRolePath(queue)]) addTo(sums, role, outcomes);
     return sums;
   }
@@ -190,9 +190,9 @@ export class MetricsKeeper {
     });
   }
 
-  private happened(task: Task, outcomes: Partial<Outcomes>, atMs: number): void {
-    add(this.queueOf(task).outcomes, outcomes);
-    add(this.outcomesOfAll, outcomes);
+  private recordOutcome(task: Task, outcomes: Partial<Outcomes>, atMs: number): void {
+    add(this.getQueue(task).outcomes, outcomes);
+    add(this.totalOutcomes, outcomes);
     this.recent.add(task.request.queue, outcomes, atMs, this.clock.wallMs());
   }
 
@@ -201,7 +201,7 @@ export class MetricsKeeper {
     if (kind !== undefined) queue[kind] += change;
   }
 
-  private queueOf(task: Task): QueueCounts {
+  private getQueue(task: Task): QueueCounts {
     let queue = this.queues.get(task.request.queue);
     if (queue === undefined) {
       queue = {

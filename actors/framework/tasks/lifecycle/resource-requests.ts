@@ -4,8 +4,8 @@ import type { TaskId } from '../../../../protocol/core/ids.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
 import type { BundledDeps } from '../../../client/system/bundled-framework.ts';
 import type { RequestInput, Scheduler } from '../../sdk/scheduler.ts';
-import { submittedAs, type Task } from '../model/task.ts';
-import { whenAndWhere } from './translation.ts';
+import { getSubmittedTask, type Task } from '../model/task.ts';
+import { toResourceRequest } from './translation.ts';
 
 export class ResourceRequests {
   private readonly scheduler: Scheduler;
@@ -32,7 +32,7 @@ export class ResourceRequests {
     // The fraction keeps the elements of an array in order, between the neighbouring tasks.
     const position =
       element === undefined ? order : order + element.position / limits.arrayElements;
-    const request = whenAndWhere(task, submittedAs(task).directoryAgents);
+    const request = toResourceRequest(task, getSubmittedTask(task).directoryAgents);
     // With a unique kind per task, `unique` and `atMost` constraints never apply.
     if (this.injectedBugs.has('class-not-notified')) request.kind = id;
     this.unsent.set(id, { id, order: position, ...request });

@@ -9,9 +9,9 @@ import {
   type TaskState,
 } from '../../../../protocol/tasks/task-states.ts';
 import type { TaskEventType } from '../model/chart.ts';
-import type { Fact, Task } from '../model/task.ts';
+import type { Task, TransitionDetails } from '../model/task.ts';
 
-const eventOf: Readonly<Partial<Record<TaskState, TaskEventType>>> = {
+const eventsByState: Readonly<Partial<Record<TaskState, TaskEventType>>> = {
   TASK_STAGING: 'ATTEMPT_STAGING',
   TASK_STARTING: 'ATTEMPT_STARTING',
   TASK_RUNNING: 'ATTEMPT_RUNNING',
@@ -25,16 +25,16 @@ const eventOf: Readonly<Partial<Record<TaskState, TaskEventType>>> = {
   TASK_LOST: 'ATTEMPT_LOST',
 };
 
-export function eventOfStatus(
+export function toTaskEvent(
   { request, losses = 0 }: Task,
   { state, reason }: TaskStatus,
 ): TaskEventType {
-  const isRefused = reason !== undefined && refusalReasons.includes(reason);
+  const isRejected = reason !== undefined && refusalReasons.includes(reason);
   // TASK_UNKNOWN: the attempt was recorded, but the leader failed before launching it.
-  if (state === 'TASK_LOST' && (isRefused || reason === 'REASON_TASK_UNKNOWN'))
+  if (state === 'TASK_LOST' && (isRejected || reason === 'REASON_TASK_UNKNOWN'))
     return 'ATTEMPT_REFUSED';
-  const isTakenBack = reason === 'REASON_AGENT_DRAINING' || reason === 'REASON_CONTAINER_PREEMPTED';
-  if (state === 'TASK_KILLED' && isTakenBack) return 'ATTEMPT_DRAINED';
+  const isEvicted = reason === 'REASON_AGENT_DRAINING' || reason === 'REASON_CONTAINER_PREEMPTED';
+  if (state === 'TASK_KILLED' && isEvicted) return 'ATTEMPT_DRAINED';
   // Mesos reports a failed health check as TASK_KILLED. Treat it as a failure, so that the task can
   // be retried.
   if (state === 'TASK_KILLED' && reason === HEALTH_REASON) return 'ATTEMPT_FAILED';
@@ -42,10 +42,16 @@ export function eventOfStatus(
     state === 'TASK_LOST' && reason !== undefined && agentLossReasons.includes(reason);
   if (isLostWithAgent && request.requeue !== false && losses < limits.lossesPerTask)
     return 'AGENT_LOST';
-  return eventOf[state]!;
+  return eventsByState[state]!;
 }
 
-export function factOf({ timestamp, reason, message, exit_code, signal }: TaskStatus): Fact {
+export function toDetails({
+  timestamp,
+  reason,
+  message,
+  exit_code,
+  signal,
+}: TaskStatus): TransitionDetails {
   return { atMs: timestamp * 1000, reason, message, exitCode: exit_code, signal };
 }
 

@@ -11,28 +11,28 @@ import type { Clock } from '../../../ports/actor.ts';
 import type { Inspection } from '../../../ports/inspection.ts';
 import type { Scheduler } from '../../sdk/scheduler.ts';
 import { type TaskAction, type TaskChart, type TaskEventType, taskChart } from '../model/chart.ts';
-import { addHistory, type Fact, killGraceMsOf, type Task } from '../model/task.ts';
-import type { TaskBook } from '../store/task-store.ts';
-import { Arrays } from './arrays.ts';
-import { Attempts } from './attempts.ts';
+import { addHistory, getKillGraceMs, type Task, type TransitionDetails } from '../model/task.ts';
+import type { TaskStore } from '../store/task-store.ts';
+import { ArrayController } from './arrays.ts';
+import { AttemptController } from './attempts.ts';
 import { DependencyTracker } from './dependency-tracker.ts';
 import type { TaskEventPublisher } from './events.ts';
-import type { MetricsKeeper } from './metrics.ts';
+import type { MetricsCollector } from './metrics.ts';
 import type { ResourceRequests } from './resource-requests.ts';
-import { Alarms } from './timer-queue.ts';
+import { TimerQueue } from './timer-queue.ts';
 
 /** The delay before a rejected attempt is retried, so that an agent that rejects every launch causes no busy loop. */
-const AFTER_REFUSAL_MS = 500;
+const REJECTION_BACKOFF_MS = 500;
 
 const PAST_DEADLINE = {
   reason: 'REASON_DEADLINE_REACHED',
   message: 'its deadline has passed',
 } as const;
 
-export interface LifeDeps {
+export interface LifecycleDeps {
   readonly clock: Clock;
-  readonly book: TaskBook;
-  readonly metrics: MetricsKeeper;
+  readonly taskStore: TaskStore;
+  readonly metrics: MetricsCollector;
   readonly scheduler: Scheduler;
   readonly requests: ResourceRequests;
   readonly events: TaskEventPublisher;
@@ -46,34 +46,34 @@ export interface TaskObserver {
   onTaskEnded(task: Task): void;
 }
 
-export class TaskLife {
-  readonly arrays: Arrays;
-  readonly attempts: Attempts;
-  private readonly deps: LifeDeps;
+export class TaskLifecycle {
+  readonly arrays: ArrayController;
+  readonly attempts: AttemptController;
+  private readonly deps: LifecycleDeps;
   private readonly dependencies: DependencyTracker;
   /** In monotonic time. */
-  private readonly retries = new Alarms<Task>();
+  private readonly retries = new TimerQueue<Task>();
   /** In wall time, as are the deadlines, because users specify them that way. */
-  private readonly begins = new Alarms<Task>();
-  private readonly deadlines = new Alarms<Task>();
-  private shown: InspectedCollection<Task> | undefined;
+  private readonly begins = new TimerQueue<Task>();
+  private readonly deadlines = new TimerQueue<Task>();
+  private inspected: InspectedCollection<Task> | undefined;
 
-  constructor(deps: LifeDeps) {
+  constructor(deps: LifecycleDeps) {
     this.deps = deps;
-    const shared = { ...deps, life: this };
-    this.arrays = new Arrays(shared);
-    this.attempts = new Attempts(shared);
+    const shared = { ...deps, lifecycle: this };
+    this.arrays = new ArrayController(shared);
+    this.attempts = new AttemptController(shared);
     this.dependencies = new DependencyTracker(shared);
   }
 
   /** Exposes the tasks to the statechart inspector, once recovery is complete. */
-  recovered(): void {
-    const { inspection, book } = this.deps;
+  onRecovered(): void {
+    const { inspection, taskStore } = this.deps;
     if (inspection === undefined) return;
-    const shown = new InspectedCollection<Task>(inspection, {
+    const inspected = new InspectedCollection<Task>(inspection, {
       kind: 'task',
       machine: taskMachine,
-      store: book,
+      store: taskStore,
       // Approximate: the history records Mesos states, in which retrying also counts as queued.
       describe: ({ id, chart, history, submittedAtMs }) => ({
         id,
@@ -81,59 +81,59 @@ export class TaskLife {
         sinceMs: history.at(-1)?.atMs ?? submittedAtMs,
       }),
     });
-    this.shown = shown;
-    book.removed.push((task) => shown.removed(task));
+    this.inspected = inspected;
+    taskStore.removalListeners.push((task) => inspected.removed(task));
   }
 
   /** Called when leadership is lost. */
   end(): void {
     this.attempts.end();
-    this.shown?.unregister();
+    this.inspected?.unregister();
   }
 
-  knows(task: Task, event: TaskEventType): boolean {
+  accepts(task: Task, event: TaskEventType): boolean {
     return taskChart.canHandle(task.chart, event);
   }
 
   /** Throws InvariantError if the task's current state does not accept the event. */
-  send(task: Task, event: TaskEventType, fact: Fact): void {
+  send(task: Task, event: TaskEventType, details: TransitionDetails): void {
     const before = task.chart;
     const { next, actions } = taskChart.advance(before, event);
     task.chart = next;
     if (event === 'AGENT_LOST') task.losses = (task.losses ?? 0) + 1;
     if (next.state !== before.state || task.history.length === 0) {
-      this.note(task, this.withCause(task, before, fact));
-      this.deps.metrics.stateChanged(task, before.state);
+      this.recordState(task, this.withCause(task, before, details));
+      this.deps.metrics.onStateChanged(task, before.state);
     }
-    this.deps.book.changed(task, before.state);
-    this.shown?.changed(task, event);
+    this.deps.taskStore.changed(task, before.state);
+    this.inspected?.changed(task, event);
     if (next.value !== 'blocked') this.dependencies.unpin(task);
-    for (const action of actions) this.carryOut(action, task, event);
+    for (const action of actions) this.runAction(action, task, event);
     this.dependencies.propagate();
   }
 
   /** Adds a validated new task to the store, and queues it unless it is blocked. */
-  accept(task: Task, fact: Fact): void {
-    this.deps.book.addNew(task);
-    this.shown?.added(task);
-    this.deps.metrics.added(task);
-    this.watchTimes(task);
-    this.dependencies.track(task, fact);
-    if (task.history.length === 0) this.note(task, fact);
+  accept(task: Task, details: TransitionDetails): void {
+    this.deps.taskStore.addNew(task);
+    this.inspected?.added(task);
+    this.deps.metrics.onAdded(task);
+    this.armTimers(task);
+    this.dependencies.track(task, details);
+    if (task.history.length === 0) this.recordState(task, details);
   }
 
   /** Called when all dependencies of a blocked task are satisfied. */
-  unblock(task: Task, fact: Fact): void {
+  unblock(task: Task, details: TransitionDetails): void {
     // Re-arm the begin timer: it may have fired before the clock was set back.
-    this.watchTimes(task);
-    this.send(task, isEarly(task, fact) ? 'POSTPONED' : 'DEPENDENCIES_FINISHED', fact);
+    this.armTimers(task);
+    this.send(task, isEarly(task, details) ? 'POSTPONED' : 'DEPENDENCIES_FINISHED', details);
   }
 
   /** Restores the timers, dependencies and resource request of a recovered task. */
   resume(task: Task, unreadable: ReadonlySet<string>): void {
     const atMs = this.deps.clock.wallMs();
     const { value } = task.chart;
-    this.watchTimes(task);
+    this.armTimers(task);
     this.dependencies.resume(task, unreadable);
     if (value === 'queued') this.enqueue(task);
     if (value === 'retrying')
@@ -143,37 +143,37 @@ export class TaskLife {
   /** Resumes a recovered active array, all of whose elements may have ended during the failover. */
   resumeArray(array: Task): void {
     if (array.chart.value === 'killing') this.stopArray(array);
-    else this.arrays.goOn(array);
+    else this.arrays.advance(array);
   }
 
   /** Replaces the request of a task that has not ended. */
   change(task: Task, request: TaskRequest): void {
-    const { metrics, book, clock } = this.deps;
+    const { metrics, taskStore, clock } = this.deps;
     const before = task.request.queue;
     task.request = request;
-    metrics.moved(task, before);
-    book.changed(task, task.chart.state);
-    this.watchTimes(task);
+    metrics.onMoved(task, before);
+    taskStore.changed(task, task.chart.state);
+    this.armTimers(task);
     const { value } = task.chart;
-    const fact = { atMs: clock.wallMs() };
+    const details = { atMs: clock.wallMs() };
     if (task.chart.isActive || value === 'blocked') return;
-    if (isEarly(task, fact)) this.send(task, 'POSTPONED', fact);
-    else if (value === 'scheduled') this.send(task, 'BEGIN_REACHED', fact);
+    if (isEarly(task, details)) this.send(task, 'POSTPONED', details);
+    else if (value === 'scheduled') this.send(task, 'BEGIN_REACHED', details);
     else if (value === 'queued') this.enqueue(task);
   }
 
   /** Re-evaluates the tasks that depend on individual elements of the array. */
-  elementsEnded(array: Task): void {
+  onElementsEnded(array: Task): void {
     if (array.dependents === undefined) return;
     this.dependencies.markEnded(array);
     this.dependencies.propagate();
   }
 
   /** Records a changed check result. If the state changes too, the event of that transition reports both. */
-  checked(task: Task, reported: TaskState, fact: Fact): void {
-    this.deps.book.changed(task, task.chart.state);
+  onCheckChanged(task: Task, reported: TaskState, details: TransitionDetails): void {
+    this.deps.taskStore.changed(task, task.chart.state);
     if (reported === task.chart.state && reported === 'TASK_RUNNING')
-      this.deps.events.publishState(task, fact, task.attempt?.attemptId);
+      this.deps.events.publishState(task, details, task.attempt?.attemptId);
   }
 
   /** Requests that a task be killed. A repeated request can only shorten the grace period. */
@@ -182,9 +182,9 @@ export class TaskLife {
     else if (task.chart.isActive && graceSeconds !== undefined) {
       const graceMs = graceSeconds * 1000;
       if (!task.chart.context.killRequested) task.attempt!.killGraceMs = graceMs;
-      else if (graceMs < killGraceMsOf(task)) this.shortenKill(task, graceMs);
+      else if (graceMs < getKillGraceMs(task)) this.shortenKill(task, graceMs);
     }
-    if (this.knows(task, 'KILL_REQUESTED') && !task.chart.context.killRequested)
+    if (this.accepts(task, 'KILL_REQUESTED') && !task.chart.context.killRequested)
       this.send(task, 'KILL_REQUESTED', {
         atMs: this.deps.clock.wallMs(),
         reason: 'REASON_TASK_KILLED',
@@ -195,30 +195,34 @@ export class TaskLife {
   tick(): void {
     const { clock } = this.deps;
     const atMs = clock.wallMs();
-    this.deadlines.ring(atMs, (task) => {
+    this.deadlines.fireDue(atMs, (task) => {
       if (!task.chart.context.killRequested)
         this.send(task, 'KILL_REQUESTED', { atMs, ...PAST_DEADLINE });
     });
-    this.begins.ring(atMs, (task) => {
+    this.begins.fireDue(atMs, (task) => {
       if (task.chart.value === 'scheduled') this.send(task, 'BEGIN_REACHED', { atMs });
     });
-    this.retries.ring(clock.monotonicMs(), (task) => this.send(task, 'RETRY_DUE', { atMs }));
+    this.retries.fireDue(clock.monotonicMs(), (task) => this.send(task, 'RETRY_DUE', { atMs }));
   }
 
-  private watchTimes(task: Task): void {
+  private armTimers(task: Task): void {
     const { beginAtMs, deadlineAtMs } = task.chart.isFinal ? {} : task.request;
     this.begins.set(task, beginAtMs);
     this.deadlines.set(task, deadlineAtMs);
   }
 
   /** The agent reports only that it killed the attempt; this adds the reason for the kill. */
-  private withCause({ chart, request }: Task, before: TaskChart, fact: Fact): Fact {
-    if (before.value === 'requeueing') return { atMs: fact.atMs, reason: 'REASON_REQUEUED' };
+  private withCause(
+    { chart, request }: Task,
+    before: TaskChart,
+    details: TransitionDetails,
+  ): TransitionDetails {
+    if (before.value === 'requeueing') return { atMs: details.atMs, reason: 'REASON_REQUEUED' };
     const isLate = (request.deadlineAtMs ?? Number.POSITIVE_INFINITY) <= this.deps.clock.wallMs();
-    return chart.value === 'killed' && isLate ? { ...fact, ...PAST_DEADLINE } : fact;
+    return chart.value === 'killed' && isLate ? { ...details, ...PAST_DEADLINE } : details;
   }
 
-  private carryOut(action: TaskAction, task: Task, event?: TaskEventType): void {
+  private runAction(action: TaskAction, task: Task, event?: TaskEventType): void {
     const { deps } = this;
     switch (action) {
       case 'enqueue':
@@ -230,7 +234,9 @@ export class TaskLife {
       case 'scheduleRetry':
         this.scheduleRetry(
           task,
-          event === 'ATTEMPT_REFUSED' ? AFTER_REFUSAL_MS : task.request.retry.delaySeconds * 1000,
+          event === 'ATTEMPT_REFUSED'
+            ? REJECTION_BACKOFF_MS
+            : task.request.retry.delaySeconds * 1000,
         );
         return;
       case 'cancelRetry':
@@ -246,10 +252,10 @@ export class TaskLife {
         else this.stopArray(task);
         return;
       case 'freeResources':
-        if (task.attempt !== undefined) deps.metrics.freed(task, task.attempt.resources);
+        if (task.attempt !== undefined) deps.metrics.onFreed(task, task.attempt.resources);
         return;
       case 'completeTask':
-        this.conclude(task);
+        this.complete(task);
         return;
       default:
         action satisfies never;
@@ -259,12 +265,12 @@ export class TaskLife {
   /** Requests resources for a task. An array instead creates elements, which are enqueued in turn. */
   private enqueue(task: Task): void {
     if (task.array === undefined) this.deps.requests.enqueue(task);
-    else this.arrays.goOn(task);
+    else this.arrays.advance(task);
   }
 
   private shortenKill(task: Task, graceMs: number): void {
     task.attempt!.killGraceMs = graceMs;
-    this.deps.book.changed(task, task.chart.state);
+    this.deps.taskStore.changed(task, task.chart.state);
     this.attempts.killAttempt(task);
   }
 
@@ -277,10 +283,10 @@ export class TaskLife {
     this.retries.set(task, this.deps.clock.monotonicMs() + delayMs);
   }
 
-  private conclude(task: Task): void {
-    this.deps.metrics.concluded(task);
-    this.watchTimes(task);
-    if (task.element !== undefined) this.arrays.ended(task);
+  private complete(task: Task): void {
+    this.deps.metrics.onEnded(task);
+    this.armTimers(task);
+    if (task.element !== undefined) this.arrays.onElementEnded(task);
     // An array can end with elements left: killed before any started, or by a failed dependency.
     if (task.array !== undefined) this.stopArray(task);
     this.deps.observer.onTaskEnded(task);
@@ -288,27 +294,27 @@ export class TaskLife {
   }
 
   /** Appends the current state to the task's history, and publishes it. */
-  private note(task: Task, fact: Fact): void {
+  private recordState(task: Task, details: TransitionDetails): void {
     const { state, isFinal, isActive } = task.chart;
     const attemptId = isActive || isFinal ? task.attempt?.attemptId : undefined;
     addHistory(task, {
       state,
-      atMs: fact.atMs,
-      reason: fact.reason,
-      message: fact.message,
+      atMs: details.atMs,
+      reason: details.reason,
+      message: details.message,
       attemptId,
     });
-    task.reason = fact.reason;
-    task.message = fact.message;
+    task.reason = details.reason;
+    task.message = details.message;
     if (isFinal) {
-      task.endedAtMs = fact.atMs;
-      task.exitCode = fact.exitCode;
-      task.signal = fact.signal;
+      task.endedAtMs = details.atMs;
+      task.exitCode = details.exitCode;
+      task.signal = details.signal;
     }
-    this.deps.events.publishState(task, fact, attemptId);
+    this.deps.events.publishState(task, details, attemptId);
   }
 }
 
-function isEarly({ request }: Task, { atMs }: Fact): boolean {
+function isEarly({ request }: Task, { atMs }: TransitionDetails): boolean {
   return (request.beginAtMs ?? 0) > atMs;
 }

@@ -1,5 +1,5 @@
 /** A timer queue with at most one deadline per item. Polling it is O(1) while nothing is due. */
-export class Alarms<Item> {
+export class TimerQueue<Item> {
   private readonly times = new Map<Item, number>();
   /** A lower bound on the earliest deadline. */
   private nextMs = Number.POSITIVE_INFINITY;
@@ -16,7 +16,7 @@ export class Alarms<Item> {
   /**
    * Removes the due items and calls `due` for each. The callback may set or cancel other deadlines.
    */
-  ring(nowMs: number, due: (item: Item) => void): void {
+  fireDue(nowMs: number, due: (item: Item) => void): void {
     if (nowMs < this.nextMs) return;
     this.nextMs = Number.POSITIVE_INFINITY;
     for (const [item, atMs] of this.times)

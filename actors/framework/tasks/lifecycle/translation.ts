@@ -12,22 +12,22 @@ import { toMesos } from '../../../../protocol/resources/mesos-resources.ts';
 import { NOTHING } from '../../../../protocol/resources/resources.ts';
 import {
   containerConstraints,
-  portCountOf,
+  countPorts,
 } from '../../../../protocol/tasks/spec/container-request.ts';
 import { UNLIMITED } from '../../../../protocol/tasks/spec/task-limits.ts';
 import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
 import { MISSING_DIRECTORY } from '../../../client/system/bundled-framework.ts';
 import type { RequestInput, TaskInfoInput } from '../../sdk/scheduler.ts';
 import { taskInfo } from '../../sdk/task-info.ts';
-import { outputFilesOf } from '../files/file-names.ts';
-import { promisedBy } from '../files/files.ts';
-import { type Attempt, type Gang, isGang, submittedAs, type Task } from '../model/task.ts';
+import { resolveOutputFiles } from '../files/file-names.ts';
+import { declareArtifacts } from '../files/files.ts';
+import { type Attempt, type Gang, getSubmittedTask, isGang, type Task } from '../model/task.ts';
 
 /**
  * Builds the `TaskInfo` for one rank of an attempt. `inputs` is true if the task receives artifacts
  * of its dependencies.
  */
-export function whatRuns(
+export function toTaskInfo(
   task: Task,
   attempt: Attempt,
   offer: Offer,
@@ -38,7 +38,7 @@ export function whatRuns(
   const { attemptId, resources } = attempt.parts?.[rank] ?? attempt;
   // Only rank 0 of a gang gets the client's input.
   const { stdin, terminal } = rank === 0 ? request : {};
-  const { sealed, secretsId } = submittedAs(task).brought ?? {};
+  const { sealed, secretsId } = getSubmittedTask(task).payload ?? {};
   const run = { number: task.order, request, attempt, rank };
   return taskInfo({
     // The execution fields pass through unchanged, except for those overridden below.
@@ -47,25 +47,25 @@ export function whatRuns(
     on: offer,
     resources,
     labels: undefined,
-    output: outputFilesOf(run),
-    makes: promisedBy(task, run),
+    output: resolveOutputFiles(run),
+    makes: declareArtifacts(task, run),
     inputs,
     stdin,
     terminal,
     sealed,
     secretsId,
-    limits: limitsOf(request),
+    limits: resolveLimits(request),
     env: {
       ...request.env,
       MESOZOO_TASK_NUMBER: String(task.order),
       ...(task.attempts > 1 && { MESOZOO_RESTARTS: String(task.attempts - 1) }),
-      ...(isGang(attempt) && variablesOf(attempt, rank)),
+      ...(isGang(attempt) && buildGangVariables(attempt, rank)),
     },
   });
 }
 
 /** If the request does not specify memory, a default amount is allocated but not enforced. */
-function limitsOf({ resources, limits }: TaskRequest): TaskRequest['limits'] {
+function resolveLimits({ resources, limits }: TaskRequest): TaskRequest['limits'] {
   return resources.mem === undefined ? { ...limits, mem: limits?.mem ?? UNLIMITED } : limits;
 }
 
@@ -73,7 +73,7 @@ function limitsOf({ resources, limits }: TaskRequest): TaskRequest['limits'] {
  * Builds the resource request. `directoryAgents` restricts it to the agents that have the working
  * directory.
  */
-export function whenAndWhere(
+export function toResourceRequest(
   { request, owner }: Pick<Task, 'request' | 'owner'>,
   directoryAgents?: readonly AgentId[],
 ): RequestInput {
@@ -84,7 +84,7 @@ export function whenAndWhere(
     constraints.push({
       attribute: 'agentId',
       in: [...directoryAgents],
-      because: missingDirectory(cwd),
+      because: formatMissingDirectory(cwd),
     });
   // A default allocation must not exceed the task's limit.
   const { cpus: cpusMax = UNLIMITED, mem: memMax = UNLIMITED } = request.limits ?? {};
@@ -94,7 +94,7 @@ export function whenAndWhere(
   return {
     resources: toMesos({ ...NOTHING, ...resources, cpus, mem, ports: [] }),
     unnamed: unnamed.cpus || unnamed.mem ? unnamed : undefined,
-    port_count: portCountOf(request),
+    port_count: countPorts(request),
     queue,
     priority,
     constraints,
@@ -109,7 +109,7 @@ export function whenAndWhere(
 }
 
 /** The reason given for an agent that lacks the working directory. */
-export function missingDirectory(path: string): string {
+export function formatMissingDirectory(path: string): string {
   return `${MISSING_DIRECTORY} ${path}`;
 }
 
@@ -117,7 +117,7 @@ export function missingDirectory(path: string): string {
  * Returns the variables by which ranks find each other. MESOZOO_HOSTS has one entry per rank, even
  * if ranks share a host.
  */
-function variablesOf({ parts }: Gang, rank: number): Readonly<Record<string, string>> {
+function buildGangVariables({ parts }: Gang, rank: number): Readonly<Record<string, string>> {
   return {
     MESOZOO_RANK: String(rank),
     MESOZOO_PARTS: String(parts.length),

@@ -1,19 +1,19 @@
 /** The progress of a job array: which of its elements exist, and how they ended. */
 
 import {
+  getArrayIndices,
   IndexSet,
   type Indices,
-  indicesOf,
 } from '../../../../protocol/tasks/arrays/index-ranges.ts';
-import type { ArrayView, Used } from '../../../../protocol/tasks/task-api.ts';
 import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
+import type { ArrayView, Used } from '../../../../protocol/tasks/task-views.ts';
 import type { Task } from './task.ts';
 
 /**
  * Artifact locations are stored with the array, because its elements may be archived long before a
  * consumer needs them.
  */
-export interface MadeByArray {
+export interface ArrayArtifacts {
   /** The agents on which an element has finished: host name by agent id. */
   readonly agents: Readonly<Record<string, string>>;
   /**
@@ -45,19 +45,19 @@ export class ArrayProgress {
    * them.
    */
   kept = 0;
-  made: MadeByArray | undefined;
+  artifacts: ArrayArtifacts | undefined;
   /** The resource usage of the ended elements. */
   used: Used | undefined;
 
   readonly elements: Indices;
 
-  constructor({ array, held }: TaskRequest, kept?: ArrayNode) {
-    this.elements = indicesOf(array!);
-    this.held = (kept === undefined ? held : kept.held) ?? false;
-    this.made = kept?.made;
-    this.used = kept?.used;
-    this.next = kept?.next ?? 0;
-    this.unfinished = IndexSet.parse(kept?.unfinished ?? '');
+  constructor({ array, held }: TaskRequest, stored?: ArrayNode) {
+    this.elements = getArrayIndices(array!);
+    this.held = (stored === undefined ? held : stored.held) ?? false;
+    this.artifacts = stored?.artifacts;
+    this.used = stored?.used;
+    this.next = stored?.next ?? 0;
+    this.unfinished = IndexSet.parse(stored?.unfinished ?? '');
   }
 
   /** Whether the element with this index finished successfully; undefined until it has ended. */
@@ -73,16 +73,16 @@ export interface ArrayNode {
   readonly held?: boolean | undefined;
   readonly next: number;
   readonly unfinished: string;
-  readonly made?: MadeByArray | undefined;
+  readonly artifacts?: ArrayArtifacts | undefined;
   readonly used?: Used | undefined;
 }
 
 /** Counts the waiting elements that have not been created yet. */
-export function toBeMade({ elements, next, unfinished }: ArrayProgress): number {
+export function countUncreated({ elements, next, unfinished }: ArrayProgress): number {
   return elements.count - next - (unfinished.size - unfinished.countBelow(next));
 }
 
-export function arrayViewOf(progress: ArrayProgress): ArrayView {
+export function toArrayView(progress: ArrayProgress): ArrayView {
   const { next, live, started, unfinished, elements } = progress;
   // Elements that were cancelled before creation also count as ended.
   const ended = next - live.size + unfinished.size - unfinished.countBelow(next);
@@ -95,22 +95,23 @@ export function arrayViewOf(progress: ArrayProgress): ArrayView {
     unfinished: unfinished.size,
     ...(progress.held && ended < elements.count && { held: true }),
     ...(progress.used && { used: progress.used }),
-    ...(unfinished.size > 0 && { unfinishedIndices: unfinishedOf(progress) }),
+    ...(unfinished.size > 0 && { unfinishedIndices: formatUnfinished(progress) }),
   };
 }
 
-const PARTS_TOLD = 40;
+const RANGES_SHOWN_MAX = 40;
 
 /** Formats the indices of the failed and killed elements, truncated if there are many. */
-export function unfinishedOf({ unfinished, elements }: ArrayProgress): string {
-  const parts: string[] = [];
+export function formatUnfinished({ unfinished, elements }: ArrayProgress): string {
+  const ranges: string[] = [];
   for (const [first, last] of unfinished.ranges()) {
     const [from, to] = [elements.at(first), elements.at(last)];
-    if (to - from === last - first) parts.push(first === last ? `${from}` : `${from}-${to}`);
+    if (to - from === last - first) ranges.push(first === last ? `${from}` : `${from}-${to}`);
     else
-      for (let at = first; at <= last && parts.length < PARTS_TOLD; at++)
-        parts.push(String(elements.at(at)));
-    if (parts.length >= PARTS_TOLD) return `${parts.slice(0, PARTS_TOLD).join(',')},…`;
+      for (let at = first; at <= last && ranges.length < RANGES_SHOWN_MAX; at++)
+        ranges.push(String(elements.at(at)));
+    if (ranges.length >= RANGES_SHOWN_MAX)
+      return `${ranges.slice(0, RANGES_SHOWN_MAX).join(',')},…`;
   }
-  return parts.join(',');
+  return ranges.join(',');
 }

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { createActor } from 'xstate';
 import { taskMachine } from '../../../../machines/scheduling/task.ts';
-import { newTaskChart, type TaskEventType, taskChart } from './chart.ts';
+import { createTaskChart, type TaskEventType, taskChart } from './chart.ts';
 
 const events: TaskEventType[] = [
   'DEPENDENCIES_FINISHED',
@@ -34,7 +34,7 @@ test('any event sequence gives the same state as a running statechart, also when
       fc.array(fc.constantFrom(...events), { maxLength: 30 }),
       (attempts, sequence) => {
         const actor = createActor(taskMachine, { input: { attempts } }).start();
-        let chart = newTaskChart(attempts);
+        let chart = createTaskChart(attempts);
         for (const type of sequence) {
           const { value, context } = chart;
           chart = taskChart.restore({ value, context });
@@ -57,14 +57,14 @@ test('any event sequence gives the same state as a running statechart, also when
 });
 
 test('an event that the state does not accept is an invariant violation', () => {
-  expect(() => taskChart.advance(newTaskChart(1), 'ATTEMPT_RUNNING')).toThrow(
+  expect(() => taskChart.advance(createTaskChart(1), 'ATTEMPT_RUNNING')).toThrow(
     'task: event ATTEMPT_RUNNING is not possible in state blocked',
   );
 });
 
 test('tasks in the same state share one snapshot', () => {
-  const first = taskChart.advance(newTaskChart(1), 'DEPENDENCIES_FINISHED').next;
-  const second = taskChart.advance(newTaskChart(1), 'DEPENDENCIES_FINISHED').next;
+  const first = taskChart.advance(createTaskChart(1), 'DEPENDENCIES_FINISHED').next;
+  const second = taskChart.advance(createTaskChart(1), 'DEPENDENCIES_FINISHED').next;
   expect(second).toBe(first);
 });
 

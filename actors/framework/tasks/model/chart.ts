@@ -58,7 +58,7 @@ export const taskChart = new SharedChart<
   return state;
 });
 
-export function newTaskChart(attempts: number, held = false): TaskChart {
+export function createTaskChart(attempts: number, held = false): TaskChart {
   return taskChart.restore({
     value: 'blocked',
     context: { attemptsLeft: attempts, killRequested: false, held },

@@ -12,41 +12,43 @@ import type { Task } from './task.ts';
  * Copies the check results from a status of the attempt or one of its ranks. Returns whether they
  * changed.
  */
-export function noteChecks(
+export function recordChecks(
   { request, attempt }: Task,
-  of: HealthView,
+  target: HealthView,
   status: TaskStatus,
 ): boolean {
   if ((request.healthCheck ?? request.readinessCheck) === undefined) return false;
-  const before = `${formatHealth(of)} ${of.checkMessage}`;
-  of.healthy = status.healthy;
-  of.ready = status.check_status && hasPassed(status.check_status);
-  const isWell = of.healthy !== false && of.ready !== false;
-  of.checkMessage = isWell ? undefined : (status.message ?? of.checkMessage);
+  const before = `${formatHealth(target)} ${target.checkMessage}`;
+  target.healthy = status.healthy;
+  target.ready = status.check_status && hasPassed(status.check_status);
+  const isPassing = target.healthy !== false && target.ready !== false;
+  target.checkMessage = isPassing ? undefined : (status.message ?? target.checkMessage);
   if (attempt?.parts !== undefined) {
     const { parts } = attempt;
     // A rank that has finished is no longer checked.
-    const checked = parts.filter((part) => (part === of ? status : part).state !== 'TASK_FINISHED');
-    attempt.healthy = ofAll(checked.map(({ healthy }) => healthy));
-    attempt.ready = ofAll(checked.map(({ ready }) => ready));
+    const checked = parts.filter(
+      (part) => (part === target ? status : part).state !== 'TASK_FINISHED',
+    );
+    attempt.healthy = combineResults(checked.map(({ healthy }) => healthy));
+    attempt.ready = combineResults(checked.map(({ ready }) => ready));
     const rank = parts.findIndex(({ checkMessage }) => checkMessage !== undefined);
     attempt.checkMessage = rank < 0 ? undefined : `part ${rank}: ${parts[rank]!.checkMessage}`;
   }
-  return `${formatHealth(of)} ${of.checkMessage}` !== before;
+  return `${formatHealth(target)} ${target.checkMessage}` !== before;
 }
 
 /** Formats the check results as a suffix for "is running". */
-export function checksInWords({ request, attempt }: Task): string {
-  const words = formatHealth(attempt);
-  const isOpen = request.healthCheck !== undefined && attempt?.healthy === undefined;
+export function formatChecks({ request, attempt }: Task): string {
+  const health = formatHealth(attempt);
+  const isPending = request.healthCheck !== undefined && attempt?.healthy === undefined;
   return [
-    words && `, ${words}`,
-    isOpen ? '; its health check has no result yet' : '',
+    health && `, ${health}`,
+    isPending ? '; its health check has no result yet' : '',
     attempt?.checkMessage === undefined ? '' : `. ${attempt.checkMessage}`,
   ].join('');
 }
 
-function ofAll(values: readonly (boolean | undefined)[]): boolean | undefined {
+function combineResults(values: readonly (boolean | undefined)[]): boolean | undefined {
   if (values.includes(false)) return false;
   return values.length === 0 || values.includes(undefined) ? undefined : true;
 }

@@ -23,7 +23,7 @@ export class Condition {
    * A set of elements has finished if all of them finished; it has failed if all have ended and at
    * least one did not finish.
    */
-  verdict(): 'open' | 'met' | 'never' {
+  evaluate(): 'open' | 'met' | 'never' {
     const { when, elements } = this.dependency;
     // The array does not wait for an element-wise dependency; each of its elements does.
     if (elements === SAME_ELEMENT) return 'met';
@@ -37,7 +37,7 @@ export class Condition {
     return elements === undefined ? taskId : `${taskId}_[${elements}]`;
   }
 
-  whyNever(): string {
+  describeFailure(): string {
     const { on, unfinishedIndex } = this;
     if (this.dependency.when === 'failed')
       return `the dependency ${this.name} ended as TASK_FINISHED, and this task was to run only if it did not finish`;

@@ -1,29 +1,29 @@
 /** Records the earlier attempts of a task: their agents, their results and their total usage. */
 import { MesozooError } from '../../../../protocol/core/errors.ts';
-import { type Spent, sumOf } from '../../../../protocol/tasks/history-api.ts';
-import type { AttemptView } from '../../../../protocol/tasks/task-api.ts';
+import { addUsageRecords, type Spent } from '../../../../protocol/tasks/history-api.ts';
+import type { AttemptView } from '../../../../protocol/tasks/task-views.ts';
 import type { Attempt, Task } from './task.ts';
 
 /**
  * Keeps the znode small. Each rank of a gang counts as one; the most recent earlier attempt is
  * always kept.
  */
-const KEPT_MAX = 100;
+const EARLIER_ATTEMPTS_MAX = 100;
 
 /** Must be called before the task starts its next attempt. */
-export function keepTry(task: Task): void {
+export function recordEarlierAttempt(task: Task): void {
   const { attempt, earlier } = task;
   if (attempt === undefined) return;
-  const kept = Math.ceil(KEPT_MAX / (attempt.parts?.length ?? 1));
-  const attempts = [...(earlier?.attempts ?? []), attemptViewOf(attempt)].slice(-kept);
-  task.earlier = { attempts, spent: spentBy(task) };
+  const kept = Math.ceil(EARLIER_ATTEMPTS_MAX / (attempt.parts?.length ?? 1));
+  const attempts = [...(earlier?.attempts ?? []), toAttemptView(attempt)].slice(-kept);
+  task.earlier = { attempts, spent: sumSpent(task) };
 }
 
 /**
  * Returns an attempt by its 1-based number. Throws BAD_REQUEST if it does not exist, and NO_OUTPUT
  * if it was dropped.
  */
-export function tryOf({ id, attempts, attempt, earlier }: Task, number: number): AttemptView {
+export function getAttempt({ id, attempts, attempt, earlier }: Task, number: number): AttemptView {
   if (number > attempts)
     throw new MesozooError(
       'BAD_REQUEST',
@@ -36,10 +36,10 @@ export function tryOf({ id, attempts, attempt, earlier }: Task, number: number):
 }
 
 /** Returns the total usage of the task's ended attempts. */
-export function spentBy({ attempt, earlier }: Task): Spent {
+export function sumSpent({ attempt, earlier }: Task): Spent {
   const { startedAtMs, endedAtMs = 0, used, resources } = attempt ?? {};
   const wallSeconds = Math.max(0, endedAtMs - (startedAtMs ?? endedAtMs)) / 1000;
-  return sumOf(earlier?.spent, {
+  return addUsageRecords(earlier?.spent, {
     wallSeconds,
     cpuSeconds: used?.cpuSeconds ?? 0,
     allocatedCpuSeconds: wallSeconds * (resources?.cpus ?? 0),
@@ -48,7 +48,7 @@ export function spentBy({ attempt, earlier }: Task): Spent {
   });
 }
 
-export function attemptViewOf(attempt: Attempt): AttemptView {
-  const { killGraceMs, breach, ...view } = attempt;
+export function toAttemptView(attempt: Attempt): AttemptView {
+  const { killGraceMs, firstFailure, ...view } = attempt;
   return view;
 }

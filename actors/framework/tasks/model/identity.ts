@@ -13,14 +13,14 @@ import type { Task } from './task.ts';
  * Derives a task id from owner and key, deterministically on every leader. 64 bits suffice for the
  * retained tasks; a collision is reported as an idempotency conflict.
  */
-export function idOfKey(idempotencyKey: string, owner: string): TaskId {
+export function deriveTaskId(idempotencyKey: string, owner: string): TaskId {
   const key = owner === LOCAL_USER ? idempotencyKey : `${owner}\0${idempotencyKey}`;
   const hash = createHash('sha256').update(key).digest('hex');
   return `key-${hash.slice(0, 16)}` as TaskId;
 }
 
 /** Generates an id from the name and 40 random bits. It must be unique, but need not be secret. */
-export function freshId(name: string, random: Random): TaskId {
+export function generateId(name: string, random: Random): TaskId {
   const suffix = Math.floor(random.next() * 2 ** 40)
     .toString(16)
     .padStart(10, '0');
@@ -32,14 +32,14 @@ export function mayBeId(text: string): boolean {
   return /-[0-9a-f]{10}/.test(text);
 }
 
-export function taskIdOf(
+export function assignTaskId(
   { request, owner }: Pick<Task, 'request' | 'owner'>,
   random: Random,
   isTaken: (id: TaskId) => boolean,
 ): TaskId {
-  if (request.idempotencyKey !== undefined) return idOfKey(request.idempotencyKey, owner);
+  if (request.idempotencyKey !== undefined) return deriveTaskId(request.idempotencyKey, owner);
   for (;;) {
-    const id = freshId(request.name, random);
+    const id = generateId(request.name, random);
     if (!isTaken(id)) return id;
   }
 }
@@ -52,7 +52,7 @@ const TIME_DIGITS = 8;
  * idempotency key reproduces the task id, and agents may still remember the earlier task's
  * attempts.
  */
-export function attemptIdOf(
+export function buildAttemptId(
   task: { readonly id: TaskId; readonly submittedAtMs: number; readonly order: number },
   number: number,
 ): AttemptId {
@@ -61,7 +61,7 @@ export function attemptIdOf(
 }
 
 /** Builds the id of one rank of a gang's attempt. */
-export function partIdOf(attemptId: AttemptId, rank: number): AttemptId {
+export function buildRankId(attemptId: AttemptId, rank: number): AttemptId {
   return `${attemptId}r${rank}` as AttemptId;
 }
 
@@ -70,21 +70,21 @@ export function partIdOf(attemptId: AttemptId, rank: number): AttemptId {
  * that depend on where and when a request was made ("in two hours" differs on each repetition).
  */
 export function isSameRequest(a: TaskRequest, b: TaskRequest): boolean {
-  return compared(a) === compared(b);
+  return serializeComparable(a) === serializeComparable(b);
 }
 
 /** Hashes everything that an idempotency key compares: the request as submitted, and its files. */
-export function digestOf({
+export function hashRequest({
   request,
   changed,
-  brought,
-}: Pick<Task, 'request' | 'changed' | 'brought'>): string {
-  const all = compared(changed?.from ?? request) + canonical(brought?.files ?? []);
+  payload,
+}: Pick<Task, 'request' | 'changed' | 'payload'>): string {
+  const all = serializeComparable(changed?.from ?? request) + toCanonicalJson(payload?.files ?? []);
   return createHash('sha256').update(all).digest('base64url').slice(0, 22);
 }
 
-function compared(request: TaskRequest): string {
-  return canonical({
+function serializeComparable(request: TaskRequest): string {
+  return toCanonicalJson({
     ...request,
     umask: undefined,
     stdin: undefined,
@@ -94,7 +94,7 @@ function compared(request: TaskRequest): string {
   });
 }
 
-export function canonical(value: unknown): string {
+export function toCanonicalJson(value: unknown): string {
   return JSON.stringify(value, (_, inner: unknown) =>
     typeof inner === 'object' && inner !== null && !Array.isArray(inner)
       ? Object.fromEntries(Object.entries(inner).sort(([x], [y]) => (x < y ? -1 : 1)))

@@ -1,7 +1,10 @@
 /** Derives and validates task requests: after a change, and for the elements of an array. */
 
 import { MesozooError } from '../../../../protocol/core/errors.ts';
-import { lineWithValue, withValue } from '../../../../protocol/tasks/arrays/array-values.ts';
+import {
+  substituteInShellCommand,
+  substituteValue,
+} from '../../../../protocol/tasks/arrays/array-values.ts';
 import {
   type Dependency,
   SAME_ELEMENT,
@@ -10,7 +13,7 @@ import {
 } from '../../../../protocol/tasks/task-request.ts';
 import type { Task } from './task.ts';
 
-export function withChanges(request: TaskRequest, changes: TaskChanges): TaskRequest {
+export function applyChanges(request: TaskRequest, changes: TaskChanges): TaskRequest {
   const { resources, atOnce, ...fields } = changes;
   return {
     ...request,
@@ -25,7 +28,7 @@ export function withChanges(request: TaskRequest, changes: TaskChanges): TaskReq
 /**
  * Throws BAD_REQUEST if the deadline is not later than both the current time and the begin time.
  */
-export function checkTimes({ beginAtMs = 0, deadlineAtMs }: TaskRequest, nowMs: number): void {
+export function validateTimes({ beginAtMs = 0, deadlineAtMs }: TaskRequest, nowMs: number): void {
   if (deadlineAtMs === undefined || deadlineAtMs > Math.max(beginAtMs, nowMs)) return;
   const problem = deadlineAtMs <= nowMs ? 'has passed' : 'is not after the begin time';
   throw new MesozooError(
@@ -35,23 +38,26 @@ export function checkTimes({ beginAtMs = 0, deadlineAtMs }: TaskRequest, nowMs: 
 }
 
 /** Builds an element's request from its array's request, with the element's index and value. */
-export function requestOf({ id, request, array: progress }: Task, position: number): TaskRequest {
+export function buildElementRequest(
+  { id, request, array: progress }: Task,
+  position: number,
+): TaskRequest {
   const { array, idempotencyKey, held, ...common } = request;
   const index = progress!.elements.at(position);
   const value = array!.values?.[position];
-  const fill = (word: string) => (value === undefined ? word : withValue(word, value));
-  const line =
+  const fill = (word: string) => (value === undefined ? word : substituteValue(word, value));
+  const shell =
     value === undefined || common.command === undefined
       ? undefined
-      : lineWithValue(common.command, value);
+      : substituteInShellCommand(common.command, value);
   return {
     ...common,
-    dependsOn: dependenciesOfElement(request, index),
+    dependsOn: getElementDependencies(request, index),
     ...(common.argv !== undefined && { argv: common.argv.map(fill) }),
-    ...(line && { command: line.command }),
+    ...(shell && { command: shell.command }),
     env: {
       ...common.env,
-      ...line?.env,
+      ...shell?.env,
       MESOZOO_ARRAY_ID: id,
       MESOZOO_INDEX: String(index),
       ...(value !== undefined && { MESOZOO_VALUE: value }),
@@ -63,7 +69,7 @@ export function requestOf({ id, request, array: progress }: Task, position: numb
  * Returns the element-wise dependencies of one element. The array itself has waited for all other
  * dependencies.
  */
-export function dependenciesOfElement({ dependsOn }: TaskRequest, index: number): Dependency[] {
+export function getElementDependencies({ dependsOn }: TaskRequest, index: number): Dependency[] {
   return dependsOn.flatMap((one) =>
     typeof one !== 'string' && one.elements === SAME_ELEMENT
       ? [{ ...one, elements: String(index) }]

@@ -1,9 +1,9 @@
 /** A submitted request with its encrypted payload: the environment, files and webhook URL. */
 
 import type { AgentId } from '../../../../protocol/core/ids.ts';
-import type { PayloadView } from '../../../../protocol/tasks/task-api.ts';
 import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
-import type { MadeByArray } from './array-progress.ts';
+import type { PayloadView } from '../../../../protocol/tasks/task-views.ts';
+import type { ArrayArtifacts } from './array-progress.ts';
 
 export interface SealedPayload extends PayloadView {
   /**
@@ -23,15 +23,15 @@ export interface SealedPayload extends PayloadView {
  * A request split into its public part, which is stored, shown and compared, and its encrypted
  * payload.
  */
-export interface Unpacked {
+export interface SealedRequest {
   readonly request: TaskRequest;
-  readonly brought?: SealedPayload;
+  readonly payload?: SealedPayload;
 }
 
-export interface Submission extends Unpacked {
+export interface Submission extends SealedRequest {
   readonly owner: string;
   /** For the retry of an array: the inherited artifact locations. */
-  readonly made?: MadeByArray | undefined;
+  readonly artifacts?: ArrayArtifacts | undefined;
   /** The agents that found the marker file; undefined if the task can run on any agent. */
   readonly directoryAgents?: readonly AgentId[] | undefined;
 }

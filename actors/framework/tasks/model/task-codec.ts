@@ -3,18 +3,18 @@
 import { LOCAL_USER } from '../../../../protocol/auth/owners.ts';
 import type { AgentId, TaskId } from '../../../../protocol/core/ids.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
-import type { HistoryEntry } from '../../../../protocol/tasks/task-api.ts';
 import type { NotificationView } from '../../../../protocol/tasks/task-completion.ts';
 import type { TaskChanges, TaskRequest } from '../../../../protocol/tasks/task-request.ts';
 import type { TaskReason, TaskState } from '../../../../protocol/tasks/task-states.ts';
+import type { HistoryEntry } from '../../../../protocol/tasks/task-views.ts';
 import type { AclEntry } from '../../../../protocol/znodes/operations.ts';
 import { treePaths } from '../../../../protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../../client/system/bundled-framework.ts';
 import { type ArrayNode, ArrayProgress } from './array-progress.ts';
 import { type TaskPhase, taskChart } from './chart.ts';
-import { requestOf, withChanges } from './request.ts';
+import { applyChanges, buildElementRequest } from './request.ts';
 import type { SealedPayload } from './submission.ts';
-import type { Attempt, EarlierTries, Task } from './task.ts';
+import type { Attempt, EarlierAttempts, Task } from './task.ts';
 
 /** The data of `/mesozoo/tasks/<bucket>/<id>`, written once. */
 export interface TaskNode {
@@ -25,7 +25,7 @@ export interface TaskNode {
   /** Omitted for the user `local`. */
   readonly owner?: string | undefined;
   readonly element?: { readonly array: TaskId; readonly position: number };
-  readonly brought?: SealedPayload;
+  readonly payload?: SealedPayload;
   /** As found at submission. A new leader searches for further agents itself. */
   readonly directoryAgents?: readonly AgentId[];
 }
@@ -43,7 +43,7 @@ export interface TaskStateNode {
   readonly losses?: number;
   readonly changes?: TaskChanges;
   readonly attempt?: Attempt;
-  readonly earlier?: EarlierTries;
+  readonly earlier?: EarlierAttempts;
   readonly history: readonly HistoryEntry[];
   readonly retryAtMs?: number;
   readonly endedAtMs?: number;
@@ -62,28 +62,28 @@ const textEncoder = new TextEncoder();
 const textDecoder = new TextDecoder();
 
 function encodeTaskNode(task: Task): Uint8Array {
-  return textEncoder.encode(JSON.stringify(nodeOf(task)));
+  return textEncoder.encode(JSON.stringify(toTaskNode(task)));
 }
 
-export function nodeOf(task: Task): TaskNode {
-  const { order, submittedAtMs, element, brought, directoryAgents } = task;
+export function toTaskNode(task: Task): TaskNode {
+  const { order, submittedAtMs, element, payload, directoryAgents } = task;
   const request = task.changed?.from ?? task.request;
   const owner = task.owner === LOCAL_USER ? undefined : task.owner;
   if (element === undefined)
-    return { order, submittedAtMs, request, owner, brought, directoryAgents };
+    return { order, submittedAtMs, request, owner, payload, directoryAgents };
   const { array, position } = element;
   return { order, submittedAtMs, element: { array: array.id, position } };
 }
 
 function encodeTaskState(task: Task): Uint8Array {
-  const state = stateNodeOf(task);
-  const whole = textEncoder.encode(JSON.stringify(state));
-  if (state.task === undefined || whole.length <= limits.taskRequestBytes) return whole;
+  const state = toStateNode(task);
+  const bytes = textEncoder.encode(JSON.stringify(state));
+  if (state.task === undefined || bytes.length <= limits.taskRequestBytes) return bytes;
   // Two copies of a large request would not fit into one write.
   return textEncoder.encode(JSON.stringify({ ...state, task: undefined }));
 }
 
-export function stateNodeOf(task: Task): TaskStateNode {
+export function toStateNode(task: Task): TaskStateNode {
   const { value, context } = task.chart;
   return {
     state: task.chart.state,
@@ -104,12 +104,12 @@ export function stateNodeOf(task: Task): TaskStateNode {
     array: task.array && {
       ...(task.array.held && { held: true }),
       next: task.array.next,
-      made: task.array.made,
+      artifacts: task.array.artifacts,
       used: task.array.used,
       unfinished: task.array.unfinished.pack(),
     },
     // The values of an array may already fill a znode.
-    task: task.chart.isFinal && task.array === undefined ? nodeOf(task) : undefined,
+    task: task.chart.isFinal && task.array === undefined ? toTaskNode(task) : undefined,
   };
 }
 
@@ -127,63 +127,64 @@ export function decodeTaskNode(node: Uint8Array): TaskNode {
  * Rebuilds a task from its znodes. `array` is the parent of an element. Throws InvariantError for
  * an unknown statechart state.
  */
-export function recoveredTask(
+export function restoreTask(
   id: TaskId,
   node: TaskNode,
-  kept: TaskStateNode,
+  stored: TaskStateNode,
   array: Task | undefined,
 ): Task {
-  const { order, submittedAtMs, element, brought, directoryAgents } = node;
-  const request = array === undefined ? node.request! : requestOf(array, element!.position);
-  const { value, attemptsLeft, killRequested, held } = kept.chart;
+  const { order, submittedAtMs, element, payload, directoryAgents } = node;
+  const request =
+    array === undefined ? node.request! : buildElementRequest(array, element!.position);
+  const { value, attemptsLeft, killRequested, held } = stored.chart;
   return {
     id,
     owner: array?.owner ?? node.owner ?? LOCAL_USER,
     order,
     submittedAtMs,
-    request: kept.changes ? withChanges(request, kept.changes) : request,
-    changed: kept.changes && { from: request, changes: kept.changes },
-    array: request.array && new ArrayProgress(request, kept.array),
+    request: stored.changes ? applyChanges(request, stored.changes) : request,
+    changed: stored.changes && { from: request, changes: stored.changes },
+    array: request.array && new ArrayProgress(request, stored.array),
     element: array && { array, position: element!.position },
-    brought,
+    payload,
     directoryAgents,
     chart: taskChart.restore({ value, context: { attemptsLeft, killRequested, held } }),
-    attempts: kept.attempts,
-    losses: kept.losses,
-    attempt: kept.attempt,
-    earlier: kept.earlier,
-    history: [...kept.history],
-    retryAtMs: kept.retryAtMs,
-    endedAtMs: kept.endedAtMs,
-    reason: kept.reason,
-    message: kept.message,
-    exitCode: kept.exitCode,
-    signal: kept.signal,
-    notification: kept.notification,
+    attempts: stored.attempts,
+    losses: stored.losses,
+    attempt: stored.attempt,
+    earlier: stored.earlier,
+    history: [...stored.history],
+    retryAtMs: stored.retryAtMs,
+    endedAtMs: stored.endedAtMs,
+    reason: stored.reason,
+    message: stored.message,
+    exitCode: stored.exitCode,
+    signal: stored.signal,
+    notification: stored.notification,
     openDependencies: 0,
     pins: 0,
   };
 }
 
-export function creationOf(task: Task, acl: AclEntry[]): WriteGroup {
+export function buildCreateWrites(task: Task, acl: AclEntry[]): WriteGroup {
   return [
     { op: 'create', path: treePaths.task(task.id), data: encodeTaskNode(task), acl },
     { op: 'create', path: treePaths.taskState(task.id), data: encodeTaskState(task), acl },
   ];
 }
 
-export function replacementOf(task: Task): WriteGroup {
+export function buildReplaceWrites(task: Task): WriteGroup {
   return [
     { op: 'set', path: treePaths.task(task.id), data: encodeTaskNode(task) },
     { op: 'set', path: treePaths.taskState(task.id), data: encodeTaskState(task) },
   ];
 }
 
-export function updateOf(task: Task): WriteGroup {
+export function buildUpdateWrites(task: Task): WriteGroup {
   return [{ op: 'set', path: treePaths.taskState(task.id), data: encodeTaskState(task) }];
 }
 
-export function removalOf(id: TaskId): WriteGroup {
+export function buildDeleteWrites(id: TaskId): WriteGroup {
   return [
     { op: 'delete', path: treePaths.taskState(id) },
     { op: 'delete', path: treePaths.task(id) },

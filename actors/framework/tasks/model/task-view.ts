@@ -1,12 +1,12 @@
 /** Builds the public view of a task. */
 
-import type { TaskView } from '../../../../protocol/tasks/task-api.ts';
-import { arrayViewOf } from './array-progress.ts';
-import { attemptViewOf } from './earlier-attempts.ts';
+import type { TaskView } from '../../../../protocol/tasks/task-views.ts';
+import { toArrayView } from './array-progress.ts';
+import { toAttemptView } from './earlier-attempts.ts';
 import { toPayloadView } from './submission.ts';
 import type { Task } from './task.ts';
 
-export function viewOf(task: Task): TaskView {
+export function toTaskView(task: Task): TaskView {
   return {
     taskId: task.id,
     number: task.order,
@@ -15,8 +15,8 @@ export function viewOf(task: Task): TaskView {
     state: task.chart.state,
     request: task.request,
     ...(task.chart.context.held && !task.chart.isFinal && !task.array && { held: true }),
-    brought: task.brought && toPayloadView(task.brought),
-    ...(task.brought?.notify !== undefined && {
+    payload: task.payload && toPayloadView(task.payload),
+    ...(task.payload?.notify !== undefined && {
       notification: task.chart.isFinal ? task.notification : { state: 'waiting' },
     }),
     submittedAtMs: task.submittedAtMs,
@@ -25,10 +25,10 @@ export function viewOf(task: Task): TaskView {
     message: task.message,
     exitCode: task.exitCode,
     signal: task.signal,
-    attempt: task.attempt && attemptViewOf(task.attempt),
+    attempt: task.attempt && toAttemptView(task.attempt),
     ...(task.earlier && { earlierAttempts: task.earlier.attempts }),
     attempts: task.attempts,
     history: task.history,
-    ...(task.array !== undefined && { array: arrayViewOf(task.array) }),
+    ...(task.array !== undefined && { array: toArrayView(task.array) }),
   };
 }

@@ -3,15 +3,15 @@
 import type { AgentId, AttemptId, TaskId } from '../../../../protocol/core/ids.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
 import type { Spent } from '../../../../protocol/tasks/history-api.ts';
-import type {
-  AttemptView,
-  HistoryEntry,
-  PartView,
-  Used,
-} from '../../../../protocol/tasks/task-api.ts';
 import type { NotificationView } from '../../../../protocol/tasks/task-completion.ts';
 import type { TaskChanges, TaskRequest } from '../../../../protocol/tasks/task-request.ts';
 import type { TaskReason } from '../../../../protocol/tasks/task-states.ts';
+import type {
+  AttemptView,
+  HistoryEntry,
+  RankView,
+  Used,
+} from '../../../../protocol/tasks/task-views.ts';
 import type { ArrayProgress } from './array-progress.ts';
 import type { TaskChart, TaskEventType } from './chart.ts';
 import type { Condition } from './condition.ts';
@@ -29,8 +29,8 @@ export interface Attempt extends AttemptView {
   /** The grace period of a requested kill. */
   killGraceMs?: number;
   /** For a gang: its tasks, by rank. */
-  readonly parts?: readonly Part[];
-  breach?: Breach;
+  readonly parts?: readonly Rank[];
+  firstFailure?: FirstFailure;
 }
 
 export interface Task {
@@ -46,7 +46,7 @@ export interface Task {
    * original request.
    */
   changed?: { readonly from: TaskRequest; readonly changes: TaskChanges };
-  brought?: SealedPayload;
+  payload?: SealedPayload;
   /** The agents known to have the working directory; undefined if the task can run on any agent. */
   directoryAgents?: readonly AgentId[];
   chart: TaskChart;
@@ -54,11 +54,11 @@ export interface Task {
   /** The number of attempts that were lost with their host and therefore not counted. */
   losses?: number;
   attempt?: Attempt;
-  earlier?: EarlierTries;
+  earlier?: EarlierAttempts;
   /** Set if this task is an array. */
   readonly array?: ArrayProgress | undefined;
   /** Set if this task is an element of an array. */
-  readonly element?: Element | undefined;
+  readonly element?: ArrayElement | undefined;
   readonly history: HistoryEntry[];
   /** Set when a task with `notify` has ended. */
   notification?: NotificationView;
@@ -79,7 +79,7 @@ export interface Task {
 }
 
 /** Returns the kill grace period of the task's current attempt. */
-export function killGraceMsOf(task: Task): number {
+export function getKillGraceMs(task: Task): number {
   return task.attempt?.killGraceMs ?? task.request.killGraceSeconds * 1000;
 }
 
@@ -93,12 +93,12 @@ export function addHistory(task: Task, entry: HistoryEntry): void {
  * Returns the task that holds the directory and payload: the array for an element, otherwise the
  * task itself.
  */
-export function submittedAs(task: Task): Task {
+export function getSubmittedTask(task: Task): Task {
   return task.element?.array ?? task;
 }
 
 /** The time and cause of a state transition. */
-export interface Fact {
+export interface TransitionDetails {
   readonly atMs: number;
   readonly reason?: TaskReason;
   readonly message?: string;
@@ -107,10 +107,10 @@ export interface Fact {
 }
 
 /** One task of a gang. */
-export interface Part extends PartView {
+export interface Rank extends RankView {
   readonly attemptId: AttemptId & string;
   readonly agentId: AgentId & string;
-  state: PartView['state'];
+  state: RankView['state'];
   startedAtMs?: number;
   endedAtMs?: number;
   exitCode?: number;
@@ -119,23 +119,23 @@ export interface Part extends PartView {
 }
 
 /** The result of the rank whose termination ends the whole attempt. */
-export interface Breach {
+export interface FirstFailure {
   readonly event: TaskEventType;
-  readonly fact: Fact;
+  readonly details: TransitionDetails;
 }
 
-export type Gang = Attempt & { readonly parts: readonly Part[] };
+export type Gang = Attempt & { readonly parts: readonly Rank[] };
 
 export function isGang(attempt: Attempt): attempt is Gang {
   return attempt.parts !== undefined;
 }
 
-export interface Element {
+export interface ArrayElement {
   readonly array: Task;
   readonly position: number;
 }
 
-export interface EarlierTries {
+export interface EarlierAttempts {
   /** The most recent earlier attempts, oldest first. */
   readonly attempts: readonly AttemptView[];
   /** The usage of all earlier attempts, including those dropped from `attempts`. */

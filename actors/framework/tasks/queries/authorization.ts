@@ -7,12 +7,12 @@ import { isRoot } from '../../../../protocol/auth/accounts.ts';
 import { LOCAL_USER } from '../../../../protocol/auth/owners.ts';
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { TaskId } from '../../../../protocol/core/ids.ts';
-import type { AttemptView, TaskView } from '../../../../protocol/tasks/task-api.ts';
 import {
-  dependenciesOf,
+  normalizeDependencies,
   type TaskChanges,
   type TaskRequest,
 } from '../../../../protocol/tasks/task-request.ts';
+import type { AttemptView, TaskView } from '../../../../protocol/tasks/task-views.ts';
 import type { BundledDeps } from '../../../client/system/bundled-framework.ts';
 import {
   type Caller,
@@ -21,18 +21,18 @@ import {
   requirePermission,
 } from '../../../shared/auth/caller.ts';
 import type { Task } from '../model/task.ts';
-import { viewOf } from '../model/task-view.ts';
-import type { TaskBook } from '../store/task-store.ts';
+import { toTaskView } from '../model/task-view.ts';
+import type { TaskStore } from '../store/task-store.ts';
 
 type Owned = Pick<Task, 'owner' | 'request'>;
 
 /** Whether the caller may see the task's command and output, and control the task. */
-export function mayLookInto(caller: Caller, { owner, request }: Owned): boolean {
+export function mayControlTask(caller: Caller, { owner, request }: Owned): boolean {
   return mayManage(caller, owner, request.queue);
 }
 
 /** Returns the task if the caller may control it. Throws NOT_ALLOWED otherwise. */
-export function openTo(caller: Caller, task: Task): Task {
+export function requireControl(caller: Caller, task: Task): Task {
   if (caller.name !== task.owner)
     requireManagePermission(caller, task.owner, task.request.queue, `task ${task.id}`);
   return task;
@@ -42,7 +42,7 @@ export function openTo(caller: Caller, task: Task): Task {
  * Returns the task if the caller may exec in it, attach to it and read its directory. These run
  * under the owner's account, so managing the task's role is not sufficient. Throws NOT_ALLOWED.
  */
-export function enteredBy(caller: Caller, task: Task): Task {
+export function requireProcessAccess(caller: Caller, task: Task): Task {
   if (caller.name === task.owner || caller.may('operate')) return task;
   throw new MesozooError(
     'NOT_ALLOWED',
@@ -54,9 +54,9 @@ export function enteredBy(caller: Caller, task: Task): Task {
  * Authorizes a submission against the owner's current permissions, even if a schedule or a role
  * manager's retry triggers it. Throws NOT_ALLOWED.
  */
-export function checkSubmission(
+export function authorizeSubmission(
   { getCaller, getAccount }: Pick<BundledDeps, 'getCaller' | 'getAccount'>,
-  book: TaskBook,
+  taskStore: TaskStore,
   { owner, request }: Owned,
 ): void {
   if (owner === LOCAL_USER) return;
@@ -70,11 +70,11 @@ export function checkSubmission(
     );
   // Depending on another user's task reveals only public information, unless that task passes on
   // its artifacts.
-  for (const { taskId } of dependenciesOf(request)) {
-    const maker = book.find(taskId as TaskId);
-    if (maker?.request.makes === undefined) continue;
-    const what = `dependsOn: task ${taskId} would pass on its artifacts, and`;
-    requireManagePermission(caller, maker.owner, maker.request.queue, what);
+  for (const { taskId } of normalizeDependencies(request)) {
+    const producer = taskStore.find(taskId as TaskId);
+    if (producer?.request.makes === undefined) continue;
+    const subject = `dependsOn: task ${taskId} would pass on its artifacts, and`;
+    requireManagePermission(caller, producer.owner, producer.request.queue, subject);
   }
 }
 
@@ -82,7 +82,7 @@ export function checkSubmission(
  * Moving a task to a queue requires permission to submit to that queue or to manage it. Throws
  * NOT_ALLOWED.
  */
-export function checkMove(caller: Caller, { queue }: TaskChanges = {}): void {
+export function authorizeMove(caller: Caller, { queue }: TaskChanges = {}): void {
   if (queue !== undefined && !caller.may('manage', queue))
     requirePermission(caller, 'submit', queue);
 }
@@ -91,9 +91,9 @@ export function checkMove(caller: Caller, { queue }: TaskChanges = {}): void {
  * Returns the task as the caller may see it. Redaction also removes messages, which can quote
  * commands, paths and output.
  */
-export function viewFor(caller: Caller, task: Task): TaskView {
-  const view = viewOf(task);
-  if (mayLookInto(caller, task)) return view;
+export function toAuthorizedView(caller: Caller, task: Task): TaskView {
+  const view = toTaskView(task);
+  if (mayControlTask(caller, task)) return view;
   const { taskId, number, owner, name, state, submittedAtMs, endedAtMs } = view;
   const { reason, exitCode, signal, attempts, array, held } = view;
   return {
@@ -110,8 +110,8 @@ export function viewFor(caller: Caller, task: Task): TaskView {
     attempts,
     array,
     held,
-    withheld: true,
-    request: whatItHolds(view.request),
+    redacted: true,
+    request: redactRequest(view.request),
     attempt: view.attempt && withoutMessages(view.attempt),
     earlierAttempts: view.earlierAttempts?.map(withoutMessages),
     history: view.history.map(({ message, ...entry }) => entry),
@@ -122,7 +122,7 @@ export function viewFor(caller: Caller, task: Task): TaskView {
  * Keeps only the scheduling fields of a request. This is an allowlist: a new field is redacted
  * until it is added here.
  */
-export function whatItHolds(request: TaskRequest): TaskRequest {
+export function redactRequest(request: TaskRequest): TaskRequest {
   const { name, queue, priority, resources, constraints, placement, exclusive, gang } = request;
   const { dependsOn, beginAtMs, deadlineAtMs, held, singleton, retry, requeue } = request;
   const { timeoutSeconds, killGraceSeconds, volumes, array } = request;

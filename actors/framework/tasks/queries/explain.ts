@@ -1,18 +1,18 @@
 import { containerConstraints } from '../../../../protocol/tasks/spec/container-request.ts';
-import type { ExplainReply } from '../../../../protocol/tasks/task-api.ts';
+import type { ExplainReply } from '../../../../protocol/tasks/task-views.ts';
 import type { Clock } from '../../../ports/actor.ts';
 import type { Caller } from '../../../shared/auth/caller.ts';
 import type { Scheduler } from '../../sdk/scheduler.ts';
-import { missingDirectory } from '../lifecycle/translation.ts';
-import { arrayViewOf } from '../model/array-progress.ts';
-import { checksInWords } from '../model/checks.ts';
-import { submittedAs, type Task } from '../model/task.ts';
-import { tellDependencies } from '../store/dependencies.ts';
-import type { TaskBook } from '../store/task-store.ts';
-import { mayLookInto } from './authorization.ts';
+import { formatMissingDirectory } from '../lifecycle/translation.ts';
+import { toArrayView } from '../model/array-progress.ts';
+import { formatChecks } from '../model/checks.ts';
+import { getSubmittedTask, type Task } from '../model/task.ts';
+import { summarizeDependencies } from '../store/dependencies.ts';
+import type { TaskStore } from '../store/task-store.ts';
+import { mayControlTask } from './authorization.ts';
 
 export interface ExplainDeps {
-  readonly book: TaskBook;
+  readonly taskStore: TaskStore;
   readonly scheduler: Scheduler;
   readonly clock: Clock;
   readonly caller: Caller;
@@ -30,33 +30,37 @@ export function explainTask(
     explainArray(deps, task, respond);
     return;
   }
-  const known = explanationOf(deps, task);
+  const known = explainState(deps, task);
   const { chart } = task;
-  const { directoryAgents } = submittedAs(task);
+  const { directoryAgents } = getSubmittedTask(task);
   const path = task.request.cwd ?? '';
-  const isToStart = directoryAgents !== undefined && !chart.isFinal && !chart.isActive;
-  const directory = isToStart ? { path, agents: directoryAgents } : undefined;
-  const isOpen = mayLookInto(deps.caller, task);
-  const common = { taskId: task.id, state: chart.state, ...(isOpen && directory && { directory }) };
-  const of =
+  const isWaiting = directoryAgents !== undefined && !chart.isFinal && !chart.isActive;
+  const directory = isWaiting ? { path, agents: directoryAgents } : undefined;
+  const mayControl = mayControlTask(deps.caller, task);
+  const common = {
+    taskId: task.id,
+    state: chart.state,
+    ...(mayControl && directory && { directory }),
+  };
+  const target =
     task.chart.value === 'queued'
       ? { requestId: task.id, skipQueuePosition: deps.skipQueuePosition }
       : task.chart.isActive
         ? { taskId: { value: task.attempt!.attemptId } }
         : undefined;
-  if (of === undefined) respond({ ...common, ...known });
+  if (target === undefined) respond({ ...common, ...known });
   else
-    deps.scheduler.explain(of, (result) =>
+    deps.scheduler.explain(target, (result) =>
       respond({
         ...common,
         ...known,
-        ...(result.ok && (isOpen ? result.reply : withoutPath(result.reply, path))),
+        ...(result.ok && (mayControl ? result.reply : redactPath(result.reply, path))),
         ...(directory &&
           result.ok &&
-          isNowhere(missingDirectory(path), result.reply) && {
-            why: `no connected agent has the directory ${isOpen ? `${path}, ` : ''}in which it was submitted`,
+          excludesAllAgents(formatMissingDirectory(path), result.reply) && {
+            why: `no connected agent has the directory ${mayControl ? `${path}, ` : ''}in which it was submitted`,
           }),
-        ...(result.ok && withoutExecutor(task, result.reply)),
+        ...(result.ok && explainMissingRuntime(task, result.reply)),
       }),
     );
 }
@@ -67,56 +71,59 @@ function explainArray(
   array: Task,
   respond: (reply: ExplainReply) => void,
 ): void {
-  const { elements, running, finished, unfinished, waiting } = arrayViewOf(array.array!);
-  const numbers = `${elements} elements: ${finished} finished, ${unfinished} failed or killed, ${running} running, ${waiting} waiting`;
+  const { elements, running, finished, unfinished, waiting } = toArrayView(array.array!);
+  const counts = `${elements} elements: ${finished} finished, ${unfinished} failed or killed, ${running} running, ${waiting} waiting`;
   const common = { taskId: array.id, state: array.chart.state };
   const next = [...array.array!.live.values()].find(({ attempts }) => attempts === 0);
   if (array.array!.held)
     respond({
       ...common,
-      why: `${numbers}; it is held until it is released`,
+      why: `${counts}; it is held until it is released`,
       waitingFor: 'release',
     });
-  else if (next === undefined) respond({ ...common, why: numbers, waitingFor: 'end' });
+  else if (next === undefined) respond({ ...common, why: counts, waitingFor: 'end' });
   else
     explainTask(deps, next, ({ taskId, state, why, ...reply }) =>
-      respond({ ...reply, ...common, why: `${numbers}; next element: ${why}` }),
+      respond({ ...reply, ...common, why: `${counts}; next element: ${why}` }),
     );
 }
 
 /**
  * Redacts the directory path, which the master repeats from the reason of the directory constraint.
  */
-function withoutPath(reply: Partial<ExplainReply>, path: string): Partial<ExplainReply> {
-  const plain = (words: string) =>
-    words.replaceAll(missingDirectory(path), 'it does not have its directory');
+function redactPath(reply: Partial<ExplainReply>, path: string): Partial<ExplainReply> {
+  const redact = (text: string) =>
+    text.replaceAll(formatMissingDirectory(path), 'it does not have its directory');
   const { why, ruledOut, agents } = reply;
   return {
     ...reply,
-    ...(why !== undefined && { why: plain(why) }),
-    ...(ruledOut && { ruledOut: ruledOut.map((one) => ({ ...one, reason: plain(one.reason) })) }),
-    ...(agents && { agents: agents.map((one) => ({ ...one, lacks: one.lacks.map(plain) })) }),
+    ...(why !== undefined && { why: redact(why) }),
+    ...(ruledOut && { ruledOut: ruledOut.map((one) => ({ ...one, reason: redact(one.reason) })) }),
+    ...(agents && { agents: agents.map((one) => ({ ...one, lacks: one.lacks.map(redact) })) }),
   };
 }
 
-function withoutExecutor({ request }: Task, reply: Partial<ExplainReply>) {
+function explainMissingRuntime({ request }: Task, reply: Partial<ExplainReply>) {
   const [needed] = containerConstraints(request);
-  if (needed === undefined || !isNowhere(needed.because!, reply)) return undefined;
-  const what = request.image === undefined ? 'bubblewrap' : 'Docker engine';
+  if (needed === undefined || !excludesAllAgents(needed.because!, reply)) return undefined;
+  const runtime = request.image === undefined ? 'bubblewrap' : 'Docker engine';
   return {
-    why: `there is no ${what} on any agent`,
+    why: `there is no ${runtime} on any agent`,
     remedy: `an agent that has it installed; each agent logs at startup why it lacks ${needed.attribute}`,
   };
 }
 
-function isNowhere(because: string, { ruledOut = [], agentsSeen }: Partial<ExplainReply>): boolean {
+function excludesAllAgents(
+  because: string,
+  { ruledOut = [], agentsSeen }: Partial<ExplainReply>,
+): boolean {
   const lacking = ruledOut.find(({ reason }) => reason.endsWith(because));
   return lacking !== undefined && lacking.agents === agentsSeen;
 }
 
-function explanationOf(deps: ExplainDeps, task: Task): Explanation {
+function explainState(deps: ExplainDeps, task: Task): Explanation {
   const { attempt } = task;
-  const isOpen = mayLookInto(deps.caller, task);
+  const mayControl = mayControlTask(deps.caller, task);
   const where =
     attempt && `attempt ${task.attempts} on agent ${attempt.agentId} (${attempt.hostname})`;
   switch (task.chart.value) {
@@ -127,13 +134,13 @@ function explanationOf(deps: ExplainDeps, task: Task): Explanation {
         0,
         Math.ceil((task.request.beginAtMs! - deps.clock.wallMs()) / 1000),
       );
-      const left =
+      const remaining =
         seconds < 120
           ? `${seconds} s`
           : seconds < 7200
             ? `${Math.round(seconds / 60)} minutes`
             : `${Math.round(seconds / 3600)} hours`;
-      return { why: `it is scheduled to begin in ${left}`, waitingFor: 'begin' };
+      return { why: `it is scheduled to begin in ${remaining}`, waitingFor: 'begin' };
     }
     case 'requeueing':
       return { why: `${where} is being killed, and the task will be requeued`, waitingFor: 'end' };
@@ -157,7 +164,10 @@ function explanationOf(deps: ExplainDeps, task: Task): Explanation {
         waitingFor: 'agent',
       };
     case 'running':
-      return { why: `${where} is running${isOpen ? checksInWords(task) : ''}`, waitingFor: 'end' };
+      return {
+        why: `${where} is running${mayControl ? formatChecks(task) : ''}`,
+        waitingFor: 'end',
+      };
     case 'killing':
       return { why: `${where} is being killed`, waitingFor: 'end' };
     case 'unreachable':
@@ -166,13 +176,13 @@ function explanationOf(deps: ExplainDeps, task: Task): Explanation {
         waitingFor: 'agent',
       };
     default: {
-      const reason = (isOpen ? task.message : undefined) ?? task.reason;
+      const reason = (mayControl ? task.message : undefined) ?? task.reason;
       return { why: `it has ended${reason === undefined ? '' : `: ${reason}`}` };
     }
   }
 }
 
-function explainBlocked({ book }: ExplainDeps, { request }: Task): Explanation {
-  const { why, dependencies } = tellDependencies(book, request);
+function explainBlocked({ taskStore }: ExplainDeps, { request }: Task): Explanation {
+  const { why, dependencies } = summarizeDependencies(taskStore, request);
   return { why, waitingFor: 'dependencies', dependencies };
 }

@@ -3,35 +3,35 @@ import type { TaskId } from '../../../../protocol/core/ids.ts';
 import { taskRequests } from '../../../../protocol/tasks/task-api.ts';
 import { submitRequest } from '../../../../protocol/tasks/task-request.ts';
 import { localCaller } from '../../../master/testing/local-caller.ts';
-import { newTaskChart } from '../model/chart.ts';
-import { TaskBook } from '../store/task-store.ts';
+import { createTaskChart } from '../model/chart.ts';
+import { TaskStore } from '../store/task-store.ts';
 import { listTasks } from './list.ts';
 
 /** The tasks are submitted in the order of the arguments. */
-function bookOf(...ids: string[]): TaskBook {
-  const book = new TaskBook();
+function createStore(...ids: string[]): TaskStore {
+  const taskStore = new TaskStore();
   for (const [index, id] of ids.entries())
-    book.addRecovered({
+    taskStore.addRecovered({
       id: id as TaskId,
       owner: 'local',
       order: index + 1,
       submittedAtMs: index,
       request: submitRequest.parse({ name: id, command: 'true' }),
-      chart: newTaskChart(1),
+      chart: createTaskChart(1),
       attempts: 0,
       history: [],
       openDependencies: 0,
       pins: 0,
     });
-  return book;
+  return taskStore;
 }
 
-function pages(book: TaskBook, filter: object): string[] {
+function pages(taskStore: TaskStore, filter: object): string[] {
   const found: string[] = [];
   let after: string | undefined;
   for (;;) {
     const { tasks, more } = listTasks(
-      book,
+      taskStore,
       taskRequests.list.parse({ ...filter, after }),
       localCaller,
     );
@@ -52,25 +52,25 @@ test.each([
   [{ limit: 1, name: 'd' }, ['d']],
   [{ limit: 1, name: 'none' }, ['']],
 ])('%j comes in pages, each task once', (filter, expected) => {
-  expect(pages(bookOf('c', 'a', 'e', 'b', 'd'), filter)).toEqual(expected);
+  expect(pages(createStore('c', 'a', 'e', 'b', 'd'), filter)).toEqual(expected);
 });
 
 test('a page equals the beginning of the whole list, sorted', () => {
   const ids = Array.from({ length: 500 }, (_, index) => `t${(index * 7919) % 500}`);
-  const book = bookOf(...ids);
-  const firstOf = (order: string) =>
-    listTasks(book, taskRequests.list.parse({ order, limit: 40 }), localCaller).tasks.map(
+  const taskStore = createStore(...ids);
+  const firstPage = (order: string) =>
+    listTasks(taskStore, taskRequests.list.parse({ order, limit: 40 }), localCaller).tasks.map(
       (t) => t.taskId,
     );
-  expect(firstOf('id')).toEqual([...ids].sort().slice(0, 40));
-  expect(firstOf('oldest')).toEqual(ids.slice(0, 40));
-  expect(firstOf('newest')).toEqual([...ids].reverse().slice(0, 40));
+  expect(firstPage('id')).toEqual([...ids].sort().slice(0, 40));
+  expect(firstPage('oldest')).toEqual(ids.slice(0, 40));
+  expect(firstPage('newest')).toEqual([...ids].reverse().slice(0, 40));
 });
 
 test('a cursor for a deleted task works in id order, and is rejected in submission order', () => {
-  const book = bookOf('a', 'c');
+  const taskStore = createStore('a', 'c');
   const list = (order: string) =>
-    listTasks(book, taskRequests.list.parse({ order, after: 'b' }), localCaller).tasks.map(
+    listTasks(taskStore, taskRequests.list.parse({ order, after: 'b' }), localCaller).tasks.map(
       (t) => t.taskId,
     );
   expect(list('id')).toEqual(['c']);

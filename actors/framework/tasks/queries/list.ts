@@ -8,9 +8,9 @@ import type { TaskReplies, taskRequests } from '../../../../protocol/tasks/task-
 import { isFinal } from '../../../../protocol/tasks/task-states.ts';
 import { comparisons, type HistoryQuery, type ListPosition } from '../../../ports/history-store.ts';
 import type { Caller } from '../../../shared/auth/caller.ts';
-import { columnsOf, matcherOf } from '../store/filter.ts';
-import type { TaskBook } from '../store/task-store.ts';
-import { viewFor } from './authorization.ts';
+import { createMatcher, toColumns } from '../store/filter.ts';
+import type { TaskStore } from '../store/task-store.ts';
+import { toAuthorizedView } from './authorization.ts';
 
 type Filter = z.output<(typeof taskRequests)['list']>;
 type Comparison = (a: ListPosition, b: ListPosition) => number;
@@ -19,15 +19,19 @@ type Comparison = (a: ListPosition, b: ListPosition) => number;
 const PAGE_BYTES = limits.natsPayloadBytes / 2;
 
 /** Throws NO_HISTORY, or NO_TASK if the task that `after` refers to no longer exists. */
-export function listTasks(book: TaskBook, filter: Filter, caller: Caller): TaskReplies['list'] {
-  const page = pageOf(book, { ...filter, after: placeAfter(book, filter) });
+export function listTasks(
+  taskStore: TaskStore,
+  filter: Filter,
+  caller: Caller,
+): TaskReplies['list'] {
+  const page = selectPage(taskStore, { ...filter, after: resolveCursor(taskStore, filter) });
   const tasks: TaskReplies['list']['tasks'] = [];
   let bytes = 0;
   for (const { id } of page.first) {
-    const task = book.find(id as TaskId);
+    const task = taskStore.find(id as TaskId);
     // The history has just pruned this task.
     if (task === undefined) continue;
-    const view = viewFor(caller, task);
+    const view = toAuthorizedView(caller, task);
     bytes += JSON.stringify(view).length;
     if (tasks.length > 0 && bytes > PAGE_BYTES) return { tasks, more: true };
     tasks.push(view);
@@ -39,15 +43,18 @@ export function listTasks(book: TaskBook, filter: Filter, caller: Caller): TaskR
  * Returns the first page of matches and the number of matches seen, which exceeds the page size if
  * there are more.
  */
-export function pageOf(book: TaskBook, query: HistoryQuery): Pick<Page, 'first' | 'offered'> {
-  const matches = matcherOf(query);
+export function selectPage(
+  taskStore: TaskStore,
+  query: HistoryQuery,
+): Pick<Page, 'first' | 'offered'> {
+  const matches = createMatcher(query);
   const page = new Page(query.limit, comparisons[query.order]);
-  for (const task of book.all()) {
-    const columns = columnsOf(task);
+  for (const task of taskStore.all()) {
+    const columns = toColumns(task);
     if (matches(columns)) page.offer(columns);
   }
   if (query.states?.some(isFinal) !== false)
-    for (const place of pastPlaces(book, query)) page.offer(place);
+    for (const place of listArchived(taskStore, query)) page.offer(place);
   return page;
 }
 
@@ -55,28 +62,28 @@ export function pageOf(book: TaskBook, query: HistoryQuery): Pick<Page, 'first' 
  * Returns archived matches, more than one page if possible. Skips tasks that are being archived and
  * are still in memory.
  */
-function pastPlaces(book: TaskBook, query: HistoryQuery): readonly ListPosition[] {
+function listArchived(taskStore: TaskStore, query: HistoryQuery): readonly ListPosition[] {
   const limit = query.limit + 1;
   const found: ListPosition[] = [];
   for (let { after } = query; ; ) {
-    const places = book.past?.store.list({ ...query, after, limit }) ?? [];
-    found.push(...places.filter(({ id }) => book.get(id as TaskId) === undefined));
+    const places = taskStore.archived?.history.list({ ...query, after, limit }) ?? [];
+    found.push(...places.filter(({ id }) => taskStore.get(id as TaskId) === undefined));
     if (places.length < limit || found.length >= limit) return found;
     after = places.at(-1);
   }
 }
 
-function placeAfter(book: TaskBook, { after, order }: Filter): ListPosition | undefined {
+function resolveCursor(taskStore: TaskStore, { after, order }: Filter): ListPosition | undefined {
   if (after === undefined) return undefined;
   // In id order, the cursor is valid even if the task does not exist.
   if (order === 'id') return { id: after, number: 0, position: 0 };
-  const last = book.find(after as TaskId);
+  const last = taskStore.find(after as TaskId);
   if (last === undefined)
     throw new MesozooError(
       'NO_TASK',
       `after: task ${after} no longer exists; restart the listing, or order it by id`,
     );
-  return columnsOf(last);
+  return toColumns(last);
 }
 
 /**

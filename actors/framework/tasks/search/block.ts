@@ -4,7 +4,7 @@
  */
 import type { Columns } from '../../../ports/history-store.ts';
 
-export const ROWS_A_BLOCK = 1024;
+export const ROWS_PER_BLOCK = 1024;
 
 /**
  * The low-cardinality columns. They are dictionary-encoded, so a predicate is evaluated once per
@@ -17,22 +17,22 @@ export class Block {
   readonly rows: readonly Columns[];
   readonly kinds: Kind[] = [];
   /** For each row, its index in `kinds`. */
-  readonly kindOf: Uint16Array;
+  readonly kindIndices: Uint16Array;
   readonly numbers: Float64Array;
   readonly positions: Uint32Array;
   readonly endedAtMs: Float64Array;
-  private madeNames: Texts | undefined;
-  private madeIds: Texts | undefined;
+  private cachedNames: TextColumn | undefined;
+  private cachedIds: TextColumn | undefined;
 
   constructor(rows: readonly Columns[]) {
     this.rows = rows;
-    this.kindOf = new Uint16Array(rows.length);
+    this.kindIndices = new Uint16Array(rows.length);
     this.numbers = new Float64Array(rows.length);
     this.positions = new Uint32Array(rows.length);
     this.endedAtMs = new Float64Array(rows.length);
-    const places = new Map<string, number[]>();
+    const indices = new Map<string, number[]>();
     rows.forEach((task, row) => {
-      this.kindOf[row] = this.placeOfKind(task, places);
+      this.kindIndices[row] = this.internKind(task, indices);
       this.numbers[row] = task.number;
       this.positions[row] = task.position;
       this.endedAtMs[row] = task.endedAtMs;
@@ -40,26 +40,26 @@ export class Block {
   }
 
   /** The task names in lower case. */
-  get names(): Texts {
-    this.madeNames ??= new Texts(this.rows.map(({ name }) => name.toLowerCase()));
-    return this.madeNames;
+  get names(): TextColumn {
+    this.cachedNames ??= new TextColumn(this.rows.map(({ name }) => name.toLowerCase()));
+    return this.cachedNames;
   }
 
-  get ids(): Texts {
-    this.madeIds ??= new Texts(this.rows.map(({ id }) => id));
-    return this.madeIds;
+  get ids(): TextColumn {
+    this.cachedIds ??= new TextColumn(this.rows.map(({ id }) => id));
+    return this.cachedIds;
   }
 
   /**
    * Dictionary-encodes a row. The lookup key is only the agent or queue: building a key from all
    * five fields would dominate the cost of a block.
    */
-  private placeOfKind(task: Kind, places: Map<string, number[]>): number {
+  private internKind(task: Kind, indices: Map<string, number[]>): number {
     const { kinds } = this;
     const key = task.agentId || task.queue;
-    const known = places.get(key) ?? [];
-    if (known.length === 0) places.set(key, known);
-    for (const place of known) if (isSameKind(kinds[place]!, task)) return place;
+    const known = indices.get(key) ?? [];
+    if (known.length === 0) indices.set(key, known);
+    for (const index of known) if (isSameKind(kinds[index]!, task)) return index;
     known.push(kinds.length);
     return kinds.push(task) - 1;
   }
@@ -76,7 +76,7 @@ function isSameKind(one: Kind, other: Kind): boolean {
 }
 
 /** A string column, stored as one concatenated string. */
-export class Texts {
+export class TextColumn {
   private readonly joined: string;
   /** The start offset of each row, plus the end offset. */
   private readonly starts: Uint32Array;
@@ -94,11 +94,11 @@ export class Texts {
   }
 
   /** Returns the rows that contain `piece`, which must not contain a newline. */
-  rowsWith(piece: string): number[] {
+  rowsWith(substring: string): number[] {
     const { joined, starts } = this;
     const rows: number[] = [];
     for (let row = 0; row < starts.length - 1; row++) {
-      const at = joined.indexOf(piece, starts[row]);
+      const at = joined.indexOf(substring, starts[row]);
       if (at < 0) break;
       while (starts[row + 1]! <= at) row++;
       rows.push(row);
@@ -108,9 +108,9 @@ export class Texts {
 }
 
 /** A mutable table of rows. Only the blocks that have changed are rebuilt. */
-export class Blocks {
+export class BlockTable {
   private readonly rows: (Columns | undefined)[] = [];
-  private readonly made: ((() => Block) | undefined)[] = [];
+  private readonly builders: ((() => Block) | undefined)[] = [];
 
   /** Includes the slots of deleted rows. */
   get length(): number {
@@ -121,21 +121,21 @@ export class Blocks {
     this.set(this.length, task);
   }
 
-  set(place: number, task: Columns | undefined): void {
-    this.rows[place] = task;
-    this.made[Math.floor(place / ROWS_A_BLOCK)] = undefined;
+  set(index: number, task: Columns | undefined): void {
+    this.rows[index] = task;
+    this.builders[Math.floor(index / ROWS_PER_BLOCK)] = undefined;
   }
 
   /** Returns a snapshot of the rows as lazy blocks. Building one takes about one time slice. */
   blocks(): readonly (() => Block)[] {
-    return Array.from(this.made, (made, at) => {
-      this.made[at] = made ?? this.later(at * ROWS_A_BLOCK);
-      return this.made[at];
+    return Array.from(this.builders, (builders, at) => {
+      this.builders[at] = builders ?? this.createBuilder(at * ROWS_PER_BLOCK);
+      return this.builders[at];
     });
   }
 
-  private later(from: number): () => Block {
-    const rows = this.rows.slice(from, from + ROWS_A_BLOCK).filter((task) => task !== undefined);
+  private createBuilder(from: number): () => Block {
+    const rows = this.rows.slice(from, from + ROWS_PER_BLOCK).filter((task) => task !== undefined);
     let block: Block | undefined;
     return () => {
       block ??= new Block(rows);

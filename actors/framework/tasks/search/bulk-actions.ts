@@ -8,155 +8,155 @@ import type { TaskReplies } from '../../../../protocol/tasks/task-api.ts';
 import { isFinal } from '../../../../protocol/tasks/task-states.ts';
 import type { Columns } from '../../../ports/history-store.ts';
 import { type Caller, mayManage } from '../../../shared/auth/caller.ts';
-import { type Many, type SteeringDeps, steerEach, type Target } from '../actions/bulk.ts';
+import { applyToTargets, type BulkDeps, type BulkRequest, type Target } from '../actions/bulk.ts';
 import {
-  checkRetryCount,
-  isYetToRunAgain,
+  isRetryCandidate,
   type RetryDeps,
   type RetryTarget,
   retryEach,
+  validateRetryCount,
 } from '../actions/retry.ts';
-import { arrayViewOf } from '../model/array-progress.ts';
+import { toArrayView } from '../model/array-progress.ts';
 import type { Task } from '../model/task.ts';
-import type { TaskBook } from '../store/task-store.ts';
-import type { Search } from './query.ts';
-import type { Found, FoundElements } from './scan.ts';
+import type { TaskStore } from '../store/task-store.ts';
+import type { Query } from './query.ts';
+import type { MatchedElements, ScanResult } from './scan.ts';
 
 type Respond = (reply: TaskReplies['bulk']) => void;
 
-export function* steerFound(
-  deps: SteeringDeps,
-  request: Many,
-  found: Found,
+export function* applyToMatches(
+  deps: BulkDeps,
+  request: BulkRequest,
+  result: ScanResult,
   respond: Respond,
 ): Steps<void> {
-  const { book, caller } = deps;
+  const { taskStore, caller } = deps;
   const targets: Target[] = [];
-  const others = new OthersTasks(caller);
-  const targetsOf = (task: Task) => {
+  const forbidden = new ForbiddenCounter(caller);
+  const findTargets = (task: Task) => {
     if (task.array !== undefined)
-      return targetsIn(book, task, found.elements.get(task.id)!, request.do);
-    return makesSense(request.do, task) ? [{ task, count: 1 }] : [];
+      return findArrayTargets(taskStore, task, result.elements.get(task.id)!, request.do);
+    return isApplicable(request.do, task) ? [{ task, count: 1 }] : [];
   };
-  yield* found.lines.each((line) => {
-    const task = isFinal(line.state) ? undefined : book.get(line.id as TaskId);
+  yield* result.matches.each((row) => {
+    const task = isFinal(row.state) ? undefined : taskStore.get(row.id as TaskId);
     if (task !== undefined)
-      for (const target of targetsOf(task))
-        if (!others.takes(line, target.count)) targets.push(target);
+      for (const target of findTargets(task))
+        if (!forbidden.skips(row, target.count)) targets.push(target);
   });
   // Kill the newest first, so that a dependent ends as killed instead of failing because of its
   // killed dependency.
   if (request.do === 'kill') targets.sort((a, b) => b.task.order - a.task.order);
-  steerEach(deps, request, targets, (reply) => respond(others.addedTo(reply)));
+  applyToTargets(deps, request, targets, (reply) => respond(forbidden.addTo(reply)));
 }
 
 /**
  * Targets the array itself if all its applicable elements match, so that the action also covers
  * elements not yet created.
  */
-function targetsIn(
-  book: TaskBook,
+function findArrayTargets(
+  taskStore: TaskStore,
   array: Task,
-  { elements, toBeMade }: FoundElements,
-  deed: Many['do'],
+  { elements, uncreated: toBeMade }: MatchedElements,
+  action: BulkRequest['do'],
 ): readonly Target[] {
   const progress = array.array!;
-  const meant = elements
-    .flatMap(({ id, state }) => (isFinal(state) ? [] : (book.get(id as TaskId) ?? [])))
-    .filter((element) => makesSense(deed, element));
-  const isRestMeant =
-    deed === 'hold' || deed === 'release' ? progress.held === (deed === 'release') : true;
-  const rest = isRestMeant ? toBeMade : 0;
-  const { waiting, running } = arrayViewOf(progress);
-  const count = meant.length + rest;
+  const selected = elements
+    .flatMap(({ id, state }) => (isFinal(state) ? [] : (taskStore.get(id as TaskId) ?? [])))
+    .filter((element) => isApplicable(action, element));
+  const includesUncreated =
+    action === 'hold' || action === 'release' ? progress.held === (action === 'release') : true;
+  const uncreated = includesUncreated ? toBeMade : 0;
+  const { waiting, running } = toArrayView(progress);
+  const count = selected.length + uncreated;
   if (count === 0 || array.chart.isFinal) return [];
-  if (count >= waiting + (deed === 'kill' ? running : 0) || (rest > 0 && deed !== 'kill'))
+  if (count >= waiting + (action === 'kill' ? running : 0) || (uncreated > 0 && action !== 'kill'))
     return [{ task: array, count }];
-  const each = meant.map((task) => ({ task, count: 1 }));
-  return rest === 0 ? each : [{ task: array, count: rest, isOnlyRest: true }, ...each];
+  const each = selected.map((task) => ({ task, count: 1 }));
+  return uncreated === 0 ? each : [{ task: array, count: uncreated, onlyUncreated: true }, ...each];
 }
 
-function makesSense(deed: Many['do'], { chart }: Task): boolean {
+function isApplicable(action: BulkRequest['do'], { chart }: Task): boolean {
   if (chart.isFinal) return false;
-  if (deed === 'hold') return !chart.isActive && !chart.context.held;
-  return deed === 'release' ? chart.context.held : true;
+  if (action === 'hold') return !chart.isActive && !chart.context.held;
+  return action === 'release' ? chart.context.held : true;
 }
 
 /**
  * Finished tasks are retried only if the query selects them with `state:`. Throws BAD_REQUEST if
  * too many tasks match.
  */
-export function* retryFound(
+export function* retryMatches(
   deps: RetryDeps,
-  request: Many,
-  { lines, elements }: Found,
-  { states }: Search,
+  request: BulkRequest,
+  { matches, elements }: ScanResult,
+  { states }: Query,
   respond: Respond,
 ): Steps<void> {
-  const { book, caller } = deps;
-  const isMeant = ({ state }: Columns) =>
+  const { taskStore, caller } = deps;
+  const isSelected = ({ state }: Columns) =>
     isFinal(state) && (state !== 'TASK_FINISHED' || states !== undefined);
-  const others = new OthersTasks(caller);
+  const forbidden = new ForbiddenCounter(caller);
   /**
    * Without `ended`, the whole task is retried, including array elements that were cancelled before
    * creation.
    */
-  const meant: { line: Columns; ended?: readonly Columns[] }[] = [];
-  yield* lines.each((line) => {
-    const ofArray = elements.get(line.id);
-    const ended = ofArray?.elements.filter(isMeant) ?? [];
+  const selected: { line: Columns; ended?: readonly Columns[] }[] = [];
+  yield* matches.each((row) => {
+    const matched = elements.get(row.id);
+    const ended = matched?.elements.filter(isSelected) ?? [];
     const isWhole =
-      isMeant(line) &&
-      states?.has(line.state) !== false &&
-      (ofArray === undefined ||
-        (ofArray.hasAllUnfinished && ended.every(({ state }) => state !== 'TASK_FINISHED')));
-    if ((isWhole || ended.length > 0) && !others.takes(line, ended.length || 1))
-      meant.push(isWhole ? { line } : { line, ended });
+      isSelected(row) &&
+      states?.has(row.state) !== false &&
+      (matched === undefined ||
+        (matched.hasAllUnfinished && ended.every(({ state }) => state !== 'TASK_FINISHED')));
+    if ((isWhole || ended.length > 0) && !forbidden.skips(row, ended.length || 1))
+      selected.push(isWhole ? { line: row } : { line: row, ended });
   });
-  checkRetryCount(meant.length);
+  validateRetryCount(selected.length);
   const targets: RetryTarget[] = [];
-  for (const { line, ended } of meant.sort((a, b) => a.line.number - b.line.number)) {
-    const task = book.find(line.id as TaskId);
-    if (task !== undefined && isYetToRunAgain(book, task, request))
+  for (const { line: row, ended } of selected.sort((a, b) => a.line.number - b.line.number)) {
+    const task = taskStore.find(row.id as TaskId);
+    if (task !== undefined && isRetryCandidate(taskStore, task, request))
       targets.push({
         task,
         count: ended?.length ?? task.array?.unfinished.size ?? 1,
-        elements: ended?.map(({ id }) => id.slice(line.id.length + 1)).join(','),
+        elements: ended?.map(({ id }) => id.slice(row.id.length + 1)).join(','),
       });
     yield;
   }
-  retryEach(deps, request, targets, (reply) => respond(others.addedTo(reply)));
+  retryEach(deps, request, targets, (reply) => respond(forbidden.addTo(reply)));
 }
 
 /**
  * Counts the matches that the caller may not control. Throwing an error for each of 100,000 would
  * block the master for a second.
  */
-class OthersTasks {
+class ForbiddenCounter {
   private readonly caller: Caller;
-  private leftOut: TaskReplies['bulk']['leftOut'];
+  private skipped: TaskReplies['bulk']['skipped'];
 
   constructor(caller: Caller) {
     this.caller = caller;
   }
 
   /** Counts the row and returns true if the caller may not control it. */
-  takes({ owner, queue }: Columns, count: number): boolean {
+  skips({ owner, queue }: Columns, count: number): boolean {
     if (mayManage(this.caller, owner, queue)) return false;
-    this.leftOut ??= {
+    this.skipped ??= {
       count: 0,
       why: `only ${owner}, managers of ${queue} and operators may do this`,
     };
-    this.leftOut.count += count;
+    this.skipped.count += count;
     return true;
   }
 
-  addedTo(reply: TaskReplies['bulk']): TaskReplies['bulk'] {
-    const { leftOut } = this;
-    if (leftOut === undefined) return reply;
+  addTo(reply: TaskReplies['bulk']): TaskReplies['bulk'] {
+    const { skipped } = this;
+    if (skipped === undefined) return reply;
     return {
       ...reply,
-      leftOut: { ...leftOut, count: leftOut.count + (reply.leftOut?.count ?? 0) },
+      skipped: { ...skipped, count: skipped.count + (reply.skipped?.count ?? 0) },
     };
   }
 }

@@ -6,13 +6,13 @@ import { type TaskState, taskStates } from '../../../../protocol/tasks/task-stat
 const ranks = new Map(taskStates.map((state) => [state, stateGroups.indexOf(groupOfState[state])]));
 
 /** The sort rank of a state. States that need attention come first. */
-export const rankOf = ({ state }: { readonly state: TaskState }) => ranks.get(state)!;
+export const getStateRank = ({ state }: { readonly state: TaskState }) => ranks.get(state)!;
 
 export class Fingerprint {
   private sum = 0;
   private sumWithStates = 0;
 
-  addLine(number: number, rank: number): void {
+  addRow(number: number, rank: number): void {
     this.add(number * 8, rank);
   }
 
@@ -26,12 +26,12 @@ export class Fingerprint {
   }
 
   private add(value: number, rank: number): void {
-    this.sum = (this.sum + mixed(value)) | 0;
-    this.sumWithStates = (this.sumWithStates + mixed(value + rank)) | 0;
+    this.sum = (this.sum + mix(value)) | 0;
+    this.sumWithStates = (this.sumWithStates + mix(value + rank)) | 0;
   }
 }
 
-function mixed(value: number): number {
+function mix(value: number): number {
   const once = Math.imul(value, 0x9e3779b1);
   return Math.imul(once ^ (once >>> 15), 0x85ebca6b);
 }

@@ -7,80 +7,83 @@ import type { Steps } from '../../../../protocol/mesos/codec/long-messages.ts';
 import type { Clock } from '../../../ports/actor.ts';
 import type { Columns } from '../../../ports/history-store.ts';
 import type { Task } from '../model/task.ts';
-import { columnsOf } from '../store/filter.ts';
-import type { TaskBook } from '../store/task-store.ts';
-import { Blocks } from './block.ts';
+import { toColumns } from '../store/filter.ts';
+import type { TaskStore } from '../store/task-store.ts';
+import { BlockTable } from './block.ts';
 
-const READ_AT_ONCE = 500;
+const PAGE_SIZE = 500;
 /**
  * The history prunes and replicates without notification. If its count differs from the index, the
  * index is rebuilt at most this often.
  */
-const TRUSTED_MS = 60_000;
+const REBUILD_INTERVAL_MS = 60_000;
 /**
  * The number of pages of a rebuild that each search reads, so that no search waits for all of it.
  */
-const READS_A_SEARCH = 12;
+const PAGES_PER_SEARCH = 12;
 
-export interface Past {
+export interface HistorySnapshot {
   /** Tasks and elements, but no arrays. Append-only. */
-  readonly tasks: Blocks;
+  readonly tasks: BlockTable;
   readonly arrays: readonly Columns[];
 }
 
-export class PastColumns {
-  private readonly book: TaskBook;
+export class HistoryIndex {
+  private readonly taskStore: TaskStore;
   private readonly clock: Clock;
-  private whole: Reading | undefined;
-  private next: Reading | undefined;
+  private current: IndexLoader | undefined;
+  private next: IndexLoader | undefined;
   private readAtMs = 0;
 
-  constructor(book: TaskBook, clock: Clock) {
-    this.book = book;
+  constructor(taskStore: TaskStore, clock: Clock) {
+    this.taskStore = taskStore;
     this.clock = clock;
-    book.removed.push((task) => {
-      this.whole?.add(task);
+    taskStore.removalListeners.push((task) => {
+      this.current?.add(task);
       this.next?.add(task);
     });
   }
 
   /** Returns the archived tasks that are not in the task store. Throws NO_HISTORY. */
-  *read(): Steps<Past> {
-    for (let reads = 0; this.whole === undefined || (reads < READS_A_SEARCH && this.isStale); ) {
-      this.next ??= new Reading(this.book);
-      if (this.next.goOn()) {
-        [this.whole, this.next] = [this.next, undefined];
+  *read(): Steps<HistorySnapshot> {
+    for (
+      let reads = 0;
+      this.current === undefined || (reads < PAGES_PER_SEARCH && this.isStale);
+    ) {
+      this.next ??= new IndexLoader(this.taskStore);
+      if (this.next.readPage()) {
+        [this.current, this.next] = [this.next, undefined];
         this.readAtMs = this.clock.monotonicMs();
       }
       reads += 1;
       yield;
     }
-    return this.whole;
+    return this.current;
   }
 
-  isNewest(past: Past): boolean {
-    return past === this.whole;
+  isNewest(snapshot: HistorySnapshot): boolean {
+    return snapshot === this.current;
   }
 
-  forget(): void {
-    this.whole = undefined;
+  clear(): void {
+    this.current = undefined;
     this.next = undefined;
   }
 
   private get isStale(): boolean {
-    const { tasks, arrays } = this.whole!;
+    const { tasks, arrays } = this.current!;
     return (
       this.next !== undefined ||
-      (this.clock.monotonicMs() - this.readAtMs > TRUSTED_MS &&
-        tasks.length + arrays.length !== (this.book.past?.store.summary().tasks ?? 0))
+      (this.clock.monotonicMs() - this.readAtMs > REBUILD_INTERVAL_MS &&
+        tasks.length + arrays.length !== (this.taskStore.archived?.history.summary().tasks ?? 0))
     );
   }
 }
 
-class Reading implements Past {
-  readonly tasks = new Blocks();
+class IndexLoader implements HistorySnapshot {
+  readonly tasks = new BlockTable();
   readonly arrays: Columns[] = [];
-  private readonly book: TaskBook;
+  private readonly taskStore: TaskStore;
   /**
    * During loading: the tasks archived since it began, which the remaining pages may contain again.
    */
@@ -89,26 +92,26 @@ class Reading implements Past {
   private readonly arrayIds = new Set<string>();
   private last: Columns | undefined;
 
-  constructor(book: TaskBook) {
-    this.book = book;
+  constructor(taskStore: TaskStore) {
+    this.taskStore = taskStore;
   }
 
   add(task: Task): void {
     this.added?.add(task.id);
-    (task.array === undefined ? this.tasks : this.arrays).push(columnsOf(task));
+    (task.array === undefined ? this.tasks : this.arrays).push(toColumns(task));
   }
 
   /** Reads the next page. Returns true when loading is complete. */
-  goOn(): boolean {
-    const { book, arrayIds } = this;
-    const read = book.past?.store.columns(this.last, READ_AT_ONCE) ?? [];
+  readPage(): boolean {
+    const { taskStore, arrayIds } = this;
+    const read = taskStore.archived?.history.columns(this.last, PAGE_SIZE) ?? [];
     for (const task of read) {
       if (task.array !== '') arrayIds.add(task.array);
-      if (book.get(task.id as TaskId) === undefined && !this.added!.has(task.id))
+      if (taskStore.get(task.id as TaskId) === undefined && !this.added!.has(task.id))
         (arrayIds.has(task.id) ? this.arrays : this.tasks).push(task);
     }
     this.last = read.at(-1);
-    if (read.length < READ_AT_ONCE) this.added = undefined;
+    if (read.length < PAGE_SIZE) this.added = undefined;
     return this.added === undefined;
   }
 }

@@ -4,12 +4,12 @@
  */
 import type { Steps } from '../../../../protocol/mesos/codec/long-messages.ts';
 import type { Columns } from '../../../ports/history-store.ts';
-import { type Block, ROWS_A_BLOCK } from './block.ts';
+import { type Block, ROWS_PER_BLOCK } from './block.ts';
 
 /** A reference to one matched row. Rows that were added later have higher references. */
-export type Place = number;
+export type RowRef = number;
 
-interface Part {
+interface BlockMatches {
   /** All rows of the block. */
   readonly rows: readonly Columns[];
   readonly numbers: Float64Array;
@@ -18,23 +18,23 @@ interface Part {
 }
 
 /** Bucket sort is used while the range of task numbers is at most this many times the row count. */
-const NUMBERS_A_LINE_MAX = 16;
+const NUMBERS_PER_ROW_MAX = 16;
 /** Fewer matches than this are copied, so that their block can be garbage collected. */
-const FEW_ROWS = ROWS_A_BLOCK / 8;
-const NOBODY: Place = 2 ** 31 - 1;
+const FEW_ROWS = ROWS_PER_BLOCK / 8;
+const NO_ROW: RowRef = 2 ** 31 - 1;
 
-export class FoundLines {
+export class MatchedRows {
   length = 0;
   /** The highest task number among the matches. */
   newest = 0;
   /** The number of rows kept in memory, including unmatched rows of referenced blocks. */
   rowsHeld = 0;
   private oldest = Number.POSITIVE_INFINITY;
-  private readonly parts: Part[] = [];
+  private readonly blocks: BlockMatches[] = [];
 
   /** A lower bound on the references of rows that are added later. */
-  get nextPlace(): Place {
-    return this.parts.length * ROWS_A_BLOCK;
+  get nextRef(): RowRef {
+    return this.blocks.length * ROWS_PER_BLOCK;
   }
 
   add({ rows, numbers }: Block, found: Uint16Array): void {
@@ -48,30 +48,30 @@ export class FoundLines {
     this.oldest = oldest;
     this.newest = newest;
     this.length += found.length;
-    const part = { rows, numbers, found };
-    this.parts.push(found.length < FEW_ROWS ? copyOfFound(part) : part);
-    this.rowsHeld += this.parts.at(-1)!.rows.length;
+    const block = { rows, numbers, found };
+    this.blocks.push(found.length < FEW_ROWS ? copyMatches(block) : block);
+    this.rowsHeld += this.blocks.at(-1)!.rows.length;
   }
 
-  at(place: Place): Columns {
-    return this.parts[Math.floor(place / ROWS_A_BLOCK)]!.rows[place % ROWS_A_BLOCK]!;
+  at(ref: RowRef): Columns {
+    return this.blocks[Math.floor(ref / ROWS_PER_BLOCK)]!.rows[ref % ROWS_PER_BLOCK]!;
   }
 
-  numberAt(place: Place): number {
-    return this.parts[Math.floor(place / ROWS_A_BLOCK)]!.numbers[place % ROWS_A_BLOCK]!;
+  numberAt(ref: RowRef): number {
+    return this.blocks[Math.floor(ref / ROWS_PER_BLOCK)]!.numbers[ref % ROWS_PER_BLOCK]!;
   }
 
   /** Visits the rows in no particular order. */
-  *each(use: (line: Columns, place: Place) => void): Steps<void> {
-    for (const [index, { rows, found }] of this.parts.entries()) {
-      for (const row of found) use(rows[row]!, index * ROWS_A_BLOCK + row);
+  *each(use: (match: Columns, ref: RowRef) => void): Steps<void> {
+    for (const [index, { rows, found }] of this.blocks.entries()) {
+      for (const row of found) use(rows[row]!, index * ROWS_PER_BLOCK + row);
       yield;
     }
   }
 
   countNewerThan(number: number): number {
     let count = 0;
-    for (const { numbers, found } of this.parts)
+    for (const { numbers, found } of this.blocks)
       for (const row of found) count += +(numbers[row]! > number);
     return count;
   }
@@ -82,18 +82,18 @@ export class FoundLines {
    */
   *newestFirst(): Steps<Uint32Array | undefined> {
     const range = Math.max(0, this.newest - this.oldest + 1);
-    if (range > NUMBERS_A_LINE_MAX * this.length) return undefined;
-    const byAge = new Uint32Array(range).fill(NOBODY);
-    for (const [index, part] of this.parts.entries()) {
-      enter(byAge, this.newest, part, index * ROWS_A_BLOCK);
+    if (range > NUMBERS_PER_ROW_MAX * this.length) return undefined;
+    const byAge = new Uint32Array(range).fill(NO_ROW);
+    for (const [index, block] of this.blocks.entries()) {
+      fillBuckets(byAge, this.newest, block, index * ROWS_PER_BLOCK);
       yield;
     }
-    const places = withoutGaps(byAge);
-    return places.length === this.length ? places : undefined;
+    const refs = withoutGaps(byAge);
+    return refs.length === this.length ? refs : undefined;
   }
 }
 
-function copyOfFound({ rows, numbers, found }: Part): Part {
+function copyMatches({ rows, numbers, found }: BlockMatches): BlockMatches {
   const copy = { rows: [] as Columns[], numbers: new Float64Array(found.length) };
   found.forEach((row, at) => {
     copy.rows.push(rows[row]!);
@@ -102,14 +102,18 @@ function copyOfFound({ rows, numbers, found }: Part): Part {
   return { ...copy, found: found.map((_, at) => at) };
 }
 
-function enter(byAge: Uint32Array, newest: number, { numbers, found }: Part, first: Place): void {
+function fillBuckets(
+  byAge: Uint32Array,
+  newest: number,
+  { numbers, found }: BlockMatches,
+  first: RowRef,
+): void {
   for (let at = 0; at < found.length; at++)
     byAge[newest - numbers[found[at]!]!] = first + found[at]!;
 }
 
-function withoutGaps(places: Uint32Array): Uint32Array {
+function withoutGaps(refs: Uint32Array): Uint32Array {
   let count = 0;
-  for (let at = 0; at < places.length; at++)
-    if (places[at] !== NOBODY) places[count++] = places[at]!;
-  return places.slice(0, count);
+  for (let at = 0; at < refs.length; at++) if (refs[at] !== NO_ROW) refs[count++] = refs[at]!;
+  return refs.slice(0, count);
 }

@@ -3,28 +3,28 @@ import { getAgentName } from '../../../../protocol/agents/agent-ids.ts';
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
 import { normalizeRole } from '../../../../protocol/resources/role-names.ts';
-import { stateGroups, statesCalled } from '../../../../protocol/tasks/task-groups.ts';
+import { resolveStates, stateGroups } from '../../../../protocol/tasks/task-groups.ts';
 import { type TaskState, taskStates } from '../../../../protocol/tasks/task-states.ts';
 import { mayBeId } from '../model/identity.ts';
 import type { Block, Kind } from './block.ts';
 
 /** Returns a mask with 1 for each matching row. */
-type Test = (block: Block) => Uint8Array;
+type Predicate = (block: Block) => Uint8Array;
 
 /** The user that `owner:me` refers to, and the reference time for `since:` (ms since 1970). */
-export interface Viewpoint {
+export interface QueryContext {
   readonly me: string;
   readonly nowMs: number;
 }
 
-export interface Search {
-  readonly words: readonly string[];
+export interface Query {
+  readonly terms: readonly string[];
   /**
    * The states selected by `state:`, if any. Kept separate from the predicate, because matches in
    * other states are counted too.
    */
   readonly states: ReadonlySet<TaskState> | undefined;
-  readonly marksIn: Test;
+  readonly evaluate: Predicate;
 }
 
 const UNITS_MS: Readonly<Record<string, number>> = {
@@ -36,28 +36,28 @@ const UNITS_MS: Readonly<Record<string, number>> = {
 };
 
 /** For each key, builds a predicate that matches any of the values. */
-const keys = new Map<string, (values: readonly string[], viewpoint: Viewpoint) => Test>([
+const keys = new Map<string, (values: readonly string[], context: QueryContext) => Predicate>([
   [
     'role',
     (values) => {
       const roles = values.map((value) => normalizeRole(value.replace(/\/$/, '')));
-      return ofKind(({ queue }) => roles.some((role) => isInRole(queue, role)));
+      return matchKind(({ queue }) => roles.some((role) => isInRole(queue, role)));
     },
   ],
   [
     'owner',
     (values, { me }) => {
       const owners = new Set(values.map((value) => (value === 'me' ? me : value)));
-      return ofKind(({ owner }) => owners.has(owner));
+      return matchKind(({ owner }) => owners.has(owner));
     },
   ],
   [
     'agent',
     (values) => {
       const verdicts = new Map<string, boolean>();
-      const isMeant = (id: string) => values.includes(id) || values.includes(getAgentName(id));
-      return ofKind(({ agentId }) => {
-        if (!verdicts.has(agentId)) verdicts.set(agentId, isMeant(agentId));
+      const isMatch = (id: string) => values.includes(id) || values.includes(getAgentName(id));
+      return matchKind(({ agentId }) => {
+        if (!verdicts.has(agentId)) verdicts.set(agentId, isMatch(agentId));
         return verdicts.get(agentId)!;
       });
     },
@@ -65,11 +65,11 @@ const keys = new Map<string, (values: readonly string[], viewpoint: Viewpoint) =
   [
     'since',
     (values, { nowMs }) => {
-      const sinceMs = Math.min(...values.map((value) => momentOf(value, nowMs)));
+      const sinceMs = Math.min(...values.map((value) => parseSince(value, nowMs)));
       return ({ endedAtMs }) => {
-        const marks = new Uint8Array(endedAtMs.length);
-        for (let row = 0; row < marks.length; row++) marks[row] = +(endedAtMs[row]! >= sinceMs);
-        return marks;
+        const mask = new Uint8Array(endedAtMs.length);
+        for (let row = 0; row < mask.length; row++) mask[row] = +(endedAtMs[row]! >= sinceMs);
+        return mask;
       };
     },
   ],
@@ -84,49 +84,53 @@ const keys = new Map<string, (values: readonly string[], viewpoint: Viewpoint) =
 ]);
 
 /** Throws BAD_REQUEST with the invalid term and the valid alternatives. */
-export function readSearch(text: string, viewpoint: Viewpoint): Search {
-  const words = text.split(/\s+/).filter((word) => word !== '');
-  if (words.length > limits.searchTerms)
-    throw refusal(`A search can have at most ${limits.searchTerms} terms.`);
+export function parseQuery(text: string, context: QueryContext): Query {
+  const terms = text.split(/\s+/).filter((term) => term !== '');
+  if (terms.length > limits.searchTerms)
+    throw createQueryError(`A search can have at most ${limits.searchTerms} terms.`);
   let states: ReadonlySet<TaskState> | undefined;
-  const tests: Test[] = [];
-  for (const word of words) {
-    const colon = word.indexOf(':');
+  const predicates: Predicate[] = [];
+  for (const term of terms) {
+    const colon = term.indexOf(':');
     if (colon < 0) {
-      tests.push(textTest(word));
+      predicates.push(matchText(term));
       continue;
     }
-    const key = word.slice(0, colon).toLowerCase();
-    const testOf = keys.get(key);
-    if (testOf === undefined && key !== 'state')
-      throw refusal(`Unknown key "${key}:". Valid keys are state, ${[...keys.keys()].join(', ')}.`);
-    const values = valuesOf(key, word.slice(colon + 1));
-    if (testOf !== undefined) tests.push(testOf(values, viewpoint));
-    else states = new Set(values.flatMap(statesOf).filter((state) => states?.has(state) ?? true));
+    const key = term.slice(0, colon).toLowerCase();
+    const buildPredicate = keys.get(key);
+    if (buildPredicate === undefined && key !== 'state')
+      throw createQueryError(
+        `Unknown key "${key}:". Valid keys are state, ${[...keys.keys()].join(', ')}.`,
+      );
+    const values = parseValues(key, term.slice(colon + 1));
+    if (buildPredicate !== undefined) predicates.push(buildPredicate(values, context));
+    else
+      states = new Set(values.flatMap(parseStates).filter((state) => states?.has(state) ?? true));
   }
-  return { words, states, marksIn: allOf(tests) };
+  return { terms, states, evaluate: matchAll(predicates) };
 }
 
 /** An empty value is an error: `owner:$UNSET` in a script must not match every owner. */
-function valuesOf(key: string, text: string): readonly string[] {
+function parseValues(key: string, text: string): readonly string[] {
   const values = text.split(',').filter((value) => value !== '');
   const countMax = key === 'id' ? limits.listPage : limits.searchTerms;
-  if (values.length === 0) throw refusal(`"${key}:" needs a value.`);
-  if (values.length > countMax) throw refusal(`"${key}:" takes at most ${countMax} values.`);
+  if (values.length === 0) throw createQueryError(`"${key}:" needs a value.`);
+  if (values.length > countMax)
+    throw createQueryError(`"${key}:" takes at most ${countMax} values.`);
   return values;
 }
 
-function statesOf(value: string): readonly TaskState[] {
-  const states = statesCalled(value);
+function parseStates(value: string): readonly TaskState[] {
+  const states = resolveStates(value);
   if (states.length > 0) return states;
   const single = taskStates.map((state) => state.slice('TASK_'.length).toLowerCase());
   const known = [...new Set([...stateGroups, ...single])];
-  throw refusal(`Unknown state "${value}". Valid states are ${known.join(', ')}.`);
+  throw createQueryError(`Unknown state "${value}". Valid states are ${known.join(', ')}.`);
 }
 
-function momentOf(value: string, nowMs: number): number {
+function parseSince(value: string, nowMs: number): number {
   const [, count, unit] = /^(\d{1,9}(?:\.\d+)?)([smhdw])$/.exec(value) ?? [];
-  if (unit === undefined) throw refusal(`"since:" takes 30m, 2h or 7d, not "${value}".`);
+  if (unit === undefined) throw createQueryError(`"since:" takes 30m, 2h or 7d, not "${value}".`);
   return nowMs - Number(count) * UNITS_MS[unit]!;
 }
 
@@ -138,42 +142,42 @@ function isInRole(queue: string, role: string): boolean {
  * Matches a name substring (`*` is a wildcard), a task number or a complete id. Partial ids would
  * match unrelated tasks by chance.
  */
-function textTest(word: string): Test {
-  const pieces = word
+function matchText(term: string): Predicate {
+  const pieces = term
     .toLowerCase()
     .split('*')
     .filter((piece) => piece !== '');
-  const number = /^\d+$/.test(word) ? Number(word) : undefined;
-  const isOfArray = ofKind(({ array }) => array === word);
+  const number = /^\d+$/.test(term) ? Number(term) : undefined;
+  const isOfArray = matchKind(({ array }) => array === term);
   return (block) => {
-    const [marks, { numbers, names }] = [isOfArray(block), block];
+    const [mask, { numbers, names }] = [isOfArray(block), block];
     if (number !== undefined)
-      for (let row = 0; row < marks.length; row++) marks[row]! |= +(numbers[row] === number);
+      for (let row = 0; row < mask.length; row++) mask[row]! |= +(numbers[row] === number);
     for (const row of names.rowsWith(pieces[0] ?? ''))
-      if (pieces.length < 2 || hasInOrder(names.at(row), pieces)) marks[row] = 1;
-    if (mayBeId(word))
-      for (const row of block.ids.rowsWith(word)) if (block.ids.at(row) === word) marks[row] = 1;
-    return marks;
+      if (pieces.length < 2 || hasInOrder(names.at(row), pieces)) mask[row] = 1;
+    if (mayBeId(term))
+      for (const row of block.ids.rowsWith(term)) if (block.ids.at(row) === term) mask[row] = 1;
+    return mask;
   };
 }
 
-function ofKind(holds: (kind: Kind) => boolean): Test {
-  return ({ kinds, kindOf }) => {
-    const verdicts = Uint8Array.from(kinds, (kind) => +holds(kind));
-    const marks = new Uint8Array(kindOf.length);
-    for (let row = 0; row < marks.length; row++) marks[row] = verdicts[kindOf[row]!]!;
-    return marks;
+function matchKind(matches: (kind: Kind) => boolean): Predicate {
+  return ({ kinds, kindIndices }) => {
+    const verdicts = Uint8Array.from(kinds, (kind) => +matches(kind));
+    const mask = new Uint8Array(kindIndices.length);
+    for (let row = 0; row < mask.length; row++) mask[row] = verdicts[kindIndices[row]!]!;
+    return mask;
   };
 }
 
-function allOf(tests: readonly Test[]): Test {
+function matchAll(predicates: readonly Predicate[]): Predicate {
   return (block) => {
-    const marks = new Uint8Array(block.rows.length).fill(1);
-    for (const test of tests) {
-      const more = test(block);
-      for (let row = 0; row < marks.length; row++) marks[row]! &= more[row]!;
+    const mask = new Uint8Array(block.rows.length).fill(1);
+    for (const predicate of predicates) {
+      const more = predicate(block);
+      for (let row = 0; row < mask.length; row++) mask[row]! &= more[row]!;
     }
-    return marks;
+    return mask;
   };
 }
 
@@ -187,6 +191,6 @@ function hasInOrder(name: string, pieces: readonly string[]): boolean {
   return true;
 }
 
-function refusal(message: string): MesozooError {
+function createQueryError(message: string): MesozooError {
   return new MesozooError('BAD_REQUEST', message);
 }

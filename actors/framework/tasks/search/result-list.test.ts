@@ -2,10 +2,10 @@ import { expect, test } from 'vitest';
 import type { Steps } from '../../../../protocol/mesos/codec/long-messages.ts';
 import { searchRequest } from '../../../../protocol/tasks/task-search.ts';
 import type { Columns } from '../../../ports/history-store.ts';
-import { Blocks } from './block.ts';
-import { readSearch } from './query.ts';
-import { SearchList } from './result-list.ts';
-import { Found } from './scan.ts';
+import { BlockTable } from './block.ts';
+import { parseQuery } from './query.ts';
+import { ResultList } from './result-list.ts';
+import { ScanResult } from './scan.ts';
 
 function finish<Result>(steps: Steps<Result>): { result: Result; count: number } {
   for (let count = 0; ; count++) {
@@ -43,12 +43,12 @@ test.each([
     ...task,
     number: task.number * (sort === 'name' ? 100 : 1),
   }));
-  const found = new Found(readSearch('', { me: 'ada', nowMs: 0 }));
-  const blocks = new Blocks();
+  const result = new ScanResult(parseQuery('', { me: 'ada', nowMs: 0 }));
+  const blocks = new BlockTable();
   for (const task of tasks) blocks.push(task);
-  for (const block of blocks.blocks()) found.addBlock(block());
+  for (const block of blocks.blocks()) result.addBlock(block());
   const request = searchRequest.parse({ sort });
-  const { result: list, count } = finish(SearchList.of(found, request));
+  const { result: list, count } = finish(ResultList.of(result, request));
   expect(count).toBeGreaterThan(4);
   expect(finish(list.window({ ...request, limit: tasks.length })).result.ids).toEqual(
     tasks.toSorted(compare).map(({ id }) => id),

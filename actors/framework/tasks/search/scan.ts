@@ -4,68 +4,68 @@ import { groupOfState, type StateGroup } from '../../../../protocol/tasks/task-g
 import { isFinal, type TaskState } from '../../../../protocol/tasks/task-states.ts';
 import { forEachInSteps } from '../../../core/time-slicer.ts';
 import type { Columns } from '../../../ports/history-store.ts';
-import { toBeMade } from '../model/array-progress.ts';
+import { countUncreated } from '../model/array-progress.ts';
 import type { Task } from '../model/task.ts';
-import { columnsOf } from '../store/filter.ts';
-import { type Block, Blocks, type Kind } from './block.ts';
-import { Fingerprint, rankOf } from './fingerprint.ts';
-import type { Past } from './history-index.ts';
-import type { Present } from './live-index.ts';
-import { FoundLines, type Place } from './matched-rows.ts';
-import type { Search } from './query.ts';
+import { toColumns } from '../store/filter.ts';
+import { type Block, BlockTable, type Kind } from './block.ts';
+import { Fingerprint, getStateRank } from './fingerprint.ts';
+import type { HistorySnapshot } from './history-index.ts';
+import type { LiveSnapshot } from './live-index.ts';
+import { MatchedRows, type RowRef } from './matched-rows.ts';
+import type { Query } from './query.ts';
 
-export interface FoundElements {
+export interface MatchedElements {
   readonly elements: Columns[];
   /** The number of matching elements that have not been created, and therefore have no rows. */
-  toBeMade: number;
+  uncreated: number;
   /** The state groups of the elements that match the query, ignoring `state:`. */
   readonly groups: Set<StateGroup>;
   /** The array itself matches, and `state:` excludes none of its failed or killed elements. */
   hasAllUnfinished: boolean;
 }
 
-export class Found {
+export class ScanResult {
   /** The matching tasks and the arrays with matching elements, unordered. */
-  readonly lines = new FoundLines();
+  readonly matches = new MatchedRows();
   /** Rows with a lower reference are not arrays. */
-  firstArray: Place = Number.POSITIVE_INFINITY;
+  firstArray: RowRef = Number.POSITIVE_INFINITY;
   readonly fingerprint = new Fingerprint();
   /** The matching elements, by array id. */
-  readonly elements = new Map<string, FoundElements>();
+  readonly elements = new Map<string, MatchedElements>();
   readonly counts = { failed: 0, running: 0, waiting: 0, killed: 0, finished: 0 };
   /** `counts.waiting` by role, excluding subroles. */
   readonly waiting = new Map<string, number>();
   count = 0;
-  private readonly search: Search;
+  private readonly query: Query;
 
-  constructor(search: Search) {
-    this.search = search;
+  constructor(query: Query) {
+    this.query = query;
   }
 
   /** Adds the matches of a block of tasks and elements. */
   addBlock(block: Block): void {
-    const { rows, kinds, kindOf, numbers, positions } = block;
-    const marks = this.search.marksIn(block);
+    const { rows, kinds, kindIndices, numbers, positions } = block;
+    const mask = this.query.evaluate(block);
     const counts = new Uint32Array(kinds.length);
-    for (let row = 0; row < marks.length; row++) counts[kindOf[row]!]! += marks[row]!;
+    for (let row = 0; row < mask.length; row++) counts[kindIndices[row]!]! += mask[row]!;
     const isFound = kinds.map((kind, at) => counts[at]! > 0 && this.addKind(kind, counts[at]!));
     if (!isFound.includes(true)) return;
-    const ranks = kinds.map(rankOf);
+    const ranks = kinds.map(getStateRank);
     const elements = kinds.map(({ array }) => this.elements.get(array)?.elements);
-    const lines = new Uint16Array(marks.length);
+    const matches = new Uint16Array(mask.length);
     let count = 0;
-    for (let row = 0; row < marks.length; row++) {
-      const at = kindOf[row]!;
-      if (marks[row] === 0 || !isFound[at]) continue;
+    for (let row = 0; row < mask.length; row++) {
+      const at = kindIndices[row]!;
+      if (mask[row] === 0 || !isFound[at]) continue;
       if (elements[at] === undefined) {
-        lines[count++] = row;
-        this.fingerprint.addLine(numbers[row]!, ranks[at]!);
+        matches[count++] = row;
+        this.fingerprint.addRow(numbers[row]!, ranks[at]!);
       } else {
         elements[at].push(rows[row]!);
         this.fingerprint.addElement(numbers[row]!, positions[row]!);
       }
     }
-    this.lines.add(block, lines.subarray(0, count));
+    this.matches.add(block, matches.subarray(0, count));
   }
 
   /**
@@ -73,37 +73,40 @@ export class Found {
    * store.
    */
   addArrays(block: Block, liveAt: (row: number) => Task | undefined): void {
-    const marks = this.search.marksIn(block);
-    const lines: number[] = [];
-    this.firstArray = Math.min(this.firstArray, this.lines.nextPlace);
+    const mask = this.query.evaluate(block);
+    const matches: number[] = [];
+    this.firstArray = Math.min(this.firstArray, this.matches.nextRef);
     for (const [row, array] of block.rows.entries()) {
-      if (!this.addArray(array, marks[row] === 1, liveAt(row))) continue;
-      lines.push(row);
-      this.fingerprint.addLine(array.number, rankOf(array));
+      if (!this.addArray(array, mask[row] === 1, liveAt(row))) continue;
+      matches.push(row);
+      this.fingerprint.addRow(array.number, getStateRank(array));
     }
-    this.lines.add(block, Uint16Array.from(lines));
+    this.matches.add(block, Uint16Array.from(matches));
   }
 
   /** `isMatch` is true if the array itself matches. Returns whether the array gets a row. */
-  private addArray(array: Columns, isMeant: boolean, live: Task | undefined): boolean {
+  private addArray(array: Columns, isMatch: boolean, live: Task | undefined): boolean {
     const { id, state } = array;
-    const ofArray = this.elementsOf(id);
-    let isFound = ofArray.elements.length > 0;
-    if (isMeant) {
-      const rest = live === undefined || isFinal(state) ? 0 : toBeMade(live.array!);
-      if (rest > 0 && this.countAs(live!.chart.isActive ? 'TASK_QUEUED' : state, rest, array)) {
-        ofArray.toBeMade = rest;
+    const matched = this.getElements(id);
+    let isFound = matched.elements.length > 0;
+    if (isMatch) {
+      const uncreated = live === undefined || isFinal(state) ? 0 : countUncreated(live.array!);
+      if (
+        uncreated > 0 &&
+        this.countAs(live!.chart.isActive ? 'TASK_QUEUED' : state, uncreated, array)
+      ) {
+        matched.uncreated = uncreated;
         isFound = true;
       }
       // The array was killed before its elements were created, or they were pruned, so count the
       // array itself.
       if (
         isFinal(state) &&
-        !ofArray.groups.has(groupOfState[state]) &&
+        !matched.groups.has(groupOfState[state]) &&
         this.countAs(state, 1, array)
       )
         isFound = true;
-    } else ofArray.hasAllUnfinished = false;
+    } else matched.hasAllUnfinished = false;
     return isFound;
   }
 
@@ -113,9 +116,9 @@ export class Found {
   private addKind(kind: Kind, count: number): boolean {
     const isFound = this.countAs(kind.state, count, kind);
     if (kind.array === '') return isFound;
-    const ofArray = this.elementsOf(kind.array);
-    ofArray.groups.add(groupOfState[kind.state]);
-    if (!isFound && kind.state !== 'TASK_FINISHED') ofArray.hasAllUnfinished = false;
+    const matched = this.getElements(kind.array);
+    matched.groups.add(groupOfState[kind.state]);
+    if (!isFound && kind.state !== 'TASK_FINISHED') matched.hasAllUnfinished = false;
     return isFound;
   }
 
@@ -123,16 +126,16 @@ export class Found {
     if (groupOfState[state] === 'waiting')
       this.waiting.set(queue, (this.waiting.get(queue) ?? 0) + count);
     this.counts[groupOfState[state]] += count;
-    if (this.search.states?.has(state) === false) return false;
+    if (this.query.states?.has(state) === false) return false;
     this.count += count;
     return true;
   }
 
-  private elementsOf(arrayId: string): FoundElements {
+  private getElements(arrayId: string): MatchedElements {
     if (!this.elements.has(arrayId))
       this.elements.set(arrayId, {
         elements: [],
-        toBeMade: 0,
+        uncreated: 0,
         groups: new Set(),
         hasAllUnfinished: true,
       });
@@ -144,19 +147,23 @@ export class Found {
  * Snapshots both indexes in the first step, so that a task that is archived during the scan is
  * counted once.
  */
-export function* scan(present: Present, past: Past, search: Search): Steps<Found> {
+export function* scan(
+  present: LiveSnapshot,
+  past: HistorySnapshot,
+  query: Query,
+): Steps<ScanResult> {
   const pastArrays = [...past.arrays];
-  const found = new Found(search);
+  const found = new ScanResult(query);
   for (const block of [...past.tasks.blocks(), ...present.blocks]) {
     found.addBlock(block());
     yield;
   }
-  const arrays = new Blocks();
+  const arrays = new BlockTable();
   yield* forEachInSteps(pastArrays, (array) => arrays.push(array));
-  yield* forEachInSteps(present.arrays, (array) => arrays.push(columnsOf(array)));
+  yield* forEachInSteps(present.arrays, (array) => arrays.push(toColumns(array)));
   let at = -pastArrays.length;
-  for (const made of arrays.blocks()) {
-    const block = made();
+  for (const buildBlock of arrays.blocks()) {
+    const block = buildBlock();
     found.addArrays(block, (row) => present.arrays[at + row]);
     at += block.rows.length;
     yield;

@@ -12,47 +12,47 @@ import type { SearchReply, SearchRequest } from '../../../../protocol/tasks/task
 import { TimeSlicer } from '../../../core/time-slicer.ts';
 import type { Random, Timer } from '../../../ports/actor.ts';
 import type { Caller } from '../../../shared/auth/caller.ts';
-import { freshId } from '../model/identity.ts';
+import { generateId } from '../model/identity.ts';
 import type { ExplainDeps } from '../queries/explain.ts';
-import { PastColumns } from './history-index.ts';
-import { PresentColumns } from './live-index.ts';
-import { readSearch, type Search } from './query.ts';
-import { SearchList } from './result-list.ts';
-import { Lines } from './row-builder.ts';
-import { type Found, scan } from './scan.ts';
+import { HistoryIndex } from './history-index.ts';
+import { LiveIndex } from './live-index.ts';
+import { parseQuery, type Query } from './query.ts';
+import { ResultList } from './result-list.ts';
+import { RowBuilder } from './row-builder.ts';
+import { type ScanResult, scan } from './scan.ts';
 
 /** How long cached counts are reused. A scrolling client sends many requests per second. */
-const COUNTS_TRUSTED_MS = 1_000;
+const COUNTS_TTL_MS = 1_000;
 /** The indexes and cached lists are freed this long after the last search. */
-const KEPT_MS = 300_000;
+const IDLE_TIMEOUT_MS = 300_000;
 
 type Refuse = (error: MesozooError) => void;
 type Tally = Pick<SearchReply, 'counts' | 'found' | 'changed' | 'without'>;
 
-interface KeptList {
+interface CachedList {
   /** The cache key: caller, query and sort order. */
-  readonly question: string;
-  readonly list: SearchList;
+  readonly cacheKey: string;
+  readonly list: ResultList;
   tally: Tally;
   countedAtMs: number;
 }
 
-export class Searches {
-  private readonly past: PastColumns;
-  private readonly present: PresentColumns;
+export class SearchService {
+  private readonly historyIndex: HistoryIndex;
+  private readonly liveIndex: LiveIndex;
   private readonly deps: Omit<ExplainDeps, 'caller'> & { readonly random: Random };
   private readonly work: TimeSlicer;
   /** An LRU cache of result lists by id. */
-  private readonly lists = new Map<string, KeptList>();
-  private underWay = 0;
-  private begun = 0;
+  private readonly lists = new Map<string, CachedList>();
+  private running = 0;
+  private nextId = 0;
   private release: Timer | undefined;
 
-  constructor(parts: Searches['deps']) {
-    this.deps = parts;
-    this.past = new PastColumns(parts.book, parts.clock);
-    this.present = new PresentColumns(parts.book);
-    this.work = new TimeSlicer(parts.clock);
+  constructor(deps: SearchService['deps']) {
+    this.deps = deps;
+    this.historyIndex = new HistoryIndex(deps.taskStore, deps.clock);
+    this.liveIndex = new LiveIndex(deps.taskStore);
+    this.work = new TimeSlicer(deps.clock);
   }
 
   /** Throws BAD_REQUEST for an invalid query, or TOO_MANY_REQUESTS. Fails with NO_HISTORY. */
@@ -63,7 +63,7 @@ export class Searches {
     refuse: Refuse,
   ): void {
     this.run(
-      this.replyTo(request, this.read(request.search, caller.name), caller),
+      this.replyTo(request, this.parse(request.search, caller.name), caller),
       respond,
       refuse,
     );
@@ -71,15 +71,15 @@ export class Searches {
 
   /** Runs an action on the tasks that match a query of the user `me`. Fails like a search. */
   act(
-    words: string,
+    terms: string,
     me: string,
-    deed: (found: Found, search: Search) => Steps<void>,
+    action: (found: ScanResult, query: Query) => Steps<void>,
     refuse: Refuse,
   ): void {
-    const search = this.read(words, me);
-    const scanning = this.scan(search);
+    const query = this.parse(terms, me);
+    const scanning = this.scan(query);
     function* steps(): Steps<void> {
-      yield* deed(yield* scanning, search);
+      yield* action(yield* scanning, query);
     }
     this.run(steps(), () => undefined, refuse);
   }
@@ -89,106 +89,107 @@ export class Searches {
     this.release?.cancel();
   }
 
-  private read(words: string, me: string): Search {
-    return readSearch(words, { me, nowMs: this.deps.clock.wallMs() });
+  private parse(terms: string, me: string): Query {
+    return parseQuery(terms, { me, nowMs: this.deps.clock.wallMs() });
   }
 
   private run<Result>(steps: Steps<Result>, done: (result: Result) => void, refuse: Refuse): void {
-    if (this.underWay >= limits.concurrentSearches)
+    if (this.running >= limits.concurrentSearches)
       throw new MesozooError('TOO_MANY_REQUESTS', 'too many concurrent searches: try again');
-    this.underWay += 1;
-    this.work.add(String(this.begun++), refusing(steps, done, refuse), () => {
-      this.underWay -= 1;
+    this.running += 1;
+    this.work.add(String(this.nextId++), catchErrors(steps, done, refuse), () => {
+      this.running -= 1;
     });
     this.release?.cancel();
-    this.release = this.deps.clock.after(KEPT_MS, () => {
+    this.release = this.deps.clock.after(IDLE_TIMEOUT_MS, () => {
       this.lists.clear();
-      this.past.forget();
-      this.present.forget();
+      this.historyIndex.clear();
+      this.liveIndex.clear();
     });
   }
 
-  private *scan(search: Search): Steps<Found> {
+  private *scan(query: Query): Steps<ScanResult> {
     for (;;) {
-      const past = yield* this.past.read();
-      const present = yield* this.present.read();
+      const historyIndex = yield* this.historyIndex.read();
+      const liveIndex = yield* this.liveIndex.read();
       // Newly archived tasks are added only to the current history snapshot.
-      if (this.past.isNewest(past)) return yield* scan(present, past, search);
+      if (this.historyIndex.isNewest(historyIndex))
+        return yield* scan(liveIndex, historyIndex, query);
     }
   }
 
-  private *replyTo(request: SearchRequest, search: Search, caller: Caller): Steps<SearchReply> {
+  private *replyTo(request: SearchRequest, query: Query, caller: Caller): Steps<SearchReply> {
     if (request.limit === 0) {
-      const { counts, count, lines, waiting } = yield* this.scan(search);
-      const waitingByRole = request.byRole ? withThoseBelow(waiting) : undefined;
-      return { counts, found: count, lineCount: lines.length, lines: [], waitingByRole };
+      const { counts, count, matches, waiting } = yield* this.scan(query);
+      const waitingByRole = request.byRole ? sumByRole(waiting) : undefined;
+      return { counts, found: count, rowCount: matches.length, rows: [], waitingByRole };
     }
-    const [listId, { list, tally }] = yield* this.listFor(request, search, caller.name);
-    const { ids, lineCount } = yield* list.window(request);
-    const maker = new Lines({ ...this.deps, caller });
-    const lines: SearchReply['lines'][number][] = [];
+    const [listId, { list, tally }] = yield* this.listFor(request, query, caller.name);
+    const { ids, rowCount } = yield* list.window(request);
+    const builder = new RowBuilder({ ...this.deps, caller });
+    const rows: SearchReply['rows'][number][] = [];
     for (const taskId of ids) {
-      const task = this.deps.book.find(taskId as TaskId);
-      lines.push(
-        task ? maker.lineOf(task, list.elementCount(taskId)) : { taskId, forgotten: true },
+      const task = this.deps.taskStore.find(taskId as TaskId);
+      rows.push(
+        task ? builder.buildRow(task, list.elementCount(taskId)) : { taskId, forgotten: true },
       );
       yield;
     }
-    return { ...tally, listId, lineCount, lines };
+    return { ...tally, listId, rowCount, rows };
   }
 
-  private *listFor(request: SearchRequest, search: Search, me: string): Steps<[string, KeptList]> {
+  private *listFor(request: SearchRequest, query: Query, me: string): Steps<[string, CachedList]> {
     const { clock, random } = this.deps;
     const { listId = '', sort, reverse, renew } = request;
-    const question = JSON.stringify([me, search.words, sort, reverse]);
-    const kept = this.lists.get(listId);
-    if (kept?.question === question && !renew) {
-      this.keep(listId, kept);
-      if (clock.monotonicMs() - kept.countedAtMs >= COUNTS_TRUSTED_MS) {
-        kept.countedAtMs = clock.monotonicMs();
-        const found = yield* this.scan(search);
+    const cacheKey = JSON.stringify([me, query.terms, sort, reverse]);
+    const cached = this.lists.get(listId);
+    if (cached?.cacheKey === cacheKey && !renew) {
+      this.cache(listId, cached);
+      if (clock.monotonicMs() - cached.countedAtMs >= COUNTS_TTL_MS) {
+        cached.countedAtMs = clock.monotonicMs();
+        const found = yield* this.scan(query);
         const { counts, count } = found;
-        kept.tally = { ...kept.tally, counts, found: count, changed: kept.list.changeTo(found) };
+        cached.tally = { ...cached.tally, counts, found: count, changed: cached.list.diff(found) };
       }
-      return [listId, kept];
+      return [listId, cached];
     }
     this.lists.delete(listId);
-    const found = yield* this.scan(search);
-    const list = yield* SearchList.of(found, request);
-    const without = found.count === 0 ? yield* this.wordTooMany(search, me) : undefined;
+    const found = yield* this.scan(query);
+    const list = yield* ResultList.of(found, request);
+    const without = found.count === 0 ? yield* this.suggestTermToDrop(query, me) : undefined;
     const tally = { counts: found.counts, found: found.count, without };
-    const made = { question, list, tally, countedAtMs: clock.monotonicMs() };
-    const id = freshId('list', random);
-    this.keep(id, made);
-    return [id, made];
+    const entry = { cacheKey, list, tally, countedAtMs: clock.monotonicMs() };
+    const id = generateId('list', random);
+    this.cache(id, entry);
+    return [id, entry];
   }
 
-  private *wordTooMany({ words }: Search, me: string): Steps<SearchReply['without']> {
+  private *suggestTermToDrop({ terms }: Query, me: string): Steps<SearchReply['without']> {
     let best: SearchReply['without'];
     // Each candidate costs a scan, so try only the most recently typed terms.
-    for (const word of words.slice(-3)) {
-      const others = words.filter((other) => other !== word).join(' ');
-      const { count } = yield* this.scan(this.read(others, me));
+    for (const word of terms.slice(-3)) {
+      const others = terms.filter((other) => other !== word).join(' ');
+      const { count } = yield* this.scan(this.parse(others, me));
       if (count > (best?.found ?? 0)) best = { word, found: count };
     }
     return best;
   }
 
-  private keep(listId: string, kept: KeptList): void {
+  private cache(listId: string, cached: CachedList): void {
     const { lists } = this;
     lists.delete(listId);
-    let size = [...lists.values()].reduce((sum, { list }) => sum + list.size, kept.list.size);
+    let size = [...lists.values()].reduce((sum, { list }) => sum + list.size, cached.list.size);
     for (const [id, { list }] of lists) {
       if (lists.size < limits.cachedSearches && size <= limits.cachedSearchRows) break;
       lists.delete(id);
       size -= list.size;
     }
-    lists.set(listId, kept);
+    lists.set(listId, cached);
   }
 }
 
 /** Sums the counts over subroles, and returns the roles with the most waiting tasks. */
-function withThoseBelow(counts: ReadonlyMap<string, number>): SearchReply['waitingByRole'] {
+function sumByRole(counts: ReadonlyMap<string, number>): SearchReply['waitingByRole'] {
   const sums = new Map<string, number>();
   for (const [queue, count] of counts)
     for (const role of listRolePath(queue)) sums.set(role, (sums.get(role) ?? 0) + count);
@@ -196,7 +197,7 @@ function withThoseBelow(counts: ReadonlyMap<string, number>): SearchReply['waiti
   return most.map(([role, waiting]) => ({ role, waiting }));
 }
 
-function* refusing<Result>(
+function* catchErrors<Result>(
   steps: Steps<Result>,
   done: (result: Result) => void,
   refuse: Refuse,

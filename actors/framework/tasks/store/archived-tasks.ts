@@ -3,22 +3,22 @@
 import type { TaskId } from '../../../../protocol/core/ids.ts';
 import type { HistoryStore } from '../../../ports/history-store.ts';
 import type { Task } from '../model/task.ts';
-import { recoveredTask, type TaskStateNode } from '../model/task-codec.ts';
+import { restoreTask, type TaskStateNode } from '../model/task-codec.ts';
 
 /**
  * Reads tasks from the history. The results are read-only copies that are not in the task store.
  */
-export class PastTasks {
-  readonly store: HistoryStore;
-  private readonly present: (id: TaskId) => Task | undefined;
+export class ArchivedTasks {
+  readonly history: HistoryStore;
+  private readonly getLive: (id: TaskId) => Task | undefined;
   /**
    * Caches recently read arrays: each element needs its array, whose values may take a megabyte.
    */
   private readonly arrays = new Map<TaskId, Task>();
 
-  constructor(store: HistoryStore, present: (id: TaskId) => Task | undefined) {
-    this.store = store;
-    this.present = present;
+  constructor(history: HistoryStore, getLive: (id: TaskId) => Task | undefined) {
+    this.history = history;
+    this.getLive = getLive;
   }
 
   /** Throws NO_HISTORY. */
@@ -33,13 +33,13 @@ export class PastTasks {
   }
 
   private read(id: TaskId): Task | undefined {
-    const record = this.store.get(id);
+    const record = this.history.get(id);
     if (record === undefined || !('body' in record)) return undefined;
     const state = JSON.parse(record.body) as TaskStateNode;
     const node = state.task!;
-    if (node.element === undefined) return recoveredTask(id, node, state, undefined);
-    const array = this.present(node.element.array) ?? this.get(node.element.array);
+    if (node.element === undefined) return restoreTask(id, node, state, undefined);
+    const array = this.getLive(node.element.array) ?? this.get(node.element.array);
     // The array may have been pruned just before this element.
-    return array?.order === node.order ? recoveredTask(id, node, state, array) : undefined;
+    return array?.order === node.order ? restoreTask(id, node, state, array) : undefined;
   }
 }

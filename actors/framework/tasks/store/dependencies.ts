@@ -1,22 +1,25 @@
 /** Resolves, validates and describes a task's dependencies on other tasks and on array elements. */
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { TaskId } from '../../../../protocol/core/ids.ts';
-import { indicesOf, parseIndices } from '../../../../protocol/tasks/arrays/index-ranges.ts';
-import type { ExplainReply } from '../../../../protocol/tasks/task-api.ts';
+import { getArrayIndices, parseIndices } from '../../../../protocol/tasks/arrays/index-ranges.ts';
 import {
   type DependencyEnd,
-  dependenciesOf,
+  normalizeDependencies,
   SAME_ELEMENT,
   type TaskRequest,
 } from '../../../../protocol/tasks/task-request.ts';
+import type { ExplainReply } from '../../../../protocol/tasks/task-views.ts';
 import { Condition } from '../model/condition.ts';
-import { dependenciesOfElement } from '../model/request.ts';
-import type { TaskBook } from './task-store.ts';
+import { getElementDependencies } from '../model/request.ts';
+import type { TaskStore } from './task-store.ts';
 
 /** Resolves a request's dependencies, skipping tasks that no longer exist. */
-export function conditionsOf(book: TaskBook, request: Pick<TaskRequest, 'dependsOn'>): Condition[] {
-  return dependenciesOf(request).flatMap((dependency) => {
-    const on = book.findIfReadable(dependency.taskId as TaskId);
+export function resolveConditions(
+  taskStore: TaskStore,
+  request: Pick<TaskRequest, 'dependsOn'>,
+): Condition[] {
+  return normalizeDependencies(request).flatMap((dependency) => {
+    const on = taskStore.findIfReadable(dependency.taskId as TaskId);
     return on === undefined ? [] : [new Condition(on, dependency)];
   });
 }
@@ -28,10 +31,10 @@ const ELEMENTS_MAX = 4_000_000;
  * Throws NO_DEPENDENCY for an unknown task or element, and BAD_REQUEST for elements of a task that
  * is not an array.
  */
-export function checkDependencies(book: TaskBook, request: TaskRequest): void {
+export function validateDependencies(taskStore: TaskStore, request: TaskRequest): void {
   let count = 0;
-  for (const { taskId, elements } of dependenciesOf(request)) {
-    const task = book.find(taskId as TaskId);
+  for (const { taskId, elements } of normalizeDependencies(request)) {
+    const task = taskStore.find(taskId as TaskId);
     if (task === undefined)
       throw new MesozooError('NO_DEPENDENCY', `dependsOn: there is no task ${taskId}`);
     if (elements === undefined) continue;
@@ -40,19 +43,19 @@ export function checkDependencies(book: TaskBook, request: TaskRequest): void {
         'BAD_REQUEST',
         `dependsOn: task ${taskId} is not an array: omit "elements"`,
       );
-    const wanted =
+    const indices =
       elements === SAME_ELEMENT
-        ? request.array && indicesOf(request.array)
+        ? request.array && getArrayIndices(request.array)
         : parseIndices(elements);
-    if (wanted === undefined)
+    if (indices === undefined)
       throw new MesozooError('BAD_REQUEST', 'dependsOn: only an array can wait element by element');
-    count += wanted.count;
+    count += indices.count;
     if (count > ELEMENTS_MAX)
       throw new MesozooError(
         'BAD_REQUEST',
         `dependsOn: more than ${ELEMENTS_MAX} elements: depend on whole arrays instead`,
       );
-    for (const index of wanted)
+    for (const index of indices)
       if (task.array.elements.positionOf(index) === undefined)
         throw new MesozooError(
           'NO_DEPENDENCY',
@@ -65,12 +68,12 @@ export function checkDependencies(book: TaskBook, request: TaskRequest): void {
  * Returns a predicate that is false for an element whose element-wise dependency ended in the wrong
  * state or is no longer in the history.
  */
-export function elementsThatCanRun(
-  book: TaskBook,
+export function createRunnableFilter(
+  taskStore: TaskStore,
   request: TaskRequest,
 ): (index: number) => boolean {
-  const others = dependenciesOfElement(request, 0).map(({ taskId, when }) => ({
-    array: book.findIfReadable(taskId as TaskId)?.array,
+  const others = getElementDependencies(request, 0).map(({ taskId, when }) => ({
+    array: taskStore.findIfReadable(taskId as TaskId)?.array,
     when,
   }));
   return (index) =>
@@ -82,38 +85,42 @@ export function elementsThatCanRun(
 }
 
 /** Limits the listed dependencies so that the reply fits into one message. */
-const TOLD_MAX = 100;
-const must: Readonly<Record<DependencyEnd, string>> = {
+const LISTED_MAX = 100;
+const requirement: Readonly<Record<DependencyEnd, string>> = {
   finished: 'must finish',
   failed: 'must fail',
   ended: 'must end',
 };
 
-export interface DependenciesTold {
+export interface DependencySummary {
   /** Unresolved dependencies come first. */
   readonly dependencies: NonNullable<ExplainReply['dependencies']>;
   readonly open: number;
   /** Describes the first unresolved dependency. */
   readonly why: string;
   /** Describes the first dependency that ended in the wrong state. */
-  readonly whyNever: string | undefined;
+  readonly impossibleReason: string | undefined;
 }
 
-export function tellDependencies(book: TaskBook, request: TaskRequest): DependenciesTold {
+export function summarizeDependencies(
+  taskStore: TaskStore,
+  request: TaskRequest,
+): DependencySummary {
   const {
     open = [],
     met = [],
     never = [],
-  } = Object.groupBy(conditionsOf(book, request), (condition) => condition.verdict());
+  } = Object.groupBy(resolveConditions(taskStore, request), (condition) => condition.evaluate());
   const [first] = open;
   const rest = open.length <= 1 ? '' : ` and ${open.length - 1} more`;
-  const words = first && `${first.name}${rest}, which ${must[first.dependency.when]} first`;
+  const description =
+    first && `${first.name}${rest}, which ${requirement[first.dependency.when]} first`;
   return {
     dependencies: [...open, ...never, ...met]
-      .slice(0, TOLD_MAX)
+      .slice(0, LISTED_MAX)
       .map(({ dependency, on }) => ({ ...dependency, state: on.chart.state })),
     open: open.length,
-    why: `it depends on ${words ?? 'tasks that have ended'}`,
-    whyNever: never[0]?.whyNever(),
+    why: `it depends on ${description ?? 'tasks that have ended'}`,
+    impossibleReason: never[0]?.describeFailure(),
   };
 }

@@ -1,9 +1,9 @@
 /** Filters tasks by their index columns. Used for both in-memory and archived tasks. */
 import { type Columns, comparisons, type HistoryQuery } from '../../../ports/history-store.ts';
 import type { Task } from '../model/task.ts';
-import { namePattern } from './name-pattern.ts';
+import { compileNamePattern } from './name-pattern.ts';
 
-export function columnsOf({
+export function toColumns({
   id,
   owner,
   order,
@@ -27,9 +27,9 @@ export function columnsOf({
   };
 }
 
-export function matcherOf(query: HistoryQuery): (task: Columns) => boolean {
+export function createMatcher(query: HistoryQuery): (task: Columns) => boolean {
   const { states, name, queue, owner, agentId, array = '', idPrefix, sinceMs, after } = query;
-  const isNamed = name === undefined ? undefined : namePattern(name);
+  const isNamed = name === undefined ? undefined : compileNamePattern(name);
   const numbers = query.numbers && new Set(query.numbers);
   const compare = comparisons[query.order];
   return (task) =>

@@ -1,7 +1,7 @@
 import { compileMatcher } from '../../../../protocol/resources/constraints.ts';
 
 /** Compiles a glob pattern: `*` matches any characters, `?` exactly one. */
-export function namePattern(pattern: string): (name: string) => boolean {
+export function compileNamePattern(pattern: string): (name: string) => boolean {
   if (!/[*?]/.test(pattern)) return (name) => name === pattern;
   const escaped = pattern.replace(/[\\^$.|+()[\]{}]/g, '\\$&');
   return compileMatcher(escaped.replaceAll('*', '.*').replaceAll('?', '.'));

@@ -4,14 +4,14 @@ import type { TaskId } from '../../../../protocol/core/ids.ts';
 import { submitRequest } from '../../../../protocol/tasks/task-request.ts';
 import { type TaskPhase, taskChart } from '../model/chart.ts';
 import type { Task } from '../model/task.ts';
-import { TaskBook } from './task-store.ts';
+import { TaskStore } from './task-store.ts';
 
-let orders = 0;
-function taskOf(id: string, value: TaskPhase): Task {
+let lastOrder = 0;
+function createTask(id: string, value: TaskPhase): Task {
   return {
     id: id as TaskId,
     owner: 'local',
-    order: ++orders,
+    order: ++lastOrder,
     submittedAtMs: 0,
     request: submitRequest.parse({ name: 't', command: 'true' }),
     chart: taskChart.restore({
@@ -25,27 +25,27 @@ function taskOf(id: string, value: TaskPhase): Task {
   };
 }
 
-function written(book: TaskBook): string[] {
-  return [...book.takeChanges([])].map((group) => {
+function written(taskStore: TaskStore): string[] {
+  return [...taskStore.takeChanges([])].map((group) => {
     const { op, path } = group[0]!;
     return `${op} ${path.replace('/state', '').split('/').at(-1)}`;
   });
 }
 
 test('a task that was launched is written after all others', () => {
-  const book = new TaskBook();
-  const waits = taskOf('waits', 'queued');
-  const other = taskOf('other', 'running');
-  for (const task of [waits, other]) book.addRecovered(task);
-  book.changed(waits, 'TASK_BLOCKED');
-  book.changed(other, 'TASK_RUNNING');
-  book.writeLast(waits);
-  expect(written(book)).toEqual(['set other', 'set waits']);
+  const taskStore = new TaskStore();
+  const waits = createTask('waits', 'queued');
+  const other = createTask('other', 'running');
+  for (const task of [waits, other]) taskStore.addRecovered(task);
+  taskStore.changed(waits, 'TASK_BLOCKED');
+  taskStore.changed(other, 'TASK_RUNNING');
+  taskStore.writeLast(waits);
+  expect(written(taskStore)).toEqual(['set other', 'set waits']);
 });
 
 test('a new task overwrites an orphan that was removed in the same turn', () => {
-  const book = new TaskBook();
-  for (const id of ['key', 'other']) book.removeOrphan(id as TaskId);
-  book.addNew(taskOf('key', 'queued'));
-  expect(written(book)).toEqual(['set key', 'delete other']);
+  const taskStore = new TaskStore();
+  for (const id of ['key', 'other']) taskStore.removeOrphan(id as TaskId);
+  taskStore.addNew(createTask('key', 'queued'));
+  expect(written(taskStore)).toEqual(['set key', 'delete other']);
 });

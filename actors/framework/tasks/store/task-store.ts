@@ -7,11 +7,16 @@ import type { TaskId } from '../../../../protocol/core/ids.ts';
 import { type TaskState, taskStates } from '../../../../protocol/tasks/task-states.ts';
 import type { AclEntry } from '../../../../protocol/znodes/operations.ts';
 import type { WriteGroup } from '../../../client/system/bundled-framework.ts';
-import { toBeMade } from '../model/array-progress.ts';
+import { countUncreated } from '../model/array-progress.ts';
 import { withoutContent } from '../model/submission.ts';
 import type { Task } from '../model/task.ts';
-import { creationOf, removalOf, replacementOf, updateOf } from '../model/task-codec.ts';
-import type { PastTasks } from './archived-tasks.ts';
+import {
+  buildCreateWrites,
+  buildDeleteWrites,
+  buildReplaceWrites,
+  buildUpdateWrites,
+} from '../model/task-codec.ts';
+import type { ArchivedTasks } from './archived-tasks.ts';
 
 /**
  * `replaced`: a removed task's znodes still exist, and a new task with the same id overwrites them.
@@ -19,10 +24,10 @@ import type { PastTasks } from './archived-tasks.ts';
 type Change = 'created' | 'updated' | 'replaced' | 'removed';
 type Changes = Map<
   TaskId,
-  { task: Task; how: Exclude<Change, 'removed'> } | { task: Pick<Task, 'id'>; how: 'removed' }
+  { task: Task; kind: Exclude<Change, 'removed'> } | { task: Pick<Task, 'id'>; kind: 'removed' }
 >;
 
-export class TaskBook {
+export class TaskStore {
   private readonly tasks = new Map<TaskId, Task>();
   /** Task counts by state. Array elements are counted, arrays are not. */
   private readonly counts = new Map<TaskState, number>(taskStates.map((state) => [state, 0]));
@@ -31,13 +36,13 @@ export class TaskBook {
   private readonly endedTasks = new Set<Task>();
   /** Unwritten changes, in the order in which the tasks first changed. */
   private dirty: Changes = new Map();
-  private orders = 0;
+  private lastOrder = 0;
   /** Called for each task that is added or changed. */
-  readonly touched: ((task: Task) => void)[] = [];
+  readonly changeListeners: ((task: Task) => void)[] = [];
   /** Called for each task that is removed. */
-  readonly removed: ((task: Task) => void)[] = [];
+  readonly removalListeners: ((task: Task) => void)[] = [];
   /** The tasks that have moved to the history. */
-  past: PastTasks | undefined;
+  archived: ArchivedTasks | undefined;
 
   get size(): number {
     return this.tasks.size;
@@ -58,7 +63,7 @@ export class TaskBook {
 
   /** Like `get`, but falls back to the history. Throws NO_HISTORY. */
   find(id: TaskId): Task | undefined {
-    return this.tasks.get(id) ?? this.past?.get(id);
+    return this.tasks.get(id) ?? this.archived?.get(id);
   }
 
   /** Like `find`, but returns undefined if the history cannot be read. */
@@ -80,12 +85,12 @@ export class TaskBook {
   }
 
   nextOrder(): number {
-    return this.orders + 1;
+    return this.lastOrder + 1;
   }
 
   /** Skips the task numbers that archived tasks have used. */
   skipOrders(upTo: number): void {
-    this.orders = Math.max(this.orders, upTo);
+    this.lastOrder = Math.max(this.lastOrder, upTo);
   }
 
   /** Adds a task that is already in the tree. */
@@ -95,8 +100,8 @@ export class TaskBook {
 
   addNew(task: Task): void {
     this.insert(task);
-    const before = this.dirty.get(task.id)?.how;
-    this.dirty.set(task.id, { task, how: before === 'removed' ? 'replaced' : 'created' });
+    const before = this.dirty.get(task.id)?.kind;
+    this.dirty.set(task.id, { task, kind: before === 'removed' ? 'replaced' : 'created' });
   }
 
   /**
@@ -105,12 +110,12 @@ export class TaskBook {
   changed(task: Task, before: TaskState): void {
     const after = task.chart.state;
     if (before !== after) {
-      this.count(task, before, -1);
-      this.count(task, after, 1);
-      if (task.chart.isFinal) this.end(task);
+      this.adjustCount(task, before, -1);
+      this.adjustCount(task, after, 1);
+      if (task.chart.isFinal) this.recordEnd(task);
     }
-    if (!this.dirty.has(task.id)) this.dirty.set(task.id, { task, how: 'updated' });
-    for (const tell of this.touched) tell(task);
+    if (!this.dirty.has(task.id)) this.dirty.set(task.id, { task, kind: 'updated' });
+    for (const listener of this.changeListeners) listener(task);
   }
 
   /**
@@ -129,52 +134,52 @@ export class TaskBook {
     assert(task.chart.isFinal, `task ${task.id} is removed before it has ended`);
     this.tasks.delete(task.id);
     this.endedTasks.delete(task);
-    this.count(task, task.chart.state, -1);
+    this.adjustCount(task, task.chart.state, -1);
     if (task.element !== undefined) task.element.array.array!.kept -= 1;
-    for (const tell of this.removed) tell(task);
+    for (const listener of this.removalListeners) listener(task);
   }
 
   /** Deletes the znodes of a task that exists only in the tree. */
   removeOrphan(id: TaskId): void {
-    this.dirty.set(id, { task: { id }, how: 'removed' });
+    this.dirty.set(id, { task: { id }, kind: 'removed' });
   }
 
   /** Returns the pending changes as lazily encoded writes, one group per task. */
   takeChanges(acl: AclEntry[]): Iterable<WriteGroup> {
     const changes = this.dirty;
     this.dirty = new Map();
-    return writesOf(changes, acl);
+    return encodeChanges(changes, acl);
   }
 
   /** Counts as a search does: an array by its elements, including those not yet created. */
   countByState(): Readonly<Record<TaskState, number>> {
     const counts = Object.fromEntries(this.counts) as Record<TaskState, number>;
     for (const { chart, array } of this.liveArrays)
-      counts[chart.isActive ? 'TASK_QUEUED' : chart.state] += toBeMade(array!);
+      counts[chart.isActive ? 'TASK_QUEUED' : chart.state] += countUncreated(array!);
     return counts;
   }
 
   private insert(task: Task): void {
     assert(!this.tasks.has(task.id), `task ${task.id} is already in the store`);
     this.tasks.set(task.id, task);
-    this.orders = Math.max(this.orders, task.order);
-    this.count(task, task.chart.state, 1);
+    this.lastOrder = Math.max(this.lastOrder, task.order);
+    this.adjustCount(task, task.chart.state, 1);
     if (task.array !== undefined) this.liveArrays.add(task);
     if (task.element !== undefined) task.element.array.array!.kept += 1;
-    if (task.chart.isFinal) this.end(task);
-    for (const tell of this.touched) tell(task);
+    if (task.chart.isFinal) this.recordEnd(task);
+    for (const listener of this.changeListeners) listener(task);
   }
 
-  private end(task: Task): void {
+  private recordEnd(task: Task): void {
     this.endedTasks.add(task);
     this.liveArrays.delete(task);
     // Free the payload, which a retry reads from the znode. A task that ends immediately has no
     // znode yet, and must keep it.
-    const isWritten = (this.dirty.get(task.id)?.how ?? 'updated') === 'updated';
-    if (task.brought !== undefined && isWritten) task.brought = withoutContent(task.brought);
+    const isWritten = (this.dirty.get(task.id)?.kind ?? 'updated') === 'updated';
+    if (task.payload !== undefined && isWritten) task.payload = withoutContent(task.payload);
   }
 
-  private count(task: Task, state: TaskState, change: number): void {
+  private adjustCount(task: Task, state: TaskState, change: number): void {
     if (task.array === undefined) this.counts.set(state, (this.counts.get(state) ?? 0) + change);
   }
 }
@@ -183,28 +188,29 @@ export class TaskBook {
  * Writes arrays after their elements, so that every element that an array records as created
  * exists.
  */
-function* writesOf(changes: Changes, acl: AclEntry[]): Generator<WriteGroup> {
+function* encodeChanges(changes: Changes, acl: AclEntry[]): Generator<WriteGroup> {
   const arrays: WriteGroup[] = [];
   for (const change of changes.values()) {
-    if (change.how === 'removed') continue;
-    const group = writeOf(change.task, change.how, acl);
+    if (change.kind === 'removed') continue;
+    const group = encodeChange(change.task, change.kind, acl);
     if (change.task.array === undefined) yield group;
     else arrays.push(group);
   }
   yield* arrays;
-  for (const { task, how } of changes.values()) if (how === 'removed') yield removalOf(task.id);
+  for (const { task, kind } of changes.values())
+    if (kind === 'removed') yield buildDeleteWrites(task.id);
 }
 
-function writeOf(task: Task, how: Exclude<Change, 'removed'>, acl: AclEntry[]): WriteGroup {
-  if (how === 'created') return creationOf(task, acl);
-  return how === 'updated' ? updateOf(task) : replacementOf(task);
+function encodeChange(task: Task, kind: Exclude<Change, 'removed'>, acl: AclEntry[]): WriteGroup {
+  if (kind === 'created') return buildCreateWrites(task, acl);
+  return kind === 'updated' ? buildUpdateWrites(task) : buildReplaceWrites(task);
 }
 
 /** Looks up a task in memory or in the history. Throws NO_TASK or NO_HISTORY. */
-export function findTask(book: TaskBook, id: string): Task {
-  const task = book.find(id as TaskId);
+export function findTask(taskStore: TaskStore, id: string): Task {
+  const task = taskStore.find(id as TaskId);
   if (task !== undefined) return task;
-  const state = book.past?.store.get(id)?.state;
+  const state = taskStore.archived?.history.get(id)?.state;
   throw new MesozooError(
     'NO_TASK',
     state === undefined

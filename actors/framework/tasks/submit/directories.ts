@@ -8,7 +8,7 @@ import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { AgentId } from '../../../../protocol/core/ids.ts';
 import type { DirectoryFound, DirectorySearch } from '../../../client/system/bundled-framework.ts';
 import type { Clock } from '../../../ports/actor.ts';
-import { submittedAs, type Task } from '../model/task.ts';
+import { getSubmittedTask, type Task } from '../model/task.ts';
 
 export interface DirectoriesDeps {
   readonly clock: Clock;
@@ -17,23 +17,23 @@ export interface DirectoriesDeps {
    * Returns the account under which agents probe an owner's directory; undefined means the agent's
    * own account.
    */
-  readonly accountOf: (owner: string) => string | undefined;
+  readonly getAccount: (owner: string) => string | undefined;
   /** Called when more agents turn out to have a waiting task's directory. */
-  readonly spread: (task: Task) => void;
+  readonly onMoreAgents: (task: Task) => void;
 }
 
 /** How long a probe result is cached. Many tasks may be submitted with the same marker file. */
-const REMEMBERED_MS = 60_000;
+const CACHE_TTL_MS = 60_000;
 /** The interval between probes of newly joined agents. */
-const AGAIN_MS = 5_000;
+const PROBE_INTERVAL_MS = 5_000;
 /** The number of directories probed per interval, those of the longest-waiting tasks first. */
-const DIRECTORIES_PER_LOOK = 16;
+const DIRECTORIES_PER_PROBE = 16;
 
 export class TaskDirectories {
   private readonly deps: DirectoriesDeps;
   private readonly known = new Map<string, { agents: readonly AgentId[]; usedMs: number }>();
-  private readonly asked = new Map<string, DirectoryFound[]>();
-  private lookedMs = 0;
+  private readonly probes = new Map<string, DirectoryFound[]>();
+  private probedAtMs = 0;
 
   constructor(deps: DirectoriesDeps) {
     this.deps = deps;
@@ -44,9 +44,9 @@ export class TaskDirectories {
    * or without arguments if any agent will do. If `found` runs asynchronously, an error that it
    * throws is passed to `refuse`.
    */
-  whoHas(
+  findAgents(
     { request: { cwd, cwdMarker }, owner }: Pick<Task, 'request' | 'owner'>,
-    found: (agents?: readonly AgentId[], asked?: number, problem?: string) => void,
+    found: (agents?: readonly AgentId[], probes?: number, problem?: string) => void,
     refuse: (error: MesozooError) => void,
   ): void {
     if (cwd === undefined || cwdMarker === undefined) {
@@ -61,7 +61,7 @@ export class TaskDirectories {
       found(before.agents);
       return;
     }
-    const tell: DirectoryFound = (...answer) => {
+    const notify: DirectoryFound = (...answer) => {
       try {
         found(...answer);
       } catch (error) {
@@ -69,48 +69,48 @@ export class TaskDirectories {
         refuse(error);
       }
     };
-    const waiting = this.asked.get(key);
+    const waiting = this.probes.get(key);
     if (waiting !== undefined) {
-      waiting.push(tell);
+      waiting.push(notify);
       return;
     }
-    const all = [tell];
-    this.asked.set(key, all);
-    const directory = { path: cwd, account: this.deps.accountOf(owner) };
-    this.deps.search.find(directory, cwdMarker, (agents, asked, problem) => {
-      this.asked.delete(key);
+    const all = [notify];
+    this.probes.set(key, all);
+    const directory = { path: cwd, account: this.deps.getAccount(owner) };
+    this.deps.search.find(directory, cwdMarker, (agents, probes, problem) => {
+      this.probes.delete(key);
       if (agents.length > 0) this.known.set(key, { agents, usedMs: nowMs });
-      for (const each of all) each(agents, asked, problem);
+      for (const each of all) each(agents, probes, problem);
     });
   }
 
   /** Probes new agents for the directories of the queued tasks. */
-  tick(inLine: Iterable<Task>): void {
+  tick(queued: Iterable<Task>): void {
     const nowMs = this.deps.clock.monotonicMs();
-    if (nowMs - this.lookedMs < AGAIN_MS) return;
-    this.lookedMs = nowMs;
+    if (nowMs - this.probedAtMs < PROBE_INTERVAL_MS) return;
+    this.probedAtMs = nowMs;
     for (const [key, { usedMs }] of this.known)
-      if (nowMs - usedMs > REMEMBERED_MS) this.known.delete(key);
+      if (nowMs - usedMs > CACHE_TTL_MS) this.known.delete(key);
     const directories = new Map<string, Task[]>();
-    for (const task of inLine) {
-      const { directoryAgents } = submittedAs(task);
+    for (const task of queued) {
+      const { directoryAgents } = getSubmittedTask(task);
       if (directoryAgents === undefined) continue;
       const key = JSON.stringify([task.owner, task.request.cwd, directoryAgents]);
       const same = directories.get(key);
       if (same !== undefined) same.push(task);
-      else if (directories.size < DIRECTORIES_PER_LOOK) directories.set(key, [task]);
+      else if (directories.size < DIRECTORIES_PER_PROBE) directories.set(key, [task]);
     }
-    for (const tasks of directories.values()) this.lookForMore(tasks);
+    for (const tasks of directories.values()) this.probeNewAgents(tasks);
   }
 
-  private lookForMore(tasks: readonly Task[]): void {
-    const { owner, request, directoryAgents: known = [] } = submittedAs(tasks[0]!);
-    const directory = { path: request.cwd!, account: this.deps.accountOf(owner) };
+  private probeNewAgents(tasks: readonly Task[]): void {
+    const { owner, request, directoryAgents: known = [] } = getSubmittedTask(tasks[0]!);
+    const directory = { path: request.cwd!, account: this.deps.getAccount(owner) };
     this.deps.search.findMore(directory, known, (more) => {
       if (more.length === 0) return;
       for (const task of tasks) {
-        submittedAs(task).directoryAgents = [...known, ...more];
-        this.deps.spread(task);
+        getSubmittedTask(task).directoryAgents = [...known, ...more];
+        this.deps.onMoreAgents(task);
       }
     });
   }
@@ -120,14 +120,14 @@ export class TaskDirectories {
  * Throws NO_DIRECTORY if no agent has the directory, or UNAVAILABLE, which clients retry, if there
  * was no agent to probe.
  */
-export function checkFound(
+export function requireDirectoryFound(
   path: string | undefined,
   agents?: readonly AgentId[],
-  asked?: number,
+  probes?: number,
   problem?: string,
 ): void {
   if (agents?.length !== 0) return;
-  if (asked === 0)
+  if (probes === 0)
     throw new MesozooError(
       'UNAVAILABLE',
       `no agent is connected yet that could have the directory ${path}`,

@@ -6,23 +6,26 @@ import { createHash } from 'node:crypto';
 import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
 import type { Random } from '../../../ports/actor.ts';
 import type { Seal } from '../../../shared/auth/seal.ts';
-import { senderVariables } from '../completion/sender.ts';
-import type { Unpacked } from '../model/submission.ts';
+import { buildSenderVariables } from '../completion/sender.ts';
+import type { SealedRequest } from '../model/submission.ts';
 
-export function unpack(
-  { notify: url, ...given }: TaskRequest,
+export function sealPayload(
+  { notify: url, ...submitted }: TaskRequest,
   seal: Seal,
   random: Random,
-): Unpacked {
-  const unpacked = unpackWorld(given, seal, random);
-  if (url === undefined) return unpacked;
-  const variables = senderVariables(url, { ...given.sealedEnv, ...given.env });
+): SealedRequest {
+  const sealedRequest = sealEnvironment(submitted, seal, random);
+  if (url === undefined) return sealedRequest;
+  const variables = buildSenderVariables(url, { ...submitted.sealedEnv, ...submitted.env });
   const notify = seal.seal({ variables, files: [] }, random);
-  return { ...unpacked, brought: { variables: [], files: [], ...unpacked.brought, notify } };
+  return {
+    ...sealedRequest,
+    payload: { variables: [], files: [], ...sealedRequest.payload, notify },
+  };
 }
 
-function unpackWorld(given: TaskRequest, seal: Seal, random: Random): Unpacked {
-  const { sealedEnv = {}, files = [], cwdMarker, ...request } = given;
+function sealEnvironment(submitted: TaskRequest, seal: Seal, random: Random): SealedRequest {
+  const { sealedEnv = {}, files = [], cwdMarker, ...request } = submitted;
   const variables = Object.keys(sealedEnv);
   if (variables.length === 0 && files.length === 0) return { request };
   const contents = files.map(({ path, data, dataBase64, executable = false }) => ({
@@ -43,7 +46,7 @@ function unpackWorld(given: TaskRequest, seal: Seal, random: Random): Unpacked {
   );
   return {
     request,
-    brought: {
+    payload: {
       variables,
       files: contents.map(({ path, bytes }) => ({
         path,

@@ -10,38 +10,38 @@ import {
 } from '../../../../protocol/tasks/spec/task-secrets.ts';
 import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
 import type { BundledDeps } from '../../../client/system/bundled-framework.ts';
-import type { SealedPayload, Unpacked } from '../model/submission.ts';
-import { unpack } from './payload.ts';
+import type { SealedPayload, SealedRequest } from '../model/submission.ts';
+import { sealPayload } from './payload.ts';
 
 /**
  * Seals the payload, stores the secrets, and calls `next` with the result: synchronously if there
  * are no secrets. If `next` runs asynchronously, an error that it throws is passed to `refuse`.
  * Throws BAD_REQUEST, PAYLOAD_TOO_LARGE or TOO_MANY_REQUESTS.
  */
-export function unpackWithSecrets(
-  { seal, secrets: keeper, ports }: BundledDeps,
-  { request: given, owner }: { readonly request: TaskRequest; readonly owner: string },
-  goOn: (unpacked: Unpacked) => void,
+export function sealRequest(
+  { seal, secrets: secretStore, ports }: BundledDeps,
+  { request: submitted, owner }: { readonly request: TaskRequest; readonly owner: string },
+  next: (sealedRequest: SealedRequest) => void,
   refuse: (error: MesozooError) => void,
 ): void {
-  const { request, secrets } = apart(given);
-  const unpacked = unpack(request, seal, ports.random);
+  const { request, secrets } = extractSecrets(submitted);
+  const sealedRequest = sealPayload(request, seal, ports.random);
   const names = Object.keys(secrets);
   if (names.length === 0) {
-    goOn(unpacked);
+    next(sealedRequest);
     return;
   }
-  keeper.keep(owner, secrets, (id) => {
+  secretStore.store(owner, secrets, (id) => {
     try {
       if (id instanceof MesozooError) throw id;
-      const brought = {
+      const payload = {
         variables: [],
         files: [],
-        ...unpacked.brought,
+        ...sealedRequest.payload,
         secrets: names,
         secretsId: id,
       };
-      goOn({ ...unpacked, brought });
+      next({ ...sealedRequest, payload });
     } catch (error) {
       if (!(error instanceof MesozooError)) throw error;
       refuse(error);
@@ -49,11 +49,11 @@ export function unpackWithSecrets(
   });
 }
 
-export function secretIdsOf(
-  all: Iterable<{ readonly brought?: SealedPayload | undefined }>,
+export function collectSecretIds(
+  all: Iterable<{ readonly payload?: SealedPayload | undefined }>,
 ): Set<string> {
   const ids = new Set<string>();
-  for (const { brought } of all) if (brought?.secretsId !== undefined) ids.add(brought.secretsId);
+  for (const { payload } of all) if (payload?.secretsId !== undefined) ids.add(payload.secretsId);
   return ids;
 }
 
@@ -61,18 +61,18 @@ export function secretIdsOf(
  * Separates the secrets from a request. Inherited environment variables that contain a secret's
  * value become secrets too.
  */
-function apart({ secrets: named, ...request }: TaskRequest): {
+function extractSecrets({ secrets: named, ...request }: TaskRequest): {
   request: TaskRequest;
   secrets: Record<string, string>;
 } {
   const { sealedEnv = {}, env } = request;
   const marked = sealedEnv[SECRET_NAMES_VARIABLE]?.split(',');
   if (named === undefined && marked === undefined) return { request, secrets: {} };
-  const twice = Object.keys(named ?? {}).find((name) => Object.hasOwn(env, name));
-  if (twice !== undefined)
+  const duplicate = Object.keys(named ?? {}).find((name) => Object.hasOwn(env, name));
+  if (duplicate !== undefined)
     throw new MesozooError(
       'BAD_REQUEST',
-      `${twice} is a secret and is also set in env: remove it from env`,
+      `${duplicate} is a secret and is also set in env: remove it from env`,
     );
   const inherited = Object.entries(sealedEnv);
   const secrets = {

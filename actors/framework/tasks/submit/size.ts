@@ -6,17 +6,17 @@
 
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
-import { placeholdersIn } from '../../../../protocol/tasks/arrays/array-values.ts';
+import { findPlaceholders } from '../../../../protocol/tasks/arrays/array-values.ts';
 import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
-import { dependenciesOfElement } from '../model/request.ts';
+import { getElementDependencies } from '../model/request.ts';
 import type { Submission } from '../model/submission.ts';
 
 /** Throws PAYLOAD_TOO_LARGE. */
-export function checkSize(submission: Submission): void {
+export function validateSize(submission: Submission): void {
   const { request } = submission;
   // Inherited artifact locations count twice, because they are also stored in the growing state
   // znode.
-  const bytes = bytesOf(submission) + bytesOf(submission.made ?? {});
+  const bytes = measureJson(submission) + measureJson(submission.artifacts ?? {});
   if (bytes > limits.storedTaskBytes)
     throw new MesozooError(
       'PAYLOAD_TOO_LARGE',
@@ -26,17 +26,17 @@ export function checkSize(submission: Submission): void {
           : 'retry its elements in smaller ranges'
       }`,
     );
-  if (request.array !== undefined || request.gang !== undefined) checkCopies(request, bytes);
-  checkValues(request);
+  if (request.array !== undefined || request.gang !== undefined) validateCopies(request, bytes);
+  validateValues(request);
 }
 
-function checkCopies(request: TaskRequest, bytes: number): void {
+function validateCopies(request: TaskRequest, bytes: number): void {
   if (Object.keys(request.env).length > limits.copiedVariables)
     throw new MesozooError(
       'PAYLOAD_TOO_LARGE',
       `env: an array or a gang can have at most ${limits.copiedVariables} variables: export the others (sealedEnv)`,
     );
-  if (dependenciesOfElement(request, 0).length > limits.arrayDependencies)
+  if (getElementDependencies(request, 0).length > limits.arrayDependencies)
     throw new MesozooError(
       'PAYLOAD_TOO_LARGE',
       `dependsOn: at most ${limits.arrayDependencies} element-wise dependencies are allowed: depend on whole arrays instead`,
@@ -48,18 +48,21 @@ function checkCopies(request: TaskRequest, bytes: number): void {
     );
 }
 
-function checkValues({ command, argv = [], output, makes = [], array }: TaskRequest): void {
+function validateValues({ command, argv = [], output, makes = [], array }: TaskRequest): void {
   if (array?.values === undefined) return;
-  const words = [command, ...argv, ...makes, output?.stdout, output?.stderr];
-  const places = placeholdersIn(words.join(' ')).length;
+  const texts = [command, ...argv, ...makes, output?.stdout, output?.stderr];
+  const placeholders = findPlaceholders(texts.join(' ')).length;
   const longest = array.values.reduce((most, { length }) => Math.max(most, length), 0);
-  if (places > limits.placeholdersPerRequest || places * longest > limits.taskRequestBytes)
+  if (
+    placeholders > limits.placeholdersPerRequest ||
+    placeholders * longest > limits.taskRequestBytes
+  )
     throw new MesozooError(
       'PAYLOAD_TOO_LARGE',
-      `a value of ${longest} characters in ${places} placeholders is too large: read it from $MESOZOO_VALUE`,
+      `a value of ${longest} characters in ${placeholders} placeholders is too large: read it from $MESOZOO_VALUE`,
     );
 }
 
-function bytesOf(value: object): number {
+function measureJson(value: object): number {
   return Buffer.byteLength(JSON.stringify(value));
 }

@@ -2,21 +2,21 @@
 import { expect, test } from 'vitest';
 import { limits } from '../../../../protocol/core/limits.ts';
 import { type SubmitInput, submitRequest } from '../../../../protocol/tasks/task-request.ts';
-import { idOfKey, isSameRequest } from '../model/identity.ts';
-import type { TaskBook } from '../store/task-store.ts';
+import { deriveTaskId, isSameRequest } from '../model/identity.ts';
+import type { TaskStore } from '../store/task-store.ts';
 import { type SubmitDeps, submitTask } from './submit.ts';
 
 const request = (more: Partial<SubmitInput> = {}) =>
   submitRequest.parse({ name: 'n', command: 'true', ...more });
 
 test('at the limit, a new task is rejected but a repeated submission succeeds', () => {
-  const old = { id: idOfKey('old', 'local'), request: request({ idempotencyKey: 'old' }) };
-  const book = {
+  const old = { id: deriveTaskId('old', 'local'), request: request({ idempotencyKey: 'old' }) };
+  const taskStore = {
     liveCount: limits.tasksLive,
     get: (id: string) => (id === old.id ? old : undefined),
-  } as unknown as TaskBook;
+  } as unknown as TaskStore;
   const random = { next: () => 0.5, bytes: () => new Uint8Array() };
-  const parts = { book, random } as unknown as SubmitDeps;
+  const parts = { taskStore, random } as unknown as SubmitDeps;
   expect(() => submitTask(parts, { owner: 'local', request: request() })).toThrow(
     /200000 tasks wait or run/,
   );
@@ -37,8 +37,8 @@ test.each([
 });
 
 test('a key gives a short, stable id that differs from that of other keys and owners', () => {
-  expect(idOfKey('nightly', 'local')).toMatch(/^key-[0-9a-f]{16}$/);
-  expect(idOfKey('nightly', 'local')).toBe(idOfKey('nightly', 'local'));
-  expect(idOfKey('nightly', 'local')).not.toBe(idOfKey('daily', 'local'));
-  expect(idOfKey('nightly', 'local')).not.toBe(idOfKey('nightly', 'ada'));
+  expect(deriveTaskId('nightly', 'local')).toMatch(/^key-[0-9a-f]{16}$/);
+  expect(deriveTaskId('nightly', 'local')).toBe(deriveTaskId('nightly', 'local'));
+  expect(deriveTaskId('nightly', 'local')).not.toBe(deriveTaskId('daily', 'local'));
+  expect(deriveTaskId('nightly', 'local')).not.toBe(deriveTaskId('nightly', 'ada'));
 });
