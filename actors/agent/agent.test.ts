@@ -1,27 +1,27 @@
 import { describe, expect, it } from 'vitest';
 import { pack } from '../../protocol/core/codec.ts';
 import { limits } from '../../protocol/core/limits.ts';
-import { AgentWorld, launchOf, master } from './testing/world.ts';
+import { AgentWorld, launchMessage, master } from './testing/world.ts';
 
 const exited = (exitCode: number) => ({ kind: 'exited', exitCode }) as const;
 
-describe('a stop that ends the tasks', () => {
+describe('a shutdown that ends the tasks', () => {
   const ending = { tasksAtStop: () => 'end' as const };
 
-  it('ends the tasks, tells how, says that the agent leaves, and gives up its session', () => {
+  it('kills the tasks, reports their statuses, announces that it is leaving, and closes its session', () => {
     const world = AgentWorld.registered(ending);
     world.launch('a.1');
     const stopped = world.stop();
     world.run(100);
     expect(stopped.done).toBe(true);
     expect(world.states('a.1')).toEqual(['TASK_RUNNING', 'TASK_KILLING', 'TASK_KILLED']);
-    expect(world.said.at(-1)?.message).toMatchObject({ type: 'leaving', epoch: 10 });
+    expect(world.sent.at(-1)?.message).toMatchObject({ type: 'leaving', epoch: 10 });
     expect([...world.tree.nodes.keys()]).toEqual(['/mesozoo', '/mesozoo/agents']);
     world.restart();
     expect(world.messages('register').at(-1)?.attempts).toEqual([]);
   });
 
-  it('waits no longer for a task than it must, whatever grace the task has', () => {
+  it('caps the grace period of a task', () => {
     const world = AgentWorld.registered(ending);
     world.processes.onSignal = (process, signal) => {
       if (signal === 'SIGKILL')
@@ -36,7 +36,7 @@ describe('a stop that ends the tasks', () => {
     expect(world.states('a.1').at(-1)).toBe('TASK_KILLED');
   });
 
-  it('waits only a moment for a master that does not acknowledge, and tells it at the next start', () => {
+  it('waits only briefly for acknowledgements, and resends the updates at the next start', () => {
     const world = AgentWorld.registered(ending);
     world.acknowledges = false;
     world.launch('a.1');
@@ -51,7 +51,7 @@ describe('a stop that ends the tasks', () => {
     ]);
   });
 
-  it('comes to an end even if a process cannot be killed', () => {
+  it('completes even if a process cannot be killed', () => {
     const world = AgentWorld.registered(ending);
     world.processes.onSignal = () => undefined;
     world.launch('a.1');
@@ -60,7 +60,7 @@ describe('a stop that ends the tasks', () => {
     expect(stopped.done).toBe(true);
   });
 
-  it('takes no more launches', () => {
+  it('rejects further launches', () => {
     const world = AgentWorld.registered(ending);
     world.processes.onSignal = () => undefined;
     world.launch('a.1');
@@ -77,39 +77,44 @@ describe('a stop that ends the tasks', () => {
     expect(world.processes.launches).toHaveLength(1);
   });
 
-  it('is said to the leader before anything is ended, and again with each pong', () => {
+  it('is announced to the leader before any task is killed, and again with each pong', () => {
     const world = AgentWorld.registered(ending);
     world.processes.onSignal = () => undefined;
     world.launch('a.1');
-    const before = world.said.length;
+    const before = world.sent.length;
     world.stop();
     world.run(10);
-    expect(world.said.slice(before)).toMatchObject([
+    expect(world.sent.slice(before)).toMatchObject([
       { to: 'm1', message: { type: 'draining', epoch: 10 } },
       { to: 'm1', message: { type: 'status', update: { state: 'TASK_KILLING' } } },
     ]);
     world.run(100);
-    world.order({ type: 'ping' });
+    world.sendFromMaster({ type: 'ping' });
     expect(world.messages('draining')).toHaveLength(2);
   });
 
-  it('in the midst of a registration is said when the master takes it', () => {
+  it('during a registration is announced when the master accepts it', () => {
     const world = AgentWorld.registered(ending);
     world.processes.onSignal = () => undefined;
     world.launch('a.1');
     world.answers = false;
-    world.order({ type: 'registerAgain' });
+    world.sendFromMaster({ type: 'registerAgain' });
     world.stop();
     world.run(10);
     expect(world.messages('draining')).toEqual([]);
-    world.order({ type: 'registered', pingIntervalMs: 1000, pingTimeoutMs: 5000, giveUp: [] });
+    world.sendFromMaster({
+      type: 'registered',
+      pingIntervalMs: 1000,
+      pingTimeoutMs: 5000,
+      abandon: [],
+    });
     world.run(1);
-    expect(world.said.at(-1)?.message).toMatchObject({ type: 'draining', epoch: 10 });
+    expect(world.sent.at(-1)?.message).toMatchObject({ type: 'draining', epoch: 10 });
   });
 
-  it('lets the master run elsewhere what was ordered and not started yet', () => {
+  it('lets the master reschedule launches that have not started', () => {
     const world = AgentWorld.registered(ending);
-    world.order(launchOf('a.1'));
+    world.sendFromMaster(launchMessage('a.1'));
     world.stop();
     world.run(100);
     expect(world.processes.launches).toEqual([]);
@@ -119,7 +124,7 @@ describe('a stop that ends the tasks', () => {
     });
   });
 
-  it('may be asked for twice', () => {
+  it('may be requested twice', () => {
     const world = AgentWorld.registered(ending);
     world.launch('a.1');
     const done: number[] = [];
@@ -127,13 +132,13 @@ describe('a stop that ends the tasks', () => {
     world.agent.stop(() => done.push(2));
     world.run(0);
     world.agent.endTurn();
-    world.order({ type: 'ping' });
+    world.sendFromMaster({ type: 'ping' });
     world.run(200);
     world.agent.stop(() => done.push(3));
     expect(done).toEqual([1, 2, 3]);
   });
 
-  it('without a leader is short', () => {
+  it('completes quickly without a leader', () => {
     const world = new AgentWorld();
     world.start();
     world.run(1000);
@@ -144,7 +149,7 @@ describe('a stop that ends the tasks', () => {
 });
 
 describe('usage', () => {
-  it('is the processor time between two looks, and the memory now', () => {
+  it('is the CPU rate between two samples, and the current memory', () => {
     const world = AgentWorld.registered();
     world.launch('a.1');
     const use = (cpuSeconds: number) =>
@@ -169,7 +174,7 @@ describe('usage', () => {
 });
 
 describe('sandboxes', () => {
-  it('are kept for their number and their time after the end', () => {
+  it('are retained up to a count and an age', () => {
     const world = AgentWorld.registered({
       timing: { sandboxesKept: 2, sandboxRetentionMs: 60_000 },
     });
@@ -184,7 +189,7 @@ describe('sandboxes', () => {
     expect(world.processes.removed).toEqual(['a.1', 'b.1', 'c.1']);
   });
 
-  it('go for their size, the oldest first and none at once; one that is too large goes alone', () => {
+  it('are removed for size, oldest first and after a minimum retention; an oversized one is removed alone', () => {
     const world = AgentWorld.registered({ timing: { sandboxBytesMax: 100 } });
     for (const [name, bytes] of Object.entries({ 'a.1': 40, 'b.1': 40, 'c.1': 500, 'd.1': 40 })) {
       world.processes.sandboxBytes.set(name, bytes);
@@ -198,7 +203,7 @@ describe('sandboxes', () => {
     expect(world.processes.removed.toSorted()).toEqual(['a.1', 'c.1']);
   });
 
-  it('of attempts that ended before a restart are counted from then', () => {
+  it('of attempts that ended before a restart are aged from the restart', () => {
     const world = AgentWorld.registered({ timing: { sandboxRetentionMs: 60_000 } });
     world.launch('a.1');
     world.processes.end('a.1', exited(0));
@@ -210,8 +215,8 @@ describe('sandboxes', () => {
   });
 });
 
-describe('an agent that knows as many attempts as it can', () => {
-  it('leaves further orders unanswered until some are acknowledged', () => {
+describe('an agent at its attempt limit', () => {
+  it('drops further launches until some attempts are acknowledged', () => {
     const world = AgentWorld.registered();
     world.acknowledges = false;
     const to = `mz.agent.to.${world.agent.agentId}`;
@@ -240,7 +245,7 @@ describe('a thousand attempts', () => {
     const to = `mz.agent.to.${world.agent.agentId}`;
     for (let wave = 0; wave < 20; wave++) {
       for (let count = 0; count < 50; count++) {
-        const order = launchOf(`t${wave}-${count}.1`, { executor: 'noop', resources });
+        const order = launchMessage(`t${wave}-${count}.1`, { executor: 'noop', resources });
         world.transport.deliver(to, pack({ ...master('m1', 10), ...order }));
       }
       world.run(50);
@@ -251,7 +256,7 @@ describe('a thousand attempts', () => {
       .filter(({ update }) => update.state === 'TASK_FINISHED');
     expect(finished).toHaveLength(1000);
     expect(world.storage.done - before).toBeLessThan(100);
-    // Written again meanwhile: what has been acknowledged is gone from it.
+    // The journal was compacted meanwhile, which dropped the acknowledged attempts.
     expect(world.storage.files.get('attempts.journal')!.length).toBeLessThan(100_000);
   });
 });

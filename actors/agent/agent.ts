@@ -1,94 +1,84 @@
 /**
- * The agent: one machine's resources, and the attempts that run on it.
+ * The agent actor: manages one host's resources and the attempts that run on it.
  *
- * Orders come from the leading master (orders.ts, registration.ts decides whether they may be obeyed) and reach the
- * attempts (attempts.ts); what becomes of those is noted in the journal (checkpoint/), told as status updates
- * (status-updates.ts), and shown in the tree (presence/). At the end of each turn all that was noted goes to disk
- * in one append; what depends on it leaves when it is there.
+ * Messages from the leading master are fenced by epoch (master/registration.ts) and dispatched
+ * (message-dispatcher.ts) to the attempt manager (attempts/). Every change of an attempt is
+ * checkpointed in the journal (checkpoint/) and reported as a status update (status-updates/). At
+ * the end of each turn the new journal records are written in one append, and messages that depend
+ * on them are sent once they are durable. After a restart, agent recovery (attempts/recovery.ts)
+ * rebuilds the attempts from the checkpoint.
  */
 
-import { type AgentMessageBody, ORDERS_VERSION } from '../../protocol/agents/orders.ts';
+import { AGENT_PROTOCOL_VERSION, type AgentMessageBody } from '../../protocol/agents/messages.ts';
 import { pack } from '../../protocol/core/codec.ts';
 import type { AttemptId, MasterId } from '../../protocol/core/ids.ts';
-import { type Subjects, subjectsOf } from '../../protocol/nats/subjects.ts';
-import { NO_PLANTED_BUGS, type PlantedBugs } from '../core/planted.ts';
-import type { Actor, Http, Logger, Ports, Storage } from '../ports/actor.ts';
-import type { MachineUse } from '../ports/machine-use.ts';
-import type { Processes } from '../ports/processes.ts';
-import type { TaskFiles } from '../ports/task-files.ts';
-import type { VolumeDirectories } from '../ports/volume-directories.ts';
+import { createSubjects, type Subjects } from '../../protocol/nats/subjects.ts';
+import { type InjectedBugs, NO_INJECTED_BUGS } from '../core/injected-bugs.ts';
+import type { Actor, Logger } from '../ports/actor.ts';
 import { Seal } from '../shared/auth/seal.ts';
 import type { MetricFamily } from '../shared/prometheus.ts';
-import { openHttpDoor } from './api/door.ts';
+import { startHttpServer } from './api/server.ts';
 import { hasUris } from './attempts/attempt-files.ts';
-import { Attempts } from './attempts/attempts.ts';
+import { AttemptHooks, type AttemptHooksDeps } from './attempts/attempt-hooks.ts';
+import { AttemptManager } from './attempts/attempt-manager.ts';
 import {
   type AgentIdentity,
   newIdentity,
   readIdentity,
   saveIdentity,
-} from './attempts/checkpoint/identity.ts';
-import { Journal } from './attempts/checkpoint/journal.ts';
-import type { Replayed } from './attempts/checkpoint/records.ts';
-import { StatusUpdates } from './attempts/status-updates.ts';
-import { Ties, type TiesDeps } from './attempts/ties.ts';
-import { type Access, openAccess } from './exec/access.ts';
+} from './checkpoint/identity.ts';
+import { Journal } from './checkpoint/journal.ts';
+import type { Replayed } from './checkpoint/records.ts';
+import { createTaskAccess, type TaskAccess } from './exec/task-access.ts';
 import type { Executors } from './executors/contract.ts';
 import { noopExecutor } from './executors/noop.ts';
 import { processExecutor } from './executors/process.ts';
 import { Housekeeping } from './housekeeping.ts';
 import { withAccount } from './launch/account.ts';
-import { Departure, type StopReport } from './master/departure.ts';
-import { Orders } from './master/orders.ts';
 import type { AgentPresence } from './master/presence/contract.ts';
-import { type OpenCoordClient, TreePresence } from './master/presence/in-tree.ts';
-import { MachinePresence } from './master/presence/of-machine.ts';
+import { JoinedHostPresence } from './master/presence/joined-host-presence.ts';
+import { type OpenCoordClient, SessionPresence } from './master/presence/session-presence.ts';
 import { Registration } from './master/registration.ts';
-import { type AgentOptions, type AgentTiming, defaultAgentTiming } from './options.ts';
-import { Devices } from './resources/devices.ts';
-import { agentFamilies } from './resources/metrics.ts';
-import { Sandboxes } from './resources/sandboxes.ts';
-
-export type AgentPorts = Ports & {
-  readonly storage: Storage;
-  readonly processes: Processes;
-  readonly http?: Http;
-  readonly machineUse?: MachineUse;
-  readonly files?: TaskFiles;
-  readonly volumes?: VolumeDirectories;
-};
+import { Shutdown, type ShutdownReport } from './master/shutdown.ts';
+import { MessageDispatcher } from './message-dispatcher.ts';
+import { type AgentOptions, type AgentTiming, defaultAgentTiming } from './model/options.ts';
+import type { AgentPorts } from './model/ports.ts';
+import { DeviceAllocator } from './resources/device-allocator.ts';
+import { buildAgentMetrics } from './resources/metrics.ts';
+import { SandboxGarbageCollector } from './resources/sandbox-gc.ts';
+import { StatusUpdateManager } from './status-updates/status-update-manager.ts';
 
 export class AgentActor implements Actor {
   private readonly ports: AgentPorts;
   private readonly options: AgentOptions;
   private readonly timing: AgentTiming;
-  private readonly planted: PlantedBugs;
+  private readonly injectedBugs: InjectedBugs;
   private readonly log: Logger;
   private readonly subjects: Subjects;
   private readonly journal: Journal;
-  private readonly updates: StatusUpdates;
-  private readonly attempts: Attempts;
-  private readonly sandboxes: Sandboxes;
+  private readonly updates: StatusUpdateManager;
+  private readonly attempts: AttemptManager;
+  private readonly sandboxes: SandboxGarbageCollector;
   private readonly housekeeping: Housekeeping;
-  private readonly access: Access;
+  private readonly access: TaskAccess;
   private readonly registration: Registration;
-  private readonly devices: Devices;
-  private readonly orders: Orders;
+  private readonly devices: DeviceAllocator;
+  private readonly dispatcher: MessageDispatcher;
   private readonly presence: AgentPresence;
   private readonly identity: AgentIdentity;
   /** Undefined for a new agent. */
   private readonly replayed: Replayed | undefined;
   private masterHostname: string | undefined;
-  private httpDoor: { close(): void } | undefined;
-  private departure: Departure | undefined;
+  private httpServer: { close(): void } | undefined;
+  private shutdown: Shutdown | undefined;
 
   constructor(ports: AgentPorts, options: AgentOptions, openClient?: OpenCoordClient) {
     const { clock, random, storage, processes } = ports;
     this.ports = ports;
     this.options = options;
     this.timing = { ...defaultAgentTiming, ...options.timing };
-    this.planted = options.planted ?? NO_PLANTED_BUGS;
-    this.subjects = subjectsOf(options.cluster);
+    this.injectedBugs = options.injectedBugs ?? NO_INJECTED_BUGS;
+    this.subjects = createSubjects(options.cluster);
 
     const known = readIdentity(storage, options, ports.log);
     this.identity = known ?? newIdentity(random, options);
@@ -97,30 +87,30 @@ export class AgentActor implements Actor {
     this.journal = new Journal(storage, this.log, {
       compactBytes: this.timing.journalCompactBytes,
     });
-    // What ran under another id is not this agent's: `start` ends it.
+    // A new agent ignores the journal of a previous id; `start` kills those processes as orphans.
     this.replayed = known && this.journal.recover();
 
-    this.updates = new StatusUpdates({
+    this.updates = new StatusUpdateManager({
       journal: this.journal,
       clock,
       timing: this.timing,
-      planted: this.planted,
-      launching: () => this.attempts.execution.launching(),
+      injectedBugs: this.injectedBugs,
+      launching: () => this.attempts.runner.launching(),
       send: (update) =>
-        this.registration.sayToPartner((epoch) => ({ type: 'status', epoch, update })),
-      settled: (attemptId) => this.attempts.settled(attemptId),
+        this.registration.sendToMaster((epoch) => ({ type: 'status', epoch, update })),
+      onAcknowledged: (attemptId) => this.attempts.onAcknowledged(attemptId),
     });
     const seal = new Seal(options.digest);
     const executors: Executors = {
       process: processExecutor(processes, options.hostname, seal, options.account?.name),
       noop: noopExecutor,
     };
-    this.sandboxes = new Sandboxes(processes, clock, {
+    this.sandboxes = new SandboxGarbageCollector(processes, clock, {
       retentionMs: this.timing.sandboxRetentionMs,
-      kept: this.timing.sandboxesKept,
+      countMax: this.timing.sandboxesKept,
       bytesMax: this.timing.sandboxBytesMax,
     });
-    this.attempts = new Attempts({
+    this.attempts = new AttemptManager({
       uptime: options.uptime,
       total: options.total,
       clock,
@@ -132,23 +122,23 @@ export class AgentActor implements Actor {
       files: ports.files,
       seal,
       inspection: ports.inspection,
-      tiesOf: (attempts) => new Ties(this.tiesParts(), attempts),
-      equip: (ordered, order) => {
-        const task = withAccount(ordered, order, options.account);
-        return 'state' in task ? task : this.devices.give(task);
+      createHooks: (attempts) => new AttemptHooks(this.buildHooksDeps(), attempts),
+      assignResources: (assigned, message) => {
+        const task = withAccount(assigned, message, options.account);
+        return 'state' in task ? task : this.devices.assign(task);
       },
       mayLaunch: () => this.registration.mayLaunch(),
-      changed: () => this.presence.changed(),
-      ended: (attempt, status) => {
-        this.access.chronicle.ended(attempt, status);
+      onChanged: () => this.presence.changed(),
+      onEnded: (attempt, status) => {
+        this.access.history.ended(attempt, status);
         this.access.consoles.attemptEnded(attempt.attemptId, status);
       },
-      forgotten: (attempt) => {
+      onRemoved: (attempt) => {
         if (attempt.started !== undefined || hasUris(attempt))
           this.sandboxes.keep(attempt.attemptId);
       },
     });
-    this.access = openAccess({
+    this.access = createTaskAccess({
       ...ports,
       log: this.log,
       subjects: this.subjects,
@@ -176,22 +166,28 @@ export class AgentActor implements Actor {
         attributes: options.attributes,
         version: options.version,
         account: options.account,
-        orders: ORDERS_VERSION,
+        protocolVersion: AGENT_PROTOCOL_VERSION,
       },
       reports: () => this.attempts.reports(),
-      say: (to, message) => this.say(to, message),
-      taken: () => this.devices.taken,
-      accepted: (giveUp, complete) => {
-        for (const attemptId of giveUp) this.attempts.giveUp(attemptId);
+      send: (to, message) => this.send(to, message),
+      externallyUsed: () => this.devices.externallyUsed,
+      onRegistered: (abandon, complete) => {
+        for (const attemptId of abandon) this.attempts.abandon(attemptId);
         this.attempts.resume();
         this.updates.restartRetries(!complete);
       },
       stateChanged: () => this.presence.changed(),
-      settleAttempts: () => this.departure?.begin(),
+      settleAttempts: () => this.shutdown?.begin(),
       leave: () => this.leave(),
     });
     const { attempts, registration, log } = this;
-    this.devices = new Devices({ ...ports, log, gpus: options.gpus, attempts, registration });
+    this.devices = new DeviceAllocator({
+      ...ports,
+      log,
+      gpus: options.gpus,
+      attempts,
+      registration,
+    });
     this.housekeeping = new Housekeeping({
       ...ports,
       log,
@@ -201,47 +197,46 @@ export class AgentActor implements Actor {
       sandboxes: this.sandboxes,
       intervalMs: this.timing.usageIntervalMs,
     });
-    this.orders = new Orders({
+    this.dispatcher = new MessageDispatcher({
       devices: this.devices,
       log: this.log,
-      planted: this.planted,
+      injectedBugs: this.injectedBugs,
       registration: this.registration,
       attempts: this.attempts,
       updates: this.updates,
       ...this.access,
       processes,
-      say: (to, message) => this.say(to, message),
+      send: (to, message) => this.send(to, message),
     });
     const { machine } = options;
-    const parts = { ...ports, log, options, registration, attempts, timing: this.timing };
+    const deps = { ...ports, log, options, registration, attempts, timing: this.timing };
     this.presence =
       machine === undefined
-        ? new TreePresence(parts, openClient)
-        : new MachinePresence(parts, machine);
+        ? new SessionPresence(deps, openClient)
+        : new JoinedHostPresence(deps, machine);
   }
 
-  // ── Life ──────────────────────────────────────────────────────────────────────────────────────────────────
+  // ── Lifecycle ──────────────────────────────────────────────────────────────────────────────────────────────────
 
   start(): void {
     const { transport } = this.ports;
-    this.sandboxes.takeOver(
-      (sandbox) => this.replayed?.attempts.has(sandbox as AttemptId) === true,
-    );
-    this.sandboxes.endStrays(this.log);
+    this.sandboxes.adopt((sandbox) => this.replayed?.attempts.has(sandbox as AttemptId) === true);
+    this.sandboxes.killOrphans(this.log);
     this.ports.files?.open(this.agentId, [...(this.replayed?.attempts.keys() ?? [])]);
     if (this.replayed !== undefined) this.attempts.recover(this.replayed);
-    if (this.options.onlyCleansUp) this.attempts.admitNoMore();
+    if (this.options.onlyCleansUp) this.attempts.stopAdmitting();
     transport.subscribe(this.subjects.toAgent(this.registration.agentId), (delivery) =>
-      this.orders.receive(delivery),
+      this.dispatcher.receive(delivery),
     );
     this.presence.start((master) => {
       this.masterHostname = master?.hostname;
-      this.registration.leaderSeen(master);
+      this.registration.onLeaderDetected(master);
     });
-    this.openHttpDoor();
+    this.startHttpServer();
     this.housekeeping.start();
     this.journal.compact(this.attempts.records());
-    // The journal first: after a crash between the two there is no identity yet, and another new agent begins.
+    // The journal is written before the identity. A crash in between leaves no identity, so the
+    // next start is a new agent again.
     if (this.replayed === undefined)
       saveIdentity(this.ports.storage, this.identity, () => this.recovered());
     else this.recovered();
@@ -252,49 +247,55 @@ export class AgentActor implements Actor {
     this.updates.endTurn();
     if (this.journal.wantsCompaction) this.journal.compact(this.attempts.records());
     this.journal.commit();
-    this.departure?.endTurn();
+    this.shutdown?.endTurn();
   }
 
-  /** Says that the agent leaves; `tasksAtStop` says what becomes of its attempts. May be asked for more than once. */
+  /**
+   * Starts a graceful shutdown; `tasksAtStop` decides what happens to the attempts. May be called
+   * more than once.
+   */
   stop(done: () => void): void {
     const { log, timing, attempts, updates, registration } = this;
-    const parts = { clock: this.ports.clock, log, timing, attempts, updates, registration };
-    this.departure ??= new Departure(parts, this.options.tasksAtStop?.() ?? 'keep');
-    this.departure.whenGone(done);
-    registration.lifecycle.offer({ type: 'STOP_ASKED' });
+    const deps = { clock: this.ports.clock, log, timing, attempts, updates, registration };
+    this.shutdown ??= new Shutdown(deps, this.options.tasksAtStop?.() ?? 'keep');
+    this.shutdown.whenComplete(done);
+    registration.lifecycle.offer({ type: 'STOP_REQUESTED' });
     this.presence.changed();
   }
 
-  /** Undefined before a stop. */
-  get stopReport(): StopReport | undefined {
-    return this.departure?.report;
+  /** Undefined until a shutdown has started. */
+  get shutdownReport(): ShutdownReport | undefined {
+    return this.shutdown?.report;
   }
 
-  /** Throws InvariantError: an agent never holds more than its attempts do. For simulation. */
+  /**
+   * Throws InvariantError if the allocated resources differ from the sum over the attempts. Used by
+   * the simulation.
+   */
   invariants(): void {
     this.attempts.invariants();
   }
 
-  /** For health checks: the chart's state. */
+  /** The state of the agent's statechart, for readiness checks. */
   state(): string {
     return this.registration.lifecycle.state();
   }
 
   metricFamilies(): readonly MetricFamily[] {
     const { options, attempts } = this;
-    return agentFamilies({
+    return buildAgentMetrics({
       agentId: this.agentId,
       hostname: options.hostname,
       version: options.version,
       series: options.series?.() ?? [],
       isRegistered: this.registration.isAdmitted,
       total: options.total,
-      held: attempts.heldNow,
+      allocated: attempts.allocated,
       used: this.housekeeping.used,
       attempts: attempts.countByState(),
       unacknowledged: this.updates.openCount,
-      ordersRefused: this.orders.refused,
-      launchesRefused: attempts.launchesRefused,
+      messagesRejected: this.dispatcher.rejected,
+      launchesRejected: attempts.launchesRejected,
     });
   }
 
@@ -302,9 +303,9 @@ export class AgentActor implements Actor {
     return this.registration.agentId;
   }
 
-  // ── Inside ────────────────────────────────────────────────────────────────────────────────────────────────
+  // ── Internals ────────────────────────────────────────────────────────────────────────────────────────────────
 
-  private tiesParts(): TiesDeps {
+  private buildHooksDeps(): AttemptHooksDeps {
     const { ports, options, journal, updates } = this;
     return {
       ports,
@@ -313,11 +314,11 @@ export class AgentActor implements Actor {
       updates,
       agentId: this.identity.agentId,
       message: (attemptId, data) =>
-        this.registration.sayToPartner(() => ({ type: 'message', attemptId, data })),
+        this.registration.sendToMaster(() => ({ type: 'message', attemptId, data })),
     };
   }
 
-  private openHttpDoor(): void {
+  private startHttpServer(): void {
     const { ports, options, registration, attempts, updates, sandboxes, access } = this;
     const context = {
       ports,
@@ -329,7 +330,7 @@ export class AgentActor implements Actor {
       ...access,
       masterHostname: () => this.masterHostname,
     };
-    this.httpDoor = openHttpDoor(context, () => this.metricFamilies());
+    this.httpServer = startHttpServer(context, () => this.metricFamilies());
   }
 
   private recovered(): void {
@@ -340,19 +341,19 @@ export class AgentActor implements Actor {
 
   private leave(): void {
     this.journal.commit(true);
-    const { restarts } = this.departure!;
-    this.registration.sayToPartner((epoch) => ({ type: 'leaving', epoch, restarts }));
+    const { restarts } = this.shutdown!;
+    this.registration.sendToMaster((epoch) => ({ type: 'leaving', epoch, restarts }));
     this.housekeeping.stop();
     this.access.output.stop();
     this.access.attachments.stop();
     this.access.execs.stop();
-    this.access.visits.stop();
+    this.access.execSessions.stop();
     this.updates.stop();
-    this.httpDoor?.close();
-    this.presence.close(() => this.departure?.gone());
+    this.httpServer?.close();
+    this.presence.close(() => this.shutdown?.complete());
   }
 
-  private say(to: MasterId, message: AgentMessageBody): void {
+  private send(to: MasterId, message: AgentMessageBody): void {
     const { agentId } = this.registration;
     const subject = this.subjects.toMaster(to, this.options.machine);
     this.ports.transport.publish(subject, pack({ ...message, agentId }));

@@ -1,15 +1,18 @@
-/** What an agent does from time to time: it clears up sandboxes, looks at what attempts use, and tells the master. */
+/**
+ * The agent's periodic work: garbage-collects sandboxes, samples resource usage and reports it to
+ * the master.
+ */
 
-import { untilBeatMs } from '../core/beat.ts';
+import { msUntilAlignedTick } from '../core/timer-coalescing.ts';
 import type { Clock, Logger, Timer } from '../ports/actor.ts';
 import type { Processes } from '../ports/processes.ts';
 import type { TaskFiles } from '../ports/task-files.ts';
-import type { Attempts } from './attempts/attempts.ts';
-import type { Journal } from './attempts/checkpoint/journal.ts';
+import type { AttemptManager } from './attempts/attempt-manager.ts';
+import type { Journal } from './checkpoint/journal.ts';
 import type { Registration } from './master/registration.ts';
-import { DiskLimits } from './resources/disk-limits.ts';
-import { Monitor } from './resources/monitor.ts';
-import type { Sandboxes } from './resources/sandboxes.ts';
+import { DiskLimitEnforcer } from './resources/disk-limits.ts';
+import type { SandboxGarbageCollector } from './resources/sandbox-gc.ts';
+import { UsageMonitor } from './resources/usage-monitor.ts';
 
 export interface HousekeepingDeps {
   readonly clock: Clock;
@@ -17,40 +20,40 @@ export interface HousekeepingDeps {
   readonly processes: Processes;
   readonly files?: TaskFiles | undefined;
   readonly journal: Journal;
-  readonly attempts: Attempts;
-  readonly sandboxes: Sandboxes;
+  readonly attempts: AttemptManager;
+  readonly sandboxes: SandboxGarbageCollector;
   readonly registration: Registration;
   readonly intervalMs: number;
 }
 
-/** After this many looks without an attempt, an agent leaves out all but one in this many. */
+/** After this many ticks without attempts, only every n-th tick does any work. */
 const IDLE_EVERY = 5;
 
 export class Housekeeping {
-  /** By all attempts, at the last look. */
+  /** The total usage of all attempts at the last sample. */
   used = { cpus: 0, memMiB: 0 };
   private readonly deps: HousekeepingDeps;
-  private readonly monitor: Monitor;
-  private readonly diskLimits: DiskLimits;
+  private readonly monitor: UsageMonitor;
+  private readonly diskLimits: DiskLimitEnforcer;
   private timer: Timer | undefined;
-  private usedLately = false;
-  private idleLooks = 0;
+  private hadUsage = false;
+  private idleTicks = 0;
 
   constructor(deps: HousekeepingDeps) {
     const { clock, processes, attempts } = deps;
     this.deps = deps;
-    this.monitor = new Monitor(clock, (attempt) => attempts.execution.usageOf(attempt));
-    this.diskLimits = new DiskLimits(processes, clock, attempts);
+    this.monitor = new UsageMonitor(clock, (attempt) => attempts.runner.getUsage(attempt));
+    this.diskLimits = new DiskLimitEnforcer(processes, clock, attempts);
   }
 
   start(): void {
     const { clock, intervalMs } = this.deps;
-    this.timer = clock.after(untilBeatMs(clock, intervalMs), () => {
+    this.timer = clock.after(msUntilAlignedTick(clock, intervalMs), () => {
       this.start();
-      this.idleLooks = this.deps.attempts.size > 0 || this.usedLately ? 0 : this.idleLooks + 1;
-      if (this.idleLooks > IDLE_EVERY && this.idleLooks % IDLE_EVERY > 0) return;
-      this.clearUp();
-      this.lookAtUse();
+      this.idleTicks = this.deps.attempts.size > 0 || this.hadUsage ? 0 : this.idleTicks + 1;
+      if (this.idleTicks > IDLE_EVERY && this.idleTicks % IDLE_EVERY > 0) return;
+      this.collectGarbage();
+      this.sampleUsage();
     });
   }
 
@@ -58,25 +61,26 @@ export class Housekeeping {
     this.timer?.cancel();
   }
 
-  private clearUp(): void {
+  private collectGarbage(): void {
     const { journal, sandboxes, files, log } = this.deps;
     journal.commit(true);
-    sandboxes.endStrays(log);
-    sandboxes.tidy();
-    sandboxes.makeRoom(files?.makeRoom() ?? 0, log);
+    sandboxes.killOrphans(log);
+    sandboxes.collect();
+    sandboxes.reclaimDisk(files?.reclaimDisk() ?? 0, log);
   }
 
-  private lookAtUse(): void {
+  private sampleUsage(): void {
     const { attempts, registration } = this.deps;
-    this.diskLimits.look();
-    const usage = this.monitor.look(attempts.live());
+    this.diskLimits.check();
+    const usage = this.monitor.sample(attempts.live());
     this.used = usage;
-    attempts.ties.custom.checkMemory();
-    if (registration.partner === undefined) return;
-    // Once more when the last one has ended, so that nothing stays on the books.
+    attempts.hooks.custom.checkMemory();
+    if (registration.currentMaster === undefined) return;
+    // Report once more after the last attempt has ended, so that the master's figures return to
+    // zero.
     const uses = usage.attempts.length > 0;
-    if (uses || this.usedLately)
-      registration.sayToPartner((epoch) => ({ type: 'usage', epoch, ...usage }));
-    this.usedLately = uses;
+    if (uses || this.hadUsage)
+      registration.sendToMaster((epoch) => ({ type: 'usage', epoch, ...usage }));
+    this.hadUsage = uses;
   }
 }

@@ -1,14 +1,17 @@
-/** The process of one agent: `node actors/agent/main.ts --data DIR`. Its options: runtime/process/config.ts. */
+/**
+ * The agent process: `node actors/agent/main.ts --data DIR`. The options are defined in
+ * runtime/process/.
+ */
 
 import { join, resolve } from 'node:path';
-import { subjectsOf } from '../../protocol/nats/subjects.ts';
+import { createSubjects } from '../../protocol/nats/subjects.ts';
 import { DAY_MS } from '../../protocol/tasks/history-api.ts';
 import { Cgroups } from '../../runtime/agent/cgroups/cgroups.ts';
 import { ContainedProcesses } from '../../runtime/agent/containers/contained-processes.ts';
 import { AgentStop } from '../../runtime/agent/host/agent-stop.ts';
 import { makeRoomToStart } from '../../runtime/agent/host/disk-reserve.ts';
 import { machineResources } from '../../runtime/agent/host/machine-resources.ts';
-import { machineUse } from '../../runtime/agent/host/machine-use.ts';
+import { hostUsage } from '../../runtime/agent/host/machine-use.ts';
 import { Nvidia } from '../../runtime/agent/host/nvidia.ts';
 import { ownIp } from '../../runtime/agent/host/own-ip.ts';
 import { makePassable } from '../../runtime/agent/host/passable.ts';
@@ -16,27 +19,33 @@ import { removeStopNote, writeStopNote } from '../../runtime/agent/host/stop-not
 import { uptime } from '../../runtime/agent/host/uptime.ts';
 import { openVolumeDirectories } from '../../runtime/agent/host/volume-directories.ts';
 import { LocalTaskFiles, urlOf } from '../../runtime/agent/task-files/task-files.ts';
-import { ownAccount } from '../../runtime/auth/own-account.ts';
+import { getCurrentAccount } from '../../runtime/auth/own-account.ts';
 import { systemClock } from '../../runtime/basics/clock.ts';
 import { systemRandom } from '../../runtime/basics/random.ts';
 import { Stranger } from '../../runtime/nats/stranger.ts';
 import { openHttp } from '../../runtime/net/http/http.ts';
-import { guardedLikeNats, httpSettingsOf } from '../../runtime/net/http/settings.ts';
+import { followNatsAnonymousAccess, readHttpSettings } from '../../runtime/net/http/settings.ts';
 import { processSeries } from '../../runtime/process/process-facts.ts';
 import { runProcess } from '../../runtime/process/run.ts';
 import { version } from '../../runtime/process/version.ts';
 import { lockDirectory } from '../../runtime/storage/directory-lock.ts';
 import { openFiles } from '../../runtime/storage/files.ts';
 import { Seal } from '../shared/auth/seal.ts';
-import { AgentActor, type AgentPorts } from './agent.ts';
-import { throughLeader } from './master/presence/of-machine.ts';
-import { type Ability, attributesOf, lineOf, requireIsolation } from './resources/abilities.ts';
+import { AgentActor } from './agent.ts';
+import { relayThroughLeader } from './master/presence/joined-host-presence.ts';
+import {
+  type Capability,
+  formatCapabilities,
+  requireIsolation,
+  toAttributes,
+} from './model/capabilities.ts';
+import type { AgentPorts } from './model/ports.ts';
 
 void runProcess({
   kind: 'agent',
   name: (config) => config.name ?? config.hostname,
   async prepare(config, log) {
-    const wanted = await httpSettingsOf(config);
+    const requestedHttp = await readHttpSettings(config);
     makePassable(config.data);
     const unlock = await lockDirectory(config.data);
     const sandboxes = resolve(config.data, 'sandboxes');
@@ -44,18 +53,18 @@ void runProcess({
     const storage = openFiles(join(config.data, 'state'));
     const cgroups = new Cgroups(config);
     const processes = new ContainedProcesses(sandboxes, log, cgroups, config);
-    const abilities: Ability[] = [...cgroups.abilities()];
-    abilities.push(...(await processes.containerAbilities()));
+    const capabilities: Capability[] = [...cgroups.abilities()];
+    capabilities.push(...(await processes.containerAbilities()));
     const nvidia = new Nvidia(config);
     const { gpus, ability } = await nvidia.find(process.env.CUDA_VISIBLE_DEVICES);
-    abilities.push(ability);
-    log.info('isolation', { abilities: lineOf(abilities) });
+    capabilities.push(ability);
+    log.info('isolation', { abilities: formatCapabilities(capabilities) });
     const stop = new AgentStop(config);
-    if (config.isolation === 'required' && !stop.onlyCleansUp) requireIsolation(abilities);
+    if (config.isolation === 'required' && !stop.onlyCleansUp) requireIsolation(capabilities);
     const connected = await stop.connect(log);
     const settings = stop.onlyCleansUp
-      ? wanted && { ...wanted, anonymous: 'none' as const }
-      : await guardedLikeNats(wanted, new Stranger(config.nats, log));
+      ? requestedHttp && { ...requestedHttp, anonymous: 'none' as const }
+      : await followNatsAnonymousAccess(requestedHttp, new Stranger(config.nats, log));
     removeStopNote(config.data);
     const http = openHttp();
     const { machine } = config;
@@ -69,11 +78,11 @@ void runProcess({
       transport:
         machine === undefined
           ? connected.transport
-          : throughLeader(connected.transport, config.cluster, machine),
+          : relayThroughLeader(connected.transport, config.cluster, machine),
     };
     const files = new LocalTaskFiles(common, {
       data: config.data,
-      subjects: subjectsOf(config.cluster),
+      subjects: createSubjects(config.cluster),
       seal: new Seal(digest),
       url: config.http === 'on' ? url : undefined,
       sandboxes,
@@ -86,14 +95,14 @@ void runProcess({
         ...common,
         files,
         storage,
-        machineUse: machineUse(config.busyGpus === 'skip' ? nvidia : undefined),
+        hostUsage: hostUsage(config.busyGpus === 'skip' ? nvidia : undefined),
         volumes: openVolumeDirectories(join(config.data, 'volumes')),
         processes,
         http,
       },
       create(ports: AgentPorts) {
-        const given = { ...config, gpus: gpus?.own.length };
-        const total = machineResources(config.data, given, config.agentsOnMachine);
+        const overrides = { ...config, gpus: gpus?.own.length };
+        const total = machineResources(config.data, overrides, config.agentsOnMachine);
         const { outputDays, outputMib = Math.max(1024, total.disk / 4) } = config;
         actor = new AgentActor(ports, {
           cluster: config.cluster,
@@ -101,14 +110,14 @@ void runProcess({
           ip,
           ...(config.name !== undefined && { name: config.name }),
           ...(machine !== undefined && { machine }),
-          account: { name: ownAccount(), uid: process.getuid!() },
+          account: { name: getCurrentAccount(), uid: process.getuid!() },
           gpus,
           total,
           timing: {
             sandboxRetentionMs: outputDays * DAY_MS,
             sandboxBytesMax: outputMib * 1024 ** 2,
           },
-          attributes: { ...attributesOf(abilities), ...config.attributes },
+          attributes: { ...toAttributes(capabilities), ...config.attributes },
           version,
           dataDirectory: resolve(config.data),
           uptime,
@@ -118,7 +127,8 @@ void runProcess({
           ...(settings && { http: settings }),
           digest,
         });
-        // The actor starts in this very turn, and watches the containers that it knows.
+        // The actor starts synchronously after this, and claims its containers before orphans are
+        // removed.
         void processes.removeOrphans();
         return actor;
       },
@@ -128,7 +138,7 @@ void runProcess({
         http.close();
         files.close();
         await Promise.all([connected.drain(), storage.close()]);
-        if (actor?.stopReport) writeStopNote(config.data, actor.stopReport);
+        if (actor?.shutdownReport) writeStopNote(config.data, actor.shutdownReport);
         unlock();
       },
     };

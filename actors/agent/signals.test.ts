@@ -2,12 +2,12 @@ import { expect, it } from 'vitest';
 import type { AttemptId } from '../../protocol/core/ids.ts';
 import { AgentWorld } from './testing/world.ts';
 
-it('sends a signal once, however often it is ordered, and only to what runs', () => {
+it('sends a signal once, even if the message is repeated, and only to a running attempt', () => {
   const world = AgentWorld.registered();
   world.processes.onSignal = () => undefined;
   const attemptId = 'a.1' as AttemptId;
   const order = (requestId: string) =>
-    world.order({ type: 'signal', requestId, attemptId, signal: 'SIGUSR1', to: 'all' });
+    world.sendFromMaster({ type: 'signal', requestId, attemptId, signal: 'SIGUSR1', to: 'all' });
   order('1');
   world.launch('a.1');
   for (const requestId of ['2', '2', '3']) order(requestId);
@@ -15,7 +15,7 @@ it('sends a signal once, however often it is ordered, and only to what runs', ()
   expect(world.processes.all.get('a.1')?.signals).toEqual(['SIGUSR1', 'SIGUSR1']);
 });
 
-it('warns a task before its time is up, also over a restart', () => {
+it('sends the warning signal before the deadline, even across a restart', () => {
   const world = AgentWorld.registered();
   world.processes.onSignal = () => undefined;
   const info = { completion_warning: { signal: 'SIGUSR2', before: { nanoseconds: 20e9 } } };

@@ -1,11 +1,14 @@
 /**
- * A session with the quorum, over NATS: what masters, agents, the command line and users' programs hold.
+ * The interface of a quorum session over NATS, used by masters, agents, the command line and user
+ * programs.
  *
- * Synchronous inside (callbacks); `promises.ts` is the thin façade for programs that await. The client numbers its
- * writes, keeps unanswered ones in order and sends them again to the next member after a reconnect, so that each is
- * applied once and answered with its own reply; it sets its watches again and fires those whose node has changed.
+ * The client is callback-based; session/async.ts wraps it in promises. It numbers its writes and
+ * resends unanswered ones in order after a reconnect, so each write is applied exactly once and
+ * gets its own reply. After a reconnect it also re-registers its watches and fires those whose
+ * znode has changed.
  */
 
+import type { SessionState } from '../../machines/quorum/session.ts';
 import type { MesozooError } from '../../protocol/core/errors.ts';
 import type { SessionId, Zxid } from '../../protocol/core/ids.ts';
 import type { AclEntry, TreeEvent } from '../../protocol/znodes/operations.ts';
@@ -16,7 +19,7 @@ import type {
   ZnodeRequestName,
 } from '../../protocol/znodes/znode-api.ts';
 
-export type Answer<Reply> =
+export type Result<Reply> =
   | { readonly ok: true; readonly value: Reply }
   | { readonly ok: false; readonly error: MesozooError };
 
@@ -25,82 +28,112 @@ export interface CoordClientOptions {
   readonly timeoutMs: number;
   /** `user:password` for the scheme digest. */
   readonly digest?: string;
-  /** After an expiry: open a new session by itself (watches and ephemerals are gone), or stay `expired` until `open` is called. */
+  /**
+   * If true, the client opens a new session after an expiry (watches and ephemeral znodes are
+   * lost). If false, it stays `expired` until `open` is called.
+   */
   readonly reopen: boolean;
   readonly timing?: Partial<ClientTiming>;
-}
-
-/** All have defaults made from the session's timeout and from how often the coords tell each other of it (timing.ts). */
-export interface ClientTiming {
-  readonly tickMs: number;
-  /** Between pings while nothing else is asked. */
-  readonly pingIntervalMs: number;
-  /** The same after one of which a majority knew when it was answered, as in a quiet cluster; on the beat (beat.ts). */
-  readonly quietPingIntervalMs: number;
-  /** An unanswered request older than this makes the client ask whether the holder still lives. */
-  readonly probeAfterMs: number;
-  /** Without a word from the holder for this long after a ping, the session is attached to another member. */
-  readonly silenceMs: number;
-  /** A holder that lives, but has not answered a request for this long, may be cut off from the quorum: left too. */
-  readonly stuckMs: number;
-  /** Before a request is sent again to the same holder; doubles up to four times this. */
-  readonly resendMs: number;
-  /** Between two tries to open or attach; doubles up to four times this. */
-  readonly attachRetryMs: number;
-  /** Who holds something lets go this long before the session may have been given away: for timers that come late. */
-  readonly marginMs: number;
-  /** While all is well, word from a majority comes within this time: nobody takes a lock of which he is sure for less. */
-  readonly renewalMs: number;
+  /** Shows the session in the inspector as `session.<inspectionId>`. */
+  readonly inspectionId?: string;
 }
 
 /**
- * `connected`: a member holds the session. `suspended`: no member answers; the session may still be alive.
- * `expired`: the quorum has ended it; every waiting request was answered with SESSION_EXPIRED.
- * A client that hears nothing for the whole timeout does not assume expiry: only the quorum decides it.
+ * The defaults are derived from the session timeout and the coords' session report interval
+ * (session/timing.ts).
  */
-export type SessionState = 'closed' | 'connecting' | 'connected' | 'suspended' | 'expired';
+export interface ClientTiming {
+  readonly tickMs: number;
+  /** Interval between pings. */
+  readonly pingIntervalMs: number;
+  /**
+   * Ping interval while the quorum is quiescent, that is, after a ping that a majority had already
+   * confirmed when it was answered. These pings use coalesced timers.
+   */
+  readonly idlePingIntervalMs: number;
+  /** When a request has been unanswered for this long, the client pings the session owner. */
+  readonly probeAfterMs: number;
+  /**
+   * When a ping has been unanswered for this long, the client attaches the session to another
+   * member.
+   */
+  readonly silenceMs: number;
+  /**
+   * When a request has been unanswered for this long, the client attaches to another member even if
+   * pings succeed: the owner may be partitioned from the quorum.
+   */
+  readonly stuckMs: number;
+  /**
+   * Delay before a request is resent to the same owner. Backs off exponentially, up to four times
+   * this value.
+   */
+  readonly resendMs: number;
+  /**
+   * Delay between attempts to open or attach. Backs off exponentially, up to four times this value.
+   */
+  readonly attachRetryMs: number;
+  /**
+   * A lock holder gives up its lock this long before the session can expire, to allow for late
+   * timers.
+   */
+  readonly marginMs: number;
+  /**
+   * In a healthy cluster the session lease is renewed within this time. A contender does not take a
+   * lock with less lease remaining.
+   */
+  readonly renewalMs: number;
+}
 
 export interface CoordClient {
   open(): void;
   close(done?: () => void): void;
+  /**
+   * `connected`: a coord owns the session. `suspended`: the owner was lost, but the session may still be alive.
+   * `expired`: the quorum has ended the session, and all pending requests have failed with SESSION_EXPIRED.
+   */
   readonly state: SessionState;
   readonly session: SessionId | undefined;
   /**
-   * Monotonic time at which the session lived, as a majority knows: it is given away no sooner than `timeoutMs` after that
-   * (certainty.ts). What a member alone answers does not count: it may be cut off from the others.
+   * The latest monotonic time at which a majority has confirmed the session to be alive. The
+   * session cannot expire until `timeoutMs` after it (session/lease.ts). A reply from a single
+   * member does not count, because that member may be partitioned.
    */
   readonly confirmedMs: number;
-  /** As asked for until the session is open, then as the quorum granted it. */
+  /** The requested timeout until the session is open, then the negotiated one. */
   readonly timeoutMs: number;
   readonly timing: ClientTiming;
-  /** Told at each change, until `stop`. */
+  /** Calls `handler` on every state change, until `stop`. */
   onState(handler: (state: SessionState) => void): { stop(): void };
   /**
-   * Data in replies are bytes. Answered exactly once; never inside the call. Writes are applied and answered in the
-   * order of the calls, and a read sees every write that was asked for before it. Waits while suspended: a write until the session
-   * goes on or has expired, a read within `limits.requestDeadlineMs`. TOO_MANY_REQUESTS when too many wait.
-   * With `watch`, the one event to come is told to `onEvent`, also across a change of the holder.
+   * Sends a request. `done` is called exactly once, and never synchronously. Data in replies are
+   * bytes.
+   *
+   * Writes are applied and answered in call order, and a read sees every write requested before it.
+   * While the session is suspended, a write waits until the session resumes or expires, and a read
+   * waits up to `limits.requestDeadlineMs`. Fails with TOO_MANY_REQUESTS when too many requests are
+   * pending. With `watch`, the one-shot event is delivered to `onEvent`, even across a change of
+   * session owner.
    */
   request<Name extends ZnodeRequestName>(
     name: Name,
     request: ZnodeRequest<Name>,
-    done: (answer: Answer<ZnodeReplies[Name]>) => void,
+    done: (result: Result<ZnodeReplies[Name]>) => void,
   ): void;
   /**
-   * Reads and watches: `handler` is called with the answer, and again after each change (a new read with a new watch),
-   * until `stop`. For `children` all pages are read. A node that is not there is told as NO_NODE, and its creation is
-   * waited for. Passing troubles are not told. Expiry is told as SESSION_EXPIRED; with `reopen` the following goes on
-   * in the new session.
+   * Reads a znode and keeps watching it: `handler` gets the result, and a new result after each
+   * change, until `stop`. For `children`, all pages are read. A missing znode is reported as
+   * NO_NODE and watched for creation. Transient errors are not reported. Expiry is reported as
+   * SESSION_EXPIRED; with `reopen`, following continues in the new session.
    */
   follow(
     kind: 'get' | 'exists' | 'children',
     path: string,
-    handler: (answer: Answer<Followed>) => void,
+    handler: (result: Result<FollowResult>) => void,
   ): { stop(): void };
   onEvent(handler: (event: TreeEvent & { readonly zxid: Zxid }) => void): void;
 }
 
-export type Followed =
+export type FollowResult =
   | {
       readonly kind: 'get';
       readonly data: Uint8Array;
@@ -112,14 +145,16 @@ export type Followed =
   | { readonly kind: 'children'; readonly children: readonly string[]; readonly zxid: number };
 
 export interface ElectionOptions {
-  /** Persistent znode of the candidates; made where it is missing. */
+  /** The persistent parent znode of the candidates. Created if missing. */
   readonly parent: string;
-  /** Of the candidates' names, for example `json.info_`. */
+  /** Name prefix of the candidates' znodes, for example `json.info_`. */
   readonly prefix: string;
-  /** Of the candidate; anyone may do anything by default. */
+  /** ACL of the candidate's znode. Defaults to the open ACL. */
   readonly acl?: readonly AclEntry[];
-  /** See `Place` (recipes/contender.ts). */
+  /** See `ContenderOptions.isFenced` (recipes/contender.ts). */
   readonly isFenced?: boolean;
+  /** Shows the candidate in the inspector as `contender.<inspectionId>`. */
+  readonly inspectionId?: string;
 }
 
 export interface Leader {
@@ -128,7 +163,7 @@ export interface Leader {
   readonly czxid: Zxid;
 }
 
-/** Who leads: the data of the lowest candidate, followed. */
+/** Handle for a running `watchLeader`. */
 export interface LeaderWatch {
   stop(): void;
 }

@@ -1,32 +1,35 @@
 /**
- * Requests to any endpoint for programs that await: a thin façade over Requests. It loads nothing of the sessions: the
- * command line waits for every file that it needs.
+ * Promise-based request client for any endpoint, a wrapper around RequestMultiplexer. It imports no
+ * session code, because every imported module adds to the start-up time of the command line.
  */
-import { decode, encode, type Form } from '../../protocol/core/codec.ts';
+import { decode, encode, type PayloadFormat } from '../../protocol/core/codec.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { limits } from '../../protocol/core/limits.ts';
 import type { Ports } from '../ports/actor.ts';
-import { type Outcome, Requests } from './requests.ts';
+import { type Outcome, RequestMultiplexer } from './request-multiplexer.ts';
 
 export interface RequestClient {
-  /** Rejects with MesozooError: the other side's own, UNAVAILABLE when nobody listens, TIMEOUT. */
-  ask(subject: string, request: object, options?: { deadlineMs?: number }): Promise<Answered>;
+  /**
+   * Rejects with a MesozooError: the server's error, UNAVAILABLE if there are no responders, or
+   * TIMEOUT.
+   */
+  request(subject: string, request: object, options?: { deadlineMs?: number }): Promise<ReplyBody>;
   close(): void;
 }
-export type Answered = Record<string, unknown>;
+export type ReplyBody = Record<string, unknown>;
 
-export function createRequestClient(ports: Ports, form: Form = 'msgpack'): RequestClient {
-  const requests = new Requests(ports);
+export function createRequestClient(ports: Ports, form: PayloadFormat = 'msgpack'): RequestClient {
+  const requests = new RequestMultiplexer(ports);
   return {
-    ask: (subject, request, options = {}) =>
+    request: (subject, request, options = {}) =>
       new Promise((resolve, reject) => {
         const settle = (outcome: Outcome) => {
           if (outcome.kind === 'reply') resolve(outcome.value);
-          else reject(failureOf(outcome, subject));
+          else reject(toError(outcome, subject));
         };
         try {
           const deadlineMs = options.deadlineMs ?? limits.requestDeadlineMs;
-          requests.ask(subject, encode(request, form), deadlineMs, settle);
+          requests.request(subject, encode(request, form), deadlineMs, settle);
         } catch (error) {
           reject(error);
         }
@@ -35,14 +38,14 @@ export function createRequestClient(ports: Ports, form: Form = 'msgpack'): Reque
   };
 }
 
-function failureOf(outcome: Exclude<Outcome, { kind: 'reply' }>, subject: string): MesozooError {
+function toError(outcome: Exclude<Outcome, { kind: 'reply' }>, subject: string): MesozooError {
   if (outcome.kind === 'error') return outcome.error;
   if (outcome.kind === 'noResponder')
-    return new MesozooError('UNAVAILABLE', `nobody listens on ${subject}`);
-  return new MesozooError('TIMEOUT', `no answer on ${subject}`);
+    return new MesozooError('UNAVAILABLE', `no responders on ${subject}`);
+  return new MesozooError('TIMEOUT', `request to ${subject} timed out`);
 }
 
-/** Reads an event that was published in JSON or MessagePack. */
-export function readEvent<Event>(payload: Uint8Array): Event {
+/** Decodes an event that was published as JSON or MessagePack. */
+export function decodeEvent<Event>(payload: Uint8Array): Event {
   return decode(payload).value as Event;
 }

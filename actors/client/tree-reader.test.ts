@@ -2,9 +2,9 @@ import { expect, test } from 'vitest';
 import { silentLog } from '../testing/silent-log.ts';
 import type { CoordClient } from './contract.ts';
 import { VirtualWorld } from './testing/virtual-world.ts';
-import { type ReadRecord, type TreeMemory, TreeReader } from './tree-reader.ts';
+import { type ReadRecord, type TreeCache, TreeReader } from './tree-reader.ts';
 
-test('each znode is read once, however many an answer holds, and what an answer leads to as well', () => {
+test('each znode is read once, whatever the page size, including reads queued by handlers', () => {
   const { clock } = new VirtualWorld();
   const nodes = new Map(Array.from({ length: 1200 }, (_, index) => [`/n/${index}`, index]));
   const waiting: (() => void)[] = [];
@@ -12,7 +12,7 @@ test('each znode is read once, however many an answer holds, and what an answer 
     request: (
       name: string,
       { paths = [] }: { paths?: string[] },
-      answer: (given: object) => void,
+      result: (given: object) => void,
     ) => {
       const found = paths.slice(0, 7).map((path) => {
         const data = nodes.get(path);
@@ -20,7 +20,7 @@ test('each znode is read once, however many an answer holds, and what an answer 
       });
       const children = [...nodes.keys()].map((path) => path.slice(3));
       const value = { sync: {}, children: { children, more: false }, 'get.many': { found } }[name];
-      waiting.push(() => answer({ ok: true, value }));
+      waiting.push(() => result({ ok: true, value }));
     },
   } as unknown as CoordClient;
   const reader = new TreeReader({ client, clock, log: silentLog });
@@ -44,13 +44,13 @@ test('each znode is read once, however many an answer holds, and what an answer 
   expect(read.get('/n/300/state')).toBeUndefined();
 });
 
-test('what changes while pages are read, or was not read before the reader was cancelled, is read by the next', () => {
+test('the next reader picks up changes made during paging, and znodes left unread by a cancellation', () => {
   const { clock } = new VirtualWorld();
-  /** By name: the zxid of its last change, which is its data too. */
+  /** Maps each name to the zxid of its last change, which is also its data. */
   const nodes = new Map(['a', 'b', 'c', 'd'].map((name) => [name, 1]));
   let zxid = 1;
   const waiting: (() => void)[] = [];
-  const answerOf = (name: string, { after = '', changedSince = 0, paths = [] as string[] }) => {
+  const buildReply = (name: string, { after = '', changedSince = 0, paths = [] as string[] }) => {
     if (name === 'get.many')
       return { found: paths.map((path) => Uint8Array.of(nodes.get(path.slice(3))!)) };
     const rest = [...nodes.keys()].filter((each) => each > after);
@@ -59,29 +59,29 @@ test('what changes while pages are read, or was not read before the reader was c
     return { children, changed, more: rest.length > 2, zxid };
   };
   const client = {
-    request: (name: string, request: object, answer: (given: object) => void) =>
-      waiting.push(() => answer({ ok: true, value: answerOf(name, request) })),
+    request: (name: string, request: object, result: (given: object) => void) =>
+      waiting.push(() => result({ ok: true, value: buildReply(name, request) })),
   } as unknown as CoordClient;
-  const memory: TreeMemory = new Map();
-  /** `between` is called after each answer. */
-  const readAll = (between: (answers: number, reader: TreeReader) => void = () => undefined) => {
-    const reader = new TreeReader({ client, clock, log: silentLog, memory });
+  const cache: TreeCache = new Map();
+  /** `between` is called after each reply. */
+  const readAll = (between: (results: number, reader: TreeReader) => void = () => undefined) => {
+    const reader = new TreeReader({ client, clock, log: silentLog, cache: cache });
     const found: string[] = [];
     const read: ReadRecord<string> = (name, keep) =>
       reader.get(`/n/${name}`, (data) => keep(`${name}${data![0]}`));
     const begin = () => reader.records('/n', read, (value) => found.push(value));
     reader.start('/n', begin, () => undefined);
-    for (let answers = 1; waiting.length > 0; answers++) {
+    for (let results = 1; waiting.length > 0; results++) {
       waiting.shift()!();
-      between(answers, reader);
+      between(results, reader);
     }
     return found.sort().join();
   };
 
-  // The answers: `sync`, two pages, the data.
-  expect(readAll((answers, reader) => answers === 3 && reader.cancel())).toBe('');
+  // The replies are: `sync`, two pages, the data.
+  expect(readAll((results, reader) => results === 3 && reader.cancel())).toBe('');
   expect(readAll()).toBe('a1,b1,c1,d1');
-  expect(readAll((answers) => answers === 2 && nodes.set('a', ++zxid))).toBe('a1,b1,c1,d1');
+  expect(readAll((results) => results === 2 && nodes.set('a', ++zxid))).toBe('a1,b1,c1,d1');
   nodes.delete('c');
   expect(readAll()).toBe('a2,b1,d1');
 });

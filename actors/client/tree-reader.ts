@@ -1,10 +1,11 @@
 /**
- * Reads a part of the tree, a bounded number of reads at a time: lists of children in pages, data of many znodes at once.
+ * Bulk reader of a subtree, used for recovery. It limits the number of concurrent reads, pages
+ * through child lists, and fetches the data of many znodes per request. Failed reads are retried
+ * until the reader is cancelled.
  *
- * For recovery: reads that fail are tried again, until the reader is cancelled. A session that has seen a change made
- * by another one sees all that came before it; `sync` first makes that true after a change of member too.
- *
- * What a reader has made of `records` it leaves in its `memory`; the next one reads only those that have changed.
+ * The reader starts with `sync`, so that it sees all earlier writes even after a change of session
+ * owner. Results of `records` are stored in `cache`, and a later reader re-reads only the records
+ * that have changed.
  */
 import type {
   ZnodeReplies,
@@ -12,11 +13,11 @@ import type {
   ZnodeRequestName,
 } from '../../protocol/znodes/znode-api.ts';
 import type { Clock, Logger } from '../ports/actor.ts';
-import { interned } from '../shared/shared-parts.ts';
+import { internString } from '../shared/interning.ts';
 import type { CoordClient } from './contract.ts';
 
-const READS_AT_ONCE = 16;
-/** As many small ones as fit an answer. */
+const CONCURRENT_READS_MAX = 16;
+/** About as many small znodes as fit into one reply. */
 const DATA_PER_READ = 500;
 const RETRY_MS = 200;
 
@@ -24,32 +25,32 @@ export interface TreeReaderDeps {
   readonly client: CoordClient;
   readonly clock: Clock;
   readonly log: Logger;
-  /** Left by an earlier reader of the same session. */
-  readonly memory?: TreeMemory;
+  /** Filled by an earlier reader of the same session. */
+  readonly cache?: TreeCache;
 }
 
-/** By the path of their parent. */
-export type TreeMemory = Map<string, Remembered<unknown>>;
+/** Cached records, keyed by the path of their parent. */
+export type TreeCache = Map<string, CachedRecords<unknown>>;
 
-interface Remembered<Value> {
-  /** None is older. */
+interface CachedRecords<Value> {
+  /** All entries are at least as recent as this zxid. */
   readonly zxid: number;
-  /** In the order of their names. */
+  /** Sorted by name. */
   readonly entries: readonly Entry<Value>[];
 }
 
 interface Entry<Value> {
   readonly name: string;
-  /** Missing until it is read, and for good where it is gone or of no use. */
+  /** Undefined until read. Stays undefined if the znode is gone or unusable. */
   value: Value | undefined;
 }
 
-/** Asks the reader for what one child holds; `keep` is called once, or never. */
+/** Reads one child through the reader, and calls `keep` with the result at most once. */
 export type ReadRecord<Value> = (name: string, keep: (value: Value) => void) => void;
 
 type Page = ZnodeReplies['children'];
 
-interface Wanted {
+interface DataRequest {
   readonly path: string;
   readonly handler: (data: Uint8Array | undefined) => void;
 }
@@ -57,10 +58,10 @@ interface Wanted {
 export class TreeReader {
   private readonly deps: TreeReaderDeps;
   private readonly lists: ((finished: () => void) => void)[] = [];
-  private readonly data: Wanted[] = [];
-  /** Parents of records. */
+  private readonly data: DataRequest[] = [];
+  /** Parent paths for which `records` has completed. */
   private readonly listed = new Set<string>();
-  private underWay = 0;
+  private inFlight = 0;
   private cancelled = false;
   private done: () => void = () => undefined;
 
@@ -68,7 +69,10 @@ export class TreeReader {
     this.deps = deps;
   }
 
-  /** `begin` asks for the first reads; `done` is called once, when all of them and what they asked for are answered. */
+  /**
+   * `begin` queues the first reads. `done` is called once, when they and all reads that they queued
+   * have completed.
+   */
   start(path: string, begin: () => void, done: () => void): void {
     this.done = done;
     this.read('sync', { path }, () => {
@@ -81,21 +85,24 @@ export class TreeReader {
     this.cancelled = true;
   }
 
-  /** Data of a znode; undefined where there is none. */
+  /** Reads a znode's data. `handler` gets undefined if the znode does not exist. */
   get(path: string, handler: (data: Uint8Array | undefined) => void): void {
     this.data.push({ path, handler });
   }
 
-  /** Names of the children, each once; none where the znode is not there. */
+  /** Calls `handler` once for each child name. A missing znode has no children. */
   children(path: string, handler: (name: string) => void): void {
     this.list({ path }, (page) => page?.children.forEach((name) => void handler(name)));
   }
 
-  /** `found` gets what `read` makes of each child, or has made of it before where nothing in it has changed. */
+  /**
+   * Calls `found` with the result of `read` for each child, or with the cached result if the child
+   * is unchanged.
+   */
   records<Value>(path: string, read: ReadRecord<Value>, found: (value: Value) => void): void {
-    const { memory } = this.deps;
-    const before = memory?.get(path) as Remembered<Value> | undefined;
-    const earlier = inOrder(before?.entries ?? []);
+    const { cache } = this.deps;
+    const before = cache?.get(path) as CachedRecords<Value> | undefined;
+    const earlier = createSortedLookup(before?.entries ?? []);
     const entries: Entry<Value>[] = [];
     let zxid: number | undefined;
     this.list({ path, ...(before && { changedSince: before.zxid }) }, (page) => {
@@ -104,7 +111,7 @@ export class TreeReader {
       const changed = page.changed && new Set(page.changed);
       page.children.forEach((name, position) => {
         const same = changed?.has(position) === false ? earlier(name) : undefined;
-        const entry = same ?? { name: interned(name), value: undefined };
+        const entry = same ?? { name: internString(name), value: undefined };
         entries.push(entry);
         if (entry.value !== undefined) found(entry.value);
         else
@@ -114,18 +121,18 @@ export class TreeReader {
           });
       });
       if (page.more) return;
-      memory?.set(path, { zxid, entries });
+      cache?.set(path, { zxid, entries });
       this.listed.add(path);
     });
   }
 
-  /** When it is done: the memory keeps only the records that this reader has found. */
-  forgetOthers(): void {
-    const { memory } = this.deps;
-    for (const path of memory?.keys() ?? []) if (!this.listed.has(path)) memory?.delete(path);
+  /** Evicts cached records that this reader did not list. Call it after the reader is done. */
+  evictUnlisted(): void {
+    const { cache } = this.deps;
+    for (const path of cache?.keys() ?? []) if (!this.listed.has(path)) cache?.delete(path);
   }
 
-  /** `handler` gets each page; undefined where the znode is not there. */
+  /** Calls `handler` with each page, or with undefined if the znode does not exist. */
   private list(request: ZnodeRequest<'children'>, handler: (page: Page | undefined) => void): void {
     this.lists.push((finished) => this.page(request, handler, finished));
   }
@@ -143,14 +150,14 @@ export class TreeReader {
     });
   }
 
-  private readData(wanted: readonly Wanted[], finished: () => void): void {
-    const paths = wanted.map(({ path }) => path);
-    this.read('get.many', { paths }, (answer) => {
-      const found = answer?.found ?? [];
-      // What did not fit the answer is asked for again.
-      this.data.push(...wanted.slice(found.length));
+  private readData(requests: readonly DataRequest[], finished: () => void): void {
+    const paths = requests.map(({ path }) => path);
+    this.read('get.many', { paths }, (result) => {
+      const found = result?.found ?? [];
+      // Requeue the paths that did not fit into the reply.
+      this.data.push(...requests.slice(found.length));
       for (const [index, one] of found.entries())
-        wanted[index]!.handler((one as Uint8Array | null) ?? undefined);
+        requests[index]!.handler((one as Uint8Array | null) ?? undefined);
       finished();
     });
   }
@@ -158,38 +165,38 @@ export class TreeReader {
   private next(): void {
     const { lists, data } = this;
     const finished = () => {
-      this.underWay -= 1;
+      this.inFlight -= 1;
       this.next();
     };
-    while (this.underWay < READS_AT_ONCE && lists.length + data.length > 0) {
-      this.underWay += 1;
-      // What one list has led to before the next list, so that few names wait.
+    while (this.inFlight < CONCURRENT_READS_MAX && lists.length + data.length > 0) {
+      this.inFlight += 1;
+      // Fetch queued data before the next list, to keep the backlog small.
       if (data.length >= DATA_PER_READ || lists.length === 0)
         this.readData(data.splice(-DATA_PER_READ), finished);
       else lists.pop()!(finished);
     }
-    if (this.underWay > 0 || this.cancelled) return;
+    if (this.inFlight > 0 || this.cancelled) return;
     this.cancelled = true;
     this.done();
   }
 
-  /** Undefined where there is no such znode. */
+  /** `handler` gets undefined if the znode does not exist. */
   private read<Name extends ZnodeRequestName>(
     name: Name,
     request: ZnodeRequest<Name>,
     handler: (value: ZnodeReplies[Name] | undefined) => void,
   ): void {
-    this.deps.client.request(name, request, (answer) => {
+    this.deps.client.request(name, request, (result) => {
       if (this.cancelled) return;
-      if (answer.ok) handler(answer.value);
-      else if (answer.error.code === 'NO_NODE') handler(undefined);
-      else if (answer.error.code === 'UNKNOWN_FIELD' && 'changedSince' in request) {
-        // A coord of an earlier version, during an upgrade: all is read.
+      if (result.ok) handler(result.value);
+      else if (result.error.code === 'NO_NODE') handler(undefined);
+      else if (result.error.code === 'UNKNOWN_FIELD' && 'changedSince' in request) {
+        // An older coord during a rolling upgrade does not know `changedSince`: read everything.
         const { changedSince: _, ...plain } = request;
         this.read(name, plain as ZnodeRequest<Name>, handler);
       } else {
-        this.deps.log.warn('read of the tree failed, and is tried again', {
-          error: answer.error.message,
+        this.deps.log.warn('tree read failed; retrying', {
+          error: result.error.message,
         });
         this.deps.clock.after(RETRY_MS, () => this.cancelled || this.read(name, request, handler));
       }
@@ -197,8 +204,11 @@ export class TreeReader {
   }
 }
 
-/** Finds entries by names that are asked for in their order: far cheaper than a map of a hundred thousand. */
-function inOrder<Value>(
+/**
+ * Returns a lookup function for names requested in sorted order. This is much cheaper than a map of
+ * 100,000 entries.
+ */
+function createSortedLookup<Value>(
   entries: readonly Entry<Value>[],
 ): (name: string) => Entry<Value> | undefined {
   let next = 0;

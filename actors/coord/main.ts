@@ -1,4 +1,7 @@
-/** The process of one coord: `node actors/coord/main.ts --member 1 --data DIR`. Its options: runtime/process/config.ts. */
+/**
+ * Entry point of a coord: `node actors/coord/main.ts --member 1 --data DIR`. Its options are
+ * defined in runtime/process/config.ts.
+ */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { openSasl } from '../../runtime/auth/sasl.ts';
@@ -15,14 +18,20 @@ import { runProcess } from '../../runtime/process/run.ts';
 import { lockDirectory } from '../../runtime/storage/directory-lock.ts';
 import { openFiles } from '../../runtime/storage/files.ts';
 import type { Gss, Http, Ports, Storage, Tcp, Transport } from '../ports/actor.ts';
-import { withoutSecrets } from './api/zookeeper/config/properties.ts';
-import { generousSettings, withPorts } from './api/zookeeper/config/settings.ts';
+import { redactSecrets } from './api/zookeeper/config/properties.ts';
+import { developmentDefaults, withPorts } from './api/zookeeper/config/settings.ts';
 import { parseZooCfg } from './api/zookeeper/config/zoo-cfg.ts';
 import { CoordActor } from './server/coord.ts';
 
-/** Whoever wants clients of other machines says so: `--zookeeper-host` or `clientPortAddress`. */
+/**
+ * Default address of the ZooKeeper port. Remote clients need `--zookeeper-host` or
+ * `clientPortAddress`.
+ */
 const LOOPBACK = '127.0.0.1';
-/** The connection for bulk is quiet nearly always, and no election or session waits for it. */
+/**
+ * Keepalive interval of the bulk connection. It is nearly always idle, and no election or session
+ * depends on it.
+ */
 const BULK_QUIET_MS = 5_000;
 
 collectSeldom();
@@ -36,7 +45,7 @@ void runProcess({
     const unlock = await lockDirectory(config.data);
     const storage = openFiles(join(config.data, 'state'), log);
     const name = `coord-${config.member}`;
-    // What a member publishes to all is not for itself: its own part of it happens within the process.
+    // `noEcho`: a member handles its own broadcasts in process and must not receive them from NATS.
     const [main, bulk] = await Promise.all([
       connectRole('coord', name, config, log, { noEcho: true }),
       connectRole('coord', `${name}-bulk`, config, log.child({ connection: 'bulk' }), {
@@ -47,7 +56,7 @@ void runProcess({
     const { bootstrapCluster, bootstrapMembers } = config;
     const zooCfg = config.zooCfg === undefined ? '' : readFileSync(config.zooCfg, 'utf8');
     const settings = withPorts(
-      config.zooCfg === undefined ? generousSettings : parseZooCfg(zooCfg).settings,
+      config.zooCfg === undefined ? developmentDefaults : parseZooCfg(zooCfg).settings,
       {
         admin: config.zookeeperAdminPort,
         metrics: config.zookeeperMetricsPort,
@@ -55,11 +64,12 @@ void runProcess({
       },
     );
     const port = config.zookeeperPort ?? settings.clientPort;
-    // Where NATS asks for credentials, no account of the machine is to change the quorum without any.
-    const stranger =
+    // If NATS requires credentials, unauthenticated ZooKeeper clients must not reconfigure the
+    // quorum either.
+    const anonymousProbe =
       port !== undefined && settings.reconfigByAnyone && new Stranger(config.nats, log);
-    if (stranger) await stranger.begin();
-    const isLocked = () => stranger && !stranger.isLetIn();
+    if (anonymousProbe) await anonymousProbe.begin();
+    const isLocked = () => anonymousProbe && !anonymousProbe.isLetIn();
     const tls = settings.secure && openClientTls(settings.secure, log);
     const sasl = settings.sasl && openSasl(settings.sasl);
     const tcp = openTcp({ tls, log });
@@ -99,7 +109,7 @@ void runProcess({
               host: config.zookeeperHost ?? settings.clientPortAddress ?? LOOPBACK,
               port,
               settings: { ...settings, isLocked },
-              process: processFacts(config.data, withoutSecrets(zooCfg)),
+              process: processFacts(config.data, redactSecrets(zooCfg)),
               saslUsers: sasl?.users,
             },
           }),

@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
 import type { Actor, Clock, Delivery, Logger, Ports, Transport } from '../ports/actor.ts';
-import { subscriptionOf } from '../testing/subscription.ts';
+import { createSubscription } from '../testing/subscription.ts';
 import { Host } from './host.ts';
 
-/** A world in which nothing happens by itself: the test calls what the actor handed over. */
+/** Fake ports that do nothing by themselves: the test invokes the actor's callbacks. */
 function world() {
   const deferred: (() => void)[] = [];
   const timers: { handler: () => void; cancelled: boolean }[] = [];
@@ -39,7 +39,7 @@ function world() {
       listeners.push(handler);
       return { unsubscribe: () => undefined, drain: (drained) => drains.push(drained) };
     },
-    serve: () => subscriptionOf(() => undefined),
+    serve: () => createSubscription(() => undefined),
     isConnected: () => true,
     onConnection: () => undefined,
   };
@@ -64,7 +64,7 @@ function world() {
   return { host, deferred, timers, drains, crashes, runDeferred, deliver };
 }
 
-/** Notes what reaches it; `on` may be replaced by a test. */
+/** Records its inputs. A test may replace `on`. */
 function recorder(
   ports: Ports,
   seen: string[],
@@ -114,7 +114,7 @@ describe('a hosted actor', () => {
     expect(seen).toEqual(['start', 'outer', 'outer ends', 'inner']);
   });
 
-  test('is told that a subscription has drained behind what is in its mailbox, and not after its end', () => {
+  test('gets `drained` after the messages in its mailbox, and not after it has unsubscribed', () => {
     const { host, deliver, drains } = world();
     const seen: string[] = [];
     host.start(({ transport }) => {
@@ -135,7 +135,7 @@ describe('a hosted actor', () => {
     expect(seen).toEqual(['first', 'first ends', 'second', 'second ends', 'drained']);
   });
 
-  test('is not told of a timer that it cancelled, even when it had already fired', () => {
+  test('does not get a timer that it cancelled, even if it had already fired', () => {
     const { host, timers } = world();
     let fired = 0;
     host.start((ports) => {
@@ -148,7 +148,7 @@ describe('a hosted actor', () => {
     expect(timers[0]?.cancelled).toBe(true);
   });
 
-  test('that throws is stopped: the crash is told once, and nothing reaches it any more', () => {
+  test('that throws is stopped: the crash is reported once, and no more input is delivered', () => {
     const { host, crashes, deliver, runDeferred } = world();
     const seen: string[] = [];
     host.start((ports) =>
@@ -175,7 +175,7 @@ describe('a hosted actor', () => {
     expect(crashes).toEqual([new Error('bug')]);
   });
 
-  test('that is abandoned hears nothing more, as after a crash of its process', () => {
+  test('that is abandoned receives nothing more, as after a crash of its process', () => {
     const { host, deliver, runDeferred } = world();
     const seen: string[] = [];
     host.start((ports) => recorder(ports, seen));
@@ -185,7 +185,7 @@ describe('a hosted actor', () => {
     expect(seen).toEqual(['start']);
   });
 
-  test('is asked to stop, and hears nothing once it is done', () => {
+  test('is asked to stop, and receives nothing once it has', () => {
     const { host, deliver } = world();
     const seen: string[] = [];
     host.start((ports) => recorder(ports, seen));

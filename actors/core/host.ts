@@ -1,22 +1,22 @@
 /**
- * Runs one actor: a mailbox through which every input passes, and one `endTurn` after each batch.
+ * Runs one actor: every input passes through a mailbox, and `endTurn` is called after each batch.
  *
- * `hosted` wraps the ports so that whatever reaches the actor does so through the mailbox: never inside another
- * handler, never after a stop, and with every exception turned into a crash that names the actor. What the ports
- * are made of is not its business; `defer` runs a function soon, after the inputs that are already there
- * (`setImmediate` in the real world, an event of the virtual clock in simulation).
+ * The host wraps the ports so that every callback reaches the actor through the mailbox: never
+ * inside another handler, never after a stop, and with any exception turned into a crash. `defer`
+ * runs a function after the inputs that are already queued (`setImmediate` in production, an event
+ * of the virtual clock in simulation).
  */
 import type {
   Actor,
   Clock,
   Delivery,
   Http,
-  HttpAnswer,
   HttpReply,
   HttpRequest,
+  HttpResponse,
   Ports,
   Random,
-  Saved,
+  SaveCallback,
   Storage,
   Subscription,
   Tcp,
@@ -24,17 +24,17 @@ import type {
   Timer,
   Transport,
 } from '../ports/actor.ts';
+import { wrapExecHandlers } from '../ports/exec.ts';
 import type { HistoryStore } from '../ports/history-store.ts';
-import { hostedInside } from '../ports/inside.ts';
-import { hostedMachineUse, type MachineUse } from '../ports/machine-use.ts';
+import { type HostUsage, wrapHostUsage } from '../ports/host-usage.ts';
 import type { PipeHandlers, Processes } from '../ports/processes.ts';
-import { hostedTaskFiles, type TaskFiles } from '../ports/task-files.ts';
-import { hostedVolumeDirectories, type VolumeDirectories } from '../ports/volume-directories.ts';
+import { type TaskFiles, wrapTaskFiles } from '../ports/task-files.ts';
+import { type VolumeDirectories, wrapVolumeDirectories } from '../ports/volume-directories.ts';
 
 export interface HostOptions {
   readonly name: string;
   readonly defer: (run: () => void) => void;
-  /** Called once with the exception that stopped the actor; nothing reaches it afterwards. */
+  /** Called once with the exception that stopped the actor. No input is delivered afterwards. */
   readonly crash: (error: unknown) => void;
 }
 
@@ -44,10 +44,10 @@ export interface HostedPorts extends Ports {
   readonly processes?: Processes;
   readonly files?: TaskFiles;
   readonly volumes?: VolumeDirectories;
-  readonly machineUse?: MachineUse;
+  readonly hostUsage?: HostUsage;
   readonly tcp?: Tcp;
   readonly http?: Http;
-  /** A second connection, for bulk, so that heartbeats never queue behind it. */
+  /** A second connection for bulk transfers, so that heartbeats never queue behind them. */
   readonly bulk?: Transport;
 }
 
@@ -57,7 +57,7 @@ export class Host<P extends HostedPorts> {
   private actor: Actor | undefined;
   private readonly mailbox: (() => void)[] = [];
   private running = false;
-  private turnWaits = false;
+  private isTurnScheduled = false;
   private ended = false;
 
   constructor(ports: P, options: HostOptions) {
@@ -72,7 +72,7 @@ export class Host<P extends HostedPorts> {
     });
   }
 
-  /** Ends in good order; `done` is called once. */
+  /** Stops the actor gracefully. `done` is called once. */
   stop(done: () => void): void {
     this.input(() => {
       if (this.actor === undefined) {
@@ -87,7 +87,7 @@ export class Host<P extends HostedPorts> {
     });
   }
 
-  /** Ends at once, as a crash would: no input reaches the actor any more. */
+  /** Stops the actor immediately, as a crash would: no further input is delivered. */
   abandon(): void {
     this.ended = true;
     this.mailbox.length = 0;
@@ -113,14 +113,14 @@ export class Host<P extends HostedPorts> {
     } finally {
       this.running = false;
     }
-    if (!this.turnWaits && !this.ended) {
-      this.turnWaits = true;
+    if (!this.isTurnScheduled && !this.ended) {
+      this.isTurnScheduled = true;
       this.options.defer(() => this.turn());
     }
   }
 
   private turn(): void {
-    this.turnWaits = false;
+    this.isTurnScheduled = false;
     if (this.ended || this.actor === undefined) return;
     this.running = true;
     try {
@@ -146,13 +146,13 @@ export class Host<P extends HostedPorts> {
       transport: this.wrapTransport(ports.transport),
       ...(ports.bulk && { bulk: this.wrapTransport(ports.bulk) }),
       ...(ports.storage && { storage: this.wrapStorage(ports.storage) }),
-      ...(ports.files && { files: hostedTaskFiles(ports.files, (call) => this.input(call)) }),
-      ...(ports.machineUse && {
-        machineUse: hostedMachineUse(ports.machineUse, (call) => this.input(call)),
+      ...(ports.files && { files: wrapTaskFiles(ports.files, (call) => this.input(call)) }),
+      ...(ports.hostUsage && {
+        hostUsage: wrapHostUsage(ports.hostUsage, (call) => this.input(call)),
       }),
       ...(ports.history && { history: this.wrapHistory(ports.history) }),
       ...(ports.volumes && {
-        volumes: hostedVolumeDirectories(ports.volumes, (call) => this.input(call)),
+        volumes: wrapVolumeDirectories(ports.volumes, (call) => this.input(call)),
       }),
       ...(ports.tcp && { tcp: this.wrapTcp(ports.tcp) }),
       ...(ports.http && { http: this.wrapHttp(ports.http) }),
@@ -180,15 +180,15 @@ export class Host<P extends HostedPorts> {
   private wrapTransport(transport: Transport): Transport {
     const deliver = (handler: (delivery: Delivery) => void) => {
       const state = { open: true };
-      const through = (delivery: Delivery) => this.input(() => state.open && handler(delivery));
-      return { state, through };
+      const enqueue = (delivery: Delivery) => this.input(() => state.open && handler(delivery));
+      return { state, through: enqueue };
     };
     const end = (state: { open: boolean }, subscription: Subscription): Subscription => ({
       unsubscribe: () => {
         state.open = false;
         subscription.unsubscribe();
       },
-      // What is in the mailbox by then stands before it.
+      // Messages that are already in the mailbox are delivered before `drained`.
       drain: (drained) => subscription.drain(() => this.input(() => state.open && drained())),
     });
     return {
@@ -214,7 +214,7 @@ export class Host<P extends HostedPorts> {
 
   private wrapStorage(storage: Storage): Storage {
     const saved =
-      (handler: Saved): Saved =>
+      (handler: SaveCallback): SaveCallback =>
       (failure) =>
         this.input(() => handler(failure));
     return {
@@ -223,15 +223,15 @@ export class Host<P extends HostedPorts> {
       append: (name, pieces, done) => storage.append(name, pieces, saved(done)),
       write: (name, at, pieces, done) => storage.write(name, at, pieces, saved(done)),
       replace: (name, content, done) => storage.replace(name, content, saved(done)),
-      draft: (name) => {
-        const draft = storage.draft(name);
+      createAtomic: (name) => {
+        const draft = storage.createAtomic(name);
         return {
-          append: (pieces, taken) => draft.append(pieces, saved(taken)),
+          append: (pieces, ready) => draft.append(pieces, saved(ready)),
           finish: (done) => draft.finish(saved(done)),
           abandon: () => draft.abandon(),
         };
       },
-      truncate: (name, bytes, doubtfulFrom) => storage.truncate(name, bytes, doubtfulFrom),
+      truncate: (name, bytes, rewriteFrom) => storage.truncate(name, bytes, rewriteFrom),
       remove: (name, done) => storage.remove(name, saved(done)),
       rename: (from, to, done) => storage.rename(from, to, saved(done)),
     };
@@ -304,7 +304,7 @@ export class Host<P extends HostedPorts> {
         gone: () => this.input(gone),
         ...(drained !== undefined && { drained: () => this.input(drained) }),
       });
-    return Object.assign((answer: HttpAnswer) => reply(answer), { stream });
+    return Object.assign((answer: HttpResponse) => reply(answer), { stream });
   }
 
   private wrapProcesses(processes: Processes): Processes {
@@ -321,17 +321,17 @@ export class Host<P extends HostedPorts> {
         processes.readOutput(sandbox, stream, offset, length),
       openInput: (sandbox, handlers) => processes.openInput(sandbox, this.wrapPipe(handlers)),
       isPeerOf: (identity, connection) => processes.isPeerOf?.(identity, connection) === true,
-      weigh: (identity, cpus) => processes.weigh?.(identity, cpus),
+      setCpuWeight: (identity, cpus) => processes.setCpuWeight?.(identity, cpus),
       resize: (identity, size) => processes.resize(identity, size),
-      runInside: (spec, handlers) =>
-        processes.runInside(
+      execInTask: (spec, handlers) =>
+        processes.execInTask(
           spec,
-          hostedInside(handlers, (call) => this.input(call)),
+          wrapExecHandlers(handlers, (call) => this.input(call)),
         ),
       probe: (target, done) => processes.probe(target, (result) => this.input(() => done(result))),
       connect: (port, handlers) => processes.connect(port, this.wrapPipe(handlers)),
-      lookAtDirectory: (look, seen) =>
-        processes.lookAtDirectory(look, (found) => this.input(() => seen(found))),
+      probeDirectory: (request, seen) =>
+        processes.probeDirectory(request, (found) => this.input(() => seen(found))),
       listSandboxes: () => processes.listSandboxes(),
       measureSandboxes: (sandboxes, measured) =>
         processes.measureSandboxes(sandboxes, (bytes) => this.input(() => measured(bytes))),

@@ -44,7 +44,7 @@ const door = setup({
 });
 
 describe('a lifecycle', () => {
-  test('runs the chart, with delays on the port of the clock', () => {
+  test('runs the chart, with delays on the Clock port', () => {
     const { clock, advance } = manualClock();
     const rings: string[] = [];
     const lifecycle = new Lifecycle(door.provide({ actions: { ring: () => rings.push('ring') } }), {
@@ -59,7 +59,7 @@ describe('a lifecycle', () => {
     expect(lifecycle.state()).toBe('closed');
   });
 
-  test('refuses aloud an event that its state does not know, naming chart, state and event', () => {
+  test('throws for an event that its state does not handle, naming chart, state and event', () => {
     const lifecycle = new Lifecycle(door, { id: 'door.1', clock: manualClock().clock });
     expect(() => lifecycle.send({ type: 'CLOSED' })).toThrow(
       'door.1: event CLOSED is not possible in state "closed"',
@@ -68,7 +68,7 @@ describe('a lifecycle', () => {
     expect(lifecycle.offer({ type: 'OPENED' })).toBe(true);
   });
 
-  test('takes nothing more in a final state, whatever is defined at the root', () => {
+  test('accepts no event in a final state, even one defined at the root', () => {
     const life = setup({ types: { events: {} as { type: 'ENDED' } } }).createMachine({
       id: 'life',
       initial: 'going',
@@ -92,7 +92,7 @@ describe('a lifecycle', () => {
     expect(() => lifecycle.send({ type: 'BROKEN' })).toThrow('door.1: BROKEN failed: stuck');
   });
 
-  test('goes on from a persisted snapshot', () => {
+  test('resumes from a persisted snapshot', () => {
     const { clock } = manualClock();
     const first = new Lifecycle(door, { id: 'door.1', clock });
     first.send({ type: 'OPENED' });

@@ -1,9 +1,10 @@
 /**
- * Runs one statechart of `machines/` for its owner. The chart alone owns the state; the owner asks `state()` or
- * `matches()`, and never keeps a copy.
+ * Runs one statechart of `machines/` for its owner. The chart alone owns the state: the owner calls
+ * `state()` or `matches()` and never keeps a copy.
  *
- * XState ignores an event that the present state does not know, and keeps an action's exception from the caller of
- * `send`. Both are made loud here: `send` throws, and the host then stops the process with chart, state and event.
+ * XState ignores an event that the current state does not handle, and hides an action's exception
+ * from the caller of `send`. Here `send` throws in both cases, and the host stops the process with
+ * an error that names chart, state and event.
  */
 import {
   type Actor,
@@ -17,15 +18,19 @@ import {
 import { statePath } from '../../protocol/cluster/state-path.ts';
 import { InvariantError } from '../../protocol/core/errors.ts';
 import type { Clock, Timer } from '../ports/actor.ts';
-import { type Entered, type Inspection, splitSessionId } from '../ports/inspection.ts';
+import {
+  type Inspection,
+  type InspectionRegistration,
+  splitSessionId,
+} from '../ports/inspection.ts';
 
 export interface LifecycleOptions<Machine extends AnyStateMachine> {
-  /** `<kind>.<id>`, for example `coordinator.1`: in the texts of errors, and where it is inspected. */
+  /** `<kind>.<id>`, for example `coordinator.1`. Appears in error messages and in the inspector. */
   readonly id: string;
   readonly clock: Clock;
   readonly inspection?: Inspection | undefined;
   readonly input?: InputFrom<Machine>;
-  /** A persisted snapshot (`persist()`) to go on from. */
+  /** A persisted snapshot (`persist()`) to resume from. */
   readonly snapshot?: Snapshot<unknown>;
 }
 
@@ -34,7 +39,7 @@ export class Lifecycle<Machine extends AnyStateMachine> {
   private readonly actor: Actor<Machine>;
   private failure: unknown;
 
-  /** The machine comes with its effects already provided (`machine.provide({...})`). Starts at once. */
+  /** Starts the chart. Its actions must already be provided (`machine.provide({...})`). */
   constructor(machine: Machine, options: LifecycleOptions<Machine>) {
     this.id = options.id;
     this.actor = createActor(machine, {
@@ -50,10 +55,13 @@ export class Lifecycle<Machine extends AnyStateMachine> {
     });
     this.actor.start();
     this.rethrow('start');
-    if (options.inspection !== undefined) this.showTo(options.inspection, machine, options.clock);
+    if (options.inspection !== undefined)
+      this.registerWith(options.inspection, machine, options.clock);
   }
 
-  /** Throws InvariantError when the present state does not know the event, and what an action threw. */
+  /**
+   * Throws InvariantError if the current state does not handle the event, or if an action throws.
+   */
   send(event: EventFromLogic<Machine>): void {
     const before = this.snapshot();
     if (!before.can(event)) {
@@ -61,14 +69,14 @@ export class Lifecycle<Machine extends AnyStateMachine> {
         `${this.id}: event ${event.type} is not possible in state ${JSON.stringify(before.value)}`,
       );
     }
-    this.take(event);
+    this.dispatch(event);
   }
 
-  /** For events that may rightly come too late: says whether the present state took it. */
+  /** Sends an event that may legitimately arrive too late. Returns whether the state handled it. */
   offer(event: EventFromLogic<Machine>): boolean {
-    // XState holds what is defined at the root to be possible in a final state too.
+    // XState's `can` accepts root-level transitions even in a final state.
     if (this.isDone() || !this.snapshot().can(event)) return false;
-    this.take(event);
+    this.dispatch(event);
     return true;
   }
 
@@ -97,22 +105,25 @@ export class Lifecycle<Machine extends AnyStateMachine> {
     this.actor.stop();
   }
 
-  private take(event: EventFromLogic<Machine>): void {
+  private dispatch(event: EventFromLogic<Machine>): void {
     this.actor.send(event);
     this.rethrow(event.type);
   }
 
-  /** While nobody looks this costs a comparison a transition, so that it is known since when the state holds. */
-  private showTo(inspection: Inspection, machine: Machine, clock: Clock): void {
+  /**
+   * Registers the chart with the inspector. Costs one comparison per transition, to record when the
+   * state was entered.
+   */
+  private registerWith(inspection: Inspection, machine: Machine, clock: Clock): void {
     const { actor } = this;
     let { value } = this.snapshot();
     let sinceMs = clock.wallMs();
-    const noteTime = (snapshot: AnyMachineSnapshot) => {
+    const recordEntryTime = (snapshot: AnyMachineSnapshot) => {
       if (sameState(snapshot.value, value)) return;
       value = snapshot.value;
       sinceMs = clock.wallMs();
     };
-    const entered: Entered = inspection.enter({
+    const registration: InspectionRegistration = inspection.register({
       ...splitSessionId(this.id),
       machine,
       snapshot: () => this.snapshot(),
@@ -125,11 +136,11 @@ export class Lifecycle<Machine extends AnyStateMachine> {
         return () => watching.unsubscribe();
       },
     });
-    if (this.isDone()) entered.leave();
+    if (this.isDone()) registration.unregister();
     else
       actor.subscribe({
-        next: (snapshot) => noteTime(snapshot as AnyMachineSnapshot),
-        complete: () => entered.leave(),
+        next: (snapshot) => recordEntryTime(snapshot as AnyMachineSnapshot),
+        complete: () => registration.unregister(),
       });
   }
 
@@ -148,7 +159,7 @@ function sameState(one: unknown, other: unknown): boolean {
   );
 }
 
-/** XState's clock over ours; timer ids are its own business. */
+/** Adapts the Clock port to XState's clock interface. */
 function chartClock(clock: Clock): {
   setTimeout(handler: () => void, ms: number): unknown;
   clearTimeout(id: unknown): void;

@@ -1,22 +1,22 @@
 import { describe, expect, it } from 'vitest';
 import { limits } from '../../protocol/core/limits.ts';
-import { timingOf } from '../client/session/timing.ts';
-import { defaultTiming } from '../coord/options.ts';
-import { answeredForMs, expiryGraceMs, toleratedSilenceMs } from './session-margins.ts';
+import { computeTiming } from '../client/session/timing.ts';
+import { defaultTiming } from '../coord/server/options.ts';
+import { expiryGraceMs, localReplyWindowMs, zookeeperReadTimeoutMs } from './session-margins.ts';
 
 const { housekeepingMs, heartbeatMs } = defaultTiming;
 
 describe.each([limits.sessionTimeoutMinMs, 10_000, 60_000])('a session of %i ms', (timeoutMs) => {
-  it('is given up by our client before it may end, on a clock that loses a hundredth and 150 ms late', () => {
-    const { marginMs } = timingOf(timeoutMs, housekeepingMs);
+  it('is given up by our client before it can expire, with 1 % clock drift and timers 150 ms late', () => {
+    const { marginMs } = computeTiming(timeoutMs, housekeepingMs);
     expect((timeoutMs - marginMs) / 0.99 + 150).toBeLessThan(timeoutMs);
   });
 
   it.each([housekeepingMs, 5 * housekeepingMs])(
-    "is given up by ZooKeeper's client before it may end, with reports every %i ms",
+    "is given up by ZooKeeper's client before it can expire, with reports every %i ms",
     (intervalMs) => {
-      const believedMs = answeredForMs(timeoutMs, intervalMs) + toleratedSilenceMs(timeoutMs);
-      expect(believedMs + heartbeatMs).toBeLessThan(
+      const leaseMs = localReplyWindowMs(timeoutMs, intervalMs) + zookeeperReadTimeoutMs(timeoutMs);
+      expect(leaseMs + heartbeatMs).toBeLessThan(
         timeoutMs + expiryGraceMs(intervalMs, heartbeatMs),
       );
     },

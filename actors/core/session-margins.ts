@@ -1,39 +1,54 @@
 /**
- * The margins that keep two programs from holding one lock (decision 21): who holds must have stopped believing in his
- * session before a leader may end it. Both count from when the session was last heard of, as far as a majority knows.
+ * The safety margins of session leases (decision 21). To keep two clients from holding one lock, a
+ * client must consider its session lost before the leader may expire it. Both count from the last
+ * heartbeat that a majority knows of.
  *
- * | client | believes at most | the leader waits |
+ * | client | trusts its session for at most | the leader waits |
  * | --- | --- | --- |
  * | ours | timeout − `clientMarginMs` | timeout |
- * | ZooKeeper's | `answeredForMs` + `toleratedSilenceMs` | timeout + `expiryGraceMs` |
+ * | ZooKeeper's | `localReplyWindowMs` + `zookeeperReadTimeoutMs` | timeout + `expiryGraceMs` |
  *
- * `reportIntervalMs`: how often coords tell the leader of sessions. Our client learns it when its session opens.
+ * `reportIntervalMs` is how often coords report active sessions to the leader. Our client learns it
+ * when its session opens.
  */
 
-/** So much sooner our client lets go: for clocks that run apart by a hundredth, and a busy program whose timers come late. */
+/**
+ * How much earlier our client gives up its lease. Covers 1 % of clock drift, and late timers in a
+ * busy program.
+ */
 export function clientMarginMs(timeoutMs: number, reportIntervalMs: number): number {
   return timeoutMs / 100 + reportIntervalMs;
 }
 
 /**
- * ZooKeeper's clients give up a connection on which nothing has come for so long (ClientCnxn, `readTimeout`), and a coord
- * closes one of which no majority has heard for so long.
+ * ZooKeeper's clients drop a connection that has been silent for this long (ClientCnxn,
+ * `readTimeout`). A coord closes a connection whose session no majority has confirmed for this
+ * long.
  */
-export function toleratedSilenceMs(timeoutMs: number): number {
+export function zookeeperReadTimeoutMs(timeoutMs: number): number {
   return (timeoutMs * 2) / 3;
 }
 
-/** What such a client asks later waits for a majority's word. It pings after a third, and a report takes its interval. */
-export function answeredForMs(timeoutMs: number, reportIntervalMs: number): number {
+/**
+ * How long after a majority's confirmation a coord replies to a ZooKeeper client without waiting
+ * for the next one. The client pings after a third of the timeout, and a report takes one interval.
+ */
+export function localReplyWindowMs(timeoutMs: number, reportIntervalMs: number): number {
   return timeoutMs / 3 + reportIntervalMs;
 }
 
-/** Such a client keeps no margin, so the leader does: the interval in `answeredForMs`, and time for the last answer's way. */
+/**
+ * ZooKeeper's clients keep no margin, so the leader adds one: the report interval in
+ * `localReplyWindowMs`, plus the transit time of the last reply.
+ */
 export function expiryGraceMs(reportIntervalMs: number, heartbeatMs: number): number {
   return reportIntervalMs + 2 * heartbeatMs;
 }
 
-/** After so long a silence a session could end before the next regular report has arrived: it is reported at once. */
-export function urgentAfterMs(timeoutMs: number, reportIntervalMs: number): number {
+/**
+ * A session that was silent for this long could expire before the next regular report arrives, so
+ * it is reported immediately.
+ */
+export function urgentReportAfterMs(timeoutMs: number, reportIntervalMs: number): number {
   return timeoutMs - 2 * reportIntervalMs;
 }

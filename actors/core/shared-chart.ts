@@ -1,13 +1,15 @@
 /**
- * Runs one chart for very many small lifecycles. A snapshot is an immutable value and a transition a pure function of
- * snapshot and event; where the context holds no more than what the guards read, there are few different snapshots.
- * Each is made once and shared, and each transition is computed by XState once (about 35 µs) and then remembered.
- * Who has ended is a snapshot and nothing more.
+ * Runs one statechart for a large number of lifecycles, with memoized transitions.
+ *
+ * A snapshot is immutable, and a transition is a pure function of snapshot and event. If the
+ * context holds only what the guards read, there are few distinct snapshots. Each is created once
+ * and shared, and XState computes each transition once (about 35 µs). A lifecycle costs only a
+ * reference to its snapshot.
  */
 import { type AnyMachineSnapshot, type AnyStateMachine, transition } from 'xstate';
 import { assert, InvariantError } from '../../protocol/core/errors.ts';
 
-/** The innermost state and the context: what a znode keeps. */
+/** The innermost state and the context, as stored in a znode. */
 export interface PersistedChart<Phase extends string, Context> {
   readonly value: Phase;
   readonly context: Context;
@@ -25,12 +27,12 @@ export interface ChartSnapshot<Phase extends string, Context, State>
 }
 
 interface Transition<Snapshot, Action> {
-  /** Undefined where the state does not know the event. */
+  /** Undefined if the state does not handle the event. */
   readonly next: Snapshot | undefined;
   readonly actions: readonly Action[];
 }
 
-interface Known<Snapshot, Action> {
+interface CachedState<Snapshot, Action> {
   readonly chart: Snapshot;
   readonly transitions: Map<string, Transition<Snapshot, Action>>;
 }
@@ -43,24 +45,30 @@ export class SharedChart<
   Action extends string,
 > {
   private readonly machine: AnyStateMachine;
-  private readonly stateOf: (snapshot: AnyMachineSnapshot) => State;
+  private readonly getState: (snapshot: AnyMachineSnapshot) => State;
   private readonly actions: ReadonlySet<string>;
-  /** From an innermost state to the whole value. */
+  /** Maps an innermost state to the full XState value. */
   private readonly values = new Map<string, unknown>();
-  private readonly known = new Map<string, Known<ChartSnapshot<Phase, Context, State>, Action>>();
-  private readonly ofSnapshot = new Map<
+  private readonly cached = new Map<
+    string,
+    CachedState<ChartSnapshot<Phase, Context, State>, Action>
+  >();
+  private readonly bySnapshot = new Map<
     ChartSnapshot<Phase, Context, State>,
-    Known<ChartSnapshot<Phase, Context, State>, Action>
+    CachedState<ChartSnapshot<Phase, Context, State>, Action>
   >();
 
-  /** `actions`: the names of those that have an effect outside of the chart. Innermost states have names of their own. */
+  /**
+   * `actions` lists the actions that have an effect outside the chart. Innermost states must have
+   * unique names.
+   */
   constructor(
     machine: AnyStateMachine,
     actions: readonly Action[],
-    stateOf: (snapshot: AnyMachineSnapshot) => State,
+    getState: (snapshot: AnyMachineSnapshot) => State,
   ) {
     this.machine = machine;
-    this.stateOf = stateOf;
+    this.getState = getState;
     this.actions = new Set(actions);
     for (const outer of Object.values(machine.root.states)) {
       const inner = Object.keys(outer.states);
@@ -78,19 +86,19 @@ export class SharedChart<
     value,
     context,
   }: PersistedChart<Phase, Context>): ChartSnapshot<Phase, Context, State> {
-    const found = this.known.get(keyOf(value, context));
+    const found = this.cached.get(toKey(value, context));
     if (found !== undefined) return found.chart;
     const whole = this.values.get(value);
     assert(whole !== undefined, `the chart ${this.machine.id} has no state ${value}`);
-    return this.remember(this.machine.resolveState({ value: whole as never, context })).chart;
+    return this.intern(this.machine.resolveState({ value: whole as never, context })).chart;
   }
 
-  /** Throws InvariantError when the present state does not know the event. */
+  /** Throws InvariantError if the current state does not handle the event. */
   advance(
     chart: ChartSnapshot<Phase, Context, State>,
     event: Event,
   ): { readonly next: ChartSnapshot<Phase, Context, State>; readonly actions: readonly Action[] } {
-    const { next, actions } = this.transitionOf(chart, event);
+    const { next, actions } = this.getTransition(chart, event);
     if (next === undefined)
       throw new InvariantError(
         `${this.machine.id}: event ${event} is not possible in state ${chart.value}`,
@@ -98,20 +106,23 @@ export class SharedChart<
     return { next, actions };
   }
 
-  knows(chart: ChartSnapshot<Phase, Context, State>, event: Event): boolean {
-    return this.transitionOf(chart, event).next !== undefined;
+  canHandle(chart: ChartSnapshot<Phase, Context, State>, event: Event): boolean {
+    return this.getTransition(chart, event).next !== undefined;
   }
 
-  private transitionOf(
+  private getTransition(
     chart: ChartSnapshot<Phase, Context, State>,
     event: Event,
   ): Transition<ChartSnapshot<Phase, Context, State>, Action> {
-    const known = this.ofSnapshot.get(chart);
-    assert(known !== undefined, `a snapshot of the chart ${this.machine.id} is not one of ours`);
-    let found = known.transitions.get(event);
+    const cached = this.bySnapshot.get(chart);
+    assert(
+      cached !== undefined,
+      `the snapshot was not created by this SharedChart (${this.machine.id})`,
+    );
+    let found = cached.transitions.get(event);
     if (found === undefined) {
       found = this.compute(chart, event);
-      known.transitions.set(event, found);
+      cached.transitions.set(event, found);
     }
     return found;
   }
@@ -124,24 +135,24 @@ export class SharedChart<
     const [after, executable] = transition(this.machine, snapshot, { type: event });
     const actions = executable.map(({ type }) => type);
     for (const action of actions) assert(this.actions.has(action), `unknown action ${action}`);
-    return { next: this.remember(after).chart, actions: actions as Action[] };
+    return { next: this.intern(after).chart, actions: actions as Action[] };
   }
 
-  private remember(
+  private intern(
     snapshot: AnyMachineSnapshot,
-  ): Known<ChartSnapshot<Phase, Context, State>, Action> {
+  ): CachedState<ChartSnapshot<Phase, Context, State>, Action> {
     const value = innermost(snapshot.value) as Phase;
     const context = snapshot.context as Context;
-    const key = keyOf(value, context);
-    const found = this.known.get(key);
+    const key = toKey(value, context);
+    const found = this.cached.get(key);
     if (found !== undefined) return found;
     const region =
       typeof snapshot.value === 'string' ? snapshot.value : Object.keys(snapshot.value)[0]!;
-    const known = {
+    const cached = {
       chart: {
         value,
         context,
-        state: this.stateOf(snapshot),
+        state: this.getState(snapshot),
         region,
         isActive: region === 'active',
         isFinal: snapshot.status === 'done',
@@ -149,13 +160,13 @@ export class SharedChart<
       },
       transitions: new Map(),
     };
-    this.known.set(key, known);
-    this.ofSnapshot.set(known.chart, known);
-    return known;
+    this.cached.set(key, cached);
+    this.bySnapshot.set(cached.chart, cached);
+    return cached;
   }
 }
 
-function keyOf(value: string, context: object): string {
+function toKey(value: string, context: object): string {
   return `${value} ${Object.values(context).join(' ')}`;
 }
 

@@ -1,7 +1,7 @@
 /** Tasks that run once for each of many elements, over one master with fake agents. */
 import { describe, expect, test } from 'vitest';
-import type { TaskView } from '../../protocol/tasks/task-api.ts';
 import type { SubmitInput } from '../../protocol/tasks/task-request.ts';
+import type { TaskView } from '../../protocol/tasks/task-views.ts';
 import { treePaths } from '../../protocol/znodes/paths.ts';
 import { SmallCluster } from './testing/small-cluster.ts';
 
@@ -35,7 +35,7 @@ describe('an array', () => {
     const { cluster, submit, agent } = started();
     const id = submit({ indices: '1-10' });
     cluster.world.runUntil(() => cluster.get(id).state === 'TASK_FINISHED');
-    expect(agent.began).toHaveLength(10);
+    expect(agent.started).toHaveLength(10);
     expect(cluster.get(id).array).toEqual({
       elements: 10,
       passed: 10,
@@ -44,7 +44,7 @@ describe('an array', () => {
       finished: 10,
       unfinished: 0,
     });
-    expect(cluster.statesOf(id).at(0)).toBe('TASK_QUEUED');
+    expect(cluster.listStates(id).at(0)).toBe('TASK_QUEUED');
     expect(cluster.get(`${id}_7`)).toMatchObject({
       state: 'TASK_FINISHED',
       request: { env: { MESOZOO_INDEX: '7', MESOZOO_ARRAY_ID: id } },
@@ -76,7 +76,7 @@ describe('an array', () => {
       { command: undefined, argv: ['wc', '{}'] },
     );
     cluster.run(100);
-    expect(agent.began).toEqual([cluster.attempt(`${id}_1`)]);
+    expect(agent.started).toEqual([cluster.attempt(`${id}_1`)]);
     finish(world, `${id}_1`);
     expect(cluster.get(`${id}_2`)).toMatchObject({
       state: 'TASK_STAGING',
@@ -152,11 +152,11 @@ describe('an array', () => {
     finish(world, `${id}_2`);
     cluster.failOver(master);
     cluster.run(2_000);
-    expect(agent.began).toHaveLength(2);
+    expect(agent.started).toHaveLength(2);
     expect(cluster.ask('task.explain', { taskId: id })).toMatchObject({ waitingFor: 'release' });
     cluster.ask('task.release', { taskId: id });
     cluster.run(100);
-    expect(agent.began).toHaveLength(4);
+    expect(agent.started).toHaveLength(4);
     expect(cluster.ask('task.explain', { taskId: id }).why).toMatch(
       /^5 elements: 2 finished, 0 ended otherwise, 2 run, 1 wait; of the next one: no agent has enough room/,
     );
@@ -175,13 +175,13 @@ describe('an array', () => {
   test('goes on under the next leader, each element once', () => {
     const { cluster, master, agent, submit } = started();
     const id = submit({ indices: '1-600' });
-    cluster.world.runUntil(() => agent.began.length > 150);
+    cluster.world.runUntil(() => agent.started.length > 150);
     let last = cluster.failOver(master);
-    cluster.world.runUntil(() => agent.began.length > 400);
+    cluster.world.runUntil(() => agent.started.length > 400);
     last = cluster.failOver(last);
     cluster.world.runUntil(() => cluster.get(id).state === 'TASK_FINISHED');
-    expect(new Set(agent.began).size).toBe(agent.began.length);
-    expect(agent.began).toHaveLength(600);
+    expect(new Set(agent.started).size).toBe(agent.started.length);
+    expect(agent.started).toHaveLength(600);
     expect(cluster.get(id).array).toMatchObject({ finished: 600 });
     last.actor.invariants();
     expect(cluster.crashes).toEqual([]);

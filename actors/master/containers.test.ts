@@ -29,7 +29,7 @@ test("an image needs no command, and a published port gets one of the agent's", 
   const agent = cluster.agent('able', master, {}, { docker: 'yes' });
   cluster.ask('task.submit', { name: 't', image: 'nginx', container: { publish: [{ port: 80 }] } });
   cluster.run(100);
-  expect([...agent.attempts.values()][0]!.order.info).toMatchObject({
+  expect([...agent.attempts.values()][0]!.message.info).toMatchObject({
     command: { shell: false },
     container: {
       docker: { network: 'BRIDGE', port_mappings: [{ host_port: 31_000, container_port: 80 }] },

@@ -1,7 +1,7 @@
 /** Schedules, over masters that come and go. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { ScheduleView } from '../../protocol/tasks/cron-api.ts';
-import type { TaskView } from '../../protocol/tasks/task-api.ts';
+import type { TaskView } from '../../protocol/tasks/task-views.ts';
 import { treePaths } from '../../protocol/znodes/paths.ts';
 import type { FakeAgent } from './testing/fake-agent.ts';
 import { type RunningMaster, SmallCluster } from './testing/small-cluster.ts';
@@ -38,7 +38,7 @@ test('each time has one run, under every leader, with an environment that nobody
     master = cluster.failOver(master);
   }
   expect(dueTimes()).toEqual(['22:14', '22:15', '22:16']);
-  expect(tasks()[2]?.brought?.variables).toEqual(['TOKEN']);
+  expect(tasks()[2]?.payload?.variables).toEqual(['TOKEN']);
   expect(shown()).toMatchObject({ runs: 3, lastRun: { state: 'TASK_FINISHED' } });
   const tree = [...cluster.coord.nodes.values()].map(({ data }) => new TextDecoder().decode(data));
   expect(JSON.stringify([tree, shown()])).not.toContain('hush-hush');

@@ -7,8 +7,8 @@ import type { FakeAgent } from './testing/fake-agent.ts';
 import { type RunningMaster, SmallCluster } from './testing/small-cluster.ts';
 
 const cwd = '/home/me/project';
-const cwdMark = `.mesozoo-${'0'.repeat(32)}`;
-const request = { name: 'build', command: './build.sh', cwd, cwdMark };
+const cwdMarker = `.mesozoo-${'0'.repeat(32)}`;
+const request = { name: 'build', command: './build.sh', cwd, cwdMarker };
 let cluster: SmallCluster;
 let master: RunningMaster;
 beforeEach(() => {
@@ -20,7 +20,7 @@ beforeEach(() => {
 function agent(id: string, print?: string, hasMark = true): FakeAgent {
   const made = cluster.agent(id, master);
   if (print !== undefined) made.directories.set(cwd, print);
-  if (print !== undefined && hasMark) made.directories.set(`${cwd}/${cwdMark}`, print);
+  if (print !== undefined && hasMark) made.directories.set(`${cwd}/${cwdMarker}`, print);
   return made;
 }
 
@@ -33,7 +33,7 @@ test('it goes to the agent that sees the mark, and not to a directory of the sam
   cluster.run(1_000);
   expect(tasks.map((id) => cluster.get(id).attempt?.agentId)).toEqual(['a3', 'a3', 'a3']);
   expect(cluster.get(tasks[0]!).request).toMatchObject({ cwd });
-  expect(cluster.get(tasks[0]!).request).not.toHaveProperty('cwdMark');
+  expect(cluster.get(tasks[0]!).request).not.toHaveProperty('cwdMarker');
   expect(cluster.crashes).toEqual([]);
 });
 
@@ -64,13 +64,13 @@ test('one agent answers for those that had it a moment ago', () => {
   cluster.run(4_000);
   let looks = 0;
   cluster.world.ports('spy').transport.subscribe('mz.agent.to.*', ({ payload }) => {
-    if ((unpack(payload) as { type: string }).type === 'lookAtDirectory') looks += 1;
+    if ((unpack(payload) as { type: string }).type === 'probeDirectory') looks += 1;
   });
   cluster.submit(request);
   expect(looks).toBe(3);
   const other = `.mesozoo-${'1'.repeat(32)}`;
   for (const each of all) each.directories.set(`${cwd}/${other}`, '1:2:4');
-  const id = cluster.submit({ ...request, cwdMark: other, resources: { cpus: 9 } });
+  const id = cluster.submit({ ...request, cwdMarker: other, resources: { cpus: 9 } });
   expect(looks).toBe(4);
   expect(cluster.ask('task.explain', { taskId: id })).toMatchObject({
     directory: { agents: ['a1', 'a2', 'a3'] },
@@ -81,7 +81,7 @@ test('what cannot be marked is found by what it looks like', () => {
   agent('a1', '1:2:4');
   agent('a2', '1:2:3', false);
   cluster.run(100);
-  const id = cluster.submit({ ...request, cwdMark: '1:2:3' });
+  const id = cluster.submit({ ...request, cwdMarker: '1:2:3' });
   cluster.run(500);
   expect(cluster.get(id).attempt?.agentId).toBe('a2');
 });
@@ -146,10 +146,10 @@ test('an array has its directory and environment once for all elements', () => {
   const array = { indices: '1-4' };
   cluster.submit({ ...request, array, sealedEnv: { TOKEN: 'hunter2' } });
   cluster.run(1_000);
-  const launched = [...runner.attempts.values()].map(({ order }) => order.info.command!);
+  const launched = [...runner.attempts.values()].map(({ message }) => message.info.command!);
   expect(launched.map(({ working_directory }) => working_directory)).toEqual(Array(4).fill(cwd));
   const sealed = launched[0]!.sealed!;
-  expect(new Seal('system:secret').open(sealed)?.variables).toEqual({ TOKEN: 'hunter2' });
+  expect(new Seal('system:secret').unseal(sealed)?.variables).toEqual({ TOKEN: 'hunter2' });
   const tasks = [...cluster.coord.nodes].filter(([path]) => path.startsWith(treePaths.tasks));
   const having = tasks.filter(([, { data }]) => new TextDecoder().decode(data).includes(sealed));
   expect(having).toHaveLength(1);
@@ -176,14 +176,14 @@ test('what it brings along is nowhere to be read, and an idempotency key finds i
     'IDEMPOTENCY_CONFLICT',
   );
   const view = cluster.get(id);
-  expect(view.brought).toEqual({
+  expect(view.payload).toEqual({
     variables: ['TOKEN', 'a.b'],
     files: [{ path: 'run.sh', bytes: 12, sha256: expect.stringMatching(/^[0-9a-f]{64}$/) }],
   });
   const tree = [...cluster.coord.nodes]
     .filter(([path]) => path.startsWith(treePaths.root))
     .map(([, { data }]) => new TextDecoder().decode(data));
-  const launched = [...runner.attempts.values()].map(({ order }) => order);
+  const launched = [...runner.attempts.values()].map(({ message }) => message);
   expect(launched).toHaveLength(1);
   for (const text of [...tree, JSON.stringify([launched, view, cluster.events])])
     expect(text).not.toMatch(/hunter/);

@@ -1,7 +1,7 @@
 /** Several masters over a fake quorum: what a new leader takes over, and what a deposed one can no longer do. */
 import { describe, expect, test } from 'vitest';
 import { encode } from '../../protocol/core/codec.ts';
-import type { MasterTiming } from './options.ts';
+import type { MasterTiming } from './config/options.ts';
 import { SmallCluster } from './testing/small-cluster.ts';
 
 function twoMasters(timing: Partial<MasterTiming> = {}) {
@@ -54,7 +54,9 @@ describe('a new leader', () => {
     cluster.run(200);
     for (const id of [running, waiting, blocked, done])
       expect(cluster.get(id).state).toBe('TASK_FINISHED');
-    expect(agent.began).toEqual([running, done, waiting, blocked].map((id) => cluster.attempt(id)));
+    expect(agent.started).toEqual(
+      [running, done, waiting, blocked].map((id) => cluster.attempt(id)),
+    );
     second.actor.invariants();
     expect(cluster.crashes).toEqual([]);
   });
@@ -75,7 +77,7 @@ describe('a new leader', () => {
     agent.silent = false;
     cluster.follow(second);
     cluster.run(1_000);
-    expect(agent.began).toEqual([cluster.attempt(ends), cluster.attempt(launched)]);
+    expect(agent.started).toEqual([cluster.attempt(ends), cluster.attempt(launched)]);
     expect(cluster.get(ends).state).toBe('TASK_FINISHED');
     expect(cluster.get(launched).attempts).toBe(1);
   });
@@ -102,8 +104,8 @@ describe('a new leader', () => {
     agent.silent = false;
     cluster.follow(second);
     cluster.run(1_000);
-    expect(agent.gaveUp.sort()).toEqual([cluster.attempt(again), cluster.attempt(lost)].sort());
-    expect(agent.began.at(-1)).toBe(cluster.attempt(again, 2));
+    expect(agent.abandoned.sort()).toEqual([cluster.attempt(again), cluster.attempt(lost)].sort());
+    expect(agent.started.at(-1)).toBe(cluster.attempt(again, 2));
   });
 
   test('goes on killing', () => {
@@ -153,7 +155,7 @@ describe('a deposed leader', () => {
     cluster.expireSessions(first);
     cluster.lead(second);
     let said = 0;
-    cluster.world.meddle = ({ from, to }) => {
+    cluster.world.intercept = ({ from, to }) => {
       if (from === 'm1' && to === 'a1') said++;
       return 'deliver';
     };
@@ -188,27 +190,27 @@ describe('a deposed leader', () => {
     let ordered = 0;
     if (what === 'has lost its connection') first.transport.setConnected(false);
     else
-      cluster.world.meddle = ({ from, to }) => {
+      cluster.world.intercept = ({ from, to }) => {
         if (from === 'm1' && to === 'a1' && first.actor.state().endsWith('silenced')) ordered++;
         return from === 'm1' || to === 'm1' ? 'lose' : 'deliver';
       };
     cluster.run(forMs);
-    cluster.world.meddle = () => 'deliver';
+    cluster.world.intercept = () => 'deliver';
     first.transport.setConnected(true);
     cluster.run(900);
     expect(first.actor.state()).toBe('elected.leading.serving');
-    expect(cluster.statesOf(id)).not.toContain('TASK_UNREACHABLE');
+    expect(cluster.listStates(id)).not.toContain('TASK_UNREACHABLE');
     expect(ordered).toBe(0);
   });
 
   test('that does not hear the quorum serves no more, and serves again when it does', () => {
     const { cluster, first } = twoMasters();
-    cluster.world.meddle = ({ from, to }) =>
+    cluster.world.intercept = ({ from, to }) =>
       from === 'm1' && to.startsWith('coord') ? 'lose' : 'deliver';
     cluster.run(5_500);
     expect(first.actor.state()).toBe('elected.leading.silenced');
     expect(cluster.refusal('task.list', {}).code).toBe('no responders');
-    cluster.world.meddle = () => 'deliver';
+    cluster.world.intercept = () => 'deliver';
     cluster.run(3_000);
     expect(first.actor.state()).toBe('elected.leading.serving');
     expect(cluster.ask('task.list', {})).toEqual({ tasks: [], more: false });
@@ -218,14 +220,14 @@ describe('a deposed leader', () => {
 test('a leader that was paused takes no share of the requests from the new one, and says nothing when it goes on', () => {
   const { cluster, first, second } = twoMasters();
   // Its process stands still: nothing goes in or out, but its subscriptions are still there.
-  cluster.world.meddle = ({ from, to }) => {
+  cluster.world.intercept = ({ from, to }) => {
     if (from === 'm1') return 'lose';
     return to === 'm1' ? { delayMs: 20_000 } : 'deliver';
   };
   cluster.expireSessions(first);
   cluster.lead(second);
   for (let index = 0; index < 10; index++) cluster.submit({ name: `n${index}` });
-  cluster.world.meddle = () => 'deliver';
+  cluster.world.intercept = () => 'deliver';
   cluster.run(30_000);
   expect(first.actor.state()).toBe('contending');
   expect(cluster.ask('task.list', {}).tasks).toHaveLength(10);
@@ -265,7 +267,7 @@ test('a leader that stops answers what NATS has handed to it, before it lets ano
 
 test('a leader that stops does not wait for ever for a quorum that is silent', () => {
   const { cluster, first } = twoMasters();
-  cluster.world.meddle = ({ to }) => (to.startsWith('coord') ? 'lose' : 'deliver');
+  cluster.world.intercept = ({ to }) => (to.startsWith('coord') ? 'lose' : 'deliver');
   const sent = cluster.send('task.submit', request({ name: 'lost', command: 'true' }));
   cluster.run(5);
   let stopped = false;

@@ -3,9 +3,9 @@ import { describe, expect, test } from 'vitest';
 import { decode, encode } from '../../protocol/core/codec.ts';
 import type { AttemptId } from '../../protocol/core/ids.ts';
 import type { CallType } from '../../protocol/frameworks/framework-api.ts';
-import { fromMesos } from '../../protocol/resources/entries.ts';
+import { fromMesos } from '../../protocol/resources/mesos-resources.ts';
 import { TestFramework } from '../framework/testing/test-framework.ts';
-import { containerIdOf } from '../shared/scheduler/container-status.ts';
+import { deriveContainerId } from '../shared/scheduler/container-status.ts';
 import { SmallCluster } from './testing/small-cluster.ts';
 
 function started() {
@@ -27,9 +27,9 @@ type World = ReturnType<typeof withFramework>;
 /** Launches one task out of everything that is on offer. */
 function launch({ cluster, framework, agent }: World, id: string, cpus = 1): AttemptId {
   framework.scheduler.launch(framework.take(), [framework.task(id, 'a1', cpus)]);
-  const before = agent.began.length;
-  cluster.world.runUntil(() => agent.began.length > before);
-  return agent.began.at(-1)!;
+  const before = agent.started.length;
+  cluster.world.runUntil(() => agent.started.length > before);
+  return agent.started.at(-1)!;
 }
 const states = (framework: TestFramework, id: string) =>
   framework.updates.filter(({ task_id }) => task_id.value === id).map(({ state }) => state);
@@ -72,7 +72,7 @@ test("the address of a task's container is told from its start on, by the next l
   cluster.run(30_000);
   const network_infos = [{ ip_addresses: [{ ip_address: '172.17.0.2' }] }];
   const container_status = {
-    container_id: containerIdOf({ attemptId }),
+    container_id: deriveContainerId({ attemptId }),
     docker_id: 'c1',
     network_infos,
   };
@@ -217,7 +217,7 @@ describe('an offer', () => {
     const command = { shell: false, value: 'true', arguments: words };
     const large = { ...framework.task('large', 'a1', 2), command };
     framework.scheduler.launch(framework.take(), [large, framework.task('all', 'a1', 4)]);
-    cluster.world.runUntil(() => agent.began.length > 0);
+    cluster.world.runUntil(() => agent.started.length > 0);
     expect(framework.updates[0]).toMatchObject({
       task_id: { value: 'large' },
       state: 'TASK_ERROR',
@@ -231,7 +231,7 @@ describe('an offer', () => {
     expect(cluster.get(id).state).toBe('TASK_QUEUED');
     cluster.run(4_000);
     expect(framework.heard).toContain('rescinded');
-    expect(agent.began).toEqual([cluster.attempt(id)]);
+    expect(agent.started).toEqual([cluster.attempt(id)]);
   });
 
   test('is not made again to others while a request waits for what it holds', () => {
@@ -243,7 +243,7 @@ describe('an offer', () => {
     cluster.run(3_000);
     const id = cluster.submit({ name: 'urgent', resources: { cpus: 3 } });
     cluster.run(10_000);
-    expect(second.began).toEqual([cluster.attempt(id)]);
+    expect(second.started).toEqual([cluster.attempt(id)]);
     expect(framework.offers.length).toBeLessThan(3);
   });
 
@@ -265,7 +265,7 @@ describe('an offer', () => {
     cluster.world.runUntil(() => framework.offers.length === 2);
     framework.scheduler.launch(framework.take(), [framework.task('t2', 'a1', 4)]);
     cluster.run(1_000);
-    expect(agent.began).toHaveLength(2);
+    expect(agent.started).toHaveLength(2);
   });
 
   test('goes to the framework with the smaller dominant share', () => {
@@ -325,21 +325,21 @@ describe('a launched task', () => {
     [
       'a wrong resource',
       { resources: [{ name: 'cpu', type: 'SCALAR', scalar: { value: 1 } }] },
-      'no resource "cpu"',
+      'unknown resource "cpu"',
     ],
   ])('with %s is an error, and the rest of the offer is not lost', (_, wrong, message) => {
     const { cluster, framework, agent } = withFramework();
     const { cpus, agent: agentId, ...more } = wrong as { cpus?: number; agent?: string };
     const bad = { ...framework.task('bad', agentId ?? 'a1', cpus), ...more };
     framework.scheduler.launch(framework.take(), [bad, framework.task('good', 'a1')]);
-    cluster.world.runUntil(() => agent.began.length > 0 && framework.updates.length > 0);
+    cluster.world.runUntil(() => agent.started.length > 0 && framework.updates.length > 0);
     expect(framework.updates[0]).toMatchObject({
       task_id: { value: 'bad' },
       state: 'TASK_ERROR',
       reason: 'REASON_TASK_INVALID',
     });
     expect(framework.updates[0]!.message).toContain(message);
-    expect(agent.began).toHaveLength(1);
+    expect(agent.started).toHaveLength(1);
   });
 
   test('that would not fit its znode is an error, and the master leads on', () => {
@@ -370,7 +370,7 @@ describe('a launched task', () => {
     framework.scheduler.launch(framework.take(), [framework.task('t1', 'a1')]);
     cluster.world.runUntil(() => framework.updates.length > 0);
     expect(framework.updates[0]).toMatchObject({ state: 'TASK_ERROR' });
-    expect(agent.began).toHaveLength(1);
+    expect(agent.started).toHaveLength(1);
   });
 
   test('is killed with the grace that is asked for', () => {
@@ -430,7 +430,7 @@ describe('a launched task', () => {
     const world = withFramework();
     const attempt = launch(world, 'a task with spaces'.replaceAll(' ', '…'));
     expect(attempt).toMatch(/^fw-[0-9a-f]{20}\.[0-9a-z]+\.1$/);
-    const { info } = world.agent.attempts.get(attempt)!.order;
+    const { info } = world.agent.attempts.get(attempt)!.message;
     expect(info.task_id.value).toBe('a…task…with…spaces');
   });
 });
@@ -647,7 +647,7 @@ describe('a framework', () => {
 describe('a call that the network delivers twice is carried out once:', () => {
   function repeating(repeated: CallType) {
     const world = withFramework();
-    world.cluster.world.meddle = ({ subject, payload }) =>
+    world.cluster.world.intercept = ({ subject, payload }) =>
       subject === 'mz.framework.call' && decode(payload).value.type === repeated
         ? 'repeat'
         : 'deliver';
@@ -677,7 +677,7 @@ describe('SUBSCRIBE that the network delivers twice or late', () => {
 
   test('is one subscription', () => {
     const { cluster } = started();
-    cluster.world.meddle = (message) => (isSubscribe(message) ? 'repeat' : 'deliver');
+    cluster.world.intercept = (message) => (isSubscribe(message) ? 'repeat' : 'deliver');
     const framework = new TestFramework(cluster.world, 'f1', { id: { value: 'fw' } });
     cluster.run(3000);
     expect(framework.heard.filter((word) => word === 'subscribed')).toHaveLength(1);
@@ -688,7 +688,7 @@ describe('SUBSCRIBE that the network delivers twice or late', () => {
   test('behind another one of its instance ends nothing', () => {
     const { cluster } = started();
     let isFirst = true;
-    cluster.world.meddle = (message) => {
+    cluster.world.intercept = (message) => {
       if (!isSubscribe(message) || !isFirst) return 'deliver';
       isFirst = false;
       // Longer than it is waited for.
@@ -704,7 +704,7 @@ describe('SUBSCRIBE that the network delivers twice or late', () => {
   test('does not end the one that came after it', () => {
     const { cluster } = started();
     const copies: Uint8Array[] = [];
-    cluster.world.meddle = (message) => {
+    cluster.world.intercept = (message) => {
       if (isSubscribe(message)) copies.push(message.payload);
       return 'deliver';
     };
@@ -750,7 +750,7 @@ describe('a new leader', () => {
     acknowledgeAll(world);
     cluster.run(100);
     expect(states(framework, 't1').at(-1)).toBe('TASK_FINISHED');
-    expect(agent.began).toEqual([attempt]);
+    expect(agent.started).toEqual([attempt]);
     expect(launchesInTree(cluster)).toEqual([]);
     expect(cluster.crashes).toEqual([]);
   });

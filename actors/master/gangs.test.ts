@@ -40,7 +40,7 @@ describe('a gang', () => {
     cluster.run(50);
     const parts = partsOf(id);
     expect(parts.map(({ agentId }) => agentId)).toEqual(['a0', 'a1', 'a2']);
-    const { info } = parts[1]!.agent.attempts.get(parts[1]!.attemptId)!.order;
+    const { info } = parts[1]!.agent.attempts.get(parts[1]!.attemptId)!.message;
     expect(info.command?.environment?.variables).toEqual([
       { name: 'MESOZOO_TASK_NUMBER', value: '1' },
       { name: 'MESOZOO_RANK', value: '1' },
@@ -57,7 +57,7 @@ describe('a gang', () => {
     for (const { agent, attemptId } of parts.slice(1)) agent.finish(attemptId);
     cluster.run(50);
     expect(cluster.get(id)).toMatchObject({ state: 'TASK_FINISHED', exitCode: 0 });
-    expect(cluster.statesOf(id).at(-1)).toBe('TASK_FINISHED');
+    expect(cluster.listStates(id).at(-1)).toBe('TASK_FINISHED');
     expect(cluster.crashes).toEqual([]);
   });
 

@@ -4,7 +4,7 @@ import { AUTOMATIC_KEY_PREFIX, type HistoryView } from '../../protocol/tasks/his
 import type { TaskReplies } from '../../protocol/tasks/task-api.ts';
 import type { SubmitInput } from '../../protocol/tasks/task-request.ts';
 import { MemoryHistory } from '../framework/tasks/history/memory-store.ts';
-import type { Saved } from '../ports/actor.ts';
+import type { SaveCallback } from '../ports/actor.ts';
 import type { HistoryChange } from '../ports/history-store.ts';
 import type { FakeAgent } from './testing/fake-agent.ts';
 import { type RunningMaster, SmallCluster } from './testing/small-cluster.ts';
@@ -20,7 +20,7 @@ class Disk extends MemoryHistory {
     super((run) => cluster.world.clock.after(20, run));
   }
 
-  override write(change: HistoryChange, saved: Saved): void {
+  override write(change: HistoryChange, saved: SaveCallback): void {
     if (this.isFull)
       cluster.world.clock.after(1, () => saved({ code: 'DISK_FULL', message: 'full' }));
     else super.write(change, saved);
@@ -86,7 +86,7 @@ test('the next leader knows a task the moment that it has left the tree, and giv
   for (const deed of ['kill', 'hold', 'release', 'requeue'])
     expect(cluster.refusal(`task.${deed}`, { taskId }).code).toBe('TASK_ENDED');
   const again = cluster.get(cluster.ask('task.retry', { taskId }).taskId as string);
-  expect(again).toMatchObject({ number: 2, brought: { variables: ['A'] } });
+  expect(again).toMatchObject({ number: 2, payload: { variables: ['A'] } });
 });
 
 test('a list goes through tree and history, each task once', () => {

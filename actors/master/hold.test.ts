@@ -50,7 +50,7 @@ test('many are held, released and killed at once, by pattern, queue and state', 
   const ids = ['sim-1', 'sim-2', 'sim-3', 'other'].map((name) => submit(name));
   submit('sim-x', { queue: 'night' });
   cluster.run(50);
-  const many = (request: object) => cluster.ask('task.many', request);
+  const many = (request: object) => cluster.ask('task.bulk', request);
   expect(many({ do: 'hold', name: 'sim-?' })).toMatchObject({ count: 2 });
   expect(many({ do: 'release', queue: 'night' })).toMatchObject({ count: 1 });
   expect(many({ do: 'kill', name: 'sim-*', queue: 'default', states: ['TASK_BLOCKED'] })).toEqual({

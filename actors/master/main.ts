@@ -1,20 +1,23 @@
-/** The process of one master: `node actors/master/main.ts --history DIR`. Its options: runtime/process/config.ts. */
+/**
+ * Entry point of a master process: `node actors/master/main.ts --history DIR`. Options are in
+ * runtime/process/config.ts.
+ */
 
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { isRoot } from '../../protocol/auth/accounts.ts';
 import { DAY_MS } from '../../protocol/tasks/history-api.ts';
 import { ownIp } from '../../runtime/agent/host/own-ip.ts';
-import { ownAccount } from '../../runtime/auth/own-account.ts';
+import { getCurrentAccount } from '../../runtime/auth/own-account.ts';
 import { systemClock } from '../../runtime/basics/clock.ts';
 import { systemRandom } from '../../runtime/basics/random.ts';
 import { connectRole } from '../../runtime/nats/role-connection.ts';
 import { Stranger } from '../../runtime/nats/stranger.ts';
 import { openHttp } from '../../runtime/net/http/http.ts';
 import {
-  guardedLikeNats,
-  httpSettingsOf,
+  followNatsAnonymousAccess,
   isOnlyAtLocalhost,
+  readHttpSettings,
 } from '../../runtime/net/http/settings.ts';
 import { collectSeldom, countBuffersWithHeap } from '../../runtime/process/collector.ts';
 import { processSeries } from '../../runtime/process/process-facts.ts';
@@ -34,9 +37,9 @@ void runProcess({
   kind: 'master',
   name: (config) => config.id,
   async prepare(config, log) {
-    const settings = await httpSettingsOf(config);
+    const settings = await readHttpSettings(config);
     const ip = config.ip ?? (await ownIp(config.httpHost, config.hostname));
-    // Clients go to the name that it tells them.
+    // Clients connect to the hostname that the master advertises.
     const isNameWrong = config.hostname === hostname() && isOnlyAtLocalhost(settings);
     const { history: directory, historyMib = directory === undefined ? 32 : 1024 } = config;
     const unlock = directory === undefined ? undefined : await lockDirectory(directory);
@@ -45,10 +48,11 @@ void runProcess({
     if (history === undefined) log.warn('history is kept in memory only: give --history DIR');
     const connected = await connectRole('master', config.id, config, log);
     const stranger = new Stranger(config.nats, log);
-    const guarded = await guardedLikeNats(settings, stranger);
-    // With the secret of docker-compose.yml all clients are `local`, and read their tasks in the tree.
-    const isOfOnePerson = config.httpSecret !== undefined;
-    if (!isOfOnePerson) await stranger.begin();
+    const guarded = await followNatsAnonymousAccess(settings, stranger);
+    // With the shared secret of docker-compose.yml, all clients are the user `local` and read their
+    // tasks from the znodes.
+    const isSingleUser = config.httpSecret !== undefined;
+    if (!isSingleUser) await stranger.begin();
     const http = withPage(openHttp(), {
       transport: connected.transport,
       clock: systemClock,
@@ -71,7 +75,7 @@ void runProcess({
         ...(storage && { storage }),
       },
       create(ports) {
-        const { account = ownAccount() } = config;
+        const { account = getCurrentAccount() } = config;
         actor = new MasterActor(ports, {
           ownerAccount: isRoot(account) ? undefined : account,
           cluster: config.cluster,
@@ -82,11 +86,11 @@ void runProcess({
           version,
           series: processSeries,
           http: guarded,
-          isLocked: () => !isOfOnePerson && !stranger.isLetIn(),
+          requiresCredentials: () => !isSingleUser && !stranger.isLetIn(),
           digest: `system:${config.systemSecret}`,
           executor: config.executor,
           policy: config.policy,
-          standBackMs: (config.standBackSeconds ?? 0) * 1000,
+          electionDelayMs: (config.standBackSeconds ?? 0) * 1000,
           timing: {
             sessionTimeoutMs: Math.round(config.sessionTimeoutSeconds * 1000),
             agentRestartTimeoutMs: config.agentRestartSeconds * 1000,
@@ -100,7 +104,7 @@ void runProcess({
             contendedTimeoutMs: config.offerTimeoutContendedSeconds * 1000,
             refuseSeconds: config.refuseSeconds,
             refuseSecondsMax: config.refuseSecondsMax,
-            least: config.minAllocatableResources,
+            minAllocatable: config.minAllocatableResources,
           },
           bundled: [
             bundledTasks(ports, {
@@ -113,7 +117,7 @@ void runProcess({
         });
         return actor;
       },
-      /** It leads, or is ready to when its turn comes. */
+      /** Ready when it is the serving leader or a candidate in the election. */
       isReady: () =>
         connected.transport.isConnected() &&
         /^(contending|elected\.(recovering|leading\.serving))$/.test(actor?.state() ?? ''),

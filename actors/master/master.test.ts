@@ -1,9 +1,9 @@
 /** One master over a fake quorum with fake agents: the life of tasks, from the request to the final state. */
 import { describe, expect, test } from 'vitest';
-import { ORDERS_VERSION } from '../../protocol/agents/orders.ts';
+import { AGENT_PROTOCOL_VERSION } from '../../protocol/agents/messages.ts';
 import { pack } from '../../protocol/core/codec.ts';
-import { fromMesos } from '../../protocol/resources/entries.ts';
-import type { ExplainReply } from '../../protocol/tasks/task-api.ts';
+import { fromMesos } from '../../protocol/resources/mesos-resources.ts';
+import type { ExplainReply } from '../../protocol/tasks/task-views.ts';
 import { SmallCluster } from './testing/small-cluster.ts';
 
 function started(options = {}) {
@@ -25,11 +25,11 @@ describe('a task', () => {
     const id = cluster.submit({ name: 'hello' });
     expect(id).toMatch(/^hello-[0-9a-f]{10}$/);
     cluster.run(50);
-    expect(agent.began).toEqual([cluster.attempt(id)]);
+    expect(agent.started).toEqual([cluster.attempt(id)]);
     agent.run(cluster.attempt(id));
     agent.finish(cluster.attempt(id));
     cluster.run(50);
-    expect(cluster.statesOf(id)).toEqual([
+    expect(cluster.listStates(id)).toEqual([
       'TASK_QUEUED',
       'TASK_STAGING',
       'TASK_STARTING',
@@ -56,7 +56,7 @@ describe('a task', () => {
     });
     cluster.run(50);
     const attemptId = cluster.attempt(id);
-    const { info } = agent.attempts.get(attemptId)!.order;
+    const { info } = agent.attempts.get(attemptId)!.message;
     expect(info).toMatchObject({
       name: 'web',
       task_id: { value: attemptId },
@@ -91,7 +91,7 @@ describe('a task', () => {
     agent.run(cluster.attempt(first));
     agent.finish(cluster.attempt(first));
     cluster.run(50);
-    expect(agent.began).toEqual([cluster.attempt(first), cluster.attempt(second)]);
+    expect(agent.started).toEqual([cluster.attempt(first), cluster.attempt(second)]);
   });
 
   test('ends in error when a dependency does not finish, and so does what depends on it', () => {
@@ -120,7 +120,7 @@ describe('a task', () => {
     expect(cluster.get(id).state).toBe('TASK_QUEUED');
     expect(cluster.ask('task.explain', { taskId: id }).waitingFor).toBe('retry');
     cluster.run(6_000);
-    expect(agent.began).toEqual([cluster.attempt(id), cluster.attempt(id, 2)]);
+    expect(agent.started).toEqual([cluster.attempt(id), cluster.attempt(id, 2)]);
     agent.status(cluster.attempt(id, 2), 'TASK_FAILED', { exitCode: 3 });
     cluster.run(50);
     expect(cluster.get(id)).toMatchObject({ state: 'TASK_FAILED', exitCode: 3, attempts: 2 });
@@ -155,7 +155,7 @@ describe('a task', () => {
     cluster.ask('task.kill', { taskId: id });
     agent.silent = false;
     cluster.run(6_000);
-    expect(agent.began).toEqual([]);
+    expect(agent.started).toEqual([]);
     expect(cluster.get(id)).toMatchObject({
       state: 'TASK_KILLED',
       reason: 'REASON_TASK_KILLED_DURING_LAUNCH',
@@ -192,7 +192,7 @@ describe('a task', () => {
     cluster.run(50);
     agent.silent = false;
     cluster.run(6_000);
-    expect(agent.began).toEqual([cluster.attempt(id)]);
+    expect(agent.started).toEqual([cluster.attempt(id)]);
   });
 
   test('published without a reply subject is carried out; a refusal is an event', () => {
@@ -243,17 +243,17 @@ describe('a repeat', () => {
 describe('an agent of the first version', () => {
   test('is given nothing that it would not understand, until it is of this one', () => {
     const { cluster, agent } = withAgent();
-    agent.orders = undefined;
+    agent.protocolVersion = undefined;
     agent.register();
     cluster.run(50);
     const id = cluster.submit({ name: 'hello' });
     cluster.run(1000);
-    expect(agent.began).toEqual([]);
+    expect(agent.started).toEqual([]);
     expect(cluster.get(id).state).toBe('TASK_QUEUED');
-    agent.orders = ORDERS_VERSION;
+    agent.protocolVersion = AGENT_PROTOCOL_VERSION;
     agent.register();
     cluster.run(1000);
-    expect(agent.began).toEqual([cluster.attempt(id)]);
+    expect(agent.started).toEqual([cluster.attempt(id)]);
   });
 });
 
@@ -267,7 +267,7 @@ describe('plan', () => {
     expect(ask(cluster, {})).toMatchObject({ runsNow: true, agentId: 'a1' });
     cluster.run(500);
     expect(cluster.coord.nodes.size).toBe(before);
-    expect(agent.began).toEqual([]);
+    expect(agent.started).toEqual([]);
   });
 
   test('says what it would wait for', () => {
@@ -389,27 +389,27 @@ describe('an agent', () => {
     expect(cluster.get(lost)).toMatchObject({ state: 'TASK_LOST', reason: 'REASON_AGENT_REMOVED' });
     const other = cluster.agent('a2', master);
     cluster.run(1_000);
-    expect(other.began).toEqual([cluster.attempt(id, 2)]);
+    expect(other.started).toEqual([cluster.attempt(id, 2)]);
     agent.silent = false;
     cluster.run(3_000);
-    expect(agent.gaveUp).toContain(cluster.attempt(id));
-    expect(agent.gaveUp).toContain(cluster.attempt(lost));
+    expect(agent.abandoned).toContain(cluster.attempt(id));
+    expect(agent.abandoned).toContain(cluster.attempt(lost));
     expect(cluster.get(id).attempt?.agentId).toBe('a2');
   });
 
   test('whose acceptance of the epoch was lost is asked again, and is given nothing before', () => {
     const { cluster, master } = started();
-    cluster.world.meddle = ({ from, payload }) => {
+    cluster.world.intercept = ({ from, payload }) => {
       const accepted = from === 'a1' && new TextDecoder().decode(payload).includes('epochAccepted');
       return accepted ? 'lose' : 'deliver';
     };
     const agent = cluster.agent('a1', master);
     const id = cluster.submit({ name: 'hello' });
     cluster.run(2_000);
-    expect(agent.began).toEqual([]);
-    cluster.world.meddle = () => 'deliver';
+    expect(agent.started).toEqual([]);
+    cluster.world.intercept = () => 'deliver';
     cluster.run(5_000);
-    expect(agent.began).toEqual([cluster.attempt(id)]);
+    expect(agent.started).toEqual([cluster.attempt(id)]);
   });
 
   test.each([
@@ -456,9 +456,9 @@ describe('an agent', () => {
       expect(cluster.get(id).state).toBe('TASK_QUEUED');
       const other = cluster.agent('a2', master);
       cluster.run(1_000);
-      expect(other.began).toHaveLength(1);
-      other.run(other.began[0]!);
-      other.status(other.began[0]!, 'TASK_LOST', { reason: 'REASON_EXIT_UNKNOWN' });
+      expect(other.started).toHaveLength(1);
+      other.run(other.started[0]!);
+      other.status(other.started[0]!, 'TASK_LOST', { reason: 'REASON_EXIT_UNKNOWN' });
       cluster.run(100);
       expect(cluster.get(id)).toMatchObject({ state: 'TASK_LOST', reason: 'REASON_EXIT_UNKNOWN' });
       expect(cluster.ask('metrics.get', {})).toMatchObject({
@@ -472,14 +472,14 @@ describe('an agent', () => {
     const { cluster, agent, master } = withAgent();
     const running = cluster.submit({ name: 'running' });
     cluster.run(50);
-    agent.run(agent.began[0]!);
+    agent.run(agent.started[0]!);
     agent.send({ type: 'draining', epoch: agent.epoch });
     cluster.run(50);
     const waits = cluster.submit({ name: 'waits' });
     cluster.run(1_000);
-    expect(agent.began).toHaveLength(1);
+    expect(agent.started).toHaveLength(1);
     expect(cluster.get(waits).state).toBe('TASK_QUEUED');
-    agent.status(agent.began[0]!, 'TASK_KILLED', { signal: 'SIGTERM' });
+    agent.status(agent.started[0]!, 'TASK_KILLED', { signal: 'SIGTERM' });
     cluster.run(50);
     expect(cluster.get(running).state).toBe('TASK_KILLED');
     // It has come back.
@@ -501,17 +501,17 @@ describe('an agent', () => {
     const { cluster, agent, master } = withAgent();
     const lost = cluster.submit({ name: 'lost', requeue: false, resources: { cpus: 3 } });
     cluster.run(50);
-    const [stray] = agent.began;
+    const [stray] = agent.started;
     agent.run(stray!);
     cluster.run(50);
     agent.silent = true;
     cluster.run(45_000);
     expect(cluster.get(lost).state).toBe('TASK_LOST');
-    agent.slowToGiveUp = true;
+    agent.slowToAbandon = true;
     agent.silent = false;
     const next = cluster.submit({ name: 'next', resources: { cpus: 3 } });
     cluster.run(5_000);
-    expect(agent.gaveUp).toContain(stray);
+    expect(agent.abandoned).toContain(stray);
     expect(cluster.get(next).state).toBe('TASK_QUEUED');
     expect(cluster.ask('cluster.state', {}).agents).toMatchObject([{ available: { cpus: 1 } }]);
     agent.attempts.clear();
@@ -571,8 +571,8 @@ test('a key that is used again after its time makes a new attempt', () => {
   expect(once()).toBe(id);
   cluster.run(100);
   expect(agent.attempts.size).toBe(1);
-  expect(new Set(agent.began).size).toBe(2);
-  for (const attemptId of agent.began)
+  expect(new Set(agent.started).size).toBe(2);
+  for (const attemptId of agent.started)
     expect(attemptId).toMatch(/^[A-Za-z0-9][A-Za-z0-9_-]{0,127}(\.[A-Za-z0-9]{1,16}){1,2}$/);
 });
 

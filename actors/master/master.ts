@@ -1,53 +1,59 @@
 /**
- * The master: one of several, of which one leads. Its chart (machines/scheduling/master.ts) owns where it stands; a leadership
- * is a Term (term.ts). This file joins the session with the quorum, the election and the chart.
+ * The master actor. Several masters run, and one is elected leader. This file connects the quorum
+ * session, the leader election and the statechart (machines/scheduling/master.ts), which owns the
+ * state. Everything that exists only while the master leads is in leadership/leadership.ts.
  */
+
 import { masterMachine } from '../../machines/scheduling/master.ts';
 import type { Epoch } from '../../protocol/core/ids.ts';
 import { treePaths } from '../../protocol/znodes/paths.ts';
-import { candidateAt } from '../client/recipes/candidacy.ts';
-import type { Entered, Holding } from '../client/recipes/contender.ts';
-import { certainForMs } from '../client/session/certainty.ts';
+import type { AcquiredLock, ContenderHandle } from '../client/recipes/contender.ts';
+import { createElection } from '../client/recipes/election.ts';
+import { leaseRemainingMs } from '../client/session/lease.ts';
 import { SessionClient } from '../client/session/session-client.ts';
 import { systemAcl } from '../client/system-acl.ts';
-import { SLOW_BEAT_MS, untilBeatMs } from '../core/beat.ts';
 import { Lifecycle } from '../core/lifecycle.ts';
+import { msUntilAlignedTick, SLOW_COALESCING_PERIOD_MS } from '../core/timer-coalescing.ts';
 import type { Actor, Http, Ports, Storage } from '../ports/actor.ts';
 import type { MetricFamily } from '../shared/prometheus.ts';
-import { HttpDoor } from './api/http/door.ts';
-import { SecretsCopy } from './auth/secrets/copy.ts';
-import { masterInfo } from './leadership/master-info.ts';
-import { ReadAhead } from './leadership/read-ahead.ts';
+import { MasterHttpServer } from './api/http/server.ts';
+import { SecretReplica } from './auth/secrets/replica.ts';
+import { encodeMasterInfo } from './config/master-info.ts';
+import { defaultTiming, type MasterOptions } from './config/options.ts';
+import type { LeadershipOwner } from './kernel/layers.ts';
+import { Leadership } from './leadership/leadership.ts';
 import { awaitOtherCandidate, awaitSystemTree } from './leadership/system-tree.ts';
-import { Term } from './leadership/term.ts';
+import { WarmStandby } from './leadership/warm-standby.ts';
 import { masterFamilies } from './metrics/prometheus.ts';
-import { defaultTiming, type MasterOptions } from './options.ts';
 
-export type { MasterOptions } from './options.ts';
+export type { MasterOptions } from './config/options.ts';
 
-/** Between two looks whether what was under way is answered. */
-const LEAVE_LOOK_MS = 10;
+/** During shutdown, the interval between checks for requests in flight. */
+const SHUTDOWN_POLL_MS = 10;
 
 export type MasterPorts = Ports & { readonly http?: Http; readonly storage?: Storage };
 
-export class MasterActor implements Actor {
+export class MasterActor implements Actor, LeadershipOwner {
   private readonly ports: MasterPorts;
   private readonly options: MasterOptions;
   private readonly client: SessionClient;
-  private readonly secrets: SecretsCopy;
+  private readonly secrets: SecretReplica;
   private readonly tickMs: number;
-  private readonly leavePatienceMs: number;
-  private readonly standsBackUntilMs: number;
+  private readonly shutdownTimeoutMs: number;
+  private readonly electionDelayUntilMs: number;
   private lifecycle: Lifecycle<typeof masterMachine> | undefined;
-  /** What the chart's actions ask for is done when the chart has come to rest: a term has charts of its own. */
+  /**
+   * Effects of chart actions are deferred until the transition is complete, because a leadership
+   * runs charts of its own.
+   */
   private readonly effects: (() => void)[] = [];
   private sending = false;
-  private candidate: Entered | undefined;
-  private holding: Holding | undefined;
-  private readAhead: ReadAhead | undefined;
-  private term: Term | undefined;
-  private httpDoor: HttpDoor | undefined;
-  /** Counts candidacies: what belongs to a former one has no effect. */
+  private candidate: ContenderHandle | undefined;
+  private allocation: AcquiredLock | undefined;
+  private readAhead: WarmStandby | undefined;
+  private leadership: Leadership | undefined;
+  private httpServer: MasterHttpServer | undefined;
+  /** Incremented for each candidacy, so that callbacks of an earlier one can be ignored. */
   private candidacy = 0;
 
   constructor(ports: MasterPorts, options: MasterOptions) {
@@ -55,16 +61,17 @@ export class MasterActor implements Actor {
     const timing = { ...defaultTiming, ...options.timing };
     this.ports = { ...ports, log: ports.log.child({ masterId }) };
     this.options = options;
-    this.secrets = new SecretsCopy(this.ports, options);
+    this.secrets = new SecretReplica(this.ports, options);
     this.tickMs = timing.tickMs;
-    this.leavePatienceMs = timing.leavePatienceMs;
-    this.standsBackUntilMs = ports.clock.monotonicMs() + (options.standBackMs ?? 0);
-    // Never reopened by itself: a leadership belongs to one session.
+    this.shutdownTimeoutMs = timing.shutdownTimeoutMs;
+    this.electionDelayUntilMs = ports.clock.monotonicMs() + (options.electionDelayMs ?? 0);
+    // The session is never reopened automatically: a leadership is bound to one session.
     this.client = new SessionClient(this.ports, {
       cluster,
       digest,
       timeoutMs: timing.sessionTimeoutMs,
       reopen: false,
+      inspectionId: masterId,
     });
     this.client.onState((state) => {
       if (state === 'connected') this.offer({ type: 'SESSION_CONNECTED' });
@@ -77,13 +84,13 @@ export class MasterActor implements Actor {
     this.lifecycle = new Lifecycle(
       masterMachine.provide({
         actions: {
-          openSession: () => this.effect(() => this.openSession()),
-          enterElection: () => this.effect(() => this.enterElection()),
-          beginTerm: () => this.effect(() => this.beginTerm()),
-          endTerm: () => this.effect(() => this.endTerm()),
-          abandonSession: () => this.effect(() => this.abandonSession()),
-          offerEndpoints: () => this.effect(() => this.term?.door.offer()),
-          withdrawEndpoints: () => this.effect(() => this.term?.door.withdraw()),
+          openSession: () => this.deferEffect(() => this.openSession()),
+          enterElection: () => this.deferEffect(() => this.enterElection()),
+          beginLeadership: () => this.deferEffect(() => this.beginLeadership()),
+          endLeadership: () => this.deferEffect(() => this.endLeadership()),
+          abandonSession: () => this.deferEffect(() => this.abandonSession()),
+          offerEndpoints: () => this.deferEffect(() => this.leadership?.door.register()),
+          withdrawEndpoints: () => this.deferEffect(() => this.leadership?.door.unregister()),
         },
       }),
       {
@@ -92,43 +99,46 @@ export class MasterActor implements Actor {
         inspection: this.ports.inspection,
       },
     );
-    this.openHttpDoor();
+    this.openHttpServer();
   }
 
   endTurn(): void {
-    this.httpDoor?.endTurn();
-    this.term?.endTurn();
+    this.httpServer?.endTurn();
+    this.leadership?.endTurn();
   }
 
-  /** Nothing new is taken; what is under way is answered first, so that its clients need not wonder what became of it. */
+  /**
+   * Graceful shutdown: stops accepting requests and answers those in flight, so that no client is
+   * left with an unknown outcome.
+   */
   stop(done: () => void): void {
-    const { term } = this;
-    term?.door.leave();
-    this.httpDoor?.leave();
-    const untilMs = this.ports.clock.monotonicMs() + this.leavePatienceMs;
-    const look = () => {
-      const isIdle = term?.door.isIdle && this.httpDoor?.isIdle !== false;
-      const isWaiting = this.term !== undefined && this.term === term && !isIdle;
+    const { leadership } = this;
+    leadership?.door.leave();
+    this.httpServer?.leave();
+    const untilMs = this.ports.clock.monotonicMs() + this.shutdownTimeoutMs;
+    const stopWhenIdle = () => {
+      const isIdle = leadership?.door.isIdle && this.httpServer?.isIdle !== false;
+      const isWaiting = this.leadership !== undefined && this.leadership === leadership && !isIdle;
       if (isWaiting && this.ports.clock.monotonicMs() < untilMs) {
-        this.ports.clock.after(LEAVE_LOOK_MS, look);
+        this.ports.clock.after(SHUTDOWN_POLL_MS, stopWhenIdle);
         return;
       }
       this.offer({ type: 'STOPPED' });
-      // The session's end takes the candidate with it, and another master leads at once.
+      // Closing the session deletes the candidate znode, so another master takes over at once.
       this.client.close(() => {
-        this.httpDoor?.close();
+        this.httpServer?.close();
         done();
       });
     };
-    look();
+    stopWhenIdle();
   }
 
-  /** For status lines and tests: the chart's state. */
+  /** Returns the chart's state, for status output and tests. */
   state(): string {
     return this.lifecycle?.state() ?? 'connecting';
   }
 
-  /** Whoever does not lead knows only itself. */
+  /** A standby reports only metrics about itself. */
   metricFamilies(): readonly MetricFamily[] {
     const { masterId, version, series } = this.options;
     return masterFamilies({
@@ -136,60 +146,60 @@ export class MasterActor implements Actor {
       version,
       series: series?.() ?? [],
       recordsReadAhead: this.readAhead?.records ?? 0,
-      leading: this.servingTerm()?.facts(),
+      leading: this.servingLeadership()?.getMetricsInput(),
     });
   }
 
-  /** Of the present leadership. */
+  /** Returns the epoch of the current leadership, if any. */
   epoch(): Epoch | undefined {
-    return this.term?.kernel.epoch;
+    return this.leadership?.kernel.epoch;
   }
 
-  /** Throws InvariantError when something that must always hold does not. */
+  /** Throws InvariantError if an invariant is violated. */
   invariants(): void {
-    this.term?.invariants();
+    this.leadership?.invariants();
   }
 
-  private servingTerm(): Term | undefined {
-    return this.lifecycle?.matches('elected.leading') && this.mayLead ? this.term : undefined;
+  private servingLeadership(): Leadership | undefined {
+    return this.lifecycle?.matches('elected.leading') && this.mayLead ? this.leadership : undefined;
   }
 
-  private openHttpDoor(): void {
+  private openHttpServer(): void {
     const { ports, options } = this;
     if (ports.http === undefined || options.http === undefined) return;
-    this.httpDoor = new HttpDoor({
+    this.httpServer = new MasterHttpServer({
       ports,
       options,
       http: ports.http,
       settings: { ...options.http, port: options.port },
       startedAtMs: ports.clock.wallMs(),
-      servingTerm: () => this.servingTerm(),
+      servingLeadership: () => this.servingLeadership(),
       metrics: () => this.metricFamilies(),
     });
   }
 
-  /** The event must be possible. */
+  /** Throws if the current state does not accept the event. */
   private send(event: Parameters<Lifecycle<typeof masterMachine>['send']>[0]): void {
     this.sending = true;
     this.lifecycle!.send(event);
-    this.carryOut();
+    this.runEffects();
   }
 
-  /** The event may rightly come too late. */
+  /** Ignores the event if the current state does not accept it. */
   private offer(event: Parameters<Lifecycle<typeof masterMachine>['send']>[0]): void {
     if (this.lifecycle === undefined) return;
     this.sending = true;
     this.lifecycle.offer(event);
-    this.carryOut();
+    this.runEffects();
   }
 
-  private effect(run: () => void): void {
+  private deferEffect(run: () => void): void {
     this.effects.push(run);
-    // The chart moved by itself: its first state, or a delay that has passed.
-    if (!this.sending) this.carryOut();
+    // The chart moved without an event from here: it entered its initial state, or a delay expired.
+    if (!this.sending) this.runEffects();
   }
 
-  private carryOut(): void {
+  private runEffects(): void {
     this.sending = false;
     for (let run = this.effects.shift(); run !== undefined; run = this.effects.shift()) run();
   }
@@ -206,30 +216,32 @@ export class MasterActor implements Actor {
   private abandonSession(): void {
     this.candidacy += 1;
     this.readAhead?.stop();
-    this.httpDoor?.forgetLeader();
+    this.httpServer?.forgetLeader();
     if (this.client.state !== 'closed' && this.client.state !== 'expired') this.client.close();
   }
 
   private enterElection(): void {
     const candidacy = ++this.candidacy;
     const isCurrent = () => this.candidacy === candidacy;
-    const stand = () => {
+    const runForElection = () => {
       const place = {
         parent: treePaths.masters,
         prefix: treePaths.masterPrefix,
         acl: systemAcl(this.options.digest),
-        // Its writes check its candidate's znode, and agents refuse the orders of an older epoch.
+        // Fencing: every write checks the candidate znode, and agents reject messages with an older
+        // epoch.
         isFenced: true,
+        inspectionId: this.options.masterId,
       };
-      this.candidate = candidateAt(place, masterInfo(this.options))(
+      this.candidate = createElection(place, encodeMasterInfo(this.options))(
         { client: this.client, ...this.ports },
         {
-          held: (holding) => {
+          onAcquired: (allocation) => {
             if (!isCurrent()) return;
-            this.holding = holding;
+            this.allocation = allocation;
             this.send({ type: 'ELECTED' });
           },
-          lost: (error) => {
+          onLost: (error) => {
             this.ports.log.info('deposed', { error });
             if (isCurrent()) this.offer({ type: 'DEPOSED' });
           },
@@ -237,50 +249,69 @@ export class MasterActor implements Actor {
       );
     };
     awaitSystemTree(this.client, this.ports, isCurrent, () => {
-      this.httpDoor?.followLeader(this.client);
-      this.readAhead = new ReadAhead(this.ports, this.client, this.options);
-      awaitOtherCandidate(this.client, this.ports.clock, this.standsBackUntilMs, isCurrent, stand);
+      this.httpServer?.followLeader(this.client);
+      this.readAhead = new WarmStandby(this.ports, this.client, this.options);
+      awaitOtherCandidate(
+        this.client,
+        this.ports.clock,
+        this.electionDelayUntilMs,
+        isCurrent,
+        runForElection,
+      );
     });
   }
 
-  /** Leads, and has heard from a majority so lately that nobody else can lead yet. */
-  private get mayLead(): boolean {
+  /**
+   * True if this master is the leader and reached a majority so recently that no other can have
+   * been elected.
+   */
+  get mayLead(): boolean {
     return this.candidate?.isHolding === true;
   }
 
-  private beginTerm(): void {
-    this.term = new Term({
+  onRecovered(): void {
+    this.send({ type: 'RECOVERED' });
+  }
+
+  onLeadershipLost(reason: string): void {
+    this.ports.log.error('leadership lost', { reason });
+    this.offer({ type: 'DEPOSED' });
+  }
+
+  private beginLeadership(): void {
+    this.leadership = new Leadership({
       ports: this.ports,
       options: this.options,
       client: this.client,
-      candidate: this.holding!,
+      candidate: this.allocation!,
       secrets: this.secrets,
       ...this.readAhead!.stop(),
-      mayLead: () => this.mayLead,
-      recovered: () => this.send({ type: 'RECOVERED' }),
-      failed: (why) => {
-        this.ports.log.error('leadership lost', { why });
-        this.offer({ type: 'DEPOSED' });
-      },
+      master: this,
     });
-    this.watchQuorum(this.term);
-    this.term.start();
+    this.watchQuorum(this.leadership);
+    this.leadership.start();
   }
 
-  private endTerm(): void {
-    this.term?.end();
-    this.httpDoor?.endTerm();
-    this.term = undefined;
+  private endLeadership(): void {
+    this.leadership?.end();
+    this.httpServer?.endLeadership();
+    this.leadership = undefined;
   }
 
-  /** Endpoints are withdrawn while the quorum is silent; each request is checked as well (see doors/nats.ts). */
-  private watchQuorum(term: Term): void {
+  /**
+   * Withdraws the endpoints while the quorum is unreachable. The NATS API also checks the lease for
+   * each request.
+   */
+  private watchQuorum(leadership: Leadership): void {
     const { clock } = this.ports;
-    const periodMs = certainForMs(this.client, clock) > SLOW_BEAT_MS ? SLOW_BEAT_MS : this.tickMs;
-    clock.after(untilBeatMs(clock, periodMs), () => {
-      if (this.term !== term) return;
+    const periodMs =
+      leaseRemainingMs(this.client, clock) > SLOW_COALESCING_PERIOD_MS
+        ? SLOW_COALESCING_PERIOD_MS
+        : this.tickMs;
+    clock.after(msUntilAlignedTick(clock, periodMs), () => {
+      if (this.leadership !== leadership) return;
       this.offer({ type: this.mayLead ? 'QUORUM_HEARD' : 'QUORUM_SILENT' });
-      this.watchQuorum(term);
+      this.watchQuorum(leadership);
     });
   }
 }

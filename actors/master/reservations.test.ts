@@ -1,7 +1,11 @@
 /** RESERVE and UNRESERVE by frameworks, over one master with fake agents. */
 import { describe, expect, test } from 'vitest';
 import type { AttemptId } from '../../protocol/core/ids.ts';
-import { fromMesos, type MesosResource, toMesos } from '../../protocol/resources/entries.ts';
+import {
+  fromMesos,
+  type MesosResource,
+  toMesos,
+} from '../../protocol/resources/mesos-resources.ts';
 import { NOTHING } from '../../protocol/resources/resources.ts';
 import type { Operation } from '../framework/sdk/scheduler.ts';
 import { TestFramework } from '../framework/testing/test-framework.ts';
@@ -73,14 +77,14 @@ describe('what a framework has reserved', () => {
     const offer = framework.offers[0]!;
     const task = { ...framework.task('t1', 'a1'), agent_id: offer.agent_id, resources: two() };
     accept(reserve, { type: 'LAUNCH', launch: { task_infos: [task] } });
-    cluster.world.runUntil(() => agent.began.length > 0);
-    agent.run(agent.began[0] as AttemptId);
+    cluster.world.runUntil(() => agent.started.length > 0);
+    agent.run(agent.started[0] as AttemptId);
     cluster.run(100);
     cluster.failOver(master);
     cluster.run(5_000);
     expect(cpusByRole(offered().resources)).toEqual([[undefined, 2]]);
     framework.scheduler.decline(framework.take(), { refuse_seconds: 0 });
-    agent.finish(agent.began[0] as AttemptId);
+    agent.finish(agent.started[0] as AttemptId);
     cluster.run(2_000);
     for (const status of framework.updates) framework.scheduler.acknowledge(status);
     cluster.world.runUntil(

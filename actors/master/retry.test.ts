@@ -31,10 +31,10 @@ test('a task runs again as a new one, with what it brought along', () => {
   expect(taskId).not.toBe(id);
   expect(cluster.get(taskId)).toMatchObject({
     request: { command: 'make', priority: 3 },
-    brought: { variables: ['TOKEN'] },
+    payload: { variables: ['TOKEN'] },
     state: 'TASK_FAILED',
   });
-  expect(agent.began).toHaveLength(2);
+  expect(agent.started).toHaveLength(2);
   expect(cluster.crashes).toEqual([]);
 });
 
@@ -62,7 +62,7 @@ test('elements are chosen by range or state, and keep index and value', () => {
     indices: '2-3',
     values: ['b', 'c'],
   });
-  const { taskIds } = cluster.ask('task.many', { do: 'retry', array: id, states: ['TASK_FAILED'] });
+  const { taskIds } = cluster.ask('task.bulk', { do: 'retry', array: id, states: ['TASK_FAILED'] });
   expect(cluster.get((taskIds as string[])[0]!).request.array).toEqual({
     indices: '1,3',
     values: ['a', 'c'],
@@ -82,11 +82,11 @@ test('a chain that has failed runs again in its order, and once', () => {
     launched.push([info.name, JSON.stringify(info).includes('"sealed"')]);
     agent.finish(attemptId);
   };
-  const reply = cluster.ask('task.many', { do: 'retry', idempotencyKey: 'one' });
+  const reply = cluster.ask('task.bulk', { do: 'retry', idempotencyKey: 'one' });
   const [firstAgain, secondAgain] = reply.taskIds as string[];
   expect(cluster.get(secondAgain!).request.dependsOn).toMatchObject([{ taskId: firstAgain }]);
-  expect(cluster.ask('task.many', { do: 'retry', idempotencyKey: 'one' })).toEqual(reply);
-  expect(cluster.ask('task.many', { do: 'retry' }).count).toBe(0);
+  expect(cluster.ask('task.bulk', { do: 'retry', idempotencyKey: 'one' })).toEqual(reply);
+  expect(cluster.ask('task.bulk', { do: 'retry' }).count).toBe(0);
   cluster.run(1000);
   expect(launched).toEqual([
     ['first', true],

@@ -4,7 +4,7 @@ import { newAgentId } from '../../protocol/agents/agent-ids.ts';
 import { encode } from '../../protocol/core/codec.ts';
 import { limits } from '../../protocol/core/limits.ts';
 import type { TaskReplies } from '../../protocol/tasks/task-api.ts';
-import type { SearchReply, TaskLine } from '../../protocol/tasks/task-search.ts';
+import type { SearchReply, TaskRow } from '../../protocol/tasks/task-search.ts';
 import type { FakeAgent } from './testing/fake-agent.ts';
 import { type RunningMaster, SmallCluster } from './testing/small-cluster.ts';
 
@@ -24,13 +24,13 @@ afterEach(() => expect(cluster.crashes).toEqual([]));
 
 const search = (words: string, more: object = {}) =>
   cluster.ask('task.search', { search: words, ...more }) as unknown as SearchReply;
-const linesOf = (reply: SearchReply) => reply.lines as TaskLine[];
+const linesOf = (reply: SearchReply) => reply.rows as TaskRow[];
 const namesOf = (reply: SearchReply) =>
   linesOf(reply)
     .map(({ name, arrayId, taskId }) => (arrayId ? taskId.slice(arrayId.length) : name))
     .join(' ');
 const many = (deed: string, words: string, more: object = {}) =>
-  cluster.ask('task.many', { do: deed, search: words, ...more }) as TaskReplies['many'];
+  cluster.ask('task.bulk', { do: deed, search: words, ...more }) as TaskReplies['bulk'];
 
 function end(id: string, state: 'TASK_FINISHED' | 'TASK_FAILED'): void {
   cluster.world.runUntil(() => cluster.get(id).state === 'TASK_RUNNING');
@@ -79,7 +79,7 @@ test('the other states are counted too, and each line says what its task does', 
     counts: { failed: 1, running: 0, waiting: 0, killed: 0, finished: 1 },
     found: 1,
   });
-  expect(linesOf(search('')).map(({ what }) => what)).toEqual([
+  expect(linesOf(search('')).map(({ statusText }) => statusText)).toEqual([
     'it is held until somebody releases it',
     expect.stringMatching(/^it asks for more than any agent has/),
     'on a1',
@@ -107,10 +107,10 @@ test.each([
   ['state:asleep', 'There is no state "asleep". Known are failed, running'],
   ['owner:', '"owner:" needs a value.'],
   ['since:soon', '"since:" takes 30m'],
-  ['a '.repeat(limits.searchWords + 1), 'words at the most'],
+  ['a '.repeat(limits.searchTerms + 1), 'words at the most'],
 ])('%s is refused, by a search and by a deed', (words, message) => {
   expect(cluster.refusal('task.search', { search: words }).message).toContain(message);
-  expect(cluster.refusal('task.many', { do: 'kill', search: words }).message).toContain(message);
+  expect(cluster.refusal('task.bulk', { do: 'kill', search: words }).message).toContain(message);
 });
 
 test('a list keeps its lines in their places, and says that there is a newer one', () => {
@@ -123,7 +123,7 @@ test('a list keeps its lines in their places, and says that there is a newer one
   cluster.submit({ name: 'new' });
   cluster.run(5_000);
   const again = search(words, { listId, offset: 1 });
-  expect(again).toMatchObject({ listId, lineCount: 3, changed: { newLines: 1 } });
+  expect(again).toMatchObject({ listId, rowCount: 3, changed: { newRows: 1 } });
   expect(linesOf(again).map(({ state }) => state)).toEqual(['TASK_QUEUED', 'TASK_FINISHED']);
   expect(again.counts.finished).toBe(2);
   expect(namesOf(search(words, { listId, renew: true }))).toBe('new held large');
@@ -160,7 +160,7 @@ test('of the deeds each is counted for the tasks that it makes sense for', () =>
   expect(cluster.get(large).state).toBe('TASK_QUEUED');
   expect(many('retry', 'state:failed').count).toBe(1);
   expect(many('retry', 'state:failed').count).toBe(0);
-  expect(cluster.refusal('task.many', { do: 'kill', search: 'a', name: 'a' }).code).toBe(
+  expect(cluster.refusal('task.bulk', { do: 'kill', search: 'a', name: 'a' }).code).toBe(
     'BAD_REQUEST',
   );
 });
@@ -179,7 +179,7 @@ describe('an array of 300, of which 1 has finished, 2 has failed, 3 and 4 run', 
     const closed = search('');
     expect(closed.counts).toEqual({ failed: 1, running: 2, waiting: 297, killed: 0, finished: 1 });
     expect(namesOf(closed)).toBe('sweep before');
-    expect(linesOf(closed)[0]!.what).toMatch(
+    expect(linesOf(closed)[0]!.statusText).toMatch(
       /^no agent has enough room at the moment; the nearest/,
     );
     const open = { open: [sweep] };
@@ -238,7 +238,7 @@ test('an agent is found by its name, which is no beginning of other names', () =
     cluster.submit({ name, constraints: [{ attribute: 'agentId', equals: agentId }] });
   }
   cluster.run(1_000);
-  expect(linesOf(search('agent:gpu-1'))).toMatchObject([{ name: 'gpu-1', what: 'on gpu-1' }]);
+  expect(linesOf(search('agent:gpu-1'))).toMatchObject([{ name: 'gpu-1', statusText: 'on gpu-1' }]);
 });
 
 test('a user finds all tasks, his own as owner:me, and acts on no others', () => {
@@ -246,20 +246,20 @@ test('a user finds all tasks, his own as owner:me, and acts on no others', () =>
   const first = cluster.submit({ name: 'first', held: true });
   cluster.ask('as.ada.task.submit', { name: 'hers', command: 'true', dependsOn: [first] });
   const hers = (name: string, request: object) => cluster.ask(`as.ada.task.${name}`, request);
-  expect(hers('search', { search: 'owner:me' }).lines).toMatchObject([
-    { name: 'hers', what: 'it depends on first, which must finish first' },
+  expect(hers('search', { search: 'owner:me' }).rows).toMatchObject([
+    { name: 'hers', statusText: 'it depends on first, which must finish first' },
   ]);
   expect(hers('search', {}).found).toBe(2);
   for (const dryRun of [true, false])
-    expect(hers('many', { do: 'kill', search: '*', dryRun })).toMatchObject({
+    expect(hers('bulk', { do: 'kill', search: '*', dryRun })).toMatchObject({
       count: 1,
-      leftOut: { count: 1 },
+      skipped: { count: 1 },
     });
   expect(cluster.get(first).held).toBe(true);
 });
 
 test('more searches at once than the master takes are refused, and the others answered', () => {
-  const count = limits.searchesUnderWay + 1;
+  const count = limits.concurrentSearches + 1;
   const sent = Array.from({ length: count }, () => cluster.send('task.search', encode({}, 'json')));
   cluster.run(1_000);
   const refused = sent.filter(({ answer }) => answer?.found === undefined);
@@ -269,7 +269,7 @@ test('more searches at once than the master takes are refused, and the others an
 
 test('of more lists than are kept, the one that was not looked at for longest goes', () => {
   const [used, idle] = [search('').listId, search('').listId];
-  for (let count = 2; count <= limits.searchLists; count++) {
+  for (let count = 2; count <= limits.cachedSearches; count++) {
     search('', { listId: used });
     search('');
   }

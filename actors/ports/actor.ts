@@ -1,10 +1,11 @@
 /**
- * The contract of every actor, and the ports through which it reaches the world.
+ * The interface of every actor, and the ports through which it does I/O.
  *
- * An actor is synchronous: messages, timers, finished saves and ended processes arrive as calls of the handlers
- * that it gave to its ports; nothing is awaited. The host (host.ts) runs all of them one after another, in a
- * mailbox, and calls `endTurn` once after each batch, so that what has gathered is proposed, saved and sent once.
- * The same actors run over `runtime/` (the real world) and `simulation/` (a virtual, seeded one).
+ * An actor is synchronous: messages, timers, completed writes and process exits arrive as calls of
+ * the handlers that it passed to its ports; nothing is awaited. The host (../core/host.ts) runs
+ * them one at a time from a mailbox and calls `endTurn` after each batch, so that the batch is
+ * proposed, saved and sent once. The same actors run on `runtime/` (real I/O) and on `simulation/`
+ * (virtual, seeded I/O).
  */
 
 import type { z } from 'zod';
@@ -17,7 +18,10 @@ export interface Actor {
   start(): void;
   /** Called after every batch of inputs. */
   endTurn(): void;
-  /** Ends in good order (withdraw endpoints, close sessions, kill tasks); calls `done` when the ports are no longer needed. */
+  /**
+   * Shuts down gracefully (withdraws endpoints, closes sessions, kills tasks). Calls `done` when
+   * the ports are no longer needed.
+   */
   stop(done: () => void): void;
 }
 
@@ -26,16 +30,16 @@ export interface Ports {
   readonly random: Random;
   readonly transport: Transport;
   readonly log: Logger;
-  /** Absent where nobody can ask. */
+  /** Absent if no inspector can connect. */
   readonly inspection?: Inspection | undefined;
   /** Absent in simulation. */
-  readonly ownProcess?: ProcessFacts | undefined;
+  readonly ownProcess?: ProcessInfo | undefined;
 }
 
-export interface ProcessFacts {
-  /** Load, cpus and memory of the machine, by the names of Mesos' `/system/stats.json`. */
+export interface ProcessInfo {
+  /** Load, CPUs and memory of the host, named as in Mesos' `/system/stats.json`. */
   system(): Record<string, number>;
-  /** As Mesos counts how much is logged: 0 is the usual level, and all above is `debug`. */
+  /** The log level as Mesos numbers it: 0 is the default, and anything higher is `debug`. */
   verbosity(): number;
   setVerbosity(level: number, durationMs: number): void;
 }
@@ -45,9 +49,9 @@ export interface Timer {
 }
 
 export interface Clock {
-  /** Milliseconds since an arbitrary moment; never goes back. For everything that measures or waits. */
+  /** Milliseconds since an arbitrary moment; never decreases. Use it for durations and timeouts. */
   monotonicMs(): number;
-  /** Milliseconds since 1970, for people and for `ctime`; may jump. */
+  /** Milliseconds since 1970, for display and for `ctime`. May jump. */
   wallMs(): number;
   after(delayMs: number, handler: () => void): Timer;
 }
@@ -58,7 +62,7 @@ export interface Random {
   bytes(count: number): Uint8Array;
 }
 
-/** Events, not prose: one short constant message, and fields. */
+/** A structured logger: each entry is a short constant message with fields. */
 export interface Logger {
   debug(message: string, fields?: Record<string, unknown>): void;
   info(message: string, fields?: Record<string, unknown>): void;
@@ -71,21 +75,21 @@ export interface Logger {
 
 export interface Delivery {
   readonly subject: string;
-  /** Valid after the handler has returned as well; never written to. */
+  /** Remains valid after the handler returns. Must not be modified. */
   readonly payload: Uint8Array;
-  /** Where an answer is expected; absent for a plain publish. */
+  /** The reply subject of a request. Absent for a plain publish. */
   readonly reply?: string;
-  /** NATS' own status of an answer without payload; 503: nobody listens on the subject that was asked ("no responders"). */
+  /** The NATS status of a reply without payload. 503 means "no responders". */
   readonly status?: number;
 }
 
 export interface Subscription {
-  /** At once: what has been sent to it and was not handed over yet is dropped. */
+  /** Unsubscribes immediately. Messages that were not yet delivered are dropped. */
   unsubscribe(): void;
   /**
-   * Nothing new is sent to it, but what was sent before is still handed over. `drained` is called once, never inside the
-   * call, when that has happened, or when the connection breaks and takes with it what was under way; never after
-   * `unsubscribe`. For a queue, whose messages nobody else gets.
+   * Stops new messages but still delivers those in flight. Use it for a queue group, where no other
+   * subscriber would get them. `drained` is called once, asynchronously, when they are delivered or
+   * the connection breaks; never after `unsubscribe`.
    */
   drain(drained: () => void): void;
 }
@@ -96,10 +100,10 @@ export interface Endpoint {
   /** Name within the service: letters, digits, `-` and `_`. */
   readonly name: string;
   readonly subject: string;
-  /** Members of one queue share the requests. A leader's endpoint has a queue of its own. */
+  /** Members of a queue group share the requests. A leader's endpoint has its own group. */
   readonly queue: string;
   readonly description?: string;
-  /** What a request must be: shown as JSON Schema to those who ask `$SRV.INFO`. Checking it is the actor's own. */
+  /** The request schema, published as JSON Schema in `$SRV.INFO`. The actor does the validation. */
   readonly schema?: z.ZodType;
 }
 
@@ -108,12 +112,18 @@ export interface Endpoint {
  * their order while both stay connected; any may be lost, and after a reconnect some may come twice.
  */
 export interface Transport {
-  /** Subject prefix (without a final dot) under which only this actor may listen. Unique to this connection. */
+  /** The subject prefix (without a final dot) that only this connection may subscribe to. */
   readonly inbox: string;
-  /** Of a client's connection: whose login it has, and so on whose subjects it asks. `local` without it. */
+  /**
+   * For a client's connection: the logged-in user, whose subjects its requests use. Defaults to
+   * `local`.
+   */
   readonly owner?: string | undefined;
   readonly maxPayloadBytes: number;
-  /** Never throws for a lost connection: the message is then lost or sent later, as NATS does. Throws PAYLOAD_TOO_LARGE. */
+  /**
+   * Throws PAYLOAD_TOO_LARGE. Does not throw while disconnected: the message is lost or sent later,
+   * as in NATS.
+   */
   publish(subject: string, payload: Uint8Array, options?: PublishOptions): void;
   subscribe(
     subject: string,
@@ -123,7 +133,7 @@ export interface Transport {
   /** Offers an endpoint as a NATS service, visible to `$SRV.PING`, `INFO` and `STATS`; `unsubscribe` and `drain` withdraw it. */
   serve(endpoint: Endpoint, handler: (delivery: Delivery) => void): Subscription;
   isConnected(): boolean;
-  /** Told at each change. */
+  /** Calls `handler` on every disconnect and reconnect. */
   onConnection(handler: (connected: boolean) => void): void;
 }
 
@@ -139,49 +149,50 @@ export interface StorageFailure {
   readonly code: 'DISK_FULL' | 'DISK_FAILED';
   readonly message: string;
 }
-export type Saved = (failure?: StorageFailure) => void;
+export type SaveCallback = (failure?: StorageFailure) => void;
 
 /**
- * Named files in one directory (names have no slash). Reads are synchronous and meant for start and recovery, and
- * for small pieces later. Writes are carried out in the order of the calls; `saved` is called when the data are on
- * disk (after `fdatasync`), never inside the call. After a crash any suffix of what was not yet `saved` may be
- * missing or torn. After a failure nothing more is written to any file, and everything fails with it: a failed sync
- * is never repeated.
+ * Named files in one directory (names have no slash). Reads are synchronous and meant for startup,
+ * recovery and small ranges. Writes are applied in call order; `saved` is called asynchronously
+ * when the data is durable (after `fdatasync`). After a crash any suffix of the unsaved data may be
+ * missing or torn. After a failure every further write fails with the same error: a failed sync is
+ * never retried.
  */
 export interface Storage {
   list(): readonly { readonly name: string; readonly bytes: number }[];
   read(name: string, offset?: number, length?: number): Uint8Array;
-  /** Appends the pieces in order, creating the file, and syncs once. Several appends that wait share one sync. */
-  append(name: string, pieces: readonly Uint8Array[], saved: Saved): void;
+  /** Appends the pieces in order, creating the file, and syncs. Queued appends share one sync. */
+  append(name: string, pieces: readonly Uint8Array[], saved: SaveCallback): void;
   /**
-   * The same, from byte `at` on, which lies in the file or at its end. After a crash any part of what was not yet `saved`
-   * may be missing, not its end alone: the former bytes stand there.
+   * Like `append`, but writes at offset `at`, which is inside the file or at its end. After a crash
+   * any part of the unsaved data, not only a suffix, may still hold the old bytes.
    */
-  write(name: string, at: number, pieces: readonly Uint8Array[], saved: Saved): void;
-  /** Whole content at once: after a crash there is the old content or the new, never a mixture. */
-  replace(name: string, content: Uint8Array, saved: Saved): void;
-  /** The same for a large content, piece by piece. */
-  draft(name: string): Draft;
+  write(name: string, at: number, pieces: readonly Uint8Array[], saved: SaveCallback): void;
+  /** Replaces the file atomically: after a crash it has either the old or the new content. */
+  replace(name: string, content: Uint8Array, saved: SaveCallback): void;
+  /** Like `replace`, for large content that is written in chunks. */
+  createAtomic(name: string): AtomicFileWriter;
   /**
-   * Cuts a torn tail at recovery; synchronous and synced on return. What stands from `doubtfulFrom` on is written once
-   * more: after a sync that failed it may be in the cache only, where the system takes it for written, and a sync would
-   * not bring it to the disk. Throws MesozooError DISK_FAILED.
+   * Truncates a torn tail during recovery; synchronous and durable on return. The bytes from
+   * `rewriteFrom` on are written again: after a failed sync they may exist only in the page cache,
+   * marked clean, where another sync would not flush them. Throws MesozooError DISK_FAILED.
    */
-  truncate(name: string, bytes: number, doubtfulFrom?: number): void;
-  /** Removing a file that is not there is no failure. */
-  remove(name: string, saved: Saved): void;
-  rename(from: string, to: string, saved: Saved): void;
+  truncate(name: string, bytes: number, rewriteFrom?: number): void;
+  /** Removing a missing file succeeds. */
+  remove(name: string, saved: SaveCallback): void;
+  rename(from: string, to: string, saved: SaveCallback): void;
 }
 
 /**
- * A file in the making: it is neither listed nor read, no other call waits for its pieces, and nothing of it is there after
- * a crash and the next start. The last call is `finish` or `abandon`.
+ * A file that is written under a temporary name and renamed when complete. Until then it cannot be
+ * listed or read, delays no other write, and does not survive a crash. The last call must be
+ * `finish` or `abandon`.
  */
-export interface Draft {
-  /** `taken`: there is room for more. That says nothing of what is on disk. */
-  append(pieces: readonly Uint8Array[], taken: Saved): void;
-  /** Gives it its name, not before all that was asked of the storage until now is carried out. */
-  finish(saved: Saved): void;
+export interface AtomicFileWriter {
+  /** `taken` is called when the writer can accept more. It does not imply durability. */
+  append(pieces: readonly Uint8Array[], taken: SaveCallback): void;
+  /** Renames the file into place, after all earlier operations on the storage have completed. */
+  finish(saved: SaveCallback): void;
   abandon(): void;
 }
 
@@ -191,44 +202,49 @@ export interface TcpConnection {
   readonly remoteAddress: string;
   readonly remotePort: number;
   readonly isSecure: boolean;
-  /** Of the certificate that the client has proven to hold, as RFC 2253 writes it; undefined when it showed none. */
+  /**
+   * The subject of the client certificate in RFC 2253 form. Undefined if the client presented none.
+   */
   readonly subject: string | undefined;
-  /** Written and not yet taken by the network. */
+  /** Bytes written but not yet accepted by the network. */
   readonly waitingBytes: number;
-  /** The bytes are the connection's own from now on. Nothing happens on one that has ended. */
+  /** Takes ownership of `bytes`. Does nothing on a closed connection. */
   write(bytes: Uint8Array): void;
-  /** Nothing more is read until `resume`. */
+  /** Stops reading until `resume`. */
   pause(): void;
   resume(): void;
-  /** Closes once everything written has left. */
+  /** Closes after all written data has been flushed. */
   end(): void;
-  /** Closes at once. */
+  /** Closes immediately. */
   destroy(): void;
 }
 
 export interface TcpHandlers {
-  /** The bytes are the receiver's own. */
+  /** The receiver owns `bytes`. */
   data(bytes: Uint8Array): void;
-  /** Called once, however the connection ended; nothing follows. */
+  /** Called once, however the connection ended. No other call follows. */
   closed(): void;
-  /** What was written has left, after `waitingBytes` was not 0. */
+  /** Called when `waitingBytes` has returned to 0. */
   drained(): void;
 }
 
 export interface TcpAddress {
   readonly host: string;
   readonly port: number;
-  /** Connections that may wait for `accept`; undefined is the system's own bound. */
+  /** The listen backlog. Defaults to the system's limit. */
   readonly backlog?: number | undefined;
-  /** Asked of every connection, or of those that begin with it; without it of none. */
+  /**
+   * `needed`: every connection must use TLS. `offered`: TLS is detected per connection. Default: no
+   * TLS.
+   */
   readonly tls?: 'needed' | 'offered' | undefined;
 }
 
 export interface Tcp {
   /**
-   * Calls `failed` when the address cannot be had, with what the system said. `accept` is called with connections
-   * that are ready: those with TLS after their handshake, with the keys that the process was given; where it is only
-   * offered, after their first byte.
+   * Calls `failed` with the system's error if the address cannot be bound. Calls `accept` when a
+   * connection is ready: with TLS after the handshake (using the keys of the process), and with
+   * optional TLS after the first byte.
    */
   listen(
     address: TcpAddress,
@@ -237,20 +253,24 @@ export interface Tcp {
   ): { close(): void };
 }
 
-// ── HTTP: pages, calls and streams of events ─────────────────────────────────────────────────────────────────
+// ── HTTP: requests and streamed responses ─────────────────────────────────────────────────────────────────
 
 export interface HttpAddress {
   readonly host: string;
   readonly port: number;
-  /** Of what one request may carry: 413 is the answer to more. Without it what it carries is not read. */
+  /** The maximum size of a request body; a larger one gets 413. If absent, bodies are not read. */
   readonly bodyBytesMax?: number | undefined;
-  /** A request of this Content-Type is handed on as soon as its head is there, with an `upload` of any length. */
+  /**
+   * A request of this Content-Type is delivered as soon as its headers arrive, with an `upload` of
+   * any length.
+   */
   readonly uploadType?: string | undefined;
-  /** Whole answers may go in gzip to those who ask for it. */
+  /** Allows gzip for non-streaming responses if the client accepts it. */
   readonly mayCompress?: boolean | undefined;
   /**
-   * What this server is called, beside its host and the machine's name. Given, whoever asks for another name, and a
-   * page of another origin, gets 403: browsers on this machine are no friends. Without it everybody is served.
+   * Names of this server in addition to its address and hostname. If set, a request for any other
+   * Host, or from a page of another origin, gets 403; this protects against pages in a local
+   * browser. If absent, all requests are served.
    */
   readonly ownNames?: readonly string[] | undefined;
 }
@@ -260,17 +280,20 @@ export interface HttpRequest {
   readonly method: string;
   /** Decoded, without the query: `/commands/ruok`. */
   readonly path: string;
-  /** Decoded; of a name that stands there twice the first value. */
+  /** Decoded. A repeated parameter has its first value. */
   readonly query: ReadonlyMap<string, string>;
-  /** By name, in small letters; several values of one name with ", " between them. */
+  /** Keyed by lowercase name. Repeated headers are joined with ", ". */
   readonly headers: ReadonlyMap<string, string>;
-  /** Whole, and the receiver's own. */
+  /** The complete body, owned by the receiver. */
   readonly body: Uint8Array;
-  /** The same object for all requests that come over one. Undefined without a network. */
+  /** The same object for all requests on one connection. Undefined without a network. */
   readonly connection?: TcpEnds | undefined;
-  /** In place of `body`: see `uploadType`. */
+  /** Replaces `body`: see `uploadType`. */
   readonly upload?: HttpUpload | undefined;
-  /** For an answer that may take long: `gone` is called, never inside a call, if the client goes before it begins. */
+  /**
+   * For long polls: `gone` is called asynchronously if the client disconnects before the response
+   * starts.
+   */
   readonly whenGone?: ((gone: () => void) => void) | undefined;
 }
 
@@ -281,61 +304,65 @@ export interface TcpEnds {
   readonly ownPort: number;
 }
 
-/** A body that comes over time. What is left of it when the answer has ended is dropped, and nothing more is told. */
+/**
+ * A streamed request body. When the response ends, the rest is discarded and no handler is called.
+ */
 export interface HttpUpload {
-  /** Once; nothing is read before. */
+  /** Starts reading. Call it once. */
   read(handlers: HttpUploadHandlers): void;
-  /** Until `resume` nothing more is read from the network. */
+  /** Stops reading from the network until `resume`. */
   pause(): void;
   resume(): void;
 }
 
 export interface HttpUploadHandlers {
-  /** The bytes are the receiver's own. */
+  /** The receiver owns `bytes`. */
   data(bytes: Uint8Array): void;
-  /** Called once; not whole where the client has gone in the midst of it. */
+  /** Called once. `isWhole` is false if the client disconnected before the end of the body. */
   end(isWhole: boolean): void;
 }
 
 export interface HttpHead {
   readonly status: number;
   readonly contentType?: string | undefined;
-  /** Further ones; how long the answer is, and how it travels, is not theirs to say. */
+  /** Additional headers. They must not set the length or the transfer encoding. */
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-export interface HttpAnswer extends HttpHead {
-  /** A large one may be in pieces, which are neither copied nor changed. */
+export interface HttpResponse extends HttpHead {
+  /** A large body may be a list of chunks, which are neither copied nor modified. */
   readonly body: string | Uint8Array | readonly Uint8Array[];
 }
 
 export interface HttpStreamHandlers {
-  /** The client has gone before `end`, or had gone already. Called once, never inside a call; nothing follows. */
+  /** The client disconnected before `end`. Called once, asynchronously; no other call follows. */
   gone(): void;
-  /** Everything written has left. */
+  /** All written data has been flushed. */
   drained?(): void;
 }
 
-/** An answer that is written over time. Nothing happens on one that has ended or whose client has gone. */
+/** A streamed response. Calls do nothing after the end or after the client has disconnected. */
 export interface HttpStream {
-  /** Written and not yet taken by the network: whoever writes on without a look at it has no bound. */
+  /** Bytes written but not yet accepted by the network. Unbounded: the writer must check it. */
   readonly waitingBytes: number;
-  /** Leaves at once. The bytes are the stream's own from now on. */
+  /** Sends immediately. Takes ownership of `bytes`. */
   write(bytes: Uint8Array): void;
-  /** The answer is whole; the client may ask on with its connection. */
+  /** Completes the response. The connection can be reused. */
   end(): void;
-  /** Drops what waits, and the connection. `gone` follows, as if the client had left. */
-  cutOff(): void;
+  /**
+   * Discards buffered data and closes the connection. `gone` is called as if the client had left.
+   */
+  abort(): void;
 }
 
-/** Called as a function, or `stream`: one of the two, once for each request, at any time. */
+/** For each request, either call this function or call `stream`, once, at any time. */
 export interface HttpReply {
-  (answer: HttpAnswer): void;
+  (answer: HttpResponse): void;
   stream(head: HttpHead, handlers: HttpStreamHandlers): HttpStream;
 }
 
 export interface Http {
-  /** Calls `failed` as `Tcp.listen` does. `close` cuts off what is not answered yet, streams too. */
+  /** Calls `failed` as `Tcp.listen` does. `close` aborts pending requests and streams. */
   listen(
     address: HttpAddress,
     handler: (request: HttpRequest, reply: HttpReply) => void,
@@ -343,24 +370,27 @@ export interface Http {
   ): { close(): void };
 }
 
-// ── GSSAPI: clients that prove themselves with Kerberos ───────────────────────────────────────────────────────
+// ── GSSAPI: Kerberos authentication of clients ───────────────────────────────────────────────────────
 
-/** The service that clients have a ticket for, with its key. */
+/** The Kerberos service that clients hold a ticket for, with its key. */
 export interface Gss {
-  /** The realm of this machine; empty where it has none. */
+  /** The realm of this host. Empty if it has none. */
   readonly defaultRealm: string;
-  /** For one client. */
+  /** Creates the security context for one client. */
   accept(): GssContext;
 }
 
-/** Throws AUTH_FAILED, with a reason for the log, where the client's bytes prove nothing. */
+/** The methods throw AUTH_FAILED, with a reason for the log, if the client's token is invalid. */
 export interface GssContext {
-  /** `token` is the client's, and then for the client; with `principal` it has proven who it is. */
+  /**
+   * Consumes the client's token and returns the next one. `principal` is set once the client is
+   * authenticated.
+   */
   step(token: Uint8Array): { readonly token: Uint8Array; readonly principal: string | undefined };
-  /** Once there is a principal: signs what the client is sent. */
+  /** Signs a message for the client. Requires an authenticated context. */
   wrap(message: Uint8Array): Uint8Array;
-  /** Likewise: checks that the client has signed it. */
+  /** Verifies the client's signature. Requires an authenticated context. */
   unwrap(message: Uint8Array): Uint8Array;
-  /** To be called once nothing more comes of it, also after an error; may be called again. */
+  /** Releases the context. Must be called even after an error. Idempotent. */
   dispose(): void;
 }

@@ -1,18 +1,21 @@
-/** The part of a launch that says in what the command runs. `runtime/agent/containers/` carries it out. */
+/**
+ * The part of a launch spec that describes its container. Implemented in
+ * `runtime/agent/containers/`.
+ */
 import type { DockerParameters } from '../../protocol/tasks/spec/docker-parameters.ts';
 
-/** Paths that do not begin with "/" lie in the attempt's sandbox; a source there is made where it is missing. */
+/** Relative paths are inside the attempt's sandbox, where a missing source is created. */
 export interface Mount {
   readonly source: string;
   readonly target: string;
   readonly readOnly: boolean;
-  /** The agent has chosen the source, not the task: nobody is asked whether it may be mounted. */
-  readonly isAgents?: boolean;
-  /** A source on the machine is made too where it is missing, with the rights of the task's account. */
+  /** The agent chose the source, not the task, so the mount needs no permission check. */
+  readonly isAgentManaged?: boolean;
+  /** Also creates a missing source on the host, with the permissions of the task's account. */
   readonly isMade?: boolean;
 }
 
-/** One that Docker's engine keeps by its name, and makes when it is first used. It outlives the task. */
+/** A named Docker volume. The engine creates it on first use, and it outlives the task. */
 export interface EngineVolume extends Pick<Mount, 'target' | 'readOnly'> {
   readonly name: string;
   readonly driver?: string | undefined;
@@ -20,33 +23,41 @@ export interface EngineVolume extends Pick<Mount, 'target' | 'readOnly'> {
 }
 
 interface Common {
-  /** Beside its sandbox, and the directory in which it starts. */
+  /** In addition to the sandbox and the working directory. */
   readonly mounts: readonly Mount[];
-  /** `host`, `none`; of an image also `bridge`, or the name of one that the engine has. */
+  /** `host` or `none`. For an image also `bridge`, or the name of a Docker network. */
   readonly network: string;
   readonly hostname?: string | undefined;
-  /** Lines of shell that run before it, outside, with its account and in its directory: actors/agent/launch/prelude.ts. */
+  /**
+   * Shell lines that run on the host before the container starts, with the task's account and
+   * directory (actors/agent/launch/prelude.ts).
+   */
   readonly prelude: readonly string[];
 }
 
-/** By Docker's engine. The launch's `argv` follows the entry point; where it is empty the image says what runs. */
+/**
+ * A Docker container. The launch's `argv` follows the entry point; if it is empty, the image's
+ * command runs.
+ */
 export interface ImageSpec extends Common {
   readonly kind: 'image';
   readonly image: string;
   readonly alwaysPull: boolean;
-  /** Instead of the image's; empty: none. */
+  /** Overrides the image's entry point. An empty string removes it. */
   readonly entrypoint?: string | undefined;
-  /** Without a directory it starts in its sandbox, even where the image names another place. */
+  /**
+   * If the task names no directory, start in the sandbox instead of the image's working directory.
+   */
   readonly startsInSandbox: boolean;
   readonly published: readonly PublishedPort[];
   readonly engineVolumes: readonly EngineVolume[];
-  /** In place of root it runs as the user that the image names. */
-  readonly prefersImagesUser: boolean;
+  /** If the task would run as root, run as the image's user instead. */
+  readonly prefersImageUser: boolean;
   readonly privileged: boolean;
   readonly parameters: DockerParameters;
 }
 
-/** By bubblewrap. */
+/** A bubblewrap sandbox. */
 export interface SandboxSpec extends Common {
   readonly kind: 'sandbox';
 }
@@ -59,15 +70,15 @@ export interface PublishedPort {
   readonly protocol: 'tcp' | 'udp';
 }
 
-/** What is known of the container of a command that was started. Plain data, fit for a checkpoint. */
+/** Identifies the container of a started command. Plain data that can be checkpointed. */
 export interface ContainerIdentity {
   readonly kind: ContainerSpec['kind'];
   /** The name of the attempt's sandbox. */
   readonly sandbox: string;
-  /** The engine's. */
+  /** Docker's container id. */
   readonly id?: string | undefined;
   readonly network: string;
-  /** In a network of its own. */
+  /** The container's IP address, if it has its own network. */
   readonly address?: string | undefined;
   readonly published?: readonly PublishedPort[];
 }

@@ -1,55 +1,63 @@
-/** The port to one master's copy of the history: tasks that have ended and left the tree (docs/decisions/0029). */
+/**
+ * The port to one master's replica of the task history: completed tasks that were removed from the
+ * znode tree (decision 29).
+ */
 import type { TaskState } from '../../protocol/tasks/task-states.ts';
-import type { Saved } from './actor.ts';
+import type { SaveCallback } from './actor.ts';
 
-/** What stays of a task for its idempotency key, when the rest has had to go. */
+/** The part of a task that is retained for its idempotency key after the rest has expired. */
 export interface KeyRecord {
-  /** Of the leadership that made the record. Of two records with one id the later counts. */
+  /**
+   * The epoch of the leadership that wrote the record. Of two records with one id the later wins.
+   */
   readonly epoch: number;
-  /** Grows within the epoch. */
+  /** Increases within the epoch. */
   readonly serial: number;
   readonly id: string;
   readonly state: TaskState;
-  /** Of what a key compares; empty without a key. */
+  /** The digest of the request, to detect reuse of its key. Empty without a key. */
   readonly digest: string;
-  /** Wall time; 0 without a key. */
+  /** The wall time at which the key expires. 0 without a key. */
   readonly keyUntilMs: number;
 }
 
-/** Where a task stands in a list. */
-export interface Place {
+/** The sort key of a task in a list. */
+export interface ListPosition {
   readonly id: string;
   readonly number: number;
-  /** In its array, else 0. */
+  /** The position in its array, or 0. */
   readonly position: number;
 }
 
-export interface TaskRecord extends KeyRecord, Place {
-  /** Id of the array of an element, else empty. */
+export interface TaskRecord extends KeyRecord, ListPosition {
+  /** The id of the array that the task belongs to, or empty. */
   readonly array: string;
   readonly name: string;
   readonly queue: string;
   readonly owner: string;
-  /** Of its last attempt, else empty. */
+  /** The agent of the last attempt, or empty. */
   readonly agentId: string;
   readonly endedAtMs: number;
-  /** Its znodes, as JSON. */
+  /** The task's znodes as JSON. */
   readonly body: string;
 }
 
-/** What tasks are chosen by, wherever they are kept. */
+/** The fields by which tasks are filtered, both live and in the history. */
 export type Columns = Omit<TaskRecord, 'epoch' | 'serial' | 'digest' | 'keyUntilMs' | 'body'>;
 
 export type HistoryRecord = KeyRecord | TaskRecord;
 
-/** A copy has been given all records of the epoch up to this serial. After `untilMs` nobody misses them. */
-export interface Mark {
+/**
+ * States that a replica has all records of `epoch` up to serial `upTo`. They have all expired after
+ * `untilMs`.
+ */
+export interface Watermark {
   readonly epoch: number;
   readonly upTo: number;
   readonly untilMs: number;
 }
 
-/** As `mz.task.list` has it. */
+/** The filters of `mz.task.list`. */
 export interface HistoryQuery {
   readonly states?: readonly TaskState[] | undefined;
   readonly name?: string | undefined;
@@ -61,49 +69,53 @@ export interface HistoryQuery {
   readonly idPrefix?: string | undefined;
   readonly sinceMs?: number | undefined;
   readonly order: 'id' | 'oldest' | 'newest';
-  readonly after?: Place | undefined;
+  readonly after?: ListPosition | undefined;
   readonly limit: number;
 }
 
 /**
- * The records are added. Then tasks that ended before `oldestMs` go, and the oldest of those beyond `bytesMax`, leaving
- * their keys; keys and marks go when `nowMs` is past their time, and for no other reason.
+ * Adds the records, then applies retention: tasks that ended before `oldestMs`, and the oldest
+ * beyond `bytesMax`, are reduced to their key records. Key records and watermarks are deleted only
+ * when they have expired at `nowMs`.
  */
 export interface HistoryChange {
   readonly records: readonly HistoryRecord[];
-  readonly mark?: Mark | undefined;
+  readonly mark?: Watermark | undefined;
   readonly nowMs: number;
   readonly oldestMs: number;
   readonly bytesMax: number;
 }
 
 export interface HistorySummary {
-  readonly marks: readonly Mark[];
+  readonly marks: readonly Watermark[];
   readonly tasks: number;
-  /** Sum of `bytesOf` the tasks. */
+  /** The sum of `estimateRecordBytes` over the tasks. */
   readonly bytes: number;
 }
 
-/** Reads are synchronous. They throw MesozooError NO_HISTORY where the disk fails; `summary` never does. */
+/** Reads are synchronous. All except `summary` throw MesozooError NO_HISTORY if the disk fails. */
 export interface HistoryStore {
   summary(): HistorySummary;
   get(id: string): HistoryRecord | undefined;
-  list(query: HistoryQuery): readonly Place[];
-  /** Of all tasks, in pages: by array, number and position, all descending, so that elements come before any array. */
+  list(query: HistoryQuery): readonly ListPosition[];
+  /**
+   * Pages through all tasks, descending by array, number and position, so that array elements come
+   * before any array.
+   */
   columns(after: Columns | undefined, limit: number): readonly Columns[];
-  /** Ids of the first `limit` records of the epoch behind this serial, in their order. */
+  /** Returns the ids of the first `limit` records of the epoch after `serial`, in order. */
   after(epoch: number, serial: number, limit: number): readonly string[];
   /**
-   * All or nothing, in the order of the calls. `saved` is called when it is on disk, never inside the call. After a failure
-   * the next one may succeed.
+   * Writes are atomic and applied in call order. `saved` is called asynchronously when the change
+   * is durable. A write may succeed after an earlier one has failed.
    */
-  write(change: HistoryChange, saved: Saved): void;
+  write(change: HistoryChange, saved: SaveCallback): void;
 }
 
-/** What the other columns and the indexes take, with what pages leave unused, for one task, roughly. */
+/** The approximate size per task of the other columns, the indexes and unused page space. */
 export const RECORD_OVERHEAD_BYTES = 1024;
 
-export function bytesOf(record: HistoryRecord): number {
+export function estimateRecordBytes(record: HistoryRecord): number {
   return RECORD_OVERHEAD_BYTES + ('body' in record ? Buffer.byteLength(record.body) : 0);
 }
 
@@ -111,9 +123,10 @@ export function isLater(a: KeyRecord, b: KeyRecord): boolean {
   return (a.epoch - b.epoch || a.serial - b.serial) > 0;
 }
 
-export const comparisons: Readonly<Record<HistoryQuery['order'], (a: Place, b: Place) => number>> =
-  {
-    id: (a, b) => (a.id < b.id ? -1 : a.id > b.id ? 1 : 0),
-    oldest: (a, b) => a.number - b.number || a.position - b.position,
-    newest: (a, b) => b.number - a.number || b.position - a.position,
-  };
+export const comparisons: Readonly<
+  Record<HistoryQuery['order'], (a: ListPosition, b: ListPosition) => number>
+> = {
+  id: (a, b) => (a.id < b.id ? -1 : a.id > b.id ? 1 : 0),
+  oldest: (a, b) => a.number - b.number || a.position - b.position,
+  newest: (a, b) => b.number - a.number || b.position - a.position,
+};

@@ -1,25 +1,32 @@
 /**
- * The port through which lifecycles can be looked at (`mz.inspect.…`). It only looks: nothing comes back through it
- * to an actor. What is published of them, and when, is decided behind it (runtime/inspection/).
+ * The port through which statecharts are inspected (`mz.inspect.…`). It is read-only: nothing flows
+ * back to an actor. runtime/inspection/ decides what is published, and when.
  */
 import type { AnyMachineSnapshot, AnyStateMachine, EventObject } from 'xstate';
 
 export interface Inspection {
-  /** Whether anybody looks at anything: while nobody does, this is all that need be asked. */
+  /**
+   * Whether any inspector is connected. While it is false, callers can skip their notifications.
+   */
   readonly active: boolean;
-  /** From now on until it leaves. While it is looked at, `watch` is in force. */
-  enter(actor: WatchableActor): Entered;
-  /** Very many actors of one kind. Nothing is kept of each: they are listed when somebody asks. */
-  enterGroup(group: InspectedGroup): EnteredGroup;
+  /**
+   * Registers a statechart until `unregister`. Its `watch` is active while it is being inspected.
+   */
+  register(actor: WatchableActor): InspectionRegistration;
+  /**
+   * Registers a large collection of one kind. Nothing is stored per item; items are listed on
+   * demand.
+   */
+  registerGroup(group: InspectedGroup): GroupRegistration;
 }
 
 export interface InspectedActor {
   readonly kind: string;
   readonly id: string;
-  /** Its configuration is what is drawn. */
+  /** The inspector draws this machine's definition. */
   readonly machine: AnyStateMachine;
   snapshot(): AnyMachineSnapshot;
-  /** Wall time at which the present state was entered. */
+  /** The wall time at which the current state was entered. */
   sinceMs(): number;
 }
 
@@ -35,17 +42,17 @@ export interface InspectedGroup {
   find(id: string): InspectedActor | undefined;
 }
 
-export interface Entered {
-  leave(): void;
+export interface InspectionRegistration {
+  unregister(): void;
 }
 
-export interface EnteredGroup extends Entered {
-  /** There is one more. Need not be called while the port is not active. */
-  began(actor: InspectedActor): void;
-  /** One has taken an event. Need not be called while the port is not active. */
+export interface GroupRegistration extends InspectionRegistration {
+  /** Reports a new item. Optional while the port is not active. */
+  added(actor: InspectedActor): void;
+  /** Reports that an item has processed an event. Optional while the port is not active. */
   changed(actor: InspectedActor, event: EventObject): void;
-  /** One is not there any more. Need not be called while the port is not active. */
-  gone(actor: InspectedActor): void;
+  /** Reports a removed item. Optional while the port is not active. */
+  removed(actor: InspectedActor): void;
 }
 
 /** `attempt.hello-1.1` is the attempt `hello-1.1`. */

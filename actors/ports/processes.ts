@@ -1,133 +1,143 @@
-/** The port through which an agent runs commands: `runtime/agent/processes/` on Linux, `simulation/processes/` in a virtual world. */
+/**
+ * The port through which an agent runs commands. Implemented by `runtime/agent/processes/` on Linux
+ * and by `simulation/processes/`.
+ */
 
 import type { TerminalSize } from '../../protocol/agents/attachment.ts';
+import type { ProcessSettings } from '../../protocol/tasks/spec/process-settings.ts';
 import type { SignalTarget, TaskSignal } from '../../protocol/tasks/spec/signals.ts';
+import type { Rlimits } from '../../protocol/tasks/spec/task-limits.ts';
 import type { TaskReason } from '../../protocol/tasks/task-states.ts';
 import type { TcpEnds } from './actor.ts';
 import type { ContainerIdentity, ContainerSpec } from './containers.ts';
-import type { InsideCommand, InsideHandlers, ProbeResult, ProbeTarget } from './inside.ts';
+import type { ExecHandlers, ExecProcess, ProbeResult, ProbeTarget } from './exec.ts';
 
-/** Bytes to and from something that runs. Nothing happens on one that is closed. */
+/** A byte stream to and from a process or socket. Calls on a closed pipe do nothing. */
 export interface Pipe {
-  /** Written and not yet taken. */
+  /** Bytes written but not yet consumed. */
   readonly waitingBytes: number;
-  /** The bytes are the pipe's own from now on. */
+  /** Takes ownership of `bytes`. */
   write(bytes: Uint8Array): void;
-  /** The reader is told that nothing more comes, once it has read everything; what it writes is still heard. */
+  /** Half-closes the pipe: the peer reads EOF after the remaining data, and can still write. */
   end(): void;
-  /** Both directions at once. */
+  /** Closes both directions immediately. */
   destroy(): void;
-  /** Nothing more is read until `resume`. */
+  /** Stops reading until `resume`. */
   pause(): void;
   resume(): void;
 }
 
-/** Never called inside a call. */
+/** Always called asynchronously. */
 export interface PipeHandlers {
-  /** The bytes are the receiver's own. */
+  /** The receiver owns `bytes`. */
   data(bytes: Uint8Array): void;
-  /** It writes no more, and may still read. */
+  /** The peer has closed its output, but may still read. */
   ended(): void;
-  /** What was written has been taken, after `waitingBytes` was not 0. */
+  /** Called when `waitingBytes` has returned to 0. */
   drained(): void;
-  /** Called once, however it came; nothing follows. */
+  /** Called once, however the pipe was closed. No other call follows. */
   closed(): void;
 }
 
-/** Of all processes of a command together. What is undefined is not limited. */
-export interface Bounds {
-  /** Its weight against others while the machine is busy. */
+/** Limits for all processes of a command together. Undefined means unlimited. */
+export interface CgroupLimits {
+  /** The CPU weight relative to other tasks when the host is busy. */
   readonly cpus: number;
-  /** Also on an idle machine. */
+  /** A hard cap that also applies on an idle host. */
   readonly cpusMax?: number | undefined;
-  /** With swap. */
+  /** Includes swap. */
   readonly memMiBMax?: number | undefined;
-  /** With threads. */
+  /** Includes threads. */
   readonly processesMax?: number | undefined;
 }
 
-export interface LaunchSpec {
-  /** Names the sandbox directory: files of one attempt, kept until `removeSandbox`. */
+export interface LaunchSpec extends ProcessSettings {
+  /** The name of the attempt's sandbox directory, which is kept until `removeSandbox`. */
   readonly sandbox: string;
   readonly argv: readonly string[];
   /**
-   * Replaces the whole environment of the process. The port adds what only it knows: MESOZOO_SANDBOX and
-   * MESOS_SANDBOX (the sandbox's working directory), HOME and TMPDIR where none is given, and PWD of a directory. Any name will do that
-   * is not empty and has neither "=" nor NUL.
+   * The complete environment of the process. The port adds MESOZOO_SANDBOX and MESOS_SANDBOX (the
+   * sandbox's working directory), HOME and TMPDIR unless they are set, and PWD if `directory` is
+   * set. A name must be non-empty and contain neither "=" nor NUL.
    */
   readonly env: Readonly<Record<string, string>>;
   readonly user?: string;
-  /** The sandbox is the user's, but the command runs as the agent does: for the relay of a container. */
-  readonly keepsAccount?: boolean;
-  /** What it runs in. A port that cannot give it that fails the launch. */
+  /**
+   * The sandbox belongs to `user`, but the command runs as the agent's account. Used for a
+   * container's relay.
+   */
+  readonly runsAsAgent?: boolean;
+  /** The container to run in. The launch fails if the port cannot provide it. */
   readonly container?: ContainerSpec | undefined;
-  /** Where it starts; without it in its sandbox. The launch fails where it cannot be entered. */
+  /** The working directory; defaults to the sandbox. The launch fails if it cannot be entered. */
   readonly directory?: string;
-  /** In octal digits. */
-  readonly umask?: string;
-  /** In the sandbox before it starts; paths lie below it. */
+  /** Files written to the sandbox before the start. Paths are relative to the sandbox. */
   readonly files?: readonly {
     readonly path: string;
     readonly bytes: Uint8Array;
     readonly executable: boolean;
   }[];
-  /** Enforced as far as the machine can; the agent's abilities say how far that is. */
-  readonly bounds?: Bounds;
-  /** Paths of device nodes. `closed` cannot be opened, under whatever name, unless the same device is `given`. */
+  /** Enforced as far as the host allows; see the agent's capabilities. */
+  readonly cgroupLimits?: CgroupLimits;
+  /**
+   * Paths of device nodes. A `closed` device cannot be opened under any name, unless it is also
+   * `given`.
+   */
   readonly devices?: { readonly closed: readonly string[]; readonly given: readonly string[] };
-  /** Of each process. */
-  readonly limits?: {
-    readonly openFiles?: number;
-    readonly addressSpaceMiB?: number;
-    readonly fileSizeMiB?: number;
-  };
-  /** A standard input that is written with `openInput`, or a terminal of this size for all three; else it is empty. */
+  /** Per-process rlimits. */
+  readonly limits?: Rlimits;
+  /**
+   * `stream`: stdin is written through `openInput`. A size: all three streams use a terminal.
+   * Default: empty stdin.
+   */
   readonly input?: 'stream' | TerminalSize;
 }
 
-/** What identifies a process for good: a pid alone may be used again. Plain data, fit for a checkpoint. */
+/** Identifies a process despite pid reuse. Plain data that can be checkpointed. */
 export interface ProcessIdentity {
   readonly pid: number;
-  /** Start time as the kernel tells it (jiffies since boot), and the boot's id. */
+  /** The kernel's start time of the process (jiffies since boot), and the boot id. */
   readonly startedAt: string;
   readonly container?: ContainerIdentity;
 }
 
-/** Nothing was started, and nothing is left of the try. */
+/** The launch started nothing and left nothing behind. */
 export interface LaunchFailure {
-  /** For the task's owner: what went wrong, and what to do. */
+  /** A message for the task's owner, with cause and remedy. */
   readonly failure: string;
-  /** Without one REASON_LAUNCH_FAILED. */
+  /** Defaults to REASON_LAUNCH_FAILED. */
   readonly reason?: TaskReason;
 }
 
-/** A limit that it ran into. That fails it only where its command has failed too. */
+/** A resource limit that the task hit. It fails the task only if the command failed too. */
 export interface Limitation {
   readonly reason: TaskReason;
-  /** With the limit, and the most that was used. */
+  /** States the limit and the peak usage. */
   readonly message: string;
 }
 
-/** How the stderr of a command begins whose program is not there, or not executable. */
+/** The prefix of stderr when a command's program is missing or not executable. */
 export const NOT_EXECUTED = 'mesozoo: failed to execute ';
 
-/** `cpuSeconds`: user and system time of the process and its children, where it is known. */
+/** `cpuSeconds` is the user and system time of the process and its children, if known. */
 export type ProcessEnd =
   | ({
       readonly kind: 'exited';
       readonly exitCode: number;
       readonly notExecuted?: true;
-    } & UsedInAll)
-  | ({ readonly kind: 'signalled'; readonly signal: string } & UsedInAll)
-  /** It is gone and left no record: its supervisor was killed too, or the machine was started again. */
-  | { readonly kind: 'vanished'; readonly why?: string };
+    } & TotalUsage)
+  | ({ readonly kind: 'signalled'; readonly signal: string } & TotalUsage)
+  /**
+   * The process is gone without an exit record: its wrapper was killed too, or the host rebooted.
+   */
+  | { readonly kind: 'vanished'; readonly reason?: string };
 
-/** By a process and all that it has waited for. */
-interface UsedInAll {
-  /** Wall time of an end that was found afterwards. */
+/** The usage of a process and of all children that it has waited for. */
+interface TotalUsage {
+  /** The wall time of an exit that was discovered later. */
   readonly atMs?: number;
   readonly cpuSeconds?: number;
-  /** The most that one of them has had resident. */
+  /** The peak resident memory of the largest process. */
   readonly memBytesMax?: number;
   readonly limitation?: Limitation | undefined;
 }
@@ -139,20 +149,34 @@ export interface ProcessUsage {
 }
 
 export interface Processes {
-  /** Starts a session and process group of its own; stdout and stderr go to files in the sandbox. */
+  /**
+   * Starts the command in its own session and process group. stdout and stderr go to files in the
+   * sandbox.
+   */
   launch(spec: LaunchSpec, started: (result: ProcessIdentity | LaunchFailure) => void): void;
-  /** A launch that takes long, as for an image, is not wanted any more. It is answered all the same, either way. */
+  /**
+   * Cancels a slow launch, such as an image pull. `started` is still called, with either result.
+   */
   abandon?(sandbox: string): void;
-  /** Calls `ended` once, when the process is gone; also for one that a former agent process started, or that ended meanwhile. */
+  /**
+   * Calls `ended` once when the process has exited, even if a previous agent process started it or
+   * it has already exited.
+   */
   watch(sandbox: string, identity: ProcessIdentity, ended: (end: ProcessEnd) => void): void;
-  /** Finds what an agent had launched when it crashed before it could note the identity; undefined when nothing was started. */
+  /**
+   * Finds a process that the agent launched but had not checkpointed when it crashed. Undefined if
+   * nothing was started.
+   */
   find(sandbox: string): ProcessIdentity | undefined;
-  /** To all processes of one that was launched, found or watched; that they are gone is no failure. With `to` it is only passed on: no grace begins. */
+  /**
+   * Signals all processes of a command; succeeds if they are gone. With `to` the signal is only
+   * forwarded, and no grace period starts.
+   */
   signal(identity: ProcessIdentity, signal: TaskSignal, to?: SignalTarget): void;
   usage(identity: ProcessIdentity): ProcessUsage | undefined;
   /**
-   * Bytes of an output from `offset`, at most `length`, and the size so far; undefined when there is no such file. Where
-   * those have been dropped, the piece begins later, at `from`.
+   * Reads at most `length` bytes from `offset`, and the current size. Undefined if the file does
+   * not exist. If those bytes were rotated away, the result starts later, at `from`.
    */
   readOutput(
     sandbox: string,
@@ -161,37 +185,44 @@ export interface Processes {
     length: number,
   ): { readonly bytes: Uint8Array; readonly size: number; readonly from?: number } | undefined;
   /**
-   * What is written is read by the command. Once for each launch with a stream as its input: undefined when a former
-   * agent process has written there, or the command was given none. A terminal can be opened at any time.
+   * Opens the command's stdin. A stream can be opened once per launch, a terminal at any time.
+   * Undefined if the command has no input, or if a previous agent process has written to it.
    */
   openInput(sandbox: string, handlers: PipeHandlers): Pipe | undefined;
-  /** Whether one of its processes is the peer of this connection. It may take milliseconds. */
+  /**
+   * Whether one of the command's processes is the peer of this connection. May take milliseconds.
+   */
   isPeerOf?(identity: ProcessIdentity, connection: TcpEnds): boolean;
-  /** Another `Bounds.cpus` for one that runs, where that is enforced. */
-  weigh?(identity: ProcessIdentity, cpus: number): void;
-  /** Of the terminal that the command runs in; nothing happens where it has none. */
+  /** Changes `CgroupLimits.cpus` of a running command, if cgroups are in use. */
+  setCpuWeight?(identity: ProcessIdentity, cpus: number): void;
+  /** Resizes the command's terminal, if it has one. */
   resize(identity: ProcessIdentity, size: TerminalSize): void;
   /**
-   * A further command in the groups of the running command of `spec.sandbox`. `spec` is what that was launched with, but
-   * for `argv` and `env`; `files` are left out. With an `input` it has streams, else none.
+   * Runs an additional command in the cgroups of the running command of `spec.sandbox`. `spec` is
+   * the original launch spec with another `argv` and `env`; `files` is ignored. The command has
+   * streams only if `input` is set.
    */
-  runInside(spec: LaunchSpec, handlers: InsideHandlers): InsideCommand;
-  /** `done` is called at most once, never inside the call. It waits until it is cancelled. */
+  execInTask(spec: LaunchSpec, handlers: ExecHandlers): ExecProcess;
+  /** Calls `done` at most once, asynchronously. There is no timeout: the caller cancels. */
   probe(target: ProbeTarget, done: (result: ProbeResult) => void): { cancel(): void };
-  /** To a port of this machine. One that nobody listens on is closed at once. */
+  /** Connects to a port on this host. If nothing listens there, the pipe closes immediately. */
   connect(port: number, handlers: PipeHandlers): Pipe;
   /**
-   * Which directory is there, by its `print` (see protocol/tasks/spec/task-info.ts); none where there is no directory, or no file `mark`
-   * in it, as far as `account` can see. `problem`: why the agent cannot look as that account.
-   * `seen` is never called inside the call, and perhaps never, where a remote file system does not answer.
+   * Returns the fingerprint of a directory (see protocol/tasks/spec/task-info.ts), or
+   * none if `account` cannot see the directory or the marker file in it. `error` says why the
+   * agent cannot probe as that account. The callback is asynchronous, and may never be called if a
+   * remote file system hangs.
    */
-  lookAtDirectory(
-    look: { readonly path: string; readonly mark?: string; readonly account?: string },
-    seen: (found: { readonly print?: string; readonly problem?: string }) => void,
+  probeDirectory(
+    request: { readonly path: string; readonly markerFile?: string; readonly account?: string },
+    done: (found: { readonly fingerprint?: string; readonly error?: string }) => void,
   ): void;
-  /** The oldest first, as far as that is known. */
+  /** Lists the sandboxes, oldest first as far as that is known. */
   listSandboxes(): readonly string[];
-  /** What each takes of the disk, by name; what cannot be measured is left out. `measured` is called once. */
+  /**
+   * Measures the disk usage of each sandbox, omitting those that cannot be measured. `measured` is
+   * called once.
+   */
   measureSandboxes(
     sandboxes: readonly string[],
     measured: (bytes: ReadonlyMap<string, number>) => void,

@@ -1,59 +1,62 @@
-/** The port through which an agent reads sandboxes for its HTTP door: with the rights of the task, and nothing outside. */
+/**
+ * The port through which the agent's HTTP API reads sandboxes: with the task's permissions, and
+ * never outside the sandbox.
+ */
 
 export interface SandboxPath {
   readonly attemptId: string;
   /** Undefined for the agent's own account. */
   readonly user: string | undefined;
-  /** Below the sandbox; empty for the sandbox itself. */
+  /** Relative to the sandbox. Empty for the sandbox itself. */
   readonly path: string;
 }
 
-/** As lstat(2) tells it. */
+/** A directory entry, as reported by lstat(2). */
 export interface SandboxEntry {
   readonly name: string;
-  /** With the bits of its type. */
+  /** Includes the file type bits. */
   readonly mode: number;
   readonly links: number;
   readonly bytes: number;
   readonly modifiedAtMs: number;
-  /** Names, or numbers where the machine's own files have none. */
+  /** A name, or a number if the host's passwd or group file has none. */
   readonly owner: string;
   readonly group: string;
 }
 
 export interface SandboxPiece {
   readonly data: Uint8Array;
-  /** Later than was asked for where old output has been dropped. */
+  /** Greater than the requested offset if old output has been rotated away. */
   readonly offset: number;
-  /** Of the whole file, in bytes. */
+  /** The size of the whole file in bytes. */
   readonly size: number;
 }
 
-export interface FileRefusal {
-  /** `special`: a pipe or a device. `busy`: it may be tried again. */
+export interface FileAccessError {
+  /** `special`: a pipe or device. `crowded`: too many entries to list. `busy`: retry later. */
   readonly refused: 'missing' | 'outside' | 'denied' | 'directory' | 'special' | 'crowded' | 'busy';
 }
 
-/** Called once, never inside the call. */
-type Done<Result> = (result: Result | FileRefusal) => void;
+/** Called once, asynchronously. */
+type Done<Result> = (result: Result | FileAccessError) => void;
 
 export interface SandboxFiles {
-  /** From "/" on. */
-  directoryOf(attemptId: string): string;
-  /** Sorted by name; empty for what is no directory. */
-  list(where: SandboxPath, done: Done<SandboxEntry[]>): void;
-  read(where: SandboxPath, offset: number, length: number, done: Done<SandboxPiece>): void;
+  /** Returns the absolute path of the attempt's sandbox. */
+  getDirectory(attemptId: string): string;
+  /** Lists the entries sorted by name. Empty if the path is not a directory. */
+  list(location: SandboxPath, done: Done<SandboxEntry[]>): void;
+  read(location: SandboxPath, offset: number, length: number, done: Done<SandboxPiece>): void;
 }
 
-/** `input`: lets a call in through the actor's mailbox. */
-export function hostedSandboxFiles(
+/** Routes each callback through the actor's mailbox (`input`). */
+export function wrapSandboxFiles(
   files: SandboxFiles,
   input: (call: () => void) => void,
 ): SandboxFiles {
   return {
-    directoryOf: (attemptId) => files.directoryOf(attemptId),
-    list: (where, done) => files.list(where, (result) => input(() => done(result))),
-    read: (where, offset, length, done) =>
-      files.read(where, offset, length, (result) => input(() => done(result))),
+    getDirectory: (attemptId) => files.getDirectory(attemptId),
+    list: (location, done) => files.list(location, (result) => input(() => done(result))),
+    read: (location, offset, length, done) =>
+      files.read(location, offset, length, (result) => input(() => done(result))),
   };
 }

@@ -1,81 +1,98 @@
-/** The port through which an agent has the files of its tasks kept, fetched and served: runtime/agent/task-files/. */
-import type { AttemptPlace } from '../../protocol/tasks/spec/task-files.ts';
-import type { Promised, TaskInfo } from '../../protocol/tasks/spec/task-info.ts';
-import type { HttpAnswer } from './actor.ts';
+/**
+ * The port through which an agent stores, fetches and serves the files of tasks. Implemented in
+ * runtime/agent/task-files/.
+ */
+import type { AttemptLocation } from '../../protocol/tasks/spec/task-files.ts';
+import type { DeclaredArtifacts, TaskInfo } from '../../protocol/tasks/spec/task-info.ts';
+import type { HttpResponse } from './actor.ts';
 import type { LaunchFailure } from './processes.ts';
-import { hostedSandboxFiles, type SandboxFiles } from './sandbox-files.ts';
+import { type SandboxFiles, wrapSandboxFiles } from './sandbox-files.ts';
 
-/** Directories with what the dependencies of an attempt have made. */
+/** Directories with the artifacts of an attempt's dependencies. */
 export interface Inputs {
-  /** `<name>/<path>`, of an array `<name>/<index>/<path>`. */
+  /** Laid out as `<name>/<path>`, or `<name>/<index>/<path>` for an array. */
   readonly byTask: string;
-  /** `<path>`, for those that only one has made. */
+  /** Laid out as `<path>`. Has the paths that exactly one dependency produced. */
   readonly merged: string;
 }
 
-export interface Ending extends AttemptPlace {
-  /** Undefined where a signal has ended it. */
+export interface AttemptExit extends AttemptLocation {
+  /** Undefined if a signal ended the command. */
   readonly exitCode: number | undefined;
-  readonly makes?: Promised | undefined;
+  readonly makes?: DeclaredArtifacts | undefined;
 }
 
 export interface Transfer {
-  /** Its `done` is called soon, with a failure unless it was over already. */
+  /** The transfer's `done` is called soon, with a failure unless it had already completed. */
   cancel(): void;
 }
 
 export interface UriFetch {
   readonly attemptId: string;
   readonly info: TaskInfo;
-  /** 0: it names none. */
+  /** 0 if the task requests no disk. */
   readonly diskMiB: number;
   readonly timeoutMs: number | undefined;
 }
 
-/** Drops the oldest output of attempts, also while the agent is away; not what somebody is reading, while there is room. */
+/**
+ * Discards the oldest output of attempts, even while the agent is down. Output that a client is
+ * reading is kept while there is space.
+ */
 export interface OutputRotation {
-  /** Also for one that was found again. */
+  /** Also called for a recovered attempt. */
   started(attemptId: string): void;
-  /** Says how much it has written. */
+  /** Returns how many bytes the attempt wrote. */
   ended(attemptId: string): { readonly stdoutBytes: number; readonly stderrBytes: number };
-  /** Somebody is about to read it from its beginning; it need not have started. */
+  /** A client is about to read the output from the beginning. The attempt need not have started. */
   followed(attemptId: string): void;
   read(attemptId: string, stream: 'stdout' | 'stderr', offset: number): void;
 }
 
-/** Each `done` is called once, never inside the call. Failures are sentences for the task's submitter. */
+/** Each `done` is called once, asynchronously. Failures are messages for the task's submitter. */
 export interface TaskFiles {
-  /** Once, before all else: answers on the agent's subject from now on, and drops the inputs of all other attempts. */
+  /**
+   * Must be called first. Starts serving on the agent's subject, and deletes the inputs of all
+   * attempts not listed.
+   */
   open(agentId: string, attemptIds: readonly string[]): void;
-  /** A `fileRequest` that came over HTTP. */
-  answer(body: Uint8Array, done: (answer: HttpAnswer) => void): void;
-  /** Goes on where a former process of the agent has left off. */
+  /** Handles a `fileRequest` that arrived over HTTP. */
+  answer(body: Uint8Array, done: (answer: HttpResponse) => void): void;
+  /** Fetches the attempt's inputs, resuming the work of a previous agent process. */
   fetch(
-    place: AttemptPlace,
+    place: AttemptLocation,
     done: (result: Inputs | { readonly failure: string }) => void,
   ): Transfer;
-  /** Into its sandbox, which is emptied first: only before its launch. A failure leaves nothing. */
+  /**
+   * Empties the sandbox and fetches the task's URIs into it. Only before the launch. A failure
+   * leaves no files.
+   */
   fetchUris(fetch: UriFetch, done: (failure: LaunchFailure | undefined) => void): Transfer;
-  /** Looks whether its output had room; after exit code 0 keeps what it has made, durably. May be repeated. */
-  conclude(ending: Ending, done: (failure: string | undefined) => void): Transfer;
+  /**
+   * Checks that the output fit on disk and, after exit code 0, stores the artifacts durably.
+   * Idempotent.
+   */
+  finalize(exit: AttemptExit, done: (failure: string | undefined) => void): Transfer;
   dropInputs(attemptId: string): void;
-  /** Where the disk is short, gives up cached downloads. Says how many bytes are missing still. */
-  makeRoom(): number;
+  /**
+   * Evicts cached downloads if disk space is low. Returns how many bytes still have to be freed.
+   */
+  reclaimDisk(): number;
   readonly rotation: OutputRotation;
   readonly sandboxes: SandboxFiles;
 }
 
-/** `input`: lets a call in through the actor's mailbox. */
-export function hostedTaskFiles(files: TaskFiles, input: (call: () => void) => void): TaskFiles {
+/** Routes each callback through the actor's mailbox (`input`). */
+export function wrapTaskFiles(files: TaskFiles, input: (call: () => void) => void): TaskFiles {
   return {
     open: (agentId, attemptIds) => files.open(agentId, attemptIds),
     answer: (body, done) => files.answer(body, (answer) => input(() => done(answer))),
     fetch: (place, done) => files.fetch(place, (result) => input(() => done(result))),
     fetchUris: (fetch, done) => files.fetchUris(fetch, (failure) => input(() => done(failure))),
-    makeRoom: () => files.makeRoom(),
+    reclaimDisk: () => files.reclaimDisk(),
     rotation: files.rotation,
-    sandboxes: hostedSandboxFiles(files.sandboxes, input),
-    conclude: (ending, done) => files.conclude(ending, (failure) => input(() => done(failure))),
+    sandboxes: wrapSandboxFiles(files.sandboxes, input),
+    finalize: (exit, done) => files.finalize(exit, (failure) => input(() => done(failure))),
     dropInputs: (attemptId) => files.dropInputs(attemptId),
   };
 }

@@ -1,4 +1,7 @@
-/** Bytes that wait, found by their offset in the whole. However small the pieces come, they lie in blocks of one size. */
+/**
+ * A send buffer addressed by stream offset. Bytes are stored in fixed-size blocks, however small
+ * the writes are.
+ */
 import { limits } from '../../protocol/core/limits.ts';
 
 const BLOCK_BYTES = limits.outputChunkBytes;
@@ -7,7 +10,7 @@ export class ByteBlocks {
   private readonly blocks: Uint8Array[] = [];
   /** Offset of the first block. */
   private first = 0;
-  /** Offset behind the last byte. */
+  /** The offset after the last byte. */
   end = 0;
 
   push(bytes: Uint8Array): void {
@@ -22,14 +25,16 @@ export class ByteBlocks {
     }
   }
 
-  /** From `offset` to the end of its block; empty where nothing is there yet. */
+  /**
+   * Returns the bytes from `offset` to the end of its block. Empty if none have been pushed yet.
+   */
   read(offset: number): Uint8Array {
     const index = Math.floor((offset - this.first) / BLOCK_BYTES);
     const begin = this.first + index * BLOCK_BYTES;
     return (this.blocks[index] ?? NONE).subarray(offset - begin, Math.max(0, this.end - begin));
   }
 
-  /** What lies before `offset` is not needed any more. */
+  /** Releases the blocks before `offset`. */
   drop(offset: number): void {
     while (this.blocks.length > 0 && this.first + BLOCK_BYTES <= offset) {
       this.blocks.shift();

@@ -3,7 +3,7 @@ import { CHANNEL_WINDOW_BYTES, type ChannelMessage } from '../../protocol/agents
 import type { Pipe } from '../ports/processes.ts';
 import { ByteChannel, type ByteChannelOptions } from './byte-channel.ts';
 
-/** A pipe of which a test says when it takes what was written. */
+/** A pipe whose reader the test controls. */
 class SlowPipe implements Pipe {
   taken: Uint8Array[] = [];
   private waiting: Uint8Array[] = [];
@@ -35,34 +35,34 @@ class SlowPipe implements Pipe {
   }
 }
 
-/** Two ends, with a link between them that a test moves by hand. */
+/** Two ends of a channel, with a link that the test drives. */
 function pair(options: Partial<ByteChannelOptions> = {}) {
   const make = (direction: ByteChannelOptions['direction']) => {
-    const said: ChannelMessage[] = [];
+    const outbox: ChannelMessage[] = [];
     const pipe = new SlowPipe();
     const state = { isOver: false };
     const channel = new ByteChannel({
       channel: 1,
       direction,
-      say: (message) => said.push(message),
-      over: () => {
+      sendMessage: (message) => outbox.push(message),
+      onClose: () => {
         state.isOver = true;
       },
       ...options,
     });
     channel.pipe = pipe;
-    return { said, pipe, channel, state };
+    return { said: outbox, pipe, channel, state };
   };
   return { make };
 }
 
-/** Of a length that no block has. */
+/** The pattern's period is not a block size. */
 const pattern = Buffer.alloc(
   3 * CHANNEL_WINDOW_BYTES,
   Uint8Array.from({ length: 251 }, (_, at) => at),
 );
 
-function randomOf(seed: number): () => number {
+function createRandom(seed: number): () => number {
   let state = seed;
   return () => {
     state = (state * 48_271) % 2_147_483_647;
@@ -72,9 +72,9 @@ function randomOf(seed: number): () => number {
 
 describe('a channel', () => {
   it.each(Array.from({ length: 30 }, (_, at) => at + 1))(
-    'brings all bytes once and in order, both ways, over a link that loses and repeats: seed %i',
+    'delivers all bytes once and in order, both ways, over a lossy and duplicating link: seed %i',
     (seed) => {
-      const random = randomOf(seed);
+      const random = createRandom(seed);
       const { make } = pair();
       const [a, b] = [make('both'), make('both')];
       const ends = [a, b] as const;
@@ -82,7 +82,7 @@ describe('a channel', () => {
       const given = [0, 0];
       const pieceMax = [100_000, 2_000_000][seed % 2]!;
       for (let turn = 0; turn < 4000 && !(a.state.isOver && b.state.isOver); turn++) {
-        // In the end nothing is lost any more.
+        // The link eventually stops losing messages.
         const loses = turn < 300 && random() < 0.2;
         for (const [at, { pipe, channel, said }] of ends.entries()) {
           const other = ends[1 - at]!;
@@ -97,7 +97,7 @@ describe('a channel', () => {
             if (loses && random() < 0.5) continue;
             for (let times = random() < 0.05 ? 2 : 1; times > 0; times--)
               if (!other.state.isOver) other.channel.receive(message);
-              // As both who hold channels answer for one that is over.
+              // Client and agent both reply like this for a closed channel.
               else if (message.type === 'data') channel.receive({ type: 'gone', channel: 1 });
           }
           if (random() < 0.5) {
@@ -105,7 +105,7 @@ describe('a channel', () => {
             channel.handlers.drained();
           }
           expect(pipe.waitingBytes).toBeLessThanOrEqual(CHANNEL_WINDOW_BYTES);
-          if (turn % 5 === 0) channel.look();
+          if (turn % 5 === 0) channel.tick();
         }
         if (totals[0] === 0 && turn === 0) a.channel.handlers.ended();
         if (totals[1] === 0 && turn === 0) b.channel.handlers.ended();
@@ -119,10 +119,10 @@ describe('a channel', () => {
     },
   );
 
-  it('pauses what gives faster than the other end takes', () => {
+  it('pauses a source that is faster than the receiver', () => {
     const { make } = pair();
     const [a, b] = [make('out'), make('in')];
-    b.channel.tell();
+    b.channel.sendAck();
     a.channel.receive(b.said.pop()!);
     a.channel.handlers.data(new Uint8Array(CHANNEL_WINDOW_BYTES));
     expect(a.pipe.isPaused).toBe(true);
@@ -136,7 +136,7 @@ describe('a channel', () => {
     expect([a.pipe.isPaused, a.said.length]).toEqual([false, 1]);
   });
 
-  it('that begins again leaves out what has arrived, and one that joins comes behind it', () => {
+  it('that restarts skips the bytes that have arrived, and one that joins appends to them', () => {
     for (const [joins, expected] of [
       [false, 'abcdef'],
       [true, 'abcabcdef'],
@@ -149,10 +149,10 @@ describe('a channel', () => {
           for (const message of a.said.splice(0)) b.channel.receive(message);
         }
       };
-      b.channel.tell();
+      b.channel.sendAck();
       first.channel.handlers.data(Buffer.from('abc'));
       exchange(first);
-      b.channel.tell();
+      b.channel.sendAck();
       second.channel.handlers.data(Buffer.from('abcdef'));
       exchange(second);
       b.pipe.take();
@@ -160,7 +160,7 @@ describe('a channel', () => {
     }
   });
 
-  it('whose pipe closes before its end tells the other end', () => {
+  it('whose pipe closes before EOF notifies the other end', () => {
     const { make } = pair();
     const [a, b] = [make('out'), make('in')];
     b.channel.handlers.closed();

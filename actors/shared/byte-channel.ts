@@ -1,7 +1,8 @@
 /**
- * One end of a channel (protocol/agents/attachment.ts): what its pipe gives goes to the other end, what comes from there goes
- * into the pipe, each byte once and in order over a transport that may lose and repeat. At most a window of bytes is
- * kept in either direction: beyond it the pipe is paused, and the other end waits.
+ * One end of a reliable byte stream over NATS (protocol/agents/attachment.ts): a sliding window
+ * with cumulative acknowledgements and go-back-N retransmission. It connects a local pipe to the
+ * peer and delivers each byte once and in order, although messages may be lost or duplicated. At
+ * most one window is buffered per direction; beyond that the pipe is paused and the peer waits.
  */
 import {
   CHANNEL_WINDOW_BYTES,
@@ -13,28 +14,31 @@ import { ByteBlocks } from './byte-blocks.ts';
 
 export interface ByteChannelOptions {
   readonly channel: number;
-  /** Which way bytes go, seen from here. */
+  /** The direction of the data, seen from this end. */
   readonly direction: 'both' | 'in' | 'out';
-  /** Ours begin behind what others have sent before; else the other end has them already, and they are left out. */
+  /**
+   * If true, our bytes are appended to what earlier senders have sent. Otherwise the bytes that the
+   * peer already has are skipped.
+   */
   readonly joins?: boolean;
-  readonly say: (message: ChannelMessage) => void;
-  /** Called once: all has arrived at both ends, or one of them is gone. */
-  readonly over: () => void;
+  readonly sendMessage: (message: ChannelMessage) => void;
+  /** Called once, when both ends have received everything or one end has gone. */
+  readonly onClose: () => void;
 }
 
-/** Looks without progress until what is under way is taken for lost. */
-const LOOKS_PATIENCE = 2;
+/** Ticks without progress after which the unacknowledged bytes are retransmitted. */
+const RETRANSMIT_AFTER_TICKS = 2;
 
 export class ByteChannel {
-  /** Set it right after the handlers were given to it. */
+  /** Must be set right after `handlers` were passed to the pipe. */
   pipe: Pipe | undefined;
   readonly handlers: PipeHandlers;
   private readonly options: ByteChannelOptions;
-  private isOver = false;
+  private isClosed = false;
   private pipeIsClosed = false;
 
-  private readonly waiting = new ByteBlocks();
-  /** Offset at the other end where ours begin; known from its first word. */
+  private readonly buffer = new ByteBlocks();
+  /** The peer's offset of our first byte. Known from its first acknowledgement. */
   private base: number | undefined;
   private acknowledged = 0;
   private sent = 0;
@@ -42,7 +46,7 @@ export class ByteChannel {
   private hasEnded = false;
   private endIsSent = false;
   private isPaused = false;
-  private looksWithoutProgress = 0;
+  private ticksWithoutProgress = 0;
   private allSent: boolean;
 
   private received = 0;
@@ -53,102 +57,105 @@ export class ByteChannel {
     this.allSent = options.direction === 'in';
     this.allReceived = options.direction === 'out';
     this.handlers = {
-      data: (bytes) => this.give(bytes),
+      data: (bytes) => this.onPipeData(bytes),
       ended: () => {
         this.hasEnded = true;
-        this.flow();
+        this.flush();
       },
-      drained: () => this.tell(),
+      drained: () => this.sendAck(),
       closed: () => this.pipeClosed(),
     };
   }
 
   receive(message: ChannelMessage): void {
-    if (this.isOver) return;
-    if (message.type === 'data') this.take(message);
-    else if (message.type === 'taken') this.taken(message);
-    // What has all arrived may still be on its way through the pipe.
+    if (this.isClosed) return;
+    if (message.type === 'data') this.onData(message);
+    else if (message.type === 'ack') this.onAck(message);
+    // If everything was received, the pipe may still be flushing it and is not destroyed.
     else this.end(false, !this.allReceived);
   }
 
-  /** Once a second: says again what may have been lost. */
-  look(): void {
-    if (this.isOver) return;
-    this.tell();
-    const isUnderWay = this.sent > this.acknowledged || this.endIsSent;
-    if (this.base === undefined || this.allSent || !isUnderWay) return;
-    if (++this.looksWithoutProgress < LOOKS_PATIENCE) return;
-    this.looksWithoutProgress = 0;
+  /** Called once a second. Repeats the acknowledgement and retransmits what may have been lost. */
+  tick(): void {
+    if (this.isClosed) return;
+    this.sendAck();
+    const isInFlight = this.sent > this.acknowledged || this.endIsSent;
+    if (this.base === undefined || this.allSent || !isInFlight) return;
+    if (++this.ticksWithoutProgress < RETRANSMIT_AFTER_TICKS) return;
+    this.ticksWithoutProgress = 0;
     this.sent = this.acknowledged;
     this.endIsSent = false;
-    this.flow();
+    this.flush();
   }
 
-  /** What has arrived, and how much more may come: the other end waits for the first such word. */
-  tell(): void {
-    if (this.isOver || this.options.direction === 'out') return;
-    const { channel, say } = this.options;
-    const room = Math.max(0, CHANNEL_WINDOW_BYTES - (this.pipe?.waitingBytes ?? 0));
-    say({ type: 'taken', channel, upTo: this.received + (this.allReceived ? 1 : 0), room });
+  /**
+   * Sends the received offset and the free window. The peer does not send before the first
+   * acknowledgement.
+   */
+  sendAck(): void {
+    if (this.isClosed || this.options.direction === 'out') return;
+    const { channel, sendMessage } = this.options;
+    const window = Math.max(0, CHANNEL_WINDOW_BYTES - (this.pipe?.waitingBytes ?? 0));
+    sendMessage({ type: 'ack', channel, upTo: this.received + (this.allReceived ? 1 : 0), window });
   }
 
-  /** Nothing more is wanted: the other end is told. */
+  /** Aborts the channel and notifies the peer. */
   destroy(): void {
     this.end(true);
   }
 
-  // ── Out of the pipe ───────────────────────────────────────────────────────────────────────────────────────
+  // ── Sending ───────────────────────────────────────────────────────────────────────────────────────────────
 
-  private give(bytes: Uint8Array): void {
-    if (this.isOver) return;
-    this.waiting.push(bytes);
-    this.flow();
-    if (this.isPaused || this.waiting.end - this.acknowledged < CHANNEL_WINDOW_BYTES) return;
+  private onPipeData(bytes: Uint8Array): void {
+    if (this.isClosed) return;
+    this.buffer.push(bytes);
+    this.flush();
+    if (this.isPaused || this.buffer.end - this.acknowledged < CHANNEL_WINDOW_BYTES) return;
     this.isPaused = true;
     this.pipe?.pause();
   }
 
-  private flow(): void {
-    if (this.base === undefined || this.isOver || this.endIsSent) return;
-    while (this.sent < Math.min(this.waiting.end, this.sendableUpTo))
-      this.send(this.waiting.read(this.sent).subarray(0, this.sendableUpTo - this.sent));
-    if (this.hasEnded && !this.endIsSent && this.sent === this.waiting.end)
+  private flush(): void {
+    if (this.base === undefined || this.isClosed || this.endIsSent) return;
+    while (this.sent < Math.min(this.buffer.end, this.sendableUpTo))
+      this.send(this.buffer.read(this.sent).subarray(0, this.sendableUpTo - this.sent));
+    if (this.hasEnded && !this.endIsSent && this.sent === this.buffer.end)
       this.send(new Uint8Array(0));
   }
 
   private send(data: Uint8Array): void {
     const offset = this.base! + this.sent;
     this.sent += data.length;
-    this.endIsSent = this.hasEnded && this.sent === this.waiting.end;
-    const { channel, say } = this.options;
-    say({ type: 'data', channel, offset, data, end: this.endIsSent });
+    this.endIsSent = this.hasEnded && this.sent === this.buffer.end;
+    const { channel, sendMessage } = this.options;
+    sendMessage({ type: 'data', channel, offset, data, end: this.endIsSent });
   }
 
-  private taken({ upTo, room }: ChannelMessages['taken']): void {
+  private onAck({ upTo, window }: ChannelMessages['ack']): void {
     this.base ??= this.options.joins === true ? upTo : 0;
     const arrived = upTo - this.base;
-    // Said before another one that has overtaken it.
+    // A stale acknowledgement that a newer one has overtaken.
     if (arrived < this.acknowledged) return;
-    if (arrived > this.acknowledged) this.looksWithoutProgress = 0;
-    this.acknowledged = Math.min(arrived, this.waiting.end);
+    if (arrived > this.acknowledged) this.ticksWithoutProgress = 0;
+    this.acknowledged = Math.min(arrived, this.buffer.end);
     this.sent = Math.max(this.sent, this.acknowledged);
-    this.waiting.drop(this.acknowledged);
-    this.sendableUpTo = arrived + room;
-    if (this.hasEnded && arrived > this.waiting.end) {
+    this.buffer.drop(this.acknowledged);
+    this.sendableUpTo = arrived + window;
+    if (this.hasEnded && arrived > this.buffer.end) {
       this.allSent = true;
       this.endWhenDone();
       return;
     }
-    this.flow();
-    if (!this.isPaused || this.waiting.end - this.acknowledged > CHANNEL_WINDOW_BYTES / 2) return;
+    this.flush();
+    if (!this.isPaused || this.buffer.end - this.acknowledged > CHANNEL_WINDOW_BYTES / 2) return;
     this.isPaused = false;
     this.pipe?.resume();
   }
 
-  // ── Into the pipe ─────────────────────────────────────────────────────────────────────────────────────────
+  // ── Receiving ─────────────────────────────────────────────────────────────────────────────────────────────
 
-  private take({ offset, data, end }: ChannelMessages['data']): void {
-    // Behind a gap: it comes again.
+  private onData({ offset, data, end }: ChannelMessages['data']): void {
+    // Data after a gap is dropped; the peer retransmits it.
     if (offset <= this.received && !this.allReceived) {
       const fresh = data.subarray(this.received - offset);
       this.received += fresh.length;
@@ -156,22 +163,23 @@ export class ByteChannel {
         this.end(true);
         return;
       }
-      // A pipe that has closed itself after its last word reads no more; that word is still on its way.
+      // A pipe that closed after its last output takes no more input, but that output is still
+      // being sent.
       if (fresh.length > 0 && !this.pipeIsClosed) this.pipe?.write(fresh);
       if (end && offset + data.length === this.received) {
         this.allReceived = true;
         this.pipe?.end();
       }
     }
-    this.tell();
+    this.sendAck();
     this.endWhenDone();
   }
 
-  // ── The end ───────────────────────────────────────────────────────────────────────────────────────────────
+  // ── Closing ───────────────────────────────────────────────────────────────────────────────────────────────
 
   private pipeClosed(): void {
     this.pipeIsClosed = true;
-    // What it has said to its end is still delivered.
+    // If the pipe reached EOF first, its buffered output is still delivered.
     if (this.options.direction === 'in' ? !this.allReceived : !this.hasEnded) this.end(true);
   }
 
@@ -179,12 +187,12 @@ export class ByteChannel {
     if (this.allSent && this.allReceived) this.end(false, false);
   }
 
-  private end(tell: boolean, destroy = true): void {
-    if (this.isOver) return;
-    this.isOver = true;
-    const { channel, say, over } = this.options;
-    if (tell) say({ type: 'gone', channel });
+  private end(sendAck: boolean, destroy = true): void {
+    if (this.isClosed) return;
+    this.isClosed = true;
+    const { channel, sendMessage, onClose } = this.options;
+    if (sendAck) sendMessage({ type: 'gone', channel });
     if (destroy) this.pipe?.destroy();
-    over();
+    onClose();
   }
 }

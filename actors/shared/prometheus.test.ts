@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import { readPrometheus } from '../../tests/support/prometheus.ts';
-import { familyOf, prometheusText } from './prometheus.ts';
+import { formatPrometheus, toMetricFamily } from './prometheus.ts';
 
-test('numbers, labels and summaries are as Prometheus reads them', () => {
-  const text = prometheusText([
-    familyOf({ name: 'alone', value: 1.5, kind: 'gauge' }, 'Two\nlines and a \\.'),
+test('numbers, labels and summaries are in Prometheus’ text format', () => {
+  const text = formatPrometheus([
+    toMetricFamily({ name: 'alone', value: 1.5, kind: 'gauge' }, 'Two\nlines and a \\.'),
     {
       name: 'many_total',
       kind: 'counter',
@@ -55,6 +55,6 @@ test.each([
   ['a bare quote', '# HELP a a\n# TYPE a gauge\na{b="c"d"} 1\n'],
   ['no number', '# HELP a a\n# TYPE a gauge\na null\n'],
   ['no sample', '# HELP a a\n# TYPE a gauge\n'],
-])('the reader of the tests refuses %s', (_, text) => {
+])('the parser that the tests use rejects %s', (_, text) => {
   expect(() => readPrometheus(text)).toThrow(SyntaxError);
 });

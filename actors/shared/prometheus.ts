@@ -6,33 +6,33 @@
 export const PROMETHEUS_CONTENT_TYPE = 'text/plain; version=0.0.4; charset=utf-8';
 
 export interface MetricFamily {
-  /** Letters, digits, `_` and `:`; of a counter with `_total` at the end. */
+  /** Letters, digits, `_` and `:`. A counter's name ends in `_total`. */
   readonly name: string;
   readonly kind: 'counter' | 'gauge' | 'summary';
   readonly help: string;
-  /** Without any the family is left out. No two with the same suffix and labels. */
+  /** A family without samples is omitted. Each sample must have a distinct suffix and labels. */
   readonly samples: readonly MetricSample[];
 }
 
 export interface MetricSample {
   readonly value: number;
   readonly labels?: Readonly<Record<string, string>>;
-  /** Of a summary: `_count` and `_sum`. */
+  /** `_count` or `_sum`, for a summary. */
   readonly suffix?: string;
 }
 
-/** A number that stands alone. */
+/** A metric with one unlabelled value. */
 export interface SingleMetric {
   readonly name: string;
   readonly value: number;
   readonly kind: 'counter' | 'gauge';
 }
 
-export function familyOf({ name, value, kind }: SingleMetric, help = name): MetricFamily {
+export function toMetricFamily({ name, value, kind }: SingleMetric, help = name): MetricFamily {
   return { name, kind, help, samples: [{ value }] };
 }
 
-export function prometheusText(families: Iterable<MetricFamily>): string {
+export function formatPrometheus(families: Iterable<MetricFamily>): string {
   const lines: string[] = [];
   for (const { name, kind, help, samples } of families) {
     if (samples.length === 0) continue;

@@ -1,4 +1,4 @@
-/** A log for tests that do not look at it. */
+/** A logger that discards everything. */
 import type { Logger } from '../ports/actor.ts';
 
 export const silentLog: Logger = {

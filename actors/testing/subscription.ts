@@ -1,7 +1,9 @@
-/** For transports that hand over what they carry within the call: nothing is ever under way. */
+/**
+ * A subscription for test transports that deliver synchronously, so that nothing is ever in flight.
+ */
 import type { Subscription } from '../ports/actor.ts';
 
-export function subscriptionOf(unsubscribe: () => void): Subscription {
+export function createSubscription(unsubscribe: () => void): Subscription {
   return {
     unsubscribe,
     drain: (drained) => {

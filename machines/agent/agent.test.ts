@@ -1,4 +1,4 @@
-/** For every state of an agent and every event: what is meant to happen. */
+/** The expected transition of the agent's chart for every state and event. */
 import { describe, expect, it } from 'vitest';
 import { createActor, SimulatedClock, transition } from 'xstate';
 import { type AgentEvent, agentMachine } from './agent.ts';
@@ -9,29 +9,29 @@ const events = [
   'LEADER_LOST',
   'REGISTERED',
   'PINGS_MISSED',
-  'REGISTRATION_ASKED',
-  'STOP_ASKED',
+  'REREGISTRATION_REQUESTED',
+  'STOP_REQUESTED',
   'DRAINED',
 ] as const satisfies readonly AgentEvent['type'][];
 
-/** Where the event leads to; what is not named is not taken. */
+/** The target state of each event. Events that are not listed are not handled. */
 const table: Record<string, Partial<Record<(typeof events)[number], string>>> = {
-  recovering: { RECOVERED: 'detecting', STOP_ASKED: 'leaving' },
-  detecting: { LEADER_DETECTED: 'registering', STOP_ASKED: 'leaving' },
+  recovering: { RECOVERED: 'detecting', STOP_REQUESTED: 'leaving' },
+  detecting: { LEADER_DETECTED: 'registering', STOP_REQUESTED: 'leaving' },
   registering: {
     REGISTERED: 'registered',
     LEADER_DETECTED: 'registering',
     LEADER_LOST: 'disconnected',
-    STOP_ASKED: 'leaving',
+    STOP_REQUESTED: 'leaving',
   },
   registered: {
     LEADER_DETECTED: 'registering',
     LEADER_LOST: 'disconnected',
     PINGS_MISSED: 'registering',
-    REGISTRATION_ASKED: 'registering',
-    STOP_ASKED: 'leaving',
+    REREGISTRATION_REQUESTED: 'registering',
+    STOP_REQUESTED: 'leaving',
   },
-  disconnected: { LEADER_DETECTED: 'registering', STOP_ASKED: 'leaving' },
+  disconnected: { LEADER_DETECTED: 'registering', STOP_REQUESTED: 'leaving' },
   leaving: { DRAINED: 'stopped' },
   stopped: {},
 };
@@ -45,7 +45,7 @@ describe('the agent', () => {
       expect(after.value).toBe(targets[type] ?? state);
     });
 
-  it('asks again for its registration until it is answered, and watches pings only then', () => {
+  it('retries its registration until it is answered, and only then watches pings', () => {
     const clock = new SimulatedClock();
     const seen: string[] = [];
     const note = (what: string) => () => {
@@ -72,7 +72,7 @@ describe('the agent', () => {
     pass(clock, 1000);
     actor.send({ type: 'LEADER_LOST' });
     pass(clock, 1000);
-    actor.send({ type: 'STOP_ASKED' });
+    actor.send({ type: 'STOP_REQUESTED' });
     actor.send({ type: 'DRAINED' });
     expect(seen).toEqual([
       'resetBackoff',
@@ -88,7 +88,7 @@ describe('the agent', () => {
   });
 });
 
-/** In steps: a timer that is set by a timer runs when it is due. */
+/** Advances in steps, so that a timer set by another timer fires when it is due. */
 function pass(clock: SimulatedClock, ms: number): void {
   for (let passed = 0; passed < ms; passed += 50) clock.increment(50);
 }

@@ -1,22 +1,23 @@
 /**
- * An agent towards the masters, in Mesos' states: it recovers what it ran, looks for the leader, registers with it,
- * and registers again whenever the leader has changed or fallen silent. Tasks run on in every state, unless a stop is to end them.
+ * The lifecycle of an agent, with Mesos' states. The agent recovers its tasks, detects the leading
+ * master, and registers with it. It registers again when the leader changes or stops pinging. Tasks
+ * keep running in every state, unless a shutdown ends them.
  */
 import { setup } from 'xstate';
 
 export type AgentEvent =
-  /** The journal is read and every attempt in it has been found again. */
+  /** The checkpoint has been replayed, and all its attempts are recovered. */
   | { readonly type: 'RECOVERED' }
-  /** A leader that the agent is not registered with. */
+  /** The agent has detected a leader that it is not registered with. */
   | { readonly type: 'LEADER_DETECTED' }
   | { readonly type: 'LEADER_LOST' }
   | { readonly type: 'REGISTERED' }
-  /** Not a word from the leader for the time that it promised to be heard in. */
+  /** No message has arrived from the leader within the ping timeout. */
   | { readonly type: 'PINGS_MISSED' }
   /** The leader does not know this agent. */
-  | { readonly type: 'REGISTRATION_ASKED' }
-  | { readonly type: 'STOP_ASKED' }
-  /** No attempt starts or is being ended, and all that could be acknowledged in time has been. */
+  | { readonly type: 'REREGISTRATION_REQUESTED' }
+  | { readonly type: 'STOP_REQUESTED' }
+  /** No attempt is starting or terminating, and the updates were acknowledged or have timed out. */
   | { readonly type: 'DRAINED' };
 
 export const agentMachine = setup({
@@ -26,13 +27,13 @@ export const agentMachine = setup({
     resetBackoff: () => undefined,
     watchPings: () => undefined,
     ignorePings: () => undefined,
-    /** Whatever the leader still sends here would be lost time: it is told before anything is ended. */
-    sayDraining: () => undefined,
+    /** Runs before any attempt is killed, so that the leader stops sending launches here. */
+    announceDraining: () => undefined,
     settleAttempts: () => undefined,
     leave: () => undefined,
   },
   delays: {
-    /** Doubles with each try, with jitter, so that a new leader is not met by all agents at once. */
+    /** Exponential backoff with jitter, so that not all agents contact a new leader at once. */
     registrationBackoff: 200,
   },
 }).createMachine({
@@ -40,13 +41,13 @@ export const agentMachine = setup({
   initial: 'recovering',
   states: {
     recovering: {
-      on: { RECOVERED: 'detecting', STOP_ASKED: 'leaving' },
+      on: { RECOVERED: 'detecting', STOP_REQUESTED: 'leaving' },
     },
     detecting: {
       on: {
         LEADER_DETECTED: { target: 'registering', actions: 'resetBackoff' },
         LEADER_LOST: {},
-        STOP_ASKED: 'leaving',
+        STOP_REQUESTED: 'leaving',
       },
     },
     registering: {
@@ -57,8 +58,8 @@ export const agentMachine = setup({
         REGISTERED: 'registered',
         LEADER_DETECTED: { target: 'registering', reenter: true, actions: 'resetBackoff' },
         LEADER_LOST: 'disconnected',
-        REGISTRATION_ASKED: {},
-        STOP_ASKED: 'leaving',
+        REREGISTRATION_REQUESTED: {},
+        STOP_REQUESTED: 'leaving',
       },
     },
     registered: {
@@ -68,25 +69,25 @@ export const agentMachine = setup({
         LEADER_DETECTED: { target: 'registering', actions: 'resetBackoff' },
         LEADER_LOST: 'disconnected',
         PINGS_MISSED: { target: 'registering', actions: 'resetBackoff' },
-        REGISTRATION_ASKED: { target: 'registering', actions: 'resetBackoff' },
+        REREGISTRATION_REQUESTED: { target: 'registering', actions: 'resetBackoff' },
         REGISTERED: {},
-        STOP_ASKED: 'leaving',
+        STOP_REQUESTED: 'leaving',
       },
     },
     disconnected: {
       on: {
         LEADER_DETECTED: { target: 'registering', actions: 'resetBackoff' },
         LEADER_LOST: {},
-        STOP_ASKED: 'leaving',
+        STOP_REQUESTED: 'leaving',
       },
     },
     leaving: {
-      entry: ['sayDraining', 'settleAttempts'],
+      entry: ['announceDraining', 'settleAttempts'],
       on: {
         DRAINED: 'stopped',
         LEADER_LOST: {},
         LEADER_DETECTED: {},
-        STOP_ASKED: {},
+        STOP_REQUESTED: {},
       },
     },
     stopped: { type: 'final', entry: 'leave' },

@@ -1,4 +1,4 @@
-/** For every state of an attempt and every event: what is meant to happen. */
+/** The expected transition of the attempt's chart for every state and event. */
 import { describe, expect, it } from 'vitest';
 import { createActor, SimulatedClock, transition } from 'xstate';
 import { type AttemptEvent, attemptMachine } from './attempt.ts';
@@ -8,41 +8,44 @@ const events = {
   REFUSED: { type: 'REFUSED' },
   STARTED: { type: 'STARTED' },
   LAUNCH_FAILED: { type: 'LAUNCH_FAILED' },
-  KILL_ASKED: { type: 'KILL_ASKED', graceMs: 5000 },
-  GIVEN_UP: { type: 'GIVEN_UP', graceMs: 5000 },
+  KILL_REQUESTED: { type: 'KILL_REQUESTED', graceMs: 5000 },
+  ABANDONED: { type: 'ABANDONED', graceMs: 5000 },
   EXITED: { type: 'EXITED' },
   ACKNOWLEDGED: { type: 'ACKNOWLEDGED' },
 } satisfies Record<string, AttemptEvent>;
 type Name = keyof typeof events;
 
-/** Where the event leads to; what is not named is not taken. `graceMs` was 3000. */
+/**
+ * The target state of each event; events that are not listed are not handled. `graceMs` starts at
+ * 3000.
+ */
 const table: Record<string, Partial<Record<Name, string>>> = {
   checkpointing: {
     CHECKPOINTED: 'launching',
     REFUSED: 'ended',
     EXITED: 'ended',
-    KILL_ASKED: 'ended',
-    GIVEN_UP: 'forgotten',
+    KILL_REQUESTED: 'ended',
+    ABANDONED: 'forgotten',
   },
   launching: {
     STARTED: 'running',
     LAUNCH_FAILED: 'ended',
-    KILL_ASKED: 'cancelling',
-    GIVEN_UP: 'cancelling',
+    KILL_REQUESTED: 'cancelling',
+    ABANDONED: 'cancelling',
   },
   cancelling: {
-    // A longer grace than the present one is not taken, here as below.
+    // A longer grace period than the current one is ignored, here and below.
     STARTED: 'terminating',
     LAUNCH_FAILED: 'ended',
-    GIVEN_UP: 'cancelling',
+    ABANDONED: 'cancelling',
   },
-  running: { EXITED: 'ended', KILL_ASKED: 'terminating', GIVEN_UP: 'terminating' },
-  terminating: { EXITED: 'ended', GIVEN_UP: 'terminating' },
-  killing: { EXITED: 'ended', GIVEN_UP: 'killing' },
-  ended: { ACKNOWLEDGED: 'forgotten', GIVEN_UP: 'forgotten' },
+  running: { EXITED: 'ended', KILL_REQUESTED: 'terminating', ABANDONED: 'terminating' },
+  terminating: { EXITED: 'ended', ABANDONED: 'terminating' },
+  killing: { EXITED: 'ended', ABANDONED: 'killing' },
+  ended: { ACKNOWLEDGED: 'forgotten', ABANDONED: 'forgotten' },
   forgotten: {},
 };
-const context = { attemptId: 'a.1', graceMs: 3000, givenUp: false };
+const context = { attemptId: 'a.1', graceMs: 3000, abandoned: false };
 
 describe('an attempt', () => {
   for (const [state, targets] of Object.entries(table))
@@ -57,10 +60,10 @@ describe('an attempt', () => {
     ['running', 'EXITED'],
     ['cancelling', 'LAUNCH_FAILED'],
     ['killing', 'EXITED'],
-  ] as const)('that is given up is forgotten without a word: %s, %s', (state, name) => {
+  ] as const)('that is abandoned is forgotten without an update: %s, %s', (state, name) => {
     const before = attemptMachine.resolveState({
       value: state,
-      context: { ...context, givenUp: true },
+      context: { ...context, abandoned: true },
     });
     expect(transition(attemptMachine, before, events[name])[0].value).toBe('forgotten');
   });
@@ -90,9 +93,9 @@ describe('an attempt', () => {
     pass(clock, 600);
     actor.send({ type: 'STARTED' });
     pass(clock, 400);
-    actor.send({ type: 'KILL_ASKED', graceMs: 60_000 });
+    actor.send({ type: 'KILL_REQUESTED', graceMs: 60_000 });
     pass(clock, 1000);
-    actor.send({ type: 'KILL_ASKED', graceMs: 500 });
+    actor.send({ type: 'KILL_REQUESTED', graceMs: 500 });
     pass(clock, 2000);
     actor.send({ type: 'EXITED' });
     actor.send({ type: 'ACKNOWLEDGED' });
@@ -112,7 +115,7 @@ describe('an attempt', () => {
   });
 });
 
-/** In steps: a timer that is set by a timer runs when it is due. */
+/** Advances in steps, so that a timer set by another timer fires when it is due. */
 function pass(clock: SimulatedClock, ms: number): void {
   for (let passed = 0; passed < ms; passed += 50) clock.increment(50);
 }

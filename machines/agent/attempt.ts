@@ -1,30 +1,31 @@
 /**
- * One attempt of a task, as its agent lives through it: from the durable note that it is to be run until the last of
- * its status updates has been acknowledged. After a restart the agent goes on in the state that its journal shows.
+ * The lifecycle of one attempt on its agent, from the checkpoint of the launch to the
+ * acknowledgement of the terminal status update. After a restart the agent resumes in the state
+ * that its journal implies.
  */
 import { assign, setup } from 'xstate';
 
 export interface AttemptContext {
   readonly attemptId: string;
-  /** Between SIGTERM and SIGKILL, of the order that asked for the end. */
+  /** The grace period between SIGTERM and SIGKILL, from the kill request. */
   readonly graceMs: number;
-  /** Its task was decided without it: nobody waits for its updates. */
-  readonly givenUp: boolean;
+  /** The master has given the attempt up and expects no more updates. */
+  readonly abandoned: boolean;
 }
 
 export type AttemptEvent =
-  /** What was ordered is on disk (or leaves no trace that a restart would have to find again). */
+  /** The launch is durable in the journal. */
   | { readonly type: 'CHECKPOINTED' }
-  /** It is not to run here: it does not fit, or nobody knows it. */
+  /** The attempt will not run here: it does not fit, is invalid, or is unknown. */
   | { readonly type: 'REFUSED' }
   | { readonly type: 'STARTED' }
   | { readonly type: 'LAUNCH_FAILED' }
-  /** Someone wants it ended: an order, its task's deadline, the agent's own stop. */
-  | { readonly type: 'KILL_ASKED'; readonly graceMs: number }
-  /** It is ended too, and nothing more is said of it. */
-  | { readonly type: 'GIVEN_UP'; readonly graceMs: number }
+  /** The master, the task's deadline or the agent's shutdown requests a kill. */
+  | { readonly type: 'KILL_REQUESTED'; readonly graceMs: number }
+  /** Like KILL_REQUESTED, but no further status update is sent. */
+  | { readonly type: 'ABANDONED'; readonly graceMs: number }
   | { readonly type: 'EXITED' }
-  /** The last update is in the tree. */
+  /** The master has committed the terminal update. */
   | { readonly type: 'ACKNOWLEDGED' };
 
 export const attemptMachine = setup({
@@ -42,20 +43,23 @@ export const attemptMachine = setup({
     terminate: () => undefined,
     forceKill: () => undefined,
     forget: () => undefined,
-    noteGrace: assign(({ context, event }) => ({
+    setGrace: assign(({ context, event }) => ({
       graceMs: 'graceMs' in event ? event.graceMs : context.graceMs,
     })),
-    noteGivenUp: assign({ givenUp: true }),
+    markAbandoned: assign({ abandoned: true }),
   },
   guards: {
     shortensGrace: ({ context, event }) => 'graceMs' in event && event.graceMs < context.graceMs,
-    isGivenUp: ({ context }) => context.givenUp,
+    isAbandoned: ({ context }) => context.abandoned,
   },
   delays: {
     killGrace: ({ context }) => context.graceMs,
-    /** A launch is usually done before anybody could use the word "starting". */
+    /** TASK_STARTING is reported only for a launch that takes longer than this. */
     slowLaunch: 500,
-    /** A process in an uninterruptible call takes the signal later; one that was just forking may have got away. */
+    /**
+     * SIGKILL is repeated: a process in an uninterruptible call receives it late, and a fork may
+     * have escaped.
+     */
     forceKillAgain: 1000,
   },
 }).createMachine({
@@ -63,7 +67,7 @@ export const attemptMachine = setup({
   context: ({ input }) => ({
     attemptId: input.attemptId,
     graceMs: input.graceMs,
-    givenUp: false,
+    abandoned: false,
   }),
   initial: 'checkpointing',
   states: {
@@ -71,10 +75,10 @@ export const attemptMachine = setup({
       on: {
         CHECKPOINTED: 'launching',
         REFUSED: 'ended',
-        // What takes no time and leaves no trace is over with its order.
+        // An instant executor finishes without a launch.
         EXITED: 'ended',
-        KILL_ASKED: 'ended',
-        GIVEN_UP: { target: 'ended', actions: 'noteGivenUp' },
+        KILL_REQUESTED: 'ended',
+        ABANDONED: { target: 'ended', actions: 'markAbandoned' },
       },
     },
     launching: {
@@ -83,25 +87,25 @@ export const attemptMachine = setup({
       on: {
         STARTED: 'running',
         LAUNCH_FAILED: 'ended',
-        KILL_ASKED: { target: 'cancelling', actions: 'noteGrace' },
-        GIVEN_UP: { target: 'cancelling', actions: ['noteGrace', 'noteGivenUp'] },
+        KILL_REQUESTED: { target: 'cancelling', actions: 'setGrace' },
+        ABANDONED: { target: 'cancelling', actions: ['setGrace', 'markAbandoned'] },
       },
     },
-    /** The launch cannot be called back: what it starts is killed at once. */
+    /** A launch in progress cannot be undone, so whatever it starts is terminated immediately. */
     cancelling: {
       on: {
         STARTED: 'terminating',
         LAUNCH_FAILED: 'ended',
-        KILL_ASKED: [{ guard: 'shortensGrace', actions: 'noteGrace' }, {}],
-        GIVEN_UP: { actions: 'noteGivenUp' },
+        KILL_REQUESTED: [{ guard: 'shortensGrace', actions: 'setGrace' }, {}],
+        ABANDONED: { actions: 'markAbandoned' },
       },
     },
     running: {
       entry: 'reportRunning',
       on: {
         EXITED: 'ended',
-        KILL_ASKED: { target: 'terminating', actions: 'noteGrace' },
-        GIVEN_UP: { target: 'terminating', actions: ['noteGrace', 'noteGivenUp'] },
+        KILL_REQUESTED: { target: 'terminating', actions: 'setGrace' },
+        ABANDONED: { target: 'terminating', actions: ['setGrace', 'markAbandoned'] },
       },
     },
     terminating: {
@@ -109,22 +113,22 @@ export const attemptMachine = setup({
       after: { killGrace: 'killing' },
       on: {
         EXITED: 'ended',
-        KILL_ASKED: [
-          { guard: 'shortensGrace', target: 'terminating', reenter: true, actions: 'noteGrace' },
+        KILL_REQUESTED: [
+          { guard: 'shortensGrace', target: 'terminating', reenter: true, actions: 'setGrace' },
           {},
         ],
-        GIVEN_UP: { actions: 'noteGivenUp' },
+        ABANDONED: { actions: 'markAbandoned' },
       },
     },
     killing: {
       entry: 'forceKill',
       after: { forceKillAgain: { target: 'killing', reenter: true } },
-      on: { EXITED: 'ended', KILL_ASKED: {}, GIVEN_UP: { actions: 'noteGivenUp' } },
+      on: { EXITED: 'ended', KILL_REQUESTED: {}, ABANDONED: { actions: 'markAbandoned' } },
     },
     ended: {
       entry: 'reportEnd',
-      always: { guard: 'isGivenUp', target: 'forgotten' },
-      on: { ACKNOWLEDGED: 'forgotten', GIVEN_UP: 'forgotten', KILL_ASKED: {} },
+      always: { guard: 'isAbandoned', target: 'forgotten' },
+      on: { ACKNOWLEDGED: 'forgotten', ABANDONED: 'forgotten', KILL_REQUESTED: {} },
     },
     forgotten: { type: 'final', entry: 'forget' },
   },

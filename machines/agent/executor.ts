@@ -1,6 +1,7 @@
 /**
- * A custom executor as its agent speaks with it: a program of a framework that subscribes, is given tasks, and tells what
- * becomes of them. Its process is an attempt (attempt.ts), which also kills one that does not shut down in time.
+ * The lifecycle of a custom executor as its agent sees it: a framework's program that subscribes,
+ * receives tasks and reports their status. Its process is an attempt (attempt.ts), whose chart
+ * kills it if it does not shut down in time.
  */
 import { setup } from 'xstate';
 
@@ -11,7 +12,7 @@ export const executorMachine = setup({
       | { type: 'ADOPTED' }
       | { type: 'SUBSCRIBED' }
       | { type: 'DISCONNECTED' }
-      | { type: 'SHUTDOWN_ASKED' }
+      | { type: 'SHUTDOWN_REQUESTED' }
       | { type: 'EXITED' },
   },
   actions: {
@@ -26,29 +27,29 @@ export const executorMachine = setup({
   initial: 'launching',
   on: { EXITED: '.terminated' },
   states: {
-    /** A quick program subscribes before the agent has heard of its start. */
+    /** A fast executor may subscribe before the agent learns that its process has started. */
     launching: {
       on: {
         STARTED: 'registering',
         ADOPTED: 'disconnected',
         SUBSCRIBED: 'subscribed',
-        SHUTDOWN_ASKED: 'shuttingDown',
+        SHUTDOWN_REQUESTED: 'shuttingDown',
       },
     },
     registering: {
       after: { registrationTimeout: { target: 'shuttingDown', actions: 'failRegistration' } },
-      on: { SUBSCRIBED: 'subscribed', SHUTDOWN_ASKED: 'shuttingDown' },
+      on: { SUBSCRIBED: 'subscribed', SHUTDOWN_REQUESTED: 'shuttingDown' },
     },
     subscribed: {
       on: {
         DISCONNECTED: 'disconnected',
-        SHUTDOWN_ASKED: { target: 'shuttingDown', actions: 'sendShutdown' },
+        SHUTDOWN_REQUESTED: { target: 'shuttingDown', actions: 'sendShutdown' },
       },
     },
-    /** Its tasks go on. */
+    /** The executor's tasks keep running. */
     disconnected: {
       after: { registrationTimeout: { target: 'shuttingDown', actions: 'failReregistration' } },
-      on: { SUBSCRIBED: 'subscribed', SHUTDOWN_ASKED: 'shuttingDown' },
+      on: { SUBSCRIBED: 'subscribed', SHUTDOWN_REQUESTED: 'shuttingDown' },
     },
     shuttingDown: { on: { SUBSCRIBED: { actions: 'sendShutdown' } } },
     terminated: { type: 'final', entry: 'closeStream' },

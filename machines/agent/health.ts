@@ -1,21 +1,21 @@
 /**
- * The health of an attempt that has a health check, as its agent judges it from one result after the other. After a
- * restart the agent goes on with the failures that it had told.
+ * The health of an attempt, derived from successive health check results. After a restart the agent
+ * resumes with the failure count that it last reported.
  */
 import { assign, setup } from 'xstate';
 
 export interface HealthContext {
-  /** What is left of the grace period. */
+  /** The remainder of the grace period. */
   readonly graceMs: number;
   readonly failuresMax: number;
-  /** In a row; undefined until a check has counted. */
+  /** Consecutive failures. Undefined until a result has counted. */
   readonly failures: number | undefined;
 }
 
 export type HealthEvent =
   | { readonly type: 'PASSED' }
   | { readonly type: 'FAILED' }
-  /** The attempt is over, or being ended for another reason. */
+  /** The attempt has ended, or is being killed for another reason. */
   | { readonly type: 'STOPPED' };
 
 const failed = [

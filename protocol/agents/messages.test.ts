@@ -15,7 +15,7 @@ const update = {
   signal: undefined,
 };
 const total = { cpus: 0.5, mem: 10, disk: 0, gpus: 0, ports: [[31000, 31009]], licence: 3 };
-const info = { hostname: 'h', version: '1', attributes: { rack: 'r' }, total, orders: 2 };
+const info = { hostname: 'h', version: '1', attributes: { rack: 'r' }, total, protocolVersion: 2 };
 const report = {
   attemptId: update.attemptId,
   state: 'TASK_STAGING',
@@ -32,7 +32,7 @@ test.each<[object]>([
   [{ ...common, type: 'status', update }],
   [{ ...common, type: 'status', update: { ...update, attemptId: 'old.1' } }],
   [{ ...common, type: 'usage', cpus: 1.5, memMiB: 3, attempts: [] }],
-  [{ ...common, type: 'refused', order: 'kill' }],
+  [{ ...common, type: 'refused', messageType: 'kill' }],
   [{ ...common, type: 'draining' }],
   [{ ...common, type: 'leaving' }],
   [{ ...output, data: new Uint8Array(3), offset: 0, size: 3 }],
@@ -48,10 +48,10 @@ const registers = (more: object) => ({ ...register, info: { ...info, ...more } }
 const reports = (more: object) => ({ ...register, attempts: [report, { ...report, ...more }] });
 const ports = (...ranges: unknown[]) => registers({ total: { ...total, ports: ranges } });
 test.each<[unknown, string]>([
-  [null, 'no message of this type'],
-  [[], 'no message of this type'],
-  [{ ...common, type: 'sing' }, 'no message of this type'],
-  [{ ...common, type: 'toString' }, 'no message of this type'],
+  [null, 'unknown message type'],
+  [[], 'unknown message type'],
+  [{ ...common, type: 'sing' }, 'unknown message type'],
+  [{ ...common, type: 'toString' }, 'unknown message type'],
   [{ ...common, type: 'pong', agentId: 'a.>' }, 'pong: agentId'],
   [{ ...common, type: 'pong', epoch: 'x' }, 'pong: epoch'],
   [{ ...common, type: 'status' }, 'status: update'],
@@ -82,25 +82,25 @@ test.each<[unknown, string]>([
   [reports({ resources: undefined }), 'register: attempts.1.resources'],
   [reports({ unacknowledged: undefined }), 'register: attempts.1.unacknowledged'],
   [reports({ unacknowledged: [{ ...update, attemptId: 'b.1' }] }), 'register: attempts.1'],
-])('%j is rejected from an agent: %s', (message, problem) => {
-  expect(() => readAgentMessage(pack(message))).toThrow(new RegExp(`${problem}$`));
+])('%j is rejected from an agent: %s', (message, error) => {
+  expect(() => readAgentMessage(pack(message))).toThrow(new RegExp(`${error}$`));
 });
 
-const order = { masterId: 'm1', epoch: 7, attemptId: 'a.5f.1' };
+const fromMaster = { masterId: 'm1', epoch: 7, attemptId: 'a.5f.1' };
 test.each<[unknown, string | undefined]>([
-  [{ ...order, type: 'launch', info: { later: true }, executor: 'noop' }, undefined],
-  [{ ...order, type: 'kill', graceMs: 0.5 }, undefined],
-  [{ ...order, type: 'launch', info: 'echo', executor: 'noop' }, 'launch: info'],
-  [{ ...order, type: 'launch', info: {}, executor: 'docker' }, 'launch: executor'],
-  [{ ...order, type: 'kill', graceMs: -1 }, 'kill: graceMs'],
-  [{ ...order, type: 'acknowledge', number: 0 }, 'acknowledge: number'],
-  [{ ...order, type: 'abandon', masterId: 'm.1' }, 'giveUp: masterId'],
-  // A launch without `info`.
-  [{ ...order, type: 'launch', attempt: {}, attemptId: undefined }, 'launch: attemptId'],
-])('%j is a master message, except for %s', (message, problem) => {
+  [{ ...fromMaster, type: 'launch', info: { later: true }, executor: 'noop' }, undefined],
+  [{ ...fromMaster, type: 'kill', graceMs: 0.5 }, undefined],
+  [{ ...fromMaster, type: 'launch', info: 'echo', executor: 'noop' }, 'launch: info'],
+  [{ ...fromMaster, type: 'launch', info: {}, executor: 'docker' }, 'launch: executor'],
+  [{ ...fromMaster, type: 'kill', graceMs: -1 }, 'kill: graceMs'],
+  [{ ...fromMaster, type: 'acknowledge', number: 0 }, 'acknowledge: number'],
+  [{ ...fromMaster, type: 'abandon', masterId: 'm.1' }, 'abandon: masterId'],
+  // A launch with unknown fields instead of the required ones.
+  [{ ...fromMaster, type: 'launch', attempt: {}, attemptId: undefined }, 'launch: attemptId'],
+])('%j is a master message, except for %s', (message, error) => {
   const read = () => readMasterMessage(pack(message));
-  if (problem === undefined) expect(read()).toEqual(message);
-  else expect(read).toThrow(new RegExp(`${problem}$`));
+  if (error === undefined) expect(read()).toEqual(message);
+  else expect(read).toThrow(new RegExp(`${error}$`));
 });
 
 test('bytes that are not a message are rejected', () => {

@@ -54,7 +54,7 @@ const attemptId = matching<AttemptId>(
 const topic = matching<TaskId>(/^[A-Za-z0-9][A-Za-z0-9_-]{0,127}$/);
 const requestId = text(128);
 const token = matching(/^[A-Za-z0-9_-]{0,64}$/);
-const directoryMark = matching(markerFilePattern);
+const markerFileName = matching(markerFilePattern);
 const epoch = integer<Epoch>();
 const number = integer(1);
 const milliseconds = numberIn(0, Number.MAX_SAFE_INTEGER);
@@ -132,7 +132,7 @@ export type Origin = Checked<typeof origin>;
 const userFields = { hasUsers: optional(flag) };
 
 /** The user who was authorized to attach or exec. Absent for `local`. */
-const visitor = optional(record({ name: longText, credentialVersion: optional(longText) }));
+const user = optional(record({ name: longText, credentialVersion: optional(longText) }));
 
 const fromMaster = { masterId, epoch };
 
@@ -206,7 +206,7 @@ const masterMessages = {
     listeners: optional(list(longText)),
   },
   /** A client wants to attach to the task (attachment.ts). */
-  attach: { requestId, attemptId, visitor },
+  attach: { requestId, attemptId, user },
   /**
    * Runs a command inside the attempt, at most once. With `integer` the reply comes when it exits;
    * otherwise a client attaches.
@@ -216,21 +216,21 @@ const masterMessages = {
     attemptId,
     argv: list(requestText),
     env: table(requestText),
-    visitor,
+    user,
     terminal: optional(terminalSize),
-    whole: optional(record({ stdin: requestText, timeoutMs: milliseconds })),
+    buffered: optional(record({ stdin: requestText, timeoutMs: milliseconds })),
   },
   /** Delivered at most once, even if the message is repeated. */
   signal: { requestId, attemptId, signal: oneOf([...taskSignals]), to: oneOf([...signalTargets]) },
   /**
-   * Checks that `account` (default: the agent's) can see the directory, and the marker file `mark`
+   * Checks that `account` (default: the agent's) can see the directory, and `markerFile`
    * if one is named.
    */
   probeDirectory: {
     requestId,
     account: optional(longText),
     path: text(limits.pathBytes),
-    mark: optional(directoryMark),
+    markerFile: optional(markerFileName),
   },
 };
 
@@ -338,10 +338,10 @@ const agentMessages = {
    */
   epochAccepted: { epoch },
   /**
-   * `taken` lists the GPUs and ports that programs outside the cluster use. They must not be
+   * `externallyUsed` lists the GPUs and ports that programs outside the cluster use. They must not be
    * offered.
    */
-  pong: { epoch, taken: optional(resources) },
+  pong: { epoch, externallyUsed: optional(resources) },
   status: { epoch, update: statusUpdate },
   usage: {
     epoch,
@@ -406,10 +406,10 @@ const agentMessages = {
   },
   signalled: { requestId, found: flag },
   /**
-   * `print` is absent if the directory is missing. A shared directory has the same fingerprint on
+   * `fingerprint` is absent if the directory is missing. A shared directory has the same fingerprint on
    * every host until it changes.
    */
-  directoryProbed: { requestId, print: optional(text(128)), problem: optional(longText) },
+  directoryProbed: { requestId, fingerprint: optional(text(128)), error: optional(longText) },
 };
 
 export type AgentMessages = MessagesOf<typeof agentMessages, RecordOf<typeof fromAgent>>;

@@ -1,4 +1,7 @@
-/** The door alone: forms, refusals and proofs. What the calls do: executors/custom/custom.test.ts. */
+/**
+ * Tests the HTTP layer only: encodings, errors and authentication. See ../executors/custom/ for the
+ * effects of the calls.
+ */
 import { expect, test, vi } from 'vitest';
 import type { AttemptId } from '../../../protocol/core/ids.ts';
 import { EXECUTOR_PATH, executorInfo } from '../../../protocol/frameworks/executor-api.ts';
@@ -12,7 +15,7 @@ import {
 import type { Mesos } from '../../../protocol/mesos/messages.ts';
 import type { Http, HttpReply, TcpEnds } from '../../ports/actor.ts';
 import type { HttpSettings } from '../../shared/http/server.ts';
-import { AgentWorld, launchOf } from '../testing/world.ts';
+import { AgentWorld, launchMessage } from '../testing/world.ts';
 
 const ids = { framework_id: { value: 'fw' }, executor_id: { value: 'e' } };
 const own = { peerAddress: '10.0.0.1', peerPort: 1, ownAddress: '10.0.0.1', ownPort: 5051 };
@@ -33,9 +36,9 @@ const update = (more: object = {}) => ({
 
 function started(lock: Partial<HttpSettings> = {}, type: MediaType = JSON_TYPE) {
   const world = new AgentWorld({ http: { host: '10.0.0.1', port: 5051, ...lock } });
-  let door: Parameters<Http['listen']>[1];
+  let httpHandler: Parameters<Http['listen']>[1];
   const listen: Http['listen'] = (_, handler) => {
-    door = handler;
+    httpHandler = handler;
     return { close: () => undefined };
   };
   const isPeerOf = vi.fn((_: unknown, connection: TcpEnds) => connection === own);
@@ -45,7 +48,7 @@ function started(lock: Partial<HttpSettings> = {}, type: MediaType = JSON_TYPE) 
   world.restart();
   const executor_info = executorInfo.parse({ ...ids, command: { value: './executor' } });
   const framework_info = { user: '', name: 'fw', failover_timeout: 0 };
-  world.order({ ...launchOf('e.1'), program: { executor_info, framework_info } });
+  world.sendFromMaster({ ...launchMessage('e.1'), program: { executor_info, framework_info } });
   const info = {
     command: undefined,
     data: 'eA==',
@@ -54,11 +57,11 @@ function started(lock: Partial<HttpSettings> = {}, type: MediaType = JSON_TYPE) 
     max_completion_time: { nanoseconds: 1.5 },
   };
   const membership = { executor: 'e.1' as AttemptId, executorId: 'e', isCustom: true };
-  world.order({ ...launchOf('a.1', { info }), membership });
+  world.sendFromMaster({ ...launchMessage('a.1', { info }), membership });
   world.run(20);
   const events: Mesos<'executor.Event'>[] = [];
-  /** Status and body; undefined without an answer. */
-  const call = (said: object, connection = own, authorization = '') => {
+  /** Returns status and body, or undefined if there is no response. */
+  const call = (responses: object, connection = own, authorization = '') => {
     let answer: string | undefined;
     const reply: HttpReply = ({ status, body }) => {
       answer = `${status} ${body}`.trim();
@@ -67,11 +70,11 @@ function started(lock: Partial<HttpSettings> = {}, type: MediaType = JSON_TYPE) 
       answer = `${status} ${contentType}`;
       const write = (record: Uint8Array) =>
         events.push(decodeMessage('executor.Event', record.subarray(record.indexOf(10) + 1), type));
-      return { waitingBytes: 0, write, end: () => undefined, cutOff: () => undefined };
+      return { waitingBytes: 0, write, end: () => undefined, abort: () => undefined };
     };
     const headers = new Map(Object.entries({ 'content-type': type, accept: type, authorization }));
-    const body = encodeMessage('executor.Call', { ...ids, ...said }, type);
-    door(
+    const body = encodeMessage('executor.Call', { ...ids, ...responses }, type);
+    httpHandler(
       { method: 'POST', path: EXECUTOR_PATH, query: new Map(), headers, connection, body },
       reply,
     );
@@ -82,7 +85,7 @@ function started(lock: Partial<HttpSettings> = {}, type: MediaType = JSON_TYPE) 
 }
 
 test.each([JSON_TYPE, PROTOBUF_TYPE] as const)(
-  'an executor speaks %s, and hears no heartbeat',
+  'an executor can use %s, and receives no heartbeat',
   (type) => {
     const { world, call, events } = started({}, type);
     const details = { data: 'eQ==', labels: { labels: [{ key: 'wallTime', value: '1' }] } };
@@ -112,11 +115,11 @@ test.each([
   [update({ executor_id: { value: 'x' } }), 'does not match'],
   [update({ source: undefined }), 'invalid source'],
   [update({ state: 'TASK_STAGING' }), 'which is not allowed'],
-])('%j: %s', (said, answer) => {
-  expect(started().call(said)).toContain(answer);
+])('%j: %s', (responses, answer) => {
+  expect(started().call(responses)).toContain(answer);
 });
 
-test('without passwords those on this machine are believed, and no others', () => {
+test('without passwords only local callers are trusted', () => {
   const { call } = started();
   expect(call(subscribe, neighbour)).toMatch(/^200/);
   expect(call(update(), remote)).toMatch(/^401/);
@@ -125,19 +128,19 @@ test('without passwords those on this machine are believed, and no others', () =
 test.each<Partial<HttpSettings>>([
   { credentials: [{ principal: 'anna', secret: 'secret' }] },
   { anonymous: 'none' },
-])('with %j only its own processes and its token speak for it', (lock) => {
+])("with %j only the executor's processes and its token are authenticated", (lock) => {
   const { call, world, isPeerOf } = started(lock);
   const token = world.processes.launches[0]!.env.MESOS_EXECUTOR_AUTHENTICATION_TOKEN;
   expect(call(subscribe)).toMatch(/^200/);
-  for (const said of [subscribe, update(), { type: 'MESSAGE', message: { data: '' } }])
+  for (const responses of [subscribe, update(), { type: 'MESSAGE', message: { data: '' } }])
     for (const authorization of ['', 'Bearer guessed', `Basic ${btoa('anna:secret')}`])
-      expect(call(said, neighbour, authorization)).toMatch(/^401/);
+      expect(call(responses, neighbour, authorization)).toMatch(/^401/);
   expect(world.states('a.1')).toEqual([]);
   expect([call(update()), call(update(), remote, `Bearer ${token}`)]).toEqual(['202', '202']);
   expect(isPeerOf).toHaveBeenCalledTimes(2);
 });
 
-test('an update is answered only from the disk, and taken before the next SUBSCRIBE too', () => {
+test('an update is accepted only once it is checkpointed, and also before the next SUBSCRIBE', () => {
   const { call, world } = started();
   call(subscribe);
   world.storage.crashAt = world.storage.done + 1;

@@ -1,40 +1,46 @@
-/** What is done about files before an attempt's process starts, and after it has ended. Most attempts need neither. */
+/**
+ * File handling around an attempt's process: fetches inputs before the start, and stores artifacts
+ * after the exit. Most attempts need neither.
+ */
 import type { LaunchFailure } from '../../ports/processes.ts';
 import type { Inputs, TaskFiles } from '../../ports/task-files.ts';
-import { timeoutMsOf } from '../launch/task-process.ts';
-import type { Attempt } from './attempt.ts';
-import type { Status } from './status-updates.ts';
+import { getTimeoutMs } from '../launch/launch-spec.ts';
+import type { Attempt } from '../model/attempt.ts';
+import type { Status } from '../model/status.ts';
 
 const MESSAGE_MAX = 1024;
 
-/** Its `uris`, then what its dependencies have made. Calls one of the two; `ready` at once where it gets nothing. */
-export function withInputs(
+/**
+ * Fetches the task's `uris`, then the artifacts of its dependencies. Calls `ready` or `failed`;
+ * `ready` synchronously if there is nothing to fetch.
+ */
+export function fetchInputs(
   files: TaskFiles | undefined,
   attempt: Attempt,
   ready: (inputs?: Inputs) => void,
   failed: (result: LaunchFailure) => void,
 ): void {
-  const next = () => withMadeFiles(files, attempt, ready, failed);
+  const next = () => fetchArtifacts(files, attempt, ready, failed);
   if (files === undefined || !hasUris(attempt)) {
     next();
     return;
   }
   const { attemptId, info, program } = attempt.task!;
-  // A custom executor has the disk of its tasks too, which come later.
+  // A custom executor also uses the disk of its tasks, which arrive later, so no limit applies yet.
   const diskMiB = program === undefined ? attempt.resources.disk : 0;
-  const fetch = { attemptId, info, diskMiB, timeoutMs: timeoutMsOf(info) };
+  const fetch = { attemptId, info, diskMiB, timeoutMs: getTimeoutMs(info) };
   attempt.transfer = files.fetchUris(fetch, (failure) => {
     if (failure === undefined && attempt.stopping === undefined) next();
     else failed(failure ?? { failure: 'it was killed' });
   });
 }
 
-/** Then it may have a sandbox without having started. */
+/** An attempt with URIs may have a sandbox even if it never started. */
 export function hasUris({ task }: Attempt): boolean {
   return Boolean(task?.info.command?.uris?.length);
 }
 
-function withMadeFiles(
+function fetchArtifacts(
   files: TaskFiles | undefined,
   attempt: Attempt,
   ready: (inputs?: Inputs) => void,
@@ -51,10 +57,10 @@ function withMadeFiles(
 }
 
 /**
- * Its end is told only when what it has made is kept, so a task that has finished has its files.
- * `statusNow`: of its process; it may be killed meanwhile.
+ * Stores the artifacts before the terminal status is reported, so a finished task always has its
+ * files. `statusNow` returns the process' status, which changes if the attempt is killed meanwhile.
  */
-export function withResults(
+export function storeResults(
   files: TaskFiles | undefined,
   attempt: Attempt,
   statusNow: () => Status,
@@ -64,9 +70,9 @@ export function withResults(
     output,
     user,
     working_directory: directory,
-    makes: promised,
+    makes: declared,
   } = attempt.task!.info.command!;
-  const makes = isTaskRequest(attempt) ? promised : undefined;
+  const makes = isTaskRequest(attempt) ? declared : undefined;
   const status = statusNow();
   const isOwnEnd = attempt.stopping === undefined && status.state !== 'TASK_LOST';
   if (files === undefined || (output ?? makes) === undefined || !isOwnEnd) {
@@ -74,12 +80,12 @@ export function withResults(
     return;
   }
   const { exitCode, ...facts } = status;
-  const ending = { attemptId: attempt.attemptId, user, directory, output, makes, exitCode };
-  attempt.transfer = files.conclude(ending, (failure) => {
+  const exit = { attemptId: attempt.attemptId, user, directory, output, makes, exitCode };
+  attempt.transfer = files.finalize(exit, (failure) => {
     if (failure === undefined || attempt.stopping !== undefined) done(statusNow());
     else
       done({
-        // Tools that see exit code 0 look no further.
+        // Omit exit code 0, which tools would read as success.
         ...(exitCode === 0 ? facts : status),
         state: 'TASK_FAILED',
         reason: 'REASON_RESULTS_MISSING',
@@ -88,7 +94,7 @@ export function withResults(
   });
 }
 
-/** Another framework could name the place of somebody else's files. */
+/** Only submitted tasks may use artifacts. Another framework could name another user's files. */
 function isTaskRequest({ attemptId, task }: Attempt): boolean {
   return task!.info.task_id.value === attemptId;
 }

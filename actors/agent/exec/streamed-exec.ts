@@ -1,10 +1,10 @@
 /**
- * A command inside an attempt and the one client that is attached to it (protocol/agents/attachment.ts). It starts with the
- * client's first word, and is killed when the client leaves or falls silent.
+ * An exec command with its one attached client (protocol/agents/attachment.ts). The command starts
+ * at the client's first heartbeat, and is killed when the client leaves or times out.
  */
 import {
-  ATTACHED_SILENCE_MS,
-  ATTACHED_WORD_MS,
+  ATTACH_HEARTBEAT_MS,
+  ATTACH_TIMEOUT_MS,
   type AttachedAgentMessage,
   type AttachedClientMessage,
   type AttachedClientMessages,
@@ -17,14 +17,9 @@ import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { AttemptId } from '../../../protocol/core/ids.ts';
 import { isInbox, type Subjects } from '../../../protocol/nats/subjects.ts';
 import type { Clock, Logger, Subscription, Timer, Transport } from '../../ports/actor.ts';
-import {
-  IDLE_PIPE,
-  type InsideCommand,
-  type InsideEnd,
-  type InsideSpec,
-} from '../../ports/inside.ts';
+import { type ExecExit, type ExecProcess, type ExecSpec, NULL_PIPE } from '../../ports/exec.ts';
 import { ByteChannel } from '../../shared/byte-channel.ts';
-import type { Attempts } from '../attempts/attempts.ts';
+import type { AttemptManager } from '../attempts/attempt-manager.ts';
 
 export interface StreamedExecDeps {
   readonly clock: Clock;
@@ -32,13 +27,13 @@ export interface StreamedExecDeps {
   readonly transport: Transport;
   readonly subjects: Subjects;
   readonly agentId: string;
-  readonly attempts: Pick<Attempts, 'running' | 'execution'>;
+  readonly attempts: Pick<AttemptManager, 'running' | 'runner'>;
 }
 
 interface Options {
   readonly attemptId: AttemptId;
   readonly token: string;
-  readonly spec: InsideSpec;
+  readonly spec: ExecSpec;
   over(): void;
 }
 
@@ -46,14 +41,14 @@ export class StreamedExec {
   private readonly deps: StreamedExecDeps;
   private readonly options: Options;
   private readonly subscription: Subscription;
-  /** Those that are not over. */
+  /** The open channels. */
   private readonly channels = new Map<number, ByteChannel>();
-  /** Outputs of which the client has enough for now. */
+  /** The output channels whose window is full. */
   private readonly full = new Set<number>();
-  private command: InsideCommand | undefined;
-  private end: InsideEnd | undefined;
+  private command: ExecProcess | undefined;
+  private end: ExecExit | undefined;
   private inbox: string | undefined;
-  private size: InsideSpec['terminal'];
+  private size: ExecSpec['terminal'];
   private silentMs = 0;
   private timer: Timer;
 
@@ -63,12 +58,12 @@ export class StreamedExec {
     this.size = options.spec.terminal;
     const subject = deps.subjects.taskAt(deps.agentId, options.token);
     this.subscription = deps.transport.subscribe(subject, ({ payload }) => this.receive(payload));
-    this.timer = deps.clock.after(ATTACHED_WORD_MS, () => this.look());
+    this.timer = deps.clock.after(ATTACH_HEARTBEAT_MS, () => this.poll());
   }
 
-  /** `failure`: what the client is told. */
+  /** Kills the command and sends `failure` to the client. */
   destroy(failure = 'the agent was stopped, and has ended the command'): void {
-    this.say({ type: 'exited', failure });
+    this.send({ type: 'exited', failure });
     this.close();
   }
 
@@ -87,16 +82,19 @@ export class StreamedExec {
     } catch (error) {
       if (!(error instanceof MesozooError)) throw error;
       const { attemptId } = this.options;
-      this.deps.log.warn('word of an attached client ignored', { attemptId, why: error.message });
+      this.deps.log.warn('ignoring invalid message from attached client', {
+        attemptId,
+        why: error.message,
+      });
       return;
     }
     this.silentMs = 0;
-    if (message.type === 'here') this.here(message);
+    if (message.type === 'clientHeartbeat') this.onHeartbeat(message);
     else if (message.type === 'leave') this.close();
     else if (message.type !== 'connect') this.channels.get(message.channel)?.receive(message);
   }
 
-  private here({ inbox, input, size }: AttachedClientMessages['here']): void {
+  private onHeartbeat({ inbox, input, size }: AttachedClientMessages['clientHeartbeat']): void {
     if (!isInbox(inbox)) return;
     const isNew = this.inbox === undefined;
     this.inbox = inbox;
@@ -105,9 +103,12 @@ export class StreamedExec {
       this.size = size;
       this.command?.resize(size);
     }
-    this.say({ type: 'there', input: this.channels.has(INPUT_CHANNEL) ? 'open' : 'ended' });
-    this.channels.get(INPUT_CHANNEL)?.tell();
-    this.tellEnd();
+    this.send({
+      type: 'agentHeartbeat',
+      input: this.channels.has(INPUT_CHANNEL) ? 'open' : 'ended',
+    });
+    this.channels.get(INPUT_CHANNEL)?.sendAck();
+    this.sendExit();
   }
 
   private start(hasInput: boolean): void {
@@ -121,9 +122,9 @@ export class StreamedExec {
       stdout: this.openOutput(OUTPUT_CHANNELS.stdout),
       stderr: this.openOutput(OUTPUT_CHANNELS.stderr),
     };
-    this.command = attempts.execution.runInside(attempt, this.options.spec, {
+    this.command = attempts.runner.execInTask(attempt, this.options.spec, {
       output: (stream, bytes) => outputs[stream].handlers.data(bytes),
-      drained: () => this.channels.get(INPUT_CHANNEL)?.tell(),
+      drained: () => this.channels.get(INPUT_CHANNEL)?.sendAck(),
       ended: (end) => {
         this.end = end;
         this.channels.delete(INPUT_CHANNEL);
@@ -143,7 +144,7 @@ export class StreamedExec {
       this.full.add(number);
       this.command?.pause();
     };
-    channel.pipe = { ...IDLE_PIPE, pause, resume, destroy: resume };
+    channel.pipe = { ...NULL_PIPE, pause, resume, destroy: resume };
     return channel;
   }
 
@@ -151,30 +152,30 @@ export class StreamedExec {
     const channel = new ByteChannel({
       channel: number,
       direction,
-      say: (message) => this.say(message),
-      over: () => {
+      sendMessage: (message) => this.send(message),
+      onClose: () => {
         this.channels.delete(number);
-        this.tellEnd();
+        this.sendExit();
       },
     });
     this.channels.set(number, channel);
     return channel;
   }
 
-  /** Only when the client has all output, and again at each of its words. */
-  private tellEnd(): void {
+  /** Sends the exit status once the client has all output, and again at each heartbeat. */
+  private sendExit(): void {
     if (this.end !== undefined && this.channels.size === 0)
-      this.say({ type: 'exited', ...this.end });
+      this.send({ type: 'exited', ...this.end });
   }
 
-  private look(): void {
-    this.timer = this.deps.clock.after(ATTACHED_WORD_MS, () => this.look());
-    this.silentMs += ATTACHED_WORD_MS;
-    if (this.silentMs > ATTACHED_SILENCE_MS) this.close();
-    else for (const channel of this.channels.values()) channel.look();
+  private poll(): void {
+    this.timer = this.deps.clock.after(ATTACH_HEARTBEAT_MS, () => this.poll());
+    this.silentMs += ATTACH_HEARTBEAT_MS;
+    if (this.silentMs > ATTACH_TIMEOUT_MS) this.close();
+    else for (const channel of this.channels.values()) channel.tick();
   }
 
-  private say(message: AttachedAgentMessage): void {
+  private send(message: AttachedAgentMessage): void {
     if (this.inbox !== undefined) this.deps.transport.publish(this.inbox, pack(message));
   }
 }

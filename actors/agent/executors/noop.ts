@@ -1,4 +1,4 @@
-/** Ends every attempt well at once, without a process: what is left is the cost of scheduling. */
+/** Finishes every attempt immediately without a process, for benchmarks of the scheduler. */
 import type { InstantExecutor } from './contract.ts';
 
 export const noopExecutor: InstantExecutor = {

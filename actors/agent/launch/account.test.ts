@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { AgentWorld, launchOf } from '../testing/world.ts';
+import { AgentWorld, launchMessage } from '../testing/world.ts';
 
 const root = { name: 'root', uid: 0 };
 const anna = { name: 'anna', uid: 1000 };
@@ -18,7 +18,7 @@ it.each([
 ])('an agent of %j, a task that names %s, of %j: %s', (account, user, accounts, expected) => {
   const world = AgentWorld.registered({ account });
   const command = { value: 'id', ...(user && { user }) };
-  world.order({ ...launchOf('a.1', { info: { command } }), ...accounts });
+  world.sendFromMaster({ ...launchMessage('a.1', { info: { command } }), ...accounts });
   world.run(10);
   const ran = world.processes.launches.map((spec) => spec.user ?? 'its own');
   expect(ran).toEqual(typeof expected === 'string' ? [expected] : []);

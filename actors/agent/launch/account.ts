@@ -1,17 +1,23 @@
-/** Whom an attempt runs as: the account that it names, or else its framework's, or else its owner's. */
+/**
+ * Chooses the Unix account of an attempt: the one that it names, else its framework's, else its
+ * owner's.
+ */
 
-import type { MasterOrders } from '../../../protocol/agents/orders.ts';
+import type { MasterMessages } from '../../../protocol/agents/messages.ts';
 import { type Account, canRunAs, isRoot } from '../../../protocol/auth/accounts.ts';
-import type { Status } from '../attempts/status-updates.ts';
-import type { OrderedTask } from './task-process.ts';
+import type { Status } from '../model/status.ts';
+import type { AssignedTask } from '../model/task.ts';
 
-/** The task with its account named, unless that is `own`, the agent's; or why it may not run here. */
+/**
+ * Returns the task with its account set (unless that is the agent's own), or the status that
+ * rejects it.
+ */
 export function withAccount(
-  ordered: OrderedTask,
-  { owner, ownerAccount, frameworkAccount }: MasterOrders['launch'],
+  assigned: AssignedTask,
+  { owner, ownerAccount, frameworkAccount }: MasterMessages['launch'],
   own: Account | undefined,
-): OrderedTask | Status {
-  const task = owner === undefined ? ordered : { ...ordered, owner };
+): AssignedTask | Status {
+  const task = owner === undefined ? assigned : { ...assigned, owner };
   const { command } = task.info;
   const user = command?.user ?? frameworkAccount ?? ownerAccount;
   if (user === undefined || command === undefined) return task;
@@ -19,24 +25,24 @@ export function withAccount(
     return refused(
       `the agent runs as "${own!.name}", and only one that runs as root can start a task as "${user}"`,
     );
-  // Any other account may be a way to root, as one in the group of Docker is.
-  // `local` may name the account of an agent without root: he has set that agent up.
+  // Any other account may lead to root, for example through the group `docker`. On a non-root agent
+  // `local` may name the agent's account, because `local` set that agent up.
   if (
     (own?.uid === 0 || owner !== undefined) &&
     !isRoot(ownerAccount ?? 'root') &&
     user !== ownerAccount
   )
     return refused(
-      `its owner is "${ownerAccount}", and only tasks of root may run as somebody else ("${user}")`,
+      `its owner is "${ownerAccount}", and only tasks of root may run as another user ("${user}")`,
     );
   if (user === own?.name) return task;
   return { ...task, info: { ...task.info, command: { ...command, user } } };
 }
 
-function refused(why: string): Status {
+function refused(reason: string): Status {
   return {
     state: 'TASK_FAILED',
     reason: 'REASON_LAUNCH_FAILED',
-    message: `It never ran: ${why}; name another user`,
+    message: `It never ran: ${reason}; name another user`,
   };
 }

@@ -1,14 +1,15 @@
 /**
- * Lines of shell that a task's own process runs before it becomes the command. So they have the task's account, directory and
- * umask, and a file system that hangs holds up this task alone.
+ * The prelude: shell lines that the task's process runs before it execs the command. They run with
+ * the task's account, directory and umask, and a hanging file system blocks only this task.
  */
+import { quoteShellWord } from '../../../protocol/core/shell-quote.ts';
 import { finishPattern } from '../../../protocol/tasks/spec/file-patterns.ts';
 import type { OutputFiles } from '../../../protocol/tasks/spec/task-info.ts';
 import type { LaunchSpec } from '../../ports/processes.ts';
 import type { Inputs } from '../../ports/task-files.ts';
-import type { GivenVolume } from '../resources/volumes/given.ts';
+import type { AssignedVolume } from '../model/task.ts';
 
-/** Dash passes on no others. */
+/** Dash drops variables with any other name. */
 const SHELL_NAME = /^[A-Za-z_][A-Za-z0-9_]*$/;
 
 export function withPrelude(spec: LaunchSpec, lines: readonly string[]): LaunchSpec {
@@ -19,7 +20,7 @@ export function withPrelude(spec: LaunchSpec, lines: readonly string[]): LaunchS
   const others = Object.entries(spec.env)
     .filter(([name]) => !SHELL_NAME.test(name))
     .map(([name, value], at) => [`MESOZOO_CARRIED_${at}`, `${name}=${value}`] as const);
-  const script = [...lines, ...restoring(others.map(([carrier]) => carrier)), 'exec "$@"'];
+  const script = [...lines, ...buildRestoreLines(others.map(([carrier]) => carrier)), 'exec "$@"'];
   return {
     ...spec,
     argv: ['/bin/sh', '-c', script.join('\n'), 'mesozoo', ...spec.argv],
@@ -28,10 +29,11 @@ export function withPrelude(spec: LaunchSpec, lines: readonly string[]): LaunchS
 }
 
 /**
- * Each carrier has `NAME=VALUE`, which `env -S` reads itself: as an argument everybody on the machine would see it.
- * Where `env` cannot do that, the shell is that of BusyBox or bash, and has passed the variables on.
+ * Restores the variables that the shell would drop. Each carrier variable holds `NAME=VALUE`, which
+ * `env -S` expands itself, because an argument would be visible to all users of the host. If `env`
+ * lacks -S, the shell is BusyBox or bash, which keep such variables.
  */
-function restoring(carriers: readonly string[]): string[] {
+function buildRestoreLines(carriers: readonly string[]): string[] {
   if (carriers.length === 0) return [];
   const words = [
     ...carriers.map((one) => `-u ${one}`),
@@ -44,47 +46,52 @@ function restoring(carriers: readonly string[]): string[] {
   ];
 }
 
-/** Where a file cannot be opened, the task ends with 1, and the stderr of its sandbox says why. */
-export function redirections({ stdout, stderr }: OutputFiles, account: string): string[] {
-  // Always with O_APPEND: both streams, and other tasks, may write to one file.
+/** If a file cannot be opened, the task exits with 1 and the sandbox's stderr says why. */
+export function buildRedirectionLines({ stdout, stderr }: OutputFiles, account: string): string[] {
+  // Always O_APPEND: both streams, and other tasks, may write to the same file.
   return [stdout, stderr].flatMap((file, at) => {
     if (file === undefined) return [];
     const path = finishPattern(file.path, account);
     if (at === 1 && file.path === stdout?.path) return ['exec 2>&1'];
-    const name = quoted(path);
-    const directory = quoted(path.slice(0, path.lastIndexOf('/') + 1) || '.');
-    const advice = `mesozoo: the output cannot be written to ${path}: name a file that ${account} may write, on a disk with room`;
+    const name = quoteShellWord(path);
+    const directory = quoteShellWord(path.slice(0, path.lastIndexOf('/') + 1) || '.');
+    const advice = `mesozoo: the output cannot be written to ${path}: name a file that ${account} may write, on a disk with free space`;
     const steps = [
       `{ [ -d ${directory} ] || command -p mkdir -p -- ${directory}; }`,
       ...(file.append ? [] : [`{ [ ! -f ${name} ] || true >${name}; }`]),
       `command exec ${at + 1}>>${name}`,
     ];
-    return [`${steps.join(' && ')} || { printf '%s\\n' ${quoted(advice)} >&2; exit 1; }`];
+    return [`${steps.join(' && ')} || { printf '%s\\n' ${quoteShellWord(advice)} >&2; exit 1; }`];
   });
 }
 
-/** Only a sandbox gets them under their own names: in somebody's directory they would overwrite what is there. */
-export function takingInputs({ byTask, merged }: Inputs, { directory }: LaunchSpec): string[] {
-  const from = quoted(`${merged}/.`);
-  // Links, unless sandboxes have a file system of their own.
+/** Inputs are copied only into a sandbox. In a user's directory they could overwrite files. */
+export function buildInputLines({ byTask, merged }: Inputs, { directory }: LaunchSpec): string[] {
+  const from = quoteShellWord(`${merged}/.`);
+  // Hard links, or copies if sandboxes are on another file system.
   const copy = `command -p cp -Rlf ${from} . 2>/dev/null || command -p cp -Rf ${from} . || exit 1`;
-  return [`export MESOZOO_INPUTS=${quoted(byTask)}`, ...(directory === undefined ? [copy] : [])];
+  return [
+    `export MESOZOO_INPUTS=${quoteShellWord(byTask)}`,
+    ...(directory === undefined ? [copy] : []),
+  ];
 }
 
-/** Links, since an agent without root can mount nothing; and the removal of a sandbox never follows one. */
-export function linking(volumes: readonly GivenVolume[]): string[] {
+/**
+ * Uses symbolic links, because a non-root agent cannot mount, and sandbox removal never follows a
+ * link.
+ */
+export function buildVolumeLinkLines(volumes: readonly AssignedVolume[]): string[] {
   const links = volumes.map(({ name, directory, path }) => {
-    const link = `"$MESOZOO_SANDBOX"/${quoted(path)}`;
-    const above = `"$MESOZOO_SANDBOX"/${quoted(path.slice(0, path.lastIndexOf('/') + 1))}`;
+    const link = `"$MESOZOO_SANDBOX"/${quoteShellWord(path)}`;
+    const above = `"$MESOZOO_SANDBOX"/${quoteShellWord(path.slice(0, path.lastIndexOf('/') + 1))}`;
     const advice = `mesozoo: the volume ${name} cannot be put at ${path}: name a path that is free`;
-    return `command -p mkdir -p ${above} && command -p ln -sT ${quoted(directory)} ${link} || { printf '%s\\n' ${quoted(advice)} >&2; exit 1; }`;
+    return `command -p mkdir -p ${above} && command -p ln -sT ${quoteShellWord(directory)} ${link} || { printf '%s\\n' ${quoteShellWord(advice)} >&2; exit 1; }`;
   });
-  return links.length === 0 ? [] : [REACHING_SANDBOX, ...links];
+  return links.length === 0 ? [] : [REQUIRE_SANDBOX_ACCESS, ...links];
 }
 
-/** For what names the sandbox by its path. A plain task is put there before its account is changed. */
-export const REACHING_SANDBOX = `[ -d "$MESOZOO_SANDBOX" ] || { echo "mesozoo: its account cannot reach $MESOZOO_SANDBOX: start the agent with a --data that all accounts may pass, not in /root" >&2; exit 1; }`;
-
-export function quoted(text: string): string {
-  return `'${text.replaceAll("'", `'\\''`)}'`;
-}
+/**
+ * A guard for lines that use the sandbox's path. A plain task needs none: it enters the sandbox
+ * before its account changes.
+ */
+export const REQUIRE_SANDBOX_ACCESS = `[ -d "$MESOZOO_SANDBOX" ] || { echo "mesozoo: its account cannot reach $MESOZOO_SANDBOX: start the agent with a --data that all accounts may pass, not in /root" >&2; exit 1; }`;

@@ -2,15 +2,15 @@ import { describe, expect, it } from 'vitest';
 import { pack } from '../../../protocol/core/codec.ts';
 import type { AttemptId } from '../../../protocol/core/ids.ts';
 import { limits } from '../../../protocol/core/limits.ts';
-import { AgentWorld, launchOf, master, total } from '../testing/world.ts';
+import { AgentWorld, launchMessage, master, total } from '../testing/world.ts';
 
-const stateOf = (world: AgentWorld) => {
+const getState = (world: AgentWorld) => {
   const node = world.tree.nodes.get(`/mesozoo/agents/${world.agent.agentId}`);
   return node && JSON.parse(node.data);
 };
 
 describe('registration', () => {
-  it('goes to the leading master and is asked again, ever more slowly, until it is answered', () => {
+  it('goes to the leading master and is retried with backoff until it is answered', () => {
     const world = new AgentWorld();
     world.answers = false;
     world.tree.lead('m1', 10);
@@ -19,17 +19,18 @@ describe('registration', () => {
     const tries = world.messages('register').length;
     expect(tries).toBeGreaterThan(5);
     expect(tries).toBeLessThan(20);
-    expect(world.said.every(({ to }) => to === 'm1')).toBe(true);
+    expect(world.sent.every(({ to }) => to === 'm1')).toBe(true);
     world.answers = true;
     while (world.messages('epochAccepted').length === 0) world.run(100);
     const after = world.messages('register').length;
-    // Less than the five seconds after which this master, which does not ping, is asked again.
+    // Less than the five seconds after which the agent would register again, because this master
+    // does not ping.
     world.run(4_000);
     expect(world.messages('register').length).toBe(after);
     expect(world.messages('epochAccepted').at(-1)).toMatchObject({ epoch: 10 });
   });
 
-  it('is not put off by those pauses once a leader that had much to read says that it is ready', () => {
+  it('resets its backoff when a recovering leader announces that it is ready', () => {
     const world = new AgentWorld();
     world.answers = false;
     world.tree.lead('m1', 10);
@@ -45,7 +46,7 @@ describe('registration', () => {
     expect(world.messages('register')).toHaveLength(before + 2);
   });
 
-  it('says that the epoch is accepted only when it is on disk', () => {
+  it('sends epochAccepted only after the epoch is checkpointed', () => {
     const world = new AgentWorld();
     world.tree.lead('m1', 10);
     world.start();
@@ -61,7 +62,7 @@ describe('registration', () => {
     expect(storedFirst).toBe(true);
   });
 
-  it('keeps the agent id over restarts, and begins again with an empty disk', () => {
+  it('keeps the agent id across restarts, and gets a new one with an empty disk', () => {
     const world = AgentWorld.registered({ name: 'agent 1' });
     const { agentId } = world.agent;
     expect(agentId).toMatch(/^agent-1-[0-9a-f]{16}-S\d+$/);
@@ -73,20 +74,20 @@ describe('registration', () => {
     expect(world.agent.agentId).not.toBe(agentId);
   });
 
-  it('is made again with the next leader, and the one before is refused from then on', () => {
+  it('is repeated with the next leader, and the previous one is fenced from then on', () => {
     const world = AgentWorld.registered();
     world.tree.lead('m2', 20);
     world.run(1000);
     expect(world.messages('epochAccepted').map(({ epoch }) => epoch)).toEqual([10, 20]);
-    world.order({ type: 'ping' }, { masterId: 'm1', epoch: 10 });
+    world.sendFromMaster({ type: 'ping' }, { masterId: 'm1', epoch: 10 });
     world.run(10);
-    expect(world.said.at(-1)).toMatchObject({
+    expect(world.sent.at(-1)).toMatchObject({
       to: 'm1',
-      message: { type: 'refused', epoch: 20, order: 'ping' },
+      message: { type: 'refused', epoch: 20, messageType: 'ping' },
     });
   });
 
-  it('still refuses the old epoch after a restart', () => {
+  it('still fences the old epoch after a restart', () => {
     const world = AgentWorld.registered();
     world.tree.lead('m2', 20);
     world.run(1000);
@@ -94,17 +95,17 @@ describe('registration', () => {
     world.tree.lead('m1', 10);
     world.start();
     world.run(1000);
-    world.order({ type: 'ping' }, { masterId: 'm1', epoch: 10 });
+    world.sendFromMaster({ type: 'ping' }, { masterId: 'm1', epoch: 10 });
     world.run(10);
     expect(world.messages('refused').at(-1)).toMatchObject({ epoch: 20 });
     expect(world.messages('epochAccepted').map(({ epoch }) => epoch)).toEqual([10, 20]);
   });
 
-  it('follows an order of a newer epoch to a leader that the tree does not show yet', () => {
+  it('follows a message with a newer epoch to a leader that the election watch has not shown yet', () => {
     const world = AgentWorld.registered();
-    world.order({ type: 'ping' }, { masterId: 'm2', epoch: 30 });
+    world.sendFromMaster({ type: 'ping' }, { masterId: 'm2', epoch: 30 });
     world.run(1000);
-    expect(world.said.at(-1)).toMatchObject({ to: 'm2', message: { type: 'register', epoch: 30 } });
+    expect(world.sent.at(-1)).toMatchObject({ to: 'm2', message: { type: 'register', epoch: 30 } });
     expect(world.messages('pong')).toEqual([]);
   });
 
@@ -112,7 +113,7 @@ describe('registration', () => {
     const world = AgentWorld.registered();
     const registrations = () => world.messages('register').length;
     for (let seconds = 0; seconds < 10; seconds++) {
-      world.order({ type: 'ping' });
+      world.sendFromMaster({ type: 'ping' });
       world.run(1000);
     }
     expect(registrations()).toBe(1);
@@ -121,13 +122,13 @@ describe('registration', () => {
     expect(registrations()).toBe(2);
   });
 
-  it('comes before a launch that was on its way while the agent stood still', () => {
+  it('precedes a launch that was in flight while the agent was paused', () => {
     const world = AgentWorld.registered();
-    // As after SIGCONT: the order is read before any timer has run.
+    // As after SIGCONT: the message is read before any timer fires.
     world.clock.nowMs += 20_000;
     world.transport.deliver(
       `mz.agent.to.${world.agent.agentId}`,
-      pack({ ...master('m1', 10), ...launchOf('a.1') }),
+      pack({ ...master('m1', 10), ...launchMessage('a.1') }),
     );
     world.run(2000);
     expect(world.messages('register')).toHaveLength(2);
@@ -137,16 +138,16 @@ describe('registration', () => {
   });
 
   it.each([
-    ['never, where it was given up', true, 0],
+    ['never, if it was abandoned', true, 0],
     ['after it, where it is still wanted', false, 1],
   ])(
-    'comes before the start of what was ordered just before the agent stood still: %s',
-    (_what, isGivenUp, launches) => {
+    'precedes the start of a launch that arrived just before the agent was paused: %s',
+    (_what, isAbandoned, launches) => {
       const world = AgentWorld.registered();
-      world.order(launchOf('a.1'));
-      // Its checkpoint is under way, and is on disk when the agent goes on.
+      world.sendFromMaster(launchMessage('a.1'));
+      // The checkpoint is in progress, and is durable when the agent resumes.
       world.clock.nowMs += 20_000;
-      if (isGivenUp) world.giveUp = ['a.1' as AttemptId];
+      if (isAbandoned) world.abandon = ['a.1' as AttemptId];
       world.run(0);
       expect(world.processes.launches).toEqual([]);
       world.run(2000);
@@ -157,7 +158,7 @@ describe('registration', () => {
 
   it('is repeated when the master asks for it', () => {
     const world = AgentWorld.registered();
-    world.order({ type: 'registerAgain' });
+    world.sendFromMaster({ type: 'registerAgain' });
     world.run(1000);
     expect(world.messages('register')).toHaveLength(2);
   });
@@ -172,7 +173,7 @@ describe('registration', () => {
     world.run(100);
     world.transport.maxPayloadBytes = 1300;
     expect(world.updates('a.1')).toHaveLength(1);
-    world.order({ type: 'registerAgain' });
+    world.sendFromMaster({ type: 'registerAgain' });
     world.run(300);
     const [first] = world.messages('register').slice(-1);
     expect(first?.attempts.map(({ attemptId, state }) => [attemptId, state])).toEqual([
@@ -180,12 +181,12 @@ describe('registration', () => {
       ['b.1', 'TASK_RUNNING'],
     ]);
     expect(first?.attempts.every(({ unacknowledged }) => unacknowledged.length === 0)).toBe(true);
-    // They follow at once instead, and not a second later.
+    // The updates follow immediately instead of after the retry delay.
     world.run(300);
     expect(world.updates('a.1')).toHaveLength(2);
   });
 
-  it('fits one message with as many attempts as an agent can know, whatever their ids', () => {
+  it('fits into one message with the maximum number of attempts and the longest ids', () => {
     const attempts = Array.from({ length: limits.attemptsPerAgent }, (_, index) => {
       const taskId = String(index).padStart(128, 't');
       const resources = { cpus: 0.1, mem: 100.5, disk: 0.1, gpus: 0.5, ports: [[31000, 31009]] };
@@ -195,9 +196,9 @@ describe('registration', () => {
     expect(pack({ type: 'register', attempts }).length).toBeLessThan(0.9 * limits.natsPayloadBytes);
   });
 
-  it('is not lost with what is not an order', () => {
+  it('survives an invalid message', () => {
     const world = AgentWorld.registered();
-    const said = world.said.length;
+    const said = world.sent.length;
     for (const bytes of [
       Uint8Array.of(),
       Uint8Array.of(0xc1, 1, 2),
@@ -208,15 +209,15 @@ describe('registration', () => {
     ])
       world.transport.deliver(`mz.agent.to.${world.agent.agentId}`, bytes);
     world.run(100);
-    expect(world.said.length).toBe(said);
+    expect(world.sent.length).toBe(said);
   });
 });
 
 describe('the znode', () => {
-  it('says what the agent has and has left, at most once a second', () => {
+  it('shows total and available resources, and is written at most once a second', () => {
     const world = AgentWorld.registered();
     world.run(2000);
-    expect(stateOf(world)).toEqual({
+    expect(getState(world)).toEqual({
       hostname: 'host-1',
       state: 'registered',
       attributes: { rack: 'a' },
@@ -225,7 +226,7 @@ describe('the znode', () => {
     });
     world.launch('a.1');
     world.run(2000);
-    expect(stateOf(world)).toMatchObject({ available: { cpus: 3, mem: 960 } });
+    expect(getState(world)).toMatchObject({ available: { cpus: 3, mem: 960 } });
   });
 
   it('belongs to the new session after a restart and after an expiry', () => {

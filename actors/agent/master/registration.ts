@@ -1,6 +1,7 @@
 /**
- * With whom the agent is registered. The chart says how far it has come; here are its effects, the leader that it
- * has to do with, and the epoch: once stored, no order of an older one is obeyed, whoever has forgotten what.
+ * Registration with the leading master, and fencing by epoch. The agent's statechart holds the
+ * state; this class implements its actions and tracks the current leader. Once an epoch is
+ * checkpointed, messages with an older one are rejected, even after a restart.
  */
 
 import { agentMachine } from '../../../machines/agent/agent.ts';
@@ -8,30 +9,33 @@ import type {
   AgentInfo,
   AgentMessageBody,
   AttemptReport,
-  MasterOrder,
-  MasterOrders,
-} from '../../../protocol/agents/orders.ts';
+  MasterMessage,
+  MasterMessages,
+} from '../../../protocol/agents/messages.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { AgentId, Epoch, MasterId } from '../../../protocol/core/ids.ts';
 import type { Resources } from '../../../protocol/resources/resources.ts';
 import { Lifecycle } from '../../core/lifecycle.ts';
 import type { Clock, Logger, Random, Storage, Timer } from '../../ports/actor.ts';
 import type { Inspection } from '../../ports/inspection.ts';
-import { type AgentIdentity, saveIdentity } from '../attempts/checkpoint/identity.ts';
+import { type AgentIdentity, saveIdentity } from '../checkpoint/identity.ts';
 
 export interface LeadingMaster {
   readonly masterId: MasterId;
   readonly epoch: Epoch;
-  /** It has just recovered, and expects its agents within so long. */
+  /** The leader has just recovered, and agents should spread their registrations over this time. */
   readonly spreadMs?: number;
 }
 
-/** After so many the pauses have grown: a leader with much to read has answered none of them. */
-const TRIES_IN_VAIN = 2;
-const TURNED_AWAY =
-  'turned away: an operator has said that this agent is gone (start it with an empty data directory), or down for maintenance';
+/**
+ * After this many unanswered registrations the backoff is long, so a recovered leader's
+ * announcement resets it.
+ */
+const UNANSWERED_ATTEMPTS = 2;
+const REJECTED_MESSAGE =
+  'registration rejected: an operator has marked this agent as gone (start it with an empty data directory) or down for maintenance';
 
-export interface RegistrationOptions {
+export interface RegistrationDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
@@ -44,12 +48,15 @@ export interface RegistrationOptions {
   };
   readonly info: AgentInfo;
   readonly reports: () => readonly AttemptReport[];
-  /** What programs outside the cluster use. */
-  readonly taken: () => Resources | undefined;
+  /** Returns the resources that programs outside the cluster use. */
+  readonly externallyUsed: () => Resources | undefined;
   /** Throws PAYLOAD_TOO_LARGE. */
-  readonly say: (to: MasterId, message: AgentMessageBody) => void;
-  /** `complete`: the master was told all updates that wait. */
-  readonly accepted: (giveUp: readonly AttemptReport['attemptId'][], complete: boolean) => void;
+  readonly send: (to: MasterId, message: AgentMessageBody) => void;
+  /** `complete` is true if the registration carried all unacknowledged updates. */
+  readonly onRegistered: (
+    abandon: readonly AttemptReport['attemptId'][],
+    complete: boolean,
+  ) => void;
   readonly stateChanged: () => void;
   readonly settleAttempts: () => void;
   readonly leave: () => void;
@@ -57,46 +64,50 @@ export interface RegistrationOptions {
 
 export class Registration {
   readonly lifecycle: Lifecycle<typeof agentMachine>;
-  /** As a leader has last said; undefined before one has. */
+  /**
+   * Whether the cluster has users, as a leader last reported. Undefined before the first report.
+   */
   hasUsers: boolean | undefined;
-  private readonly options: RegistrationOptions;
+  private readonly deps: RegistrationDeps;
   private identity: AgentIdentity;
-  /** On its way to the disk, or the one that is there. */
+  /** The highest accepted epoch, which may not be checkpointed yet. */
   private highestEpoch: Epoch;
   private leader: LeadingMaster | undefined;
-  /** Of the last registration; with `leader` it says whether there is somebody to talk to. */
+  /** The epoch of the last registration. The agent has a current master if it matches `leader`. */
   private registeredEpoch: Epoch | undefined;
-  private toldAll = true;
-  /** By the leader's last answer. It goes on asking: maintenance ends. */
-  private isTurnedAway = false;
-  private tries = 0;
+  private sentAllUpdates = true;
+  /**
+   * The leader rejected the last registration. The agent keeps retrying, because maintenance ends.
+   */
+  private isRejected = false;
+  private attemptCount = 0;
   private spreadMs = 0;
-  private heardAtMs = 0;
+  private lastMessageAtMs = 0;
   private pingTimeoutMs = 10_000;
   private pingTimer: Timer | undefined;
 
-  constructor(options: RegistrationOptions) {
-    this.options = options;
-    this.identity = options.identity;
-    this.highestEpoch = options.identity.epoch;
+  constructor(deps: RegistrationDeps) {
+    this.deps = deps;
+    this.identity = deps.identity;
+    this.highestEpoch = deps.identity.epoch;
     const machine = agentMachine.provide({
       actions: {
         register: () => this.register(),
         resetBackoff: () => {
-          this.tries = 0;
+          this.attemptCount = 0;
         },
         watchPings: () => this.watchPings(),
         ignorePings: () => this.pingTimer?.cancel(),
-        sayDraining: () => this.sayDraining(),
-        settleAttempts: options.settleAttempts,
-        leave: options.leave,
+        announceDraining: () => this.announceDraining(),
+        settleAttempts: deps.settleAttempts,
+        leave: deps.leave,
       },
       delays: { registrationBackoff: () => this.backoffMs() },
     });
     this.lifecycle = new Lifecycle(machine, {
       id: `agent.${this.agentId}`,
-      clock: options.clock,
-      inspection: options.inspection,
+      clock: deps.clock,
+      inspection: deps.inspection,
     });
   }
 
@@ -104,129 +115,141 @@ export class Registration {
     return this.identity.agentId;
   }
 
-  /** The highest epoch on disk. */
+  /** The highest checkpointed epoch. */
   get epoch(): Epoch {
     return this.identity.epoch;
   }
 
-  /** A leader has taken it. */
+  /** Whether the agent is registered and was not rejected. */
   get isAdmitted(): boolean {
-    return this.lifecycle.matches('registered') && !this.isTurnedAway;
+    return this.lifecycle.matches('registered') && !this.isRejected;
   }
 
-  /** Whom updates and usage go to: a master that knows this agent, and the epoch that it leads in. */
-  get partner(): LeadingMaster | undefined {
+  /** The leading master, if the agent is registered with it. Status updates and usage go there. */
+  get currentMaster(): LeadingMaster | undefined {
     return this.leader?.epoch === this.registeredEpoch ? this.leader : undefined;
   }
 
-  // ── Who leads ─────────────────────────────────────────────────────────────────────────────────────────────
+  // ── Leader detection ─────────────────────────────────────────────────────────────────────────────────────────────
 
-  leaderSeen(leader: LeadingMaster | undefined): void {
+  onLeaderDetected(leader: LeadingMaster | undefined): void {
     if (leader === undefined) {
-      if (this.leader !== undefined) this.options.log.info('no master leads');
+      if (this.leader !== undefined) this.deps.log.info('no leading master');
       this.leader = undefined;
       this.lifecycle.offer({ type: 'LEADER_LOST' });
-      this.options.stateChanged();
+      this.deps.stateChanged();
       return;
     }
-    // What the quorum member shows may be older than what a master's order has said already.
+    // The election watch may lag behind an epoch that a master's message has already shown.
     const known = Math.max(this.highestEpoch, this.leader?.epoch ?? 0);
     if (leader.epoch < known) return;
     const isKnown = this.leader?.epoch === leader.epoch;
-    const isWaitedFor = this.lifecycle.matches('registering') && this.tries >= TRIES_IN_VAIN;
-    if (isKnown && !(isWaitedFor && leader.spreadMs !== undefined)) return;
+    const isBackingOff =
+      this.lifecycle.matches('registering') && this.attemptCount >= UNANSWERED_ATTEMPTS;
+    if (isKnown && !(isBackingOff && leader.spreadMs !== undefined)) return;
     this.spreadMs = leader.spreadMs ?? 0;
     this.leader = leader;
-    this.options.log.info('leading master detected', { ...leader });
+    this.deps.log.info('leading master detected', { ...leader });
     this.lifecycle.offer({ type: 'LEADER_DETECTED' });
-    this.options.stateChanged();
+    this.deps.stateChanged();
   }
 
-  /** After recovery: the leader may have been seen before. */
+  /** Ends the recovery state. A leader may have been detected during it. */
   recovered(): void {
     this.lifecycle.send({ type: 'RECOVERED' });
     if (this.leader !== undefined) this.lifecycle.send({ type: 'LEADER_DETECTED' });
-    this.options.stateChanged();
+    this.deps.stateChanged();
   }
 
-  // ── Orders ────────────────────────────────────────────────────────────────────────────────────────────────
+  // ── Master messages ────────────────────────────────────────────────────────────────────────────────────────────────
 
   /**
-   * Whether the order is to be obeyed. One of an older epoch is refused by name and changes nothing. One of a newer
-   * epoch comes from a leader that the agent has not heard of: it registers there, and obeys when the epoch is stored.
+   * Fencing by epoch: returns whether to handle the message. One with an older epoch is answered
+   * with `refused`. A newer epoch reveals a new leader: the agent registers with it, and accepts
+   * its messages once the epoch is checkpointed.
    */
-  mayObey(order: MasterOrder, obeyOldEpochs: boolean): boolean {
-    if (order.epoch < this.highestEpoch && !obeyOldEpochs) {
-      this.options.log.warn('order of an old epoch refused', {
-        order: order.type,
-        masterId: order.masterId,
-        epoch: order.epoch,
+  passesEpochFence(message: MasterMessage, acceptStaleEpochs: boolean): boolean {
+    if (message.epoch < this.highestEpoch && !acceptStaleEpochs) {
+      this.deps.log.warn('rejecting message with stale epoch', {
+        messageType: message.type,
+        masterId: message.masterId,
+        epoch: message.epoch,
         newest: this.highestEpoch,
       });
-      this.say(order.masterId, { type: 'refused', epoch: this.highestEpoch, order: order.type });
+      this.send(message.masterId, {
+        type: 'refused',
+        epoch: this.highestEpoch,
+        messageType: message.type,
+      });
       return false;
     }
-    if (order.epoch > (this.leader?.epoch ?? this.highestEpoch))
-      this.leaderSeen({ masterId: order.masterId, epoch: order.epoch });
-    const isFromLeader = order.epoch === this.leader?.epoch;
+    if (message.epoch > (this.leader?.epoch ?? this.highestEpoch))
+      this.onLeaderDetected({ masterId: message.masterId, epoch: message.epoch });
+    const isFromLeader = message.epoch === this.leader?.epoch;
     if (isFromLeader && this.hasMissedPings()) this.pingsMissed();
-    if (isFromLeader) this.heardAtMs = this.options.clock.monotonicMs();
-    if (order.type === 'launch' && !this.mayLaunch()) return false;
-    if (order.type === 'registered' || order.type === 'registerAgain') return isFromLeader;
-    return order.epoch <= this.epoch;
+    if (isFromLeader) this.lastMessageAtMs = this.deps.clock.monotonicMs();
+    if (message.type === 'launch' && !this.mayLaunch()) return false;
+    if (message.type === 'registered' || message.type === 'registerAgain') return isFromLeader;
+    return message.epoch <= this.epoch;
   }
 
   /**
-   * A launch that was on its way while this agent was cut off or stood still may have been given up since. Everything
-   * that is older than the next registration arrives before its answer, and what is still wanted is ordered again.
+   * A launch that was in flight while the agent was partitioned or paused may have been abandoned
+   * since. All older messages arrive before the reply to the next registration, and the master
+   * resends the launches that it still wants.
    */
   mayLaunch(): boolean {
     if (this.hasMissedPings()) return false;
     return this.lifecycle.matches('registered') || this.lifecycle.matches('leaving');
   }
 
-  registered(order: MasterOrders['registered']): void {
-    const { epoch, pingTimeoutMs, giveUp } = order;
+  registered(message: MasterMessages['registered']): void {
+    const { epoch, pingTimeoutMs, abandon } = message;
     this.pingTimeoutMs = pingTimeoutMs;
-    if (order.isTurnedAway && !this.isTurnedAway) this.options.log.warn(TURNED_AWAY);
-    this.isTurnedAway = order.isTurnedAway === true;
-    this.hasUsers = order.hasUsers === true;
+    if (message.isRejected && !this.isRejected) this.deps.log.warn(REJECTED_MESSAGE);
+    this.isRejected = message.isRejected === true;
+    this.hasUsers = message.hasUsers === true;
     if (epoch <= this.epoch) {
-      this.epochStored(epoch, giveUp);
+      this.onEpochStored(epoch, abandon);
       return;
     }
-    // Under way already: this is a repeat, and its list is the newer one.
+    // The epoch may already be on its way to disk. Save again anyway, because this reply has the
+    // newer `abandon` list.
     this.highestEpoch = epoch;
     const identity = { ...this.identity, epoch };
-    saveIdentity(this.options.storage, identity, () => {
+    saveIdentity(this.deps.storage, identity, () => {
       if (epoch > this.identity.epoch) this.identity = identity;
-      this.epochStored(epoch, giveUp);
+      this.onEpochStored(epoch, abandon);
     });
   }
 
   registerAgain(): void {
     this.registeredEpoch = undefined;
-    this.lifecycle.offer({ type: 'REGISTRATION_ASKED' });
-    this.options.stateChanged();
+    this.lifecycle.offer({ type: 'REREGISTRATION_REQUESTED' });
+    this.deps.stateChanged();
   }
 
-  ping(order: MasterOrders['ping']): void {
-    const taken = this.options.taken();
-    this.hasUsers = order.hasUsers === true;
-    this.say(order.masterId, { type: 'pong', epoch: order.epoch, ...(taken && { taken }) });
-    if (this.lifecycle.matches('leaving')) this.sayDraining();
+  ping(message: MasterMessages['ping']): void {
+    const externallyUsed = this.deps.externallyUsed();
+    this.hasUsers = message.hasUsers === true;
+    this.send(message.masterId, {
+      type: 'pong',
+      epoch: message.epoch,
+      ...(externallyUsed && { externallyUsed }),
+    });
+    if (this.lifecycle.matches('leaving')) this.announceDraining();
   }
 
-  /** To the master that the agent is registered with; says whether there is one. */
-  sayToPartner(message: (epoch: Epoch) => AgentMessageBody): boolean {
-    const { partner } = this;
-    if (partner === undefined) return false;
-    this.say(partner.masterId, message(partner.epoch));
+  /** Sends a message to the current master. Returns false if there is none. */
+  sendToMaster(message: (epoch: Epoch) => AgentMessageBody): boolean {
+    const { currentMaster } = this;
+    if (currentMaster === undefined) return false;
+    this.send(currentMaster.masterId, message(currentMaster.epoch));
     return true;
   }
 
-  say(to: MasterId, message: AgentMessageBody): void {
-    this.options.say(to, message);
+  send(to: MasterId, message: AgentMessageBody): void {
+    this.deps.send(to, message);
   }
 
   stop(): void {
@@ -234,81 +257,82 @@ export class Registration {
     this.lifecycle.stop();
   }
 
-  // ── Effects of the chart ──────────────────────────────────────────────────────────────────────────────────
+  // ── Statechart actions ──────────────────────────────────────────────────────────────────────────────────
 
   private register(): void {
     const { leader } = this;
     if (leader === undefined) return;
-    const { info } = this.options;
-    const attempts = this.options.reports();
+    const { info } = this.deps;
+    const attempts = this.deps.reports();
     const { epoch } = leader;
     try {
-      this.say(leader.masterId, { type: 'register', info, epoch, attempts });
-      this.toldAll = true;
+      this.send(leader.masterId, { type: 'register', info, epoch, attempts });
+      this.sentAllUpdates = true;
     } catch (error) {
       if (!(error instanceof MesozooError) || error.code !== 'PAYLOAD_TOO_LARGE') throw error;
-      // The states are what the master must know at once; the updates follow when it has registered the agent.
+      // The master needs the states now. The updates are sent separately after the registration.
       const brief = attempts.map((attempt) => ({ ...attempt, unacknowledged: [] }));
-      this.say(leader.masterId, { type: 'register', info, epoch, attempts: brief });
-      this.toldAll = false;
+      this.send(leader.masterId, { type: 'register', info, epoch, attempts: brief });
+      this.sentAllUpdates = false;
     }
   }
 
-  private sayDraining(): void {
-    this.sayToPartner((epoch) => ({ type: 'draining', epoch }));
+  private announceDraining(): void {
+    this.sendToMaster((epoch) => ({ type: 'draining', epoch }));
   }
 
-  private epochStored(epoch: Epoch, giveUp: readonly AttemptReport['attemptId'][]): void {
+  private onEpochStored(epoch: Epoch, abandon: readonly AttemptReport['attemptId'][]): void {
     const { leader } = this;
     if (leader?.epoch !== epoch) return;
     const first = this.registeredEpoch !== epoch || !this.lifecycle.matches('registered');
     this.registeredEpoch = epoch;
-    this.options.accepted(giveUp, this.toldAll);
+    this.deps.onRegistered(abandon, this.sentAllUpdates);
     this.lifecycle.offer({ type: 'REGISTERED' });
-    // Before it is offered: the first ping comes only later.
-    const taken = this.options.taken();
-    if (taken !== undefined) this.say(leader.masterId, { type: 'pong', epoch, taken });
-    this.say(leader.masterId, { type: 'epochAccepted', epoch });
-    // It was registering when it was asked to stop.
-    if (this.lifecycle.matches('leaving')) this.sayDraining();
-    if (first && !this.isTurnedAway) this.options.log.info('registered', { ...leader });
-    this.options.stateChanged();
+    // Report these before the master offers the agent; the first ping comes later.
+    const externallyUsed = this.deps.externallyUsed();
+    if (externallyUsed !== undefined)
+      this.send(leader.masterId, { type: 'pong', epoch, externallyUsed });
+    this.send(leader.masterId, { type: 'epochAccepted', epoch });
+    // The shutdown began while the agent was registering.
+    if (this.lifecycle.matches('leaving')) this.announceDraining();
+    if (first && !this.isRejected) this.deps.log.info('registered', { ...leader });
+    this.deps.stateChanged();
   }
 
   private backoffMs(): number {
-    const { registrationBackoffMinMs: min, registrationBackoffMaxMs: max } = this.options.timing;
-    const upTo = Math.min(max, Math.max(min, this.spreadMs) * 2 ** this.tries);
-    const jitter = this.options.random.next();
-    // The first try comes soon; the next ones leave the master the time to answer.
-    const delayMs = this.tries === 0 ? upTo * jitter : upTo * (0.5 + jitter / 2);
-    this.tries++;
+    const { registrationBackoffMinMs: min, registrationBackoffMaxMs: max } = this.deps.timing;
+    const upTo = Math.min(max, Math.max(min, this.spreadMs) * 2 ** this.attemptCount);
+    const jitter = this.deps.random.next();
+    // The first attempt is sent early. Later ones give the master time to reply.
+    const delayMs = this.attemptCount === 0 ? upTo * jitter : upTo * (0.5 + jitter / 2);
+    this.attemptCount++;
     return delayMs;
   }
 
   private watchPings(): void {
-    this.heardAtMs = this.options.clock.monotonicMs();
+    this.lastMessageAtMs = this.deps.clock.monotonicMs();
     this.armPingTimer();
   }
 
   private armPingTimer(): void {
     this.pingTimer?.cancel();
-    const silentMs = this.options.clock.monotonicMs() - this.heardAtMs;
-    this.pingTimer = this.options.clock.after(Math.max(1, this.pingTimeoutMs - silentMs), () => {
+    const silentMs = this.deps.clock.monotonicMs() - this.lastMessageAtMs;
+    this.pingTimer = this.deps.clock.after(Math.max(1, this.pingTimeoutMs - silentMs), () => {
       if (this.hasMissedPings()) this.pingsMissed();
       else this.armPingTimer();
     });
   }
 
   private hasMissedPings(): boolean {
-    return this.options.clock.monotonicMs() - this.heardAtMs >= this.pingTimeoutMs;
+    return this.deps.clock.monotonicMs() - this.lastMessageAtMs >= this.pingTimeoutMs;
   }
 
   private pingsMissed(): void {
-    if (!this.lifecycle.offer({ type: 'PINGS_MISSED' }) || this.isTurnedAway) return;
-    this.options.log.warn('nothing heard from the master: registering again', {
+    if (!this.lifecycle.offer({ type: 'PINGS_MISSED' }) || this.isRejected) return;
+    this.deps.log.warn('ping timeout: registering with the master again', {
       ...this.leader,
       pingTimeoutMs: this.pingTimeoutMs,
     });
-    this.options.stateChanged();
+    this.deps.stateChanged();
   }
 }

@@ -2,11 +2,11 @@ import { expect, it } from 'vitest';
 import { NOTHING } from '../../../protocol/resources/resources.ts';
 import type { Logger } from '../../ports/actor.ts';
 import { AgentWorld } from '../testing/world.ts';
-import { Sandboxes } from './sandboxes.ts';
+import { SandboxGarbageCollector } from './sandbox-gc.ts';
 
 const MIB = 1024 * 1024;
 
-it('an attempt is ended when its sandbox outgrows the disk that it has named', () => {
+it('an attempt is killed when its sandbox exceeds its disk allocation', () => {
   const world = AgentWorld.registered({ total: { ...NOTHING, cpus: 1, disk: 100 } });
   for (const [name, disk] of Object.entries({ 'over.1': 9, 'full.1': 10, 'none.1': 0 })) {
     world.launch(name, { resources: { ...NOTHING, cpus: 0.1, disk } });
@@ -22,21 +22,25 @@ it('an attempt is ended when its sandbox outgrows the disk that it has named', (
     expect(world.updates(name).at(-1)?.state).toBe('TASK_RUNNING');
 });
 
-it('on a disk that is short large sandboxes go first, no more than needed, and none that is being read', () => {
+it('under disk pressure large sandboxes are removed first, no more than needed, and none that is being read', () => {
   const world = AgentWorld.registered();
   const { processes, clock } = world;
   const log = { warn: () => undefined } as unknown as Logger;
-  const sandboxes = new Sandboxes(processes, clock, { retentionMs: 1e9, kept: 9, bytesMax: 1e9 });
+  const sandboxes = new SandboxGarbageCollector(processes, clock, {
+    retentionMs: 1e9,
+    countMax: 9,
+    bytesMax: 1e9,
+  });
   for (const [name, bytes] of Object.entries({ small: 1, read: MIB, old: MIB, young: MIB })) {
     processes.sandboxBytes.set(name, bytes);
     sandboxes.keep(name);
   }
-  sandboxes.tidy();
+  sandboxes.collect();
   world.run(6000);
-  sandboxes.wanted('read');
-  sandboxes.makeRoom(MIB, log);
+  sandboxes.markRead('read');
+  sandboxes.reclaimDisk(MIB, log);
   expect(processes.removed).toEqual(['old']);
   world.run(600_000);
-  sandboxes.makeRoom(9 * MIB, log);
+  sandboxes.reclaimDisk(9 * MIB, log);
   expect(processes.removed).toEqual(['old', 'read', 'young', 'small']);
 });

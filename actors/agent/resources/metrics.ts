@@ -1,50 +1,50 @@
-/** What Prometheus is told by an agent; docs/guides/who-gets-what.md lists the names. */
-import { inUnits, quantitiesOf } from '../../../protocol/resources/quantities.ts';
+/** The agent's Prometheus metrics. The scheduling guide in docs/guides/ lists their names. */
+import { inUnits, toQuantities } from '../../../protocol/resources/quantities.ts';
 import type { Resources } from '../../../protocol/resources/resources.ts';
-import { familyOf, type MetricFamily, type SingleMetric } from '../../shared/prometheus.ts';
+import { type MetricFamily, type SingleMetric, toMetricFamily } from '../../shared/prometheus.ts';
 
-export interface AgentFacts {
+export interface AgentMetricsInput {
   readonly agentId: string;
   readonly hostname: string;
   readonly version: string;
-  /** Of the process. */
+  /** The metrics of the process. */
   readonly series: readonly SingleMetric[];
   readonly isRegistered: boolean;
   readonly total: Resources;
-  readonly held: Resources;
+  readonly allocated: Resources;
   readonly used: { readonly cpus: number; readonly memMiB: number };
-  /** By state, those that have ended and are not acknowledged too. */
+  /** Counts by state, including ended attempts that are not yet acknowledged. */
   readonly attempts: ReadonlyMap<string, number>;
   readonly unacknowledged: number;
-  /** By kind: of a deposed master, or before it was clear what is still wanted. */
-  readonly ordersRefused: ReadonlyMap<string, number>;
-  readonly launchesRefused: number;
+  /** Counts by message type: from a deposed master, or received before registration. */
+  readonly messagesRejected: ReadonlyMap<string, number>;
+  readonly launchesRejected: number;
 }
 
-export function agentFamilies(facts: AgentFacts): MetricFamily[] {
-  const { agentId: id, hostname, version, used } = facts;
+export function buildAgentMetrics(input: AgentMetricsInput): MetricFamily[] {
+  const { agentId: id, hostname, version, used } = input;
   const single = (name: string, kind: SingleMetric['kind'], value: number, help: string) =>
-    familyOf({ name, kind, value }, help);
+    toMetricFamily({ name, kind, value }, help);
   return [
     {
       name: 'mesozoo_agent_info',
       kind: 'gauge',
-      help: 'Always 1: which agent this is',
+      help: 'Always 1; the labels identify the agent',
       samples: [{ value: 1, labels: { id, hostname, version } }],
     },
     single(
       'mesozoo_agent_registered',
       'gauge',
-      facts.isRegistered ? 1 : 0,
-      '1 where the leading master has taken it',
+      input.isRegistered ? 1 : 0,
+      '1 if the agent is registered with the leading master',
     ),
-    ...facts.series.map((each) => familyOf(each)),
-    amounts('capacity', 'What there is; mem and disk in MiB', facts.total),
-    amounts('held', 'What its tasks hold', facts.held),
+    ...input.series.map((each) => toMetricFamily(each)),
+    amounts('capacity', 'Total resources; mem and disk in MiB', input.total),
+    amounts('allocated', 'Resources allocated to tasks', input.allocated),
     {
       name: 'mesozoo_agent_resource_used',
       kind: 'gauge',
-      help: 'What its tasks use',
+      help: 'Resources that tasks actually use',
       samples: [
         { value: used.cpus, labels: { resource: 'cpus' } },
         { value: used.memMiB, labels: { resource: 'mem' } },
@@ -53,26 +53,26 @@ export function agentFamilies(facts: AgentFacts): MetricFamily[] {
     {
       name: 'mesozoo_agent_attempts',
       kind: 'gauge',
-      help: 'Attempts by state; one that has ended stays until that is acknowledged',
-      samples: counts(facts.attempts, 'state'),
+      help: 'Attempts by state; an ended attempt counts until its update is acknowledged',
+      samples: counts(input.attempts, 'state'),
     },
     single(
       'mesozoo_agent_updates_unacknowledged',
       'gauge',
-      facts.unacknowledged,
+      input.unacknowledged,
       'Status updates that no master has acknowledged',
     ),
     single(
-      'mesozoo_agent_launches_refused_total',
+      'mesozoo_agent_launches_rejected_total',
       'counter',
-      facts.launchesRefused,
-      'Launches that did not fit, or came while it stops',
+      input.launchesRejected,
+      'Launches rejected because they did not fit or the agent was shutting down',
     ),
     {
-      name: 'mesozoo_agent_orders_refused_total',
+      name: 'mesozoo_agent_master_messages_rejected_total',
       kind: 'counter',
-      help: 'Orders that were not obeyed: of a deposed master, or too early',
-      samples: counts(facts.ordersRefused, 'order'),
+      help: 'Master messages rejected for a stale epoch or before registration',
+      samples: counts(input.messagesRejected, 'type'),
     },
   ];
 }
@@ -82,7 +82,7 @@ function amounts(name: string, help: string, resources: Resources): MetricFamily
     name: `mesozoo_agent_resource_${name}`,
     kind: 'gauge',
     help,
-    samples: Object.entries(quantitiesOf(resources)).map(([resource, quantity]) => ({
+    samples: Object.entries(toQuantities(resources)).map(([resource, quantity]) => ({
       value: inUnits(quantity),
       labels: { resource },
     })),

@@ -1,39 +1,35 @@
-/** An agent with its ports faked and a master that answers as a master must, for tests. */
+/** A test harness: an agent on fake ports, with a minimal well-behaved master. */
 
 import type {
   AgentMessage,
   AgentMessages,
   ExecutorName,
-  OrderBody,
+  MasterMessageBody,
   StatusUpdate,
-} from '../../../protocol/agents/orders.ts';
+} from '../../../protocol/agents/messages.ts';
 import { decode, pack, unpack } from '../../../protocol/core/codec.ts';
 import type { AttemptId, Epoch, MasterId } from '../../../protocol/core/ids.ts';
-import { toMesos } from '../../../protocol/resources/entries.ts';
+import { toMesos } from '../../../protocol/resources/mesos-resources.ts';
 import type { Resources } from '../../../protocol/resources/resources.ts';
 import type { TaskInfo } from '../../../protocol/tasks/spec/task-info.ts';
 import { Host } from '../../core/host.ts';
 import { silentLog } from '../../testing/silent-log.ts';
-import { AgentActor, type AgentPorts } from '../agent.ts';
-import type { AgentOptions } from '../options.ts';
-import {
-  FakeClock,
-  FakeCoordClient,
-  FakeProcesses,
-  FakeStorage,
-  FakeTransport,
-  FakeTree,
-} from './fakes.ts';
+import { AgentActor } from '../agent.ts';
+import type { AgentOptions } from '../model/options.ts';
+import type { AgentPorts } from '../model/ports.ts';
+import { FakeCoordClient, FakeTree } from './fake-coord-client.ts';
+import { FakeProcesses } from './fake-processes.ts';
+import { FakeClock, FakeStorage, FakeTransport } from './fakes.ts';
 
 export const total: Resources = { cpus: 4, mem: 1024, disk: 0, gpus: 0, ports: [[31000, 31009]] };
 
-/** What tests say of a task that matters to them. */
-export interface TaskWishes {
+/** The task settings that a test can override. */
+export interface TaskOverrides {
   readonly resources?: Resources;
   readonly timeoutMs?: number;
   readonly killGraceMs?: number;
   readonly executor?: ExecutorName;
-  /** Fields of the TaskInfo itself, whatever they are. */
+  /** Arbitrary TaskInfo fields, valid or not. */
   readonly info?: object;
 }
 
@@ -43,20 +39,20 @@ export class AgentWorld {
   readonly processes = new FakeProcesses(this.clock);
   readonly transport = new FakeTransport(this.clock);
   readonly tree = new FakeTree();
-  /** What the agent said to masters, oldest first. */
-  readonly said: { readonly to: string; readonly message: AgentMessage }[] = [];
-  /** What it published to clients. */
+  /** The messages that the agent sent to masters, oldest first. */
+  readonly sent: { readonly to: string; readonly message: AgentMessage }[] = [];
+  /** The messages that the agent published to clients. */
   readonly published: { readonly subject: string; readonly message: unknown }[] = [];
-  /** The master answers registrations and acknowledges updates. */
+  /** Whether the master replies to registrations, and acknowledges updates. */
   answers = true;
   acknowledges = true;
-  giveUp: AttemptId[] = [];
-  /** What each attempt was to have. */
-  readonly ordered = new Map<string, Resources>();
-  /** For the next start. */
+  abandon: AttemptId[] = [];
+  /** The resources requested for each attempt. */
+  readonly requested = new Map<string, Resources>();
+  /** Additional ports for the next start. */
   morePorts: Partial<AgentPorts> = {};
   crashes: unknown[] = [];
-  /** What any program on the machine uses. */
+  /** The ports and GPUs in use on the host. */
   readonly listening = new Set<number>();
   readonly busyGpus = new Map<string, number>();
   client: FakeCoordClient | undefined;
@@ -75,7 +71,7 @@ export class AgentWorld {
     return this.current!;
   }
 
-  /** The agent, registered with master `m1` of epoch 10. */
+  /** Returns an agent that is registered with master `m1` at epoch 10. */
   static registered(options: Partial<AgentOptions> = {}): AgentWorld {
     const world = new AgentWorld(options);
     world.tree.lead('m1', 10);
@@ -94,7 +90,7 @@ export class AgentWorld {
       transport: this.transport,
       log: silentLog,
       storage: this.storage,
-      machineUse: {
+      hostUsage: {
         listeningPorts: () => this.listening,
         busyGpus: (done) => this.clock.after(1, () => done(this.busyGpus)),
       },
@@ -118,7 +114,7 @@ export class AgentWorld {
           version: '0.1.0',
           digest: 'system:secret',
           ...this.options,
-          timing: { updateGatherMs: 0, ...this.options.timing },
+          timing: { updateLingerMs: 0, ...this.options.timing },
         },
         () => {
           this.client = new FakeCoordClient(this.tree, this.clock);
@@ -164,29 +160,32 @@ export class AgentWorld {
     this.current?.invariants();
   }
 
-  order(order: OrderBody, from: { masterId?: string; epoch?: number } = {}): void {
+  sendFromMaster(
+    sendFromMaster: MasterMessageBody,
+    from: { masterId?: string; epoch?: number } = {},
+  ): void {
     const whole = {
       masterId: from.masterId ?? this.tree.leader?.masterId,
       epoch: from.epoch ?? this.tree.leader?.epoch,
-      ...order,
+      ...sendFromMaster,
     };
     this.transport.deliver(`mz.agent.to.${this.agent.agentId}`, pack(whole));
     this.run(0);
   }
 
-  launch(attemptId: string, wishes: TaskWishes = {}): void {
-    this.ordered.set(attemptId, wishes.resources ?? usualResources);
-    this.order(launchOf(attemptId, wishes));
+  launch(attemptId: string, overrides: TaskOverrides = {}): void {
+    this.requested.set(attemptId, overrides.resources ?? usualResources);
+    this.sendFromMaster(launchMessage(attemptId, overrides));
     this.run(5);
   }
 
   kill(attemptId: string, graceMs: number): void {
-    this.order({ type: 'kill', attemptId: attemptId as AttemptId, graceMs });
+    this.sendFromMaster({ type: 'kill', attemptId: attemptId as AttemptId, graceMs });
     this.run(1);
   }
 
   messages<Type extends AgentMessage['type']>(type: Type): AgentMessages[Type][] {
-    return this.said.flatMap(({ message }) =>
+    return this.sent.flatMap(({ message }) =>
       message.type === type ? [message as AgentMessages[Type]] : [],
     );
   }
@@ -197,7 +196,7 @@ export class AgentWorld {
       .filter((update) => update.attemptId === attemptId);
   }
 
-  /** States as the master sees them: each update once, in the order of their numbers. */
+  /** Returns the states as the master sees them: deduplicated, and ordered by update number. */
   states(attemptId: string): string[] {
     const reported = this.messages('register')
       .flatMap(({ attempts }) => attempts)
@@ -216,17 +215,20 @@ export class AgentWorld {
     }
     const message = unpack(payload) as AgentMessage;
     const to = subject.slice('mz.master.to.'.length);
-    this.said.push({ to, message });
+    this.sent.push({ to, message });
     const { leader } = this.tree;
     if (leader === undefined || to !== leader.masterId) return;
-    const answer = (order: OrderBody) =>
-      this.transport.deliver(`mz.agent.to.${message.agentId}`, pack({ ...leader, ...order }));
+    const answer = (sendFromMaster: MasterMessageBody) =>
+      this.transport.deliver(
+        `mz.agent.to.${message.agentId}`,
+        pack({ ...leader, ...sendFromMaster }),
+      );
     if (message.type === 'register' && this.answers) {
       answer({
         type: 'registered',
         pingIntervalMs: 1000,
         pingTimeoutMs: 5000,
-        giveUp: this.giveUp,
+        abandon: this.abandon,
       });
       if (!this.acknowledges) return;
       for (const { unacknowledged } of message.attempts)
@@ -249,8 +251,8 @@ export class AgentWorld {
 
 const usualResources: Resources = { cpus: 1, mem: 64, disk: 0, gpus: 0, ports: [] };
 
-export function launchOf(attemptId: string, wishes: TaskWishes = {}) {
-  const { resources = usualResources, timeoutMs, killGraceMs = 3000, info, executor } = wishes;
+export function launchMessage(attemptId: string, overrides: TaskOverrides = {}) {
+  const { resources = usualResources, timeoutMs, killGraceMs = 3000, info, executor } = overrides;
   const nanoseconds = (milliseconds: number) => ({ nanoseconds: milliseconds * 1e6 });
   return {
     type: 'launch' as const,

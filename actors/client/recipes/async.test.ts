@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
-import { recipesOf } from './async.ts';
+import { createRecipes } from './async.ts';
 import { recipeWorld } from './testing/recipe-world.ts';
 
 describe('the façade', () => {
@@ -21,10 +21,10 @@ describe('the façade', () => {
       expect(settled).toBe(true);
       return promise;
     };
-    return { ...world, a, b, until, of: (program: typeof a) => recipesOf(program, program) };
+    return { ...world, a, b, until, of: (program: typeof a) => createRecipes(program, program) };
   }
 
-  test('aborts `lost` before another holds, when the session of the holder is closed', async () => {
+  test('aborts `lost` before another client acquires, when the holder’s session is closed', async () => {
     const { a, b, of, until } = setUp();
     const first = await until(of(a).lock('/l').acquire());
     const second = of(b).lock('/l').acquire();
@@ -39,7 +39,7 @@ describe('the façade', () => {
     expect(held.token).toBeGreaterThan(first.token);
   });
 
-  test('gives up at its signal, and is then in nobody’s way', async () => {
+  test('stops waiting when its signal is aborted, and then blocks no other contender', async () => {
     const { a, b, of, until, children } = setUp();
     const first = await until(of(a).lock('/l').acquire());
     const giveUp = new AbortController();
@@ -52,13 +52,13 @@ describe('the façade', () => {
     expect(first.lost.aborted).toBe(false);
   });
 
-  test('gives up in time while no coord answers', async () => {
+  test('times out even while no coord responds', async () => {
     const { cluster, a, of, until } = setUp();
     for (const { process } of cluster.members) process.pause();
     expect(await until(of(a).lock('/l').tryAcquire(500))).toBeUndefined();
   });
 
-  test('rejects a leader’s turn when its candidate is deleted', async () => {
+  test('rejects a candidate whose znode was deleted', async () => {
     const { cluster, a, of, until, children, write } = setUp();
     const options = { parent: '/leaders', prefix: 'c_' };
     const first = await until(of(a).election(options).acquire());

@@ -1,93 +1,99 @@
 /**
- * The recipes for programs that await: a thin façade, without decisions of its own. Rejections are MesozooErrors, or the
- * reason of the signal that was given.
+ * Promise-based wrappers around the recipes; they add no logic. Promises reject with a
+ * MesozooError, or with the reason of the abort signal that was passed in.
  */
 import type { z } from 'zod';
 import type { MesozooError } from '../../../protocol/core/errors.ts';
 import type { Zxid } from '../../../protocol/core/ids.ts';
 import type { Ports } from '../../ports/actor.ts';
-import type { CoordSession } from '../async.ts';
-import type { Answer, ElectionOptions } from '../contract.ts';
+import type { ElectionOptions, Result } from '../contract.ts';
+import type { CoordSession } from '../session/async.ts';
 import { Barrier, DoubleBarrier, type DoubleBarrierOptions } from './barrier.ts';
 import { CachedTree, type CachedTreeOptions, type CacheEvent } from './cached-tree.ts';
-import { candidateAt } from './candidacy.ts';
+import type { RecipeDeps } from './common.ts';
 import { Counter } from './counter.ts';
+import { createElection } from './election.ts';
 import { joinGroup, watchGroup } from './group.ts';
-import { type Claim, lockAt, readLockAt, writeLockAt } from './lock.ts';
-import type { RecipeDeps } from './parts.ts';
+import { type ContenderFactory, createLock, createReadLock, createWriteLock } from './lock.ts';
 import type { PresenceHandlers } from './presence.ts';
 import { Queue } from './queue.ts';
-import { leaseOf } from './semaphore.ts';
+import { createSemaphore } from './semaphore.ts';
 import { discover, Registration, type ServiceInstance } from './services.ts';
 import { type ConfigHandlers, SharedConfig } from './shared-config.ts';
 
-/** What was acquired, until `release` or `lost`. */
-export interface Hold {
+/**
+ * An acquired lock, semaphore lease or leadership. Valid until `release` is called or `lost` is
+ * aborted.
+ */
+export interface Lease {
   readonly path: string;
   /** Fencing token: later holders of the same lock have greater ones. */
   readonly token: Zxid;
-  /** Aborted at once when it is no longer held, or may not be; the reason says why. Not by `release`. */
+  /**
+   * Aborted as soon as the lease is lost or may be lost, with the cause as its reason. Not aborted
+   * by `release`.
+   */
   readonly lost: AbortSignal;
-  /** Self-fencing: held, and the session cannot have been given away yet. */
+  /** Self-fencing check: true if the lease is held and the session cannot have expired yet. */
   isHeld(): boolean;
   release(): Promise<void>;
 }
 
 export interface Acquirable {
-  /** Waits for its turn, until the signal is aborted. */
-  acquire(options?: { readonly signal?: AbortSignal }): Promise<Hold>;
-  /** Undefined when it was not its turn within the time. */
-  tryAcquire(waitMs: number): Promise<Hold | undefined>;
+  /** Waits until acquired, or until the signal is aborted. */
+  acquire(options?: { readonly signal?: AbortSignal }): Promise<Lease>;
+  /** Resolves to undefined if not acquired within `waitMs`. */
+  tryAcquire(waitMs: number): Promise<Lease | undefined>;
 }
 
-export type Recipes = ReturnType<typeof recipesOf>;
+export type Recipes = ReturnType<typeof createRecipes>;
 
-export function recipesOf(
+export function createRecipes(
   ports: Pick<Ports, 'clock' | 'random' | 'log'>,
   session: Pick<CoordSession, 'client'>,
 ) {
   const { clock, random, log } = ports;
   const { client } = session;
   const deps: RecipeDeps = { client, clock, random, log };
-  const acquirable = (claim: Claim) => acquirableOf(deps, claim);
+  const acquirable = (factory: ContenderFactory) => toAcquirable(deps, factory);
   return {
-    lock: (path: string, data?: string) => acquirable(lockAt(path, data)),
-    readLock: (path: string, data?: string) => acquirable(readLockAt(path, data)),
-    writeLock: (path: string, data?: string) => acquirable(writeLockAt(path, data)),
+    lock: (path: string, data?: string) => acquirable(createLock(path, data)),
+    readLock: (path: string, data?: string) => acquirable(createReadLock(path, data)),
+    writeLock: (path: string, data?: string) => acquirable(createWriteLock(path, data)),
     semaphore: (path: string, leases: number, data?: string) =>
-      acquirable(leaseOf(path, leases, data)),
+      acquirable(createSemaphore(path, leases, data)),
     election: (options: ElectionOptions, data?: string | Uint8Array) =>
-      acquirable(candidateAt(options, data)),
+      acquirable(createElection(options, data)),
     counter: (path: string) => {
       const counter = new Counter(deps, path);
       return {
-        get: () => answered<number>((done) => counter.get(done)),
-        add: (delta: number) => answered<number>((done) => counter.add(delta, done)),
+        get: () => awaitResult<number>((done) => counter.get(done)),
+        add: (delta: number) => awaitResult<number>((done) => counter.add(delta, done)),
       };
     },
     barrier: (path: string) => {
       const barrier = new Barrier(deps, path);
       return {
-        raise: () => settled((done) => barrier.raise(done)),
+        raise: () => awaitCompletion((done) => barrier.raise(done)),
         lift: () => new Promise<void>((resolve) => barrier.lift(resolve)),
         wait: (options: { readonly signal?: AbortSignal } = {}) =>
-          stoppable<void>((resolve) => barrier.wait(() => resolve(undefined)), options.signal),
+          awaitAbortable<void>((resolve) => barrier.wait(() => resolve(undefined)), options.signal),
       };
     },
     doubleBarrier: (options: DoubleBarrierOptions) => {
       const barrier = new DoubleBarrier(deps, options);
       return {
-        enter: () => settled((done) => barrier.enter(done)),
-        leave: () => settled((done) => barrier.leave(done)),
+        enter: () => awaitCompletion((done) => barrier.enter(done)),
+        leave: () => awaitCompletion((done) => barrier.leave(done)),
       };
     },
     queue: (path: string) => {
       const queue = new Queue(deps, path);
       return {
         put: (data: string | Uint8Array, options: { readonly priority?: number } = {}) =>
-          settled((done) => queue.put(data, done, options.priority)),
-        poll: () => answered<Uint8Array | undefined>((done) => queue.poll(done)),
-        take: () => answered<Uint8Array>((done) => queue.take(done)),
+          awaitCompletion((done) => queue.put(data, done, options.priority)),
+        poll: () => awaitResult<Uint8Array | undefined>((done) => queue.poll(done)),
+        take: () => awaitResult<Uint8Array>((done) => queue.take(done)),
       };
     },
     group: (path: string) => ({
@@ -98,7 +104,7 @@ export function recipesOf(
       watch: (handler: (members: ReadonlyMap<string, Uint8Array>) => void) =>
         watchGroup(client, path, handler),
     }),
-    /** Once all that is there has been told. */
+    /** Resolves once the initial contents have been loaded. */
     cachedTree: (
       options: CachedTreeOptions,
       handler: (event: CacheEvent) => void = () => undefined,
@@ -118,21 +124,21 @@ export function recipesOf(
       return {
         watch: (handlers: ConfigHandlers<z.output<Schema>>) => config.watch(handlers),
         set: (value: z.input<Schema>, options: { readonly version?: number } = {}) =>
-          answered<number>((done) => config.set(value, done, options.version)),
+          awaitResult<number>((done) => config.set(value, done, options.version)),
       };
     },
   };
 }
 
-function acquirableOf(deps: RecipeDeps, claim: Claim): Acquirable {
+function toAcquirable(deps: RecipeDeps, factory: ContenderFactory): Acquirable {
   return {
-    acquire: ({ signal } = {}) => acquire(deps, claim, signal),
+    acquire: ({ signal } = {}) => acquire(deps, factory, signal),
     tryAcquire: (waitMs) => {
-      const giveUp = new AbortController();
-      const timer = deps.clock.after(waitMs, () => giveUp.abort(giveUp));
-      return acquire(deps, claim, giveUp.signal)
+      const abort = new AbortController();
+      const timer = deps.clock.after(waitMs, () => abort.abort(abort));
+      return acquire(deps, factory, abort.signal)
         .catch((error) => {
-          if (error !== giveUp) throw error;
+          if (error !== abort) throw error;
           return undefined;
         })
         .finally(() => timer.cancel());
@@ -140,52 +146,60 @@ function acquirableOf(deps: RecipeDeps, claim: Claim): Acquirable {
   };
 }
 
-function acquire(deps: RecipeDeps, claim: Claim, signal?: AbortSignal): Promise<Hold> {
+function acquire(
+  deps: RecipeDeps,
+  factory: ContenderFactory,
+  signal?: AbortSignal,
+): Promise<Lease> {
   return new Promise((resolve, reject) => {
     if (signal?.aborted) {
       reject(signal.reason);
       return;
     }
     const lost = new AbortController();
-    // Whether the quorum answers or not: the place in the line is left as soon as it does.
-    const giveUp = () => {
-      entered.leave();
+    // Rejects immediately. The contender's znode is deleted as soon as the quorum is reachable.
+    const abort = () => {
+      contender.leave();
       reject(signal?.reason);
     };
-    const entered = claim(deps, {
-      held: ({ path, token }) => {
-        signal?.removeEventListener('abort', giveUp);
+    const contender = factory(deps, {
+      onAcquired: ({ path, token }) => {
+        signal?.removeEventListener('abort', abort);
         resolve({
           path,
           token,
           lost: lost.signal,
-          isHeld: () => entered.isHolding,
-          release: () => new Promise((released) => entered.leave(released)),
+          isHeld: () => contender.isHolding,
+          release: () => new Promise((released) => contender.leave(released)),
         });
       },
-      lost: (error) => {
-        signal?.removeEventListener('abort', giveUp);
+      onLost: (error) => {
+        signal?.removeEventListener('abort', abort);
         reject(error);
         lost.abort(error);
       },
     });
-    signal?.addEventListener('abort', giveUp);
+    signal?.addEventListener('abort', abort);
   });
 }
 
-function answered<Value>(ask: (done: (answer: Answer<Value>) => void) => void): Promise<Value> {
+function awaitResult<Value>(
+  start: (done: (result: Result<Value>) => void) => void,
+): Promise<Value> {
   return new Promise((resolve, reject) =>
-    ask((answer) => (answer.ok ? resolve(answer.value) : reject(answer.error))),
+    start((result) => (result.ok ? resolve(result.value) : reject(result.error))),
   );
 }
 
-function settled(ask: (done: (error: MesozooError | undefined) => void) => void): Promise<void> {
+function awaitCompletion(
+  start: (done: (error: MesozooError | undefined) => void) => void,
+): Promise<void> {
   return new Promise((resolve, reject) =>
-    ask((error) => (error === undefined ? resolve() : reject(error))),
+    start((error) => (error === undefined ? resolve() : reject(error))),
   );
 }
 
-function stoppable<Value>(
+function awaitAbortable<Value>(
   begin: (resolve: (value: Value) => void) => { stop(): void },
   signal: AbortSignal | undefined,
 ): Promise<Value> {

@@ -2,8 +2,8 @@ import { describe, expect, test } from 'vitest';
 import { Barrier, DoubleBarrier } from './barrier.ts';
 import { recipeWorld } from './testing/recipe-world.ts';
 
-describe('a barrier over three real members', () => {
-  test('holds all back until it is lifted, whoever raised it, and the death of a member is no opening', () => {
+describe('a barrier against three real coords', () => {
+  test('blocks all clients until it is lifted, and survives the death of a coord', () => {
     const { cluster, open } = recipeWorld();
     const [raiser, a, b] = [open('raiser'), open('a'), open('b')];
     const passed: string[] = [];
@@ -14,7 +14,7 @@ describe('a barrier over three real members', () => {
     cluster.until('it is raised', () => raised);
     new Barrier(a, '/barriers/one').wait(() => passed.push('a'));
     new Barrier(b, '/barriers/one').wait(() => passed.push('b')).stop();
-    a.holder().process.crash('process');
+    a.owner().process.crash('process');
     raiser.process.crash('process');
     cluster.run(8_000);
     expect(passed).toEqual([]);
@@ -26,7 +26,7 @@ describe('a barrier over three real members', () => {
   });
 });
 
-describe('a double barrier over three real members', () => {
+describe('a double barrier against three real coords', () => {
   function setUp() {
     const world = recipeWorld();
     const log: string[] = [];
@@ -35,17 +35,17 @@ describe('a double barrier over three real members', () => {
       const name = 'abc'[index]!;
       const options = { path: '/double', members: 3, member: name };
       const barrier = new DoubleBarrier(programs[index]!, options);
-      const tell = (what: string) => (error: Error | undefined) =>
+      const record = (what: string) => (error: Error | undefined) =>
         log.push(error === undefined ? `${name} ${what}` : `${name} failed`);
       return {
-        enter: () => barrier.enter(tell('entered')),
-        leave: () => barrier.leave(tell('left')),
+        enter: () => barrier.enter(record('entered')),
+        leave: () => barrier.leave(record('left')),
       };
     };
     return { ...world, log, programs, member };
   }
 
-  test('begins when all have come and ends when all have gone, twice', () => {
+  test('opens when all have entered and ends when all have left, twice', () => {
     const { cluster, log, member, children } = setUp();
     for (let round = 0; round < 2; round++) {
       log.splice(0);
@@ -68,7 +68,7 @@ describe('a double barrier over three real members', () => {
     }
   });
 
-  test('ends without one that died inside, and its member is killed too', () => {
+  test('ends without a member that died inside, even if its coord is killed too', () => {
     const { cluster, log, member, programs } = setUp();
     const [a, b, c] = [member(0), member(1), member(2)];
     for (const each of [a, b, c]) each.enter();
@@ -77,13 +77,13 @@ describe('a double barrier over three real members', () => {
     b.leave();
     cluster.run(500);
     expect(log).toHaveLength(3);
-    programs[2]!.holder().process.crash('process');
+    programs[2]!.owner().process.crash('process');
     programs[2]!.process.crash('process');
     cluster.until('the others have left', () => log.length === 5, 20_000);
     expect(log.slice(3).sort()).toEqual(['a left', 'b left']);
   });
 
-  test('tells one that waits when its session is closed', () => {
+  test('fails a waiting member when its session is closed', () => {
     const { cluster, log, member, programs } = setUp();
     member(0).enter();
     cluster.run(200);

@@ -1,18 +1,20 @@
 /**
- * Barrier: a znode that everybody waits for to go (kazoo's Barrier, Curator's DistributedBarrier). Double barrier: a number
- * of programs begin together and end together (ZooKeeper's recipe): ephemeral members under a path, and `ready` beside
- * them while it is passed.
+ * Barrier: clients wait until a znode is deleted (kazoo's Barrier, Curator's DistributedBarrier).
+ *
+ * Double barrier: a fixed number of clients start and finish together (ZooKeeper's recipe). Each
+ * member creates an ephemeral znode under the path, and a `ready` znode signals that all have
+ * entered.
  */
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import {
-  childrenOf,
   createEphemeral,
-  ensure,
-  insist,
+  deleteNode,
+  ensurePath,
+  listChildren,
   type RecipeDeps,
-  remove,
-  sessionClosed,
-} from './parts.ts';
+  requestWithRetry,
+  sessionClosedError,
+} from './common.ts';
 
 type Done = (error: MesozooError | undefined) => void;
 
@@ -25,19 +27,22 @@ export class Barrier {
     this.path = path;
   }
 
-  /** Closes it; one that is closed already is no failure. It stays until `lift`, whoever dies. */
+  /**
+   * Sets the barrier; succeeds if it is already set. It stays set until `lift`, even if this client
+   * dies.
+   */
   raise(done: Done): void {
-    ensure(this.deps, this.path, done);
+    ensurePath(this.deps, this.path, done);
   }
 
   lift(done: () => void): void {
-    remove(this.deps, this.path, done);
+    deleteNode(this.deps, this.path, done);
   }
 
-  /** `passed` once it is not there, unless stopped before. */
+  /** Calls `passed` once the barrier znode does not exist, unless stopped first. */
   wait(passed: () => void): { stop(): void } {
-    const following = this.deps.client.follow('exists', this.path, (answer) => {
-      if (!answer.ok || answer.value.kind !== 'exists' || answer.value.exists) return;
+    const following = this.deps.client.follow('exists', this.path, (result) => {
+      if (!result.ok || result.value.kind !== 'exists' || result.value.exists) return;
       following.stop();
       passed();
     });
@@ -47,13 +52,13 @@ export class Barrier {
 
 const READY = 'ready';
 
-/** One member, for one passing: enter, then leave. */
+/** One member of a double barrier, for a single use: call `enter`, then `leave`. */
 export class DoubleBarrier {
   private readonly deps: RecipeDeps;
   private readonly options: DoubleBarrierOptions;
   private following: { stop(): void } | undefined;
-  private states: { stop(): void } | undefined;
-  /** Of the entering or leaving that is under way. */
+  private stateListener: { stop(): void } | undefined;
+  /** Callback of the `enter` or `leave` in progress. */
   private done: Done | undefined;
 
   constructor(deps: RecipeDeps, options: DoubleBarrierOptions) {
@@ -61,58 +66,64 @@ export class DoubleBarrier {
     this.options = options;
   }
 
-  /** `done` when as many as `members` have entered; with an error when the session ended before. */
+  /**
+   * Calls `done` when `members` members have entered, or with an error if the session ends first.
+   */
   enter(done: Done): void {
     this.begin(done);
-    this.createOwn();
+    this.createOwnNode();
   }
 
-  /** `done` when all that had entered have left, or died. */
+  /** Calls `done` when every member that entered has left or died. */
   leave(done: Done): void {
     this.begin(done);
     this.leaveOrWait();
   }
 
-  private get own(): string {
+  private get ownPath(): string {
     return `${this.options.path}/${this.options.member}`;
   }
 
-  private get ready(): string {
+  private get readyPath(): string {
     return `${this.options.path}/${READY}`;
   }
 
   private begin(done: Done): void {
     if (this.done !== undefined)
-      throw new MesozooError('BAD_ARGUMENT', 'the member is still on its way');
+      throw new MesozooError(
+        'BAD_ARGUMENT',
+        'this member is already entering or leaving the barrier',
+      );
     this.done = done;
-    this.states = this.deps.client.onState((state) => {
+    this.stateListener = this.deps.client.onState((state) => {
       if (state === 'expired') this.settle(new MesozooError('SESSION_EXPIRED'));
-      if (state === 'closed') this.settle(sessionClosed());
+      if (state === 'closed') this.settle(sessionClosedError());
     });
   }
 
-  private createOwn(): void {
-    createEphemeral(this.deps, { path: this.own, data: '' }, (answer) => {
+  private createOwnNode(): void {
+    createEphemeral(this.deps, { path: this.ownPath, data: '' }, (result) => {
       if (this.done === undefined) return;
-      if (answer.ok) this.waitForOthers();
-      else this.settle(answer.error);
+      if (result.ok) this.waitForOthers();
+      else this.settle(result.error);
     });
   }
 
   private waitForOthers(): void {
-    // Followed before the members are counted, so that no readiness is missed.
-    this.follow(this.ready, true, () => this.settle(undefined));
+    // Watch `ready` before counting the members, so that its creation cannot be missed.
+    this.follow(this.readyPath, true, () => this.settle(undefined));
     this.members((members) => {
       if (members.length < this.options.members) return;
-      insist(this.deps, 'create', { path: this.ready, ephemeral: true }, (answer) => {
-        if (!answer.ok && answer.error.code !== 'NODE_EXISTS') this.settle(answer.error);
+      requestWithRetry(this.deps, 'create', { path: this.readyPath, ephemeral: true }, (result) => {
+        if (!result.ok && result.error.code !== 'NODE_EXISTS') this.settle(result.error);
       });
     });
   }
 
   /**
-   * The lowest leaves last and waits for the highest, the others leave at once and wait for the lowest: an ending wakes one
-   * or, at the end, all. `ready` goes with the last one, after all have begun to leave and before any has left.
+   * The lowest member leaves last and watches the highest. All others delete their znode at once
+   * and watch the lowest, so each deletion wakes one member and only the last wakes all. The last
+   * member also deletes `ready`, after all have started to leave and before any has finished.
    */
   private leaveOrWait(): void {
     this.members((members) => {
@@ -121,12 +132,12 @@ export class DoubleBarrier {
       const highest = members.at(-1);
       if (lowest === undefined || highest === undefined) this.settle(undefined);
       else if (lowest === member && highest === member)
-        remove(this.deps, this.ready, () =>
-          remove(this.deps, this.own, () => this.settle(undefined)),
+        deleteNode(this.deps, this.readyPath, () =>
+          deleteNode(this.deps, this.ownPath, () => this.settle(undefined)),
         );
       else if (lowest === member) this.waitUntilGone(highest);
       else if (members.includes(member))
-        remove(this.deps, this.own, () => {
+        deleteNode(this.deps, this.ownPath, () => {
           if (this.done !== undefined) this.waitUntilGone(lowest);
         });
       else this.waitUntilGone(lowest);
@@ -137,20 +148,20 @@ export class DoubleBarrier {
     this.follow(`${this.options.path}/${member}`, false, () => this.leaveOrWait());
   }
 
-  private members(told: (names: readonly string[]) => void): void {
-    childrenOf(this.deps, this.options.path, (names) => {
+  private members(handler: (names: readonly string[]) => void): void {
+    listChildren(this.deps, this.options.path, (names) => {
       if (this.done === undefined) return;
-      if (names.ok) told(names.value.filter((name) => name !== READY).sort());
+      if (names.ok) handler(names.value.filter((name) => name !== READY).sort());
       else this.settle(names.error);
     });
   }
 
-  private follow(path: string, wanted: boolean, happened: () => void): void {
-    const following = this.deps.client.follow('exists', path, (answer) => {
-      if (this.following !== following || !answer.ok || answer.value.kind !== 'exists') return;
-      if (answer.value.exists !== wanted) return;
+  private follow(path: string, shouldExist: boolean, handler: () => void): void {
+    const following = this.deps.client.follow('exists', path, (result) => {
+      if (this.following !== following || !result.ok || result.value.kind !== 'exists') return;
+      if (result.value.exists !== shouldExist) return;
       this.stopFollowing();
-      happened();
+      handler();
     });
     this.following = following;
   }
@@ -163,7 +174,7 @@ export class DoubleBarrier {
   private settle(error: MesozooError | undefined): void {
     const { done } = this;
     this.stopFollowing();
-    this.states?.stop();
+    this.stateListener?.stop();
     this.done = undefined;
     done?.(error);
   }
@@ -171,8 +182,8 @@ export class DoubleBarrier {
 
 export interface DoubleBarrierOptions {
   readonly path: string;
-  /** How many must enter. */
+  /** Number of members that must enter. */
   readonly members: number;
-  /** Name of this one, unique among them, and not `ready`. */
+  /** This member's name. Must be unique and must not be `ready`. */
   readonly member: string;
 }

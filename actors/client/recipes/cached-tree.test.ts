@@ -1,20 +1,20 @@
 import { describe, expect, test } from 'vitest';
 import { CachedTree, type CacheEvent } from './cached-tree.ts';
-import { textOf } from './parts.ts';
+import { toText } from './common.ts';
 import { recipeWorld } from './testing/recipe-world.ts';
 
 function setUp() {
   const world = recipeWorld();
   const log: string[] = [];
-  const note = (event: CacheEvent) =>
+  const record = (event: CacheEvent) =>
     log.push(
       event.type === 'ready'
         ? 'ready'
-        : `${event.type} ${event.node.path} ${textOf(event.node.data)}`.trim(),
+        : `${event.type} ${event.node.path} ${toText(event.node.data)}`.trim(),
     );
   const watch = (name: string, depth?: number) => {
     const program = world.open(name);
-    return { program, tree: new CachedTree(program.client, { path: '/t', depth }, note) };
+    return { program, tree: new CachedTree(program.client, { path: '/t', depth }, record) };
   };
   const { write } = world;
   for (const [path, data] of Object.entries({ '/t': '', '/t/a': '1', '/t/a/x': '2', '/t/b': '3' }))
@@ -22,8 +22,8 @@ function setUp() {
   return { ...world, log, watch };
 }
 
-describe('a cached tree over three real members', () => {
-  test('tells what is there, that it is ready, and then each change', () => {
+describe('a cached tree against three real coords', () => {
+  test('reports the initial contents, then ready, then each change', () => {
     const { cluster, log, watch, write } = setUp();
     const { tree } = watch('one');
     cluster.until('it is ready', () => log.includes('ready'));
@@ -50,12 +50,12 @@ describe('a cached tree over three real members', () => {
     expect(log).toHaveLength(4);
   });
 
-  test('has in the end what is there, through kills of its member and an expiry', () => {
+  test('converges despite kills of its coord and a session expiry', () => {
     const { cluster, log, watch, write } = setUp();
     const { program, tree } = watch('one');
     cluster.until('it is ready', () => tree.isReady);
     const first = program.client.session;
-    program.holder().process.crash('process');
+    program.owner().process.crash('process');
     for (let each = 0; each < 10; each++) write('create', { path: `/t/n${each}`, data: 'n' });
     write('set', { path: '/t/a', data: 'changed' });
     cluster.until('all is seen', () => tree.all().length === 14);
@@ -65,14 +65,14 @@ describe('a cached tree over three real members', () => {
     cluster.run(10_000);
     program.process.resume();
     cluster.until('all is seen', () => tree.get('/t/b') === undefined);
-    cluster.until('all is seen', () => textOf(tree.get('/t/n0')!.data) === 'again');
+    cluster.until('all is seen', () => toText(tree.get('/t/n0')!.data) === 'again');
     expect(program.client.session).not.toBe(first);
     expect(log.filter((line) => line === 'ready')).toHaveLength(1);
     expect(log.filter((line) => line.startsWith('added /t/n1'))).toHaveLength(1);
     expect(log.filter((line) => line.startsWith('changed /t/a'))).toEqual(['changed /t/a changed']);
   });
 
-  test('goes no deeper than it is told, and is ready where there is nothing', () => {
+  test('respects its depth, and becomes ready for a missing znode', () => {
     const { cluster, log, watch, open } = setUp();
     const { tree } = watch('one', 1);
     cluster.until('it is ready', () => tree.isReady);

@@ -1,10 +1,11 @@
 /**
- * A part of the tree, kept in memory (Curator's TreeCache): read once, then followed. Every change of what is there is
- * told; of several quick changes of one node the last one is, since what is told is always what was read after it. Each
- * node costs two watches. While the quorum does not answer, and until a new session has read again, the last one told stands.
+ * An in-memory cache of a subtree, kept current by watches (Curator's TreeCache). Changes are
+ * reported as events. Rapid changes to one znode may be coalesced, because each event reports a
+ * fresh read. Each znode costs two watches. While the quorum is unreachable, and until a new
+ * session has reloaded it, the cache keeps its last contents.
  */
 import type { StatBody } from '../../../protocol/znodes/znode-api.ts';
-import type { Answer, CoordClient, Followed } from '../contract.ts';
+import type { CoordClient, FollowResult, Result } from '../contract.ts';
 
 export interface CachedNode {
   readonly path: string;
@@ -14,24 +15,24 @@ export interface CachedNode {
 
 export type CacheEvent =
   | { readonly type: 'added' | 'changed' | 'removed'; readonly node: CachedNode }
-  /** Told once: everything that was there in the beginning has been told. */
+  /** Emitted once, after the initial contents have been reported. */
   | { readonly type: 'ready' };
 
 export interface CachedTreeOptions {
   readonly path: string;
-  /** 0: the node alone; 1: its children too; all levels by default. */
+  /** 0 caches only the znode, 1 also its children. Defaults to all levels. */
   readonly depth?: number;
 }
 
-/** A node that is followed, whether it is there or not. */
+/** A watched path. The znode may or may not exist. */
 interface Entry {
   readonly path: string;
   readonly depth: number;
   readonly children: Map<string, Entry>;
   readonly following: { stop(): void }[];
   node?: CachedNode;
-  /** Reads whose first answer is awaited. */
-  unread: number;
+  /** Number of reads that are still waiting for their first result. */
+  pendingReads: number;
 }
 
 export class CachedTree {
@@ -39,7 +40,7 @@ export class CachedTree {
   private readonly handler: (event: CacheEvent) => void;
   private readonly depth: number;
   private readonly entries = new Map<string, Entry>();
-  private unread = 0;
+  private pendingReads = 0;
   private stopped = false;
   isReady = false;
 
@@ -58,7 +59,7 @@ export class CachedTree {
     return this.entries.get(path)?.node;
   }
 
-  /** Of all nodes that are there, parents before children. */
+  /** Returns all existing znodes, parents before children. */
   all(): readonly CachedNode[] {
     const nodes: CachedNode[] = [];
     for (const { node } of this.entries.values()) if (node !== undefined) nodes.push(node);
@@ -71,82 +72,82 @@ export class CachedTree {
   }
 
   private add(path: string, depth: number): Entry {
-    const entry: Entry = { path, depth, children: new Map(), following: [], unread: 0 };
+    const entry: Entry = { path, depth, children: new Map(), following: [], pendingReads: 0 };
     this.entries.set(path, entry);
-    this.follow(entry, 'get', (answer) => this.readNode(entry, answer));
+    this.follow(entry, 'get', (result) => this.handleNode(entry, result));
     if (depth < this.depth)
-      this.follow(entry, 'children', (answer) => this.readChildren(entry, answer));
+      this.follow(entry, 'children', (result) => this.handleChildren(entry, result));
     return entry;
   }
 
   private follow(
     entry: Entry,
     kind: 'get' | 'children',
-    handler: (answer: Answer<Followed>) => void,
+    handler: (result: Result<FollowResult>) => void,
   ): void {
     let first = true;
-    entry.unread += 1;
-    this.unread += 1;
+    entry.pendingReads += 1;
+    this.pendingReads += 1;
     entry.following.push(
-      this.client.follow(kind, entry.path, (answer) => {
+      this.client.follow(kind, entry.path, (result) => {
         if (this.stopped) return;
-        // The end of a session is no answer: the following goes on in the next one.
-        if (!answer.ok && answer.error.code === 'SESSION_EXPIRED') return;
-        handler(answer);
+        // Ignore expiry: following continues in the next session.
+        if (!result.ok && result.error.code === 'SESSION_EXPIRED') return;
+        handler(result);
         if (first) {
           first = false;
-          entry.unread -= 1;
-          this.unread -= 1;
+          entry.pendingReads -= 1;
+          this.pendingReads -= 1;
         }
-        this.lookIfReady();
+        this.checkReady();
       }),
     );
   }
 
-  private readNode(entry: Entry, answer: Answer<Followed>): void {
+  private handleNode(entry: Entry, result: Result<FollowResult>): void {
     const before = entry.node;
-    if (!answer.ok || answer.value.kind !== 'get') {
-      this.forget(entry);
+    if (!result.ok || result.value.kind !== 'get') {
+      this.clearNode(entry);
       return;
     }
-    const { data, stat } = answer.value;
+    const { data, stat } = result.value;
     const node = { path: entry.path, data, stat };
     if (before?.stat.czxid === stat.czxid && before.stat.mzxid === stat.mzxid) return;
     entry.node = node;
     this.handler({ type: before === undefined ? 'added' : 'changed', node });
   }
 
-  private readChildren(entry: Entry, answer: Answer<Followed>): void {
-    const listed = answer.ok && answer.value.kind === 'children' ? answer.value.children : [];
+  private handleChildren(entry: Entry, result: Result<FollowResult>): void {
+    const listed = result.ok && result.value.kind === 'children' ? result.value.children : [];
     const names = new Set(listed);
     for (const [name, child] of [...entry.children]) {
       if (names.has(name)) continue;
       entry.children.delete(name);
       this.drop(child);
     }
-    const above = entry.path === '/' ? '' : entry.path;
+    const parent = entry.path === '/' ? '' : entry.path;
     for (const name of names)
       if (!entry.children.has(name))
-        entry.children.set(name, this.add(`${above}/${name}`, entry.depth + 1));
+        entry.children.set(name, this.add(`${parent}/${name}`, entry.depth + 1));
   }
 
-  /** Children before their parent, as they were deleted. */
+  /** Removes a subtree, reporting children before their parent, in the order of deletion. */
   private drop(entry: Entry): void {
     for (const child of entry.children.values()) this.drop(child);
     for (const each of entry.following) each.stop();
     this.entries.delete(entry.path);
-    this.unread -= entry.unread;
-    this.forget(entry);
+    this.pendingReads -= entry.pendingReads;
+    this.clearNode(entry);
   }
 
-  private forget(entry: Entry): void {
+  private clearNode(entry: Entry): void {
     const { node } = entry;
     entry.node = undefined;
     if (node !== undefined) this.handler({ type: 'removed', node });
   }
 
-  private lookIfReady(): void {
-    if (this.isReady || this.unread > 0) return;
+  private checkReady(): void {
+    if (this.isReady || this.pendingReads > 0) return;
     this.isReady = true;
     this.handler({ type: 'ready' });
   }

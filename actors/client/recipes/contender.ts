@@ -1,302 +1,347 @@
 /**
- * One place in a line, from `enter` until it is left or lost: what locks, read-write locks and the leases of semaphores
- * have in common. Each contender makes an ephemeral sequential node and watches only the one node that is in its way, so
- * that an ending wakes one contender and not all; the line is fair, since the counter is the order.
+ * A contender in a wait queue: the common core of locks, read-write locks, semaphores and leader election. The statechart
+ * machines/quorum/contender.ts owns its state; this class implements the chart's actions.
  *
- * A contender holds from `held` to `leave` or `lost`. It is told `lost` at once when its session has expired, when its
- * node was deleted by somebody, and also when no majority has confirmed the session for so long that it may have been given
- * away (certainty.ts): nobody else is let in before that. A process that was stopped in the meantime learns it too late;
- * what it touches then is protected by the fencing token only.
+ * Each contender creates an ephemeral sequential znode and watches only the znode that blocks it. This avoids the herd
+ * effect, and the sequence numbers make the queue fair.
+ *
+ * A contender holds the lock from `onAcquired` until `leave` or `onLost`. `onLost` is called when the session expires,
+ * when another client deletes the znode, or when the session lease runs out (session/lease.ts), which happens before
+ * any other contender can acquire. A paused process learns of the loss too late: only the fencing token protects what it
+ * accesses in the meantime.
  */
+import {
+  type ContenderEffect,
+  type ContenderEvent,
+  type ContenderState,
+  contenderEffects,
+  contenderMachine,
+  initialContender,
+} from '../../../machines/quorum/contender.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { Zxid } from '../../../protocol/core/ids.ts';
 import type { AclEntry } from '../../../protocol/znodes/operations.ts';
+import { SharedChart } from '../../core/shared-chart.ts';
 import type { Timer } from '../../ports/actor.ts';
-import { certainForMs } from '../session/certainty.ts';
-import { type Contestant, lineOf, ownPrefix } from './line.ts';
-import { childrenOf, ensure, insist, type RecipeDeps, remove, sessionClosed } from './parts.ts';
+import { ChartRunner } from '../chart-runner.ts';
+import { leaseRemainingMs } from '../session/lease.ts';
+import {
+  deleteNode,
+  ensurePath,
+  listChildren,
+  type RecipeDeps,
+  requestWithRetry,
+  sessionClosedError,
+} from './common.ts';
+import { createProtectedPrefix, parseWaitQueue, type QueuedNode } from './wait-queue.ts';
 
-export interface Place {
-  /** Persistent znode of the line; made where it is missing. */
+export interface ContenderOptions {
+  /** The persistent parent znode of the wait queue. Created if missing. */
   readonly parent: string;
-  /** Of this contender. */
+  /** This contender's kind, which is part of its znode's name. */
   readonly kind: string;
-  /** All kinds that stand in this line. */
+  /** All kinds that belong to the queue. */
   readonly kinds: readonly string[];
-  /** Shown to people who look. */
+  /** Stored in the contender's znode. */
   readonly data?: string | Uint8Array;
-  /** Of the contender's node; anyone may do anything by default. */
+  /** ACL of the contender's znode. Defaults to the open ACL. */
   readonly acl?: readonly AclEntry[];
-  /** Names are the kind and the counter alone, where others expect them so: a session enters such a line once at a time. */
+  /**
+   * Omits the unique prefix from the name, for readers that expect only the kind and the sequence number. A session may
+   * then have only one contender in the queue at a time.
+   */
   readonly hasPlainNames?: boolean;
   /**
-   * Whatever it does as the holder is refused by fencing when somebody else is: it holds on while no majority answers, with
-   * `isHolding` false, and is told `lost` only when its session has expired.
+   * Set this if everything that the holder does is protected by a fencing token. The contender then keeps the lock when
+   * its lease runs out (with `isHolding` false), and loses it only with its session or its znode.
    */
   readonly isFenced?: boolean;
+  /** Shows the contender in the inspector as `contender.<inspectionId>`. */
+  readonly inspectionId?: string;
   /**
-   * Who is in the way of the contender at `index`; undefined when it is let in. `anybody`: whoever leaves may let it in, and
-   * it looks again at each change of the line, so only one contender at a time should say so.
+   * Returns the znode that blocks the contender at `index`, or undefined if it may acquire. `anybody` means that any
+   * departure may unblock it. It then rechecks at every departure, so only one contender at a time should wait that way.
    */
-  readonly obstacle: (
-    line: readonly Contestant[],
+  readonly findBlocker: (
+    queue: readonly QueuedNode[],
     index: number,
-  ) => Contestant | 'anybody' | undefined;
+  ) => QueuedNode | 'anybody' | undefined;
 }
 
-/** One that has entered. */
-export interface Entered {
-  /** Holds, and the session cannot have been given away yet. */
+export interface ContenderHandle {
+  /** True if the lock is held and the session cannot have expired yet. */
   readonly isHolding: boolean;
-  /** `done` when the node is gone, or the session with it. Nothing is told to the handlers any more. */
+  /** Leaves the queue. No handler is called afterwards. `done` is called once the znode or the session is gone. */
   leave(done?: () => void): void;
 }
 
-export interface Holding {
+export interface AcquiredLock {
   readonly path: string;
   /**
-   * czxid of the node: a later holder of an exclusive lock has a greater one. Who writes to something else under the lock
-   * sends it along, and that refuses what is smaller than the greatest it has seen.
+   * The fencing token: the znode's czxid, which is greater for each later holder of an exclusive lock. Send it with every
+   * write to a protected resource, and have the resource reject tokens lower than the highest it has seen.
    */
   readonly token: Zxid;
 }
 
 export interface ContenderHandlers {
-  /** Told once. */
-  held(holding: Holding): void;
-  /** Told once, whether it held or not, when it ended without `leave`. */
-  lost(error: MesozooError): void;
+  /** Called at most once. */
+  onAcquired(lock: AcquiredLock): void;
+  /** Called once if the contender ends without `leave`, whether or not it had acquired the lock. */
+  onLost(error: MesozooError): void;
 }
 
-type State = 'entering' | 'waiting' | 'holding' | 'leaving' | 'ended';
+const contenderChart = new SharedChart<
+  ContenderState,
+  object,
+  undefined,
+  ContenderEvent,
+  ContenderEffect
+>(contenderMachine, contenderEffects, () => undefined);
 
-export class Contender implements Entered {
+export class Contender implements ContenderHandle {
   private readonly deps: RecipeDeps;
-  private readonly place: Place;
+  private readonly options: ContenderOptions;
   private readonly handlers: ContenderHandlers;
   private readonly prefix: string;
-  private readonly states: { stop(): void };
-  private state: State = 'entering';
-  private holding: Holding | undefined;
-  /** Of the node in our way, or of our own while we hold. */
-  private following: { stop(): void } | undefined;
-  private certainty: Timer | undefined;
-  private readonly whenLeft: (() => void)[] = [];
+  private readonly chart: ChartRunner<ContenderState, object, ContenderEvent, ContenderEffect>;
+  private readonly stateListener: { stop(): void };
+  private readonly leaveCallbacks: (() => void)[] = [];
+  /** This contender's znode, once it is known to exist. */
+  private node: AcquiredLock | undefined;
+  private lossCause: MesozooError | undefined;
+  /** Watches the blocking znode while waiting, and this contender's own znode while holding. */
+  private watch: { stop(): void } | undefined;
+  private leaseTimer: Timer | undefined;
 
-  /** Enters at once. */
-  constructor(deps: RecipeDeps, place: Place, handlers: ContenderHandlers) {
+  /** Joins the queue immediately. */
+  constructor(deps: RecipeDeps, options: ContenderOptions, handlers: ContenderHandlers) {
     this.deps = deps;
-    this.place = place;
+    this.options = options;
     this.handlers = handlers;
-    this.prefix = `${place.hasPlainNames ? '' : ownPrefix(deps.random)}${place.kind}`;
-    this.states = deps.client.onState((state) => {
-      if (state === 'expired') this.lose(new MesozooError('SESSION_EXPIRED'));
-      if (state === 'closed') this.lose(sessionClosed());
+    this.prefix = `${options.hasPlainNames ? '' : createProtectedPrefix(deps.random)}${options.kind}`;
+    this.chart = new ChartRunner(contenderChart, initialContender, {
+      clock: deps.clock,
+      inspection: deps.inspection,
+      inspectionId: options.inspectionId,
+      runEffect: (effect) => this[effect](),
     });
-    this.create();
+    this.stateListener = deps.client.onState((state) => {
+      if (state === 'expired') this.lose(new MesozooError('SESSION_EXPIRED'));
+      if (state === 'closed') this.lose(sessionClosedError());
+    });
+    this.createNode();
   }
 
   get isHolding(): boolean {
     const { client, clock } = this.deps;
-    return this.state === 'holding' && certainForMs(client, clock) > 0;
+    return this.chart.state === 'holding' && leaseRemainingMs(client, clock) > 0;
   }
 
   leave(done?: () => void): void {
-    if (this.state === 'ended') {
+    if (this.chart.isDone) {
       if (done !== undefined) this.deps.clock.after(0, done);
       return;
     }
-    if (done !== undefined) this.whenLeft.push(done);
-    if (this.state === 'leaving') return;
-    const hasNode = this.holding !== undefined;
-    this.state = 'leaving';
-    this.stopWatching();
-    // Otherwise the answer to the creation does it.
-    if (hasNode) this.removeNode();
+    if (done !== undefined) this.leaveCallbacks.push(done);
+    if (this.chart.can('LEAVE_REQUESTED')) this.chart.send('LEAVE_REQUESTED');
   }
 
-  private create(): void {
-    const { parent, data, acl } = this.place;
-    const path = `${parent}/${this.prefix}`;
+  // ── Entering ──────────────────────────────────────────────────────────────────────────────────────────────
+
+  private createNode(): void {
+    const { parent, data, acl } = this.options;
     const request = {
-      path,
+      path: `${parent}/${this.prefix}`,
       ephemeral: true,
       sequential: true,
       data: data ?? '',
       ...(acl !== undefined && { acl: [...acl] }),
     };
-    this.deps.client.request('create', request, (answer) => {
-      if (this.state === 'ended') return;
-      if (answer.ok) this.created(answer.value.path, answer.value.stat.czxid);
-      else if (answer.error.code === 'NO_NODE') this.createParent();
-      else if (!answer.error.definite) this.findOwn();
-      else this.lose(answer.error);
+    this.deps.client.request('create', request, (result) => {
+      if (this.chart.isDone) return;
+      if (result.ok) this.handleCreated(result.value.path, result.value.stat.czxid);
+      else if (result.error.code === 'NO_NODE') this.unlessCancelling(() => this.createParent());
+      else if (!result.error.definite) this.findOwnNode();
+      else this.lose(result.error);
     });
   }
 
-  private created(path: string, czxid: number): void {
-    this.holding = { path, token: czxid as Zxid };
-    if (this.state === 'leaving') this.removeNode();
-    else {
-      this.state = 'waiting';
-      this.look();
-    }
+  private handleCreated(path: string, czxid: number): void {
+    this.node = { path, token: czxid as Zxid };
+    this.chart.send('NODE_CREATED');
+  }
+
+  /** Called when it is certain that no znode was created. A contender that is cancelling has then left. */
+  private unlessCancelling(retry: () => void): void {
+    if (this.chart.state === 'cancelling') this.chart.send('NODE_GONE');
+    else retry();
   }
 
   private createParent(): void {
-    if (this.state === 'leaving') {
-      this.end();
-      return;
-    }
-    ensure(this.deps, this.place.parent, (error) => {
-      if (this.state === 'ended') return;
+    ensurePath(this.deps, this.options.parent, (error) => {
+      if (this.chart.isDone) return;
       if (error !== undefined) this.lose(error);
-      else if (this.state === 'leaving') this.end();
-      else this.create();
+      else this.unlessCancelling(() => this.createNode());
     });
   }
 
-  /** A node of ours may have been made whose name we were not told. */
-  private findOwn(): void {
-    childrenOf(this.deps, this.place.parent, (names) => {
-      if (this.state === 'ended') return;
+  /** The create may have succeeded although its reply was lost, so search for the znode before trying again. */
+  private findOwnNode(): void {
+    listChildren(this.deps, this.options.parent, (names) => {
+      if (this.chart.isDone) return;
       if (!names.ok) {
         this.lose(names.error);
         return;
       }
-      const line = lineOf(names.value, [this.place.kind]);
-      this.findAmong(line.flatMap(({ name }) => (name.startsWith(this.prefix) ? [name] : [])));
+      const queue = parseWaitQueue(names.value, [this.options.kind]);
+      this.findAmong(queue.flatMap(({ name }) => (name.startsWith(this.prefix) ? [name] : [])));
     });
   }
 
   private findAmong(names: string[]): void {
     const name = names.pop();
     if (name === undefined) {
-      if (this.state === 'leaving') this.end();
-      else this.create();
+      this.unlessCancelling(() => this.createNode());
       return;
     }
-    const path = `${this.place.parent}/${name}`;
-    insist(this.deps, 'exists', { path }, (found) => {
-      if (this.state === 'ended') return;
+    const path = `${this.options.parent}/${name}`;
+    requestWithRetry(this.deps, 'exists', { path }, (found) => {
+      if (this.chart.isDone) return;
       if (!found.ok) {
         this.lose(found.error);
         return;
       }
       const { stat } = found.value;
       if (stat !== undefined && stat.ephemeralOwner === this.deps.client.session)
-        this.created(path, stat.czxid);
+        this.handleCreated(path, stat.czxid);
       else this.findAmong(names);
     });
   }
 
-  private look(): void {
+  // ── Waiting ───────────────────────────────────────────────────────────────────────────────────────────────
+
+  private checkQueue(): void {
+    const { parent, kinds, findBlocker } = this.options;
+    const { path } = this.node!;
     this.stopWatching();
-    childrenOf(this.deps, this.place.parent, (names) => {
-      if (this.state !== 'waiting' || this.holding === undefined) return;
+    listChildren(this.deps, parent, (names) => {
+      if (this.chart.state !== 'waiting') return;
       if (!names.ok) {
         this.lose(names.error);
         return;
       }
-      const { path } = this.holding;
-      const line = lineOf(names.value, this.place.kinds);
-      const index = line.findIndex(({ name }) => path.endsWith(`/${name}`));
+      const queue = parseWaitQueue(names.value, kinds);
+      const index = queue.findIndex(({ name }) => path.endsWith(`/${name}`));
       if (index < 0) {
-        this.lose(deleted(path));
+        this.lose(deletedError(path));
         return;
       }
-      const obstacle = this.place.obstacle(line, index);
-      if (obstacle === undefined) this.hold(this.holding);
-      else if (obstacle === 'anybody') this.waitForAnybody(names.value);
+      const blocker = findBlocker(queue, index);
+      if (blocker === undefined) this.acquire();
+      else if (blocker === 'anybody') this.watchQueue(names.value);
       else
-        this.follow(
-          `${this.place.parent}/${obstacle.name}`,
-          () => this.look(),
-          () => this.waitForAnybody(names.value),
+        this.watchNode(
+          `${parent}/${blocker.name}`,
+          () => this.checkQueue(),
+          () => this.watchQueue(names.value),
         );
     });
   }
 
-  private hold(holding: Holding): void {
+  private acquire(): void {
     const { client, clock } = this.deps;
-    const isFenced = this.place.isFenced === true;
-    // A program that was busy has yet to hear that its session lives, and nothing to lose until then.
-    if (!isFenced && certainForMs(client, clock) <= client.timing.renewalMs) {
-      this.certainty = clock.after(client.timing.tickMs, () => this.look());
-      return;
-    }
-    this.state = 'holding';
-    this.follow(holding.path, () => this.lose(deleted(holding.path)));
-    if (!isFenced) this.watchCertainty();
-    if (this.state === 'holding') this.handlers.held(holding);
+    // After a pause the lease may be nearly over. Wait for its renewal rather than acquire and lose at once.
+    if (!this.options.isFenced && leaseRemainingMs(client, clock) <= client.timing.renewalMs)
+      this.leaseTimer = clock.after(client.timing.tickMs, () => this.checkQueue());
+    else this.chart.send('ACQUIRED');
   }
 
-  private watchCertainty(): void {
+  /** Calls `onForbidden` if the znode's ACL does not let this session watch it. */
+  private watchNode(path: string, onDeleted: () => void, onForbidden?: () => void): void {
+    const watch = this.deps.client.follow('exists', path, (result) => {
+      if (this.watch !== watch) return;
+      if (result.ok && result.value.kind === 'exists' && !result.value.exists) onDeleted();
+      else if (!result.ok && result.error.code === 'NO_AUTH') onForbidden?.();
+    });
+    this.watch = watch;
+  }
+
+  /** Checks the queue again as soon as any of the `known` children is gone. */
+  private watchQueue(known: readonly string[]): void {
+    this.watch?.stop();
+    const watch = this.deps.client.follow('children', this.options.parent, (result) => {
+      if (this.watch !== watch || !result.ok || result.value.kind !== 'children') return;
+      const { children } = result.value;
+      if (known.some((name) => !children.includes(name))) this.checkQueue();
+    });
+    this.watch = watch;
+  }
+
+  // ── Holding ───────────────────────────────────────────────────────────────────────────────────────────────
+
+  private watchOwnNode(): void {
+    const { path } = this.node!;
+    this.watchNode(path, () => this.lose(deletedError(path)));
+  }
+
+  private watchLease(): void {
+    if (this.options.isFenced) return;
     const { client, clock } = this.deps;
-    const certainMs = certainForMs(client, clock);
-    if (certainMs > 0)
-      this.certainty = clock.after(Math.ceil(certainMs), () => this.watchCertainty());
+    const remainingMs = leaseRemainingMs(client, clock);
+    if (remainingMs > 0)
+      this.leaseTimer = clock.after(Math.ceil(remainingMs), () => this.watchLease());
     else
       this.lose(
         new MesozooError(
           'SESSION_EXPIRED',
-          'no majority of the coords was heard for so long that the session may have expired',
+          'the session may have expired: no majority of the coords has confirmed it within its timeout',
         ),
       );
   }
 
-  /** `closed`: its ACL does not let this session see it. */
-  private follow(path: string, gone: () => void, closed: () => void = () => undefined): void {
-    const { state } = this;
-    const following = this.deps.client.follow('exists', path, (answer) => {
-      if (this.following !== following || this.state !== state) return;
-      if (answer.ok && answer.value.kind === 'exists' && !answer.value.exists) gone();
-      else if (!answer.ok && answer.error.code === 'NO_AUTH') closed();
-    });
-    this.following = following;
+  private notifyAcquired(): void {
+    // `watchLease` may have lost the lock already.
+    if (this.chart.state === 'holding') this.handlers.onAcquired(this.node!);
   }
 
-  private waitForAnybody(seen: readonly string[]): void {
-    this.following?.stop();
-    const following = this.deps.client.follow('children', this.place.parent, (answer) => {
-      if (this.following !== following || !answer.ok || answer.value.kind !== 'children') return;
-      const { children } = answer.value;
-      if (seen.some((name) => !children.includes(name))) this.look();
-    });
-    this.following = following;
-  }
+  // ── Ending ────────────────────────────────────────────────────────────────────────────────────────────────
 
   private stopWatching(): void {
-    this.following?.stop();
-    this.following = undefined;
-    this.certainty?.cancel();
-    this.certainty = undefined;
+    this.watch?.stop();
+    this.watch = undefined;
+    this.leaseTimer?.cancel();
+    this.leaseTimer = undefined;
   }
 
-  private removeNode(): void {
-    remove(this.deps, this.holding?.path ?? '', () => this.end());
+  private deleteNode(): void {
+    deleteNode(this.deps, this.node!.path, () => {
+      if (!this.chart.isDone) this.chart.send('NODE_GONE');
+    });
   }
 
-  private lose(error: MesozooError): void {
-    if (this.state === 'ended') return;
-    const { state, holding } = this;
-    this.end();
-    if (state === 'leaving') return;
-    // Where the session lives on after all, the node would be in everybody's way.
-    if (holding !== undefined && this.deps.client.session !== undefined)
-      remove(this.deps, holding.path);
-    this.handlers.lost(error);
+  private lose(cause: MesozooError): void {
+    if (this.chart.isDone) return;
+    this.lossCause = cause;
+    this.chart.send('LOST');
   }
 
-  private end(): void {
-    if (this.state === 'ended') return;
-    this.state = 'ended';
-    this.stopWatching();
-    this.states.stop();
-    for (const done of this.whenLeft.splice(0)) done();
+  private finish(): void {
+    this.stateListener.stop();
+    for (const done of this.leaveCallbacks.splice(0)) done();
+  }
+
+  /** If the session survives, the znode would otherwise block the queue. */
+  private abandonNode(): void {
+    if (this.node !== undefined && this.deps.client.session !== undefined)
+      deleteNode(this.deps, this.node.path);
+  }
+
+  private notifyLost(): void {
+    this.handlers.onLost(this.lossCause!);
   }
 }
 
-function deleted(path: string): MesozooError {
-  return new MesozooError('NO_NODE', `${path} was deleted by somebody else`);
+function deletedError(path: string): MesozooError {
+  return new MesozooError('NO_NODE', `${path} was deleted by another client`);
 }

@@ -1,12 +1,12 @@
 /**
- * A whole number in one znode, as text (as kazoo's Counter), changed by comparing its version: nothing is counted twice
- * or forgotten, except where the answer to a change is lost with the session, which is told as an error that is not
- * definite.
+ * An integer counter stored as text in one znode (kazoo's Counter) and updated by compare-and-set
+ * on its version. Each update is applied exactly once, unless its reply is lost together with the
+ * session; that case is reported as an indefinite error.
  */
 import { MesozooError } from '../../../protocol/core/errors.ts';
-import { parentOf } from '../../../protocol/znodes/paths.ts';
-import type { Answer } from '../contract.ts';
-import { bytesOf, ensure, insist, type RecipeDeps, textOf } from './parts.ts';
+import { parentPath } from '../../../protocol/znodes/paths.ts';
+import type { Result } from '../contract.ts';
+import { ensurePath, type RecipeDeps, requestWithRetry, toBytes, toText } from './common.ts';
 
 const RETRY_MAX_MS = 100;
 
@@ -19,72 +19,74 @@ export class Counter {
     this.path = path;
   }
 
-  /** Zero where there is no node; BAD_REQUEST where its data are no number. */
-  get(done: (answer: Answer<number>) => void): void {
-    insist(this.deps, 'get', { path: this.path }, (answer) => {
-      if (answer.ok) done(numberIn(answer.value.data as Uint8Array, this.path));
-      else if (answer.error.code === 'NO_NODE') done({ ok: true, value: 0 });
-      else done(answer);
+  /** Returns 0 if the znode does not exist, and BAD_REQUEST if it does not contain an integer. */
+  get(done: (result: Result<number>) => void): void {
+    requestWithRetry(this.deps, 'get', { path: this.path }, (result) => {
+      if (result.ok) done(parseInteger(result.value.data as Uint8Array, this.path));
+      else if (result.error.code === 'NO_NODE') done({ ok: true, value: 0 });
+      else done(result);
     });
   }
 
-  /** Answered with the new value. */
-  add(delta: number, done: (answer: Answer<number>) => void): void {
+  /** Calls `done` with the new value. */
+  add(delta: number, done: (result: Result<number>) => void): void {
     this.tryToAdd(delta, 1, done);
   }
 
-  private tryToAdd(delta: number, tries: number, done: (answer: Answer<number>) => void): void {
-    const again = () => {
-      // The more contend, the longer each one stays away: one of them always succeeds.
-      const waitMs = this.deps.random.next() * Math.min(RETRY_MAX_MS, 2 ** tries);
-      this.deps.clock.after(waitMs, () => this.tryToAdd(delta, tries + 1, done));
+  private tryToAdd(delta: number, attempts: number, done: (result: Result<number>) => void): void {
+    const retry = () => {
+      // Randomized exponential backoff. One of the competing writers always succeeds.
+      const waitMs = this.deps.random.next() * Math.min(RETRY_MAX_MS, 2 ** attempts);
+      this.deps.clock.after(waitMs, () => this.tryToAdd(delta, attempts + 1, done));
     };
-    insist(this.deps, 'get', { path: this.path }, (found) => {
+    requestWithRetry(this.deps, 'get', { path: this.path }, (found) => {
       if (!found.ok) {
-        if (found.error.code === 'NO_NODE') this.create(again, done);
+        if (found.error.code === 'NO_NODE') this.create(retry, done);
         else done(found);
         return;
       }
-      const before = numberIn(found.value.data as Uint8Array, this.path);
+      const before = parseInteger(found.value.data as Uint8Array, this.path);
       if (!before.ok) {
         done(before);
         return;
       }
       const value = before.value + delta;
       if (!Number.isSafeInteger(value)) {
-        done(refused(`${before.value} + ${delta} is no whole number that can be kept`));
+        done(badRequest(`${before.value} + ${delta} is not a safe integer`));
         return;
       }
       const { version } = found.value.stat;
-      const request = { path: this.path, data: bytesOf(String(value)), version };
-      this.deps.client.request('set', request, (answer) => {
-        if (answer.ok) done({ ok: true, value });
-        else if (answer.error.code === 'BAD_VERSION' || answer.error.code === 'NO_NODE') again();
-        else done(answer);
+      const request = { path: this.path, data: toBytes(String(value)), version };
+      this.deps.client.request('set', request, (result) => {
+        if (result.ok) done({ ok: true, value });
+        else if (result.error.code === 'BAD_VERSION' || result.error.code === 'NO_NODE') retry();
+        else done(result);
       });
     });
   }
 
-  private create(again: () => void, done: (answer: Answer<number>) => void): void {
-    ensure(this.deps, parentOf(this.path), (error) => {
+  private create(retry: () => void, done: (result: Result<number>) => void): void {
+    ensurePath(this.deps, parentPath(this.path), (error) => {
       if (error !== undefined) {
         done({ ok: false, error });
         return;
       }
-      insist(this.deps, 'create', { path: this.path, data: '0' }, (answer) => {
-        if (answer.ok || ['NODE_EXISTS', 'NO_NODE'].includes(answer.error.code)) again();
-        else done(answer);
+      requestWithRetry(this.deps, 'create', { path: this.path, data: '0' }, (result) => {
+        if (result.ok || ['NODE_EXISTS', 'NO_NODE'].includes(result.error.code)) retry();
+        else done(result);
       });
     });
   }
 }
 
-function numberIn(data: Uint8Array, path: string): Answer<number> {
-  const text = textOf(data).trim();
+function parseInteger(data: Uint8Array, path: string): Result<number> {
+  const text = toText(data).trim();
   const value = text === '' ? 0 : Number(text);
-  return Number.isSafeInteger(value) ? { ok: true, value } : refused(`${path} has no whole number`);
+  return Number.isSafeInteger(value)
+    ? { ok: true, value }
+    : badRequest(`${path} does not contain an integer`);
 }
 
-function refused(text: string): Answer<never> {
+function badRequest(text: string): Result<never> {
   return { ok: false, error: new MesozooError('BAD_REQUEST', text) };
 }

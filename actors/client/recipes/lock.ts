@@ -1,49 +1,59 @@
 /**
- * Lock and read-write lock (ZooKeeper's recipes), with the nodes of Curator's InterProcessMutex and
- * InterProcessReadWriteLock: both may contend for the same path. Not reentrant: each contender is one holder.
+ * Exclusive and read-write locks (ZooKeeper's recipes). The znode names are those of Curator's
+ * InterProcessMutex and InterProcessReadWriteLock, so Curator clients can contend for the same
+ * path. The locks are not reentrant.
  */
-import { Contender, type ContenderHandlers, type Entered, type Place } from './contender.ts';
-import type { RecipeDeps } from './parts.ts';
 
-/** Makes one contender: it enters, and is told when it holds. */
-export type Claim = (deps: RecipeDeps, handlers: ContenderHandlers) => Entered;
+import type { RecipeDeps } from './common.ts';
+import {
+  Contender,
+  type ContenderHandle,
+  type ContenderHandlers,
+  type ContenderOptions,
+} from './contender.ts';
+
+/** Creates a contender, which joins the wait queue immediately and calls its handlers. */
+export type ContenderFactory = (deps: RecipeDeps, handlers: ContenderHandlers) => ContenderHandle;
 
 const LOCK = 'lock-';
 const READ = '__READ__';
 const WRITE = '__WRIT__';
 
-/** One holder at a time. `data` are shown to people who look. */
-export function lockAt(path: string, data?: string): Claim {
-  return claim({
+/** An exclusive lock. `data` is stored in the contender's znode, for diagnostics. */
+export function createLock(path: string, data?: string): ContenderFactory {
+  return createFactory({
     parent: path,
     kind: LOCK,
     kinds: [LOCK],
     data,
-    obstacle: (line, index) => line[index - 1],
+    findBlocker: (queue, index) => queue[index - 1],
   });
 }
 
-/** Any number of readers, until a writer stands in the line: readers behind it wait for it. */
-export function readLockAt(path: string, data?: string): Claim {
-  return claim({
+/**
+ * A shared lock. Any number of readers can hold it, but a reader waits for all writers ahead of it
+ * in the queue.
+ */
+export function createReadLock(path: string, data?: string): ContenderFactory {
+  return createFactory({
     parent: path,
     kind: READ,
     kinds: [READ, WRITE],
     data,
-    obstacle: (line, index) => line.slice(0, index).findLast(({ kind }) => kind === WRITE),
+    findBlocker: (queue, index) => queue.slice(0, index).findLast(({ kind }) => kind === WRITE),
   });
 }
 
-export function writeLockAt(path: string, data?: string): Claim {
-  return claim({
+export function createWriteLock(path: string, data?: string): ContenderFactory {
+  return createFactory({
     parent: path,
     kind: WRITE,
     kinds: [READ, WRITE],
     data,
-    obstacle: (line, index) => line[index - 1],
+    findBlocker: (queue, index) => queue[index - 1],
   });
 }
 
-function claim(place: Place): Claim {
-  return (parts, handlers) => new Contender(parts, place, handlers);
+function createFactory(options: ContenderOptions): ContenderFactory {
+  return (deps, handlers) => new Contender(deps, options, handlers);
 }

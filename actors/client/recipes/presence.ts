@@ -1,23 +1,29 @@
 /**
- * An ephemeral node that is kept: made again in a new session, and when somebody has deleted it. What agents, group
- * membership and the service registry are made of (Curator's PersistentNode).
+ * An ephemeral znode that is recreated in each new session and after any deletion (Curator's
+ * PersistentNode). Agent registration, group membership and the service registry are built on it.
  */
 import type { MesozooError } from '../../../protocol/core/errors.ts';
 import type { AclEntry } from '../../../protocol/znodes/operations.ts';
 import type { Timer } from '../../ports/actor.ts';
-import { createEphemeral, type RecipeDeps, remove } from './parts.ts';
+import { createEphemeral, deleteNode, type RecipeDeps } from './common.ts';
 
 export interface PresenceHandlers {
-  /** The node is there and ours. */
+  /** Called when the znode exists and belongs to this session. */
   present?(): void;
-  /** Not, or no longer: it is made again as soon as it can be. NODE_EXISTS while another session has it. */
+  /**
+   * Called when the znode is lost or cannot be created; creation is retried. The error is
+   * NODE_EXISTS while another session owns it.
+   */
   absent?(error: MesozooError | undefined): void;
 }
 
 export interface PresenceOptions extends PresenceHandlers {
-  /** Anyone may do anything by default. */
+  /** Defaults to the open ACL. */
   readonly acl?: readonly AclEntry[];
-  /** Another session's node is removed, not waited for: where only a former run of the same program can have made it. */
+  /**
+   * Deletes another session's znode instead of waiting for it to go. Use it when only an earlier
+   * run of the same program can own the path.
+   */
   readonly takesOver?: boolean;
 }
 
@@ -27,17 +33,17 @@ export class Presence {
   readonly path: string;
   private readonly deps: RecipeDeps;
   private readonly options: PresenceOptions;
-  private readonly states: { stop(): void };
+  private readonly stateListener: { stop(): void };
   private data: string | Uint8Array;
   private following: { stop(): void } | undefined;
-  private retrying: Timer | undefined;
-  private making = false;
+  private retryTimer: Timer | undefined;
+  private isCreating = false;
   private isPresent = false;
   private stopped = false;
-  /** Of those who stopped it while it was being made. */
-  private readonly whenMade: (() => void)[] = [];
+  /** Callbacks of `stop` calls made while a create was in flight. */
+  private readonly stopCallbacks: (() => void)[] = [];
 
-  /** The session should be opened with `reopen`: otherwise an expiry ends the presence. */
+  /** Open the session with `reopen`. Otherwise the znode is not recreated after an expiry. */
   constructor(
     deps: RecipeDeps,
     path: string,
@@ -48,21 +54,24 @@ export class Presence {
     this.path = path;
     this.data = data;
     this.options = options;
-    this.states = deps.client.onState((state) => {
-      if (state === 'expired') this.gone(undefined);
-      if (state === 'connected' && !this.isPresent) this.make();
+    this.stateListener = deps.client.onState((state) => {
+      if (state === 'expired') this.handleLoss(undefined);
+      if (state === 'connected' && !this.isPresent) this.create();
     });
-    this.make();
+    this.create();
   }
 
-  /** Of later nodes too. */
+  /** Sets the data of the current znode and of any recreated one. */
   set(data: string | Uint8Array): void {
     this.data = data;
     if (!this.isPresent) return;
-    this.deps.client.request('set', { path: this.path, data }, (answer) => {
-      // Where it is gone, the next one is made with the new data.
-      if (!answer.ok && answer.error.code !== 'NO_NODE' && !this.stopped)
-        this.deps.log.warn('presence not changed', { path: this.path, error: answer.error });
+    this.deps.client.request('set', { path: this.path, data }, (result) => {
+      // If the znode is gone, it will be recreated with the new data.
+      if (!result.ok && result.error.code !== 'NO_NODE' && !this.stopped)
+        this.deps.log.warn('failed to update ephemeral znode', {
+          path: this.path,
+          error: result.error,
+        });
     });
   }
 
@@ -70,62 +79,64 @@ export class Presence {
     const wasPresent = this.isPresent;
     this.stopped = true;
     this.isPresent = false;
-    this.states.stop();
+    this.stateListener.stop();
     this.following?.stop();
-    this.retrying?.cancel();
-    if (wasPresent) remove(this.deps, this.path, done);
-    else if (this.making) this.whenMade.push(done);
+    this.retryTimer?.cancel();
+    if (wasPresent) deleteNode(this.deps, this.path, done);
+    else if (this.isCreating) this.stopCallbacks.push(done);
     else this.deps.clock.after(0, done);
   }
 
-  private make(): void {
-    this.retrying?.cancel();
-    if (this.stopped || this.making || this.isPresent) return;
+  private create(): void {
+    this.retryTimer?.cancel();
+    if (this.stopped || this.isCreating || this.isPresent) return;
     const { data } = this;
-    this.making = true;
+    this.isCreating = true;
     const { acl, takesOver } = this.options;
     const node = { path: this.path, data, ...(acl !== undefined && { acl: [...acl] }) };
-    createEphemeral(this.deps, node, (answer) => {
-      this.making = false;
+    createEphemeral(this.deps, node, (result) => {
+      this.isCreating = false;
       if (this.stopped) {
         const stopped = () => {
-          for (const done of this.whenMade.splice(0)) done();
+          for (const done of this.stopCallbacks.splice(0)) done();
         };
-        if (answer.ok) remove(this.deps, this.path, stopped);
+        if (result.ok) deleteNode(this.deps, this.path, stopped);
         else stopped();
-      } else if (answer.ok) {
+      } else if (result.ok) {
         this.isPresent = true;
         if (data !== this.data) this.set(this.data);
         this.follow();
         this.options.present?.();
-      } else if (answer.error.code === 'NODE_EXISTS' && takesOver === true) {
-        remove(this.deps, this.path, () => this.make());
+      } else if (result.error.code === 'NODE_EXISTS' && takesOver === true) {
+        deleteNode(this.deps, this.path, () => this.create());
       } else {
-        this.options.absent?.(answer.error);
+        this.options.absent?.(result.error);
         this.retry();
       }
     });
   }
 
-  /** Another session's node may be our own former one's: it goes with that, or stays; asked now and then. */
+  /**
+   * Polls, because the znode may belong to our previous session and disappear when that expires.
+   */
   private retry(): void {
     const { state } = this.deps.client;
     if (state === 'closed' || state === 'expired') return;
-    this.retrying = this.deps.clock.after(RETRY_MS, () => this.make());
+    this.retryTimer = this.deps.clock.after(RETRY_MS, () => this.create());
   }
 
   private follow(): void {
     this.following?.stop();
-    const following = this.deps.client.follow('exists', this.path, (answer) => {
+    const following = this.deps.client.follow('exists', this.path, (result) => {
       if (this.following !== following || !this.isPresent) return;
-      if (!answer.ok || answer.value.kind !== 'exists' || answer.value.exists) return;
-      this.gone(undefined);
-      this.make();
+      if (!result.ok || result.value.kind !== 'exists' || result.value.exists) return;
+      this.handleLoss(undefined);
+      this.create();
     });
     this.following = following;
   }
 
-  private gone(error: MesozooError | undefined): void {
+  private handleLoss(error: MesozooError | undefined): void {
     if (!this.isPresent) return;
     this.isPresent = false;
     this.following?.stop();

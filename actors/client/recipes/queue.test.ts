@@ -1,27 +1,27 @@
 import { describe, expect, test } from 'vitest';
-import type { Answer } from '../contract.ts';
-import { textOf } from './parts.ts';
+import type { Result } from '../contract.ts';
+import { toText } from './common.ts';
 import { Queue } from './queue.ts';
 import { recipeWorld } from './testing/recipe-world.ts';
 
 function setUp(seed = 1) {
   const world = recipeWorld(seed);
   const taken: string[] = [];
-  const note = (answer: Answer<Uint8Array | undefined>) => {
-    if (!answer.ok) taken.push(answer.error.code);
-    else taken.push(answer.value === undefined ? 'nothing' : textOf(answer.value));
+  const record = (result: Result<Uint8Array | undefined>) => {
+    if (!result.ok) taken.push(result.error.code);
+    else taken.push(result.value === undefined ? 'nothing' : toText(result.value));
   };
   let put = 0;
   const done = (error: Error | undefined) => {
     if (error !== undefined) throw error;
     put += 1;
   };
-  const queueOf = (name: string) => new Queue(world.open(name), '/queue');
-  return { ...world, taken, note, done, queueOf, put: () => put };
+  const openQueue = (name: string) => new Queue(world.open(name), '/queue');
+  return { ...world, taken, note: record, done, queueOf: openQueue, put: () => put };
 }
 
-describe('a queue over three real members', () => {
-  test('gives entries in their order, those of a smaller priority first', () => {
+describe('a queue against three real coords', () => {
+  test('returns entries by priority, then in FIFO order', () => {
     const { cluster, taken, note, done, queueOf, put, children } = setUp();
     const queue = queueOf('a');
     for (const text of ['one', 'two', 'three']) queue.put(text, done);
@@ -35,7 +35,7 @@ describe('a queue over three real members', () => {
     expect(taken).toEqual(['urgent', 'one', 'two', 'three', 'nothing']);
   });
 
-  test('goes on where the counter of its entries begins anew', () => {
+  test('works across wraparound of the sequence number', () => {
     const { cluster, taken, note, queueOf, write } = setUp();
     write('create', { path: '/queue' });
     for (const [name, data] of [
@@ -53,30 +53,33 @@ describe('a queue over three real members', () => {
     expect(taken).toEqual(['urgent', 'first', 'second', 'nothing']);
   });
 
-  test.each([1, 2, 3])('has one taker for each entry while members are killed, seed %i', (seed) => {
-    const { cluster, taken, note, done, queueOf, put } = setUp(seed);
-    const from = queueOf('putter');
-    for (const name of ['a', 'b', 'c']) {
-      const queue = queueOf(name);
-      const next = () =>
-        queue.take((answer) => {
-          note(answer);
-          next();
-        });
-      next();
-    }
-    const entries = Array.from({ length: 60 }, (_, index) => `e${index}`);
-    for (const entry of entries.slice(0, 30)) from.put(entry, done);
-    cluster.run(40);
-    cluster.leader()!.process.crash('process');
-    for (const entry of entries.slice(30)) from.put(entry, done);
-    cluster.until('all are put', () => put() === 60);
-    cluster.until('all are taken', () => taken.length >= 60);
-    cluster.run(1_000);
-    expect([...taken].sort()).toEqual([...entries].sort());
-  });
+  test.each([1, 2, 3])(
+    'delivers each entry to one consumer while coords are killed, seed %i',
+    (seed) => {
+      const { cluster, taken, note, done, queueOf, put } = setUp(seed);
+      const from = queueOf('putter');
+      for (const name of ['a', 'b', 'c']) {
+        const queue = queueOf(name);
+        const next = () =>
+          queue.take((result) => {
+            note(result);
+            next();
+          });
+        next();
+      }
+      const entries = Array.from({ length: 60 }, (_, index) => `e${index}`);
+      for (const entry of entries.slice(0, 30)) from.put(entry, done);
+      cluster.run(40);
+      cluster.leader()!.process.crash('process');
+      for (const entry of entries.slice(30)) from.put(entry, done);
+      cluster.until('all are put', () => put() === 60);
+      cluster.until('all are taken', () => taken.length >= 60);
+      cluster.run(1_000);
+      expect([...taken].sort()).toEqual([...entries].sort());
+    },
+  );
 
-  test('is waited for, until stopped', () => {
+  test('lets a consumer wait until it is stopped', () => {
     const { cluster, taken, note, done, queueOf, put, children } = setUp();
     const queue = queueOf('a');
     const waiting = queue.take(note);

@@ -1,12 +1,19 @@
 /**
- * A queue, and with priorities a priority queue: persistent sequential children `entry-<priority>-<number>`, as kazoo's
- * Queue keeps them. Taking is reading and deleting, and a znode is deleted once: an entry has one taker at most. One whose
- * taker dies after that is lost; who must not lose work keeps it under a lock, or submits it as a task.
+ * A priority queue of persistent sequential znodes named `entry-<priority>-<number>`, compatible
+ * with kazoo's Queue. A consumer reads an entry and then deletes it. Only one delete can succeed,
+ * so delivery is at most once: the entry is lost if its consumer dies afterwards. For work that
+ * must not be lost, use a lock or submit a task.
  */
 import type { MesozooError } from '../../../protocol/core/errors.ts';
-import type { Answer } from '../contract.ts';
-import { byCounter, counterOf } from './line.ts';
-import { childrenOf, ensure, insist, type RecipeDeps, sessionClosed } from './parts.ts';
+import type { Result } from '../contract.ts';
+import {
+  ensurePath,
+  listChildren,
+  type RecipeDeps,
+  requestWithRetry,
+  sessionClosedError,
+} from './common.ts';
+import { compareSequences, parseSequence } from './wait-queue.ts';
 
 const PRIORITY_DEFAULT = 100;
 const ENTRY = /^entry-(\d{3})-/;
@@ -21,8 +28,9 @@ export class Queue {
   }
 
   /**
-   * `priority` 0 to 999, the smaller the sooner; entries of one priority come in the order of their putting. Answered when the
-   * entry is in the queue for good; after an error that is not definite it may be.
+   * Adds an entry. `priority` is 0 to 999, lowest first; entries of equal priority are FIFO. `done`
+   * is called once the entry is durable. After an indefinite error the entry may or may not have
+   * been added.
    */
   put(
     data: string | Uint8Array,
@@ -30,11 +38,11 @@ export class Queue {
     priority = PRIORITY_DEFAULT,
   ): void {
     const path = `${this.path}/entry-${String(priority).padStart(3, '0')}-`;
-    this.deps.client.request('create', { path, data, sequential: true }, (answer) => {
-      if (answer.ok) done(undefined);
-      else if (answer.error.code !== 'NO_NODE') done(answer.error);
+    this.deps.client.request('create', { path, data, sequential: true }, (result) => {
+      if (result.ok) done(undefined);
+      else if (result.error.code !== 'NO_NODE') done(result.error);
       else
-        ensure(this.deps, this.path, (error) => {
+        ensurePath(this.deps, this.path, (error) => {
           if (error === undefined) this.put(data, done, priority);
           else done(error);
         });
@@ -42,33 +50,33 @@ export class Queue {
   }
 
   /**
-   * The first entry; undefined when there is none. After an error that is not definite an entry may have been taken out whose
-   * data are lost.
+   * Removes and returns the first entry, or undefined if the queue is empty. After an indefinite
+   * error an entry may have been removed and its data lost.
    */
-  poll(done: (answer: Answer<Uint8Array | undefined>) => void): void {
-    // Read again each time: an entry of a smaller priority may have come.
-    childrenOf(this.deps, this.path, (names) => {
+  poll(done: (result: Result<Uint8Array | undefined>) => void): void {
+    // List the children every time: a more urgent entry may have been added.
+    listChildren(this.deps, this.path, (names) => {
       if (!names.ok) {
         done(names);
         return;
       }
-      this.takeFirst(entriesOf(names.value), 0, done);
+      this.takeFirst(sortEntries(names.value), 0, done);
     });
   }
 
   /**
-   * Waits for an entry, until `stop`; answered once, unless it was stopped before. All that wait at an empty queue look
-   * when something is put into it.
+   * Waits for an entry and calls `done` once, unless stopped first. Adding an entry to an empty
+   * queue wakes all waiting consumers.
    */
-  take(done: (answer: Answer<Uint8Array>) => void): { stop(): void } {
-    const taking = new Taking(this.deps, this.path, (found) => this.poll(found), done);
-    return { stop: () => taking.stop() };
+  take(done: (result: Result<Uint8Array>) => void): { stop(): void } {
+    const consumer = new Consumer(this.deps, this.path, (found) => this.poll(found), done);
+    return { stop: () => consumer.stop() };
   }
 
   private takeFirst(
     names: readonly string[],
     index: number,
-    done: (answer: Answer<Uint8Array | undefined>) => void,
+    done: (result: Result<Uint8Array | undefined>) => void,
   ): void {
     const name = names[index];
     if (name === undefined) {
@@ -76,13 +84,13 @@ export class Queue {
       return;
     }
     const path = `${this.path}/${name}`;
-    insist(this.deps, 'get', { path }, (found) => {
+    requestWithRetry(this.deps, 'get', { path }, (found) => {
       if (!found.ok) {
         if (found.error.code === 'NO_NODE') this.takeFirst(names, index + 1, done);
         else done(found);
         return;
       }
-      // Not asked twice: a second answer of NO_NODE would not tell who took it.
+      // Not retried: NO_NODE on a retry would not reveal which consumer got the entry.
       this.deps.client.request('delete', { path }, (deleted) => {
         if (deleted.ok) done({ ok: true, value: found.value.data as Uint8Array });
         else if (deleted.error.code === 'NO_NODE') this.takeFirst(names, index + 1, done);
@@ -92,43 +100,46 @@ export class Queue {
   }
 }
 
-/** The first to be taken first. */
-function entriesOf(names: readonly string[]): readonly string[] {
+/** Returns the entry names in dequeue order. */
+function sortEntries(names: readonly string[]): readonly string[] {
   return names
     .flatMap((name) => {
       const [start, priority] = ENTRY.exec(name) ?? [];
-      const counter = start && counterOf(name.slice(start.length));
+      const counter = start && parseSequence(name.slice(start.length));
       return typeof counter === 'number' ? [{ name, priority: Number(priority), counter }] : [];
     })
-    .sort((a, b) => a.priority - b.priority || byCounter(a.counter, b.counter))
+    .sort((a, b) => a.priority - b.priority || compareSequences(a.counter, b.counter))
     .map(({ name }) => name);
 }
 
-/** One that waits for an entry. */
-class Taking {
-  private readonly poll: (found: (answer: Answer<Uint8Array | undefined>) => void) => void;
-  private readonly done: (answer: Answer<Uint8Array>) => void;
+/** A consumer that waits for one entry. */
+class Consumer {
+  private readonly poll: (found: (result: Result<Uint8Array | undefined>) => void) => void;
+  private readonly done: (result: Result<Uint8Array>) => void;
   private readonly following: { stop(): void };
-  private readonly states: { stop(): void };
+  private readonly stateListener: { stop(): void };
   private polling = false;
-  private again = false;
-  private over = false;
-  /** Stopped while an entry was on the way: it is told all the same, since it is out of the queue. */
+  private pollAgain = false;
+  private isDone = false;
+  /**
+   * Set by `stop`. An entry that is being fetched is still delivered, because it has left the
+   * queue.
+   */
   private stopped = false;
 
   constructor(
     deps: RecipeDeps,
     path: string,
-    poll: (found: (answer: Answer<Uint8Array | undefined>) => void) => void,
-    done: (answer: Answer<Uint8Array>) => void,
+    poll: (found: (result: Result<Uint8Array | undefined>) => void) => void,
+    done: (result: Result<Uint8Array>) => void,
   ) {
     this.poll = poll;
     this.done = done;
-    this.states = deps.client.onState((state) => {
-      if (state === 'closed') this.settle({ ok: false, error: sessionClosed() });
+    this.stateListener = deps.client.onState((state) => {
+      if (state === 'closed') this.settle({ ok: false, error: sessionClosedError() });
     });
-    this.following = deps.client.follow('children', path, (answer) => {
-      if (answer.ok) this.look();
+    this.following = deps.client.follow('children', path, (result) => {
+      if (result.ok) this.tryPoll();
     });
   }
 
@@ -137,33 +148,33 @@ class Taking {
     if (!this.polling) this.end();
   }
 
-  private look(): void {
-    if (this.over) return;
+  private tryPoll(): void {
+    if (this.isDone) return;
     if (this.polling) {
-      this.again = true;
+      this.pollAgain = true;
       return;
     }
     this.polling = true;
-    this.again = false;
-    this.poll((answer) => {
+    this.pollAgain = false;
+    this.poll((result) => {
       this.polling = false;
-      if (this.over) return;
-      if (!answer.ok) this.settle(answer);
-      else if (answer.value !== undefined) this.settle({ ok: true, value: answer.value });
+      if (this.isDone) return;
+      if (!result.ok) this.settle(result);
+      else if (result.value !== undefined) this.settle({ ok: true, value: result.value });
       else if (this.stopped) this.end();
-      else if (this.again) this.look();
+      else if (this.pollAgain) this.tryPoll();
     });
   }
 
-  private settle(answer: Answer<Uint8Array>): void {
-    if (this.over) return;
+  private settle(result: Result<Uint8Array>): void {
+    if (this.isDone) return;
     this.end();
-    this.done(answer);
+    this.done(result);
   }
 
   private end(): void {
-    this.over = true;
+    this.isDone = true;
     this.following.stop();
-    this.states.stop();
+    this.stateListener.stop();
   }
 }

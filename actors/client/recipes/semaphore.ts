@@ -1,33 +1,35 @@
 /**
- * A number of leases, with the nodes of Curator's InterProcessSemaphoreV2: who wants one first takes the lock
- * `<path>/locks`, so that one contender waits for a lease and all others for their turn; then it stands under
- * `<path>/leases` until it is one of the first `leases`. Fair, and an ending wakes one contender.
+ * A counting semaphore with the znode layout of Curator's InterProcessSemaphoreV2. A contender
+ * first takes the lock `<path>/locks`, then joins `<path>/leases` and waits until it is among the
+ * first `leases` children. Only one contender waits for a lease at a time, so the semaphore is fair
+ * and a release wakes one contender.
  */
-import { Contender, type ContenderHandlers, type Entered } from './contender.ts';
-import { type Claim, lockAt } from './lock.ts';
-import type { RecipeDeps } from './parts.ts';
+
+import type { RecipeDeps } from './common.ts';
+import { Contender, type ContenderHandle, type ContenderHandlers } from './contender.ts';
+import { type ContenderFactory, createLock } from './lock.ts';
 
 const LEASE = 'lease-';
 
-/** At most `leases` holders at a time; all must say the same number. */
-export function leaseOf(path: string, leases: number, data?: string): Claim {
-  return (parts, handlers) => new LeaseContender(parts, { path, leases, data }, handlers);
+/** Admits at most `leases` holders at a time. All clients must use the same number. */
+export function createSemaphore(path: string, leases: number, data?: string): ContenderFactory {
+  return (deps, handlers) => new LeaseContender(deps, { path, leases, data }, handlers);
 }
 
-class LeaseContender implements Entered {
-  private readonly turn: Entered;
-  private lease: Entered | undefined;
-  private over = false;
+class LeaseContender implements ContenderHandle {
+  private readonly entryLock: ContenderHandle;
+  private lease: ContenderHandle | undefined;
+  private hasLeft = false;
 
   constructor(
     deps: RecipeDeps,
     { path, leases, data }: { path: string; leases: number; data: string | undefined },
     handlers: ContenderHandlers,
   ) {
-    const lost: ContenderHandlers['lost'] = (error) => {
-      if (this.over) return;
+    const lost: ContenderHandlers['onLost'] = (error) => {
+      if (this.hasLeft) return;
       this.leave();
-      handlers.lost(error);
+      handlers.onLost(error);
     };
     const enterLeases = () =>
       new Contender(
@@ -37,21 +39,21 @@ class LeaseContender implements Entered {
           kind: LEASE,
           kinds: [LEASE],
           data,
-          obstacle: (_, index) => (index < leases ? undefined : 'anybody'),
+          findBlocker: (_, index) => (index < leases ? undefined : 'anybody'),
         },
         {
-          held: (holding) => {
-            this.turn.leave();
-            handlers.held(holding);
+          onAcquired: (holding) => {
+            this.entryLock.leave();
+            handlers.onAcquired(holding);
           },
-          lost,
+          onLost: lost,
         },
       );
-    this.turn = lockAt(`${path}/locks`)(deps, {
-      held: () => {
+    this.entryLock = createLock(`${path}/locks`)(deps, {
+      onAcquired: () => {
         this.lease = enterLeases();
       },
-      lost,
+      onLost: lost,
     });
   }
 
@@ -60,9 +62,9 @@ class LeaseContender implements Entered {
   }
 
   leave(done?: () => void): void {
-    this.over = true;
-    const { turn, lease } = this;
-    turn.leave(() => {
+    this.hasLeft = true;
+    const { entryLock, lease } = this;
+    entryLock.leave(() => {
       if (lease === undefined) done?.();
       else lease.leave(done);
     });

@@ -1,15 +1,15 @@
 import { describe, expect, test } from 'vitest';
+import { toText } from './common.ts';
 import { joinGroup, watchGroup } from './group.ts';
-import { textOf } from './parts.ts';
 import { discover, Registration } from './services.ts';
 import { recipeWorld } from './testing/recipe-world.ts';
 
-describe('a group over three real members', () => {
-  test('knows who joins, who leaves and who dies', () => {
+describe('a group against three real coords', () => {
+  test('tracks members that join, leave and die', () => {
     const { cluster, open } = recipeWorld();
     const seen: string[] = [];
     watchGroup(open('watcher').client, '/groups/g', (members) =>
-      seen.push([...members].map(([name, data]) => `${name}=${textOf(data)}`).join()),
+      seen.push([...members].map(([name, data]) => `${name}=${toText(data)}`).join()),
     );
     cluster.until('it is read', () => seen.length === 1);
     const a = open('a');
@@ -19,7 +19,7 @@ describe('a group over three real members', () => {
     cluster.until('both are seen', () => seen.at(-1) === 'a=1,b=');
     joined.set('2');
     cluster.until('it has changed', () => seen.at(-1) === 'a=2,b=');
-    b.holder().process.crash('process');
+    b.owner().process.crash('process');
     b.process.crash('process');
     cluster.until('b is gone', () => seen.at(-1) === 'a=2', 20_000);
     let left = false;
@@ -29,7 +29,7 @@ describe('a group over three real members', () => {
     cluster.until('a has left', () => left && seen.at(-1) === '');
   });
 
-  test('is left cleanly by one that was only joining', () => {
+  test('can be left by a member that is still joining', () => {
     const { cluster, open, children } = recipeWorld();
     let left = false;
     joinGroup(open('a'), '/groups/g', { name: 'a' }).stop(() => {
@@ -40,46 +40,49 @@ describe('a group over three real members', () => {
     expect(children('/groups/g')).toEqual([]);
   });
 
-  test('has one member of a name: the next waits for the first to be gone', () => {
+  test('has one member per name: a second waits until the first is gone', () => {
     const { cluster, open, read } = recipeWorld();
-    const told: string[] = [];
+    const reported: string[] = [];
     const first = open('first');
-    joinGroup(first, '/g', { name: 'a', data: 'first' }, { present: () => told.push('first') });
-    cluster.until('it is there', () => told.length === 1);
+    joinGroup(first, '/g', { name: 'a', data: 'first' }, { present: () => reported.push('first') });
+    cluster.until('it is there', () => reported.length === 1);
     joinGroup(
       open('second'),
       '/g',
       { name: 'a', data: 'second' },
-      { present: () => told.push('second'), absent: (error) => told.push(error?.code ?? '') },
+      {
+        present: () => reported.push('second'),
+        absent: (error) => reported.push(error?.code ?? ''),
+      },
     );
-    cluster.until('it is refused', () => told.includes('NODE_EXISTS'));
+    cluster.until('it is refused', () => reported.includes('NODE_EXISTS'));
     first.process.crash('process');
-    cluster.until('the second is there', () => told.at(-1) === 'second', 20_000);
+    cluster.until('the second is there', () => reported.at(-1) === 'second', 20_000);
     expect(read('/g/a').data).toBe('second');
   });
 
-  test('knows a name that is taken, also where it may not read it', () => {
+  test('detects a taken name even without permission to read it', () => {
     const { cluster, open, write } = recipeWorld();
     write('create', { path: '/g' });
     write('create', { path: '/g/a', acl: [{ permissions: 31, scheme: 'digest', id: 'ann:hash' }] });
-    const told: (string | undefined)[] = [];
-    const handlers = { absent: (error?: { code: string }) => told.push(error?.code) };
+    const reported: (string | undefined)[] = [];
+    const handlers = { absent: (error?: { code: string }) => reported.push(error?.code) };
     joinGroup(open('a'), '/g', { name: 'a' }, handlers);
-    cluster.until('it is refused', () => told.length > 0);
-    expect(told).toEqual(['NODE_EXISTS']);
+    cluster.until('it is refused', () => reported.length > 0);
+    expect(reported).toEqual(['NODE_EXISTS']);
   });
 });
 
-describe('services over three real members', () => {
-  test('are found, registered again after an expiry and a deletion, and gone when withdrawn', () => {
+describe('services against three real coords', () => {
+  test('are discovered, registered again after an expiry or deletion, and gone when withdrawn', () => {
     const { cluster, open, write, read } = recipeWorld();
     const seen: string[] = [];
-    const wrong: string[] = [];
+    const invalid: string[] = [];
     discover(
       open('client').client,
       'web',
       (instances) => seen.push(instances.map(({ id, ports }) => `${id}:${ports?.[0]}`).join()),
-      (path) => wrong.push(path),
+      (path) => invalid.push(path),
     );
     const server = open('server');
     const registration = new Registration(server, 'web', { id: 'w1', hostname: 'h', ports: [80] });
@@ -92,12 +95,12 @@ describe('services over three real members', () => {
     expect(server.client.session).not.toBe(session);
     registration.update({ ports: [81] });
     cluster.until('it has changed', () => seen.at(-1) === 'w1:81');
-    const told = seen.length;
+    const reported = seen.length;
     write('delete', { path: '/services/web/w1' });
-    cluster.until('it is found again', () => seen.length > told && seen.at(-1) === 'w1:81');
+    cluster.until('it is found again', () => seen.length > reported && seen.at(-1) === 'w1:81');
     expect(JSON.parse(read('/services/web/w1').data as string)).toEqual({ id: 'w1', ports: [81] });
     write('create', { path: '/services/web/w2', data: 'not readable' });
-    cluster.until('it is told', () => wrong.includes('/services/web/w2'));
+    cluster.until('it is told', () => invalid.includes('/services/web/w2'));
     expect(seen.at(-1)).toBe('w1:81');
     let withdrawn = false;
     registration.withdraw(() => {

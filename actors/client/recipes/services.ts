@@ -1,17 +1,18 @@
 /**
- * Service registry and discovery: an instance is an ephemeral `/services/<name>/<instance>` whose data are JSON. The
- * instances that a framework keeps (examples/service.ts) are found in the same place.
+ * Service registration and discovery. Each instance is an ephemeral znode
+ * `/services/<name>/<instance>` with JSON data. Instances run by the services framework
+ * (examples/service.ts) are registered in the same place.
  */
 import { z } from 'zod';
-import { nameOf } from '../../../protocol/znodes/paths.ts';
+import { baseName } from '../../../protocol/znodes/paths.ts';
 import type { CoordClient } from '../contract.ts';
+import { type RecipeDeps, toText } from './common.ts';
 import { watchChildren } from './group.ts';
-import { type RecipeDeps, textOf } from './parts.ts';
 import { Presence, type PresenceHandlers } from './presence.ts';
 
 const SERVICES = '/services';
 
-/** Others' fields are kept as they are. */
+/** Unknown fields are preserved. */
 const instanceSchema = z.looseObject({
   id: z.string(),
   hostname: z.string().optional(),
@@ -19,7 +20,7 @@ const instanceSchema = z.looseObject({
 });
 export type ServiceInstance = z.infer<typeof instanceSchema>;
 
-/** Registers again in each session, until it is withdrawn. */
+/** Keeps an instance registered across sessions, until `withdraw`. */
 export class Registration {
   private readonly presence: Presence;
 
@@ -35,7 +36,7 @@ export class Registration {
 
   /** The id cannot change. */
   update(instance: Omit<ServiceInstance, 'id'>): void {
-    const id = nameOf(this.presence.path);
+    const id = baseName(this.presence.path);
     this.presence.set(JSON.stringify({ ...instance, id }));
   }
 
@@ -45,31 +46,31 @@ export class Registration {
 }
 
 /**
- * The instances in the order of their ids: told once when all are known, and then at each change. One whose data are not
- * readable is left out, and told to `wrong`.
+ * Calls `handler` with the instances sorted by id, after the initial load and after each change. An
+ * instance with invalid data is omitted and reported to `onInvalid`.
  */
 export function discover(
   client: CoordClient,
   service: string,
   handler: (instances: readonly ServiceInstance[]) => void,
-  wrong: (path: string, problem: string) => void = () => undefined,
+  onInvalid: (path: string, message: string) => void = () => undefined,
 ): { stop(): void } {
   return watchChildren(client, `${SERVICES}/${service}`, (nodes) =>
     handler(
       nodes.flatMap(({ path, data }) => {
-        const parsed = instanceSchema.safeParse(jsonIn(data));
+        const parsed = instanceSchema.safeParse(parseJson(data));
         if (parsed.success) return [parsed.data];
-        wrong(path, z.prettifyError(parsed.error));
+        onInvalid(path, z.prettifyError(parsed.error));
         return [];
       }),
     ),
   );
 }
 
-/** Undefined where it is none: no schema of an object takes that. */
-export function jsonIn(data: Uint8Array): unknown {
+/** Returns undefined for invalid JSON, which every object schema rejects. */
+export function parseJson(data: Uint8Array): unknown {
   try {
-    return JSON.parse(textOf(data));
+    return JSON.parse(toText(data));
   } catch (error) {
     if (error instanceof SyntaxError) return undefined;
     throw error;

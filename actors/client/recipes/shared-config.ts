@@ -1,18 +1,19 @@
 /**
- * A value that many programs read and follow: JSON in one znode (by custom under `/config`), checked with a schema. What is
- * not valid is told as a problem and changes nothing: the last valid value stands.
+ * A shared configuration value: JSON in one znode (by convention under `/config`), validated by a
+ * schema and watched by many clients. An invalid value is reported and otherwise ignored, so the
+ * last valid value stays in effect.
  */
 import { z } from 'zod';
 import { MesozooError } from '../../../protocol/core/errors.ts';
-import { parentOf } from '../../../protocol/znodes/paths.ts';
-import type { Answer } from '../contract.ts';
-import { bytesOf, ensure, type RecipeDeps, textOf } from './parts.ts';
+import { parentPath } from '../../../protocol/znodes/paths.ts';
+import type { Result } from '../contract.ts';
+import { ensurePath, type RecipeDeps, toBytes, toText } from './common.ts';
 
 export interface ConfigHandlers<Value> {
-  /** `version` is the znode's, for a `set` that must not overwrite what it has not seen. */
+  /** `version` is the znode's version. Pass it to `set` for a compare-and-set. */
   changed(value: Value, version: number): void;
-  /** What is there now is not valid, or nothing is there. */
-  wrong?(problem: string): void;
+  /** Called when the znode is missing or its value is invalid. */
+  invalid?(problem: string): void;
 }
 
 export class SharedConfig<Schema extends z.ZodType> {
@@ -27,25 +28,26 @@ export class SharedConfig<Schema extends z.ZodType> {
   }
 
   watch(handlers: ConfigHandlers<z.output<Schema>>): { stop(): void } {
-    return this.deps.client.follow('get', this.path, (answer) => {
-      if (!answer.ok) {
-        if (answer.error.code === 'NO_NODE') handlers.wrong?.(`${this.path} does not exist`);
+    return this.deps.client.follow('get', this.path, (result) => {
+      if (!result.ok) {
+        if (result.error.code === 'NO_NODE') handlers.invalid?.(`${this.path} does not exist`);
         return;
       }
-      if (answer.value.kind !== 'get') return;
-      const read = this.read(answer.value.data);
-      if (read.ok) handlers.changed(read.value, answer.value.version);
-      else handlers.wrong?.(read.error.message);
+      if (result.value.kind !== 'get') return;
+      const read = this.read(result.value.data);
+      if (read.ok) handlers.changed(read.value, result.value.version);
+      else handlers.invalid?.(read.error.message);
     });
   }
 
   /**
-   * Answered with the new version. BAD_REQUEST when the value is not valid; BAD_VERSION when another version than the one
-   * that is given is there. Made with its parents where it is missing and no version is given.
+   * Calls `done` with the new version. Fails with BAD_REQUEST if the value is invalid, and with
+   * BAD_VERSION if `version` does not match. Without `version`, a missing znode is created along
+   * with its ancestors.
    */
   set(
     value: z.input<Schema>,
-    done: (answer: Answer<number>) => void,
+    done: (result: Result<number>) => void,
     version: number | undefined = undefined,
   ): void {
     const parsed = this.schema.safeParse(value);
@@ -54,11 +56,11 @@ export class SharedConfig<Schema extends z.ZodType> {
       this.deps.clock.after(0, () => done({ ok: false, error: problem }));
       return;
     }
-    const data = bytesOf(JSON.stringify(value));
+    const data = toBytes(JSON.stringify(value));
     const request = { path: this.path, data, ...(version !== undefined && { version }) };
-    this.deps.client.request('set', request, (answer) => {
-      if (answer.ok) done({ ok: true, value: answer.value.stat.version });
-      else if (answer.error.code !== 'NO_NODE' || version !== undefined) done(answer);
+    this.deps.client.request('set', request, (result) => {
+      if (result.ok) done({ ok: true, value: result.value.stat.version });
+      else if (result.error.code !== 'NO_NODE' || version !== undefined) done(result);
       else this.create(value, data, done);
     });
   }
@@ -66,33 +68,33 @@ export class SharedConfig<Schema extends z.ZodType> {
   private create(
     value: z.input<Schema>,
     data: Uint8Array,
-    done: (answer: Answer<number>) => void,
+    done: (result: Result<number>) => void,
   ): void {
-    ensure(this.deps, parentOf(this.path), (error) => {
+    ensurePath(this.deps, parentPath(this.path), (error) => {
       if (error !== undefined) {
         done({ ok: false, error });
         return;
       }
-      this.deps.client.request('create', { path: this.path, data }, (answer) => {
-        if (answer.ok) done({ ok: true, value: answer.value.stat.version });
-        else if (answer.error.code === 'NODE_EXISTS') this.set(value, done);
-        else done(answer);
+      this.deps.client.request('create', { path: this.path, data }, (result) => {
+        if (result.ok) done({ ok: true, value: result.value.stat.version });
+        else if (result.error.code === 'NODE_EXISTS') this.set(value, done);
+        else done(result);
       });
     });
   }
 
-  private read(data: Uint8Array): Answer<z.output<Schema>> {
+  private read(data: Uint8Array): Result<z.output<Schema>> {
     try {
-      const parsed = this.schema.safeParse(JSON.parse(textOf(data)));
+      const parsed = this.schema.safeParse(JSON.parse(toText(data)));
       if (parsed.success) return { ok: true, value: parsed.data };
       return wrong(`${this.path} is not valid: ${z.prettifyError(parsed.error)}`);
     } catch (error) {
-      if (error instanceof SyntaxError) return wrong(`${this.path} is no JSON`);
+      if (error instanceof SyntaxError) return wrong(`${this.path} does not contain valid JSON`);
       throw error;
     }
   }
 }
 
-function wrong(text: string): Answer<never> {
+function wrong(text: string): Result<never> {
   return { ok: false, error: new MesozooError('BAD_REQUEST', text) };
 }

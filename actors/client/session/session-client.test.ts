@@ -1,7 +1,8 @@
 import { describe, expect, test } from 'vitest';
+import type { SessionState } from '../../../machines/quorum/session.ts';
 import { pack } from '../../../protocol/core/codec.ts';
 import { limits } from '../../../protocol/core/limits.ts';
-import type { Answer, CoordClientOptions, SessionState } from '../contract.ts';
+import type { CoordClientOptions, Result } from '../contract.ts';
 import { FakeCoord } from '../testing/fake-coord.ts';
 import { type Fate, VirtualWorld } from '../testing/virtual-world.ts';
 import { SessionClient } from './session-client.ts';
@@ -26,23 +27,23 @@ function setUp(options: Partial<CoordClientOptions> = {}, members = 3) {
 }
 type World = ReturnType<typeof setUp>;
 
-/** Asks and says later what was answered: `ok` or the error's code. */
-function asking(client: SessionClient) {
-  const answers: string[] = [];
-  const note =
+/** Sends requests and records each result as `ok` or the error code. */
+function createRecorder(client: SessionClient) {
+  const results: string[] = [];
+  const record =
     (what: string) =>
-    (answer: Answer<unknown>): void => {
-      answers.push(`${what} ${answer.ok ? 'ok' : answer.error.code}`);
+    (result: Result<unknown>): void => {
+      results.push(`${what} ${result.ok ? 'ok' : result.error.code}`);
     };
   return {
-    answers,
-    create: (path: string) => client.request('create', { path }, note(path)),
-    get: (path: string) => client.request('get', { path }, note(`get ${path}`)),
+    answers: results,
+    create: (path: string) => client.request('create', { path }, record(path)),
+    get: (path: string) => client.request('get', { path }, record(`get ${path}`)),
   };
 }
 
-/** Loses (repeats, delays) the nth message whose subject matches. */
-function once(subject: RegExp, fate: Fate, nth = 1): VirtualWorld['meddle'] {
+/** Drops, duplicates or delays the nth message whose subject matches. */
+function once(subject: RegExp, fate: Fate, nth = 1): VirtualWorld['intercept'] {
   let seen = 0;
   return (message) => (subject.test(message.subject) && ++seen === nth ? fate : 'deliver');
 }
@@ -57,57 +58,57 @@ describe('writes are applied once, in order, and answered with their own reply',
   const faults: Record<string, (set: World) => void> = {
     'nothing goes wrong': () => undefined,
     'the first request is lost': ({ world }) => {
-      world.meddle = once(/\.create$/, 'lose');
+      world.intercept = once(/\.create$/, 'lose');
     },
     'a request in the middle is lost': ({ world }) => {
-      world.meddle = once(/\.create$/, 'lose', 3);
+      world.intercept = once(/\.create$/, 'lose', 3);
     },
     'a reply is lost': ({ world }) => {
-      world.meddle = once(/^_INBOX\.client\./, 'lose', 2);
+      world.intercept = once(/^_INBOX\.client\./, 'lose', 2);
     },
     'every reply is lost once': ({ world }) => {
       let lost = 0;
-      world.meddle = ({ to }) => (to === 'client' && lost++ < paths.length ? 'lose' : 'deliver');
+      world.intercept = ({ to }) => (to === 'client' && lost++ < paths.length ? 'lose' : 'deliver');
     },
     'every message comes twice': ({ world }) => {
-      world.meddle = () => 'repeat';
+      world.intercept = () => 'repeat';
     },
     'a request overtakes another': ({ world }) => {
-      world.meddle = once(/\.create$/, { delayMs: 30 }, 2);
+      world.intercept = once(/\.create$/, { delayMs: 30 }, 2);
     },
-    'the holder is killed before the requests': ({ coord, client }) => {
-      coord.kill(coord.holderOf(client.session!));
+    'the owner is killed before the requests': ({ coord, client }) => {
+      coord.kill(coord.findOwner(client.session!));
     },
-    'the holder falls silent': ({ world, coord, client }) => {
-      const silent = `coord${coord.holderOf(client.session!)}`;
-      world.meddle = ({ from, to }) => (from === silent || to === silent ? 'lose' : 'deliver');
+    'the owner falls silent': ({ world, coord, client }) => {
+      const silent = `coord${coord.findOwner(client.session!)}`;
+      world.intercept = ({ from, to }) => (from === silent || to === silent ? 'lose' : 'deliver');
     },
-    'the quorum is not there for a while': ({ world, coord }) => {
+    'the quorum is down for a while': ({ world, coord }) => {
       const untilMs = world.clock.monotonicMs() + 3_000;
       coord.refuse = () => (world.clock.monotonicMs() < untilMs ? 'UNAVAILABLE' : undefined);
     },
-    'NATS is not there for a while': ({ world, ports }) => {
+    'NATS is down for a while': ({ world, ports }) => {
       ports.transport.setConnected(false);
       world.clock.after(2_000, () => ports.transport.setConnected(true));
     },
-    'the holder is cut off from the quorum, and says so': ({ coord, client }) => {
-      const cutOff = coord.holderOf(client.session!);
+    'the owner is cut off from the quorum, and says so': ({ coord, client }) => {
+      const cutOff = coord.findOwner(client.session!);
       coord.refuse = (_name, _request, member) => (member === cutOff ? 'UNAVAILABLE' : undefined);
     },
-    'the holder is cut off from the quorum, and answers pings': ({ world, coord, client }) => {
-      const cutOff = coord.holderOf(client.session!);
-      world.meddle = ({ to, subject }) =>
+    'the owner is cut off from the quorum, and answers pings': ({ world, coord, client }) => {
+      const cutOff = coord.findOwner(client.session!);
+      world.intercept = ({ to, subject }) =>
         to === `coord${cutOff}` && !subject.endsWith('.ping') ? 'lose' : 'deliver';
     },
     'the session was moved behind its back': ({ coord, client }) => {
       const session = coord.sessions.get(client.session!)!;
-      session.holder = (session.holder % 3) + 1;
+      session.owner = (session.owner % 3) + 1;
       session.incarnation += 5;
     },
   };
   test.each(Object.entries(faults))('%s', (_name, fault) => {
     const set = setUp();
-    const { answers, create } = asking(set.client);
+    const { answers, create } = createRecorder(set.client);
     fault(set);
     for (const path of paths) create(path);
     set.world.runUntil(() => answers.length >= paths.length);
@@ -117,28 +118,28 @@ describe('writes are applied once, in order, and answered with their own reply',
     expect(set.client.state).toBe('connected');
   });
 
-  test('the holder is killed after it applied and before it answered', () => {
+  test('the owner is killed after applying a write and before replying', () => {
     const set = setUp();
-    const { answers, create } = asking(set.client);
-    set.world.meddle = ({ to }) => (to === 'client' ? 'lose' : 'deliver');
+    const { answers, create } = createRecorder(set.client);
+    set.world.intercept = ({ to }) => (to === 'client' ? 'lose' : 'deliver');
     for (const path of paths) create(path);
     set.world.run(20);
     expect(set.coord.applied).toEqual(inOrder);
-    set.coord.kill(set.coord.holderOf(set.client.session!));
-    set.world.meddle = () => 'deliver';
+    set.coord.kill(set.coord.findOwner(set.client.session!));
+    set.world.intercept = () => 'deliver';
     set.world.runUntil(() => answers.length === paths.length);
     expect(answers).toEqual(allOk);
     expect(set.coord.applied).toEqual(inOrder);
   });
 
-  test('half of all messages are lost, and holders are killed and started again', () => {
+  test('half of all messages are lost, and owners are killed and restarted', () => {
     const set = setUp({ timeoutMs: 60_000 });
     let number = 1;
-    set.world.meddle = () => {
+    set.world.intercept = () => {
       number = (number * 48_271) % 2_147_483_647;
       return number % 2 === 0 ? 'lose' : number % 5 === 0 ? { delayMs: number % 100 } : 'deliver';
     };
-    const { answers, create } = asking(set.client);
+    const { answers, create } = createRecorder(set.client);
     const wanted: string[] = [];
     for (let round = 0; round < 10; round++) {
       for (let each = 0; each < 20; each++) {
@@ -154,31 +155,31 @@ describe('writes are applied once, in order, and answered with their own reply',
     expect(set.coord.applied).toEqual(wanted.map((path, index) => `${index + 1} create ${path}`));
   });
 
-  test('more than the window are sent as room is made, in order', () => {
+  test('writes beyond the window are sent in order as it advances', () => {
     const set = setUp();
-    const { answers, create } = asking(set.client);
+    const { answers, create } = createRecorder(set.client);
     const many = Array.from(
       { length: limits.sessionOutstanding + 500 },
       (_, index) => `/m${index}`,
     );
     for (const path of many) create(path);
     let sent = 0;
-    set.world.meddle = ({ subject }) => {
+    set.world.intercept = ({ subject }) => {
       if (subject.endsWith('.create')) sent += 1;
       return 'deliver';
     };
     set.world.runUntil(() => answers.length === many.length);
-    expect(sent).toBe(756); // the window was sent by the calls themselves
+    expect(sent).toBe(756); // the calls themselves sent the first window
     expect(answers).toEqual(many.map((path) => `${path} ok`));
   });
 });
 
-describe('a refused write leaves no hole in the numbers', () => {
+describe('a rejected write leaves no gap in the numbers', () => {
   test.each(['BAD_REQUEST', 'INTERNAL', 'INVALID_ACL'] as const)(
-    'that the holder refused unread with %s',
+    'when the owner rejects it with %s without applying it',
     (code) => {
       const { world, coord, client } = setUp();
-      const { answers, create } = asking(client);
+      const { answers, create } = createRecorder(client);
       coord.refuse = (_name, request) => (request.path === '/b' ? code : undefined);
       for (const path of ['/a', '/b', '/c']) create(path);
       world.runUntil(() => answers.length === 3);
@@ -188,10 +189,10 @@ describe('a refused write leaves no hole in the numbers', () => {
   );
 
   test.each(['BAD_REQUEST', 'BAD_PATH', 'INVALID_ACL'] as const)(
-    'that was refused with %s, and its number taken, by the tree',
+    'when the tree rejects it with %s and consumes its number',
     (code) => {
       const { world, coord, client } = setUp();
-      const { answers, create } = asking(client);
+      const { answers, create } = createRecorder(client);
       coord.deny = (_name, request) => (request.path === '/b' ? code : undefined);
       for (const path of ['/a', '/b', '/c']) create(path);
       world.runUntil(() => answers.length === 3);
@@ -203,9 +204,9 @@ describe('a refused write leaves no hole in the numbers', () => {
     },
   );
 
-  test('whose number a holder with a fault does not take at once', () => {
+  test('when a faulty owner does not consume its number at first', () => {
     const { world, coord, client } = setUp();
-    const { answers, create } = asking(client);
+    const { answers, create } = createRecorder(client);
     let faults = 3;
     coord.refuse = (name, request) =>
       request.path === '/b' || (name === 'multi' && faults-- > 0) ? 'INTERNAL' : undefined;
@@ -228,13 +229,13 @@ describe('a refused write leaves no hole in the numbers', () => {
     ['an unknown scheme', { path: '/a', acl: [acl('host', 'here')] }, 'INVALID_ACL'],
     ['a digest that is none', { path: '/a', acl: [acl('digest', 'me')] }, 'INVALID_ACL'],
     ['a world of somebody', { path: '/a', acl: [acl('world', 'me')] }, 'INVALID_ACL'],
-  ] as const)('%s is refused before it gets a number', (_name, request, code) => {
+  ] as const)('%s is rejected before it gets a number', (_name, request, code) => {
     const { world, coord, client } = setUp();
-    const { answers, create } = asking(client);
-    client.request('create', request as never, (answer) =>
-      answers.push(answer.ok ? 'ok' : answer.error.code),
+    const { answers, create } = createRecorder(client);
+    client.request('create', request as never, (result) =>
+      answers.push(result.ok ? 'ok' : result.error.code),
     );
-    expect(answers).toEqual([]); // never inside the call
+    expect(answers).toEqual([]); // never synchronously
     create('/after');
     world.runUntil(() => answers.length === 2);
     expect(answers).toEqual([code, '/after ok']);
@@ -244,20 +245,20 @@ describe('a refused write leaves no hole in the numbers', () => {
   test.each([
     ['acl.set', { path: '/', acl: [acl('ip', 'x')] }],
     ['multi', { operations: [{ op: 'create', path: '/a', acl: [acl('ip', 'x')] }] }],
-  ] as const)('a bad ACL in %s is refused before it gets a number', (name, request) => {
+  ] as const)('an invalid ACL in %s is rejected before it gets a number', (name, request) => {
     const { world, coord, client } = setUp();
     const codes: string[] = [];
-    client.request(name, request as never, (answer) =>
-      codes.push(answer.ok ? 'ok' : answer.error.code),
+    client.request(name, request as never, (result) =>
+      codes.push(result.ok ? 'ok' : result.error.code),
     );
     world.runUntil(() => codes.length === 1);
     expect(codes).toEqual(['INVALID_ACL']);
     expect(coord.applied).toEqual([]);
   });
 
-  test('an error of the tree is an answer like any other', () => {
+  test('an error from the tree is an ordinary reply', () => {
     const { world, coord, client } = setUp();
-    const { answers, create } = asking(client);
+    const { answers, create } = createRecorder(client);
     for (const path of ['/a', '/a', '/none/x', '/c']) create(path);
     world.runUntil(() => answers.length === 4);
     expect(answers).toEqual(['/a ok', '/a NODE_EXISTS', '/none/x NO_NODE', '/c ok']);
@@ -266,33 +267,33 @@ describe('a refused write leaves no hole in the numbers', () => {
 });
 
 describe('reads', () => {
-  test('see the writes that were asked for before them, whatever is lost', () => {
+  test('see all earlier writes despite message loss', () => {
     const { world, client } = setUp();
-    const { answers, create, get } = asking(client);
-    world.meddle = once(/\.create$/, 'lose');
+    const { answers, create, get } = createRecorder(client);
+    world.intercept = once(/\.create$/, 'lose');
     create('/a');
     get('/a');
     create('/b');
     get('/b');
     world.runUntil(() => answers.length === 4);
-    expect(answers.filter((answer) => answer.endsWith('ok'))).toHaveLength(4);
+    expect(answers.filter((result) => result.endsWith('ok'))).toHaveLength(4);
     expect(answers.indexOf('/a ok')).toBeLessThan(answers.indexOf('get /a ok'));
     expect(answers.indexOf('/b ok')).toBeLessThan(answers.indexOf('get /b ok'));
   });
 
-  test('are asked again at the next holder', () => {
+  test('are resent to the next owner', () => {
     const { world, coord, client } = setUp();
-    const { answers, get } = asking(client);
-    const holder = `coord${coord.holderOf(client.session!)}`;
-    world.meddle = ({ from }) => (from === holder ? 'lose' : 'deliver');
+    const { answers, get } = createRecorder(client);
+    const owner = `coord${coord.findOwner(client.session!)}`;
+    world.intercept = ({ from }) => (from === owner ? 'lose' : 'deliver');
     get('/');
     world.runUntil(() => answers.length === 1);
     expect(answers).toEqual(['get / ok']);
   });
 
-  test('end with the reason when the quorum does not come back within the deadline', () => {
+  test('fail with the last error if the quorum is not back by their deadline', () => {
     const { world, coord, client } = setUp({ timeoutMs: 60_000 });
-    const { answers, get } = asking(client);
+    const { answers, get } = createRecorder(client);
     coord.refuse = () => 'UNAVAILABLE';
     get('/');
     world.run(limits.requestDeadlineMs + 500);
@@ -305,22 +306,22 @@ describe('reads', () => {
 });
 
 describe('the session', () => {
-  test('is kept alive by pings, and hears of the quorum by them', () => {
+  test('is kept alive by pings, which renew its lease', () => {
     const { world, client, states } = setUp();
     world.run(60_000);
     expect(states).toEqual(['connecting', 'connected']);
     expect(world.clock.monotonicMs() - client.confirmedMs).toBeLessThan(2_000);
   });
 
-  test('expires when the quorum says so: everything that waits is answered with it', () => {
+  test('expires when the quorum says so, and fails all pending requests', () => {
     const { world, coord, client, states } = setUp();
-    const { answers, create, get } = asking(client);
-    world.meddle = ({ to }) => (to === 'client' ? 'lose' : 'deliver');
+    const { answers, create, get } = createRecorder(client);
+    world.intercept = ({ to }) => (to === 'client' ? 'lose' : 'deliver');
     create('/a');
     get('/a');
     world.run(50);
     coord.end(client.session!);
-    world.meddle = () => 'deliver';
+    world.intercept = () => 'deliver';
     world.runUntil(() => answers.length === 2);
     expect(answers).toEqual(['/a SESSION_EXPIRED', 'get /a SESSION_EXPIRED']);
     expect(states.at(-1)).toBe('expired');
@@ -329,29 +330,29 @@ describe('the session', () => {
     expect(answers.at(-1)).toBe('/late SESSION_EXPIRED');
   });
 
-  test('says of a write that was on the way when it expired that it may have happened', () => {
+  test('reports an indefinite error for a write that was in flight when it expired', () => {
     const { world, coord, client } = setUp();
     const definite: boolean[] = [];
-    world.meddle = ({ to }) => (to === 'client' ? 'lose' : 'deliver');
-    client.request('create', { path: '/a' }, (answer) => {
-      if (!answer.ok) definite.push(answer.error.definite, answer.error.toBody().definite);
+    world.intercept = ({ to }) => (to === 'client' ? 'lose' : 'deliver');
+    client.request('create', { path: '/a' }, (result) => {
+      if (!result.ok) definite.push(result.error.definite, result.error.toBody().definite);
     });
     world.run(50);
     coord.end(client.session!);
-    world.meddle = () => 'deliver';
+    world.intercept = () => 'deliver';
     world.runUntil(() => client.state === 'expired');
     world.run(1);
     expect(definite).toEqual([false, false]);
   });
 
-  test('learns of its expiry by the event at once', () => {
+  test('learns of its expiry from the event immediately', () => {
     const { world, coord, client } = setUp();
     coord.expire(client.session!);
     world.run(10);
     expect(client.state).toBe('expired');
   });
 
-  test('does not take silence for expiry', () => {
+  test('does not treat silence as expiry', () => {
     const { world, coord, client, states } = setUp();
     for (const id of [1, 2, 3]) coord.kill(id);
     world.run(120_000);
@@ -360,22 +361,22 @@ describe('the session', () => {
     world.runUntil(() => client.state === 'connected');
   });
 
-  test('is attached in spite of tries that nobody answers, before it would expire; later with longer pauses', () => {
+  test('retries unanswered attaches often before it would expire, and backs off afterwards', () => {
     const { world, coord, client } = setUp({ timeoutMs: 4_000 });
-    const triedAtMs: number[] = [];
-    world.meddle = ({ subject }) => {
+    const attemptsAtMs: number[] = [];
+    world.intercept = ({ subject }) => {
       if (subject !== 'mz.session.open') return 'deliver';
-      triedAtMs.push(world.clock.monotonicMs());
+      attemptsAtMs.push(world.clock.monotonicMs());
       return 'lose';
     };
-    coord.kill(coord.holderOf(client.session!));
+    coord.kill(coord.findOwner(client.session!));
     world.run(30_000);
-    const inTime = triedAtMs.filter((atMs) => atMs < client.confirmedMs + client.timeoutMs);
+    const inTime = attemptsAtMs.filter((atMs) => atMs < client.confirmedMs + client.timeoutMs);
     expect(inTime.length).toBeGreaterThanOrEqual(5);
-    expect(triedAtMs.at(-1)! - triedAtMs.at(-2)!).toBeGreaterThanOrEqual(1_500);
+    expect(attemptsAtMs.at(-1)! - attemptsAtMs.at(-2)!).toBeGreaterThanOrEqual(1_500);
   });
 
-  test('is opened again after an expiry when that is wanted', () => {
+  test('is reopened after an expiry if `reopen` is set', () => {
     const { world, coord, client, states } = setUp({ reopen: true });
     const first = client.session;
     coord.expire(first!);
@@ -383,16 +384,16 @@ describe('the session', () => {
     expect(states).toEqual(['connecting', 'connected', 'suspended', 'expired', 'connecting']);
     world.runUntil(() => client.state === 'connected');
     expect(client.session).not.toBe(first);
-    const { answers, create } = asking(client);
+    const { answers, create } = createRecorder(client);
     create('/a');
     world.runUntil(() => answers.length === 1);
     expect(coord.applied).toEqual(['1 create /a']);
   });
 
-  test('is closed after the writes on the way, and is gone from the quorum then', () => {
+  test('closes after its in-flight writes, and is then gone from the quorum', () => {
     const { world, coord, client } = setUp();
-    const { answers, create } = asking(client);
-    world.meddle = once(/\.create$/, 'lose');
+    const { answers, create } = createRecorder(client);
+    world.intercept = once(/\.create$/, 'lose');
     create('/a');
     let closed = false;
     client.close(() => {
@@ -406,9 +407,9 @@ describe('the session', () => {
     expect(world.subscribers.filter((each) => each.owner.name === 'client')).toEqual([]);
   });
 
-  test('is closed in bounded time when no member answers', () => {
+  test('closes in bounded time when no coord responds', () => {
     const { world, coord, client } = setUp();
-    const { answers, create } = asking(client);
+    const { answers, create } = createRecorder(client);
     for (const id of [1, 2, 3]) coord.kill(id);
     create('/a');
     let closed = false;
@@ -420,24 +421,24 @@ describe('the session', () => {
     expect(answers).toEqual(['/a CONNECTION_LOST']);
   });
 
-  test('refuses more than may wait, by number and by bytes', () => {
+  test('limits pending requests by number and by size', () => {
     const { world, coord, client } = setUp({ timeoutMs: 60_000 });
     for (const id of [1, 2, 3]) coord.kill(id);
     const codes: string[] = [];
     const data = new Uint8Array(500 * 1024);
     const fits = Math.ceil(limits.clientWaitingBytes / data.length);
     for (let each = 0; each < fits + 3; each++)
-      client.request('create', { path: `/n${each}`, data }, (answer) => {
-        if (!answer.ok) codes.push(answer.error.code);
+      client.request('create', { path: `/n${each}`, data }, (result) => {
+        if (!result.ok) codes.push(result.error.code);
       });
     world.run(100);
     expect(codes).toEqual(Array(3).fill('TOO_MANY_REQUESTS'));
   });
 
-  test('that two tries opened leaves no orphan behind', () => {
+  test('leaves no orphan when two attempts to open both succeed', () => {
     const world = new VirtualWorld();
     const coord = new FakeCoord(world);
-    world.meddle = once(/^_INBOX\.client\./, { delayMs: 5_000 });
+    world.intercept = once(/^_INBOX\.client\./, { delayMs: 5_000 });
     const client = new SessionClient(world.ports('client'), {
       cluster: 'mz',
       timeoutMs: 6_000,
@@ -456,7 +457,7 @@ describe('one-shot watches', () => {
     ['exists', '/a', 'set', 'dataChanged /a'],
     ['exists', '/new', 'create', 'created /new'],
     ['children', '/', 'create', 'childrenChanged /'],
-  ] as const)('%s %s is told of %s once', (kind, path, write, event) => {
+  ] as const)('%s %s fires %s once', (kind, path, write, event) => {
     const { world, coord, client, events } = setUp();
     coord.write('create', { path: '/a' });
     client.request(kind, { path, watch: true }, () => undefined);
@@ -483,15 +484,15 @@ describe('one-shot watches', () => {
   } as const;
   const losses: Record<string, (set: World, change: () => void) => void> = {
     'while no member held the session': ({ world, coord, client }, change) => {
-      coord.kill(coord.holderOf(client.session!));
+      coord.kill(coord.findOwner(client.session!));
       change();
       world.runUntil(() => client.state === 'connected');
     },
     'and the event was lost': ({ world }, change) => {
-      world.meddle = ({ to }) => (to === 'client' ? 'lose' : 'deliver');
+      world.intercept = ({ to }) => (to === 'client' ? 'lose' : 'deliver');
       change();
       world.run(5);
-      world.meddle = () => 'deliver';
+      world.intercept = () => 'deliver';
     },
     'while NATS was away': ({ ports }, change) => {
       ports.transport.setConnected(false);
@@ -500,23 +501,26 @@ describe('one-shot watches', () => {
     },
   };
   for (const [loss, lose] of Object.entries(losses))
-    test.each(Object.entries(changes))(`%s is told when it happened ${loss}`, (event, change) => {
-      const set = setUp();
-      set.coord.write('create', { path: '/a' });
-      const [kind, path] = watching[event as keyof typeof watching];
-      set.client.request(kind, { path, watch: true }, () => undefined);
-      set.world.run(10);
-      lose(set, () => change(set.coord));
-      set.world.run(5_000);
-      expect(set.events).toEqual([event]);
-    });
+    test.each(Object.entries(changes))(
+      `%s is delivered when it happened ${loss}`,
+      (event, change) => {
+        const set = setUp();
+        set.coord.write('create', { path: '/a' });
+        const [kind, path] = watching[event as keyof typeof watching];
+        set.client.request(kind, { path, watch: true }, () => undefined);
+        set.world.run(10);
+        lose(set, () => change(set.coord));
+        set.world.run(5_000);
+        expect(set.events).toEqual([event]);
+      },
+    );
 
-  test('set again at the next holder, they fire there', () => {
+  test('are re-registered with the next owner and fire there', () => {
     const { world, coord, client, events } = setUp();
     coord.write('create', { path: '/a' });
     client.request('get', { path: '/a', watch: true }, () => undefined);
     world.run(10);
-    coord.kill(coord.holderOf(client.session!));
+    coord.kill(coord.findOwner(client.session!));
     world.run(3_000);
     expect(events).toEqual([]);
     coord.write('set', { path: '/a', data: 'new' });
@@ -524,7 +528,7 @@ describe('one-shot watches', () => {
     expect(events).toEqual(['dataChanged /a']);
   });
 
-  test('an event that was missed is told before any answer that shows what caused it', () => {
+  test('deliver a missed event before any reply that shows its change', () => {
     const { world, coord, client } = setUp();
     coord.write('create', { path: '/a' });
     const order: string[] = [];
@@ -532,7 +536,7 @@ describe('one-shot watches', () => {
     client.request('get', { path: '/a', watch: true }, () => undefined);
     client.request('exists', { path: '/b', watch: true }, () => undefined);
     world.run(10);
-    coord.kill(coord.holderOf(client.session!));
+    coord.kill(coord.findOwner(client.session!));
     coord.write('set', { path: '/a', data: 'new' });
     client.request('create', { path: '/mine' }, () => order.push('written'));
     client.request('get', { path: '/mine' }, () => order.push('read'));
@@ -540,28 +544,28 @@ describe('one-shot watches', () => {
     expect(order).toEqual(['dataChanged /a', 'written', 'read']);
   });
 
-  test('an event that was lost is told before the answer that shows it', () => {
+  test('deliver a lost event before the reply that shows its change', () => {
     const { world, coord, client } = setUp();
     coord.write('create', { path: '/a' });
     const order: string[] = [];
     client.onEvent((event) => order.push(`${event.type} ${event.path}`));
     client.request('get', { path: '/a', watch: true }, () => undefined);
     world.run(10);
-    world.meddle = once(/^_INBOX\.client\.[0-9a-f]+$/, 'lose');
+    world.intercept = once(/^_INBOX\.client\.[0-9a-f]+$/, 'lose');
     coord.write('set', { path: '/a', data: 'new' });
     client.request('get', { path: '/a' }, () => order.push('read'));
     world.run(50);
     expect(order).toEqual(['dataChanged /a', 'read']);
   });
 
-  test('what was held back for an event is told even when the session expires', () => {
+  test('deliver replies that were held back for an event even if the session expires', () => {
     const { world, coord, client } = setUp();
     coord.write('create', { path: '/a' });
     client.request('get', { path: '/a', watch: true }, () => undefined);
     world.run(10);
-    const { answers, create } = asking(client);
-    coord.kill(coord.holderOf(client.session!));
-    world.meddle = ({ subject }) => (subject.endsWith('.get') ? 'lose' : 'deliver');
+    const { answers, create } = createRecorder(client);
+    coord.kill(coord.findOwner(client.session!));
+    world.intercept = ({ subject }) => (subject.endsWith('.get') ? 'lose' : 'deliver');
     create('/mine');
     world.run(1_000);
     expect(answers).toEqual([]);
@@ -570,12 +574,12 @@ describe('one-shot watches', () => {
     expect(answers).toEqual(['/mine ok']);
   });
 
-  test('survive an event for a change that the read which set them had seen', () => {
+  test('survive an event for a change that their read had already seen', () => {
     const { world, coord, client, events } = setUp();
     coord.write('create', { path: '/a' });
     client.request('get', { path: '/a', watch: true }, () => undefined);
     world.run(10);
-    // A holder that reads before it has fired: the late event takes the watch with it.
+    // The owner serves the read before firing, so the late event consumes the watch.
     const session = coord.sessions.get(client.session!)!;
     session.watches.clear();
     session.events += 1;
@@ -589,10 +593,10 @@ describe('one-shot watches', () => {
     expect(events).toEqual(['dataChanged /a']);
   });
 
-  test('an event that overtakes the reply of the read that set its watch is told after it', () => {
+  test('deliver an event that overtakes the reply of their read after that reply', () => {
     const { world, coord, client, events } = setUp();
     coord.write('create', { path: '/a' });
-    world.meddle = once(/^_INBOX\.client\..*\..*$/, { delayMs: 50 });
+    world.intercept = once(/^_INBOX\.client\..*\..*$/, { delayMs: 50 });
     const order: string[] = [];
     client.onEvent((event) => order.push(event.type));
     client.request('get', { path: '/a', watch: true }, () => order.push('reply'));
@@ -604,19 +608,19 @@ describe('one-shot watches', () => {
   });
 });
 
-describe('following a node', () => {
+describe('following a znode', () => {
   function following(kind: 'get' | 'exists' | 'children', path: string, set = setUp()) {
     const seen: string[] = [];
-    const follow = set.client.follow(kind, path, (answer) => {
-      if (!answer.ok) seen.push(answer.error.code);
-      else if (answer.value.kind === 'get') seen.push(new TextDecoder().decode(answer.value.data));
-      else if (answer.value.kind === 'exists') seen.push(String(answer.value.exists));
-      else seen.push(answer.value.children.join(','));
+    const follow = set.client.follow(kind, path, (result) => {
+      if (!result.ok) seen.push(result.error.code);
+      else if (result.value.kind === 'get') seen.push(new TextDecoder().decode(result.value.data));
+      else if (result.value.kind === 'exists') seen.push(String(result.value.exists));
+      else seen.push(result.value.children.join(','));
     });
     return { ...set, seen, follow };
   }
 
-  test('tells its data, each change, its end and its return', () => {
+  test('reports its data, each change, its deletion and its recreation', () => {
     const { world, coord, seen } = following('get', '/a');
     world.run(10);
     coord.write('create', { path: '/a', data: 'one' });
@@ -630,7 +634,7 @@ describe('following a node', () => {
     expect(seen).toEqual(['NO_NODE', 'one', 'two', 'NO_NODE', 'three']);
   });
 
-  test('tells whether it is there', () => {
+  test('reports whether it exists', () => {
     const { world, coord, seen } = following('exists', '/a');
     world.run(10);
     coord.write('create', { path: '/a' });
@@ -640,7 +644,7 @@ describe('following a node', () => {
     expect(seen).toEqual(['false', 'true', 'false']);
   });
 
-  test('tells the children, all pages of them', () => {
+  test('reports all pages of its children', () => {
     const set = setUp();
     set.coord.write('create', { path: '/p' });
     const many = Array.from({ length: 10_050 }, (_, index) => String(index).padStart(6, '0'));
@@ -650,11 +654,11 @@ describe('following a node', () => {
     expect(seen).toEqual([many.join(',')]);
   });
 
-  test('goes on at the next holder, and tells nothing twice', () => {
+  test('continues with the next owner, without duplicates', () => {
     const { world, coord, client, seen } = following('get', '/');
     world.run(10);
     expect(seen).toEqual(['']);
-    coord.kill(coord.holderOf(client.session!));
+    coord.kill(coord.findOwner(client.session!));
     world.run(5_000);
     expect(seen).toEqual(['']);
     coord.write('set', { path: '/', data: 'new' });
@@ -662,10 +666,10 @@ describe('following a node', () => {
     expect(seen).toEqual(['', 'new']);
   });
 
-  test('misses no last change however many messages are lost', () => {
+  test('never misses the last change, however many messages are lost', () => {
     const { world, coord, seen } = following('get', '/');
     let number = 7;
-    world.meddle = () => {
+    world.intercept = () => {
       number = (number * 48_271) % 2_147_483_647;
       return number % 3 === 0 ? 'lose' : 'deliver';
     };
@@ -678,7 +682,7 @@ describe('following a node', () => {
     expect(new Set(seen).size).toBe(seen.length);
   });
 
-  test('is told of the expiry, and goes on in the new session', () => {
+  test('reports the expiry, and continues in the new session', () => {
     const set = setUp({ reopen: true });
     const { world, coord, client, seen } = following('get', '/', set);
     world.run(10);
@@ -689,7 +693,7 @@ describe('following a node', () => {
     expect(seen).toEqual(['', 'SESSION_EXPIRED', '', 'new']);
   });
 
-  test('stops when told to', () => {
+  test('ends with stop', () => {
     const { world, coord, seen, follow } = following('get', '/');
     world.run(10);
     follow.stop();

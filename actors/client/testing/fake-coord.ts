@@ -1,11 +1,11 @@
 /**
- * For tests of the client: a quorum of members that share one tree at once and never disagree, but are killed, answer
- * with errors and expire sessions as a test says. The semantics of sessions are those of the real one: a session is
- * held by one member at a time, takes exactly the next number, and gives a repeat its former reply.
+ * A fake quorum for client tests. Its members share one tree, and a test can kill them, inject
+ * errors and expire sessions. Session semantics match the real quorum: a session has one owner at a
+ * time, only the next write number is applied, and a duplicate gets the cached reply.
  */
 import { decode, pack } from '../../../protocol/core/codec.ts';
 import { type ErrorCode, MesozooError } from '../../../protocol/core/errors.ts';
-import { parentOf } from '../../../protocol/znodes/paths.ts';
+import { parentPath } from '../../../protocol/znodes/paths.ts';
 import type { SessionEvent, StatBody } from '../../../protocol/znodes/znode-api.ts';
 import type { Delivery } from '../../ports/actor.ts';
 import type { VirtualTransport, VirtualWorld } from './virtual-world.ts';
@@ -20,7 +20,7 @@ interface Session {
   id: string;
   password: string;
   incarnation: number;
-  holder: number;
+  owner: number;
   number: number;
   eventsTo: string;
   events: number;
@@ -38,17 +38,22 @@ export class FakeCoord {
   readonly nodes = new Map<string, Node>();
   readonly sessions = new Map<string, Session>();
   readonly members: Member[] = [];
-  /** What `apply` took, in order: `number name path`. */
+  /** The applied writes in order, as `<number> <name> <path>`. */
   readonly applied: string[] = [];
   zxid = 0;
-  /** Answers with this instead of carrying the request out; asked once for each request. */
+  /**
+   * Called for each request. If it returns a code, the request fails with it and is not executed.
+   */
   refuse: (name: string, request: Body, member: number) => ErrorCode | undefined = () => undefined;
-  /** Takes the write's number, changes nothing, and answers with this, as to each of its repeats. */
+  /**
+   * If it returns a code, the write consumes its number, changes nothing, and fails with that code,
+   * as do its duplicates.
+   */
   deny: (name: string, request: Body) => ErrorCode | undefined = () => undefined;
-  /** Carries the request out, but answers with this. */
+  /** If it returns a code, the write is applied but the reply is that error. */
   forget: (name: string, request: Body) => ErrorCode | undefined = () => undefined;
-  /** What is told of an opened session instead of the truth. */
-  distort: (opened: Body) => Body = (opened) => opened;
+  /** Rewrites the reply to `open`. */
+  rewriteOpenReply: (opened: Body) => Body = (opened) => opened;
   private readonly world: VirtualWorld;
 
   constructor(world: VirtualWorld, members = 3) {
@@ -68,10 +73,12 @@ export class FakeCoord {
     if (old !== undefined) this.members.splice(this.members.indexOf(old), 1);
     this.members.push(member);
     const { transport } = member;
-    transport.subscribe('mz.session.*', (delivery) => this.door(member, delivery), {
+    transport.subscribe('mz.session.*', (delivery) => this.handleSessionRequest(member, delivery), {
       queue: 'coords',
     });
-    transport.subscribe(`${this.holder(member)}.>`, (delivery) => this.held(member, delivery));
+    transport.subscribe(`${this.ownerPrefix(member)}.>`, (delivery) =>
+      this.handleOwnerRequest(member, delivery),
+    );
   }
 
   kill(id: number): void {
@@ -80,8 +87,8 @@ export class FakeCoord {
     member.transport.setConnected(false);
   }
 
-  holderOf(session: string): number {
-    return this.sessions.get(session)!.holder;
+  findOwner(session: string): number {
+    return this.sessions.get(session)!.owner;
   }
 
   expire(session: string): void {
@@ -96,22 +103,22 @@ export class FakeCoord {
     this.sessions.delete(session);
   }
 
-  /** A write by somebody else. */
+  /** Applies a write from another client. */
   write(name: string, request: Body): Body {
     return this.apply(name, request, '');
   }
 
-  private holder(member: Member): string {
+  private ownerPrefix(member: Member): string {
     return `mz.session.at.${member.id}-${member.run}`;
   }
 
-  private door(member: Member, delivery: Delivery): void {
+  private handleSessionRequest(member: Member, delivery: Delivery): void {
     const request = decode(delivery.payload).value;
     const name = delivery.subject.split('.').at(-1) ?? '';
     const refusal = this.refuse(name, request, member.id);
-    if (refusal !== undefined) this.answer(member, delivery, errorBody(refusal));
-    else if (name === 'close') this.answer(member, delivery, this.closeSession(request));
-    else this.answer(member, delivery, this.openSession(member, request));
+    if (refusal !== undefined) this.reply(member, delivery, errorBody(refusal));
+    else if (name === 'close') this.reply(member, delivery, this.closeSession(request));
+    else this.reply(member, delivery, this.openSession(member, request));
   }
 
   private closeSession(request: Body): Body {
@@ -129,7 +136,7 @@ export class FakeCoord {
         id,
         password: id + id,
         incarnation: 0,
-        holder: 0,
+        owner: 0,
         number: 0,
         eventsTo: '',
         events: 0,
@@ -141,16 +148,16 @@ export class FakeCoord {
     if (session === undefined) return errorBody('SESSION_EXPIRED');
     this.zxid += 1;
     session.incarnation += 1;
-    session.holder = member.id;
+    session.owner = member.id;
     session.eventsTo = String(request.eventsTo);
     session.events = 0;
     session.watches.clear();
-    return this.distort({
+    return this.rewriteOpenReply({
       sessionId: session.id,
       password: session.password,
       timeoutMs: request.timeoutMs,
-      // The session's own token is the last one.
-      holder: `${this.holder(member)}.secret${session.id}`,
+      // The last token is the session's secret.
+      ownerSubject: `${this.ownerPrefix(member)}.secret${session.id}`,
       member: member.id,
       incarnation: session.incarnation,
       number: session.number,
@@ -158,23 +165,24 @@ export class FakeCoord {
     });
   }
 
-  private held(member: Member, delivery: Delivery): void {
+  private handleOwnerRequest(member: Member, delivery: Delivery): void {
     const request = decode(delivery.payload).value;
     const name = delivery.subject.split('.').slice(5).join('.');
     const refusal = this.refuse(name, request, member.id);
-    const body = refusal === undefined ? this.heldReply(member, name, request) : errorBody(refusal);
-    this.answer(member, delivery, body);
+    const body =
+      refusal === undefined ? this.replyAsOwner(member, name, request) : errorBody(refusal);
+    this.reply(member, delivery, body);
   }
 
-  private heldReply(member: Member, name: string, request: Body): Body {
+  private replyAsOwner(member: Member, name: string, request: Body): Body {
     const session = this.sessions.get(String(request.sessionId));
     if (session === undefined) return errorBody('SESSION_EXPIRED');
-    if (session.holder !== member.id) return errorBody('SESSION_MOVED');
+    if (session.owner !== member.id) return errorBody('SESSION_MOVED');
     if (name === 'ping') return { zxid: this.zxid, confirmedAgoMs: 0, events: session.events };
-    return { ...this.requestOf(session, name, request), events: session.events };
+    return { ...this.execute(session, name, request), events: session.events };
   }
 
-  private requestOf(session: Session, name: string, request: Body): Body {
+  private execute(session: Session, name: string, request: Body): Body {
     if (request.number === undefined) return this.read(session, name, request);
     const number = Number(request.number);
     const former = session.replies.get(number);
@@ -183,10 +191,10 @@ export class FakeCoord {
     session.number = number;
     this.applied.push(`${number} ${name} ${request.path ?? ''}`.trim());
     const denied = this.deny(name, request);
-    const carriedOut =
+    const applied =
       denied === undefined ? this.apply(name, request, session.id) : errorBody(denied);
     const forgotten = this.forget(name, request);
-    const reply = forgotten === undefined ? carriedOut : errorBody(forgotten);
+    const reply = forgotten === undefined ? applied : errorBody(forgotten);
     session.replies.set(number, reply);
     return reply;
   }
@@ -208,7 +216,7 @@ export class FakeCoord {
     if (name === 'get') return { data: node.data, stat: { ...node.stat }, zxid };
     const limit = Number(request.limit ?? 10_000);
     const names = [...this.nodes.keys()]
-      .filter((each) => each !== '/' && parentOf(each) === path)
+      .filter((each) => each !== '/' && parentPath(each) === path)
       .map((each) => each.slice(path === '/' ? 1 : path.length + 1))
       .filter((each) => each > String(request.after ?? ''))
       .sort();
@@ -219,7 +227,7 @@ export class FakeCoord {
     return { ...page, changed: children.flatMap((name, at) => (changed.has(name) ? [at] : [])) };
   }
 
-  /** Names of children. */
+  /** Returns the names of the children with a change in their subtree. */
   private changedBelow(parent: string, sinceZxid: number): ReadonlySet<string> {
     const names = new Set<string>();
     for (const [path, { stat }] of this.nodes)
@@ -239,15 +247,15 @@ export class FakeCoord {
       return { results: [], zxid };
     }
     if (name === 'create') {
-      const parent = this.nodes.get(parentOf(path));
+      const parent = this.nodes.get(parentPath(path));
       if (parent === undefined) return errorBody('NO_NODE');
       if (request.sequential === true) path += String(parent.counter).padStart(10, '0');
       if (this.nodes.has(path)) return errorBody('NODE_EXISTS');
       parent.counter += 1;
-      this.node(path, bytesOf(request.data), request.ephemeral === true ? owner : '');
+      this.node(path, toBytes(request.data), request.ephemeral === true ? owner : '');
       parent.stat.pzxid = zxid;
-      this.tell('created', path);
-      this.tell('childrenChanged', parentOf(path));
+      this.fireWatches('created', path);
+      this.fireWatches('childrenChanged', parentPath(path));
       return { path, stat: { ...this.nodes.get(path)!.stat }, zxid };
     }
     if (node === undefined) return errorBody('NO_NODE');
@@ -258,10 +266,10 @@ export class FakeCoord {
     if (name !== 'set') return errorBody('BAD_REQUEST');
     if (request.version !== undefined && request.version !== -1)
       if (request.version !== node.stat.version) return errorBody('BAD_VERSION');
-    node.data = bytesOf(request.data);
+    node.data = toBytes(request.data);
     node.stat.mzxid = zxid;
     node.stat.version += 1;
-    this.tell('dataChanged', path);
+    this.fireWatches('dataChanged', path);
     return { stat: { ...node.stat }, zxid };
   }
 
@@ -289,13 +297,13 @@ export class FakeCoord {
   private remove(path: string): void {
     this.zxid += 1;
     this.nodes.delete(path);
-    const parent = this.nodes.get(parentOf(path));
+    const parent = this.nodes.get(parentPath(path));
     if (parent !== undefined) parent.stat.pzxid = this.zxid;
-    this.tell('deleted', path);
-    this.tell('childrenChanged', parentOf(path));
+    this.fireWatches('deleted', path);
+    this.fireWatches('childrenChanged', parentPath(path));
   }
 
-  private tell(event: Extract<SessionEvent, { path: string }>['event'], path: string): void {
+  private fireWatches(event: Extract<SessionEvent, { path: string }>['event'], path: string): void {
     const kinds = {
       created: ['get', 'exists'],
       dataChanged: ['get', 'exists'],
@@ -308,7 +316,7 @@ export class FakeCoord {
       session.events += 1;
       const { zxid } = this;
       const { events: number, id: sessionId } = session;
-      this.publish(session.eventsTo, { event, path, zxid, sessionId, number }, session.holder);
+      this.publish(session.eventsTo, { event, path, zxid, sessionId, number }, session.owner);
     }
   }
 
@@ -318,7 +326,7 @@ export class FakeCoord {
     member?.transport.publish(to, pack(event));
   }
 
-  private answer(member: Member, delivery: Delivery, body: Body): void {
+  private reply(member: Member, delivery: Delivery, body: Body): void {
     if (delivery.reply !== undefined) member.transport.publish(delivery.reply, pack(body));
   }
 }
@@ -327,7 +335,7 @@ function errorBody(code: ErrorCode): Body {
   return { error: new MesozooError(code).toBody() };
 }
 
-function bytesOf(data: unknown): Uint8Array {
+function toBytes(data: unknown): Uint8Array {
   if (data instanceof Uint8Array) return data;
   return new TextEncoder().encode(String(data ?? ''));
 }

@@ -1,6 +1,6 @@
 /**
- * For tests of the client: a virtual clock, and a bus of NATS' manner between transports in one process. What a test
- * wants to go wrong it says in `meddle`. The full simulated world, with seeds and whole clusters, is `simulation/`.
+ * A virtual clock and an in-process NATS-like bus for client tests. Tests inject message faults
+ * through `intercept`. The full seeded simulation of whole clusters is in `simulation/`.
  */
 import { limits } from '../../../protocol/core/limits.ts';
 import type {
@@ -27,21 +27,21 @@ interface Subscriber {
   readonly queue: string | undefined;
   readonly owner: VirtualTransport;
   readonly handler: (delivery: Delivery) => void;
-  /** Gets what is under way, and nothing else. */
+  /** Receives only the messages that are already in flight. */
   isDraining: boolean;
 }
 
 const LATENCY_MS = 1;
 
 export class VirtualWorld {
-  /** Asked for every message; from and to are the names of the transports. */
-  meddle: (message: { from: string; to: string; subject: string; payload: Uint8Array }) => Fate =
+  /** Decides the fate of each message. `from` and `to` are transport names. */
+  intercept: (message: { from: string; to: string; subject: string; payload: Uint8Array }) => Fate =
     () => 'deliver';
   readonly subscribers: Subscriber[] = [];
   private nowMs = 0;
-  /** The next one last. */
+  /** Sorted by descending time, so the next item is last. */
   private readonly agenda: Scheduled[] = [];
-  private turn = 0;
+  private roundRobin = 0;
 
   readonly clock: Clock = {
     monotonicMs: () => this.nowMs,
@@ -65,7 +65,7 @@ export class VirtualWorld {
     };
   }
 
-  /** Runs everything that is due within the next milliseconds. */
+  /** Runs everything that is due within the next `forMs` milliseconds. */
   run(forMs: number): void {
     const untilMs = this.nowMs + forMs;
     for (;;) {
@@ -77,7 +77,7 @@ export class VirtualWorld {
     this.nowMs = untilMs;
   }
 
-  /** Runs until the condition holds; throws when it does not within the time. */
+  /** Runs until the condition holds. Throws if it does not hold within `withinMs`. */
   runUntil(condition: () => boolean, withinMs = 60_000): void {
     const untilMs = this.nowMs + withinMs;
     while (!condition()) {
@@ -90,7 +90,7 @@ export class VirtualWorld {
 
   at(atMs: number, run: () => void): Scheduled {
     const scheduled = { atMs, run, cancelled: false };
-    // Behind all that is due at the same time.
+    // Items due at the same time run in FIFO order.
     let [from, to] = [0, this.agenda.length];
     while (from < to) {
       const middle = (from + to) >>> 1;
@@ -101,18 +101,18 @@ export class VirtualWorld {
     return scheduled;
   }
 
-  carry(from: VirtualTransport, delivery: Delivery): void {
-    const receivers = this.receiversOf(delivery.subject);
+  route(from: VirtualTransport, delivery: Delivery): void {
+    const receivers = this.findReceivers(delivery.subject);
     if (receivers.length === 0) {
       const { reply } = delivery;
       if (reply !== undefined)
         this.at(this.nowMs + LATENCY_MS, () =>
-          this.hand(reply, { subject: reply, payload: new Uint8Array(), status: 503 }),
+          this.deliver(reply, { subject: reply, payload: new Uint8Array(), status: 503 }),
         );
       return;
     }
     for (const receiver of receivers) {
-      const fate = this.meddle({
+      const fate = this.intercept({
         from: from.name,
         to: receiver.owner.name,
         subject: delivery.subject,
@@ -120,21 +120,21 @@ export class VirtualWorld {
       });
       if (fate === 'lose') continue;
       const delayMs = LATENCY_MS + (typeof fate === 'object' ? fate.delayMs : 0);
-      const hand = () => {
+      const deliver = () => {
         if (receiver.owner.isConnected() && this.subscribers.includes(receiver))
           receiver.handler(delivery);
       };
-      this.at(this.nowMs + delayMs, hand);
-      if (fate === 'repeat') this.at(this.nowMs + delayMs + LATENCY_MS, hand);
+      this.at(this.nowMs + delayMs, deliver);
+      if (fate === 'repeat') this.at(this.nowMs + delayMs + LATENCY_MS, deliver);
     }
   }
 
-  private hand(subject: string, delivery: Delivery): void {
-    for (const receiver of this.receiversOf(subject))
+  private deliver(subject: string, delivery: Delivery): void {
+    for (const receiver of this.findReceivers(subject))
       if (receiver.owner.isConnected()) receiver.handler(delivery);
   }
 
-  private receiversOf(subject: string): Subscriber[] {
+  private findReceivers(subject: string): Subscriber[] {
     const matching = this.subscribers.filter(
       (each) =>
         !each.isDraining && each.owner.isConnected() && subjectMatches(each.pattern, subject),
@@ -143,7 +143,7 @@ export class VirtualWorld {
     for (const queue of new Set(matching.map((each) => each.queue))) {
       if (queue === undefined) continue;
       const members = matching.filter((each) => each.queue === queue);
-      receivers.push(members[this.turn++ % members.length] as Subscriber);
+      receivers.push(members[this.roundRobin++ % members.length] as Subscriber);
     }
     return receivers;
   }
@@ -180,7 +180,7 @@ export class VirtualTransport implements Transport {
   }
 
   publish(subject: string, payload: Uint8Array, options: { reply?: string } = {}): void {
-    if (this.connected) this.world.carry(this, { subject, payload, ...options });
+    if (this.connected) this.world.route(this, { subject, payload, ...options });
   }
 
   subscribe(
@@ -229,11 +229,12 @@ export class VirtualTransport implements Transport {
 
 function subjectMatches(pattern: string, subject: string): boolean {
   if (!/[*>]/.test(pattern)) return pattern === subject;
-  const wanted = pattern.split('.');
-  const given = subject.split('.');
-  for (const [index, token] of wanted.entries()) {
-    if (token === '>') return given.length > index;
-    if (given[index] === undefined || (token !== '*' && token !== given[index])) return false;
+  const patternTokens = pattern.split('.');
+  const subjectTokens = subject.split('.');
+  for (const [index, token] of patternTokens.entries()) {
+    if (token === '>') return subjectTokens.length > index;
+    if (subjectTokens[index] === undefined || (token !== '*' && token !== subjectTokens[index]))
+      return false;
   }
-  return wanted.length === given.length;
+  return patternTokens.length === subjectTokens.length;
 }

@@ -1,4 +1,4 @@
-/** Over three real members of the quorum, in virtual time. */
+/** Runs against three real coords, in virtual time. */
 import { expect, test } from 'vitest';
 import { limits } from '../../../protocol/core/limits.ts';
 import { treePaths } from '../../../protocol/znodes/paths.ts';
@@ -9,7 +9,7 @@ import { SessionClient } from '../session/session-client.ts';
 import { followUsers, type Users } from './known-users.ts';
 
 const record = { account: 'a', groups: [], nonce: '', passwordSha256: '', addedAtMs: 0 };
-const dataOf = (isOperator: boolean) => JSON.stringify({ ...record, isOperator });
+const encodeUser = (isOperator: boolean) => JSON.stringify({ ...record, isOperator });
 
 function setUp() {
   const cluster = new Cluster().ready();
@@ -30,36 +30,36 @@ function setUp() {
   const write = (name: 'create' | 'set', paths: readonly string[], data = '') => {
     let answered = 0;
     for (const path of paths)
-      client.request(name, { path, data }, (answer) => {
-        if (!answer.ok) throw answer.error;
+      client.request(name, { path, data }, (result) => {
+        if (!result.ok) throw result.error;
         answered += 1;
       });
     cluster.until('they are written', () => answered === paths.length);
   };
-  const told: Users[] = [];
-  const follow = () => followUsers(client, (users) => told.push(users));
-  return { cluster, write, told, follow };
+  const reported: Users[] = [];
+  const follow = () => followUsers(client, (users) => reported.push(users));
+  return { cluster, write, told: reported, follow };
 }
 
-test('users are told as they come and change; one that cannot be read is left out', () => {
+test('users are reported as they are added and changed, and an invalid record is omitted', () => {
   const { cluster, write, told, follow } = setUp();
   follow();
   cluster.until('it knows that there is none', () => told.at(-1)?.size === 0);
   write('create', [treePaths.users]);
   write('create', [`${treePaths.users}/odd`], '{');
-  write('create', [`${treePaths.users}/ada`], dataOf(false));
+  write('create', [`${treePaths.users}/ada`], encodeUser(false));
   cluster.until('it knows her', () => told.at(-1)!.has('ada'));
-  write('set', [`${treePaths.users}/ada`], dataOf(true));
+  write('set', [`${treePaths.users}/ada`], encodeUser(true));
   cluster.until('it knows of the change', () => told.at(-1)!.get('ada')!.isOperator);
   expect([...told.at(-1)!.keys()]).toEqual(['ada']);
 });
 
-test('as many as there can be are told as a whole, never a part', () => {
+test('the maximum number of users is reported as a whole, never in part', () => {
   const { cluster, write, told, follow } = setUp();
   write('create', [treePaths.users]);
   for (let first = 0; first < limits.users; first += 100) {
     const paths = Array.from({ length: 100 }, (_, index) => `${treePaths.users}/${first + index}`);
-    write('create', paths, dataOf(false));
+    write('create', paths, encodeUser(false));
   }
   follow();
   cluster.until('it has read them', () => told.length > 0);

@@ -1,19 +1,25 @@
-/** The users of the tree, followed by watches: for whoever checks logins without being the leading master. */
+/**
+ * Keeps a watched copy of the user records, for processes that check logins but are not the leading
+ * master.
+ */
 
 import { type UserRecord, userRecord } from '../../../protocol/auth/user-api.ts';
 import { decode } from '../../../protocol/core/codec.ts';
 import { treePaths } from '../../../protocol/znodes/paths.ts';
 import type { CoordClient } from '../contract.ts';
 
-/** By name, with those that were removed. */
+/** Keyed by name. Includes removed users. */
 export type Users = ReadonlyMap<string, UserRecord>;
 
-/** Far fewer than a session lets wait: who shares it must not be refused for our sake. */
-const READS_AT_ONCE = 64;
+/**
+ * Far below the session's limit on pending requests, so that other users of the session are not
+ * rejected.
+ */
+const CONCURRENT_READS_MAX = 64;
 
 /**
- * `changed` is told all of them whenever they are known as a whole: never a part, which would shut the others out.
- * Between sessions nothing is told.
+ * Calls `changed` with the complete set of users, never with a partial one, which would lock the
+ * others out. It is not called while there is no session.
  */
 export function followUsers(
   client: CoordClient,
@@ -24,27 +30,27 @@ export function followUsers(
   const unread = new Set<string>();
   let waiting: string[] = [];
 
-  const goOn = () => {
-    while (unread.size < READS_AT_ONCE && waiting.length > 0) follow(waiting.pop()!);
+  const advance = () => {
+    while (unread.size < CONCURRENT_READS_MAX && waiting.length > 0) follow(waiting.pop()!);
     if (unread.size === 0) changed(new Map(users));
   };
   const follow = (name: string) => {
     unread.add(name);
-    const following = client.follow('get', `${treePaths.users}/${name}`, (answer) => {
-      if (!answer.ok && answer.error.code === 'SESSION_EXPIRED') return;
-      const record = answer.ok && answer.value.kind === 'get' && recordIn(answer.value.data);
+    const following = client.follow('get', `${treePaths.users}/${name}`, (result) => {
+      if (!result.ok && result.error.code === 'SESSION_EXPIRED') return;
+      const record = result.ok && result.value.kind === 'get' && decodeUser(result.value.data);
       if (record) users.set(name, record);
       else users.delete(name);
       unread.delete(name);
-      goOn();
+      advance();
     });
     followed.set(name, following);
   };
-  const listing = client.follow('children', treePaths.users, (answer) => {
-    if (!answer.ok && answer.error.code !== 'NO_NODE') return;
-    const names = answer.ok && answer.value.kind === 'children' ? answer.value.children : [];
+  const listing = client.follow('children', treePaths.users, (result) => {
+    if (!result.ok && result.error.code !== 'NO_NODE') return;
+    const names = result.ok && result.value.kind === 'children' ? result.value.children : [];
     waiting = names.filter((name) => !followed.has(name));
-    goOn();
+    advance();
   });
   return {
     stop() {
@@ -53,8 +59,8 @@ export function followUsers(
   };
 }
 
-/** Whose record is not readable cannot log in; the leader's log says why. */
-function recordIn(data: Uint8Array): UserRecord | undefined {
+/** A user whose record is invalid cannot log in. The leading master logs the reason. */
+function decodeUser(data: Uint8Array): UserRecord | undefined {
   try {
     return userRecord.parse(decode(data).value);
   } catch {

@@ -1,34 +1,41 @@
 /**
- * Bytes out and in, for operations, snapshots and messages between coords: variable-length integers, strings and blocks.
+ * Binary writer and reader for operations, snapshots and peer messages: variable-length integers,
+ * strings and blocks.
  *
- * Written by hand because every operation passes here: nothing is allocated but the strings and views themselves.
+ * Hand-written because every operation passes through here: only the resulting strings and views
+ * are allocated.
  */
 import { assert, MesozooError } from '../../../protocol/core/errors.ts';
-import { type KnownTexts, Span } from './span.ts';
+import { ByteView, type StringInterner } from './byte-view.ts';
 
 const TWO_TO_31 = 0x8000_0000;
-/** Of a number's first four bytes. */
+/** Bits in the first four bytes of a variable-length integer. */
 const SMALL_BITS = 28;
 
 const POOL_BYTES = 64 * 1024;
 const SHARED_COPY_BYTES_MAX = 4096;
-/** Behind a long block: a number that follows it must not have it moved. */
+/** Spare capacity after a large block, so that a following number does not force another copy. */
 const TAIL_BYTES = 64;
-/** So few a loop has copied before a call of the runtime has looked at its arguments. */
+/** Up to this length a loop copies faster than a call into the runtime. */
 const LOOPED_BYTES_MAX = 16;
 let pool: Buffer<ArrayBuffer> = Buffer.from(new ArrayBuffer(POOL_BYTES));
-let poolTaken = 0;
+let poolUsed = 0;
 
-/** Grows as needed; reused from one encoding to the next, so results are copied out, or taken with their memory. */
+/**
+ * A growing buffer that is reused across encodings. Results are extracted with `copy` or `take`.
+ */
 export class ByteWriter {
   length = 0;
-  /** What stands before it was taken. */
+  /** Bytes before this offset were handed out by `take`. */
   private start = 0;
-  /** Of `bytes` and `buffer`: to ask a view for it takes as long as to make another. */
+  /**
+   * Backs `bytes` and `buffer`. Cached, because reading a view's `.buffer` costs as much as
+   * creating a view.
+   */
   private memory: ArrayBuffer;
   private bytes: Uint8Array<ArrayBuffer>;
   private buffer: Buffer;
-  /** Those of `lastHex8`; none: undefined. */
+  /** The digits that `lastHex8` encodes, if any. */
   private lastDigits: string | undefined;
   private readonly lastHex8 = Buffer.alloc(8);
 
@@ -42,19 +49,22 @@ export class ByteWriter {
     this.length = this.start;
   }
 
-  /** For so many more bytes: who knows how many are to come has them written without being moved. */
-  room(count: number): void {
-    if (this.length + count > this.bytes.length) this.move(count);
+  /**
+   * Ensures capacity for `count` more bytes. Callers that know the size in advance avoid repeated
+   * growth.
+   */
+  reserve(count: number): void {
+    if (this.length + count > this.bytes.length) this.grow(count);
   }
 
   u8(value: number): void {
-    this.room(1);
+    this.reserve(1);
     this.bytes[this.length++] = value;
   }
 
   u32(value: number): void {
-    assert(value >>> 0 === value, 'a word has 32 bits');
-    this.room(4);
+    assert(value >>> 0 === value, 'value does not fit into 32 bits');
+    this.reserve(4);
     const { bytes, length: at } = this;
     bytes[at] = value;
     bytes[at + 1] = value >>> 8;
@@ -63,9 +73,9 @@ export class ByteWriter {
     this.length = at + 4;
   }
 
-  /** A whole number from 0 to 2^53 - 1, seven bits a byte, the lowest first. */
+  /** An integer from 0 to 2^53 - 1, seven bits per byte, least significant first. */
   varuint(value: number): void {
-    this.room(8);
+    this.reserve(8);
     const { bytes } = this;
     let rest = value;
     while (rest >= TWO_TO_31) {
@@ -79,18 +89,19 @@ export class ByteWriter {
     bytes[this.length++] = rest;
   }
 
-  /** A whole number of either sign, below 2^52: small ones are short. */
+  /** A signed integer with a magnitude below 2^52, in zigzag encoding. */
   varint(value: number): void {
     this.varuint(value < 0 ? -2 * value - 1 : 2 * value);
   }
 
   string(text: string): void {
     if (text.length <= LOOPED_BYTES_MAX && this.shortAscii(text)) return;
-    // The length of a short one takes one byte, whatever its characters take: it is put right afterwards.
+    // The length of a short string takes one byte whatever its characters, so it is patched in
+    // afterwards.
     const isShort = 3 * text.length < 0x80;
     const sizeMax = isShort ? 3 * text.length : Buffer.byteLength(text);
     this.varuint(sizeMax);
-    this.room(sizeMax);
+    this.reserve(sizeMax);
     const size = this.buffer.write(text, this.length);
     if (isShort) this.bytes[this.length - 1] = size;
     this.length += size;
@@ -104,7 +115,7 @@ export class ByteWriter {
 
   raw(bytes: Uint8Array): void {
     const { length } = bytes;
-    this.room(length);
+    this.reserve(length);
     const { bytes: target, length: at } = this;
     if (length > LOOPED_BYTES_MAX) target.set(bytes, at);
     else for (let index = 0; index < length; index++) target[at + index] = bytes[index]!;
@@ -114,36 +125,42 @@ export class ByteWriter {
   /** Text whose characters are all below 256, one byte each. */
   latin1(text: string): void {
     this.varuint(text.length);
-    this.room(text.length);
+    this.reserve(text.length);
     this.length += this.buffer.write(text, this.length, 'latin1');
   }
 
-  /** 16 hexadecimal digits as 8 bytes. The last ones come again: requests of one client arrive together. */
+  /**
+   * Writes 16 hexadecimal digits as 8 bytes. The last value is cached, because a client's requests
+   * arrive together.
+   */
   hex8(digits: string): void {
     if (digits !== this.lastDigits) {
       this.lastDigits = undefined;
-      const isWhole = digits.length === 16 && this.lastHex8.write(digits, 'hex') === 8;
-      assert(isWhole, 'a session has 16 hex digits');
+      const isValid = digits.length === 16 && this.lastHex8.write(digits, 'hex') === 8;
+      assert(isValid, 'a session has 16 hex digits');
       this.lastDigits = digits;
     }
     this.raw(this.lastHex8);
   }
 
-  /** Small ones share memory: a buffer for each would cost more than its content. */
+  /**
+   * Returns a copy. Small copies share a pool, because a buffer for each would cost more than its
+   * content.
+   */
   copy(start = this.start, end = this.length): Uint8Array {
     const size = end - start;
     if (size > SHARED_COPY_BYTES_MAX) return this.bytes.slice(start, end);
-    if (poolTaken + size > pool.length) {
+    if (poolUsed + size > pool.length) {
       pool = Buffer.from(new ArrayBuffer(POOL_BYTES));
-      poolTaken = 0;
+      poolUsed = 0;
     }
-    const at = poolTaken;
-    poolTaken += size;
+    const at = poolUsed;
+    poolUsed += size;
     this.buffer.copy(pool, at, start, end);
     return new Uint8Array(pool.buffer, at, size);
   }
 
-  /** All that was written, without a copy: what comes next is written behind it. */
+  /** Returns everything written, without copying. Later writes go after it. */
   take(): Uint8Array {
     const taken = new Uint8Array(this.memory, this.start, this.length - this.start);
     this.start = this.length;
@@ -154,20 +171,20 @@ export class ByteWriter {
     return this.buffer.toString('latin1', this.start, this.length);
   }
 
-  /** As a block at the end of another. */
+  /** Writes this writer's content to `target` as a block. */
   appendTo(target: ByteWriter): void {
     target.block(this.bytes.subarray(this.start, this.length));
   }
 
-  /** Forgets the first `count` bytes. */
+  /** Discards the first `count` bytes. */
   drop(count: number): void {
     this.bytes.copyWithin(this.start, this.start + count, this.length);
     this.length -= count;
   }
 
-  /** False, with nothing written, when a character needs more than one byte. */
+  /** Writes nothing and returns false if a character is not ASCII. */
   private shortAscii(text: string): boolean {
-    this.room(text.length + 1);
+    this.reserve(text.length + 1);
     const { bytes, length } = this;
     for (let index = 0; index < text.length; index++) {
       const code = text.charCodeAt(index);
@@ -179,8 +196,11 @@ export class ByteWriter {
     return true;
   }
 
-  /** Into new memory, with room for so much more. What was taken keeps the old. */
-  private move(count: number): void {
+  /**
+   * Moves to a new buffer with space for `count` more bytes. Views returned by `take` keep the old
+   * one.
+   */
+  private grow(count: number): void {
     const needed = this.length - this.start + count;
     const size = this.start === 0 ? this.bytes.length * 2 : POOL_BYTES;
     const next = Buffer.allocUnsafeSlow(Math.max(needed + TAIL_BYTES, size));
@@ -193,55 +213,58 @@ export class ByteWriter {
   }
 }
 
-/** Eight bytes and their hexadecimal digits, of those that were read lately: there are far more operations than sessions. */
-class Hex8Texts {
-  private readonly high = new Int32Array(HEX8_KEPT);
-  private readonly low = new Int32Array(HEX8_KEPT);
-  private readonly texts: string[] = new Array(HEX8_KEPT).fill('0'.repeat(16));
+/**
+ * Caches the hexadecimal strings of recently read session ids: there are far more operations than
+ * sessions.
+ */
+class Hex8Cache {
+  private readonly high = new Int32Array(HEX8_CACHE_SIZE);
+  private readonly low = new Int32Array(HEX8_CACHE_SIZE);
+  private readonly texts: string[] = new Array(HEX8_CACHE_SIZE).fill('0'.repeat(16));
 
-  get(span: Span, at: number): string {
-    const high = span.words.getInt32(at, true);
-    const low = span.words.getInt32(at + 4, true);
-    const place = Math.imul(high ^ low, 0x9e3779b1) >>> HEX8_SHIFT;
-    if (this.high[place] === high && this.low[place] === low) return this.texts[place]!;
-    const text = span.text(at, 8, 'hex');
-    this.high[place] = high;
-    this.low[place] = low;
-    this.texts[place] = text;
+  get(source: ByteView, at: number): string {
+    const high = source.words.getInt32(at, true);
+    const low = source.words.getInt32(at + 4, true);
+    const index = Math.imul(high ^ low, 0x9e3779b1) >>> HEX8_SHIFT;
+    if (this.high[index] === high && this.low[index] === low) return this.texts[index]!;
+    const text = source.text(at, 8, 'hex');
+    this.high[index] = high;
+    this.low[index] = low;
+    this.texts[index] = text;
     return text;
   }
 }
 
-const HEX8_KEPT = 1024;
-const HEX8_SHIFT = 32 - Math.log2(HEX8_KEPT);
-const hex8Texts = new Hex8Texts();
+const HEX8_CACHE_SIZE = 1024;
+const HEX8_SHIFT = 32 - Math.log2(HEX8_CACHE_SIZE);
+const hex8Cache = new Hex8Cache();
 
-/** Reads within bounds: every method throws MesozooError BAD_REQUEST instead of reading past `end`. */
+/** Bounds-checked reader: every method throws BAD_REQUEST instead of reading past `end`. */
 export class ByteReader {
-  // With a number from the start: a field that was undefined once, V8 checks at each use.
+  // Initialized here: V8 adds a check to every use of a field that was once undefined.
   position = 0;
   end = 0;
-  readonly span: Span;
+  readonly source: ByteView;
   private readonly words: DataView;
 
   constructor(bytes: Uint8Array) {
-    this.span = new Span(bytes);
-    this.words = this.span.words;
+    this.source = new ByteView(bytes);
+    this.words = this.source.words;
     this.end = bytes.length;
   }
 
-  get left(): number {
+  get remaining(): number {
     return this.end - this.position;
   }
 
   u8(): number {
-    if (this.position >= this.end) throw unreadable('it ends too early');
+    if (this.position >= this.end) throw decodeError('unexpected end of data');
     return this.words.getUint8(this.position++);
   }
 
   flag(): boolean {
     const flag = this.u8();
-    if (flag > 1) throw unreadable('a flag is neither 0 nor 1');
+    if (flag > 1) throw decodeError('a flag is neither 0 nor 1');
     return flag === 1;
   }
 
@@ -249,15 +272,15 @@ export class ByteReader {
     return this.words.getUint32(this.advance(4), true);
   }
 
-  /** Nearly all are small, and are put together without floating point. */
+  /** Nearly all values are small, and are decoded without floating-point arithmetic. */
   varuint(): number {
     let value = 0;
     for (let shift = 0; shift < SMALL_BITS; shift += 7) {
       const byte = this.u8();
       value |= (byte & 0x7f) << shift;
       if (byte >= 0x80) continue;
-      // One encoding a number.
-      if (byte === 0 && shift > 0) throw unreadable('a number has needless bytes');
+      // Each number has exactly one encoding.
+      if (byte === 0 && shift > 0) throw decodeError('overlong integer encoding');
       return value;
     }
     return this.largeVaruint(value);
@@ -268,10 +291,10 @@ export class ByteReader {
     for (let unit = 2 ** SMALL_BITS; unit <= Number.MAX_SAFE_INTEGER; unit *= 128) {
       const byte = this.u8();
       value += (byte & 0x7f) * unit;
-      if (byte === 0) throw unreadable('a number has needless bytes');
+      if (byte === 0) throw decodeError('overlong integer encoding');
       if (byte < 0x80 && value <= Number.MAX_SAFE_INTEGER) return value;
     }
-    throw unreadable('a number is too large');
+    throw decodeError('a number is too large');
   }
 
   varint(): number {
@@ -283,13 +306,13 @@ export class ByteReader {
   string(): string {
     const size = this.varuint();
     const at = this.advance(size);
-    return size === 0 ? '' : this.span.text(at, size);
+    return size === 0 ? '' : this.source.text(at, size);
   }
 
   latin1(): string {
     const size = this.varuint();
     const at = this.advance(size);
-    return this.span.text(at, size, 'latin1');
+    return this.source.text(at, size, 'latin1');
   }
 
   /** A view, not a copy. */
@@ -299,50 +322,50 @@ export class ByteReader {
 
   /** A view, not a copy. */
   raw(size: number): Uint8Array {
-    return this.span.view(this.advance(size), size);
+    return this.source.view(this.advance(size), size);
   }
 
   hex8(): string {
     const at = this.advance(8);
-    return hex8Texts.get(this.span, at);
+    return hex8Cache.get(this.source, at);
   }
 
-  /** A string, which `known` may have already. */
-  knownString(known: KnownTexts): string {
+  /** Reads a string, reusing the interner's copy if it has one. */
+  internedString(interner: StringInterner): string {
     const size = this.varuint();
     const at = this.advance(size);
-    return known.textOf(this.span, at, size);
+    return interner.intern(this.source, at, size);
   }
 
-  /** Passes over these bytes if they come next. */
-  skipEqual(bytes: Span): boolean {
-    if (bytes.length > this.left || !this.span.hasAt(this.position, bytes)) return false;
+  /** Skips `bytes` if they come next, and returns whether they did. */
+  skipEqual(bytes: ByteView): boolean {
+    if (bytes.length > this.remaining || !this.source.matchesAt(this.position, bytes)) return false;
     this.position += bytes.length;
     return true;
   }
 
-  /** A copy of what was read from `start` on. */
-  since(start: number): Span {
-    return new Span(this.span.view(start, this.position - start).slice());
+  /** Returns a copy of the bytes from `start` to the current position. */
+  copySince(start: number): ByteView {
+    return new ByteView(this.source.view(start, this.position - start).slice());
   }
 
   skip(size: number): void {
     this.advance(size);
   }
 
-  /** Reading must end exactly at the end. */
+  /** Throws unless all bytes were read. */
   finish(): void {
-    if (this.position !== this.end) throw unreadable('it has bytes too many');
+    if (this.position !== this.end) throw decodeError('unexpected trailing bytes');
   }
 
   private advance(size: number): number {
     const at = this.position;
-    if (size > this.end - at) throw unreadable('it ends too early');
+    if (size > this.end - at) throw decodeError('unexpected end of data');
     this.position = at + size;
     return at;
   }
 }
 
-export function unreadable(why: string): MesozooError {
-  return new MesozooError('BAD_REQUEST', `the bytes are not readable: ${why}`);
+export function decodeError(reason: string): MesozooError {
+  return new MesozooError('BAD_REQUEST', `malformed data: ${reason}`);
 }

@@ -1,14 +1,15 @@
 /**
- * The file `identity`: whose data these are, which disk this is, and what of the log must be there.
+ * The `identity` file: cluster, member and disk id of a data directory, and which log segments must
+ * exist.
  *
- * It is replaced as a whole, so it is the old or the new one, never a mixture. A copy beside it says whose data these
- * are when a disk has spoilt it; the copy may be older, so the disk then counts as one that has lost something.
+ * It is replaced atomically. If it is corrupt, a copy still identifies the data; the copy may be
+ * older, so the disk then counts as having lost data.
  */
 import { crc32 } from 'node:zlib';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { DiskId, MemberId, Slot } from '../../../protocol/core/ids.ts';
 import type { Configuration } from '../../../protocol/znodes/operations.ts';
-import type { Saved, Storage } from '../../ports/actor.ts';
+import type { SaveCallback, Storage } from '../../ports/actor.ts';
 
 export const IDENTITY_FILE = 'identity';
 export const IDENTITY_COPY_FILE = 'identity.copy';
@@ -16,31 +17,38 @@ export const FORMAT_VERSION = 1;
 
 export interface Identity {
   readonly format: number;
-  /** Empty while a member that joins has not heard it. */
+  /** Empty until a joining member has learned it. */
   readonly clusterId: string;
   readonly member: MemberId;
   readonly disk: DiskId;
-  /** From the start, as a bootstrapped disk does; any other one votes only after an entry has admitted it. */
+  /**
+   * True for a bootstrapped disk. Any other disk votes only after a configuration entry has
+   * admitted it.
+   */
   readonly mayVote: boolean;
-  /** In force before the first entry: of the bootstrap; no members where the disk joined later. */
+  /**
+   * The configuration before the first entry: the bootstrap's, or empty if the disk joined later.
+   */
   readonly configuration: Configuration;
   readonly log: LogExtent;
 }
 
 export interface LogExtent {
-  /** Segments `first` to `last` must be there; 0 and 0 before the first one. */
+  /** Segments `first` to `last` must exist; both are 0 before the first segment. */
   readonly first: number;
   readonly last: number;
-  /** Slots up to here may be missing from the log: a snapshot has them. */
-  readonly forgottenUpTo: Slot;
-  /** Damage in segments up to this one was found before, and has led to this disk's id. */
+  /** Slots up to here may be missing from the log, because a snapshot covers them. */
+  readonly compactedUpTo: Slot;
+  /**
+   * Damage in segments up to this one is already known, and was handled by assigning this disk id.
+   */
   readonly damageKnownUpTo: number;
 }
 
 const NEW_LOG: LogExtent = {
   first: 0,
   last: 0,
-  forgottenUpTo: 0 as Slot,
+  compactedUpTo: 0 as Slot,
   damageKnownUpTo: 0,
 };
 
@@ -50,21 +58,22 @@ export interface Bootstrap {
 }
 
 /**
- * A bootstrap that lies on the member's own disk: put there while every disk of the new cluster was empty, and removed
- * once the identity is saved. It is lost with the disk, so that a member whose disk was emptied joins again under
- * whatever command line it is started, and never creates a cluster a second time.
+ * A bootstrap request stored on the member's own disk. It is written while all disks of the new
+ * cluster are empty, and removed once the identity is saved. Because it is lost with the disk, a
+ * member whose disk was wiped rejoins, whatever its command line, and never creates a second
+ * cluster.
  */
-export const FOUNDING_FILE = 'founding';
+export const BOOTSTRAP_FILE = 'founding';
 
-export function encodeFounding(bootstrap: Bootstrap): Uint8Array {
+export function encodeBootstrap(bootstrap: Bootstrap): Uint8Array {
   return Buffer.from(`${JSON.stringify(bootstrap)}\n`);
 }
 
-/** Throws LOG_DAMAGED when the file is not what `encodeFounding` made. */
-export function decodeFounding(content: Uint8Array): Bootstrap {
+/** Throws LOG_DAMAGED unless the content was made by `encodeBootstrap`. */
+export function decodeBootstrap(content: Uint8Array): Bootstrap {
   try {
-    const order = JSON.parse(Buffer.from(content).toString('utf8')) as Partial<Bootstrap> | null;
-    const { clusterId, members } = order ?? {};
+    const parsed = JSON.parse(Buffer.from(content).toString('utf8')) as Partial<Bootstrap> | null;
+    const { clusterId, members } = parsed ?? {};
     if (typeof clusterId === 'string' && clusterId !== '' && Array.isArray(members))
       return { clusterId, members };
   } catch (cause) {
@@ -72,11 +81,13 @@ export function decodeFounding(content: Uint8Array): Bootstrap {
   }
   throw new MesozooError(
     'LOG_DAMAGED',
-    `the file "${FOUNDING_FILE}" is damaged: empty the data directories of all new coords, and found the cluster again`,
+    `the file "${BOOTSTRAP_FILE}" is damaged: empty the data directories of all new coords and bootstrap the cluster again`,
   );
 }
 
-/** The disk that a member has in the configuration of a bootstrap, so that all members know it without asking. */
+/**
+ * A bootstrapped member's disk id is derived, so that all members know it without communicating.
+ */
 function bootstrapDisk(clusterId: string, member: MemberId): DiskId {
   return `${clusterId}-${member}` as DiskId;
 }
@@ -85,7 +96,7 @@ export function bootstrapIdentity(bootstrap: Bootstrap, member: MemberId): Ident
   if (!bootstrap.members.includes(member)) {
     throw new MesozooError(
       'BAD_ARGUMENT',
-      `member ${member} is not one of the members ${bootstrap.members.join(', ')} that the cluster is to begin with`,
+      `member ${member} is not one of the bootstrap members ${bootstrap.members.join(', ')}`,
     );
   }
   return {
@@ -103,7 +114,10 @@ export function bootstrapIdentity(bootstrap: Bootstrap, member: MemberId): Ident
   };
 }
 
-/** An emptied or new disk: it learns the configuration from the others, and votes once an entry has admitted it. */
+/**
+ * Identity of a new or wiped disk. It learns the configuration from its peers, and votes once an
+ * entry has admitted it.
+ */
 export function joiningIdentity(clusterId: string, member: MemberId, disk: DiskId): Identity {
   return {
     format: FORMAT_VERSION,
@@ -125,18 +139,18 @@ function encodeIdentity(identity: Identity): Uint8Array {
   return Buffer.from(`${text}\n${checksumLine(text)}\n`);
 }
 
-/** Writes both files. */
+/** Writes the identity file and its copy. */
 export function saveIdentity(
   storage: Pick<Storage, 'replace'>,
   identity: Identity,
-  saved: Saved,
+  saved: SaveCallback,
 ): void {
   const content = encodeIdentity(identity);
   storage.replace(IDENTITY_FILE, content, saved);
   storage.replace(IDENTITY_COPY_FILE, content, saved);
 }
 
-/** Throws WRONG_DATA_DIRECTORY for what is not an identity of this version, LOG_DAMAGED for a damaged one. */
+/** Throws WRONG_DATA_DIRECTORY for another format version, LOG_DAMAGED for a bad checksum. */
 export function decodeIdentity(content: Uint8Array): Identity {
   const [text = '', checksum] = Buffer.from(content).toString('utf8').split('\n');
   if (checksum !== checksumLine(text)) {
@@ -146,13 +160,13 @@ export function decodeIdentity(content: Uint8Array): Identity {
   if (identity.format !== FORMAT_VERSION) {
     throw new MesozooError(
       'WRONG_DATA_DIRECTORY',
-      `the data have format ${identity.format}, this version reads ${FORMAT_VERSION}: use the version that wrote them, or another data directory`,
+      `the data directory has format ${identity.format}, but this version reads format ${FORMAT_VERSION}: use the version that wrote it, or another data directory`,
     );
   }
   return identity;
 }
 
-/** Throws WRONG_DATA_DIRECTORY when the data are not those of this member of this cluster. */
+/** Throws WRONG_DATA_DIRECTORY if the data belong to another member or cluster. */
 export function checkIdentity(
   identity: Identity,
   expected: { readonly member: MemberId; readonly clusterId: string | undefined },
@@ -167,7 +181,7 @@ export function checkIdentity(
   if (known && identity.clusterId !== expected.clusterId) {
     throw new MesozooError(
       'WRONG_DATA_DIRECTORY',
-      `the data belong to the cluster ${identity.clusterId}, not to ${expected.clusterId}: use the other data directory, or empty this one to begin anew`,
+      `the data belong to the cluster ${identity.clusterId}, not to ${expected.clusterId}: use another data directory, or empty this one to start over`,
     );
   }
 }

@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { LogRecord } from '../paxos/contract.ts';
+import type { LogRecord } from '../paxos/model/contract.ts';
 import { MemoryStorage } from '../testing/memory-storage.ts';
 import {
   accept,
-  acceptedOf,
   ballot,
   decided,
+  formatAccepted,
   member,
   openLog,
   promise,
@@ -16,7 +16,7 @@ import { decodeIdentity, IDENTITY_COPY_FILE, IDENTITY_FILE } from './identity.ts
 import { encodeRecords, HEADER_BYTES, recordAt, recordKinds, scanRecords } from './records.ts';
 import { segmentName } from './segments.ts';
 
-/** Each group is one batch, with a sync of its own. */
+/** Writes each group as one batch with its own sync. */
 function written(batches: readonly (readonly LogRecord[])[], segmentBytes?: number): MemoryStorage {
   const storage = new MemoryStorage();
   const { log } = openLog(storage, { ...(segmentBytes !== undefined && { segmentBytes }) });
@@ -35,7 +35,7 @@ const three = [
 ];
 
 describe('records', () => {
-  it('come back as they were written, and are views of the bytes', () => {
+  it('survive a round trip, and are views of the bytes', () => {
     const payload = Buffer.from('hello');
     const bytes = Buffer.concat(
       encodeRecords(7, [
@@ -50,13 +50,13 @@ describe('records', () => {
     expect(recordAt(bytes, first.end, 7)).toMatchObject({ kind: recordKinds.promise, ballot: 513 });
   });
 
-  it('are not sound with any single bit changed, in another file, or cut anywhere', () => {
+  it('are invalid with any bit changed, in another file, or when truncated', () => {
     const record = { kind: recordKinds.entry, slot: 5, ballot: 257, payload: Buffer.from('abc') };
     const bytes = Buffer.concat(encodeRecords(1, [record]));
     for (let bit = 0; bit < bytes.length * 8; bit++) {
-      const spoilt = Buffer.from(bytes);
-      spoilt[bit >> 3]! ^= 1 << (bit & 7);
-      expect(recordAt(spoilt, 0, 1)).toBeUndefined();
+      const corrupted = Buffer.from(bytes);
+      corrupted[bit >> 3]! ^= 1 << (bit & 7);
+      expect(recordAt(corrupted, 0, 1)).toBeUndefined();
     }
     expect(recordAt(bytes, 0, 2)).toBeUndefined();
     for (let length = 0; length < bytes.length; length++) {
@@ -64,7 +64,7 @@ describe('records', () => {
     }
   });
 
-  it('behind a damaged region are found again', () => {
+  it('after a damaged region are found', () => {
     const records = [1, 2, 3].map((at) => ({
       kind: recordKinds.entry,
       slot: at,
@@ -81,7 +81,7 @@ describe('records', () => {
 });
 
 describe('the log', () => {
-  it('gives back promise, accepts and decided mark', () => {
+  it('recovers promise, accepts and commit index', () => {
     const opened = openLog(written(three));
     expect(opened.recovered).toMatchObject({
       promised: 257,
@@ -90,10 +90,10 @@ describe('the log', () => {
       mayVote: true,
       disk: 'test-1',
     });
-    expect(acceptedOf(opened)).toEqual(['1@257 value 1', '2@257 value 2', '3@257 value 3']);
+    expect(formatAccepted(opened)).toEqual(['1@257 value 1', '2@257 value 2', '3@257 value 3']);
   });
 
-  it('gives back the last accept of a slot, and configurations and noops', () => {
+  it('recovers the last accept of a slot, including configurations and noops', () => {
     const configuration = { members: [{ id: member(1), disk: 'd' as never }] };
     const opened = openLog(
       written([
@@ -110,12 +110,12 @@ describe('the log', () => {
         ],
       ]),
     );
-    expect(acceptedOf(opened)).toEqual(['1@514 new', '2@514 noop', '3@514 configuration']);
+    expect(formatAccepted(opened)).toEqual(['1@514 new', '2@514 noop', '3@514 configuration']);
     expect(opened.recovered.accepted[2]!.value).toEqual({ kind: 'configuration', configuration });
     expect(opened.recovered.promised).toBe(514);
   });
 
-  it('has one batch under way, and gathers what comes meanwhile into the next', () => {
+  it('has one batch in flight, and collects later records into the next', () => {
     const storage = new MemoryStorage();
     const { log, saved } = openLog(storage);
     for (let token = 1; token <= 3; token++) {
@@ -130,7 +130,7 @@ describe('the log', () => {
     expect(saved).toEqual([1, 2, 3]);
   });
 
-  it('lets decided marks wait for a batch that leaves anyway, or for the lazy flush', () => {
+  it('defers a commit index record until the next batch or the lazy flush', () => {
     const storage = new MemoryStorage();
     const { log, saved } = openLog(storage);
     log.append([decided(1)], 1);
@@ -141,7 +141,7 @@ describe('the log', () => {
     expect(saved).toEqual([1]);
   });
 
-  it('marks its last batch as synced when nothing else comes, and then rests', () => {
+  it('writes one sync marker after the last batch when idle', () => {
     const storage = written([[accept(1, 257)]]);
     const { log } = openLog(storage);
     log.append([accept(2, 257)], 1);
@@ -167,9 +167,9 @@ describe('the log', () => {
     },
   );
 
-  it('lays its segment out with zeros, but not beyond where it is sealed', () => {
+  it('preallocates its segment with zeros, but not beyond the sealing size', () => {
     const storage = new MemoryStorage();
-    const { log } = openLog(storage, { aheadBytes: 500, segmentBytes: 1200 });
+    const { log } = openLog(storage, { preallocateBytes: 500, segmentBytes: 1200 });
     const sizes = new Set<number>();
     for (let at = 1; at <= 20; at += 1) {
       log.append([accept(at, 257)], at);
@@ -182,25 +182,25 @@ describe('the log', () => {
       for (const { from } of damage)
         expect(first!.subarray(from).every((byte) => byte === 0)).toBe(true);
     }
-    // Some lengths for some ten batches.
+    // The file grows only a few times for dozens of batches.
     expect(sizes.size).toBeGreaterThan(1);
     expect(sizes.size).toBeLessThan(6);
     expect(storage.files.has(segmentName(2))).toBe(true);
     const opened = openLog(storage);
-    expect(acceptedOf(opened)).toHaveLength(20);
+    expect(formatAccepted(opened)).toHaveLength(20);
     expect(opened.recovered.mayVote).toBe(true);
   });
 
-  it('lays out further ahead for larger batches, in whole pieces and within bounds', () => {
+  it('preallocates more for larger batches, in whole pieces and up to a limit', () => {
     const zerosEndAfter = (valueBytes: number) => {
       const storage = new MemoryStorage();
-      const { log } = openLog(storage, { aheadBytes: 20_000, segmentBytes: 1_000_000 });
+      const { log } = openLog(storage, { preallocateBytes: 20_000, segmentBytes: 1_000_000 });
       const value = { kind: 'entry', bytes: new Uint8Array(valueBytes).fill(1) } as const;
       log.append([{ ...accept(1, 257), value } as LogRecord], 1);
       log.flush();
       storage.settle();
       const [zeros] = scanRecords(storage.read(segmentName(1)), 1).damage;
-      expect(acceptedOf(openLog(storage))).toHaveLength(1);
+      expect(formatAccepted(openLog(storage))).toHaveLength(1);
       return zeros?.to;
     };
     expect(zerosEndAfter(10)).toBe(20_000);
@@ -209,7 +209,7 @@ describe('the log', () => {
     expect(zerosEndAfter(1_000_000)).toBeUndefined();
   });
 
-  it('goes on in a new segment, and repeats the promise at its head', () => {
+  it('continues in a new segment, and repeats the promise in its head', () => {
     const storage = written(
       [[promise(770)], [accept(1, 770)], [accept(2, 770)], [accept(3, 770)]],
       200,
@@ -219,20 +219,20 @@ describe('the log', () => {
     log.append([accept(4, 770), decided(3)], 1);
     log.flush();
     storage.settle();
-    log.forgetUpTo(slot(2));
+    log.compactUpTo(slot(2));
     storage.settle();
     expect([...storage.files.keys()]).not.toContain(segmentName(1));
     storage.files.set(segmentName(1), new Uint8Array(3));
     expect(openLog(storage).segments.map(({ number }) => number)).not.toContain(1);
-    // A crash between the identity and the removal left it there.
+    // A crash between saving the identity and removing the segment left it behind.
     expect([...storage.files.keys()]).not.toContain(segmentName(1));
-    // Without the snapshot that allowed it, what was forgotten counts as lost.
+    // Without the snapshot that covered them, the compacted slots count as lost.
     expect(openLog(storage).recovered).toMatchObject({ promised: 770, mayVote: false });
   });
 });
 
 describe('a torn tail', () => {
-  it('is cut at any byte, and what had been synced stays', () => {
+  it('is truncated at any byte, and synced records remain', () => {
     const storage = written(three);
     const { log } = openLog(storage);
     log.append([promise(1025), accept(4, 1025), accept(5, 1025)], 1);
@@ -246,28 +246,28 @@ describe('a torn tail', () => {
       torn.crash(bytes);
       const opened = openLog(torn);
       expect(opened.recovered).toMatchObject({ mayVote: true, disk: 'test-1', decidedUpTo: 2 });
-      expect(acceptedOf(opened).slice(0, 3)).toEqual(acceptedOf(openLog(before.copy())));
+      expect(formatAccepted(opened).slice(0, 3)).toEqual(formatAccepted(openLog(before.copy())));
     }
   });
 
-  it('may hold whole records behind a hole: they go with it', () => {
+  it('may contain whole records after a hole, which are truncated with it', () => {
     const storage = written(three);
     const { log } = openLog(storage);
     log.append([accept(4, 257)], 1);
     log.flush();
     storage.settle();
     const name = [...storage.files.keys()].filter((file) => file.startsWith('log-')).at(-1)!;
-    // The last batch has no mark behind it: its own mark is spoilt, its record is whole.
+    // No sync marker follows the last batch: its own marker is corrupt, and its record is intact.
     const scan = scanRecords(storage.read(name), 2);
-    const mark = scan.records.find((record) => record.kind === recordKinds.mark)!;
-    storage.spoil(name, mark.offset + 5);
+    const mark = scan.records.find((record) => record.kind === recordKinds.syncMarker)!;
+    storage.corrupt(name, mark.offset + 5);
     const opened = openLog(storage);
-    expect(acceptedOf(opened)).toHaveLength(3);
+    expect(formatAccepted(opened)).toHaveLength(3);
     expect(opened.recovered.mayVote).toBe(true);
   });
 });
 
-describe('damage of what had been synced', () => {
+describe('corruption of synced data', () => {
   const acceptOffset = (storage: MemoryStorage, name: string, at: number) =>
     scanRecords(storage.read(name), Number(name.slice(4))).records.find(
       (record) => record.kind === recordKinds.entry && record.slot === at,
@@ -276,18 +276,18 @@ describe('damage of what had been synced', () => {
   it.each([
     [
       'a record in the middle',
-      (s: MemoryStorage) => s.spoil(segmentName(1), acceptOffset(s, segmentName(1), 2) + 40),
+      (s: MemoryStorage) => s.corrupt(segmentName(1), acceptOffset(s, segmentName(1), 2) + 40),
     ],
     [
-      'a mark, before a later one',
+      'a sync marker, before a later one',
       (s: MemoryStorage) => {
         const marks = scanRecords(s.read(segmentName(1)), 1).records.filter(
-          (record) => record.kind === recordKinds.mark,
+          (record) => record.kind === recordKinds.syncMarker,
         );
-        s.spoil(segmentName(1), marks[1]!.offset + 20);
+        s.corrupt(segmentName(1), marks[1]!.offset + 20);
       },
     ],
-    ['the head of a segment', (s: MemoryStorage) => s.spoil(segmentName(1), 10)],
+    ['the head of a segment', (s: MemoryStorage) => s.corrupt(segmentName(1), 10)],
     ['a segment that is gone', (s: MemoryStorage) => s.files.delete(segmentName(1))],
     [
       'the end of a sealed segment',
@@ -299,7 +299,7 @@ describe('damage of what had been synced', () => {
         s.truncate(segmentName(1), acceptOffset(s, segmentName(1), 3));
       },
     ],
-    ['the identity', (s: MemoryStorage) => s.spoil(IDENTITY_FILE, 30)],
+    ['the identity', (s: MemoryStorage) => s.corrupt(IDENTITY_FILE, 30)],
     ['the identity, which is gone', (s: MemoryStorage) => s.files.delete(IDENTITY_FILE)],
   ])('%s: a new disk, no vote, the promise kept', (_, spoil) => {
     const storage = written([...three, [promise(1025)], [promise(1026)]]);
@@ -309,13 +309,13 @@ describe('damage of what had been synced', () => {
     expect(opened.recovered.disk).not.toBe('test-1');
     if (storage.files.has(segmentName(1))) expect(opened.recovered.promised).toBe(1026);
     const { disk } = opened.recovered;
-    // It was found once: the next start does not take it for new damage, unless slots are still missing.
+    // The next startup does not report the same damage again, unless slots are still missing.
     const again = openLog(storage);
     expect(again.recovered.mayVote).toBe(false);
     if (again.recovered.decidedUpTo >= 2) expect(again.recovered.disk).toBe(disk);
   });
 
-  it('never lets a gap count as decided, and keeps what is behind it and what was decided before it', () => {
+  it('never counts a gap as decided, and keeps later entries and those decided before it', () => {
     const storage = written([
       [promise(257), accept(1, 257)],
       [accept(2, 257), decided(1)],
@@ -323,10 +323,10 @@ describe('damage of what had been synced', () => {
       [accept(4, 257), decided(3)],
       [promise(1027)],
     ]);
-    storage.spoil(segmentName(1), acceptOffset(storage, segmentName(1), 3) + 40);
+    storage.corrupt(segmentName(1), acceptOffset(storage, segmentName(1), 3) + 40);
     const opened = openLog(storage);
     expect(opened.recovered.decidedUpTo).toBe(1);
-    expect(acceptedOf(opened)).toEqual(['1@257 value 1', '4@257 value 4']);
+    expect(formatAccepted(opened)).toEqual(['1@257 value 1', '4@257 value 4']);
   });
 
   it.each([
@@ -336,7 +336,7 @@ describe('damage of what had been synced', () => {
         const chosen = scanRecords(s.read(segmentName(1)), 1).records.find(
           (record) => record.kind === recordKinds.entry && record.ballot === 514,
         )!;
-        s.spoil(segmentName(1), chosen.offset + 40);
+        s.corrupt(segmentName(1), chosen.offset + 40);
       },
       undefined,
     ],
@@ -349,7 +349,7 @@ describe('damage of what had been synced', () => {
       },
       150,
     ],
-  ])('does not let a mark behind it vouch for what was read before it: %s', (_, spoil, bytes) => {
+  ])('does not apply a later commit index to entries read before it: %s', (_, spoil, bytes) => {
     const storage = written(
       [[accept(1, 257, 'stale')], [accept(1, 514, 'chosen')], [decided(1), accept(2, 514)]].flatMap(
         (batch) => [batch, [promise(514)]],
@@ -359,13 +359,13 @@ describe('damage of what had been synced', () => {
     spoil(storage);
     const opened = openLog(storage);
     expect(opened.recovered).toMatchObject({ mayVote: false, decidedUpTo: 0 });
-    expect(acceptedOf(opened)).toEqual(['2@514 value 2']);
+    expect(formatAccepted(opened)).toEqual(['2@514 value 2']);
     opened.log.append([accept(1, 514, 'chosen')], 1);
     opened.log.flush();
     storage.settle();
     const again = openLog(storage);
     expect(again.recovered).toMatchObject({ disk: opened.recovered.disk, decidedUpTo: 1 });
-    expect(acceptedOf(again)).toEqual(['1@514 chosen', '2@514 value 2']);
+    expect(formatAccepted(again)).toEqual(['1@514 chosen', '2@514 value 2']);
   });
 
   it.each([
@@ -384,9 +384,9 @@ describe('damage of what had been synced', () => {
     expect(openLog(storage).recovered.disk).toBe(opened.recovered.disk);
   });
 
-  it('is over when the lost slots were fetched and the new disk is in use', () => {
+  it('is repaired once the lost slots are fetched and the new disk id is in use', () => {
     const storage = written([...three, [promise(1026)], [promise(1027)]]);
-    storage.spoil(segmentName(1), acceptOffset(storage, segmentName(1), 2) + 40);
+    storage.corrupt(segmentName(1), acceptOffset(storage, segmentName(1), 2) + 40);
     const opened = openLog(storage);
     opened.log.append([accept(1, 257), accept(2, 257), decided(3)], 1);
     opened.log.flush();
@@ -396,8 +396,8 @@ describe('damage of what had been synced', () => {
   });
 });
 
-describe('any history of batches, crashes and tears', () => {
-  it('gives back all that was said to be saved, and nothing that was never written', () => {
+describe('any history of batches, crashes and torn writes', () => {
+  it('recovers everything reported as saved, and nothing that was never written', () => {
     const step = fc.oneof(
       { weight: 6, arbitrary: fc.constant('append' as const) },
       { weight: 3, arbitrary: fc.constant('settleOne' as const) },
@@ -438,7 +438,7 @@ describe('any history of batches, crashes and tears', () => {
               expect(slots).toEqual(slots.map((_, index) => index + 1));
               expect(slots.length).toBeGreaterThanOrEqual(Math.max(savedSlot, known));
               expect(slots.length).toBeLessThan(nextSlot);
-              // The head of a segment may repeat a promise of the batch that was lost behind it.
+              // A segment's head may repeat a promise from the lost batch that followed it.
               expect(recovered.promised).toBeGreaterThanOrEqual(
                 slots.length === 0 ? 0 : 257 + slots.length,
               );
@@ -454,7 +454,7 @@ describe('any history of batches, crashes and tears', () => {
 });
 
 describe('the identity', () => {
-  it('of a bootstrap names every member, and may vote', () => {
+  it('of a bootstrap lists every member, and may vote', () => {
     const { identity } = openLog(new MemoryStorage(), { id: 2 });
     expect(identity).toMatchObject({ clusterId: 'test', member: 2, disk: 'test-2', mayVote: true });
     expect(identity.configuration.members.map(({ disk }) => disk)).toEqual([
@@ -484,10 +484,10 @@ describe('the identity', () => {
   it.each([
     ['another member', (s: MemoryStorage) => openLog(s, { id: 2 }), /belong to member 1/],
     [
-      'both files spoilt',
+      'both files corrupted',
       (s: MemoryStorage) => {
-        s.spoil(IDENTITY_FILE, 3);
-        s.spoil(IDENTITY_COPY_FILE, 3);
+        s.corrupt(IDENTITY_FILE, 3);
+        s.corrupt(IDENTITY_COPY_FILE, 3);
         openLog(s);
       },
       /empty the data directory/,
@@ -514,7 +514,7 @@ describe('the identity', () => {
     );
   });
 
-  it('is asked for a member that the bootstrap does not name: BAD_ARGUMENT', () => {
+  it('cannot be created for a member that is not in the bootstrap: BAD_ARGUMENT', () => {
     expect(() => openLog(new MemoryStorage(), { id: 9 })).toThrow(
       expect.objectContaining({ code: 'BAD_ARGUMENT' }),
     );

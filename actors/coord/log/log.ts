@@ -1,76 +1,87 @@
 /**
- * The durable log of a member: gathers what one turn has to save, writes it as one batch with one sync, and says when
- * it is on disk. One batch is under way at a time; what comes meanwhile goes out together with the next.
+ * A member's write-ahead log. Writes the records of one turn as one batch with one sync, and
+ * reports when they are durable. One batch is in flight at a time; records that arrive meanwhile
+ * share the next sync.
  */
 
 import { assert, MesozooError } from '../../../protocol/core/errors.ts';
 import type { Ballot, Slot } from '../../../protocol/core/ids.ts';
 import type { Storage, StorageFailure } from '../../ports/actor.ts';
-import type { LogRecord, Value } from '../paxos/contract.ts';
+import type { LogRecord, Value } from '../paxos/model/contract.ts';
 import { type Identity, type LogExtent, saveIdentity } from './identity.ts';
-import { type Place, readValue } from './places.ts';
+import { type RecordLocation, readValue } from './log-index.ts';
 import { type DiskRecord, encodeRecords, recordBytes } from './records.ts';
 import type { SegmentSummary } from './recovery.ts';
-import { headRecord, markRecord, segmentName, toDisk } from './segments.ts';
+import { headRecord, segmentName, syncMarkerRecord, toDisk } from './segments.ts';
 
-export interface CoordLogOptions {
+export interface CoordLogDeps {
   readonly storage: Storage;
   readonly identity: Identity;
-  /** Segments that recovery has found; the log goes on in a new one. */
+  /** Segments found by recovery. Writing continues in a new segment. */
   readonly segments: readonly SegmentSummary[];
-  /** Of the entries in them that may be read again. */
-  readonly places: ReadonlyMap<Slot, Place>;
+  /** Locations of the recovered entries that may be read again. */
+  readonly index: ReadonlyMap<Slot, RecordLocation>;
   readonly promised: Ballot;
   readonly decidedUpTo: Slot;
-  /** A segment is sealed when it has grown to this. */
+  /** A segment is sealed at this size. */
   readonly segmentBytes: number;
-  /** Zeros that are written ahead of the records, so that most syncs have no new length or blocks to note. */
-  readonly aheadBytes: number;
-  /** Called for each token whose records are on disk, in order. */
+  /**
+   * Zeros written ahead of the records, so that most syncs need not update the file's length or
+   * block map.
+   */
+  readonly preallocateBytes: number;
+  /** Called, in order, for each token whose records are durable. */
   readonly saved: (token: number) => void;
 }
 
-/** Zeros are written for so many batches like the present one: about `aheadBytes` at least, and at most so many times that. */
-const BATCHES_AHEAD = 64;
-const AHEAD_PIECES_MAX = 16;
+/**
+ * Preallocates for this many batches of the current size: between one and `PREALLOCATED_PIECES_MAX`
+ * times `preallocateBytes`.
+ */
+const PREALLOCATED_BATCHES = 64;
+const PREALLOCATED_PIECES_MAX = 16;
 
 export class CoordLog {
-  /** Bytes of records since the start, for deciding on snapshots. */
+  /** Bytes of records written since startup; used to schedule snapshots. */
   bytesAppended = 0;
-  private readonly options: CoordLogOptions;
+  private readonly deps: CoordLogDeps;
   private readonly storage: Storage;
-  private identityNow: Identity;
+  private currentIdentity: Identity;
   private readonly sealed: SegmentSummary[];
-  private readonly places: Map<Slot, Place>;
-  /** The file goes on with zeros up to `laidOutTo`. */
-  private current: { number: number; bytes: number; laidOutTo: number; maxSlot: Slot } | undefined;
+  private readonly index: Map<Slot, RecordLocation>;
+  /** The open segment. The file continues with zeros up to `preallocatedTo`. */
+  private current:
+    | { number: number; bytes: number; preallocatedTo: number; maxSlot: Slot }
+    | undefined;
   private promised: Ballot;
   private decidedUpTo: Slot;
-  /** The same, of the records that were handed to the disk. */
+  /** The commit index in the records already handed to the disk. */
   private writtenDecidedUpTo: Slot;
   private readonly zeros: Uint8Array;
   private waiting: DiskRecord[] = [];
   private waitingTokens: number[] = [];
-  /** Something waits that others wait for; decided marks alone may wait for a batch that leaves anyway. */
+  /**
+   * Whether a waiting record needs a sync now. `decided` records alone can wait for the next batch.
+   */
   private urgent = false;
   private inFlight = false;
-  /** The last batch has no mark after it yet. */
-  private unmarked = false;
+  /** Whether the last batch is not yet followed by a sync marker. */
+  private needsSyncMarker = false;
 
-  constructor(options: CoordLogOptions) {
-    this.options = options;
-    this.zeros = new Uint8Array(options.aheadBytes);
-    this.storage = options.storage;
-    this.identityNow = options.identity;
-    this.sealed = [...options.segments];
-    this.places = new Map(options.places);
-    this.promised = options.promised;
-    this.decidedUpTo = options.decidedUpTo;
-    this.writtenDecidedUpTo = options.decidedUpTo;
+  constructor(deps: CoordLogDeps) {
+    this.deps = deps;
+    this.zeros = new Uint8Array(deps.preallocateBytes);
+    this.storage = deps.storage;
+    this.currentIdentity = deps.identity;
+    this.sealed = [...deps.segments];
+    this.index = new Map(deps.index);
+    this.promised = deps.promised;
+    this.decidedUpTo = deps.decidedUpTo;
+    this.writtenDecidedUpTo = deps.decidedUpTo;
   }
 
   get identity(): Identity {
-    return this.identityNow;
+    return this.currentIdentity;
   }
 
   append(records: readonly LogRecord[], token: number | undefined): void {
@@ -83,61 +94,64 @@ export class CoordLog {
     if (token !== undefined) this.waitingTokens.push(token);
   }
 
-  /** Writes what waits, unless a batch is under way: then it goes with the next one. */
+  /** Writes the waiting records. If a batch is in flight, they are written when it completes. */
   flush(): void {
     if (this.urgent && !this.inFlight) this.write();
   }
 
   /**
-   * Once in a while: writes decided marks that no batch has taken along, and, when nothing else comes, the mark that
-   * says of the last batch that it was synced.
+   * Called periodically. Writes leftover `decided` records, or else a sync marker that shows the
+   * last batch to be synced.
    */
   flushLazily(): void {
     if (this.inFlight) return;
-    if (this.waiting.length > 0 || this.waitingTokens.length > 0 || this.unmarked) this.write();
+    if (this.waiting.length > 0 || this.waitingTokens.length > 0 || this.needsSyncMarker)
+      this.write();
   }
 
-  /** A member that joined an existing cluster learns its name from the others. */
-  learnCluster(clusterId: string): void {
-    this.replaceIdentity({ ...this.identityNow, clusterId });
+  /** Stores the cluster id that a joining member has learned from its peers. */
+  setClusterId(clusterId: string): void {
+    this.replaceIdentity({ ...this.currentIdentity, clusterId });
   }
 
-  /** The state came from elsewhere: the log has nothing between its end and `slot`, and the snapshot must be there. */
-  installed(slot: Slot): void {
+  /** Records that a fetched snapshot covers the gap between the end of the log and `slot`. */
+  onSnapshotInstalled(slot: Slot): void {
     this.decidedUpTo = Math.max(slot, this.decidedUpTo) as Slot;
     this.writtenDecidedUpTo = this.decidedUpTo;
-    this.replaceIdentity(this.withExtent({ forgottenUpTo: this.decidedUpTo }));
+    this.replaceIdentity(this.withExtent({ compactedUpTo: this.decidedUpTo }));
   }
 
-  /** What was accepted last in a slot above those that are forgotten. Throws DISK_FAILED, LOG_DAMAGED. */
+  /**
+   * Reads the value last accepted in a slot that is not compacted. Throws DISK_FAILED, LOG_DAMAGED.
+   */
   read(slot: Slot): Value {
-    return readValue(this.storage, this.places.get(slot), slot);
+    return readValue(this.storage, this.index.get(slot), slot);
   }
 
-  /** A snapshot at `slot` is kept: whole segments that hold nothing above it are removed, the oldest first. */
-  forgetUpTo(slot: Slot): void {
-    for (const placed of this.places.keys()) if (placed <= slot) this.places.delete(placed);
+  /** Log compaction: removes the oldest segments that hold nothing above the snapshot at `slot`. */
+  compactUpTo(slot: Slot): void {
+    for (const indexed of this.index.keys()) if (indexed <= slot) this.index.delete(indexed);
     let removed = 0;
     for (const segment of this.sealed) {
       if (segment.maxSlot > slot) break;
       removed += 1;
     }
     if (removed === 0) return;
-    const gone = this.sealed.splice(0, removed);
-    const first = gone[gone.length - 1]!.number + 1;
-    const forgottenUpTo = Math.max(slot, this.identityNow.log.forgottenUpTo) as Slot;
-    this.replaceIdentity(this.withExtent({ first, forgottenUpTo }));
-    for (const { number } of gone) this.storage.remove(segmentName(number), stopOnFailure);
+    const obsolete = this.sealed.splice(0, removed);
+    const first = obsolete[obsolete.length - 1]!.number + 1;
+    const compactedUpTo = Math.max(slot, this.currentIdentity.log.compactedUpTo) as Slot;
+    this.replaceIdentity(this.withExtent({ first, compactedUpTo }));
+    for (const { number } of obsolete) this.storage.remove(segmentName(number), stopOnFailure);
   }
 
   private write(): void {
-    if (this.current === undefined || this.current.bytes >= this.options.segmentBytes) this.roll();
+    if (this.current === undefined || this.current.bytes >= this.deps.segmentBytes) this.roll();
     const segment = this.current;
     assert(segment !== undefined, 'a batch needs a segment');
-    const batch = [markRecord(segment.bytes)].concat(this.waiting);
+    const batch = [syncMarkerRecord(segment.bytes)].concat(this.waiting);
     const tokens = this.waitingTokens;
     this.writtenDecidedUpTo = this.decidedUpTo;
-    this.unmarked = this.waiting.length > 0;
+    this.needsSyncMarker = this.waiting.length > 0;
     this.waiting = [];
     this.waitingTokens = [];
     this.urgent = false;
@@ -145,74 +159,89 @@ export class CoordLog {
     const at = segment.bytes;
     for (const record of batch) {
       const bytes = recordBytes(record);
-      // Only accepts carry both: a mark's "slot" is an offset, a decided mark has no ballot.
+      // Only accepts have both: a sync marker's `slot` is an offset, and a `decided` record has no
+      // ballot.
       if (record.ballot > 0 && record.slot > 0) {
         const slot = record.slot as Slot;
-        this.places.set(slot, { segment: segment.number, offset: segment.bytes, bytes });
+        this.index.set(slot, { segment: segment.number, offset: segment.bytes, bytes });
         if (slot > segment.maxSlot) segment.maxSlot = slot;
       }
       segment.bytes += bytes;
       this.bytesAppended += bytes;
     }
     const pieces = encodeRecords(segment.number, batch);
-    if (segment.bytes > segment.laidOutTo) pieces.push(...this.layOut(segment, segment.bytes - at));
+    if (segment.bytes > segment.preallocatedTo)
+      pieces.push(...this.preallocate(segment, segment.bytes - at));
     this.storage.write(segmentName(segment.number), at, pieces, (failure) => {
       stopOnFailure(failure);
       this.inFlight = false;
-      for (const token of tokens) this.options.saved(token);
+      for (const token of tokens) this.deps.saved(token);
       this.flush();
     });
   }
 
-  /** Never beyond where the segment is sealed: only the last one ends with zeros, and recovery cuts it. */
-  private layOut(
-    segment: { readonly bytes: number; laidOutTo: number },
+  /**
+   * Returns the zeros to write (decision 20). Never beyond the sealing size: only the last segment
+   * may end with zeros, which recovery truncates.
+   */
+  private preallocate(
+    segment: { readonly bytes: number; preallocatedTo: number },
     batchBytes: number,
   ): Uint8Array[] {
-    const { segmentBytes, aheadBytes } = this.options;
+    const { segmentBytes, preallocateBytes } = this.deps;
     const pieces: Uint8Array[] = [];
-    const wantedBytes = Math.min(BATCHES_AHEAD * batchBytes, AHEAD_PIECES_MAX * aheadBytes);
-    const wantedEnd = segment.bytes + Math.max(aheadBytes, wantedBytes);
-    // In whole pieces, which are whole blocks of a disk.
-    const end = Math.min(Math.round(wantedEnd / aheadBytes) * aheadBytes, segmentBytes);
-    for (let at = segment.bytes; at < end; at += aheadBytes)
+    const targetBytes = Math.min(
+      PREALLOCATED_BATCHES * batchBytes,
+      PREALLOCATED_PIECES_MAX * preallocateBytes,
+    );
+    const targetEnd = segment.bytes + Math.max(preallocateBytes, targetBytes);
+    // Round to whole pieces, which are whole disk blocks.
+    const end = Math.min(Math.round(targetEnd / preallocateBytes) * preallocateBytes, segmentBytes);
+    for (let at = segment.bytes; at < end; at += preallocateBytes)
       pieces.push(this.zeros.subarray(0, end - at));
-    segment.laidOutTo = Math.max(segment.bytes, end);
+    segment.preallocatedTo = Math.max(segment.bytes, end);
     return pieces;
   }
 
-  /** Everything before is synced, since no batch is under way. The identity names the new segment once its head is there. */
+  /**
+   * Starts a new segment. No batch is in flight, so the previous one is synced. The identity lists
+   * the new segment once its head is on disk.
+   */
   private roll(): void {
     assert(!this.inFlight, 'a segment is sealed between two batches');
-    const former = this.current ?? this.sealed[this.sealed.length - 1];
+    const previous = this.current ?? this.sealed[this.sealed.length - 1];
     if (this.current !== undefined) this.sealed.push(this.current);
-    const number = (former?.number ?? 0) + 1;
+    const number = (previous?.number ?? 0) + 1;
     const head = headRecord({
-      clusterId: this.identityNow.clusterId,
-      disk: this.identityNow.disk,
+      clusterId: this.currentIdentity.clusterId,
+      disk: this.currentIdentity.disk,
       promised: this.promised,
-      // Not of what waits: a crash may leave the head without the batch behind it, and nothing would have been lost.
+      // Excludes waiting records: a crash may leave the head without the following batch, which
+      // must not look like data loss.
       decidedUpTo: this.writtenDecidedUpTo,
-      previousBytes: former?.bytes ?? 0,
+      previousBytes: previous?.bytes ?? 0,
     });
     const bytes = recordBytes(head);
-    this.current = { number, bytes, laidOutTo: bytes, maxSlot: 0 as Slot };
+    this.current = { number, bytes, preallocatedTo: bytes, maxSlot: 0 as Slot };
     this.storage.write(segmentName(number), 0, encodeRecords(number, [head]), stopOnFailure);
-    const first = this.identityNow.log.first === 0 ? number : this.identityNow.log.first;
+    const first = this.currentIdentity.log.first === 0 ? number : this.currentIdentity.log.first;
     this.replaceIdentity(this.withExtent({ first, last: number }));
   }
 
   private withExtent(change: Partial<LogExtent>): Identity {
-    return { ...this.identityNow, log: { ...this.identityNow.log, ...change } };
+    return { ...this.currentIdentity, log: { ...this.currentIdentity.log, ...change } };
   }
 
   private replaceIdentity(identity: Identity): void {
-    this.identityNow = identity;
+    this.currentIdentity = identity;
     saveIdentity(this.storage, identity, stopOnFailure);
   }
 }
 
-/** A sync that failed is never repeated: what is on disk is not known any more, so the member stops. */
+/**
+ * A failed sync is never retried: the contents of the disk are unknown afterwards, so the member
+ * stops.
+ */
 export function stopOnFailure(failure: StorageFailure | undefined): void {
   if (failure !== undefined) throw new MesozooError(failure.code, failure.message);
 }

@@ -1,25 +1,26 @@
 /**
- * Opens a member's data at the start: identity, newest sound snapshot, log after it; and says what the member may do
- * with what it still knows.
+ * Opens a member's data directory at startup: the identity, the newest valid snapshot and the log
+ * after it.
  *
- * A member that has lost something that was synced keeps every promise that it can still read, but it counts as a new
- * disk: it does not vote until it has fetched what it lost and an entry has admitted it again.
+ * A member that has lost synced data keeps every promise that it can still read, but gets a new
+ * disk id. It does not vote until it has fetched what it lost and a configuration entry has
+ * readmitted it.
  */
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { Ballot, MemberId, Slot } from '../../../protocol/core/ids.ts';
 import { NO_BALLOT, NO_SLOT } from '../../../protocol/core/ids.ts';
 import type { Configuration } from '../../../protocol/znodes/operations.ts';
-import type { PlantedBugs } from '../../core/planted.ts';
+import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import type { Logger, Random, Storage } from '../../ports/actor.ts';
-import type { Recovered } from '../paxos/contract.ts';
-import type { ZnodeState, ZnodeStateFactory } from '../znodes/contract.ts';
+import type { Recovered } from '../paxos/model/contract.ts';
+import type { ZnodeState, ZnodeStateFactory } from '../znodes/model/contract.ts';
 import {
+  BOOTSTRAP_FILE,
   type Bootstrap,
   bootstrapIdentity,
   checkIdentity,
-  decodeFounding,
+  decodeBootstrap,
   decodeIdentity,
-  FOUNDING_FILE,
   IDENTITY_COPY_FILE,
   IDENTITY_FILE,
   type Identity,
@@ -28,11 +29,11 @@ import {
   saveIdentity,
 } from './identity.ts';
 import { stopOnFailure } from './log.ts';
-import type { Place } from './places.ts';
+import type { RecordLocation } from './log-index.ts';
 import { type AcceptedValue, type LogContent, readLog, type SegmentSummary } from './recovery.ts';
-import { restoreAtOnce } from './restoration.ts';
+import { restoreAtOnce } from './restore.ts';
 import { segmentNumber } from './segments.ts';
-import { listSnapshots, removeLeftovers, snapshotName } from './snapshots.ts';
+import { listSnapshots, removePartialSnapshot, snapshotName } from './snapshots.ts';
 
 export interface OpenOptions {
   readonly storage: Storage;
@@ -41,52 +42,54 @@ export interface OpenOptions {
   readonly member: MemberId;
   readonly bootstrap?: Bootstrap;
   readonly znodes: ZnodeStateFactory;
-  readonly planted?: PlantedBugs;
+  readonly injectedBugs?: InjectedBugs;
 }
 
-export interface Opened {
+export interface OpenedData {
   readonly identity: Identity;
   readonly recovered: Recovered;
   readonly state: ZnodeState;
   readonly segments: readonly SegmentSummary[];
-  /** Of what was accepted above the snapshot. */
-  readonly places: ReadonlyMap<Slot, Place>;
-  /** Bytes of the snapshot that the state came from; 0 for none. */
+  /** Locations of the entries accepted above the snapshot. */
+  readonly index: ReadonlyMap<Slot, RecordLocation>;
+  /** Size of the restored snapshot; 0 for none. */
   readonly snapshotBytes: number;
 }
 
-/** Throws WRONG_DATA_DIRECTORY, LOG_DAMAGED (the identity itself) and DISK_FAILED. */
-export function openData(options: OpenOptions): Opened {
+/** Throws WRONG_DATA_DIRECTORY, DISK_FAILED, and LOG_DAMAGED for a damaged bootstrap file. */
+export function openData(options: OpenOptions): OpenedData {
   const { storage, log } = options;
-  const { identity: found, isNew, founded, lost: identityLost } = findIdentity(options);
-  removeLeftovers(storage);
+  const { identity: found, isNew, hasBootstrapFile, lost: identityLost } = findIdentity(options);
+  removePartialSnapshot(storage);
   const snapshot = restoreNewest(options, found.configuration);
   const content = readLog(storage, found.log);
-  const reach = contiguousUpTo(snapshot.slot, content);
-  const known = Math.max(
+  const contiguousEnd = contiguousUpTo(snapshot.slot, content);
+  const knownDecided = Math.max(
     content.decidedUpTo,
-    found.log.forgottenUpTo,
+    found.log.compactedUpTo,
     snapshot.slot,
     ...snapshot.damaged,
   );
-  const lost = describeLoss(content, reach, known);
+  const lost = describeLoss(content, contiguousEnd, knownDecided);
   if (identityLost !== undefined) lost.push(identityLost);
-  const identity = lost.length > 0 ? afterLoss(options, found, content, known) : found;
+  const identity =
+    lost.length > 0 ? replaceDiskAfterLoss(options, found, content, knownDecided) : found;
   if (lost.length > 0) {
     log.error('log damaged', { lost, formerDisk: found.disk, disk: identity.disk });
   }
   if (isNew || identity !== found) {
     saveIdentity(storage, identity, stopOnFailure);
   }
-  // After the identity, in the order of the calls: from then on this disk creates no cluster.
-  if (founded) storage.remove(FOUNDING_FILE, stopOnFailure);
+  // Storage keeps the order of calls, so the identity is saved first. From then on this disk cannot
+  // create a cluster.
+  if (hasBootstrapFile) storage.remove(BOOTSTRAP_FILE, stopOnFailure);
   for (const slot of snapshot.damaged) storage.remove(snapshotName(slot), stopOnFailure);
   const accepted = acceptedAbove(snapshot.slot, content);
   const recovered: Recovered = {
     disk: identity.disk,
     promised: Math.max(content.promised, snapshot.promised) as Ballot,
     accepted,
-    decidedUpTo: Math.min(reach, Math.max(content.decidedUpTo, snapshot.slot)) as Slot,
+    decidedUpTo: Math.min(contiguousEnd, Math.max(content.decidedUpTo, snapshot.slot)) as Slot,
     snapshotSlot: snapshot.slot,
     configuration: snapshot.state.configuration,
     mayVote: identity.mayVote,
@@ -105,7 +108,7 @@ export function openData(options: OpenOptions): Opened {
     recovered,
     state: snapshot.state,
     segments: content.segments,
-    places: new Map(accepted.map(({ slot, place }) => [slot, place])),
+    index: new Map(accepted.map(({ slot, location }) => [slot, location])),
     snapshotBytes: snapshot.bytes,
   };
 }
@@ -113,53 +116,54 @@ export function openData(options: OpenOptions): Opened {
 interface FoundIdentity {
   readonly identity: Identity;
   readonly isNew: boolean;
-  /** A founding order lies on the disk: it is carried out, or was. */
-  readonly founded: boolean;
-  /** Why it is not the last one that was written. */
+  readonly hasBootstrapFile: boolean;
+  /** Set if the copy had to be used: the error from reading the identity file. */
   readonly lost?: string;
 }
 
 function findIdentity(options: OpenOptions): FoundIdentity {
   const { storage, member, random } = options;
   const names = new Set(storage.list().map(({ name }) => name));
-  const founded = names.has(FOUNDING_FILE);
+  const hasBootstrapFile = names.has(BOOTSTRAP_FILE);
   const holdsData = [...names].some(
     (name) => segmentNumber(name) !== undefined || /^(identity|snapshot)/.test(name),
   );
   if (!holdsData) {
-    // Where data lie an order has no say, whatever has become of it.
+    // The bootstrap file is read only if there are no data; otherwise even a damaged one is
+    // ignored.
     const bootstrap =
-      options.bootstrap ?? (founded ? decodeFounding(storage.read(FOUNDING_FILE)) : undefined);
+      options.bootstrap ??
+      (hasBootstrapFile ? decodeBootstrap(storage.read(BOOTSTRAP_FILE)) : undefined);
     const identity =
       bootstrap === undefined
         ? joiningIdentity('', member, newDisk(member, random.bytes(8)))
         : bootstrapIdentity(bootstrap, member);
-    return { identity, isNew: true, founded };
+    return { identity, isNew: true, hasBootstrapFile };
   }
   const found = readIdentity(storage, names);
   checkIdentity(found.identity, { member, clusterId: options.bootstrap?.clusterId });
-  return { ...found, isNew: false, founded };
+  return { ...found, isNew: false, hasBootstrapFile };
 }
 
 function readIdentity(
   storage: Storage,
   names: ReadonlySet<string>,
 ): Pick<FoundIdentity, 'identity' | 'lost'> {
-  const problems: MesozooError[] = [];
+  const errors: MesozooError[] = [];
   for (const name of [IDENTITY_FILE, IDENTITY_COPY_FILE]) {
     try {
       if (!names.has(name)) throw new MesozooError('LOG_DAMAGED', `the file "${name}" is missing`);
       const identity = decodeIdentity(storage.read(name));
-      const [problem] = problems;
-      return { identity, ...(problem && { lost: problem.message }) };
+      const [firstError] = errors;
+      return { identity, ...(firstError && { lost: firstError.message }) };
     } catch (error) {
       if (!(error instanceof MesozooError && error.code === 'LOG_DAMAGED')) throw error;
-      problems.push(error);
+      errors.push(error);
     }
   }
   throw new MesozooError(
     'WRONG_DATA_DIRECTORY',
-    `it is not known whose data these are (${problems.map(({ message }) => message).join('; ')}): empty the data directory, and the member joins again and fetches all from the others`,
+    `cannot identify the data directory (${errors.map(({ message }) => message).join('; ')}): empty the data directory, and the member will rejoin and fetch everything from its peers`,
   );
 }
 
@@ -168,12 +172,12 @@ interface RestoredSnapshot {
   readonly slot: Slot;
   readonly promised: Ballot;
   readonly bytes: number;
-  /** Newer ones that could not be read. */
+  /** Slots of newer snapshots that could not be read. */
   readonly damaged: readonly Slot[];
 }
 
 function restoreNewest(options: OpenOptions, configuration: Configuration): RestoredSnapshot {
-  const { storage, log, znodes, planted } = options;
+  const { storage, log, znodes, injectedBugs } = options;
   const damaged: Slot[] = [];
   for (const { slot, bytes } of listSnapshots(storage).reverse()) {
     const name = snapshotName(slot);
@@ -186,7 +190,7 @@ function restoreNewest(options: OpenOptions, configuration: Configuration): Rest
       damaged.push(slot);
     }
   }
-  const state = znodes.empty(configuration, planted);
+  const state = znodes.empty(configuration, injectedBugs);
   return { state, slot: NO_SLOT, promised: NO_BALLOT, bytes: 0, damaged };
 }
 
@@ -196,18 +200,22 @@ function contiguousUpTo(snapshotSlot: Slot, content: LogContent): Slot {
   return slot;
 }
 
-function describeLoss(content: LogContent, reach: Slot, known: number): string[] {
-  const lost = content.damage.map(({ segment, what }) => `segment ${segment}: ${what}`);
-  if (reach < known) lost.push(`slots ${reach + 1} to ${known} were decided and are not all there`);
+function describeLoss(content: LogContent, contiguousEnd: Slot, knownDecided: number): string[] {
+  const lost = content.damage.map(({ segment, reason }) => `segment ${segment}: ${reason}`);
+  if (contiguousEnd < knownDecided)
+    lost.push(`decided slots ${contiguousEnd + 1} to ${knownDecided} are not all present`);
   return lost;
 }
 
-/** The id that the quorum knows stands for a disk that forgets nothing: this one is to be admitted again. */
-function afterLoss(
+/**
+ * The quorum assumes that a disk id never loses data, so a disk that did gets a new id and must be
+ * readmitted.
+ */
+function replaceDiskAfterLoss(
   options: OpenOptions,
   identity: Identity,
   content: LogContent,
-  known: number,
+  knownDecided: number,
 ): Identity {
   const lastSegment = content.segments[content.segments.length - 1]?.number ?? 0;
   return {
@@ -216,7 +224,7 @@ function afterLoss(
     mayVote: false,
     log: {
       ...identity.log,
-      forgottenUpTo: known as Slot,
+      compactedUpTo: knownDecided as Slot,
       damageKnownUpTo: Math.max(lastSegment, identity.log.last),
     },
   };

@@ -1,9 +1,10 @@
 /**
- * The form of a record on disk: a header with length, checksum, kind, slot and ballot, then the payload.
+ * On-disk record format: a header with checksum, length, kind, slot and ballot, followed by the
+ * payload.
  *
- * The checksum covers header and payload, and the header names the file that the record was written for, so a record
- * that turns up elsewhere (a block of a former file, a misdirected write) is never taken for one of this file.
- * Values are not copied: a record is written as two pieces, and read as a view of what was read.
+ * The checksum covers header and payload. The header includes the file's number, so a record that
+ * turns up elsewhere (a stale block, a misdirected write) is never accepted. Payloads are not
+ * copied: a record is written as two pieces and read as a view.
  */
 import { crc32 } from 'node:zlib';
 import { assert } from '../../../protocol/core/errors.ts';
@@ -11,8 +12,10 @@ import { assert } from '../../../protocol/core/errors.ts';
 export const recordKinds = {
   // log segments
   segmentHead: 1,
-  /** `slot` is the byte offset up to which this file had been synced when the record was written. */
-  mark: 2,
+  /**
+   * `slot` holds the byte offset up to which the file had been synced when the record was written.
+   */
+  syncMarker: 2,
   promise: 3,
   entry: 4,
   noop: 5,
@@ -44,7 +47,7 @@ const MAGIC = 0x6d7a5231;
 const magicBytes = Uint8Array.of(0x6d, 0x7a, 0x52, 0x31);
 const at = { checksum: 0, magic: 4, length: 8, kind: 12, slot: 16, ballot: 24, file: 32 } as const;
 export const HEADER_BYTES = 36;
-/** No payload is larger: what claims to be is damage. */
+/** A header that claims a larger payload is corrupt. */
 const PAYLOAD_BYTES_MAX = 16 * 1024 * 1024;
 
 const knownKinds: ReadonlySet<number> = new Set(Object.values(recordKinds));
@@ -53,13 +56,13 @@ export function recordBytes(record: DiskRecord): number {
   return HEADER_BYTES + record.payload.length;
 }
 
-/** Pieces to append, in order; `file` is the number of the file that they are for. */
+/** Returns the pieces to append, in order. `file` is the number of the target file. */
 export function encodeRecords(file: number, records: readonly DiskRecord[]): Uint8Array[] {
   const headers = new Uint8Array(records.length * HEADER_BYTES);
   const view = new DataView(headers.buffer);
   const pieces: Uint8Array[] = [];
   records.forEach((record, index) => {
-    assert(record.payload.length <= PAYLOAD_BYTES_MAX, 'a record is larger than any may be');
+    assert(record.payload.length <= PAYLOAD_BYTES_MAX, 'record payload exceeds the size limit');
     const start = index * HEADER_BYTES;
     view.setUint32(start + at.magic, MAGIC);
     view.setUint32(start + at.length, record.payload.length);
@@ -75,7 +78,10 @@ export function encodeRecords(file: number, records: readonly DiskRecord[]): Uin
   return pieces;
 }
 
-/** The record at `offset`, or undefined where there is no whole and sound one of this file. */
+/**
+ * Returns the record at `offset`, or undefined unless it is complete, valid and belongs to this
+ * file.
+ */
 export function recordAt(
   bytes: Uint8Array,
   offset: number,
@@ -109,11 +115,11 @@ export interface DamagedRegion {
 
 export interface Scan {
   readonly records: readonly LocatedRecord[];
-  /** Where no sound record stands; the last one may be a torn tail. */
+  /** Regions without a valid record. The last one may be a torn tail. */
   readonly damage: readonly DamagedRegion[];
 }
 
-/** Every sound record of a file, also those behind a damaged region. */
+/** Returns every valid record of a file, including those after a damaged region. */
 export function scanRecords(bytes: Uint8Array, file: number): Scan {
   const records: LocatedRecord[] = [];
   const damage: DamagedRegion[] = [];

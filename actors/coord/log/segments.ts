@@ -1,15 +1,16 @@
 /**
- * The log is a row of segment files `log-<number>`, each with records of one stretch of time.
+ * The log is a sequence of segment files `log-<number>`.
  *
- * A segment begins with a head, which repeats the promise and says how long the segment before it was when it was
- * sealed. Each batch begins with a mark, which says up to where the file had been synced when the batch was written;
- * so damage before a mark, or in a sealed segment, is damage of what had been synced, and not a torn tail.
+ * A segment starts with a head, which repeats the promise and records the final length of the
+ * previous segment. Each batch starts with a sync marker: the offset up to which the file had been
+ * synced when the batch was written. Unreadable bytes before a marker, or in a sealed segment, are
+ * therefore corruption and not a torn tail.
  */
 
 import { pack, unpack } from '../../../protocol/core/codec.ts';
 import type { Ballot, DiskId, Slot } from '../../../protocol/core/ids.ts';
 import type { Configuration } from '../../../protocol/znodes/operations.ts';
-import type { LogRecord, Value } from '../paxos/contract.ts';
+import type { LogRecord, Value } from '../paxos/model/contract.ts';
 import { type DiskRecord, NO_PAYLOAD, recordKinds } from './records.ts';
 
 export interface SegmentHead {
@@ -17,7 +18,7 @@ export interface SegmentHead {
   readonly disk: DiskId;
   readonly promised: Ballot;
   readonly decidedUpTo: Slot;
-  /** Bytes of the segment before, all synced; 0 for the first. */
+  /** Length of the previous segment, all of it synced; 0 for the first segment. */
   readonly previousBytes: number;
 }
 
@@ -50,8 +51,8 @@ export function readHead(record: DiskRecord): SegmentHead {
   };
 }
 
-export function markRecord(syncedUpTo: number): DiskRecord {
-  return { kind: recordKinds.mark, slot: syncedUpTo, ballot: 0, payload: NO_PAYLOAD };
+export function syncMarkerRecord(syncedUpTo: number): DiskRecord {
+  return { kind: recordKinds.syncMarker, slot: syncedUpTo, ballot: 0, payload: NO_PAYLOAD };
 }
 
 export function toDisk(record: LogRecord): DiskRecord {
@@ -82,7 +83,7 @@ function valueToDisk(value: Value): Pick<DiskRecord, 'kind' | 'payload'> {
   }
 }
 
-/** Undefined for records that are the log's own. */
+/** Returns undefined for segment heads and sync markers. */
 export function fromDisk(record: DiskRecord): LogRecord | undefined {
   const slot = record.slot as Slot;
   const ballot = record.ballot as Ballot;

@@ -1,28 +1,28 @@
-import { createHash } from 'node:crypto';
+import { crc32 } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { pack } from '../../../protocol/core/codec.ts';
 import type { Clock } from '../../ports/actor.ts';
 import { silentLog } from '../../testing/silent-log.ts';
-import type { SnapshotRead } from '../peers/member-messages.ts';
+import type { SnapshotRead } from '../peers/peer-messages.ts';
+import { PIECE_BYTES, readPieces, SnapshotFetch } from '../replication/snapshot-transfer.ts';
 import { MemoryStorage } from '../testing/memory-storage.ts';
 import { ballot, member, slot } from '../testing/open-log.ts';
-import type { SnapshotReader } from '../znodes/contract.ts';
-import { znodeStates } from '../znodes/znodes.ts';
+import type { SnapshotReader } from '../znodes/model/contract.ts';
+import { znodeStates } from '../znodes/state-machine.ts';
 import { FORMAT_VERSION } from './identity.ts';
 import { encodeRecords, recordKinds } from './records.ts';
 import {
   FETCHED_FILE,
-  keepNewest,
   listSnapshots,
-  removeLeftovers,
+  pruneSnapshots,
+  removePartialSnapshot,
   SnapshotWriter,
   snapshotChunks,
   snapshotName,
 } from './snapshots.ts';
-import { PIECE_BYTES, readPieces, SnapshotFetch } from './transfer.ts';
 
-/** Time that a test moves by hand. */
-class HandClock implements Clock {
+/** A clock that the test advances. */
+class ManualClock implements Clock {
   private nowMs = 0;
   private timers: { atMs: number; run: () => void }[] = [];
   monotonicMs = () => this.nowMs;
@@ -46,18 +46,18 @@ class HandClock implements Clock {
   }
 }
 
-function readerOf(at: number, chunks: readonly Uint8Array[]): SnapshotReader {
+function createReader(at: number, chunks: readonly Uint8Array[]): SnapshotReader {
   const left = [...chunks];
   return { slot: slot(at), next: () => left.shift(), cancel: () => left.splice(0) };
 }
 
 function write(storage: MemoryStorage, at: number, chunks: readonly Uint8Array[]): void {
-  const clock = new HandClock();
+  const clock = new ManualClock();
   let done = false;
   const writer = new SnapshotWriter({
     storage,
     clock,
-    reader: readerOf(at, chunks),
+    reader: createReader(at, chunks),
     promised: ballot(513),
     clusterId: 'test',
     pauseMs: () => 1,
@@ -73,8 +73,8 @@ function write(storage: MemoryStorage, at: number, chunks: readonly Uint8Array[]
   expect(done).toBe(true);
 }
 
-/** Of the chunks only what is wrong with them matters. */
-function* passOver<End>(steps: Generator<Uint8Array, End>): Generator<void, End> {
+/** Reads the whole file, so that any damage is detected. */
+function* restoreNothing<End>(steps: Generator<Uint8Array, End>): Generator<void, End> {
   let step = steps.next();
   for (; step.done !== true; step = steps.next()) yield;
   return step.value;
@@ -90,14 +90,14 @@ function readWhole(storage: MemoryStorage, name: string, at: number) {
   }
 }
 
-const chunksOf = (count: number, bytes: number) =>
+const createChunks = (count: number, bytes: number) =>
   Array.from({ length: count }, (_, index) => new Uint8Array(bytes).fill(index + 1));
 
 describe('a snapshot file', () => {
-  it('gives back its chunks, in order, whatever their number', () => {
+  it('returns its chunks in order, whatever their number', () => {
     for (const count of [0, 1, 2, 7]) {
       const storage = new MemoryStorage();
-      const chunks = chunksOf(count, 200_000);
+      const chunks = createChunks(count, 200_000);
       write(storage, 5, chunks);
       const name = snapshotName(slot(5));
       const reading = readWhole(storage, name, 5);
@@ -106,7 +106,7 @@ describe('a snapshot file', () => {
     }
   });
 
-  it('of before there was a name for the digest in its head is read as well, or found damaged', () => {
+  it('is reported as damaged if the digest in its end record does not match', () => {
     const chunk = new Uint8Array(100).fill(7);
     const reading = (digest: string) => {
       const storage = new MemoryStorage();
@@ -119,33 +119,33 @@ describe('a snapshot file', () => {
       storage.settle();
       return readWhole(storage, snapshotName(slot(5)), 5).chunks;
     };
-    const digest = createHash('sha256').update(chunk).digest('hex');
+    const digest = crc32(chunk).toString(16).padStart(8, '0');
     expect(reading(digest).map((one) => [...one])).toEqual([[...chunk]]);
     expect(() => reading(digest.replace(/./, 'x'))).toThrow(/digest/);
   });
 
-  it('has its name only when it is whole, and leaves nothing behind when it was interrupted', () => {
+  it('gets its name only when complete, and leaves nothing behind when interrupted', () => {
     const storage = new MemoryStorage();
-    const clock = new HandClock();
+    const clock = new ManualClock();
     const options = { storage, clock, promised: ballot(1), clusterId: 'test', pauseMs: () => 1 };
-    const reader = readerOf(5, chunksOf(3, 10));
+    const reader = createReader(5, createChunks(3, 10));
     new SnapshotWriter({ ...options, reader, done: () => undefined }).start();
     storage.settle();
     clock.pass(1);
     storage.settle();
     expect(storage.files.size).toBe(0);
-    // Former versions did.
-    storage.files.set('snapshot.partial', new Uint8Array(1));
-    removeLeftovers(storage);
+    // An interrupted transfer does leave a file behind.
+    storage.files.set('snapshot.fetched', new Uint8Array(1));
+    removePartialSnapshot(storage);
     storage.settle();
     expect(storage.files.size).toBe(0);
   });
 
   it.each([0, 1, 2, 3, 4])(
-    'is not published, nor gone on with, when cancelled before write %i is on disk',
+    'is neither published nor continued when cancelled before write %i is on disk',
     (writes) => {
       const storage = new MemoryStorage();
-      const clock = new HandClock();
+      const clock = new ManualClock();
       const done: number[] = [];
       const writer = new SnapshotWriter({
         storage,
@@ -153,11 +153,11 @@ describe('a snapshot file', () => {
         promised: ballot(1),
         clusterId: 'test',
         pauseMs: () => 1,
-        reader: readerOf(5, chunksOf(2, 10)),
+        reader: createReader(5, createChunks(2, 10)),
         done: (at) => done.push(at),
       });
       writer.start();
-      // Head, two chunks, end, and the name.
+      // Head, two chunks, end record, and the rename.
       for (let count = 0; count < writes; count++) {
         storage.settleOne();
         clock.pass(1);
@@ -170,7 +170,7 @@ describe('a snapshot file', () => {
       }
       expect(done).toEqual([]);
       expect(storage.openDrafts).toBe(0);
-      // Only the last write gives the name, and then the snapshot is whole.
+      // Only the last write publishes the file, which is then complete.
       for (const { slot: at } of listSnapshots(storage)) {
         expect(writes).toBe(4);
         const name = snapshotName(at);
@@ -179,9 +179,9 @@ describe('a snapshot file', () => {
     },
   );
 
-  it('is not sound with any byte changed, nor cut anywhere', () => {
+  it('is invalid with any byte changed, or when truncated', () => {
     const storage = new MemoryStorage();
-    write(storage, 5, chunksOf(2, 40));
+    write(storage, 5, createChunks(2, 40));
     const name = snapshotName(slot(5));
     const whole = storage.read(name);
     const check = (content: Uint8Array) => {
@@ -192,41 +192,41 @@ describe('a snapshot file', () => {
       );
     };
     for (let offset = 0; offset < whole.length; offset++) {
-      const spoilt = whole.slice();
-      spoilt[offset]! ^= 1;
-      check(spoilt);
+      const corrupted = whole.slice();
+      corrupted[offset]! ^= 1;
+      check(corrupted);
       check(whole.slice(0, offset));
     }
   });
 
-  it('of another slot is not taken for this one', () => {
+  it('of another slot is rejected', () => {
     const storage = new MemoryStorage();
     write(storage, 5, []);
     storage.files.set(snapshotName(slot(6)), storage.read(snapshotName(slot(5))));
     expect(() => readWhole(storage, snapshotName(slot(6)), 6)).toThrow(/damaged/);
   });
 
-  it('is kept with the one before it; the log is needed from the older on', () => {
+  it('is kept with the previous one, and the log is needed from that one on', () => {
     const storage = new MemoryStorage();
     write(storage, 5, []);
-    expect(keepNewest(storage)).toBe(0);
+    expect(pruneSnapshots(storage)).toBe(0);
     write(storage, 9, []);
-    expect(keepNewest(storage)).toBe(5);
+    expect(pruneSnapshots(storage)).toBe(5);
     write(storage, 12, []);
-    expect(keepNewest(storage)).toBe(9);
+    expect(pruneSnapshots(storage)).toBe(9);
     storage.settle();
     expect(listSnapshots(storage).map((file) => file.slot)).toEqual([9, 12]);
   });
 });
 
 describe('a transfer', () => {
-  /** A receiver beside a sender; `lose` says which pieces do not arrive. */
+  /** Runs a transfer from a sender to a receiver; `lose` selects the pieces to drop. */
   function transfer(
     source: MemoryStorage,
     options: { lose?: (count: number) => boolean; messageBytesMax?: number } = {},
   ) {
     const storage = new MemoryStorage();
-    const clock = new HandClock();
+    const clock = new ManualClock();
     const asked: SnapshotRead[] = [];
     let done: { slot: number | undefined } | undefined;
     const fetch = new SnapshotFetch({
@@ -239,7 +239,7 @@ describe('a transfer', () => {
       timeoutMs: 100,
       send: (_, read) => asked.push(read),
       *restore(name, at) {
-        const head = yield* passOver(snapshotChunks(storage, name, at));
+        const head = yield* restoreNothing(snapshotChunks(storage, name, at));
         return { head, state: znodeStates.empty({ members: [] }) };
       },
       done: (fetched) => {
@@ -256,7 +256,7 @@ describe('a transfer', () => {
         for (const piece of readPieces(source, member(2), read, options.messageBytesMax ?? 1e6)) {
           pieces += 1;
           largest = Math.max(largest, piece.bytes.length);
-          if (options.lose?.(pieces) !== true) fetch.take(piece);
+          if (options.lose?.(pieces) !== true) fetch.onPiece(piece);
         }
       }
       storage.settle();
@@ -273,7 +273,7 @@ describe('a transfer', () => {
 
   const large = () => {
     const source = new MemoryStorage();
-    write(source, 7, chunksOf(30, 100_000));
+    write(source, 7, createChunks(30, 100_000));
     return source;
   };
 
@@ -281,7 +281,7 @@ describe('a transfer', () => {
     ['nothing lost', () => false],
     ['every third piece lost', (count: number) => count % 3 === 0],
     ['the first four lost', (count: number) => count <= 4],
-  ])('brings the same file: %s', (_, lose) => {
+  ])('delivers an identical file: %s', (_, lose) => {
     const source = large();
     const { storage, run, outcome } = transfer(source, { lose });
     run();
@@ -291,25 +291,25 @@ describe('a transfer', () => {
     expect(storage.files.has(FETCHED_FILE)).toBe(false);
   });
 
-  it('is cut into pieces that fit a message, where the server takes little', () => {
+  it('is split into pieces that fit a small max_payload', () => {
     const { run, outcome, largest } = transfer(large(), { messageBytesMax: 100_000 });
     run();
     expect([outcome(), largest()]).toEqual([{ slot: 7 }, 100_000]);
   });
 
-  it('never has more asked for than the window', () => {
+  it('never requests more than the window', () => {
     const { asked, run } = transfer(large());
     run();
     for (const { length } of asked) expect(length).toBeLessThanOrEqual(4 * PIECE_BYTES);
     expect(asked.length).toBeGreaterThan(3);
   });
 
-  it('begins again with a newer file when the one asked for has gone', () => {
+  it('restarts with a newer file if the requested one was deleted', () => {
     const source = large();
     const { run, outcome } = transfer(source);
     run(2);
     source.files.delete(snapshotName(slot(7)));
-    write(source, 9, chunksOf(5, 100_000));
+    write(source, 9, createChunks(5, 100_000));
     run();
     expect(outcome()).toEqual({ slot: 9 });
   });
@@ -328,18 +328,18 @@ describe('a transfer', () => {
       'it is damaged at the other side',
       () => {
         const source = large();
-        source.spoil(snapshotName(slot(7)), 1_000_000);
+        source.corrupt(snapshotName(slot(7)), 1_000_000);
         return source;
       },
     ],
-  ])('is given up when %s', (_, make) => {
+  ])('fails when %s', (_, make) => {
     const { run, outcome, storage } = transfer(make());
     run();
     expect(outcome()).toEqual({ slot: undefined });
     expect(listSnapshots(storage)).toEqual([]);
   });
 
-  it('is given up when nobody answers', () => {
+  it('fails when the peer does not reply', () => {
     const { run, outcome } = transfer(large(), { lose: () => true });
     run();
     expect(outcome()).toEqual({ slot: undefined });

@@ -1,14 +1,14 @@
 /**
- * Snapshot files `snapshot-<slot>`: the state machine at one slot, as checksummed chunks between a head and an end
- * record with count and digest. A file gets its name when it is whole and on disk.
+ * Snapshot files `snapshot-<slot>`: the state machine at one slot, as checksummed chunks between a
+ * head and an end record with count and digest. A file gets its final name only when it is complete
+ * and synced.
  */
-import { createHash } from 'node:crypto';
 import { crc32 } from 'node:zlib';
 import { pack, unpack } from '../../../protocol/core/codec.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { Ballot, Slot } from '../../../protocol/core/ids.ts';
-import type { Clock, Draft, Storage, Timer } from '../../ports/actor.ts';
-import type { SnapshotReader } from '../znodes/contract.ts';
+import type { AtomicFileWriter, Clock, Storage, Timer } from '../../ports/actor.ts';
+import type { SnapshotReader } from '../znodes/model/contract.ts';
 import { FORMAT_VERSION } from './identity.ts';
 import { stopOnFailure } from './log.ts';
 import {
@@ -20,13 +20,11 @@ import {
   recordKinds,
 } from './records.ts';
 
-/** Made in one turn, which clients have to wait for. */
+/** A chunk is produced in one turn, during which clients wait. */
 export const SNAPSHOT_CHUNK_BYTES = 256 * 1024;
-/** Two, so that a damaged newest one can be replaced by the former and the log after it. */
+/** Two, so that the older snapshot and the log after it can replace a damaged newest one. */
 const SNAPSHOTS_KEPT = 2;
 
-/** Where former versions wrote a snapshot until it was whole. */
-const PARTIAL_FILE = 'snapshot.partial';
 export const FETCHED_FILE = 'snapshot.fetched';
 
 export function snapshotName(slot: Slot): string {
@@ -48,30 +46,30 @@ export function listSnapshots(storage: Storage): SnapshotFile[] {
   return files.sort((one, other) => one.slot - other.slot);
 }
 
-/** What an interrupted snapshot or transfer has left behind. */
-export function removeLeftovers(storage: Storage): void {
-  storage.remove(PARTIAL_FILE, stopOnFailure);
+/** Removes the file of an interrupted snapshot transfer. */
+export function removePartialSnapshot(storage: Storage): void {
   storage.remove(FETCHED_FILE, stopOnFailure);
 }
 
-/** Removes all but the newest; returns the slot of the oldest that is kept, below which no log is needed. */
-export function keepNewest(storage: Storage): Slot {
+/**
+ * Removes old snapshots. Returns the slot of the oldest one kept; the log up to there may be
+ * compacted.
+ */
+export function pruneSnapshots(storage: Storage): Slot {
   const files = listSnapshots(storage);
   const kept = files.slice(-SNAPSHOTS_KEPT);
   for (const { slot } of files.slice(0, files.length - kept.length)) {
     storage.remove(snapshotName(slot), stopOnFailure);
   }
-  // With a single one the log must still reach back to the beginning, in case that it turns out damaged.
+  // With only one snapshot the whole log is kept, in case the snapshot turns out to be damaged.
   return kept.length < SNAPSHOTS_KEPT ? (0 as Slot) : kept[0]!.slot;
 }
 
-/** Of all chunks, in order. Each has a checksum of its own: this one finds that they are not those of one snapshot. */
-interface ChunksDigest {
-  update(chunk: Uint8Array): void;
-  text(): string;
-}
-
-class CrcDigest implements ChunksDigest {
+/**
+ * Checksum over all chunks in order. Each chunk has its own; this one detects missing, reordered or
+ * foreign chunks.
+ */
+class CrcDigest {
   private value = 0;
 
   update(chunk: Uint8Array): void {
@@ -83,37 +81,26 @@ class CrcDigest implements ChunksDigest {
   }
 }
 
-/** Of files whose head names no digest: it took a third of the time that a snapshot takes. */
-class Sha256Digest implements ChunksDigest {
-  private readonly hash = createHash('sha256');
-
-  update(chunk: Uint8Array): void {
-    this.hash.update(chunk);
-  }
-
-  text(): string {
-    return this.hash.digest('hex');
-  }
-}
-
 export interface SnapshotWriterOptions {
   readonly storage: Storage;
   readonly clock: Clock;
   readonly reader: SnapshotReader;
   readonly promised: Ballot;
   readonly clusterId: string;
-  /** Before the next chunk, for everything else; after one that took so long to be made and written. */
-  readonly pauseMs: (tookMs: number) => number;
+  /**
+   * Returns the pause before the next chunk, given how long the last one took to produce and write.
+   */
+  readonly pauseMs: (workMs: number) => number;
   readonly done: (slot: Slot, bytes: number) => void;
 }
 
-/** Writes one snapshot a chunk at a time, while the state goes on changing. */
+/** Writes one snapshot a chunk at a time, while the state keeps changing. */
 export class SnapshotWriter {
   private readonly options: SnapshotWriterOptions;
   private readonly slot: Slot;
   private readonly digest = new CrcDigest();
-  /** Undefined once nothing more is asked of it. */
-  private draft: Draft | undefined;
+  /** Undefined once the file is finished or abandoned. */
+  private file: AtomicFileWriter | undefined;
   private chunks = 0;
   private bytes = 0;
   private timer: Timer | undefined;
@@ -126,30 +113,30 @@ export class SnapshotWriter {
 
   start(): void {
     const { storage, promised, clusterId } = this.options;
-    this.draft = storage.draft(snapshotName(this.slot));
+    this.file = storage.createAtomic(snapshotName(this.slot));
     this.write(
       {
         kind: recordKinds.snapshotHead,
         slot: this.slot,
         ballot: promised,
-        payload: pack([FORMAT_VERSION, clusterId, 'crc32']),
+        payload: pack([FORMAT_VERSION, clusterId]),
       },
       () => this.step(),
     );
   }
 
-  /** One that is whole already still gets its name; `done` is not called. */
+  /** A file that is already complete still gets its name, but `done` is not called. */
   cancel(): void {
     this.cancelled = true;
     this.timer?.cancel();
     this.options.reader.cancel();
-    this.draft?.abandon();
-    this.draft = undefined;
+    this.file?.abandon();
+    this.file = undefined;
   }
 
   private step(): void {
     const { clock, reader, pauseMs } = this.options;
-    const begunMs = clock.monotonicMs();
+    const startedMs = clock.monotonicMs();
     const chunk = reader.next();
     if (chunk === undefined) {
       this.finish();
@@ -164,7 +151,7 @@ export class SnapshotWriter {
       payload: chunk,
     };
     this.write(record, () => {
-      this.timer = clock.after(pauseMs(clock.monotonicMs() - begunMs), () => this.step());
+      this.timer = clock.after(pauseMs(clock.monotonicMs() - startedMs), () => this.step());
     });
   }
 
@@ -176,21 +163,22 @@ export class SnapshotWriter {
       payload: pack([this.chunks, this.digest.text()]),
     };
     this.write(record, () => {
-      this.draft?.finish((failure) => {
+      this.file?.finish((failure) => {
         stopOnFailure(failure);
         if (!this.cancelled) this.options.done(this.slot, this.bytes);
       });
-      this.draft = undefined;
+      this.file = undefined;
     });
   }
 
-  private write(record: DiskRecord, taken: () => void): void {
+  private write(record: DiskRecord, onWritten: () => void): void {
     const pieces = encodeRecords(fileNumber(this.slot), [record]);
     for (const piece of pieces) this.bytes += piece.length;
-    this.draft?.append(pieces, (failure) => {
+    this.file?.append(pieces, (failure) => {
       stopOnFailure(failure);
-      // The reader of one that was cancelled has no more chunks, which must not pass for the snapshot's end.
-      if (!this.cancelled) taken();
+      // A cancelled reader returns no more chunks, which must not be mistaken for the end of the
+      // snapshot.
+      if (!this.cancelled) onWritten();
     });
   }
 }
@@ -202,22 +190,21 @@ export interface SnapshotHead {
 }
 
 /**
- * The chunks of a snapshot, views that nobody writes to, and its head at the end. Throws
- * LOG_DAMAGED when the file is not a whole and sound snapshot at this slot: only who has come to the end can know.
+ * Yields the chunks of a snapshot as read-only views, and returns its head. Throws LOG_DAMAGED
+ * unless the file is a complete and valid snapshot at `slot`, which is certain only at the end.
  */
 export function* snapshotChunks(
   storage: Storage,
   name: string,
   slot: Slot,
 ): Generator<Uint8Array, SnapshotHead> {
-  let digest: ChunksDigest = new CrcDigest();
+  const digest = new CrcDigest();
   let head: SnapshotHead | undefined;
   let chunks = 0;
   for (const record of snapshotRecords(storage, name, slot)) {
     if (record.kind === recordKinds.snapshotHead) {
-      const [format, clusterId, digestName] = unpack(record.payload) as [number, string, string?];
-      if (format !== FORMAT_VERSION) throw damaged(name, `it has the format ${format}`);
-      if (digestName === undefined) digest = new Sha256Digest();
+      const [format, clusterId] = unpack(record.payload) as [number, string];
+      if (format !== FORMAT_VERSION) throw snapshotDamaged(name, `unsupported format ${format}`);
       head = { slot, promised: record.ballot as Ballot, clusterId };
     } else if (record.kind === recordKinds.snapshotChunk) {
       digest.update(record.payload);
@@ -226,17 +213,17 @@ export function* snapshotChunks(
     } else if (record.kind === recordKinds.snapshotEnd && head !== undefined) {
       const [count, expected] = unpack(record.payload) as [number, string];
       if (count !== chunks || expected !== digest.text()) {
-        throw damaged(name, 'count or digest differ from its end record');
+        throw snapshotDamaged(name, 'count or digest differ from its end record');
       }
       return head;
     } else {
-      throw damaged(name, 'its records are not in order');
+      throw snapshotDamaged(name, 'its records are not in order');
     }
   }
-  throw damaged(name, 'it has no end record');
+  throw snapshotDamaged(name, 'it has no end record');
 }
 
-/** Read in windows, since the whole may not fit into memory twice. */
+/** Reads in windows, because the file and the restored tree may not fit into memory together. */
 function* snapshotRecords(storage: Storage, name: string, slot: Slot): Generator<LocatedRecord> {
   const size = storage.list().find((file) => file.name === name)?.bytes ?? 0;
   const windowBytes = 4 * (HEADER_BYTES + SNAPSHOT_CHUNK_BYTES);
@@ -252,7 +239,7 @@ function* snapshotRecords(storage: Storage, name: string, slot: Slot): Generator
       record = recordAt(window, 0, fileNumber(slot));
     }
     if (record === undefined || record.slot !== slot) {
-      throw damaged(name, `byte ${start + offset} is not readable`);
+      throw snapshotDamaged(name, `byte ${start + offset} is not readable`);
     }
     yield record;
     offset = record.end;
@@ -263,6 +250,6 @@ function fileNumber(slot: Slot): number {
   return slot % 2 ** 32;
 }
 
-export function damaged(name: string, what: string): MesozooError {
-  return new MesozooError('LOG_DAMAGED', `the snapshot "${name}" is damaged: ${what}`);
+export function snapshotDamaged(name: string, reason: string): MesozooError {
+  return new MesozooError('LOG_DAMAGED', `the snapshot "${name}" is damaged: ${reason}`);
 }

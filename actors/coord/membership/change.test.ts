@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { DiskId, MemberId } from '../../../protocol/core/ids.ts';
 import type { QuorumMember } from '../../../protocol/znodes/operations.ts';
-import { type Servers, serversAfter, withAddresses } from './change.ts';
+import { applyMembershipChange, type Servers, withAddresses } from './change.ts';
 
 const member = (id: number, address = `h${id}:2888:3888;h${id}:2181`): QuorumMember => ({
   id: id as MemberId,
@@ -18,7 +18,7 @@ const OBSERVER_4 = LINE_4.replace('participant', 'observer');
 const observer = (id: number) => ({ id: id as MemberId, address: member(id).address! });
 
 function serversOf(wanted: Partial<typeof nothing> | Record<string, string>, present: Servers) {
-  return serversAfter(present, { ...nothing, ...wanted }, diskOf);
+  return applyMembershipChange(present, { ...nothing, ...wanted }, diskOf);
 }
 
 /** Without observers. */
@@ -42,7 +42,7 @@ function code(run: () => unknown): string | undefined {
 }
 
 describe('the members after a change', () => {
-  it('are those before, without who leaves, and with who joins', () => {
+  it('are the previous ones, minus those that leave, plus those that join', () => {
     expect(changed({ joining: LINE_4 })).toEqual([...three, member(4)]);
     expect(changed({ leaving: '1, 3' })).toEqual([member(2)]);
     expect(changed({ leaving: '1', joining: LINE_4 })).toEqual([member(2), member(3), member(4)]);
@@ -51,7 +51,7 @@ describe('the members after a change', () => {
     expect(changed({})).toEqual(three);
   });
 
-  it('keep their disks where only the address is another', () => {
+  it('keep their disks if only the address changes', () => {
     expect(changed({ joining: 'server.2=other:1:2;2182' })).toEqual([
       member(1),
       member(2, 'other:1:2;0.0.0.0:2182'),
@@ -59,7 +59,7 @@ describe('the members after a change', () => {
     ]);
   });
 
-  it('are all those of a whole list', () => {
+  it('are exactly those of a full list', () => {
     const newMembers = `server.1=h1:2888:3888;h1:2181\n${LINE_4}\nversion=5`;
     expect(changed({ newMembers })).toEqual([member(1), member(4)]);
     expect(changed({ newMembers: newMembers.replaceAll('\n', ',') })).toEqual([
@@ -68,7 +68,7 @@ describe('the members after a change', () => {
     ]);
   });
 
-  it('take an address of IPv6 in brackets', () => {
+  it('accept an IPv6 address in brackets', () => {
     expect(changed({ joining: 'server.4=[::1]:2888:3888;[::1]:2181' }).at(-1)).toEqual(
       member(4, '[::1]:2888:3888;[::1]:2181'),
     );
@@ -77,25 +77,25 @@ describe('the members after a change', () => {
   it.each([
     ['an empty list of all', { newMembers: '' }],
     ['both kinds at once', { joining: LINE_4, newMembers: LINE_4 }],
-    ['nobody left', { leaving: '1,2,3' }],
+    ['removing all servers', { leaving: '1,2,3' }],
     ['no ports between servers', { joining: 'server.4=h4;h4:2181' }],
     ['no port for clients', { joining: 'server.4=h4:2888:3888' }],
     ['a port above all', { joining: 'server.4=h4:2888:3888;h4:65536' }],
     ['a role that there is not', { joining: 'server.4=h4:2888:3888:witness;h4:2181' }],
-    ['nobody left who votes', { newMembers: OBSERVER_4 }],
+    ['removing all voters', { newMembers: OBSERVER_4 }],
     ['members that all become observers', { joining: observerLines(1, 2, 3) }],
     ['the address of another for an observer', { joining: `server.4=h4:1:2:observer;h1:2181` }],
     ['a number that no server has', { joining: 'server.0=h4:2888:3888;h4:2181' }],
     ['the address of another', { joining: 'server.4=h4:2888:3888;h1:2181' }],
-  ])('%s is refused', (_, wanted) => {
+  ])('%s is rejected', (_, wanted) => {
     expect(code(() => changed(wanted))).toBe('BAD_REQUEST');
   });
 
-  it('a number that is none is not readable, as for ZooKeeper', () => {
+  it('a non-numeric id is a MARSHALLING_ERROR, as in ZooKeeper', () => {
     expect(code(() => changed({ leaving: 'x' }))).toBe('MARSHALLING_ERROR');
   });
 
-  it('whose disk nobody knows cannot join', () => {
+  it('cannot include a new member whose disk is unknown', () => {
     const line = LINE_4.replace('server.4', 'server.5');
     expect(code(() => changed({ joining: line }))).toBe('NEW_CONFIG_NO_QUORUM');
   });
@@ -104,7 +104,7 @@ describe('the members after a change', () => {
 describe('the observers after a change', () => {
   const observed = { members: three, observers: [observer(4)] };
 
-  it('are those before, without who leaves, and with who joins, connected or not', () => {
+  it('are the previous ones, minus those that leave, plus those that join, connected or not', () => {
     expect(serversOf({ joining: OBSERVER_4 }, { members: three })).toEqual(observed);
     expect(serversOf({ joining: observerLines(9) }, observed)).toEqual({
       members: three,
@@ -117,7 +117,7 @@ describe('the observers after a change', () => {
     });
   });
 
-  it('may have been members, and become members with the disks that they have now', () => {
+  it('may be former members, and become members with their current disks', () => {
     expect(serversOf({ joining: observerLines(2) }, { members: three })).toEqual({
       members: [member(1), member(3)],
       observers: [observer(2)],
@@ -128,7 +128,7 @@ describe('the observers after a change', () => {
     expect(code(() => serversOf({ joining: line }, present))).toBe('NEW_CONFIG_NO_QUORUM');
   });
 
-  it('are all those of a whole list', () => {
+  it('are exactly those of a full list', () => {
     const newMembers = `server.1=h1:2888:3888;h1:2181,${observerLines(2, 3)}`;
     expect(serversOf({ newMembers }, observed)).toEqual({
       members: [member(1)],
@@ -137,10 +137,10 @@ describe('the observers after a change', () => {
   });
 });
 
-describe('addresses that members say themselves', () => {
+describe('announced addresses', () => {
   const bare = [1, 2].map((id) => ({ id: id as MemberId, disk: `d${id}` as DiskId }));
 
-  it('are taken as soon as all are known', () => {
+  it('are adopted as soon as all are known', () => {
     const better = (of: (id: number) => string | undefined) => withAddresses({ members: bare }, of);
     expect(better((id) => (id === 1 ? 'a:1:1;a:1' : undefined))).toBeUndefined();
     expect(better((id) => `a:1:1;a:${id}`)).toEqual({
@@ -148,7 +148,7 @@ describe('addresses that members say themselves', () => {
     });
   });
 
-  it('change the name that somebody chose only along with the port', () => {
+  it('replace a configured host name only if the port has changed', () => {
     const known = { members: [member(1)] };
     expect(withAddresses(known, () => 'a:2888:3888;a:2181')).toBeUndefined();
     expect(withAddresses(known, () => 'a:2888:3888;a:2182')).toEqual({
@@ -156,7 +156,7 @@ describe('addresses that members say themselves', () => {
     });
   });
 
-  it('are taken of observers as well, who need not be there', () => {
+  it('are also adopted for observers, which need not be connected', () => {
     const servers = { members: [member(1)], observers: [observer(2), observer(3)] };
     const said = (id: number) => (id === 2 ? 'a:2888:3888;a:2182' : undefined);
     expect(withAddresses(servers, said)).toEqual({

@@ -1,4 +1,4 @@
-/** From what a client asks for to the members that would be: pure. */
+/** Computes the membership that results from a reconfig request. Pure functions. */
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { DiskId, MemberId } from '../../../protocol/core/ids.ts';
 import type {
@@ -6,56 +6,57 @@ import type {
   QuorumMember,
   QuorumObserver,
 } from '../../../protocol/znodes/operations.ts';
-import { sameServers } from '../paxos/quorum.ts';
-import type { ReconfigAsked } from '../peers/member-messages.ts';
+import { sameServers } from '../paxos/model/quorum.ts';
+import type { ReconfigRequest } from '../peers/peer-messages.ts';
 import { parseServerId, parseServerLine, type ServerLine } from './server-lines.ts';
 
-export type WantedMembers = Pick<ReconfigAsked, 'joining' | 'leaving' | 'newMembers'>;
+export type MembershipChange = Pick<ReconfigRequest, 'joining' | 'leaving' | 'newMembers'>;
 
-/** Without what is of one entry alone. */
+/** A configuration without the fields that describe its log entry. */
 export type Servers = Pick<Configuration, 'members' | 'observers'>;
 
 /**
- * Members and observers after the change, by their numbers; who asks for nothing gets those there are. `diskOf` is asked
- * for those who join, or were observers; who becomes an observer need not be known. Throws BAD_REQUEST,
- * MARSHALLING_ERROR, and NEW_CONFIG_NO_QUORUM where nobody knows the disk of a new member.
+ * Returns members and observers after the change, sorted by id. An empty change returns the current
+ * ones. `findDisk` is called for servers that do not vote yet; an observer's disk need not be
+ * known. Throws BAD_REQUEST, MARSHALLING_ERROR, and NEW_CONFIG_NO_QUORUM if a new member's disk is
+ * unknown.
  */
-export function serversAfter(
-  present: Servers,
-  { joining, leaving, newMembers }: WantedMembers,
-  diskOf: (member: MemberId) => DiskId | undefined,
+export function applyMembershipChange(
+  current: Servers,
+  { joining, leaving, newMembers }: MembershipChange,
+  findDisk: (member: MemberId) => DiskId | undefined,
 ): Servers {
-  const isWhole = newMembers !== null;
-  // ZooKeeper would take no notice of the steps.
-  if (isWhole && (hasText(joining) || hasText(leaving)))
+  const isFullList = newMembers !== null;
+  // ZooKeeper would silently ignore `joining` and `leaving`.
+  if (isFullList && (hasText(joining) || hasText(leaving)))
     throw new MesozooError(
       'BAD_REQUEST',
-      'either servers that join or leave are named, or all new members',
+      'specify either joining and leaving servers or the full list of new members, not both',
     );
-  const disks = new Map(present.members.map(({ id, disk }) => [id, disk]));
+  const disks = new Map(current.members.map(({ id, disk }) => [id, disk]));
   const after = new Map<MemberId, QuorumMember | QuorumObserver>();
-  if (!isWhole)
-    for (const server of [...present.members, ...(present.observers ?? [])])
+  if (!isFullList)
+    for (const server of [...current.members, ...(current.observers ?? [])])
       after.set(server.id, server);
-  for (const id of listOf(leaving, /,/).map(parseServerId)) after.delete(id);
-  const added = listOf(isWhole ? newMembers : joining, isWhole ? /[,\n]/ : /,/)
-    .filter((line) => !isWhole || !/^(#|version\s*=)/.test(line))
+  for (const id of splitList(leaving, /,/).map(parseServerId)) after.delete(id);
+  const added = splitList(isFullList ? newMembers : joining, isFullList ? /[,\n]/ : /,/)
+    .filter((line) => !isFullList || !/^(#|version\s*=)/.test(line))
     .map(parseServerLine);
   for (const line of added) {
-    refuseSameAddress(line, after.values());
-    after.set(line.id, serverOf(line, disks.get(line.id) ?? diskOf(line.id)));
+    rejectDuplicateAddress(line, after.values());
+    after.set(line.id, createServer(line, disks.get(line.id) ?? findDisk(line.id)));
   }
   const servers = [...after.values()].sort((one, other) => one.id - other.id);
   const members = servers.filter((server) => 'disk' in server);
   if (members.length === 0)
-    throw new MesozooError('BAD_REQUEST', 'at least one member that votes must be left');
-  return serversOf(
+    throw new MesozooError('BAD_REQUEST', 'at least one voting member must remain');
+  return createServers(
     members,
     servers.filter((server) => !('disk' in server)),
   );
 }
 
-function serverOf(
+function createServer(
   { id, role, address }: ServerLine,
   disk: DiskId | undefined,
 ): QuorumMember | QuorumObserver {
@@ -68,15 +69,18 @@ function serverOf(
   return { id, disk, address };
 }
 
-function serversOf(
+function createServers(
   members: readonly QuorumMember[],
   observers: readonly QuorumObserver[],
 ): Servers {
   return { members, ...(observers.length > 0 && { observers }) };
 }
 
-/** A client is to reach each member, and no other in its place. */
-function refuseSameAddress({ id, address }: ServerLine, others: Iterable<QuorumObserver>): void {
+/** Each server needs a client address of its own. */
+function rejectDuplicateAddress(
+  { id, address }: ServerLine,
+  others: Iterable<QuorumObserver>,
+): void {
   const client = address.split(';')[1]!;
   if (client.startsWith('0.0.0.0:')) return;
   for (const other of others)
@@ -85,29 +89,34 @@ function refuseSameAddress({ id, address }: ServerLine, others: Iterable<QuorumO
 }
 
 /**
- * With the addresses that they say they have; undefined when that changes nothing, or leaves some without. Under which
- * name a server is reached was perhaps chosen by whoever added it: only its port is known better by itself.
+ * Returns the servers with their announced addresses; undefined if nothing changes or an address is
+ * still unknown. A configured host name is kept unless the port has changed, because an operator
+ * may have chosen that name.
  */
 export function withAddresses(
   { members, observers = [] }: Servers,
-  addressOf: (member: MemberId) => string | undefined,
+  findAddress: (member: MemberId) => string | undefined,
 ): Servers | undefined {
-  const better = serversOf(
-    members.map((member) => improved(member, addressOf(member.id))),
-    observers.map((observer) => improved(observer, addressOf(observer.id))),
+  const updated = createServers(
+    members.map((member) => updateAddress(member, findAddress(member.id))),
+    observers.map((observer) => updateAddress(observer, findAddress(observer.id))),
   );
-  const all = [...better.members, ...(better.observers ?? [])];
+  const all = [...updated.members, ...(updated.observers ?? [])];
   if (all.some(({ address }) => address === undefined)) return undefined;
-  return sameServers({ members, observers }, better) ? undefined : better;
+  return sameServers({ members, observers }, updated) ? undefined : updated;
 }
 
-function improved<Server extends QuorumObserver>(server: Server, said: string | undefined): Server {
+function updateAddress<Server extends QuorumObserver>(
+  server: Server,
+  announced: string | undefined,
+): Server {
   const { address: known } = server;
-  if (said === undefined || (known !== undefined && portOf(said) === portOf(known))) return server;
-  return { ...server, address: said };
+  if (announced === undefined || (known !== undefined && parsePort(announced) === parsePort(known)))
+    return server;
+  return { ...server, address: announced };
 }
 
-function portOf(address: string): string {
+function parsePort(address: string): string {
   return address.slice(address.lastIndexOf(':') + 1);
 }
 
@@ -115,7 +124,7 @@ function hasText(text: string | null): text is string {
   return text !== null && text.trim() !== '';
 }
 
-function listOf(text: string | null, separator: RegExp): string[] {
+function splitList(text: string | null, separator: RegExp): string[] {
   return (text ?? '')
     .split(separator)
     .map((part) => part.trim())

@@ -1,259 +1,283 @@
 /**
- * Who the members are to be: what they say of themselves, and the requests of clients to change them.
+ * Membership: members' announcements, and dynamic reconfiguration.
  *
- * A request goes from the member that has it to the leader, which proposes a configuration or refuses. The caller hears
- * of the configuration by its entry, and answers when most of the new members have stored that and all before it: then
- * those who were left can be stopped.
+ * The member that receives a reconfig request sends it to the leader, which proposes a
+ * configuration or rejects it. The member sees the configuration in the log, and replies once a
+ * majority of the new members has stored the log up to that entry. Removed members can then be
+ * stopped safely.
  */
 import { type ErrorCode, errorCatalogue, MesozooError } from '../../../protocol/core/errors.ts';
 import type { DiskId, MemberId, Slot } from '../../../protocol/core/ids.ts';
-import {
-  type Configuration,
-  type Identity,
-  permissions,
-  type QuorumMember,
-} from '../../../protocol/znodes/operations.ts';
-import { CONFIG_PATH } from '../../../protocol/znodes/paths.ts';
+import type { Configuration, Identity, QuorumMember } from '../../../protocol/znodes/operations.ts';
 import type { Clock, Logger } from '../../ports/actor.ts';
-import type { Paxos } from '../paxos/contract.ts';
-import { sameServers } from '../paxos/quorum.ts';
+import type { Paxos } from '../paxos/model/contract.ts';
+import { sameServers } from '../paxos/model/quorum.ts';
 import type {
-  Announced,
-  MemberMessage,
-  ReconfigAsked,
-  ReconfigRefused,
-} from '../peers/member-messages.ts';
-import type { ZnodeState } from '../znodes/contract.ts';
-import { aclOf, allows } from '../znodes/operations/acl.ts';
-import { Announcements } from './announcements.ts';
-import { type Servers, serversAfter, type WantedMembers, withAddresses } from './change.ts';
-import { refuseNumbersOutOfRange } from './server-lines.ts';
+  Announcement,
+  PeerMessage,
+  ReconfigRejected,
+  ReconfigRequest,
+} from '../peers/peer-messages.ts';
+import type { ZnodeState } from '../znodes/model/contract.ts';
+import { type MembershipChange, withAddresses } from './change.ts';
+import { PresenceTable } from './presence.ts';
+import { LAG_SLOTS_MAX, validateReconfig } from './validation.ts';
 
-export interface MembershipOptions {
+export interface MembershipManagerDeps {
   readonly member: MemberId;
   readonly disk: DiskId;
-  /** As in a configuration (`QuorumMember`); empty where no client of ZooKeeper can connect. */
+  /** In the form of `QuorumMember.address`; empty if the ZooKeeper port is disabled. */
   readonly address: string;
-  /** Names the requests of this run of the member. */
-  readonly run: string;
+  /** Makes request ids unique across restarts. */
+  readonly runId: string;
   readonly clock: Clock;
   readonly log: Logger;
   readonly paxos: Paxos;
   readonly tree: () => ZnodeState;
-  readonly send: (to: MemberId | 'all', message: MemberMessage) => void;
-  /** See `MemberMail`. */
-  readonly weighDown: (member: MemberId) => void;
+  readonly send: (to: MemberId | 'all', message: PeerMessage) => void;
+  /** See `PeerTransport.evictStalledMember`. */
+  readonly evictStalledMember: (member: MemberId) => void;
 }
 
-export interface Wanted extends WantedMembers {
-  /** Zxid of the configuration that is to be changed; -1 for any. */
+export interface ReconfigArguments extends MembershipChange {
+  /** Zxid of the configuration to change; -1 for any. */
   readonly version: number;
   readonly identities: readonly Identity[];
 }
 
 /**
- * Called once, or never when the member stops before: without an error when the members are the wanted ones. An error
- * that is not definite leaves open whether they will be.
+ * Called once, or never if the member stops first. No error means that the new membership is in
+ * effect. After an error that is not definite, it may still take effect.
  */
 export type ReconfigDone = (error: MesozooError | undefined) => void;
 
-interface Asking {
-  readonly message: ReconfigAsked;
+interface PendingReconfig {
+  readonly message: ReconfigRequest;
   readonly done: ReconfigDone;
   readonly untilMs: number;
   isSent: boolean;
   decided: { readonly slot: Slot; readonly members: readonly QuorumMember[] } | undefined;
 }
 
-/** A request whose entry nobody has seen by then may still come to pass. */
-const PATIENCE_MS = 10_000;
-/** Whoever lacks more has to be waited for: until then the new members may be without a majority. */
-const LAG_SLOTS_MAX = 10_000;
+/** A request that times out may still take effect. */
+const RECONFIG_TIMEOUT_MS = 10_000;
 const REQUESTS_MAX = 64;
 
-/** May read and write whatever it likes. */
-const SUPER: readonly Identity[] = [{ scheme: 'super', id: '' }];
-
-export class Membership {
-  private readonly options: MembershipOptions;
-  private readonly announcements = new Announcements();
-  private readonly asking = new Map<string, Asking>();
-  private asked = 0;
-  /** At the leader: of others and its own. */
-  private requests: ReconfigAsked[] = [];
-  /** What the leader has proposed last, for a request. */
+export class MembershipManager {
+  private readonly deps: MembershipManagerDeps;
+  private readonly presenceTable = new PresenceTable();
+  private readonly pending = new Map<string, PendingReconfig>();
+  private requestCount = 0;
+  /** At the leader: requests from all members, including itself. */
+  private requests: ReconfigRequest[] = [];
+  /** At the leader: the id of the request that it proposed last. */
   private proposed: string | undefined;
-  /** A configuration was applied here, and the others wait to hear that it is stored. */
-  private owedSlot: Slot | undefined;
-  private unsent: Announced | undefined;
+  /**
+   * Slot of an applied configuration. Other members wait for this one to announce that it is
+   * stored.
+   */
+  private unannouncedSlot: Slot | undefined;
+  private unsent: Announcement | undefined;
 
-  constructor(options: MembershipOptions) {
-    this.options = options;
+  constructor(deps: MembershipManagerDeps) {
+    this.deps = deps;
   }
 
-  // ── What members say ────────────────────────────────────────────────────────────────────────────────────────
+  // ── Announcements ───────────────────────────────────────────────────────────────────────────────────────────
 
-  /** Now and then. In a lull nothing changes, and its rounds show who is there of those who vote. */
-  housekeep(nowMs: number, isLull: boolean): void {
-    const { member, paxos } = this.options;
-    this.weighDownSilent(nowMs);
-    if (isLull && paxos.status().role !== 'observing') this.announcements.renew(member, nowMs, 0);
+  /**
+   * Called periodically. During quiescence voting members do not announce: the heartbeat rounds
+   * show which are alive.
+   */
+  housekeep(nowMs: number, isQuiescent: boolean): void {
+    const { member, paxos } = this.deps;
+    this.evictSilentMembers(nowMs);
+    if (isQuiescent && paxos.status().role !== 'observing')
+      this.presenceTable.renew(member, nowMs, 0);
     else this.announce(nowMs);
-    this.settle(nowMs);
-    this.sendAsked();
-    this.improveAddresses(nowMs);
-  }
-
-  /** Often: others may wait for what this member has stored. */
-  tick(nowMs: number): void {
-    const { paxos } = this.options;
-    if (this.owedSlot === undefined || paxos.status().storedUpTo < this.owedSlot) return;
-    this.owedSlot = undefined;
-    this.announce(nowMs);
-  }
-
-  /** With whatever else the turn says: by itself an announcement would wake NATS and every member once more. */
-  endTurn(): void {
-    if (this.unsent !== undefined) this.options.send('all', this.unsent);
-    this.unsent = undefined;
-  }
-
-  /** Some member may be about to be found silent. */
-  isAnyQuietSince(sinceMs: number): boolean {
-    return this.announcements.isAnyQuietSince(sinceMs);
-  }
-
-  /** `restMs`: so much later than usual the next will come. */
-  heard(message: Announced, restMs = 0): void {
-    const nowMs = this.options.clock.monotonicMs();
-    this.announcements.hear(message, nowMs, restMs);
-    this.settle(nowMs);
-  }
-
-  /** At the leader: a member has answered a round of a lull. */
-  answeredRound(member: MemberId, restMs: number): void {
-    this.announcements.renew(member, this.options.clock.monotonicMs(), restMs);
-  }
-
-  /** At the others: the leader goes on with a lull only while it misses nobody. */
-  lullGoesOn(restMs: number): void {
-    this.announcements.renewAll(this.options.clock.monotonicMs(), restMs);
-  }
-
-  /** By what the member has said lately: who lacks much is connected, but not synced. */
-  presenceOf(member: MemberId): { readonly isConnected: boolean; readonly isSynced: boolean } {
-    const { paxos, clock } = this.options;
-    const heard = this.announcements.of(member, clock.monotonicMs());
-    const needed = paxos.status().decidedUpTo - LAG_SLOTS_MAX;
-    const isSynced = heard !== undefined && heard.storedUpTo >= needed;
-    return { isConnected: heard !== undefined, isSynced };
+    this.completeRequests(nowMs);
+    this.sendRequests();
+    this.publishAddresses(nowMs);
   }
 
   /**
-   * As of when it last announced itself: what the others have said since then is not read yet by a leader that stood still.
+   * Announces a configuration as soon as it is stored, because other members may be waiting for
+   * that.
    */
-  private weighDownSilent(nowMs: number): void {
-    const { member, paxos, weighDown } = this.options;
+  tick(nowMs: number): void {
+    const { paxos } = this.deps;
+    if (this.unannouncedSlot === undefined || paxos.status().storedUpTo < this.unannouncedSlot)
+      return;
+    this.unannouncedSlot = undefined;
+    this.announce(nowMs);
+  }
+
+  /**
+   * Sends the announcement with the turn's other messages; alone it would wake NATS and every
+   * member once more.
+   */
+  endTurn(): void {
+    if (this.unsent !== undefined) this.deps.send('all', this.unsent);
+    this.unsent = undefined;
+  }
+
+  /** Whether a member may be about to count as silent. */
+  isAnyQuietSince(sinceMs: number): boolean {
+    return this.presenceTable.isAnyQuietSince(sinceMs);
+  }
+
+  /** `extraDelayMs`: how much later than usual the next announcement will be. */
+  onAnnouncement(message: Announcement, extraDelayMs = 0): void {
+    const nowMs = this.deps.clock.monotonicMs();
+    this.presenceTable.record(message, nowMs, extraDelayMs);
+    this.completeRequests(nowMs);
+  }
+
+  /** At the leader: a member has acknowledged a round of quiescence. */
+  onRoundAcknowledged(member: MemberId, extraDelayMs: number): void {
+    this.presenceTable.renew(member, this.deps.clock.monotonicMs(), extraDelayMs);
+  }
+
+  /** At the other members: the leader continues quiescence only while all members respond. */
+  onQuiescenceContinued(extraDelayMs: number): void {
+    this.presenceTable.renewAll(this.deps.clock.monotonicMs(), extraDelayMs);
+  }
+
+  /**
+   * Based on the member's last announcement. A member that lags far behind is connected but not
+   * synced.
+   */
+  getPresence(member: MemberId): { readonly isConnected: boolean; readonly isSynced: boolean } {
+    const { paxos, clock } = this.deps;
+    const presence = this.presenceTable.find(member, clock.monotonicMs());
+    const needed = paxos.status().decidedUpTo - LAG_SLOTS_MAX;
+    const isSynced = presence !== undefined && presence.storedUpTo >= needed;
+    return { isConnected: presence !== undefined, isSynced };
+  }
+
+  /**
+   * Silence is judged as of the leader's own last announcement: a leader that was paused has not
+   * yet read what the others sent since then.
+   */
+  private evictSilentMembers(nowMs: number): void {
+    const { member, paxos, evictStalledMember } = this.deps;
     if (paxos.status().role !== 'leading') return;
-    const own = this.announcements.of(member, nowMs);
+    const own = this.presenceTable.find(member, nowMs);
     if (own === undefined) return;
-    for (const silent of this.announcements.takeSilent(own.heardMs)) weighDown(silent);
+    for (const silent of this.presenceTable.takeSilent(own.lastSeenMs)) evictStalledMember(silent);
   }
 
   private announce(nowMs: number): void {
-    const { member: from, disk, address, paxos } = this.options;
+    const { member: from, disk, address, paxos } = this.deps;
     const { storedUpTo } = paxos.status();
-    this.announcements.hear({ from, disk, address, storedUpTo }, nowMs);
-    this.unsent = { type: 'announced', from, disk, address, storedUpTo };
-    this.settle(nowMs);
+    this.presenceTable.record({ from, disk, address, storedUpTo }, nowMs);
+    this.unsent = { type: 'announcement', from, disk, address, storedUpTo };
+    this.completeRequests(nowMs);
   }
 
-  /** The leader tells clients where the members are, as soon as it knows it of all. */
-  private improveAddresses(nowMs: number): void {
-    const { paxos, clock, log } = this.options;
+  /** The leader proposes the members' client addresses as soon as it knows all of them. */
+  private publishAddresses(nowMs: number): void {
+    const { paxos, clock, log } = this.deps;
     if (!this.mayPropose()) return;
-    const better = withAddresses(paxos.status().configuration, (id) => {
-      const address = this.announcements.of(id, nowMs)?.address;
+    const updated = withAddresses(paxos.status().configuration, (id) => {
+      const address = this.presenceTable.find(id, nowMs)?.address;
       return address === '' ? undefined : address;
     });
-    if (better === undefined) return;
-    log.info('addresses of members known', { ...better });
-    this.propose({ ...better, wallMs: Math.floor(clock.wallMs()) });
+    if (updated === undefined) return;
+    log.info('proposing member addresses', { ...updated });
+    this.propose({ ...updated, wallMs: Math.floor(clock.wallMs()) });
   }
 
-  // ── At the member that was asked ────────────────────────────────────────────────────────────────────────────
+  // ── At the member that got the request ────────────────────────────────────────────────────────────────────────
 
   /** Throws TOO_MANY_REQUESTS. */
-  ask({ version, identities, joining, leaving, newMembers }: Wanted, done: ReconfigDone): void {
-    const { member: from, run, clock, tree } = this.options;
-    if (this.asking.size >= REQUESTS_MAX)
-      throw new MesozooError('TOO_MANY_REQUESTS', 'many ask for other members: send again later');
-    this.asked += 1;
-    const request = `${from}-${run}-${this.asked}`;
-    const wanted = { joining, leaving, newMembers, version, identities };
-    this.asking.set(request, {
-      message: { type: 'reconfigAsked', from, request, ...wanted, after: tree().slot },
+  requestReconfig(
+    { version, identities, joining, leaving, newMembers }: ReconfigArguments,
+    done: ReconfigDone,
+  ): void {
+    const { member: from, runId, clock, tree } = this.deps;
+    if (this.pending.size >= REQUESTS_MAX)
+      throw new MesozooError(
+        'TOO_MANY_REQUESTS',
+        'too many reconfig requests are pending; retry later',
+      );
+    this.requestCount += 1;
+    const request = `${from}-${runId}-${this.requestCount}`;
+    const change = { joining, leaving, newMembers, version, identities };
+    this.pending.set(request, {
+      message: { type: 'reconfigRequest', from, request, ...change, after: tree().slot },
       done,
-      untilMs: clock.monotonicMs() + PATIENCE_MS,
+      untilMs: clock.monotonicMs() + RECONFIG_TIMEOUT_MS,
       isSent: false,
       decided: undefined,
     });
-    this.sendAsked();
+    this.sendRequests();
   }
 
-  private sendAsked(): void {
-    const { member, paxos, send } = this.options;
+  private sendRequests(): void {
+    const { member, paxos, send } = this.deps;
     const { leader } = paxos.status();
     if (leader === undefined) return;
-    for (const asking of this.asking.values()) {
-      if (asking.isSent) continue;
-      asking.isSent = true;
-      if (leader === member) this.receiveAsked(asking.message);
-      else send(leader, asking.message);
+    for (const pending of this.pending.values()) {
+      if (pending.isSent) continue;
+      pending.isSent = true;
+      if (leader === member) this.onReconfigRequest(pending.message);
+      else send(leader, pending.message);
     }
   }
 
-  receiveRefused({ request, code, reason }: Pick<ReconfigRefused, 'request' | 'code' | 'reason'>) {
-    const asking = this.asking.get(request);
-    if (asking === undefined) return;
-    // Nothing was proposed, so another leader may be asked.
-    if (code === 'NOT_LEADER') asking.isSent = false;
-    else this.finish(asking, new MesozooError(errorCode(code), reason));
+  onReconfigRejected({
+    request,
+    code,
+    reason,
+  }: Pick<ReconfigRejected, 'request' | 'code' | 'reason'>) {
+    const pending = this.pending.get(request);
+    if (pending === undefined) return;
+    // Nothing was proposed, so it is safe to ask the next leader.
+    if (code === 'NOT_LEADER') pending.isSent = false;
+    else this.finish(pending, new MesozooError(toErrorCode(code), reason));
   }
 
-  /** A configuration was applied here. */
-  applied(slot: Slot, { request, members }: Configuration): void {
-    this.owedSlot = slot;
-    const asking = request === undefined ? undefined : this.asking.get(request);
-    if (asking !== undefined) asking.decided = { slot, members };
+  onConfigurationApplied(slot: Slot, { request, members }: Configuration): void {
+    this.unannouncedSlot = slot;
+    const pending = request === undefined ? undefined : this.pending.get(request);
+    if (pending !== undefined) pending.decided = { slot, members };
   }
 
-  private settle(nowMs: number): void {
-    for (const asking of this.asking.values()) {
-      const { decided, untilMs } = asking;
+  private completeRequests(nowMs: number): void {
+    for (const pending of this.pending.values()) {
+      const { decided, untilMs } = pending;
       if (
         decided !== undefined &&
-        this.announcements.isStored(decided.members, decided.slot, nowMs)
+        this.presenceTable.isStored(decided.members, decided.slot, nowMs)
       )
-        this.finish(asking, undefined);
+        this.finish(pending, undefined);
       else if (nowMs >= untilMs)
-        this.finish(asking, new MesozooError('TIMEOUT', 'the members may yet be changed'));
+        this.finish(
+          pending,
+          new MesozooError('TIMEOUT', 'reconfig timed out; it may still take effect'),
+        );
     }
   }
 
-  private finish({ message, done }: Asking, error: MesozooError | undefined): void {
-    this.asking.delete(message.request);
+  private finish({ message, done }: PendingReconfig, error: MesozooError | undefined): void {
+    this.pending.delete(message.request);
     done(error);
   }
 
   // ── At the leader ───────────────────────────────────────────────────────────────────────────────────────────
 
-  receiveAsked(message: ReconfigAsked): void {
+  onReconfigRequest(message: ReconfigRequest): void {
     if (this.requests.length < REQUESTS_MAX) this.requests.push(message);
-    else this.refuse(message, 'TOO_MANY_REQUESTS', 'many ask for other members');
+    else
+      this.reject(
+        message,
+        'TOO_MANY_REQUESTS',
+        'too many reconfig requests are pending; retry later',
+      );
   }
 
-  /** In each turn. */
+  /** Called in each turn. */
   decideRequests(): void {
     if (this.requests.length === 0) return;
     const requests = this.requests;
@@ -261,90 +285,62 @@ export class Membership {
     for (const message of requests) if (!this.decide(message)) this.requests.push(message);
   }
 
-  /** False while it has to wait. */
-  private decide(message: ReconfigAsked): boolean {
-    const { paxos, tree, log, clock } = this.options;
+  /** Proposes or rejects the request. Returns false if it has to wait. */
+  private decide(message: ReconfigRequest): boolean {
+    const { paxos, tree, log, clock } = this.deps;
     const { role, isReconfiguring } = paxos.status();
     if (role !== 'leading') {
-      this.refuse(message, 'NOT_LEADER', 'another member leads');
+      this.reject(message, 'NOT_LEADER', 'this member is not the leader');
       return true;
     }
     if (isReconfiguring && this.proposed !== undefined) {
-      this.refuse(message, 'RECONFIG_IN_PROGRESS', 'other members have been proposed');
+      this.reject(message, 'RECONFIG_IN_PROGRESS', 'another reconfig is in progress');
       return true;
     }
     if (tree().slot < message.after || !this.mayPropose()) return false;
     try {
-      const servers = this.validated(message);
+      const servers = validateReconfig(
+        message,
+        paxos.status(),
+        tree(),
+        this.presenceTable,
+        clock.monotonicMs(),
+      );
       log.info('members proposed', { ...servers, request: message.request });
       const wallMs = Math.floor(clock.wallMs());
       this.propose({ ...servers, wallMs, request: message.request });
     } catch (error) {
       if (!(error instanceof MesozooError)) throw error;
-      this.refuse(message, error.code, error.message);
+      this.reject(message, error.code, error.message);
     }
     return true;
   }
 
-  /** The checks are in ZooKeeper's order (PrepRequestProcessor), for the sake of the first error. */
-  private validated(message: ReconfigAsked): Servers {
-    const { paxos, tree, clock } = this.options;
-    const { configuration, decidedUpTo } = paxos.status();
-    const state = tree();
-    const version = state.exists(CONFIG_PATH)?.mzxid;
-    if (message.version !== -1 && message.version !== version)
-      throw new MesozooError('BAD_VERSION', `the members are those of version ${version}`);
-    const nowMs = clock.monotonicMs();
-    const servers = serversAfter(
-      configuration,
-      message,
-      (id) => this.announcements.of(id, nowMs)?.disk,
-    );
-    this.checkConnected(configuration, servers.members, decidedUpTo - LAG_SLOTS_MAX, nowMs);
-    const { acl } = state.acl(CONFIG_PATH, SUPER);
-    if (!allows(aclOf(acl), permissions.write, message.identities))
-      throw new MesozooError('NO_AUTH', `the ACL of ${CONFIG_PATH} does not allow to write it`);
-    refuseNumbersOutOfRange([...servers.members, ...(servers.observers ?? [])]);
-    return servers;
-  }
-
-  /** Of those who are to vote: an observer that is not there holds nobody up. */
-  private checkConnected(
-    { members: present }: Configuration,
-    members: readonly QuorumMember[],
-    slot: number,
-    nowMs: number,
-  ): void {
-    const joining = members.filter(({ id }) => !present.some((member) => member.id === id));
-    const behind = joining.find((member) => !this.announcements.isStored([member], slot, nowMs));
-    if (behind !== undefined)
-      throw new MesozooError('NEW_CONFIG_NO_QUORUM', `member ${behind.id} is far behind`);
-    if (!this.announcements.isStored(members, slot, nowMs))
-      throw new MesozooError('NEW_CONFIG_NO_QUORUM', 'not most of the members are connected');
-  }
-
-  /** The members that were decided last are those that this member has applied, and no others are under way. */
+  /**
+   * Whether this member leads, has applied the latest decided configuration, and has no other in
+   * flight.
+   */
   private mayPropose(): boolean {
-    const { paxos, tree } = this.options;
+    const { paxos, tree } = this.deps;
     const { role, isReconfiguring, configuration } = paxos.status();
-    if (role !== 'leading' || isReconfiguring || paxos.room() === 0) return false;
+    if (role !== 'leading' || isReconfiguring || paxos.freeSlots() === 0) return false;
     return sameServers(tree().configuration, configuration) && tree().slot > 0;
   }
 
   private propose(configuration: Configuration): void {
-    if (this.options.paxos.propose({ kind: 'configuration', configuration }))
+    if (this.deps.paxos.propose({ kind: 'configuration', configuration }))
       this.proposed = configuration.request;
   }
 
-  private refuse({ from, request }: ReconfigAsked, code: ErrorCode, reason: string): void {
-    const { member, send } = this.options;
-    const refusal = { type: 'reconfigRefused', from: member, request, code, reason } as const;
-    if (from === member) this.receiveRefused(refusal);
-    else send(from, refusal);
+  private reject({ from, request }: ReconfigRequest, code: ErrorCode, reason: string): void {
+    const { member, send } = this.deps;
+    const rejection = { type: 'reconfigRejected', from: member, request, code, reason } as const;
+    if (from === member) this.onReconfigRejected(rejection);
+    else send(from, rejection);
   }
 }
 
-/** Of another member, whose version may know others. */
-function errorCode(code: string): ErrorCode {
+/** The code comes from another member, whose version may know more codes. */
+function toErrorCode(code: string): ErrorCode {
   return Object.hasOwn(errorCatalogue, code) ? (code as ErrorCode) : 'INTERNAL';
 }

@@ -1,63 +1,67 @@
-/** The syntax in which ZooKeeper's clients name servers: `server.4=HOST:2888:3888:participant;HOST:2181`, or `:observer;`. */
+/**
+ * Parses ZooKeeper's server syntax: `server.4=HOST:2888:3888:participant;HOST:2181`, or with
+ * `:observer`.
+ */
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { MemberId } from '../../../protocol/core/ids.ts';
 
 export interface ServerLine {
   readonly id: MemberId;
   readonly role: 'participant' | 'observer';
-  /** As in a configuration (`QuorumMember`). */
+  /** In the form of `QuorumMember.address`. */
   readonly address: string;
 }
 
-/** Where a port alone is given. */
+/** Client host if only a port is given. */
 const ANY_HOST = '0.0.0.0';
 const MEMBER_MAX = 255;
 
-/** Throws BAD_REQUEST, and MARSHALLING_ERROR for a number that is none, as ZooKeeper does. */
+/** Throws BAD_REQUEST, or MARSHALLING_ERROR for a non-numeric id, as ZooKeeper does. */
 export function parseServerLine(line: string): ServerLine {
   const [name = '', spec = '', ...more] = line.split('=').map((part) => part.trim());
-  if (more.length > 0 || spec === '') throw bad(line, 'it is not of the form server.N=…');
+  if (more.length > 0 || spec === '') throw invalidLine(line, 'expected server.N=…');
   const id = parseServerId(name.slice(name.lastIndexOf('.') + 1));
   const [servers = '', client = '', ...rest] = spec.split(';').map((part) => part.trim());
-  if (rest.length > 0) throw bad(line, 'it has more than one ";"');
-  const [host = '', quorumPort = '', electionPort = '', named = 'participant', ...others] =
-    partsOf(servers);
+  if (rest.length > 0) throw invalidLine(line, 'more than one ";"');
+  const [host = '', quorumPort = '', electionPort = '', roleName = 'participant', ...others] =
+    splitAddress(servers);
   if (others.length > 0 || host === '' || !isPort(quorumPort) || !isPort(electionPort))
-    throw bad(line, 'it needs HOST:PORT:PORT before the ";"');
-  const role = named.toLowerCase();
-  if (role !== 'participant' && role !== 'observer') throw bad(line, `there is no role ${named}`);
-  const clientParts = partsOf(client);
+    throw invalidLine(line, 'expected HOST:PORT:PORT before the ";"');
+  const role = roleName.toLowerCase();
+  if (role !== 'participant' && role !== 'observer')
+    throw invalidLine(line, `unknown role ${roleName}`);
+  const clientParts = splitAddress(client);
   const clientPort = clientParts.pop() ?? '';
   const clientHost = clientParts.pop() ?? ANY_HOST;
   if (clientParts.length > 0 || clientHost === '' || !isPort(clientPort))
-    throw bad(line, 'it needs HOST:PORT or PORT for clients behind a ";"');
+    throw invalidLine(line, 'expected the client address HOST:PORT or PORT after a ";"');
   const address = `${host}:${quorumPort}:${electionPort};${clientHost}:${clientPort}`;
   return { id, role, address };
 }
 
-/** Throws MARSHALLING_ERROR for what is no number, BAD_REQUEST for one that no server of ZooKeeper has. */
+/** Throws MARSHALLING_ERROR for a non-numeric id, BAD_REQUEST for an id below 1. */
 export function parseServerId(text: string): MemberId {
   if (!/^[+-]?\d+$/.test(text))
-    throw new MesozooError('MARSHALLING_ERROR', `"${text}" is not the number of a server`);
+    throw new MesozooError('MARSHALLING_ERROR', `"${text}" is not a server id`);
   const id = Number(text);
-  if (id < 1) throw outOfRange();
+  if (id < 1) throw idOutOfRange();
   return id as MemberId;
 }
 
 /**
- * ZooKeeper knows no greatest number: who may not change the members is to be told that, whatever the number, so this
- * is asked last. Throws BAD_REQUEST.
+ * Throws BAD_REQUEST for an id above 255. ZooKeeper has no such limit, so this is checked last: a
+ * client without permission must get NO_AUTH whatever the id.
  */
-export function refuseNumbersOutOfRange(servers: readonly { readonly id: MemberId }[]): void {
-  if (servers.some(({ id }) => id > MEMBER_MAX)) throw outOfRange();
+export function validateServerIds(servers: readonly { readonly id: MemberId }[]): void {
+  if (servers.some(({ id }) => id > MEMBER_MAX)) throw idOutOfRange();
 }
 
-function outOfRange(): MesozooError {
-  return new MesozooError('BAD_REQUEST', `members have numbers from 1 to ${MEMBER_MAX}`);
+function idOutOfRange(): MesozooError {
+  return new MesozooError('BAD_REQUEST', `server ids must be between 1 and ${MEMBER_MAX}`);
 }
 
-/** An address of IPv6 stands in brackets. */
-function partsOf(text: string): string[] {
+/** Splits at colons, except inside the brackets of an IPv6 address. */
+function splitAddress(text: string): string[] {
   return text === '' ? [] : (text.match(/\[[^\]]*\]|[^:]+/g) ?? []);
 }
 
@@ -65,6 +69,6 @@ function isPort(text: string): boolean {
   return /^\d+$/.test(text) && Number(text) <= 65_535;
 }
 
-function bad(line: string, why: string): MesozooError {
-  return new MesozooError('BAD_REQUEST', `the server "${line}" cannot be read: ${why}`);
+function invalidLine(line: string, reason: string): MesozooError {
+  return new MesozooError('BAD_REQUEST', `invalid server "${line}": ${reason}`);
 }

@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
-import { ballotOf, type DiskId, type MemberId, type Slot } from '../../../protocol/core/ids.ts';
-import type { LogRecord } from './contract.ts';
+import { type DiskId, type MemberId, makeBallot, type Slot } from '../../../protocol/core/ids.ts';
+import type { LogRecord } from './model/contract.ts';
 import { TestMember } from './testing/test-member.ts';
 
 const members = [1, 2, 3].map((id) => ({ id: id as MemberId, disk: `d${id}` as DiskId }));
-const ballot = ballotOf(1, 1 as MemberId);
+const ballot = makeBallot(1, 1 as MemberId);
 const slot = 1 as Slot;
 const admission: LogRecord = {
   kind: 'accept',
@@ -18,8 +18,11 @@ const admission: LogRecord = {
   },
 };
 
-/** Of a new disk that has saved the entry which admits it; a crash tore off the mark that stood behind. */
-function withoutMark(): TestMember {
+/**
+ * A new disk that has saved the entry admitting it, but lost the following commit index record in a
+ * crash.
+ */
+function withoutCommitIndex(): TestMember {
   const member = new TestMember({
     id: 3 as MemberId,
     configuration: { members },
@@ -32,23 +35,23 @@ function withoutMark(): TestMember {
   return member;
 }
 
-const told = { type: 'fetched', from: 1 as MemberId, last: true, decidedUpTo: slot } as const;
+const notified = { type: 'fetched', from: 1 as MemberId, last: true, decidedUpTo: slot } as const;
 
-describe('a disk that hears that the entry it holds is decided, and admits it', () => {
-  test('votes when the mark which says so is saved, not before', () => {
-    const member = withoutMark();
+describe('a disk that learns that its admission is decided', () => {
+  test('votes only after that commit index is saved', () => {
+    const member = withoutCommitIndex();
     expect(member.core.status().role).toBe('catchingUp');
-    member.core.receive({ ...told, entries: [{ slot, ballot }] });
-    expect(member.take().records).toEqual([{ kind: 'decided', slot }]);
+    member.core.receive({ ...notified, entries: [{ slot, ballot }] });
+    expect(member.takeOutput().records).toEqual([{ kind: 'decided', slot }]);
     expect(member.core.status().role).toBe('catchingUp');
     member.save();
     expect(member.core.status().role).toBe('following');
   });
 
-  test('finds its vote again at the next start, without a word from others', () => {
-    const member = withoutMark();
-    member.core.receive({ ...told, entries: [{ slot, ballot }] });
-    member.take();
+  test('recovers its vote at the next startup, without any message from peers', () => {
+    const member = withoutCommitIndex();
+    member.core.receive({ ...notified, entries: [{ slot, ballot }] });
+    member.takeOutput();
     member.save();
     member.crash();
     member.restart();

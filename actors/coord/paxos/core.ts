@@ -1,57 +1,52 @@
 /**
- * The Paxos core: one member's part, pure and synchronous. This file is its table of contents: what comes in, and
- * which file deals with it. A write passes proposer, acceptor, learner; an election passes election, acceptor, proposer.
+ * The Paxos core of one member, pure and synchronous. This file dispatches each input to its
+ * handler in roles/. A write passes through proposer, acceptor and learner; an election through
+ * pre-vote, prepare, acceptor and proposer.
  */
 import { assert } from '../../../protocol/core/errors.ts';
 import type { Ballot, Slot } from '../../../protocol/core/ids.ts';
 import type { Configuration } from '../../../protocol/znodes/operations.ts';
-import {
-  admitWhenDurable,
-  noticeAdmission,
-  noticeRetirement,
-  requestAdmission,
-} from './configuration.ts';
-import type { Paxos, PaxosOptions, PaxosOutput, PaxosStatus, Value } from './contract.ts';
 import { checkInvariants } from './invariants.ts';
-import { onFetch, onFetched, onSnapshotNeeded } from './log/catch-up.ts';
-import { fetchMissing } from './log/fetching.ts';
-import { forget, forgetUpTo, leaveToDisk } from './log/log-view.ts';
-import type { QuorumMessage } from './messages.ts';
-import { flushAccepted, recordDecidedMark, releaseSaved, takeOutput } from './outbox.ts';
+import type { Paxos, PaxosOptions, PaxosOutput, PaxosStatus, Value } from './model/contract.ts';
+import { compactKeepingTail, compactUpTo, evictValues } from './model/log-view.ts';
+import type { QuorumMessage } from './model/messages.ts';
+import { flushAccepted, recordCommitIndex, releaseSaved, takeOutput } from './model/outbox.ts';
+import { type Context, type PaxosState, recoveredState } from './model/state.ts';
 import { onAccept, onPrepare } from './roles/acceptor.ts';
+import { onFetch, onFetched, onSnapshotNeeded } from './roles/catch-up.ts';
+import { electionTick, onLeaderGone, onLeaderResigned } from './roles/election.ts';
+import { fetchMissing } from './roles/fetching.ts';
 import {
   confirmLeadership,
   finishTurn,
+  onCommit,
   onHeartbeat,
   onHeartbeatAcknowledged,
-  onMark,
   sendHeartbeat,
-} from './roles/confirmation.ts';
-import {
-  electionTick,
-  leaderGone,
-  leaderLeaves,
-  onPreVote,
-  onPreVoted,
-  onRefused,
-  startPrepare,
-} from './roles/election.ts';
+} from './roles/heartbeat.ts';
 import { advance } from './roles/learner.ts';
+import { onPreVote, onPreVoted } from './roles/pre-vote.ts';
+import { onRefused, startPrepare } from './roles/prepare.ts';
 import {
-  handOver,
+  advanceProposals,
+  freeSlots,
   leaderTick,
   onAccepted,
   onAdmissionRequest,
   onPromise,
   propose,
-  room,
-  settle,
+  transferLeadership,
 } from './roles/proposer.ts';
+import {
+  admitWhenDurable,
+  checkAdmission,
+  checkRetirement,
+  requestAdmission,
+} from './roles/reconfiguration.ts';
 import { armElection, stepDown } from './roles/role.ts';
-import { type Context, type PaxosState, recoveredState } from './state.ts';
 
 const KEPT_SLOTS_MAX = 4096;
-/** How long a decided mark may wait for other records before it is written alone. */
+/** How long the commit index waits for other records before it is written alone. */
 const DECIDED_RECORD_MS = 1000;
 
 export function createPaxos(options: PaxosOptions): Paxos {
@@ -61,11 +56,11 @@ export function createPaxos(options: PaxosOptions): Paxos {
 export class PaxosCore implements Paxos {
   readonly context: Context;
   private decidedRecordMs: number;
-  /** What was decided when records were given out, until they are saved. */
+  /** The commit index at the time of each output whose records are not yet saved. */
   private unsaved: { readonly token: number; readonly decidedUpTo: Slot }[] = [];
   private storedUpTo: Slot;
 
-  /** `state` goes on from a copy of another core's state (tests only); without it the core recovers. */
+  /** Recovers from `options.recovered`, unless a test passes a copy of another core's `state`. */
   constructor(options: PaxosOptions, state?: PaxosState) {
     const { member: me, recovered, lifecycle } = options;
     this.decidedRecordMs = options.nowMs;
@@ -86,8 +81,8 @@ export class PaxosCore implements Paxos {
     const { state, lifecycle } = context;
     lifecycle.send({ type: 'RECOVERED', mayVote: state.mayVote });
     armElection(context);
-    noticeAdmission(context);
-    noticeRetirement(context);
+    checkAdmission(context);
+    checkRetirement(context);
     advance(context);
     admitWhenDurable(context);
   }
@@ -99,7 +94,7 @@ export class PaxosCore implements Paxos {
 
   private dispatch(message: QuorumMessage): void {
     this.handle(message);
-    settle(this.context);
+    advanceProposals(this.context);
   }
 
   private handle(message: QuorumMessage): void {
@@ -129,8 +124,8 @@ export class PaxosCore implements Paxos {
       case 'accepted':
         onAccepted(context, message);
         break;
-      case 'mark':
-        onMark(context, message);
+      case 'commit':
+        onCommit(context, message);
         break;
       case 'heartbeat':
         onHeartbeat(context, message);
@@ -165,7 +160,7 @@ export class PaxosCore implements Paxos {
     }
     if (state.nowMs - this.decidedRecordMs >= DECIDED_RECORD_MS) {
       this.decidedRecordMs = state.nowMs;
-      recordDecidedMark(context);
+      recordCommitIndex(context);
     }
   }
 
@@ -182,54 +177,51 @@ export class PaxosCore implements Paxos {
     return !this.isStopped() && propose(this.context, value);
   }
 
-  room(): number {
-    return this.isStopped() ? 0 : room(this.context);
+  freeSlots(): number {
+    return this.isStopped() ? 0 : freeSlots(this.context);
   }
 
   confirmLeadership(id: number, when: 'now' | 'withNextHeartbeat'): void {
     confirmLeadership(this.context, id, when === 'now');
   }
 
-  leaderGone(ballot: Ballot): void {
-    leaderGone(this.context, ballot);
+  onLeaderGone(ballot: Ballot): void {
+    onLeaderGone(this.context, ballot);
   }
 
-  leaderLeaves(ballot: Ballot): void {
-    leaderLeaves(this.context, ballot);
+  onLeaderResigned(ballot: Ballot): void {
+    onLeaderResigned(this.context, ballot);
   }
 
-  handOver(restMs: number): void {
-    handOver(this.context, restMs);
+  transferLeadership(restMs: number): void {
+    transferLeadership(this.context, restMs);
   }
 
-  installed(slot: Slot, configuration: Configuration): void {
+  onSnapshotInstalled(slot: Slot, configuration: Configuration): void {
     const { context } = this;
     const { state } = context;
     if (slot <= state.decidedUpTo) return;
     stepDown(context, 'SUPERSEDED');
-    forgetUpTo(state.log, slot);
+    compactUpTo(state.log, slot);
     state.decidedUpTo = slot;
     for (const voted of state.votes.keys()) if (voted <= slot) state.votes.delete(voted);
-    // What was decided and not yet handed out is in the snapshot.
+    // The snapshot contains the decided slots that were not yet output.
     state.decided = state.decided.filter((entry) => entry.slot > slot);
     state.configuration = configuration;
     state.configurationSlot = slot;
     state.fetching = undefined;
-    noticeAdmission(context);
-    noticeRetirement(context);
+    checkAdmission(context);
+    checkRetirement(context);
     advance(context);
     admitWhenDurable(context);
     fetchMissing(context);
   }
 
-  forgetUpTo(slot: Slot, keptBytesMax: number): Slot {
+  compactUpTo(slot: Slot, keptBytesMax: number): Slot {
     const { state, options } = this.context;
-    assert(
-      slot <= state.decidedUpTo,
-      `slot ${slot} is not decided, so no snapshot can stand there`,
-    );
-    forget(state.log, slot, options.keptSlotsMax ?? KEPT_SLOTS_MAX, keptBytesMax);
-    return state.log.forgottenUpTo;
+    assert(slot <= state.decidedUpTo, `cannot compact up to slot ${slot}, which is not decided`);
+    compactKeepingTail(state.log, slot, options.keptSlotsMax ?? KEPT_SLOTS_MAX, keptBytesMax);
+    return state.log.compactedUpTo;
   }
 
   takeOutput(): PaxosOutput {
@@ -241,7 +233,7 @@ export class PaxosCore implements Paxos {
     else if (this.unsaved.length === 0) this.storedUpTo = decidedUpTo;
     const { valuesOnDisk } = this.context.options;
     if (valuesOnDisk !== undefined)
-      leaveToDisk(this.context.state.log, this.storedUpTo, valuesOnDisk.memoryBytesMax);
+      evictValues(this.context.state.log, this.storedUpTo, valuesOnDisk.memoryBytesMax);
     return output;
   }
 
@@ -250,10 +242,10 @@ export class PaxosCore implements Paxos {
     return {
       role: lifecycle.role(),
       promised: state.promised,
-      // A promise above the leader's ballot was given to somebody who wants to lead: nobody does, as far as known here.
+      // A promise above the leader's ballot went to a candidate, so no leader is known.
       leader: state.promised > state.leaderBallot ? undefined : state.leader,
       leaderBallot: state.leaderBallot,
-      leaderHeardMs: state.leaderHeardMs,
+      leaderContactMs: state.leaderContactMs,
       decidedUpTo: state.decidedUpTo,
       acceptedUpTo: state.log.lastSlot,
       configuration: state.configuration,
@@ -268,7 +260,10 @@ export class PaxosCore implements Paxos {
     checkInvariants(this.context);
   }
 
-  /** Begins a candidacy at once, without a pre-vote (which changes nothing): for the exploration of small worlds. */
+  /**
+   * Starts a candidacy at once, skipping the pre-vote. Used by the model checker
+   * (testing/explore.ts).
+   */
   campaign(): void {
     const { lifecycle, state } = this.context;
     lifecycle.send({ type: 'LEADER_LOST' });
@@ -277,8 +272,8 @@ export class PaxosCore implements Paxos {
     startPrepare(this.context);
   }
 
-  /** Sends the next heartbeat at once: for the exploration of small worlds. */
-  beat(): void {
+  /** Sends a heartbeat at once. Used by the model checker. */
+  forceHeartbeat(): void {
     sendHeartbeat(this.context);
   }
 

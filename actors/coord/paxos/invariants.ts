@@ -1,10 +1,15 @@
-/** What must hold at every member after every turn. Thrown as InvariantError: a bug of ours. */
+/**
+ * Invariants that hold at every member after every turn. A violation is a bug, and throws
+ * InvariantError.
+ */
 import { assert } from '../../../protocol/core/errors.ts';
 import { ballotMember } from '../../../protocol/core/ids.ts';
-import { valueBytes } from './log/log-view.ts';
-import type { Context } from './state.ts';
+import { valueBytes } from './model/log-view.ts';
+import type { Context } from './model/state.ts';
 
-/** Election timeouts: of the most patient member, twice as long at random, and a candidacy of its own in between. */
+/**
+ * In election timeouts: covers the longest backoff, its randomization and one candidacy in between.
+ */
 const SILENT_TIMEOUTS_MAX = 16;
 
 export function checkInvariants(context: Context): void {
@@ -19,23 +24,26 @@ function checkLog({ state, options }: Context): void {
   let memoryBytes = 0;
   for (const [slot, entry] of log.entries) {
     if (entry.value.kind !== 'stored') memoryBytes += valueBytes(entry.value);
-    else assert(slot <= log.leftUpTo, `slot ${slot} was left to the disk out of its turn`);
+    else assert(slot <= log.evictedUpTo, `slot ${slot} was evicted from memory out of order`);
     assert(entry.slot === slot, `slot ${entry.slot} is filed under ${slot}`);
-    assert(slot > log.forgottenUpTo, `slot ${slot} is held though forgotten`);
+    assert(slot > log.compactedUpTo, `slot ${slot} is held although it was compacted`);
     assert(slot <= log.lastSlot, `slot ${slot} is beyond the last slot ${log.lastSlot}`);
     assert(
-      entry.ballot <= promised || options.planted?.has('ballots-not-compared'),
+      entry.ballot <= promised || options.injectedBugs?.has('ballots-not-compared'),
       `slot ${slot} was accepted under ${entry.ballot}, above the promise ${promised}`,
     );
   }
-  assert(memoryBytes === log.memoryBytes, 'the bytes in memory are counted wrong');
-  assert(log.leftUpTo <= Math.max(state.decidedUpTo, log.forgottenUpTo), 'left undecided to disk');
+  assert(memoryBytes === log.memoryBytes, 'memoryBytes does not match the entries');
+  assert(
+    log.evictedUpTo <= Math.max(state.decidedUpTo, log.compactedUpTo),
+    'an undecided value was evicted from memory',
+  );
 }
 
 function checkDecided({ state }: Context): void {
   const { log, decidedUpTo } = state;
-  assert(log.forgottenUpTo <= decidedUpTo, 'slots were forgotten that are not decided');
-  for (let slot = log.forgottenUpTo + 1; slot <= decidedUpTo; slot++) {
+  assert(log.compactedUpTo <= decidedUpTo, 'undecided slots were compacted');
+  for (let slot = log.compactedUpTo + 1; slot <= decidedUpTo; slot++) {
     const entry = log.entries.get(slot as typeof decidedUpTo);
     assert(entry?.decided, `slot ${slot} is within the decided prefix, but not held as decided`);
   }
@@ -45,10 +53,10 @@ function checkDecided({ state }: Context): void {
   );
   let last = 0;
   for (const { slot } of state.decided) {
-    assert(last === 0 || slot === last + 1, `slot ${slot} was handed out after ${last}`);
+    assert(last === 0 || slot === last + 1, `slot ${slot} was output after slot ${last}`);
     last = slot;
   }
-  assert(last === 0 || last === decidedUpTo, 'a decided slot was not handed out');
+  assert(last === 0 || last === decidedUpTo, 'a decided slot was not output');
 }
 
 function checkRole({ state, lifecycle, me, options }: Context): void {
@@ -61,18 +69,18 @@ function checkRole({ state, lifecycle, me, options }: Context): void {
   );
   assert(
     (leadership !== undefined) === (role === 'leading'),
-    `a ${role} member keeps a leadership`,
+    `leader state does not match the role ${role}`,
   );
   assert(
     state.mayVote === !['recovering', 'catchingUp', 'observing'].includes(role),
     `a member that ${state.mayVote ? 'may' : 'may not'} vote is ${role}`,
   );
-  const silentMs = state.nowMs - state.leaderHeardMs;
+  const silentMs = state.nowMs - state.leaderContactMs;
   assert(
     role === 'leading' ||
       state.leader === undefined ||
       silentMs <= SILENT_TIMEOUTS_MAX * options.timing.electionTimeoutMs,
-    `a ${role} member believes in a leader that was silent for ${silentMs} ms`,
+    `a ${role} member still follows a leader that was silent for ${silentMs} ms`,
   );
   assert(state.greatestBallot >= state.promised, 'a promised ballot was not seen');
   if (candidacy !== undefined) {
@@ -98,9 +106,9 @@ function checkRole({ state, lifecycle, me, options }: Context): void {
 }
 
 function checkOutput({ state }: Context): void {
-  assert(state.savedToken < state.nextToken, 'a token was saved that was never given out');
-  for (const { token } of state.held) {
-    assert(token > state.savedToken, 'a message was held beyond its save');
-    assert(token <= state.nextToken, 'a message waits for a token that is not coming');
+  assert(state.savedToken < state.nextToken, 'a token was saved that was never issued');
+  for (const { token } of state.deferred) {
+    assert(token > state.savedToken, 'a message is still deferred after its save');
+    assert(token <= state.nextToken, 'a message waits for a token that will not be issued');
   }
 }

@@ -45,7 +45,7 @@ describe.each([
     expect(chart.role()).toBe('following');
   });
 
-  test('an event that cannot be in the present state is a fault of ours', () => {
+  test('an event that the current state does not accept throws', () => {
     expect(() => make().send({ type: 'ELECTED' })).toThrow(/ELECTED is not possible/);
   });
 });

@@ -1,4 +1,7 @@
-/** The coordinator's chart behind the core's contract: as a running actor, and as a plain value that can be copied. */
+/**
+ * Two implementations of `CoordinatorLifecycle`: a running statechart actor, and a plain value that
+ * can be copied.
+ */
 import { getNextSnapshot } from 'xstate';
 import { coordinatorMachine } from '../../../machines/quorum/coordinator.ts';
 import { InvariantError } from '../../../protocol/core/errors.ts';
@@ -6,10 +9,10 @@ import type { MemberId } from '../../../protocol/core/ids.ts';
 import { Lifecycle } from '../../core/lifecycle.ts';
 import type { Clock } from '../../ports/actor.ts';
 import type { Inspection } from '../../ports/inspection.ts';
-import type { CoordinatorLifecycle } from './contract.ts';
+import type { CoordinatorLifecycle } from './model/contract.ts';
 
 export type CoordinatorRole = ReturnType<CoordinatorLifecycle['role']>;
-type CoordinatorFact = Parameters<CoordinatorLifecycle['send']>[0];
+type LifecycleEvent = Parameters<CoordinatorLifecycle['send']>[0];
 
 export function runCoordinatorChart(
   member: MemberId,
@@ -25,8 +28,8 @@ export function runCoordinatorChart(
 }
 
 /**
- * The same chart without an actor: the state is a name, the chart says what follows. For exploration and tests, where
- * whole worlds are copied.
+ * The same chart without an actor; its state is just a name. Used by the model checker and tests,
+ * which copy whole clusters.
  */
 export class CoordinatorChartValue implements CoordinatorLifecycle {
   private state: CoordinatorRole;
@@ -39,22 +42,22 @@ export class CoordinatorChartValue implements CoordinatorLifecycle {
     return this.state;
   }
 
-  send(event: CoordinatorFact): void {
-    this.state = following(this.state, event);
+  send(event: LifecycleEvent): void {
+    this.state = nextRole(this.state, event);
   }
 }
 
-/** What the chart does, once asked; there are few pairs. */
-const known = new Map<string, CoordinatorRole>();
+/** Memoized transitions; there are few pairs of state and event. */
+const transitionCache = new Map<string, CoordinatorRole>();
 
-function following(state: CoordinatorRole, event: CoordinatorFact): CoordinatorRole {
+function nextRole(state: CoordinatorRole, event: LifecycleEvent): CoordinatorRole {
   const key = `${state} ${event.type} ${event.type === 'RECOVERED' && event.mayVote}`;
-  let next = known.get(key);
+  let next = transitionCache.get(key);
   if (next === undefined) {
     const before = coordinatorMachine.resolveState({ value: state });
     if (!before.can(event)) throw new InvariantError(`${event.type} is not possible in ${state}`);
     next = getNextSnapshot(coordinatorMachine, before, event).value as CoordinatorRole;
-    known.set(key, next);
+    transitionCache.set(key, next);
   }
   return next;
 }

@@ -1,4 +1,7 @@
-/** Every scenario gives the trace that stands in its file. `UPDATE_SCENARIOS=1` rewrites the files: commit only what you can explain. */
+/**
+ * Every scenario must reproduce the trace in its file. `UPDATE_SCENARIOS=1` rewrites the files;
+ * commit only changes that you can explain.
+ */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
@@ -15,13 +18,13 @@ describe('scenarios', () => {
     else expect(now).toBe(text);
   });
 
-  test('a leader that goes on although its promises are not of the new members decides a slot anew', () => {
+  test('a leader that continues without promises from the new members decides a slot twice', () => {
     const text = readFileSync(join(directory, '20-new-members-asked.txt'), 'utf8');
     const run = () => runScenario(text, new Set(['new-members-not-asked']));
     expect(run).toThrow('member 2 decides b in slot 2, which was a');
   });
 
-  test('a leader that counts the vote of an observer decides what others do not hear of', () => {
+  test("a leader that counts an observer's vote decides a value that the others never learn", () => {
     const text = readFileSync(join(directory, '21-observer.txt'), 'utf8');
     const run = () => runScenario(text, new Set(['observer-votes']));
     expect(run).toThrow('decides c in slot 3, which was b');

@@ -8,17 +8,17 @@ import type {
 } from '../../../protocol/core/ids.ts';
 import { limits } from '../../../protocol/core/limits.ts';
 import type { Operation } from '../../../protocol/znodes/operations.ts';
-import { valueBytes } from '../paxos/log/log-view.ts';
-import type { Forward } from '../peers/member-messages.ts';
+import { valueBytes } from '../paxos/model/log-view.ts';
+import type { Forward } from '../peers/peer-messages.ts';
 import {
-  decodeMemberMessage,
-  encodeMemberMessage,
-  isMemberMessage,
-  type MemberMessage,
-} from '../peers/member-messages.ts';
+  decodePeerMessage,
+  encodePeerMessage,
+  isPeerMessage,
+  type PeerMessage,
+} from '../peers/peer-messages.ts';
 import { decodeEntry, encodeFramedEntry } from '../znodes/codec/entry-codec.ts';
-import { framesOf } from '../znodes/codec/operation-frames.ts';
-import { Inbox, messageBytesFor, Outbox } from './forwarding.ts';
+import { encodeFrames } from '../znodes/codec/operation-frames.ts';
+import { computeMessageBytesMax, Inbox, Outbox } from './forwarding.ts';
 
 const one = 1 as MemberId;
 const session = '00000000000000aa' as SessionId;
@@ -26,7 +26,7 @@ const FIRST = 257 as Ballot;
 
 function add(outbox: Outbox, number: number, bytes = Buffer.from(`${number}`)): number {
   const tag = outbox.takeTag();
-  outbox.add({ tag, session, number, bytes, done: () => undefined, place: 0 });
+  outbox.add({ tag, session, number, bytes, done: () => undefined, lastSequence: 0 });
   return tag;
 }
 
@@ -38,8 +38,8 @@ const queued = (inbox: Inbox) => {
   return numbers;
 };
 
-describe('the stream of a holder to the leader', () => {
-  it('is taken in order, each operation once', () => {
+describe('the stream from a session owner to the leader', () => {
+  it('is received in order, each operation once', () => {
     const [outbox, inbox] = [new Outbox(one, 'run', 0), new Inbox()];
     outbox.beginStream(FIRST);
     add(outbox, 1);
@@ -48,62 +48,64 @@ describe('the stream of a holder to the leader', () => {
     add(outbox, 3);
     const [second] = outbox.takeForwards();
     for (const forward of [first!, first!, second!, second!, first!])
-      expect(inbox.take(forward)).toBeUndefined();
+      expect(inbox.receive(forward)).toBeUndefined();
     expect(queued(inbox)).toEqual([1, 2, 3]);
   });
 
-  it('holds nothing back behind a gap: the leader asks once, and gets the rest in order', () => {
+  it('buffers nothing after a gap: the leader requests one resend, and gets the rest in order', () => {
     const [outbox, inbox] = [new Outbox(one, 'run', 0), new Inbox()];
     outbox.beginStream(FIRST);
     const forwards = [1, 2, 3, 4].map((number) => {
       add(outbox, number);
       return outbox.takeForwards()[0]!;
     });
-    expect(inbox.take(forwards[0]!)).toBeUndefined();
-    expect(inbox.take(forwards[2]!)).toBe(1);
-    expect(inbox.take(forwards[3]!)).toBeUndefined();
-    const resend = { type: 'resend', from: one, stream: forwards[0]!.stream, taken: 1 } as const;
-    for (const forward of outbox.resend(resend)) inbox.take(forward);
+    expect(inbox.receive(forwards[0]!)).toBeUndefined();
+    expect(inbox.receive(forwards[2]!)).toBe(1);
+    expect(inbox.receive(forwards[3]!)).toBeUndefined();
+    const resend = { type: 'resend', from: one, stream: forwards[0]!.stream, receivedUpTo: 1 } as const;
+    for (const forward of outbox.resend(resend)) inbox.receive(forward);
     expect(queued(inbox)).toEqual([1, 2, 3, 4]);
   });
 
-  it('is probed where its last message was lost', () => {
+  it('is probed if its last message was lost', () => {
     const [outbox, inbox] = [new Outbox(one, 'run', 0), new Inbox()];
     outbox.beginStream(FIRST);
     add(outbox, 1);
     const [lost] = outbox.takeForwards();
     const probe = outbox.probe()!;
     expect(probe.operations.count).toBe(0);
-    expect(inbox.take(probe)).toBe(0);
-    expect(inbox.take(outbox.probe()!)).toBe(0);
-    const resend = { type: 'resend', from: one, stream: lost!.stream, taken: 0 } as const;
-    for (const forward of outbox.resend(resend)) inbox.take(forward);
-    expect(inbox.take(outbox.probe()!)).toBeUndefined();
+    expect(inbox.receive(probe)).toBe(0);
+    expect(inbox.receive(outbox.probe()!)).toBe(0);
+    const resend = { type: 'resend', from: one, stream: lost!.stream, receivedUpTo: 0 } as const;
+    for (const forward of outbox.resend(resend)) inbox.receive(forward);
+    expect(inbox.receive(outbox.probe()!)).toBeUndefined();
     expect(queued(inbox)).toEqual([1]);
   });
 
-  it('begins again for each leadership, with all that was not seen applied', () => {
+  it('restarts for each leader, with all operations that were not applied', () => {
     const outbox = new Outbox(one, 'run', 0);
     outbox.beginStream(FIRST);
     const tags = [1, 2, 3].map((number) => add(outbox, number));
     outbox.takeForwards();
-    expect(outbox.settle(tags[1]!, session, 2)).toBeDefined();
-    expect(outbox.settle(tags[1]!, session, 2)).toBeUndefined();
-    expect(outbox.settle(tags[0]!, 'other' as SessionId, 1)).toBeUndefined();
+    expect(outbox.complete(tags[1]!, session, 2)).toBeDefined();
+    expect(outbox.complete(tags[1]!, session, 2)).toBeUndefined();
+    expect(outbox.complete(tags[0]!, 'other' as SessionId, 1)).toBeUndefined();
     outbox.beginStream(514 as Ballot);
     const inbox = new Inbox();
     for (const forward of outbox.takeForwards()) {
       expect(forward.ballot).toBe(514);
-      inbox.take(forward);
+      inbox.receive(forward);
     }
     expect(queued(inbox)).toEqual([1, 3]);
-    expect(outbox.resend({ type: 'resend', from: one, stream: 'of before', taken: 0 })).toEqual([]);
+    expect(
+      outbox.resend({ type: 'resend', from: one, stream: 'of before', receivedUpTo: 0 }),
+    ).toEqual([]);
   });
 
   it.each([limits.natsPayloadBytes, 1024 * 1024, 100_000])(
-    'has room for what a server takes whose messages have %i bytes',
+    'limits operations to fit a server whose max_payload is %i bytes',
     (payloadBytesMax) => {
-      const outbox = new Outbox(one, 'run', 0, messageBytesFor(payloadBytesMax));
+      const outbox = new Outbox(one, 'run', 0, computeMessageBytesMax(payloadBytesMax));
       outbox.beginStream(FIRST);
       const ofLength = (length: number): Omit<Operation, 'tag'> => ({
         session,
@@ -116,20 +118,20 @@ describe('the stream of a holder to the leader', () => {
       outbox.submit(ofLength(fits), () => undefined);
       for (let index = 0; index < 20; index++) outbox.submit(ofLength(9000), () => undefined);
       for (const forward of outbox.takeForwards())
-        expect(encodeMemberMessage(forward).length).toBeLessThan(payloadBytesMax);
+        expect(encodePeerMessage(forward).length).toBeLessThan(payloadBytesMax);
       const tooMuch = () => outbox.submit(ofLength(payloadBytesMax), () => undefined);
       expect(tooMuch).toThrow(expect.objectContaining({ code: 'PAYLOAD_TOO_LARGE' }) as Error);
       expect(outbox.size).toBe(21);
     },
   );
 
-  it('is gathered into entries that fit a message, where the server takes little', () => {
-    const messageBytesMax = messageBytesFor(256 * 1024);
+  it('is batched into entries that fit a small max_payload', () => {
+    const messageBytesMax = computeMessageBytesMax(256 * 1024);
     const outbox = new Outbox(one, 'run', 0, messageBytesMax);
     const inbox = new Inbox(undefined, messageBytesMax);
     outbox.beginStream(FIRST);
     for (let number = 1; number <= 100; number++) add(outbox, number, Buffer.alloc(9000));
-    for (const forward of outbox.takeForwards()) inbox.take(forward);
+    for (const forward of outbox.takeForwards()) inbox.receive(forward);
     let count = 0;
     while (inbox.size > 0) {
       const bytes = encodeFramedEntry(0, inbox.shiftBatch());
@@ -139,7 +141,7 @@ describe('the stream of a holder to the leader', () => {
     expect(count).toBe(100);
   });
 
-  it('is cut below the size of a message', () => {
+  it('is split into messages within the size limit', () => {
     const outbox = new Outbox(one, 'run', 0);
     outbox.beginStream(FIRST);
     const large = new Uint8Array(limits.quorumMessageBytes * 0.4);
@@ -147,10 +149,10 @@ describe('the stream of a holder to the leader', () => {
     const forwards = outbox.takeForwards();
     expect(forwards.map(({ operations }) => operations.count)).toEqual([2, 2, 1]);
     for (const forward of forwards)
-      expect(encodeMemberMessage(forward).length).toBeLessThan(limits.natsPayloadBytes);
+      expect(encodePeerMessage(forward).length).toBeLessThan(limits.natsPayloadBytes);
   });
 
-  it('is full at its bound, at the holder and at the leader', () => {
+  it('is full at its limit, at the owner and at the leader', () => {
     const outbox = new Outbox(one, 'run', 0);
     outbox.beginStream(FIRST);
     for (let number = 1; number <= limits.operationsWaiting; number++) {
@@ -162,14 +164,14 @@ describe('the stream of a holder to the leader', () => {
     const forwards = outbox.takeForwards();
     while (!inbox.isFull()) inbox.push(new Uint8Array(1024 * 1024));
     const { size } = inbox;
-    expect(inbox.take(forwards[0]!)).toBeUndefined();
+    expect(inbox.receive(forwards[0]!)).toBeUndefined();
     expect(inbox.size).toBe(size);
-    // What was not taken is asked for as soon as there is room.
+    // The dropped operations are requested as soon as there is capacity.
     while (inbox.size > 0) inbox.shiftBatch();
-    expect(inbox.take(forwards[1]!)).toBe(0);
+    expect(inbox.receive(forwards[1]!)).toBe(0);
   });
 
-  it('brings every operation once and in order, whatever is lost, repeated or late', () => {
+  it('delivers every operation once and in order despite loss, duplication and delay', () => {
     const event = fc.record({
       add: fc.nat({ max: 3 }),
       deliver: fc.array(fc.nat({ max: 9 }), { maxLength: 4 }),
@@ -188,10 +190,10 @@ describe('the stream of a holder to the leader', () => {
         const log: number[] = [];
         const take = (forward: Forward) => {
           if (forward.ballot !== ballot) return;
-          const taken = inbox.take(forward);
+          const taken = inbox.receive(forward);
           if (taken === undefined) return;
           const { stream } = forward;
-          sent.push(...outbox.resend({ type: 'resend', from: one, stream, taken }));
+          sent.push(...outbox.resend({ type: 'resend', from: one, stream, receivedUpTo: taken }));
         };
         for (const { add: count, deliver, settle, newLeader } of events) {
           for (let more = 0; more < count; more++) {
@@ -204,7 +206,7 @@ describe('the stream of a holder to the leader', () => {
           log.push(...queued(inbox));
           if (settle && kept[0] !== undefined && log.includes(kept[0].number)) {
             const done = kept.shift()!;
-            outbox.settle(done.tag, session, done.number);
+            outbox.complete(done.tag, session, done.number);
           }
           if (newLeader === 0) {
             ballot += 256;
@@ -220,7 +222,7 @@ describe('the stream of a holder to the leader', () => {
           for (const forward of sent.splice(0)) take(forward);
           log.push(...queued(inbox));
         }
-        // As `apply` sees it: each number is the next one, or one that was applied before.
+        // As `apply` requires: each number is the next one, or a duplicate.
         let applied = 0;
         for (const next of log) {
           expect(next).toBeLessThanOrEqual(applied + 1);
@@ -234,7 +236,7 @@ describe('the stream of a holder to the leader', () => {
 });
 
 describe('messages between members', () => {
-  const messages: MemberMessage[] = [
+  const messages: PeerMessage[] = [
     {
       type: 'forward',
       from: one,
@@ -242,13 +244,13 @@ describe('messages between members', () => {
       ballot: FIRST,
       after: 3,
       runs: [4, 1, 6, 1],
-      operations: framesOf([Uint8Array.of(97), Uint8Array.of(98)]),
+      operations: encodeFrames([Uint8Array.of(97), Uint8Array.of(98)]),
     },
-    { type: 'resend', from: one, stream: '1-run-1', taken: 3 },
-    { type: 'touched', from: one, id: 6, agoMs: 200, sessions: [session] },
-    { type: 'touchedConfirmed', from: one, id: 6, doubtful: [session] },
+    { type: 'resend', from: one, stream: '1-run-1', receivedUpTo: 3 },
+    { type: 'sessionReport', from: one, id: 6, agoMs: 200, sessions: [session] },
+    { type: 'sessionReportConfirmed', from: one, id: 6, doubtful: [session] },
     { type: 'readIndex', from: one, id: 7 },
-    { type: 'readIndexAnswer', from: one, id: 7, slot: 9 as never },
+    { type: 'readIndexReply', from: one, id: 7, slot: 9 as never },
     { type: 'snapshotRead', from: one, slot: 5 as never, offset: 0, length: 10 },
     {
       type: 'snapshotPiece',
@@ -259,26 +261,26 @@ describe('messages between members', () => {
       bytes: Uint8Array.of(120),
     },
     { type: 'probe', from: one },
-    { type: 'clusterAsked', from: one },
-    { type: 'clusterTold', from: one, clusterId: 'test' },
+    { type: 'clusterIdRequest', from: one },
+    { type: 'clusterIdReply', from: one, clusterId: 'test' },
   ];
 
-  it.each(messages)('$type comes back as it was', (message) => {
-    const bytes = encodeMemberMessage(message);
-    expect(isMemberMessage(bytes)).toBe(true);
-    expect(decodeMemberMessage(bytes)).toEqual(message);
+  it.each(messages)('$type survives a round trip', (message) => {
+    const bytes = encodePeerMessage(message);
+    expect(isPeerMessage(bytes)).toBe(true);
+    expect(decodePeerMessage(bytes)).toEqual(message);
   });
 
   it.each(messages)(
-    '$type with any byte changed is refused or readable, never a crash',
+    '$type with any byte changed is rejected or decoded, and never crashes',
     (message) => {
-      const bytes = encodeMemberMessage(message);
+      const bytes = encodePeerMessage(message);
       for (let index = 1; index < bytes.length; index++) {
         for (const value of [0, 0x7f, 0xc0, 0xff]) {
-          const spoilt = Uint8Array.from(bytes);
-          spoilt[index] = value;
+          const corrupted = Uint8Array.from(bytes);
+          corrupted[index] = value;
           try {
-            decodeMemberMessage(spoilt);
+            decodePeerMessage(corrupted);
           } catch (error) {
             expect(error).toMatchObject({ code: 'BAD_REQUEST' });
           }

@@ -1,23 +1,27 @@
 /**
- * The way of operations from the member that holds the session to the leader.
+ * Forwarding of operations from the session owner (`Outbox`) to the leader (`Inbox`).
  *
- * The holder keeps every operation until it sees it applied. For each leadership it begins a stream again with all
- * that it still keeps, in order; the leader takes a stream's operations exactly in that order, each once, and holds
- * nothing back: what comes behind a gap is dropped and asked for again. So within one leadership no write of a
- * session can reach the log before an earlier one, and a change of the leader can at most repeat operations, which
- * `apply` knows by their numbers and tags.
+ * The owner keeps each operation until it has applied it. For each new leader it starts a new
+ * numbered stream with all operations in flight. The leader accepts a stream strictly in order and
+ * buffers nothing: after a gap it drops the message and requests a resend. So under one leader a
+ * session's writes reach the log in order, and a leader change can at most duplicate operations,
+ * which the state machine detects by their numbers and tags.
  */
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { Ballot, MemberId, SessionId, Zxid } from '../../../protocol/core/ids.ts';
 import { limits } from '../../../protocol/core/limits.ts';
 import type { Operation, OperationResult } from '../../../protocol/znodes/operations.ts';
-import type { PlantedBugs } from '../../core/planted.ts';
-import type { Forward, Resend } from '../peers/member-messages.ts';
+import type { InjectedBugs } from '../../core/injected-bugs.ts';
+import type { Forward, Resend } from '../peers/peer-messages.ts';
 import { encodeTagged } from '../znodes/codec/operation-codec.ts';
-import { cutFrames, framesOf, type OperationFrames } from '../znodes/codec/operation-frames.ts';
-import { KeptByTag } from './kept-by-tag.ts';
+import {
+  encodeFrames,
+  type OperationFrames,
+  splitFrames,
+} from '../znodes/codec/operation-frames.ts';
+import { InFlightTable } from './in-flight-table.ts';
 
-/** Called once: with what `apply` gave, or never when the member stops before. */
+/** Called once with the result, or never if the member stops first. */
 export type OperationDone = (result: OperationResult, zxid: Zxid) => void;
 
 export interface PendingOperation {
@@ -26,46 +30,48 @@ export interface PendingOperation {
   readonly number: number;
   readonly bytes: Uint8Array;
   readonly done: OperationDone;
-  /** In the present stream; 0: not sent in it yet. */
-  place: number;
+  /** Sequence number in the current stream; 0 until it is sent. */
+  lastSequence: number;
 }
 
-/** What a holder keeps. */
+/** The session owner's operations in flight. */
 export class Outbox {
   private readonly member: MemberId;
   private readonly streamPrefix: string;
   private readonly messageBytesMax: number;
-  private readonly kept: KeptByTag<PendingOperation>;
+  private readonly inFlight: InFlightTable<PendingOperation>;
   private streamCount = 0;
   private ballot: Ballot | undefined;
-  private place = 0;
-  private lastPlaceSent = 0;
-  /** Not sent in the present stream, in order. */
+  private lastSequence = 0;
+  private lastSequenceSent = 0;
+  /** Operations not yet sent in the current stream, in order. */
   private unsent: PendingOperation[] = [];
-  private bytesKept = 0;
+  private bytesInFlight = 0;
 
   constructor(
     member: MemberId,
-    run: string,
+    runId: string,
     firstTag: number,
     messageBytesMax: number = limits.quorumMessageBytes,
   ) {
     this.member = member;
     this.messageBytesMax = messageBytesMax;
-    this.streamPrefix = `${member}-${run}`;
-    this.kept = new KeptByTag(firstTag);
+    this.streamPrefix = `${member}-${runId}`;
+    this.inFlight = new InFlightTable(firstTag);
   }
 
   get size(): number {
-    return this.kept.size;
+    return this.inFlight.size;
   }
 
   has(tag: number): boolean {
-    return this.kept.get(tag) !== undefined;
+    return this.inFlight.get(tag) !== undefined;
   }
 
   isFull(): boolean {
-    return this.kept.size >= limits.operationsWaiting || this.bytesKept >= limits.waitingBytes;
+    return (
+      this.inFlight.size >= limits.operationsWaiting || this.bytesInFlight >= limits.waitingBytes
+    );
   }
 
   /** Throws TOO_MANY_REQUESTS, PAYLOAD_TOO_LARGE. */
@@ -73,7 +79,7 @@ export class Outbox {
     if (this.isFull()) {
       throw new MesozooError(
         'TOO_MANY_REQUESTS',
-        `${this.size} operations wait for the quorum at this member: send again later`,
+        `${this.size} operations are already waiting for the quorum at this member; retry later`,
       );
     }
     const tag = this.takeTag();
@@ -82,86 +88,97 @@ export class Outbox {
     if (bytes.length > bytesMax) {
       throw new MesozooError(
         'PAYLOAD_TOO_LARGE',
-        `the operation has ${bytes.length} bytes, one may have ${bytesMax}`,
+        `the operation has ${bytes.length} bytes; the limit is ${bytesMax}`,
       );
     }
     const { session, number } = operation;
-    this.add({ tag, session, number, bytes, done, place: 0 });
+    this.add({ tag, session, number, bytes, done, lastSequence: 0 });
   }
 
-  /** A tag that no kept operation has. */
+  /** Returns a tag that no operation in flight has. */
   takeTag(): number {
-    return this.kept.takeTag();
+    return this.inFlight.takeTag();
   }
 
   add(pending: PendingOperation): void {
-    this.kept.add(pending);
-    this.bytesKept += pending.bytes.length;
+    this.inFlight.add(pending);
+    this.bytesInFlight += pending.bytes.length;
     this.unsent.push(pending);
   }
 
-  /** Takes an operation out that was seen applied; undefined when it is not one of ours, or was seen before. */
-  settle(tag: number, session: SessionId, number: number): PendingOperation | undefined {
-    const pending = this.kept.get(tag);
+  /**
+   * Removes an applied operation. Returns undefined if it is another member's or was already
+   * completed.
+   */
+  complete(tag: number, session: SessionId, number: number): PendingOperation | undefined {
+    const pending = this.inFlight.get(tag);
     if (pending === undefined || pending.session !== session || pending.number !== number) {
       return undefined;
     }
-    this.kept.delete(pending);
-    this.bytesKept -= pending.bytes.length;
+    this.inFlight.delete(pending);
+    this.bytesInFlight -= pending.bytes.length;
     return pending;
   }
 
-  /** Whether an earlier write of the same session is kept too. */
+  /** Whether an earlier write of the same session is also in flight. */
   hasEarlier(tag: number): boolean {
-    const pending = this.kept.get(tag);
+    const pending = this.inFlight.get(tag);
     if (pending === undefined) return false;
-    return this.kept.someOlder(pending, ({ session }) => session === pending.session);
+    return this.inFlight.someOlder(pending, ({ session }) => session === pending.session);
   }
 
-  /** A new leadership, or a state that has come from elsewhere: all that is kept goes out again, in order. */
+  /**
+   * Starts a new stream, after a leader change or a snapshot install. All operations in flight are
+   * resent in order.
+   */
   beginStream(ballot: Ballot): void {
     this.ballot = ballot;
     this.streamCount += 1;
-    this.place = 0;
-    this.lastPlaceSent = 0;
-    this.unsent = this.kept.oldestFirst();
-    for (const pending of this.unsent) pending.place = 0;
+    this.lastSequence = 0;
+    this.lastSequenceSent = 0;
+    this.unsent = this.inFlight.oldestFirst();
+    for (const pending of this.unsent) pending.lastSequence = 0;
   }
 
   hasUnsent(): boolean {
     return this.unsent.length > 0;
   }
 
-  /** Of what was not sent yet, in messages below the size of one. */
+  /** Returns the unsent operations as messages within the size limit. */
   takeForwards(): Forward[] {
     const batch = this.unsent;
     this.unsent = [];
-    const live = batch.filter((pending) => this.kept.get(pending.tag) === pending);
+    const live = batch.filter((pending) => this.inFlight.get(pending.tag) === pending);
     for (const pending of live) {
-      this.place += 1;
-      pending.place = this.place;
+      this.lastSequence += 1;
+      pending.lastSequence = this.lastSequence;
     }
-    return this.cut(live, this.lastPlaceSent);
+    return this.splitIntoMessages(live, this.lastSequenceSent);
   }
 
-  /** What the leader has not taken. */
+  /** Returns the operations that the leader has not received. */
   resend(request: Resend): Forward[] {
     if (request.stream !== this.stream) return [];
-    const missing = this.kept.oldestFirst().filter(({ place }) => place > request.taken);
-    return this.cut(missing, request.taken);
+    const missing = this.inFlight
+      .oldestFirst()
+      .filter(({ lastSequence: sequence }) => sequence > request.receivedUpTo);
+    return this.splitIntoMessages(missing, request.receivedUpTo);
   }
 
-  /** Asks the leader, without sending anything again, whether it has all of the stream. */
+  /**
+   * Returns an empty forward, which makes the leader request a resend if it is missing the end of
+   * the stream.
+   */
   probe(): Forward | undefined {
-    if (this.kept.size === 0 || this.ballot === undefined) return undefined;
-    return this.forward(this.lastPlaceSent, []);
+    if (this.inFlight.size === 0 || this.ballot === undefined) return undefined;
+    return this.forward(this.lastSequenceSent, []);
   }
 
   private get stream(): string {
     return `${this.streamPrefix}-${this.streamCount}`;
   }
 
-  private cut(operations: readonly PendingOperation[], after: number): Forward[] {
+  private splitIntoMessages(operations: readonly PendingOperation[], after: number): Forward[] {
     const messages: Forward[] = [];
     let before = after;
     let group: PendingOperation[] = [];
@@ -170,7 +187,7 @@ export class Outbox {
       const last = group[group.length - 1];
       if (last === undefined) return;
       messages.push(this.forward(before, group));
-      before = last.place;
+      before = last.lastSequence;
       group = [];
       bytes = 0;
     };
@@ -183,7 +200,7 @@ export class Outbox {
       bytes += size;
     }
     close();
-    if (before > this.lastPlaceSent) this.lastPlaceSent = before;
+    if (before > this.lastSequenceSent) this.lastSequenceSent = before;
     return messages;
   }
 
@@ -194,53 +211,53 @@ export class Outbox {
       stream: this.stream,
       ballot: this.ballot!,
       after,
-      runs: runsOf(group),
-      operations: framesOf(group.map(({ bytes }) => bytes)),
+      runs: encodeRuns(group),
+      operations: encodeFrames(group.map(({ bytes }) => bytes)),
     };
   }
 }
 
-/** The first place and the length of each run of places without a gap. */
-function runsOf(group: readonly PendingOperation[]): number[] {
+/** Encodes sequence numbers as pairs of first number and count. */
+function encodeRuns(group: readonly PendingOperation[]): number[] {
   const runs: number[] = [];
   let next = 0;
-  for (const { place } of group) {
-    if (place !== next || runs.length === 0) runs.push(place, 0);
+  for (const { lastSequence: sequence } of group) {
+    if (sequence !== next || runs.length === 0) runs.push(sequence, 0);
     runs[runs.length - 1]! += 1;
-    next = place + 1;
+    next = sequence + 1;
   }
   return runs;
 }
 
 /**
- * Of values, forwards and chunks, where the server takes messages of so many bytes: one of somebody else's may take less
- * than ours.
+ * Size limit of values, forwards and chunks, given the NATS server's `max_payload`, which may be
+ * lower on an external server than on ours.
  */
-export function messageBytesFor(payloadBytesMax: number): number {
+export function computeMessageBytesMax(payloadBytesMax: number): number {
   return Math.min(limits.quorumMessageBytes, Math.floor(payloadBytesMax * 0.75));
 }
 
-/** Of an entry around its operations, in a message. */
+/** Overhead of an entry around its operations. */
 const ENTRY_HEADROOM_BYTES = 64;
-/** Place and length of an operation in a message. */
+/** Overhead of one operation in a message: sequence number and length. */
 const FRAMING_BYTES = 16;
-/** Streams of holders that were started again meanwhile are of no interest any more. */
+/** Most streams tracked. The oldest belong to owners that have since restarted. */
 const STREAMS_MAX = 256;
 
-/** What a leader has taken of each stream, and what waits to be proposed. */
+/** The leader's progress in each stream, and the operations waiting to be proposed. */
 export class Inbox {
-  private readonly taken = new Map<string, number>();
-  /** From where a stream was last asked for again. */
-  private readonly asked = new Map<string, number>();
+  private readonly receivedUpTo = new Map<string, number>();
+  /** The position from which each stream's last resend was requested. */
+  private readonly resendRequestedAt = new Map<string, number>();
   private queue: OperationFrames[] = [];
   private count = 0;
   private bytes = 0;
   private readonly batchBytesMax: number;
-  private readonly planted: PlantedBugs | undefined;
+  private readonly injectedBugs: InjectedBugs | undefined;
 
-  constructor(planted?: PlantedBugs, messageBytesMax: number = limits.quorumMessageBytes) {
+  constructor(injectedBugs?: InjectedBugs, messageBytesMax: number = limits.quorumMessageBytes) {
     this.batchBytesMax = Math.min(limits.batchBytes, messageBytesMax - ENTRY_HEADROOM_BYTES);
-    this.planted = planted;
+    this.injectedBugs = injectedBugs;
   }
 
   get size(): number {
@@ -255,43 +272,43 @@ export class Inbox {
     return this.size >= 2 * limits.operationsWaiting || this.bytes >= 2 * limits.waitingBytes;
   }
 
-  /** Leadership has begun or ended. */
+  /** Called when leadership starts or ends. */
   clear(): void {
-    this.taken.clear();
-    this.asked.clear();
+    this.receivedUpTo.clear();
+    this.resendRequestedAt.clear();
     this.queue = [];
     this.count = 0;
     this.bytes = 0;
   }
 
   /**
-   * Returns up to where the stream was taken when something before this message is missing: the holder must send
-   * again from there. Asked once for each gap, and once for each probe.
+   * Queues the new operations of a forward. If there is a gap before it, returns the position from
+   * which the owner must resend; this happens once per gap and once per probe.
    */
-  take(forward: Forward): number | undefined {
+  receive(forward: Forward): number | undefined {
     if (this.isFull()) return undefined;
-    const taken = this.taken.get(forward.stream) ?? 0;
-    if (forward.after > taken && !this.planted?.has('sequence-gap-skipped')) {
+    const received = this.receivedUpTo.get(forward.stream) ?? 0;
+    if (forward.after > received && !this.injectedBugs?.has('sequence-gap-skipped')) {
       const isProbe = forward.operations.count === 0;
-      if (!isProbe && this.asked.get(forward.stream) === taken) return undefined;
-      this.asked.set(forward.stream, taken);
-      return taken;
+      if (!isProbe && this.resendRequestedAt.get(forward.stream) === received) return undefined;
+      this.resendRequestedAt.set(forward.stream, received);
+      return received;
     }
-    let known = 0;
-    let last = taken;
+    let duplicates = 0;
+    let last = received;
     for (let at = 0; at < forward.runs.length; at += 2) {
       const [first, length] = [forward.runs[at]!, forward.runs[at + 1]!];
-      known += Math.min(length, Math.max(0, taken + 1 - first));
+      duplicates += Math.min(length, Math.max(0, received + 1 - first));
       last = Math.max(last, first + length - 1);
     }
-    const [, more] = cutFrames(forward.operations, known, Number.POSITIVE_INFINITY);
-    if (more.count > 0) this.add(known === 0 ? forward.operations : more);
-    this.note(forward.stream, last);
+    const [, more] = splitFrames(forward.operations, duplicates, Number.POSITIVE_INFINITY);
+    if (more.count > 0) this.add(duplicates === 0 ? forward.operations : more);
+    this.recordProgress(forward.stream, last);
     return undefined;
   }
 
   push(operation: Uint8Array): void {
-    this.add(framesOf([operation]));
+    this.add(encodeFrames([operation]));
   }
 
   private add(frames: OperationFrames): void {
@@ -300,16 +317,16 @@ export class Inbox {
     this.bytes += frames.bytes.length;
   }
 
-  /** The next batch for one slot, oldest first, within the bounds of one. */
+  /** Removes and returns the oldest operations, as many as fit into one slot. */
   shiftBatch(): OperationFrames[] {
     const batch: OperationFrames[] = [];
     let [count, bytes] = [0, 0];
     for (let next = this.queue[0]; next !== undefined; next = this.queue[0]) {
-      const isWhole =
+      const fits =
         count + next.count <= limits.batchOperations &&
         bytes + next.bytes.length <= this.batchBytesMax;
-      if (!isWhole && count > 0) break;
-      const [first, rest] = cutFrames(next, limits.batchOperations, this.batchBytesMax);
+      if (!fits && count > 0) break;
+      const [first, rest] = splitFrames(next, limits.batchOperations, this.batchBytesMax);
       batch.push(first);
       count += first.count;
       bytes += first.bytes.length;
@@ -321,13 +338,13 @@ export class Inbox {
     return batch;
   }
 
-  private note(stream: string, last: number): void {
-    this.taken.delete(stream);
-    this.taken.set(stream, last);
-    for (const oldest of this.taken.keys()) {
-      if (this.taken.size <= STREAMS_MAX) break;
-      this.taken.delete(oldest);
-      this.asked.delete(oldest);
+  private recordProgress(stream: string, last: number): void {
+    this.receivedUpTo.delete(stream);
+    this.receivedUpTo.set(stream, last);
+    for (const oldest of this.receivedUpTo.keys()) {
+      if (this.receivedUpTo.size <= STREAMS_MAX) break;
+      this.receivedUpTo.delete(oldest);
+      this.resendRequestedAt.delete(oldest);
     }
   }
 }

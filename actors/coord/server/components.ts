@@ -1,44 +1,46 @@
-/** What a coord is made of, once its data are open. */
+/** The components of a coord whose data directory is open. */
 
-import type { Door } from '../api/doors.ts';
-import type { NatsDoor } from '../api/nats/door.ts';
+import type { ClientApi } from '../api/client-api.ts';
+import type { NatsApi } from '../api/nats/nats-api.ts';
 import type { DigestLog } from '../api/zookeeper/stats/digest-log.ts';
 import type { CoordLog } from '../log/log.ts';
-import type { Membership } from '../membership/membership.ts';
-import type { CoordinatorLifecycle, Paxos } from '../paxos/contract.ts';
-import type { Agreement } from '../peers/agreement.ts';
-import type { LeaderWatch } from '../peers/leader-watch.ts';
-import type { Succession } from '../peers/succession.ts';
-import type { Confirmations } from '../replication/confirmations.ts';
+import type { MembershipManager } from '../membership/membership.ts';
+import type { CoordinatorLifecycle, Paxos } from '../paxos/model/contract.ts';
+import type { DigestChecker } from '../peers/digest-check.ts';
+import type { LeaderProbe } from '../peers/leader-probe.ts';
+import type { LeadershipTransfer } from '../peers/leadership-transfer.ts';
 import type { Inbox, Outbox } from '../replication/forwarding.ts';
-import type { Proposals } from '../replication/proposals.ts';
-import type { SnapshotKeeper } from '../replication/snapshot-keeper.ts';
+import type { GroupCommit } from '../replication/group-commit.ts';
+import type { ReadIndex } from '../replication/read-index.ts';
+import type { SnapshotManager } from '../replication/snapshot-manager.ts';
 import type { SessionExpiry } from '../sessions/expiry.ts';
 import type { MemberSession } from '../sessions/member-session.ts';
-import type { SessionReports } from '../sessions/session-reports.ts';
-import type { WaitingPings } from '../sessions/waiting-pings.ts';
-import type { Tempo } from './tempo.ts';
+import type { PendingPings } from '../sessions/pending-pings.ts';
+import type { SessionReporter } from '../sessions/session-reporter.ts';
+import type { Quiescence } from '../timing/quiescence.ts';
+import type { Ticker } from '../timing/ticker.ts';
 
 export interface Components {
   readonly chart: CoordinatorLifecycle;
   readonly paxos: Paxos;
   readonly log: CoordLog;
-  readonly snapshots: SnapshotKeeper;
+  readonly snapshots: SnapshotManager;
   readonly outbox: Outbox;
   readonly inbox: Inbox;
-  readonly proposals: Proposals;
-  readonly confirmations: Confirmations;
-  readonly agreement: Agreement;
+  readonly groupCommit: GroupCommit;
+  readonly readIndex: ReadIndex;
+  readonly digestCheck: DigestChecker;
   readonly expiry: SessionExpiry;
-  readonly reports: SessionReports;
+  readonly reports: SessionReporter;
   readonly memberSession: MemberSession;
-  readonly membership: Membership;
-  readonly leaderWatch: LeaderWatch;
-  readonly succession: Succession;
-  readonly tempo: Tempo;
-  readonly pings: WaitingPings;
+  readonly membership: MembershipManager;
+  readonly leaderProbe: LeaderProbe;
+  readonly leadershipTransfer: LeadershipTransfer;
+  readonly ticker: Ticker;
+  readonly quiescence: Quiescence;
+  readonly pings: PendingPings;
   readonly digests: DigestLog;
-  /** All of them, that of NATS too. */
-  readonly doors: readonly Door[];
-  readonly nats: NatsDoor;
+  /** All client APIs, including `nats`. */
+  readonly clientApis: readonly ClientApi[];
+  readonly nats: NatsApi;
 }

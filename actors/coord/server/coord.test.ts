@@ -1,60 +1,60 @@
 import { describe, expect, it } from 'vitest';
 import { limits } from '../../../protocol/core/limits.ts';
-import { defaultTiming } from '../options.ts';
+import { defaultTiming } from '../config/timing.ts';
 import {
   type Body,
   type Client,
   Cluster,
   errorCode,
-  filesOf,
-  sessionAt,
+  listFiles,
+  openSessionAt,
   subjects,
 } from '../testing/cluster.ts';
 
 describe('three members', () => {
-  it('elect a leader, make the system tree, and answer writes and reads', () => {
+  it('elect a leader, create the system znodes, and serve writes and reads', () => {
     const cluster = new Cluster().ready();
     const client = cluster.client();
-    const created = client.ask(subjects.znode('create'), { path: '/a', data: 'one' });
+    const created = client.request(subjects.znode('create'), { path: '/a', data: 'one' });
     expect(created).toMatchObject({ path: '/a', stat: { version: 0, dataLength: 3 } });
-    expect(client.ask(subjects.znode('set'), { path: '/a', data: 'two' })).toMatchObject({
+    expect(client.request(subjects.znode('set'), { path: '/a', data: 'two' })).toMatchObject({
       stat: { version: 1 },
     });
-    cluster.agree();
-    expect(client.ask(subjects.znode('get'), { path: '/a' })).toMatchObject({
+    cluster.waitForAgreement();
+    expect(client.request(subjects.znode('get'), { path: '/a' })).toMatchObject({
       data: 'two',
       stat: { version: 1 },
     });
-    expect(client.ask(subjects.znode('exists'), { path: '/mesozoo/tasks/ff' })).toMatchObject({
+    expect(client.request(subjects.znode('exists'), { path: '/mesozoo/tasks/ff' })).toMatchObject({
       exists: true,
     });
     const digests = new Set(cluster.running().map(({ digest }) => digest));
     expect(digests.size).toBe(1);
   });
 
-  it('go on with another leader when theirs is killed, and keep what was written', () => {
+  it('elect another leader when theirs is killed, and keep all writes', () => {
     const cluster = new Cluster().ready();
     const client = cluster.client();
-    client.ask(subjects.znode('create'), { path: '/kept', data: 'x' });
+    client.request(subjects.znode('create'), { path: '/kept', data: 'x' });
     const former = cluster.leader()!;
     former.process.crash('machine');
-    const answer = client.insist(subjects.znode('create'), { path: '/later', data: 'y' });
+    const answer = client.requestWithRetry(subjects.znode('create'), { path: '/later', data: 'y' });
     expect(errorCode(answer)).toBeUndefined();
     expect(cluster.leader()?.id).not.toBe(former.id);
     former.process.start();
     cluster.until('it is back', () => former.process.actor?.describe().isOffered === true);
-    cluster.agree();
+    cluster.waitForAgreement();
     expect(former.process.actor!.tree().exists('/kept')).toBeDefined();
     expect(former.process.actor!.tree().exists('/later')).toBeDefined();
   });
 });
 
-describe('nodes that nobody needs any more', () => {
-  it('are removed at all members, and no others', () => {
+describe('empty containers and expired TTL nodes', () => {
+  it('are removed on all members, and other nodes remain', () => {
     const cluster = new Cluster({ timing: { containerCheckIntervalMs: 500 } }).ready();
     const client = cluster.client();
     const write = (name: 'create' | 'delete', body: Body) =>
-      expect(errorCode(client.ask(subjects.znode(name), body))).toBeUndefined();
+      expect(errorCode(client.request(subjects.znode(name), body))).toBeUndefined();
     write('create', { path: '/locks', container: true });
     write('create', { path: '/unused', container: true });
     write('create', { path: '/short', ttlMs: 1 });
@@ -68,12 +68,12 @@ describe('nodes that nobody needs any more', () => {
     expect([...has('/unused'), ...has('/long')]).not.toContain(false);
   });
 
-  it('are containers without a child ever as well, where the leader is told so', () => {
+  it('include containers that never had a child, if the leader is configured so', () => {
     const timing = { containerCheckIntervalMs: 500, containerUnusedMs: 3000 };
     const cluster = new Cluster({ timing }).ready();
     const client = cluster.client();
     const create = (body: Body) =>
-      expect(errorCode(client.ask(subjects.znode('create'), body))).toBeUndefined();
+      expect(errorCode(client.request(subjects.znode('create'), body))).toBeUndefined();
     create({ path: '/unused', container: true });
     create({ path: '/used', container: true });
     create({ path: '/used/child' });
@@ -86,9 +86,9 @@ describe('nodes that nobody needs any more', () => {
     expect(has('/used')).not.toContain(false);
   });
 
-  it('cannot be asked for in ways that exclude each other', () => {
+  it('cannot be created with conflicting modes', () => {
     const client = new Cluster().ready().client();
-    const answer = client.ask(subjects.znode('create'), {
+    const answer = client.request(subjects.znode('create'), {
       path: '/a',
       container: true,
       sequential: true,
@@ -97,7 +97,7 @@ describe('nodes that nobody needs any more', () => {
   });
 });
 
-describe('a leader whose process has ended', () => {
+describe('a leader whose process has died', () => {
   const succeededAfterMs = (death: 'process' | 'machine', seed: number) => {
     const cluster = new Cluster({ seed, timing: { electionTimeoutMs: 4000 } }).ready();
     const leader = cluster.leader()!;
@@ -108,12 +108,15 @@ describe('a leader whose process has ended', () => {
     return cluster.world.nowMs - diedMs;
   };
 
-  it.each([1, 2, 3])('is succeeded long before the timeout, as NATS knows it (seed %i)', (seed) => {
-    expect(succeededAfterMs('process', seed)).toBeLessThan(1000);
-    expect(succeededAfterMs('machine', seed)).toBeGreaterThan(3500);
-  });
+  it.each([1, 2, 3])(
+    'is replaced long before the election timeout, because NATS reports it gone (seed %i)',
+    (seed) => {
+      expect(succeededAfterMs('process', seed)).toBeLessThan(1000);
+      expect(succeededAfterMs('machine', seed)).toBeGreaterThan(3500);
+    },
+  );
 
-  it('that lives keeps its office, however long a follower does not hear it', () => {
+  it('is not confused with a live leader, which stays however long one follower is cut off from it', () => {
     const cluster = new Cluster({ timing: { electionTimeoutMs: 4000 } }).ready();
     const leader = cluster.leader()!;
     const follower = cluster.follower();
@@ -124,9 +127,9 @@ describe('a leader whose process has ended', () => {
   });
 });
 
-describe('a member that stops in good order', () => {
+describe('a member that shuts down gracefully', () => {
   it.each([1, 2, 3, 4, 5])(
-    'answers what is under way, and is succeeded at once (seed %i)',
+    'answers pending requests, and is replaced at once (seed %i)',
     (seed) => {
       const cluster = new Cluster({ seed }).ready();
       const client = cluster.client();
@@ -142,7 +145,7 @@ describe('a member that stops in good order', () => {
       cluster.until('it has stopped', () => isStopped);
       const stoppedMs = cluster.world.nowMs;
       cluster.until('another leads', () => cluster.leader() !== undefined);
-      // Nobody has missed a heartbeat yet.
+      // No member has missed a heartbeat yet.
       expect(cluster.world.nowMs - stoppedMs).toBeLessThan(defaultTiming.heartbeatMs * 2.5);
       cluster.until('all is answered', () => writes.every(({ reply }) => reply !== undefined));
       expect(writes.map(({ reply }) => errorCode(reply!))).toEqual(writes.map(() => undefined));
@@ -152,7 +155,7 @@ describe('a member that stops in good order', () => {
 
 describe('a member whose disk has failed to sync once', () => {
   it.each([1, 2, 3, 4, 5, 6])(
-    'stops, and starts again with nothing that is in a cache only (seed %i)',
+    'stops, and restarts without trusting data that are only in the page cache (seed %i)',
     (seed) => {
       const cluster = new Cluster({ seed }).ready();
       const client = cluster.client();
@@ -160,32 +163,35 @@ describe('a member whose disk has failed to sync once', () => {
       const { disk } = member.process.actor!.describe();
       member.disk.failNext = 'DISK_FAILED';
       for (let index = 0; index < 5; index++)
-        client.insist(subjects.znode('create'), { path: `/a${index}`, data: 'x'.repeat(500) });
+        client.requestWithRetry(subjects.znode('create'), {
+          path: `/a${index}`,
+          data: 'x'.repeat(500),
+        });
       cluster.until('it has stopped', () => !member.process.isRunning);
       for (const when of ['after the failure', 'after the machine']) {
         member.process.start();
         cluster.until('it is back', () => member.process.actor?.describe().isOffered === true);
         expect(member.process.actor!.describe().disk, when).toBe(disk);
-        client.insist(subjects.znode('create'), { path: `/${when}`, data: 'x' });
-        cluster.agree();
+        client.requestWithRetry(subjects.znode('create'), { path: `/${when}`, data: 'x' });
+        cluster.waitForAgreement();
         if (when === 'after the failure') member.process.crash('machine');
       }
     },
   );
 });
 
-describe('a member whose disk was emptied', () => {
+describe('a member whose disk was wiped', () => {
   it('fetches everything, is admitted under a new disk, and votes again', () => {
     const cluster = new Cluster().ready();
     const client = cluster.client();
-    client.ask(subjects.znode('create'), { path: '/kept', data: 'x' });
+    client.request(subjects.znode('create'), { path: '/kept', data: 'x' });
     const wiped = cluster.follower();
     wiped.process.crash('machine');
     wiped.disk.wipe();
     wiped.bootstrap = false;
     wiped.process.start();
     cluster.until('it is back', () => wiped.process.actor?.describe().isOffered === true);
-    cluster.agree();
+    cluster.waitForAgreement();
     expect(new Set(cluster.running().map(({ digest }) => digest)).size).toBe(1);
     expect(wiped.process.actor!.tree().exists('/kept')).toBeDefined();
     expect(wiped.process.actor!.describe().disk).not.toBe(`test-${wiped.id}`);
@@ -193,19 +199,19 @@ describe('a member whose disk was emptied', () => {
     const other = cluster.members.find((member) => member !== wiped && member !== cluster.leader());
     other?.process.crash('machine');
     expect(
-      errorCode(client.insist(subjects.znode('create'), { path: '/with-it' })),
+      errorCode(client.requestWithRetry(subjects.znode('create'), { path: '/with-it' })),
     ).toBeUndefined();
   });
 });
 
-describe('writes under way when the leader dies', () => {
-  it('are made once each and in order, whoever the holder is', () => {
+describe('writes in flight when the leader dies', () => {
+  it('are applied once each and in order, whichever member owns the session', () => {
     for (const seed of [1, 2, 3, 4]) {
       const cluster = new Cluster({ seed }).ready();
       const client = cluster.client();
-      const holder = cluster.follower();
+      const owner = cluster.follower();
       const leader = cluster.leader()!;
-      const { sessionId, holder: at } = sessionAt(client, holder, { numbered: true });
+      const { sessionId, ownerSubject: at } = openSessionAt(client, owner, { numbered: true });
       const writes = Array.from({ length: 60 }, (_, index) => {
         if (index === 30) leader.process.crash('machine');
         const pending = client.send(`${at}.create`, {
@@ -222,7 +228,7 @@ describe('writes under way when the leader dies', () => {
       const paths = writes.map(({ reply }) => reply!.path);
       expect(paths).toEqual([...paths].sort());
       expect(new Set(paths).size).toBe(60);
-      const all = client.insist(subjects.znode('children'), { path: '/' });
+      const all = client.requestWithRetry(subjects.znode('children'), { path: '/' });
       const made = (all.children as string[]).filter((name) => name.startsWith('n-'));
       expect(made).toHaveLength(60);
     }
@@ -230,63 +236,71 @@ describe('writes under way when the leader dies', () => {
 });
 
 describe('a session', () => {
-  it('moves to another member when its holder dies, and gets the replies of before', () => {
+  it('moves to another member when its owner dies, and gets the original replies', () => {
     const cluster = new Cluster().ready();
     const client = cluster.client();
     const former = cluster.follower();
-    const opened = sessionAt(client, former, { numbered: true });
+    const opened = openSessionAt(client, former, { numbered: true });
     const { sessionId, password } = opened;
     const create = { sessionId, number: 1, path: '/q-', sequential: true, ephemeral: true };
-    const first = client.ask(`${opened.holder}.create`, create);
+    const first = client.request(`${opened.ownerSubject}.create`, create);
     former.process.crash('process');
-    const again = client.insist(subjects.session('open'), { sessionId, password, timeoutMs: 4000 });
+    const again = client.requestWithRetry(subjects.session('open'), {
+      sessionId,
+      password,
+      timeoutMs: 4000,
+    });
     expect(again).toMatchObject({ sessionId, incarnation: 2, number: 1 });
-    expect(client.ask(`${again.holder}.create`, create)).toEqual(first);
-    expect(errorCode(client.ask(`${again.holder}.get`, { sessionId, path: '/' }))).toBeUndefined();
+    expect(client.request(`${again.ownerSubject}.create`, create)).toEqual(first);
+    expect(
+      errorCode(client.request(`${again.ownerSubject}.get`, { sessionId, path: '/' })),
+    ).toBeUndefined();
   });
 
-  it('is told that it has moved by the member that held it, which then refuses it', () => {
+  it('is notified of its move by its previous owner, which then rejects it', () => {
     const cluster = new Cluster().ready();
     const client = cluster.client();
     const [one, two] = [cluster.follower(), cluster.leader()!];
-    const opened = sessionAt(client, one, { eventsTo: client.eventsTo });
+    const opened = openSessionAt(client, one, { eventsTo: client.eventsTo });
     const { sessionId, password } = opened;
     let again = opened;
     while (again.member !== two.id) {
-      again = client.ask(subjects.session('open'), { sessionId, password, timeoutMs: 4000 });
+      again = client.request(subjects.session('open'), { sessionId, password, timeoutMs: 4000 });
     }
     cluster.until('the event', () => client.events.length > 0);
     expect(client.events).toContainEqual({ event: 'moved', sessionId });
-    const late = client.ask(`${opened.holder}.set`, { sessionId, path: '/', data: 'x' });
+    const late = client.request(`${opened.ownerSubject}.set`, { sessionId, path: '/', data: 'x' });
     expect(errorCode(late)).toBe('SESSION_MOVED');
   });
 
-  it('whose client re-attaches where it was is not told that it has moved', () => {
+  it('is not notified of a move when its client re-attaches to the same member', () => {
     const cluster = new Cluster({ members: 1 }).ready();
     const client = cluster.client();
     const { eventsTo } = client;
-    const { sessionId, password } = client.ask(subjects.session('open'), { eventsTo });
-    client.ask(subjects.session('open'), { sessionId, password, eventsTo });
+    const { sessionId, password } = client.request(subjects.session('open'), { eventsTo });
+    client.request(subjects.session('open'), { sessionId, password, eventsTo });
     cluster.run(500);
     expect(client.events).toEqual([]);
     const thief = cluster.client();
-    thief.ask(subjects.session('open'), { sessionId, password, eventsTo: thief.eventsTo });
+    thief.request(subjects.session('open'), { sessionId, password, eventsTo: thief.eventsTo });
     cluster.until('the event', () => client.events.length > 0);
     expect(client.events).toEqual([{ event: 'moved', sessionId }]);
   });
 
-  it('gets a full timeout from a new leader, and expires when it is not heard of', () => {
+  it('gets a full timeout from a new leader, and expires without activity', () => {
     const cluster = new Cluster().ready();
     const client = cluster.client();
-    const holder = cluster.follower();
-    const { sessionId, holder: at } = sessionAt(client, holder);
-    client.ask(`${at}.create`, { sessionId, path: '/mine', ephemeral: true });
+    const owner = cluster.follower();
+    const { sessionId, ownerSubject: at } = openSessionAt(client, owner);
+    client.request(`${at}.create`, { sessionId, path: '/mine', ephemeral: true });
     cluster.run(2500);
-    // Noticed at once: a question that a dead member was given would take as long as the session lives.
+    // Detected at once: a request routed to the dead member would take as long as the session
+    // timeout.
     cluster.leader()!.process.crash('process');
     cluster.until('another leads', () => cluster.leader() !== undefined);
     cluster.run(3000);
-    const exists = () => client.insist(subjects.znode('exists'), { path: '/mine' }).exists === true;
+    const exists = () =>
+      client.requestWithRetry(subjects.znode('exists'), { path: '/mine' }).exists === true;
     expect(exists()).toBe(true);
     cluster.until('it is gone', () => !exists());
   });
@@ -295,56 +309,56 @@ describe('a session', () => {
     const cluster = new Cluster().ready();
     const client = cluster.client();
     for (let round = 0; round < 6; round++) {
-      const { sessionId, password, holder } = client.ask(subjects.session('open'), {});
-      client.ask(`${holder}.create`, { sessionId, path: '/c', ephemeral: true });
-      expect(client.ask(subjects.session('close'), { sessionId, password })).toEqual({});
-      expect(client.ask(subjects.znode('sync'), {})).toHaveProperty('zxid');
+      const { sessionId, password, ownerSubject } = client.request(subjects.session('open'), {});
+      client.request(`${ownerSubject}.create`, { sessionId, path: '/c', ephemeral: true });
+      expect(client.request(subjects.session('close'), { sessionId, password })).toEqual({});
+      expect(client.request(subjects.znode('sync'), {})).toHaveProperty('zxid');
       const read = { path: '/c', linearizable: true };
-      expect(client.ask(subjects.znode('exists'), read).exists).toBe(false);
+      expect(client.request(subjects.znode('exists'), read).exists).toBe(false);
     }
   });
 });
 
 describe('a read without a session', () => {
-  it('shows every write that was answered before, whichever member is asked', () => {
+  it('sees every acknowledged write, on any member', () => {
     for (const seed of [1, 2, 3]) {
       const cluster = new Cluster({ seed }).ready();
       const client = cluster.client();
       for (let index = 0; index < 40; index++) {
         const path = `/n${index}`;
-        client.ask(subjects.znode('create'), { path });
-        expect(errorCode(client.ask(subjects.znode('get'), { path }))).toBeUndefined();
-        expect(errorCode(client.ask(subjects.znode('acl.get'), { path }))).toBeUndefined();
-        const { children } = client.ask(subjects.znode('children'), { path: '/' });
+        client.request(subjects.znode('create'), { path });
+        expect(errorCode(client.request(subjects.znode('get'), { path }))).toBeUndefined();
+        expect(errorCode(client.request(subjects.znode('acl.get'), { path }))).toBeUndefined();
+        const { children } = client.request(subjects.znode('children'), { path: '/' });
         expect(children).toContain(`n${index}`);
       }
     }
   });
 
-  it('is answered without the quorum where it asks for the state of the member', () => {
+  it("is served without the quorum if it asks for the member's local state", () => {
     const cluster = new Cluster().ready();
     const client = cluster.client();
     for (const other of cluster.members.slice(1)) other.process.crash('process');
     cluster.run(200);
     const local = { path: '/mesozoo', linearizable: false };
     const pending = client.send(subjects.znode('exists'), { path: '/mesozoo' });
-    expect(client.ask(subjects.znode('exists'), local)).toMatchObject({ exists: true });
+    expect(client.request(subjects.znode('exists'), local)).toMatchObject({ exists: true });
     expect(pending.reply).toBeUndefined();
     cluster.until('it is given up', () => pending.reply !== undefined);
     expect(errorCode(pending.reply)).toBe('UNAVAILABLE');
   });
 });
 
-describe('a member with much to apply', () => {
-  it('applies it in stretches, with messages and heartbeats in between', () => {
-    const cluster = new Cluster({ timing: { applyStretchMs: 0 } }).ready();
+describe('a member with a large backlog', () => {
+  it('applies it in time slices, handling messages and heartbeats in between', () => {
+    const cluster = new Cluster({ timing: { applySliceMs: 0 } }).ready();
     const client = cluster.client();
     const path = '/replayed';
     for (let index = 0; index < 40; index++) {
-      client.ask(subjects.znode(index === 0 ? 'create' : 'set'), { path, data: `${index}` });
+      client.request(subjects.znode(index === 0 ? 'create' : 'set'), { path, data: `${index}` });
     }
     const member = cluster.follower();
-    cluster.agree();
+    cluster.waitForAgreement();
     const { slot } = member.process.actor!.describe();
     member.process.crash('process');
     member.process.start();
@@ -357,13 +371,13 @@ describe('a member with much to apply', () => {
       return member.process.actor!.describe().slot >= slot;
     });
     expect(seen.size).toBeGreaterThan(10);
-    cluster.agree();
+    cluster.waitForAgreement();
     expect(new Set(cluster.running().map(({ digest }) => digest)).size).toBe(1);
   });
 });
 
 describe('a member that is cut off', () => {
-  it('takes no more requests, and offers itself again when it hears a leader', () => {
+  it('leaves the queue group, and rejoins it when it has a leader again', () => {
     const cluster = new Cluster().ready();
     const alone = cluster.follower();
     const others = cluster.members.filter((member) => member !== alone);
@@ -371,55 +385,58 @@ describe('a member that is cut off', () => {
     const isOffered = () => alone.process.actor!.describe().isOffered;
     cluster.until('it withdraws', () => !isOffered());
     const client = cluster.client();
-    expect(errorCode(client.ask(subjects.znode('get'), { path: '/' }))).toBe('NO_RESPONDERS');
+    expect(errorCode(client.request(subjects.znode('get'), { path: '/' }))).toBe('NO_RESPONDERS');
     for (const other of others) other.process.start();
     cluster.until('it is back', isOffered);
-    expect(errorCode(client.insist(subjects.znode('create'), { path: '/back' }))).toBeUndefined();
+    expect(
+      errorCode(client.requestWithRetry(subjects.znode('create'), { path: '/back' })),
+    ).toBeUndefined();
   });
 
-  it('answers no pings after a while, so that its clients move before their sessions expire', () => {
+  it('stops confirming pings, so that its clients move before their sessions expire', () => {
     const cluster = new Cluster().ready();
     const client = cluster.client();
     const alone = cluster.follower();
-    const { sessionId, password, holder } = sessionAt(client, alone);
+    const { sessionId, password, ownerSubject } = openSessionAt(client, alone);
     for (const other of cluster.members) if (other !== alone) other.process.crash('process');
     const pings = [
-      [`${holder}.ping`, { sessionId }],
+      [`${ownerSubject}.ping`, { sessionId }],
       [subjects.session('ping'), { sessionId, password }],
     ] as const;
-    for (const [subject, body] of pings) expect(client.ask(subject, body)).toHaveProperty('zxid');
+    for (const [subject, body] of pings)
+      expect(client.request(subject, body)).toHaveProperty('zxid');
     const refused: Body[] = [];
-    cluster.until('it says that it has no leader', () => {
-      const pong = client.ask(`${holder}.ping`, { sessionId });
+    cluster.until('it reports no leader', () => {
+      const pong = client.request(`${ownerSubject}.ping`, { sessionId });
       if (pong.error !== undefined) refused.push(pong);
       return pong.error !== undefined;
     });
     expect(alone.process.actor!.describe().isOffered).toBe(true);
-    refused.push(client.ask(subjects.session('ping'), { sessionId, password }));
+    refused.push(client.request(subjects.session('ping'), { sessionId, password }));
     for (const pong of refused) {
       expect(pong.error).toMatchObject({ code: 'UNAVAILABLE', definite: true });
     }
     for (const other of cluster.members) other.process.start();
     cluster.until('it answers again', () => {
-      const pong = client.ask(`${holder}.ping`, { sessionId });
+      const pong = client.request(`${ownerSubject}.ping`, { sessionId });
       return pong.error === undefined;
     });
   });
 
-  it('answers TIMEOUT for a write that has left, UNAVAILABLE for a linearizable read', () => {
+  it('returns TIMEOUT for a forwarded write, and UNAVAILABLE for a linearizable read', () => {
     const cluster = new Cluster().ready();
     const client = cluster.client();
     const alone = cluster.leader()!;
-    const { sessionId, holder } = sessionAt(client, alone);
-    const reader = sessionAt(client, alone);
+    const { sessionId, ownerSubject } = openSessionAt(client, alone);
+    const reader = openSessionAt(client, alone);
     for (const other of cluster.members) if (other !== alone) other.process.crash('process');
-    const write = client.send(`${holder}.set`, { sessionId, path: '/', data: 'x' });
-    const read = client.send(`${reader.holder}.get`, {
+    const write = client.send(`${ownerSubject}.set`, { sessionId, path: '/', data: 'x' });
+    const read = client.send(`${reader.ownerSubject}.get`, {
       sessionId: reader.sessionId,
       path: '/',
       linearizable: true,
     });
-    const stale = client.ask(`${reader.holder}.ping`, { sessionId: reader.sessionId });
+    const stale = client.request(`${reader.ownerSubject}.ping`, { sessionId: reader.sessionId });
     expect(stale).toHaveProperty('zxid');
     cluster.until('both are answered', () => !!(write.reply && read.reply));
     expect(write.reply!.error).toMatchObject({ code: 'TIMEOUT', definite: false });
@@ -428,22 +445,22 @@ describe('a member that is cut off', () => {
 });
 
 describe('snapshots', () => {
-  const bounds = { snapshotSlots: 40, keptSlots: 5, segmentBytes: 4096 };
+  const coordLimits = { snapshotSlots: 40, keptSlots: 5, segmentBytes: 4096 };
   const write = (cluster: Cluster, client: Client, count: number, prefix: string) => {
     for (let index = 0; index < count; index++) {
       const body = { path: `/${prefix}${index}`, data: 'x'.repeat(200) };
-      expect(errorCode(client.insist(subjects.znode('create'), body))).toBeUndefined();
+      expect(errorCode(client.requestWithRetry(subjects.znode('create'), body))).toBeUndefined();
     }
-    cluster.agree();
+    cluster.waitForAgreement();
   };
 
-  it('are taken, two are kept, and the log before the older one is cleared away', () => {
-    const cluster = new Cluster({ bounds }).ready();
+  it('are taken, two are kept, and the log before the older one is compacted', () => {
+    const cluster = new Cluster({ limits: limits }).ready();
     const client = cluster.client();
     write(cluster, client, 200, 'a');
     cluster.run(1000);
     for (const member of cluster.members) {
-      const files = filesOf(member);
+      const files = listFiles(member);
       const snapshots = files.filter((name) => /^snapshot-/.test(name));
       expect(snapshots).toHaveLength(2);
       const older = Number(snapshots.sort()[0]!.slice('snapshot-'.length));
@@ -452,20 +469,23 @@ describe('snapshots', () => {
       member.process.crash('machine');
     }
     cluster.start();
-    const before = client.insist(subjects.znode('children'), { path: '/', linearizable: true });
+    const before = client.requestWithRetry(subjects.znode('children'), {
+      path: '/',
+      linearizable: true,
+    });
     expect(before.children).toHaveLength(203);
   });
 
-  it('are fetched by a member that was away too long, which then is equal to the others', () => {
+  it('are fetched by a member that was down too long, which then matches the others', () => {
     const lines: string[] = [];
-    const cluster = new Cluster({ bounds, print: (line) => lines.push(line) }).ready();
+    const cluster = new Cluster({ limits: limits, print: (line) => lines.push(line) }).ready();
     const client = cluster.client();
     const away = cluster.follower();
     away.process.crash('machine');
     write(cluster, client, 200, 'b');
     away.process.start();
     cluster.until('it is back', () => away.process.actor?.describe().isOffered === true);
-    cluster.agree();
+    cluster.waitForAgreement();
     expect(new Set(cluster.running().map(({ digest }) => digest)).size).toBe(1);
     expect(away.process.actor!.tree().exists('/b199')).toBeDefined();
     expect(lines.some((line) => line.includes('snapshot installed'))).toBe(true);
@@ -475,39 +495,39 @@ describe('snapshots', () => {
     expect(away.process.actor!.describe().disk).toBe(`test-${away.id}`);
   });
 
-  it('of znodes that hold as much as they may are fetched as well', () => {
+  it('are also fetched when znodes have the maximum size', () => {
     const few = { snapshotSlots: 10, keptSlots: 2 };
-    const cluster = new Cluster({ bounds: few }).ready();
+    const cluster = new Cluster({ limits: few }).ready();
     const client = cluster.client();
     const away = cluster.follower();
     away.process.crash('machine');
     for (let index = 0; index < 14; index++) {
       const body = { path: `/large${index}`, data: 'x'.repeat(limits.znodeDataBytes) };
-      expect(client.insist(subjects.znode('create'), body)).toHaveProperty('stat');
+      expect(client.requestWithRetry(subjects.znode('create'), body)).toHaveProperty('stat');
     }
     away.process.start();
     cluster.until('it is back', () => away.process.actor?.describe().isOffered === true);
-    cluster.agree();
+    cluster.waitForAgreement();
     expect(new Set(cluster.running().map(({ digest }) => digest)).size).toBe(1);
     const { data } = away.process.actor!.tree().get('/large13', []);
     expect(data.length).toBe(limits.znodeDataBytes);
   }, 60_000);
 
-  it('that are damaged fall back on the former one and the log behind it', () => {
-    const cluster = new Cluster({ bounds }).ready();
+  it('fall back to the previous one and the following log if damaged', () => {
+    const cluster = new Cluster({ limits: limits }).ready();
     const client = cluster.client();
     write(cluster, client, 150, 'c');
     cluster.run(1000);
     const hurt = cluster.follower();
     hurt.process.crash('machine');
-    const newest = filesOf(hurt)
+    const newest = listFiles(hurt)
       .filter((name) => /^snapshot-/.test(name))
       .sort()
       .at(-1);
     expect(hurt.disk.rot((name) => name === newest)).toBeDefined();
     hurt.process.start();
     cluster.until('it is back', () => hurt.process.actor?.describe().isOffered === true);
-    cluster.agree();
+    cluster.waitForAgreement();
     expect(hurt.process.actor!.describe().disk).toBe(`test-${hurt.id}`);
     expect(hurt.process.actor!.tree().exists('/c149')).toBeDefined();
   });

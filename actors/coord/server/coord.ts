@@ -1,218 +1,235 @@
 /**
- * One member of the quorum: joins the Paxos core, the log on disk, the znode tree and the door for clients.
+ * The coord actor: one quorum member. Connects the Paxos core, the log on disk, the znode tree and
+ * the client APIs.
  *
- * A turn gathers what has come in (exchange.ts): operations go to the leader and from there into slots, what the core wants saved
- * goes to the log, what it wants said goes out, and what is decided is applied (applier.ts); then clients are answered.
+ * Incoming messages (peer-dispatcher.ts) and requests accumulate during a turn. `endTurn` forwards
+ * operations to the leader, proposes them (group commit), sends the core's messages, writes its log
+ * records, applies decided slots (applier.ts) and finally replies to clients.
  */
 import { assert } from '../../../protocol/core/errors.ts';
 import type { MemberId } from '../../../protocol/core/ids.ts';
-import { type Subjects, subjectsOf } from '../../../protocol/nats/subjects.ts';
+import { createSubjects, type Subjects } from '../../../protocol/nats/subjects.ts';
 import type { Operation } from '../../../protocol/znodes/operations.ts';
 import type { Actor, Delivery, Subscription } from '../../ports/actor.ts';
+import { type CoordLimits, defaultLimits } from '../config/limits.ts';
+import { type CoordTiming, defaultTiming } from '../config/timing.ts';
 import { openData } from '../log/open.ts';
-import {
-  type CoordBounds,
-  type CoordOptions,
-  type CoordPorts,
-  type CoordTiming,
-  defaultBounds,
-  defaultTiming,
-} from '../options.ts';
-import type { Paxos, PaxosOutput, PaxosStatus } from '../paxos/contract.ts';
-import { encodeQuorumMessage } from '../paxos/messages.ts';
-import { Exchange } from '../peers/exchange.ts';
-import { MemberMail } from '../peers/member-mail.ts';
-import { Applier } from '../replication/applier.ts';
+import type { Paxos, PaxosOutput, PaxosStatus } from '../paxos/model/contract.ts';
+import { encodeQuorumMessage } from '../paxos/model/messages.ts';
+import { PeerTransport } from '../peers/peer-transport.ts';
 import type { OperationDone } from '../replication/forwarding.ts';
-import { Leadership } from '../replication/leadership.ts';
-import type { ZnodeState } from '../znodes/contract.ts';
-import { znodeStates } from '../znodes/znodes.ts';
-import { assemble } from './assembly.ts';
+import type { ZnodeState } from '../znodes/model/contract.ts';
+import { znodeStates } from '../znodes/state-machine.ts';
+import { Applier } from './applier.ts';
 import type { Components } from './components.ts';
-import { Housekeeping } from './housekeeping.ts';
-import { answerState, describeMember } from './state-answer.ts';
+import { Housekeeper } from './housekeeper.ts';
+import { LeaderTracker } from './leader-tracker.ts';
+import { describeMember, replyWithState } from './member-state.ts';
+import type { CoordOptions, CoordPorts } from './options.ts';
+import { PeerDispatcher } from './peer-dispatcher.ts';
+import { wireComponents } from './wiring.ts';
 
-export type { CoordBounds, CoordOptions, CoordPorts, CoordTiming } from '../options.ts';
-
-/** The parts, and those that need nearly all of them. */
+/** The components, plus the coordinators that use nearly all of them. */
 interface Running extends Components {
-  readonly leadership: Leadership;
+  readonly leaderTracker: LeaderTracker;
   readonly applier: Applier;
-  readonly exchange: Exchange;
-  readonly housekeeping: Housekeeping;
+  readonly dispatcher: PeerDispatcher;
+  readonly housekeeping: Housekeeper;
 }
 
 export class CoordActor implements Actor {
   private readonly ports: CoordPorts;
   private readonly options: CoordOptions;
   private readonly timing: CoordTiming;
-  private readonly bounds: CoordBounds;
+  private readonly limits: CoordLimits;
   private readonly member: MemberId;
   private readonly subjects: Subjects;
-  private readonly mail: MemberMail;
+  private readonly peers: PeerTransport;
   private state: ZnodeState | undefined;
   /** Undefined before the start and after the stop. */
   private running: Running | undefined;
   private subscriptions: Subscription[] = [];
-  /** Asked to stop: `done` is called once what is under way is answered, at the latest then. */
-  private leaving: { readonly done: () => void; readonly untilMs: number } | undefined;
+  /** Set during shutdown. `done` is called when pending requests are answered, or at `untilMs`. */
+  private shutdown: { readonly done: () => void; readonly untilMs: number } | undefined;
 
   constructor(ports: CoordPorts, options: CoordOptions) {
     this.ports = ports;
     this.options = options;
     this.timing = { ...defaultTiming, ...options.timing };
-    this.bounds = { ...defaultBounds, ...options.bounds };
+    this.limits = { ...defaultLimits, ...options.limits };
     this.member = options.member;
-    this.subjects = subjectsOf(options.cluster);
-    this.mail = new MemberMail(ports, this.subjects);
+    this.subjects = createSubjects(options.cluster);
+    this.peers = new PeerTransport(ports, this.subjects);
   }
 
-  // ── Life ────────────────────────────────────────────────────────────────────────────────────────────────────
+  // ── Start and stop ─────────────────────────────────────────────────────────────────────────────────────────────
 
   /** Throws WRONG_DATA_DIRECTORY, LOG_DAMAGED, DISK_FAILED. */
   start(): void {
     const { transport, bulk } = this.ports;
-    const parts = this.join(this.open());
-    this.running = parts;
-    const receive = (delivery: Delivery) => this.running?.exchange.receive(delivery.payload);
+    const components = this.connect(this.open());
+    this.running = components;
+    const receive = (delivery: Delivery) => this.running?.dispatcher.receive(delivery.payload);
     this.subscriptions = [
       transport.subscribe(this.subjects.quorumAll(), receive),
       transport.subscribe(this.subjects.quorumMember(this.member), receive),
       bulk.subscribe(this.subjects.quorumBulk(this.member), receive),
-      transport.subscribe(this.subjects.quorumState(), (delivery) => this.tellState(delivery)),
+      transport.subscribe(this.subjects.quorumState(), (delivery) =>
+        this.handleStateRequest(delivery),
+      ),
     ];
-    for (const door of parts.doors) door.start();
-    parts.tempo.start();
+    for (const api of components.clientApis) api.start();
+    components.quiescence.start();
   }
 
   private open(): Components {
     const { storage, random, log } = this.ports;
-    const { planted, bootstrap, member } = this.options;
-    const opened = openData({
+    const { injectedBugs, bootstrap, member } = this.options;
+    const data = openData({
       storage,
       random,
       log,
       member,
       znodes: znodeStates,
       ...(bootstrap !== undefined && { bootstrap }),
-      ...(planted !== undefined && { planted }),
+      ...(injectedBugs !== undefined && { injectedBugs }),
     });
-    this.state = opened.state;
-    return assemble({
+    this.state = data.state;
+    return wireComponents({
       ports: this.ports,
       options: this.options,
-      opened,
+      data,
       timing: this.timing,
-      bounds: this.bounds,
-      mail: this.mail,
+      coordLimits: this.limits,
+      peers: this.peers,
       subjects: this.subjects,
       nowMs: this.ports.clock.monotonicMs(),
       tree: () => this.tree(),
       submit: (operation, done) => this.submit(operation, done),
       install: (state) => {
         this.state = state;
-        this.parts.applier.treeReplaced();
+        this.components.applier.onTreeReplaced();
       },
       work: {
-        tick: (nowMs) => this.tick(this.parts, nowMs),
-        housekeep: (nowMs) => this.parts.housekeeping.run(nowMs, this.parts.applier.isCurrent),
-        isSettled: (nowMs) =>
-          this.leaving === undefined &&
-          this.parts.housekeeping.isSettled(nowMs, this.parts.applier.isCurrent),
-        rests: (untilMs) => this.parts.expiry.rests(untilMs),
-        woken: () => this.parts.pings.answer(),
+        tick: (nowMs) => this.tick(this.components, nowMs),
+        housekeep: (nowMs) =>
+          this.components.housekeeping.run(nowMs, this.components.applier.isCurrent),
+      },
+      hooks: {
+        canQuiesce: (nowMs) =>
+          this.shutdown === undefined &&
+          this.components.housekeeping.canQuiesce(nowMs, this.components.applier.isCurrent),
+        onRoundStarted: (untilMs) => this.components.expiry.deferNextCheck(untilMs),
+        onWoken: () => this.components.pings.replyToAll(),
       },
     });
   }
 
-  private join(deps: Components): Running {
-    const { ports, member, timing, mail } = this;
-    const { observe, planted, systemDigest } = this.options;
+  private connect(components: Components): Running {
+    const { ports, member, timing, peers } = this;
+    const { observe, injectedBugs, systemDigest } = this.options;
     const tree = () => this.tree();
-    const leadership = new Leadership(deps, ports);
-    const applier = new Applier(deps, { ports, timing, leadership, observe, planted, tree });
-    const exchange = new Exchange(deps, { ports, member, mail, leadership });
-    const housekeeping = new Housekeeping({
+    const leadership = new LeaderTracker(components, ports);
+    const applier = new Applier(components, {
+      ports,
+      timing,
+      leaderTracker: leadership,
+      observe,
+      injectedBugs,
+      tree,
+    });
+    const dispatcher = new PeerDispatcher(components, {
+      ports,
+      member,
+      peers,
+      leaderTracker: leadership,
+    });
+    const housekeeping = new Housekeeper({
       ports,
       member,
       systemDigest,
       timing,
-      deps,
+      components,
       tree,
-      send: (to, message) => exchange.sendTo(to, message),
-      askCluster: () => mail.send('all', { type: 'clusterAsked', from: member }),
+      send: (to, message) => dispatcher.sendTo(to, message),
+      requestClusterId: () => peers.send('all', { type: 'clusterIdRequest', from: member }),
     });
-    return { ...deps, leadership, applier, exchange, housekeeping };
+    return { ...components, leaderTracker: leadership, applier, dispatcher, housekeeping };
   }
 
-  private get parts(): Running {
+  private get components(): Running {
     assert(this.running !== undefined, 'the member is not open');
     return this.running;
   }
 
-  /** Nothing new is taken; what is under way is answered first, so that its clients need not wonder what became of it. */
+  /**
+   * Graceful shutdown: stops accepting requests and first answers the pending ones, so that their
+   * clients learn the outcome.
+   */
   stop(done: () => void): void {
-    const parts = this.running;
-    if (parts === undefined) {
+    const components = this.running;
+    if (components === undefined) {
       done();
       return;
     }
-    const untilMs = this.ports.clock.monotonicMs() + this.timing.leavePatienceMs;
-    this.leaving = { done, untilMs };
-    parts.tempo.stir();
-    for (const door of parts.doors) door.leave();
+    const untilMs = this.ports.clock.monotonicMs() + this.timing.shutdownTimeoutMs;
+    this.shutdown = { done, untilMs };
+    components.quiescence.unquiesce();
+    for (const api of components.clientApis) api.drain();
   }
 
-  private leaveOnceQuiet(parts: Running): void {
-    const { leaving } = this;
-    if (leaving === undefined) return;
-    const isQuiet = parts.doors.every((door) => door.isQuiet);
-    if (!isQuiet && this.ports.clock.monotonicMs() < leaving.untilMs) return;
-    this.end(parts);
-    leaving.done();
+  private finishShutdownIfDrained(components: Running): void {
+    const { shutdown } = this;
+    if (shutdown === undefined) return;
+    const isDrained = components.clientApis.every((api) => api.isDrained);
+    if (!isDrained && this.ports.clock.monotonicMs() < shutdown.untilMs) return;
+    this.tearDown(components);
+    shutdown.done();
   }
 
-  private end(parts: Running): void {
-    parts.tempo.stop();
-    parts.applier.stop();
+  private tearDown(components: Running): void {
+    components.quiescence.stop();
+    components.applier.stop();
     for (const subscription of this.subscriptions) subscription.unsubscribe();
-    for (const door of parts.doors) door.stop();
-    parts.snapshots.stop();
-    parts.leaderWatch.stop();
-    parts.proposals.reset();
-    const { role, leaderBallot } = parts.paxos.status();
-    // What it has proposed is the next leader's to settle; what others have sent, they send again.
+    for (const api of components.clientApis) api.stop();
+    components.snapshots.stop();
+    components.leaderProbe.stop();
+    components.groupCommit.reset();
+    const { role, leaderBallot } = components.paxos.status();
+    // The next leader completes this leader's proposals, and the other members resend what they
+    // forwarded.
     if (role === 'leading')
-      this.mail.send('all', { type: 'leaving', from: this.member, ballot: leaderBallot });
-    parts.chart.send({ type: 'STOPPED' });
+      this.peers.send('all', { type: 'leaving', from: this.member, ballot: leaderBallot });
+    components.chart.send({ type: 'STOPPED' });
     this.running = undefined;
   }
 
   // ── Turns ───────────────────────────────────────────────────────────────────────────────────────────────────
 
   endTurn(): void {
-    const parts = this.running;
-    if (parts === undefined) return;
-    parts.membership.endTurn();
-    if (parts.pings.takeNews() || parts.reports.isUrgent) parts.housekeeping.reportSessions();
+    const components = this.running;
+    if (components === undefined) return;
+    components.membership.endTurn();
+    if (components.pings.takeUnreported() || components.reports.isUrgent)
+      components.housekeeping.reportSessions();
     for (let more = true; more; ) {
-      parts.leadership.follow();
-      parts.exchange.forward();
-      this.propose(parts);
-      parts.confirmations.send(this.ports.clock.monotonicMs());
-      more = this.carryOut(parts, parts.paxos.takeOutput());
+      components.leaderTracker.refresh();
+      components.dispatcher.forward();
+      this.propose(components);
+      components.readIndex.flush(this.ports.clock.monotonicMs());
+      more = this.processOutput(components, components.paxos.takeOutput());
     }
-    const told = parts.agreement.take();
-    if (told !== undefined) this.mail.send('all', told);
-    parts.succession.endTurn();
-    parts.tempo.endTurn();
-    for (const door of parts.doors) door.flush();
-    this.leaveOnceQuiet(parts);
+    const digestReport = components.digestCheck.takeReport();
+    if (digestReport !== undefined) this.peers.send('all', digestReport);
+    components.leadershipTransfer.endTurn();
+    components.quiescence.endTurn();
+    for (const api of components.clientApis) api.flush();
+    this.finishShutdownIfDrained(components);
   }
 
-  /** Says whether what came out may have led to new work. */
-  private carryOut(parts: Running, output: PaxosOutput): boolean {
-    // First what others wait for: the disk may keep this member waiting.
+  /** Handles one output of the Paxos core. Returns whether that may have created new work. */
+  private processOutput(components: Running, output: PaxosOutput): boolean {
+    // Send first: peers are waiting, and the disk write may block this member.
     for (const { to, message, bulk } of output.messages) {
       const payload = encodeQuorumMessage(message);
       if (to === 'all') this.ports.transport.publish(this.subjects.quorumAll(), payload);
@@ -220,31 +237,34 @@ export class CoordActor implements Actor {
       else this.ports.transport.publish(this.subjects.quorumMember(to), payload);
     }
     if (output.records.length > 0 || output.token !== undefined) {
-      parts.log.append(output.records, output.token);
-      parts.log.flush();
+      components.log.append(output.records, output.token);
+      components.log.flush();
     }
-    for (const { id, slot } of output.confirmed) parts.confirmations.confirmed(id, slot);
-    for (const id of output.unconfirmed) parts.confirmations.unconfirmed(id);
+    for (const { id, slot } of output.confirmed) components.readIndex.onConfirmed(id, slot);
+    for (const id of output.unconfirmed) components.readIndex.onUnconfirmed(id);
     if (output.snapshotWanted !== undefined) {
-      parts.snapshots.wanted(output.snapshotWanted.from, this.tree().slot);
+      components.snapshots.startFetch(output.snapshotWanted.from, this.tree().slot);
     }
-    const applied = parts.applier.take(output.decided);
-    // The rest of what is decided has its turn after the messages and timers that wait.
-    if (parts.applier.hasMore) return false;
+    const applied = components.applier.applyDecided(output.decided);
+    // The remaining decided slots are applied after the pending messages and timers.
+    if (components.applier.hasMore) return false;
     return applied || output.confirmed.length > 0;
   }
 
-  private propose(deps: Components): void {
-    this.proposeConfiguration(deps.paxos);
-    deps.membership.decideRequests();
-    deps.proposals.propose();
+  private propose(components: Components): void {
+    this.proposeConfiguration(components.paxos);
+    components.membership.decideRequests();
+    components.groupCommit.propose();
   }
 
-  /** The bootstrap's configuration is the first entry, so that whoever joins later learns it like everything else. */
+  /**
+   * Proposes the bootstrap configuration as the first entry, so that later members learn it from
+   * the log.
+   */
   private proposeConfiguration(paxos: Paxos): void {
     if (this.tree().slot > 0) return;
     const { role, acceptedUpTo, configuration } = paxos.status();
-    if (role !== 'leading' || acceptedUpTo > 0 || paxos.room() === 0) return;
+    if (role !== 'leading' || acceptedUpTo > 0 || paxos.freeSlots() === 0) return;
     paxos.propose({ kind: 'configuration', configuration });
   }
 
@@ -252,30 +272,31 @@ export class CoordActor implements Actor {
 
   /** Throws TOO_MANY_REQUESTS, PAYLOAD_TOO_LARGE. */
   private submit(operation: Omit<Operation, 'tag'>, done: OperationDone): void {
-    this.parts.tempo.stir();
-    this.parts.outbox.submit(operation, done);
+    this.components.quiescence.unquiesce();
+    this.components.outbox.submit(operation, done);
   }
 
   // ── Time ────────────────────────────────────────────────────────────────────────────────────────────────────
 
-  private tick(parts: Running, nowMs: number): void {
-    parts.leaderWatch.look(parts.paxos.status(), parts.tempo.attentiveMs);
-    parts.succession.tick(nowMs);
-    parts.membership.tick(nowMs);
-    if (nowMs - parts.reports.unansweredSinceMs > 2 * this.timing.heartbeatMs) parts.pings.answer();
-    if (parts.paxos.status().role === 'leading') parts.housekeeping.expireSessions(nowMs);
+  private tick(components: Running, nowMs: number): void {
+    components.leaderProbe.probeIfSilent(components.paxos.status(), components.ticker.time.nowMs);
+    components.leadershipTransfer.tick(nowMs);
+    components.membership.tick(nowMs);
+    if (nowMs - components.reports.unansweredSinceMs > 2 * this.timing.heartbeatMs)
+      components.pings.replyToAll();
+    if (components.paxos.status().role === 'leading') components.housekeeping.expireSessions(nowMs);
   }
 
-  // ── What others ask ─────────────────────────────────────────────────────────────────────────────────────────
+  // ── Status queries ──────────────────────────────────────────────────────────────────────────────────────────
 
-  private tellState(delivery: Delivery): void {
+  private handleStateRequest(delivery: Delivery): void {
     if (this.running !== undefined)
-      answerState(this.ports.transport, delivery, () => this.describe());
+      replyWithState(this.ports.transport, delivery, () => this.describe());
   }
 
-  /** Of a member that is open. */
+  /** Requires a started member. */
   describe(): ReturnType<typeof describeMember> {
-    return describeMember(this.member, this.parts, this.tree());
+    return describeMember(this.member, this.components, this.tree());
   }
 
   /** Undefined before the start and after the stop. */
@@ -283,16 +304,19 @@ export class CoordActor implements Actor {
     return this.running?.paxos.status();
   }
 
-  /** It leads, or follows or observes one who does, and is not so far behind that it needs a snapshot. */
+  /**
+   * Whether this member leads, or follows or observes a known leader and is not fetching a
+   * snapshot.
+   */
   isReady(): boolean {
-    const parts = this.running;
-    if (parts === undefined || parts.snapshots.isFetching) return false;
-    const { role, leader } = parts.paxos.status();
+    const components = this.running;
+    if (components === undefined || components.snapshots.isFetching) return false;
+    const { role, leader } = components.paxos.status();
     const isFollower = role === 'following' || role === 'observing';
     return role === 'leading' || (isFollower && leader !== undefined);
   }
 
-  /** For the simulation's checkers: the tree as it is. */
+  /** The current tree; also used by the simulation's checkers. */
   tree(): ZnodeState {
     assert(this.state !== undefined, 'the tree is read before the member is open');
     return this.state;

@@ -1,14 +1,14 @@
-/** The znodes that the system itself needs, made once by the first leader. */
+/** The znodes that mesozoo itself needs. The leader creates those that are missing. */
 
 import type { ZnodeOperation } from '../../../protocol/znodes/operations.ts';
 import { taskBuckets, treePaths } from '../../../protocol/znodes/paths.ts';
 import { systemAcl } from '../../client/system-acl.ts';
-import type { ZnodeState } from '../znodes/contract.ts';
+import type { ZnodeState } from '../znodes/model/contract.ts';
 
 const NO_DATA = new Uint8Array(0);
 
 /** Parents before children. */
-const wanted: readonly string[] = [
+const SYSTEM_PATHS: readonly string[] = [
   treePaths.masters,
   treePaths.root,
   treePaths.agents,
@@ -17,9 +17,9 @@ const wanted: readonly string[] = [
   treePaths.frameworks,
 ];
 
-/** What makes the missing ones, as one multi; empty when all are there. */
-export function missingSystemNodes(state: ZnodeState, systemDigest: string): ZnodeOperation[] {
-  const missing = wanted.filter((path) => state.exists(path) === undefined);
+/** Returns the operations that create the missing system znodes; empty if all exist. */
+export function planSystemTree(state: ZnodeState, systemDigest: string): ZnodeOperation[] {
+  const missing = SYSTEM_PATHS.filter((path) => state.exists(path) === undefined);
   if (missing.length === 0) return [];
   const acl = systemAcl(systemDigest);
   return missing.map((path) => ({

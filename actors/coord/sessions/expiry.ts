@@ -1,163 +1,172 @@
 /**
- * Which sessions have not been heard of for their timeout. Only the leader's monotonic clock decides; a new leader,
- * or one that was not running for a while, begins with a full timeout for every session.
+ * Session expiry, at the leader. Only the leader's monotonic clock counts. A new leader, or one
+ * that was paused, gives every session a full timeout.
  *
- * Each session stands in one bucket of time, at which it is looked at next: what is looked at are the sessions whose
- * time may have come, not all of them.
+ * As in ZooKeeper's `ExpiryQueue`, each session is in the time bucket of its next check, so only
+ * sessions that may have expired are examined.
  */
 import type { SessionId, SessionIncarnation } from '../../../protocol/core/ids.ts';
 import { limits } from '../../../protocol/core/limits.ts';
-import type { SessionView, ZnodeState } from '../znodes/contract.ts';
+import type { SessionView, ZnodeState } from '../znodes/model/contract.ts';
 
-/** A close that was proposed and has not been seen applied is proposed again after this long. */
+/** A close that was proposed but not applied is proposed again after this long. */
 const PROPOSE_AGAIN_MS = 5000;
-/** As long as a tick: whoever waits for the end of a session, as the next master does, waits no longer than he must. */
+/**
+ * One tick, so that a client waiting for a session to expire, such as a standby master, is not
+ * delayed.
+ */
 const BUCKET_MS = 25;
 
 export type KnownSessions = Pick<ZnodeState, 'session' | 'sessions'>;
 
-interface Watched {
-  heardMs: number;
+interface TrackedSession {
+  lastSeenMs: number;
   bucket: number;
-  /** The incarnation that is to be closed, and since when. */
+  /** The incarnation whose close was proposed, and when. */
   proposed: { readonly incarnation: SessionIncarnation; readonly atMs: number } | undefined;
 }
 
 export class SessionExpiry {
-  private readonly watched = new Map<SessionId, Watched>();
+  private readonly tracked = new Map<SessionId, TrackedSession>();
   private readonly buckets = new Map<number, SessionId[]>();
   private nextBucket = 0;
   private checkedMs = 0;
-  /** The sessions of the state are not all watched yet. */
-  private isNew = true;
-  private readonly patienceMs: number;
+  /** True from a reset until all sessions in the tree are tracked. */
+  private needsFullScan = true;
+  private readonly pauseThresholdMs: number;
   private readonly graceMs: number;
 
   /**
-   * A check that comes later than `patienceMs` after the last one shows that this process did not run. `graceMs` is added
-   * to the timeout of clients that are not ours (actors/core/session-margins.ts).
+   * A gap of more than `pauseThresholdMs` between two checks means that this process was paused.
+   * `graceMs` is added to the timeout of ZooKeeper clients (actors/core/session-margins.ts).
    */
-  constructor(patienceMs: number, graceMs: number) {
-    this.patienceMs = patienceMs;
+  constructor(pauseThresholdMs: number, graceMs: number) {
+    this.pauseThresholdMs = pauseThresholdMs;
     this.graceMs = graceMs;
   }
 
   get size(): number {
-    return this.watched.size;
+    return this.tracked.size;
   }
 
-  /** Leadership has begun. */
-  begin(nowMs: number): void {
-    this.watched.clear();
+  /** Gives every session a full timeout. Called when leadership starts. */
+  reset(nowMs: number): void {
+    this.tracked.clear();
     this.buckets.clear();
-    this.nextBucket = bucketOf(nowMs);
+    this.nextBucket = toBucket(nowMs);
     this.checkedMs = nowMs;
-    this.isNew = true;
+    this.needsFullScan = true;
   }
 
-  /** It was opened, or attached with a timeout that may be another one. */
-  began(session: SessionId, nowMs: number): void {
-    this.watch(session, nowMs, nowMs + limits.sessionTimeoutMinMs);
+  /** Called when a session was opened or attached; its timeout may have changed. */
+  onSessionStarted(session: SessionId, nowMs: number): void {
+    this.track(session, nowMs, nowMs + limits.sessionTimeoutMinMs);
   }
 
   /**
-   * It was heard of no later than then. Says whether it will live for its timeout from there; not where its end is proposed,
-   * or where it has ended, after which reports may still come.
+   * Records activity of a session. Returns whether it is guaranteed to live for its timeout from
+   * `lastSeenMs`: false if its close was proposed or it has already ended.
    */
-  touched(session: SessionId, heardMs: number): boolean {
-    const watched = this.watched.get(session);
-    // Of all that are not watched yet, a new leader will say that it has heard now.
-    if (watched === undefined) return this.isNew;
-    watched.heardMs = Math.max(watched.heardMs, heardMs);
-    return watched.proposed === undefined;
+  touch(session: SessionId, lastSeenMs: number): boolean {
+    const tracked = this.tracked.get(session);
+    // A new leader is about to give every untracked session a full timeout.
+    if (tracked === undefined) return this.needsFullScan;
+    tracked.lastSeenMs = Math.max(tracked.lastSeenMs, lastSeenMs);
+    return tracked.proposed === undefined;
   }
 
-  ended(session: SessionId): void {
-    this.watched.delete(session);
+  onSessionEnded(session: SessionId): void {
+    this.tracked.delete(session);
   }
 
-  /** The next check is not expected before then. */
-  rests(untilMs: number): void {
+  /**
+   * Announces that the next check may be as late as `untilMs`, so that the gap is not taken for a
+   * pause.
+   */
+  deferNextCheck(untilMs: number): void {
     this.checkedMs = untilMs;
   }
 
-  /** Those to be closed now, each once. */
-  due(state: KnownSessions, nowMs: number): SessionView[] {
-    if (nowMs - this.checkedMs > this.patienceMs) this.begin(nowMs);
+  /** Returns the sessions to close now, each once. */
+  collectExpired(state: KnownSessions, nowMs: number): SessionView[] {
+    if (nowMs - this.checkedMs > this.pauseThresholdMs) this.reset(nowMs);
     this.checkedMs = nowMs;
-    if (this.isNew) this.watchAll(state, nowMs);
-    const due: SessionView[] = [];
-    const present = bucketOf(nowMs);
-    while (this.nextBucket < present) {
+    if (this.needsFullScan) this.trackAll(state, nowMs);
+    const collectExpired: SessionView[] = [];
+    const currentBucket = toBucket(nowMs);
+    while (this.nextBucket < currentBucket) {
       const bucket = this.nextBucket;
       const sessions = this.buckets.get(bucket) ?? [];
       this.buckets.delete(bucket);
       this.nextBucket += 1;
       for (const id of sessions) {
-        const watched = this.watched.get(id);
-        if (watched?.bucket !== bucket) continue;
+        const tracked = this.tracked.get(id);
+        if (tracked?.bucket !== bucket) continue;
         const session = state.session(id);
-        if (session === undefined || session.ofMember) this.watched.delete(id);
-        else if (this.isDue(watched, session, nowMs)) due.push(session);
+        if (session === undefined || session.isMemberSession) this.tracked.delete(id);
+        else if (this.isDue(tracked, session, nowMs)) collectExpired.push(session);
       }
     }
-    return due;
+    return collectExpired;
   }
 
-  /** Whether a session will be due by then unless it is heard of. */
+  /** Whether any session will expire by `atMs` unless it is touched. */
   isAnyDueBy(state: KnownSessions, atMs: number): boolean {
-    if (this.isNew) return true;
-    for (let bucket = this.nextBucket; bucket <= bucketOf(atMs); bucket++)
+    if (this.needsFullScan) return true;
+    for (let bucket = this.nextBucket; bucket <= toBucket(atMs); bucket++)
       for (const id of this.buckets.get(bucket) ?? []) {
-        const [watched, session] = [this.watched.get(id), state.session(id)];
-        if (watched === undefined || session === undefined || session.ofMember) continue;
-        if (this.endOf(watched, session) <= atMs) return true;
+        const [tracked, session] = [this.tracked.get(id), state.session(id)];
+        if (tracked === undefined || session === undefined || session.isMemberSession) continue;
+        if (this.computeExpiryMs(tracked, session) <= atMs) return true;
       }
     return false;
   }
 
-  private endOf({ heardMs }: Watched, { timeoutMs, clientNumbered }: SessionView): number {
-    return heardMs + timeoutMs + (clientNumbered ? 0 : this.graceMs);
+  private computeExpiryMs(
+    { lastSeenMs }: TrackedSession,
+    { timeoutMs, clientNumbered }: SessionView,
+  ): number {
+    return lastSeenMs + timeoutMs + (clientNumbered ? 0 : this.graceMs);
   }
 
-  private isDue(watched: Watched, session: SessionView, nowMs: number): boolean {
+  private isDue(tracked: TrackedSession, session: SessionView, nowMs: number): boolean {
     const { id, incarnation } = session;
-    const endMs = this.endOf(watched, session);
+    const endMs = this.computeExpiryMs(tracked, session);
     if (nowMs <= endMs) {
-      this.schedule(id, watched, endMs);
+      this.schedule(id, tracked, endMs);
       return false;
     }
-    const { proposed } = watched;
+    const { proposed } = tracked;
     if (proposed?.incarnation === incarnation && nowMs - proposed.atMs < PROPOSE_AGAIN_MS) {
-      this.schedule(id, watched, proposed.atMs + PROPOSE_AGAIN_MS);
+      this.schedule(id, tracked, proposed.atMs + PROPOSE_AGAIN_MS);
       return false;
     }
-    watched.proposed = { incarnation, atMs: nowMs };
-    this.schedule(id, watched, nowMs + PROPOSE_AGAIN_MS);
+    tracked.proposed = { incarnation, atMs: nowMs };
+    this.schedule(id, tracked, nowMs + PROPOSE_AGAIN_MS);
     return true;
   }
 
-  private watchAll(state: KnownSessions, nowMs: number): void {
-    this.isNew = false;
-    for (const { id, timeoutMs, ofMember } of state.sessions()) {
-      if (!ofMember && !this.watched.has(id)) this.watch(id, nowMs, nowMs + timeoutMs);
+  private trackAll(state: KnownSessions, nowMs: number): void {
+    this.needsFullScan = false;
+    for (const { id, timeoutMs, isMemberSession } of state.sessions()) {
+      if (!isMemberSession && !this.tracked.has(id)) this.track(id, nowMs, nowMs + timeoutMs);
     }
   }
 
-  private watch(session: SessionId, heardMs: number, atMs: number): void {
-    const watched: Watched = { heardMs, bucket: -1, proposed: undefined };
-    this.watched.set(session, watched);
-    this.schedule(session, watched, atMs);
+  private track(session: SessionId, lastSeenMs: number, atMs: number): void {
+    const tracked: TrackedSession = { lastSeenMs, bucket: -1, proposed: undefined };
+    this.tracked.set(session, tracked);
+    this.schedule(session, tracked, atMs);
   }
 
-  private schedule(session: SessionId, watched: Watched, atMs: number): void {
-    watched.bucket = Math.max(bucketOf(atMs), this.nextBucket);
-    const bucket = this.buckets.get(watched.bucket);
-    if (bucket === undefined) this.buckets.set(watched.bucket, [session]);
+  private schedule(session: SessionId, tracked: TrackedSession, atMs: number): void {
+    tracked.bucket = Math.max(toBucket(atMs), this.nextBucket);
+    const bucket = this.buckets.get(tracked.bucket);
+    if (bucket === undefined) this.buckets.set(tracked.bucket, [session]);
     else bucket.push(session);
   }
 }
 
-function bucketOf(atMs: number): number {
+function toBucket(atMs: number): number {
   return Math.floor(atMs / BUCKET_MS);
 }

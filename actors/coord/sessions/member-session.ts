@@ -1,6 +1,6 @@
 /**
- * The member's own session, in which it makes the writes of requests without one. Each start of the member begins a
- * new incarnation, so that nothing of a former run can still be carried out.
+ * A member's own session, used for writes of clients that have no session. Each restart opens a new
+ * incarnation, which fences the operations of the previous process.
  */
 import { assert, MesozooError } from '../../../protocol/core/errors.ts';
 import type { MemberId, SessionId, SessionIncarnation } from '../../../protocol/core/ids.ts';
@@ -11,11 +11,10 @@ import type {
   WriteOperation,
 } from '../../../protocol/znodes/operations.ts';
 import type { Logger } from '../../ports/actor.ts';
-import { NOBODY } from '../api/nats/credentials.ts';
 import type { OperationDone } from '../replication/forwarding.ts';
-import type { ZnodeState } from '../znodes/contract.ts';
+import type { ZnodeState } from '../znodes/model/contract.ts';
 
-/** Ids of clients' sessions are random; these are as unlikely among them as any other. */
+/** Client session ids are random, so a collision with these ids is as unlikely as any other. */
 function memberSessionId(member: MemberId): SessionId {
   return member.toString(16).padStart(16, '0') as SessionId;
 }
@@ -29,7 +28,7 @@ export class MemberSession {
   private readonly log: Logger;
   private incarnation: SessionIncarnation | undefined;
   private number = 0;
-  private opening = false;
+  private isOpening = false;
 
   constructor(member: MemberId, submit: Submit, log: Logger) {
     this.id = memberSessionId(member);
@@ -42,14 +41,14 @@ export class MemberSession {
     return this.incarnation !== undefined;
   }
 
-  /** Now and then: opens it when it is not open. */
-  ensure(): void {
-    if (this.isOpen || this.opening) return;
-    this.opening = true;
-    const body = { kind: 'memberSession', holder: this.member } as const;
-    const operation = { incarnation: 0 as SessionIncarnation, number: 0, identities: NOBODY, body };
+  /** Opens the session unless it is open. Called periodically. */
+  ensureOpen(): void {
+    if (this.isOpen || this.isOpening) return;
+    this.isOpening = true;
+    const body = { kind: 'memberSession', owner: this.member } as const;
+    const operation = { incarnation: 0 as SessionIncarnation, number: 0, identities: [], body };
     this.submit({ session: this.id, ...operation }, (result) => {
-      this.opening = false;
+      this.isOpening = false;
       if (result.kind === 'session') {
         this.incarnation = result.incarnation;
         this.number = result.number;
@@ -60,37 +59,40 @@ export class MemberSession {
     });
   }
 
-  /** Throws UNAVAILABLE while it is not open, and what `submit` throws. */
+  /** Throws UNAVAILABLE while the session is not open, and whatever `submit` throws. */
   write(body: WriteOperation, identities: readonly Identity[], done: OperationDone): void {
     const { incarnation } = this;
     if (incarnation === undefined) {
-      throw new MesozooError('UNAVAILABLE', 'this member has not reached the quorum yet');
+      throw new MesozooError(
+        'UNAVAILABLE',
+        'this member has not reached the quorum yet; retry later',
+      );
     }
     const number = this.number + 1;
     this.submit({ session: this.id, incarnation, number, identities, body }, (result, zxid) => {
-      if (isFenced(result)) this.fenced(incarnation);
+      if (isFenced(result)) this.onFenced(incarnation);
       done(isFenced(result) ? unavailable : result, zxid);
     });
     this.number = number;
   }
 
-  /** The state was replaced: what this run has opened may be unknown to it. */
+  /** Called after a snapshot was installed, which may not contain this incarnation. */
   check(state: ZnodeState): void {
     const view = state.session(this.id);
     if (this.incarnation !== undefined && view?.incarnation !== this.incarnation) {
-      this.fenced(this.incarnation);
+      this.onFenced(this.incarnation);
     }
   }
 
-  private fenced(incarnation: SessionIncarnation): void {
+  private onFenced(incarnation: SessionIncarnation): void {
     if (this.incarnation !== incarnation) return;
     this.log.warn('member session lost', { incarnation });
     this.incarnation = undefined;
-    assert(!this.opening, 'a member opens one session at a time');
+    assert(!this.isOpening, 'a member opens one session at a time');
   }
 }
 
-/** Another run of this member has begun: the write has had no effect. */
+/** Whether a newer incarnation has fenced the write, which then had no effect. */
 function isFenced(result: OperationResult): boolean {
   return (
     result.kind === 'error' &&
@@ -100,5 +102,8 @@ function isFenced(result: OperationResult): boolean {
 
 const unavailable: OperationResult = {
   kind: 'error',
-  error: new MesozooError('UNAVAILABLE', 'this member was started again meanwhile').toBody(),
+  error: new MesozooError(
+    'UNAVAILABLE',
+    "this member's session was replaced; the write was not applied, retry it",
+  ).toBody(),
 };

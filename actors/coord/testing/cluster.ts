@@ -1,7 +1,7 @@
-/** Three members of a quorum and bare clients in one process, under virtual time: for tests. */
-import { decode, encode, type Form } from '../../../protocol/core/codec.ts';
+/** Test cluster: quorum members and raw NATS clients in one process, under virtual time. */
+import { decode, encode, type PayloadFormat } from '../../../protocol/core/codec.ts';
 import type { MemberId } from '../../../protocol/core/ids.ts';
-import { inboxPrefixes, subjectsOf } from '../../../protocol/nats/subjects.ts';
+import { createSubjects, inboxPrefixes } from '../../../protocol/nats/subjects.ts';
 import { Truth } from '../../../simulation/checkers/truth.ts';
 import { SimulatedDisk } from '../../../simulation/disk.ts';
 import { Life } from '../../../simulation/life.ts';
@@ -10,32 +10,33 @@ import { PLAIN_NETWORK } from '../../../simulation/network/settings.ts';
 import { simulatedGateway } from '../../../simulation/nodes/coord.ts';
 import { isDiskFailure, SimulatedProcess } from '../../../simulation/process.ts';
 import { World } from '../../../simulation/world.ts';
-import type { PlantedBugs } from '../../core/planted.ts';
+import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import type { Delivery } from '../../ports/actor.ts';
-import {
-  CoordActor,
-  type CoordBounds,
-  type CoordPorts,
-  type CoordTiming,
-} from '../server/coord.ts';
+import type { CoordLimits } from '../config/limits.ts';
+import type { CoordTiming } from '../config/timing.ts';
+import { CoordActor } from '../server/coord.ts';
+import type { CoordPorts } from '../server/options.ts';
 
 export const CLUSTER = 'mz';
 export const SYSTEM_DIGEST = 'system:secret';
-export const subjects = subjectsOf(CLUSTER);
+export const subjects = createSubjects(CLUSTER);
 
-/** With `SEED_SHIFT=50 vitest run …` every cluster of the tests gets another seed: none may depend on a lucky one. */
+/**
+ * `SEED_SHIFT=50 vitest run …` changes the seed of every test cluster; no test may depend on a
+ * lucky seed.
+ */
 const seedShift = Number(process.env.SEED_SHIFT ?? 0);
 
 export interface ClusterOptions {
   readonly members?: number;
-  /** With the next numbers, empty disks and no bootstrap; the test starts them. */
+  /** Extra members with the next ids, empty disks and no bootstrap. The test starts them. */
   readonly spare?: number;
   readonly seed?: number;
-  readonly bounds?: Partial<CoordBounds>;
+  readonly limits?: Partial<CoordLimits>;
   readonly timing?: Partial<CoordTiming>;
-  readonly planted?: PlantedBugs;
+  readonly injectedBugs?: InjectedBugs;
   readonly systemDigest?: string;
-  /** Clients of ZooKeeper can connect. */
+  /** Enables the ZooKeeper API. */
   readonly hasGateway?: boolean;
   readonly print?: (line: string) => void;
 }
@@ -73,7 +74,7 @@ export class Cluster {
     return this;
   }
 
-  /** Started, led, and open to requests at every member that runs. */
+  /** Starts the cluster and waits until every running member serves requests. */
   ready(): this {
     this.start();
     this.until('the cluster is ready', () => this.running().every(({ isOffered }) => isOffered));
@@ -101,13 +102,13 @@ export class Cluster {
     return this.members.find((member) => member.id === id)!;
   }
 
-  /** Fails when it does not come true within `ms` of virtual time. */
-  until(what: string, isTrue: () => boolean, ms = 30_000): void {
+  /** Runs until the condition holds. Throws after `ms` of virtual time. */
+  until(description: string, isTrue: () => boolean, ms = 30_000): void {
     const end = this.world.nowMs + ms;
     while (!isTrue()) {
       this.check();
       if (this.world.nowMs >= end) {
-        throw new Error(`${what}: not within ${ms} ms; ${JSON.stringify(this.running())}`);
+        throw new Error(`${description}: not within ${ms} ms; ${JSON.stringify(this.running())}`);
       }
       this.world.runForMs(5);
     }
@@ -119,8 +120,8 @@ export class Cluster {
     this.check();
   }
 
-  /** All that run have applied the same. */
-  agree(): void {
+  /** Waits until all running members have applied the same slot. */
+  waitForAgreement(): void {
     this.until('all members agree', () => {
       const slots = new Set(this.running().map(({ slot }) => slot));
       return slots.size === 1;
@@ -160,9 +161,9 @@ export class Cluster {
             member: id,
             systemDigest: options.systemDigest ?? SYSTEM_DIGEST,
             ...(member.bootstrap && { bootstrap: { clusterId: 'test', members } }),
-            ...(options.bounds && { bounds: options.bounds }),
+            ...(options.limits && { limits: options.limits }),
             ...(options.timing && { timing: options.timing }),
-            ...(options.planted && { planted: options.planted }),
+            ...(options.injectedBugs && { injectedBugs: options.injectedBugs }),
             ...(options.hasGateway === true && { zookeeper: simulatedGateway }),
             observe: { applied: (slot) => this.truth.applied(name, slot) },
           }),
@@ -172,7 +173,7 @@ export class Cluster {
   }
 }
 
-export function filesOf({ disk }: Member): string[] {
+export function listFiles({ disk }: Member): string[] {
   const storage = disk.attach(new Life('reader'));
   return storage.list().map(({ name }) => name);
 }
@@ -183,7 +184,7 @@ export interface Pending {
   readonly reply: Body | undefined;
 }
 
-/** A client that knows nothing but subjects and payloads. */
+/** A raw client that only sends payloads to subjects. */
 export class Client {
   readonly inbox: string;
   readonly events: Body[] = [];
@@ -210,8 +211,8 @@ export class Client {
     return `${this.inbox}.events`;
   }
 
-  /** Sends; `reply` is there when it has come. */
-  send(subject: string, body: Body | Uint8Array, form: Form = 'json'): Pending {
+  /** Sends a request. `reply` is set when the reply arrives. */
+  send(subject: string, body: Body | Uint8Array, form: PayloadFormat = 'json'): Pending {
     this.count += 1;
     const reply = `${this.inbox}.r${this.count}`;
     const pending: { reply: Body | undefined } = { reply: undefined };
@@ -223,22 +224,23 @@ export class Client {
     return pending;
   }
 
-  ask(subject: string, body: Body | Uint8Array, form: Form = 'json'): Body {
+  request(subject: string, body: Body | Uint8Array, form: PayloadFormat = 'json'): Body {
     const pending = this.send(subject, body, form);
     this.cluster.until(`an answer on ${subject}`, () => pending.reply !== undefined);
     return pending.reply!;
   }
 
-  /** Asks again while there is no answer, or one of a passing trouble. */
-  insist(subject: string, body: Body): Body {
-    for (let tries = 0; ; tries++) {
+  /** Retries after a timeout or a transient error. */
+  requestWithRetry(subject: string, body: Body): Body {
+    for (let attempts = 0; ; attempts++) {
       const pending = this.send(subject, body);
       const endMs = this.cluster.world.nowMs + 3000;
       while (pending.reply === undefined && this.cluster.world.nowMs < endMs) this.cluster.run(5);
       const code = errorCode(pending.reply);
-      const passing = code === 'UNAVAILABLE' || code === 'TIMEOUT' || code === 'NO_RESPONDERS';
-      if (pending.reply !== undefined && !passing) return pending.reply;
-      if (tries > 20) throw new Error(`no answer on ${subject}: ${JSON.stringify(pending.reply)}`);
+      const isTransient = code === 'UNAVAILABLE' || code === 'TIMEOUT' || code === 'NO_RESPONDERS';
+      if (pending.reply !== undefined && !isTransient) return pending.reply;
+      if (attempts > 20)
+        throw new Error(`no answer on ${subject}: ${JSON.stringify(pending.reply)}`);
       this.cluster.run(100);
     }
   }
@@ -272,10 +274,13 @@ export function errorMessage(body: Body | undefined): string | undefined {
   return (body?.error as { message: string } | undefined)?.message;
 }
 
-/** A session with its own member: `open` is shared out, so it is asked for until this member answers. */
-export function sessionAt(client: Client, member: Member, body: Body = {}): Body {
-  for (let tries = 0; tries < 50; tries++) {
-    const opened = client.insist(subjects.session('open'), { timeoutMs: 4000, ...body });
+/**
+ * Opens a session at a given member. `open` is load-balanced, so it is repeated until that member
+ * replies.
+ */
+export function openSessionAt(client: Client, member: Member, body: Body = {}): Body {
+  for (let attempts = 0; attempts < 50; attempts++) {
+    const opened = client.requestWithRetry(subjects.session('open'), { timeoutMs: 4000, ...body });
     if (opened.member === member.id) return opened;
   }
   throw new Error(`no session at member ${member.id}`);

@@ -1,19 +1,22 @@
-/** Storage in memory: what was written waits until `settle`, and a crash leaves as much of it as the test says. */
+/**
+ * In-memory storage. Writes are pending until `settle`, and a crash keeps as many pending bytes as
+ * the test chooses.
+ */
 import { MesozooError } from '../../../protocol/core/errors.ts';
-import { draftInMemory } from '../../core/memory-draft.ts';
-import type { Draft, Saved, Storage, StorageFailure } from '../../ports/actor.ts';
+import { createInMemoryAtomicFile } from '../../core/in-memory-atomic-file.ts';
+import type { AtomicFileWriter, SaveCallback, Storage, StorageFailure } from '../../ports/actor.ts';
 
 interface Write {
-  /** Carries it out; with `bytes`, only so many of an append. */
+  /** Performs the write; with `bytes`, only that many bytes of an append. */
   readonly apply: (bytes?: number) => void;
   readonly size: number;
-  readonly saved: Saved;
+  readonly saved: SaveCallback;
 }
 
 export class MemoryStorage implements Storage {
   readonly files = new Map<string, Uint8Array>();
   failNext: StorageFailure | undefined;
-  /** Neither finished nor abandoned. */
+  /** Atomic files that are neither finished nor abandoned. */
   openDrafts = 0;
   private waiting: Write[] = [];
 
@@ -26,22 +29,24 @@ export class MemoryStorage implements Storage {
     return content.slice(offset, length === undefined ? undefined : offset + length);
   }
 
-  append(name: string, pieces: readonly Uint8Array[], saved: Saved): void {
+  append(name: string, pieces: readonly Uint8Array[], saved: SaveCallback): void {
     this.put(name, undefined, pieces, saved);
   }
 
-  write(name: string, at: number, pieces: readonly Uint8Array[], saved: Saved): void {
+  write(name: string, at: number, pieces: readonly Uint8Array[], saved: SaveCallback): void {
     this.put(name, at, pieces, saved);
   }
 
-  replace(name: string, content: Uint8Array, saved: Saved): void {
+  replace(name: string, content: Uint8Array, saved: SaveCallback): void {
     this.wait(1, saved, (count) => {
       if (count !== 0) this.files.set(name, new Uint8Array(content));
     });
   }
 
-  draft(name: string): Draft {
-    const draft = draftInMemory(this, name, (taken) => this.wait(0, taken, () => undefined));
+  createAtomic(name: string): AtomicFileWriter {
+    const draft = createInMemoryAtomicFile(this, name, (taken) =>
+      this.wait(0, taken, () => undefined),
+    );
     this.openDrafts += 1;
     return {
       append: draft.append,
@@ -60,11 +65,11 @@ export class MemoryStorage implements Storage {
     this.files.set(name, this.content(name).slice(0, bytes));
   }
 
-  remove(name: string, saved: Saved): void {
+  remove(name: string, saved: SaveCallback): void {
     this.wait(1, saved, () => this.files.delete(name));
   }
 
-  rename(from: string, to: string, saved: Saved): void {
+  rename(from: string, to: string, saved: SaveCallback): void {
     this.wait(1, saved, (count) => {
       const content = this.files.get(from);
       if (count === 0 || content === undefined) return;
@@ -73,7 +78,7 @@ export class MemoryStorage implements Storage {
     });
   }
 
-  /** Everything that waits, and what it leads to, is on disk. */
+  /** Completes all pending writes, including those that they trigger. */
   settle(): void {
     while (this.waiting.length > 0) this.settleOne();
   }
@@ -91,12 +96,12 @@ export class MemoryStorage implements Storage {
     return this.waiting.length;
   }
 
-  /** Bytes that a crash may or may not leave. */
+  /** Pending bytes, which a crash may or may not keep. */
   get waitingBytes(): number {
     return this.waiting.reduce((sum, { size }) => sum + size, 0);
   }
 
-  /** A crash after so many of the bytes that wait were written. */
+  /** Simulates a crash after `bytes` of the pending bytes were written. */
   crash(bytes = 0): void {
     let left = bytes;
     for (const write of this.waiting) {
@@ -111,12 +116,12 @@ export class MemoryStorage implements Storage {
   }
 
   /** Flips one bit. */
-  spoil(name: string, offset: number): void {
+  corrupt(name: string, offset: number): void {
     const content = this.content(name);
     content[offset] = content[offset]! ^ 0x10;
   }
 
-  /** The same files, nothing waiting. */
+  /** A copy of the files, without pending writes. */
   copy(): MemoryStorage {
     const copy = new MemoryStorage();
     for (const [name, content] of this.files) copy.files.set(name, content.slice());
@@ -127,7 +132,7 @@ export class MemoryStorage implements Storage {
     name: string,
     at: number | undefined,
     pieces: readonly Uint8Array[],
-    saved: Saved,
+    saved: SaveCallback,
   ): void {
     const bytes = Buffer.concat(pieces);
     this.wait(bytes.length, saved, (count = bytes.length) => {
@@ -142,7 +147,7 @@ export class MemoryStorage implements Storage {
     });
   }
 
-  private wait(size: number, saved: Saved, apply: (bytes?: number) => void): void {
+  private wait(size: number, saved: SaveCallback, apply: (bytes?: number) => void): void {
     this.waiting.push({ apply, size, saved });
   }
 

@@ -1,11 +1,11 @@
-/** A member's data over a storage of a test: opened, written to, opened again. */
+/** Test helpers that open a member's log on in-memory storage and build log records. */
 import type { Ballot, MemberId, Slot } from '../../../protocol/core/ids.ts';
 import type { Random } from '../../ports/actor.ts';
 import { silentLog } from '../../testing/silent-log.ts';
 import { CoordLog } from '../log/log.ts';
-import { type Opened, openData } from '../log/open.ts';
-import type { LogRecord } from '../paxos/contract.ts';
-import { znodeStates } from '../znodes/znodes.ts';
+import { type OpenedData, openData } from '../log/open.ts';
+import type { LogRecord } from '../paxos/model/contract.ts';
+import { znodeStates } from '../znodes/state-machine.ts';
 import type { MemoryStorage } from './memory-storage.ts';
 
 export const slot = (number: number) => number as Slot;
@@ -13,8 +13,8 @@ export const ballot = (number: number) => number as Ballot;
 export const member = (number: number) => number as MemberId;
 
 let drawn = 0;
-/** Different each time, and the same in each run. */
-export const counting: Random = {
+/** Deterministic: returns different bytes on each call. */
+export const countingRandom: Random = {
   next: () => 0.5,
   bytes: (count) => {
     drawn += 1;
@@ -24,7 +24,7 @@ export const counting: Random = {
 
 export const bootstrap = { clusterId: 'test', members: [1, 2, 3].map(member) };
 
-export interface OpenedLog extends Opened {
+export interface OpenedLog extends OpenedData {
   readonly log: CoordLog;
   readonly saved: number[];
 }
@@ -35,13 +35,13 @@ export function openLog(
     readonly bootstrap?: boolean;
     readonly clusterId?: string;
     readonly segmentBytes?: number;
-    readonly aheadBytes?: number;
+    readonly preallocateBytes?: number;
     readonly id?: number;
   } = {},
 ): OpenedLog {
   const opened = openData({
     storage,
-    random: counting,
+    random: countingRandom,
     log: silentLog,
     member: member(options.id ?? 1),
     znodes: znodeStates,
@@ -55,11 +55,11 @@ export function openLog(
     storage,
     identity: opened.identity,
     segments: opened.segments,
-    places: opened.places,
+    index: opened.index,
     promised: opened.recovered.promised,
     decidedUpTo: opened.recovered.decidedUpTo,
     segmentBytes: options.segmentBytes ?? 1024 * 1024,
-    aheadBytes: options.aheadBytes ?? 500,
+    preallocateBytes: options.preallocateBytes ?? 500,
     saved: (token) => saved.push(token),
   });
   return { ...opened, log, saved };
@@ -83,8 +83,8 @@ export function decided(at: number): LogRecord {
   return { kind: 'decided', slot: slot(at) };
 }
 
-/** What was accepted, as `slot@ballot text`. */
-export function acceptedOf({ recovered }: Pick<Opened, 'recovered'>): string[] {
+/** Formats the accepted entries as `slot@ballot text`. */
+export function formatAccepted({ recovered }: Pick<OpenedData, 'recovered'>): string[] {
   return recovered.accepted.map(({ slot: at, ballot: under, value }) => {
     const text = value.kind === 'entry' ? Buffer.from(value.bytes).toString() : value.kind;
     return `${at}@${under} ${text}`;

@@ -1,17 +1,20 @@
-/** The counters of 32 bits at their end, as ZooKeeper's go on: sequence numbers below zero, versions past -1. */
+/**
+ * Overflow of the 32-bit counters, as in ZooKeeper: sequence numbers become negative, and versions
+ * skip -1.
+ */
 import { expect, test } from 'vitest';
 import type { SessionId, SessionIncarnation, Zxid } from '../../../protocol/core/ids.ts';
 import type { OperationResult, ZnodeOperation } from '../../../protocol/znodes/operations.ts';
-import { openAcl } from './operations/acl.ts';
+import { openAcl } from './model/acl.ts';
+import { NO_DATA } from './model/data.ts';
 import { writeZnode } from './operations/writes.ts';
 import { Session } from './sessions/sessions.ts';
-import { NO_DATA } from './store/data.ts';
 import { type NodeRecord, Tree } from './store/tree.ts';
 import { create, set, setAcl } from './testing/driver.ts';
 
 const LAST = 2 ** 31 - 1;
 
-/** Writes on /a, whose counters stand where they are told to. */
+/** Writes to /a, starting from the given counters. */
 function writesOn(counters: Partial<NodeRecord>) {
   const tree = Tree.initial();
   const zxid = 0 as Zxid;
@@ -30,15 +33,15 @@ function writesOn(counters: Partial<NodeRecord>) {
     password: new Uint8Array(16),
     timeoutMs: 1000,
     clientNumbered: false,
-    ofMember: false,
-    holder: 1 as never,
+    isMemberSession: false,
+    owner: 1 as never,
     number: 0,
-    beginnings: [],
+    attachments: [],
     incarnation: 1 as SessionIncarnation,
   });
   const write = (operation: ZnodeOperation): OperationResult =>
     writeZnode(
-      { tree, zxid, wallMs: 0, session, identities: [], isAsked: true, events: [] },
+      { tree, zxid, wallMs: 0, session, identities: [], needsResult: true, events: [] },
       operation,
     );
   return { tree, write };
@@ -49,7 +52,7 @@ const shown = (result: OperationResult) => {
   return result.kind === 'stat' ? result.stat : result.kind;
 };
 
-test('sequence numbers go on below zero', () => {
+test('sequence numbers continue below zero', () => {
   const { write } = writesOn({ creates: LAST });
   const next = () => shown(write(create('/a/s-', { sequential: true })));
   expect([next(), next(), next()]).toEqual([
@@ -59,7 +62,7 @@ test('sequence numbers go on below zero', () => {
   ]);
 });
 
-test('they come to the shortest ones, and to zero again', () => {
+test('negative sequence numbers count up to zero', () => {
   const { write } = writesOn({ creates: 2 ** 32 - 1 });
   const next = () => shown(write(create('/a/s-', { sequential: true })));
   expect([next(), next()]).toEqual(['/a/s--000000001', '/a/s-0000000000']);
@@ -76,7 +79,7 @@ test.each([
   ['from the greatest to the least', LAST, -(2 ** 31)],
   ['below zero', -7, -6],
   ['over -1, which in requests is any version', -2, 0],
-])('versions go on %s', (_, version, next) => {
+])('versions continue %s', (_, version, next) => {
   const { write } = writesOn({ version, aversion: version });
   expect(shown(write(set('/a', 'x', version)))).toMatchObject({ version: next });
   expect(shown(write(setAcl('/a', openAcl.entries, version)))).toMatchObject({ aversion: next });

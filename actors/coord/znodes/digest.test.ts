@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import { permissions } from '../../../protocol/znodes/operations.ts';
+import { DIGEST_FORMAT } from './digest.ts';
 import { create, Driver, remove, set, setAcl } from './testing/driver.ts';
-import { DIGEST_FORMAT } from './znodes.ts';
 
-// Snapshots on disk name their digests, and members of two versions compare theirs.
-test('the digest of a state is the same in every version of its format', () => {
+// Snapshots on disk record their digest, and members of different versions compare theirs.
+test('the digest of a state is stable within a digest format', () => {
   const driver = new Driver();
   const session = driver.open(1, { clientNumbered: true });
   const readable = [{ permissions: permissions.read, scheme: 'ip', id: '10.0.0.0/8' }];

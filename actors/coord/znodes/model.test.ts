@@ -5,27 +5,27 @@ import type { MemberId, SessionIncarnation, Slot } from '../../../protocol/core/
 import type { Operation, ZnodeOperation } from '../../../protocol/znodes/operations.ts';
 import { encodeEntry } from './codec/entry-codec.ts';
 import { encodeOperation } from './codec/operation-codec.ts';
-import type { Applied, SnapshotReader, ZnodeState } from './contract.ts';
+import type { Applied, SnapshotReader, ZnodeState } from './model/contract.ts';
+import { znodeStates } from './state-machine.ts';
 import {
-  bytesOf,
   check,
   create,
   Driver,
   multi,
   openAclEntries,
-  passwordOf,
   remove,
   removeStale,
   START_MS,
-  sessionIdOf,
   set,
   setAcl,
-  textOf,
+  testPassword,
+  testSessionId,
+  toBytes,
+  toText,
 } from './testing/driver.ts';
-import { answerOf, NaiveModel } from './testing/naive-model.ts';
-import { znodeStates } from './znodes.ts';
+import { formatResult, NaiveModel } from './testing/naive-model.ts';
 
-/** The last passes every check. */
+/** The last identity passes every ACL. */
 const identities = [
   { scheme: 'digest', id: 'ann:hash' },
   { scheme: 'ip', id: '10.1.2.3' },
@@ -57,7 +57,7 @@ const quotaPath = fc.constantFrom(
   '/zookeeper/quota/a/a/zookeeper_limits',
   '/zookeeper/quota/a',
 );
-/** Of `/a`, and of `/a/a` below it. */
+/** Quotas on `/a` and `/a/a`. */
 const quotas = ['/zookeeper/quota/a', '/zookeeper/quota/a/a'].map((at, index) =>
   multi(
     create(at),
@@ -111,7 +111,9 @@ const znodeOperation: fc.Arbitrary<ZnodeOperation> = fc.oneof(
   },
 );
 
-/** What is done next; numbers and incarnations are made from what the session has then. */
+/**
+ * The next step. Write numbers and incarnations are derived from the session's state at that time.
+ */
 type Step =
   | {
       kind: 'write';
@@ -119,7 +121,7 @@ type Step =
       body: Operation['body'];
       shift: number;
       old: boolean;
-      /** How many of `identities`. */
+      /** How many of `identities` to use. */
       asking: number;
     }
   | { kind: 'begin'; session: number; again: boolean; wrong: boolean; numbered: boolean }
@@ -192,12 +194,12 @@ class Run {
     const operation = this.operation(next);
     const expected = this.model.apply(operation, this.driver.wallMs + 1);
     const applied = this.driver.apply(operation);
-    expect(answerOf(applied.result)).toBe(expected);
+    expect(formatResult(applied.result)).toBe(expected);
     expect(applied.events.map((event) => `${event.type} ${event.path}`)).toEqual(this.model.events);
   }
 
   private operation(next: Exclude<Step, { kind: 'garbage' }>): Operation {
-    const id = sessionIdOf(next.session);
+    const id = testSessionId(next.session);
     const known = this.model.sessions.get(id);
     const old = next.kind !== 'begin' && next.old;
     const base = {
@@ -220,9 +222,9 @@ class Run {
       case 'begin': {
         if (!next.again) this.tag += 1;
         const begun = {
-          password: passwordOf(next.wrong ? 99 : next.session),
+          password: testPassword(next.wrong ? 99 : next.session),
           timeoutMs: 10_000,
-          holder: next.session as MemberId,
+          owner: next.session as MemberId,
         };
         const body: Operation['body'] =
           known === undefined
@@ -242,7 +244,7 @@ class Run {
     for (const [at, node] of model.nodes) {
       const { data, stat } = state.get(at, identities);
       const children = model.children(at);
-      expect(textOf(data)).toBe(node.data);
+      expect(toText(data)).toBe(node.data);
       expect(stat).toEqual({
         czxid: node.czxid,
         mzxid: node.mzxid,
@@ -253,7 +255,7 @@ class Run {
         cversion: node.cversion,
         aversion: node.aversion,
         ephemeralOwner: node.owner,
-        dataLength: bytesOf(node.data).length,
+        dataLength: toBytes(node.data).length,
         numChildren: children.length,
       });
       expect(state.children(at, identities).names).toEqual(children);
@@ -265,7 +267,7 @@ class Run {
     );
     const wallMs = this.driver.wallMs + 1;
     for (const unusedMs of [undefined, 3])
-      expect([...state.stale(wallMs, 1000, unusedMs)].sort()).toEqual(
+      expect([...state.findStale(wallMs, 1000, unusedMs)].sort()).toEqual(
         [...model.nodes.keys()].filter((at) => model.isStale(at, wallMs, unusedMs)).sort(),
       );
     for (const id of model.sessions.keys())
@@ -276,7 +278,7 @@ class Run {
       expect(state.session(id as never)).toMatchObject({
         incarnation: known.incarnation,
         number: known.number,
-        holder: known.holder,
+        owner: known.owner,
         ephemeralCount: [...model.nodes.values()].filter(({ owner }) => owner === id).length,
       });
   }
@@ -291,7 +293,7 @@ function drain(reader: SnapshotReader): Uint8Array[] {
 const steps = fc.array(step, { minLength: 1, maxLength: 60 });
 
 describe('the state machine', () => {
-  test('answers and looks like the naive model', () => {
+  test('matches the naive model in results and state', () => {
     fc.assert(
       fc.property(steps, (all) => {
         const run = new Run();
@@ -302,7 +304,7 @@ describe('the state machine', () => {
     );
   });
 
-  test('has at every moment the digest that is computed again from a snapshot', () => {
+  test('always has the digest that is recomputed from a snapshot', () => {
     fc.assert(
       fc.property(steps, (all) => {
         const run = new Run();
@@ -317,7 +319,7 @@ describe('the state machine', () => {
     );
   });
 
-  test('restored at any moment goes on like the one that was never stopped', () => {
+  test('restored at any moment continues like one that never stopped', () => {
     fc.assert(
       fc.property(steps, steps, (first, then) => {
         const run = new Run();
@@ -331,7 +333,7 @@ describe('the state machine', () => {
     );
   });
 
-  test('shows in a snapshot the moment at which it began', () => {
+  test('has snapshots that show the state at their start', () => {
     fc.assert(
       fc.property(steps, steps, fc.integer({ min: 20, max: 500 }), (first, then, chunkBytes) => {
         const run = new Run();
@@ -345,7 +347,7 @@ describe('the state machine', () => {
           run.take(next);
         }
         chunks.push(...drain(reader));
-        // `restore` fails when what it read does not have the digest of that moment.
+        // `restore` throws unless the content has the digest of that moment.
         expect(znodeStates.restore(chunks).digest()).toBe(expected);
         run.compare();
       }),
@@ -353,30 +355,30 @@ describe('the state machine', () => {
     );
   });
 
-  test('is the same where nobody asks for results, and however seldom its digest is asked for', () => {
-    const looked = fc.record({ next: step, isAsked: fc.boolean(), isSummed: fc.boolean() });
+  test('is the same whether or not results and digests are requested', () => {
+    const looked = fc.record({ next: step, needsResult: fc.boolean(), isSummed: fc.boolean() });
     fc.assert(
       fc.property(fc.array(looked, { minLength: 1, maxLength: 60 }), (all) => {
         const run = new Run();
         const { state } = run.driver;
         const other = znodeStates.empty({ members: [] });
-        let [isAsked, told]: [boolean, Applied[]] = [true, []];
+        let [needsResult, told]: [boolean, Applied[]] = [true, []];
         const apply = state.apply.bind(state);
         state.apply = (slot, entry) => {
           told = [];
           other.applyEach(slot, entry, {
-            isAsked: () => isAsked,
-            applied: (one) => told.push(one),
+            needsResult: () => needsResult,
+            onApplied: (one) => told.push(one),
           });
           const applied = apply(slot, entry);
-          const isTold = (one: Applied) => isAsked || one.result.kind === 'error' || one.repeat;
+          const isReported = (one: Applied) => needsResult || one.result.kind === 'error' || one.repeat;
           const tellable = (one: Applied, index: number) =>
-            isTold(applied[index]!) ? one : { ...one, result: undefined };
+            isReported(applied[index]!) ? one : { ...one, result: undefined };
           expect(told.map(tellable)).toEqual(applied.map(tellable));
           return applied;
         };
         for (const one of all) {
-          isAsked = one.isAsked;
+          needsResult = one.needsResult;
           run.take(one.next);
           if (one.isSummed) expect(other.digest()).toBe(state.digest());
         }
@@ -386,7 +388,7 @@ describe('the state machine', () => {
     );
   });
 
-  test('is the same whether operations come one or many to a slot, but for the slots', () => {
+  test('is the same however operations are batched, except for the slot', () => {
     fc.assert(
       fc.property(fc.array(znodeOperation, { minLength: 1, maxLength: 30 }), (operations) => {
         const one = new Driver();
@@ -407,13 +409,14 @@ describe('the state machine', () => {
   });
 });
 
-describe('bytes that are no entry', () => {
-  test('never throw out of apply and change nothing but the counters', () => {
+describe('malformed entries', () => {
+  test('never make apply throw, and change only the counters', () => {
     const driver = new Driver();
     const own = driver.open();
     own.write(create('/a', { data: 'x' }));
-    // Session, incarnation and number are all wrong, so that no single other byte makes them right.
-    const stranger = { ...own.operation(set('/a', 'y')), session: sessionIdOf(9), number: 9 };
+    // Session, incarnation and number are all wrong, so that changing one byte cannot make them
+    // valid.
+    const stranger = { ...own.operation(set('/a', 'y')), session: testSessionId(9), number: 9 };
     const good = encodeEntry(START_MS, [
       encodeOperation({ ...stranger, incarnation: 9 as SessionIncarnation }),
       encodeOperation({
@@ -445,7 +448,7 @@ describe('bytes that are no entry', () => {
     );
   });
 
-  test('do not follow on a slot that is missing', () => {
+  test('are not applied after a missing slot', () => {
     const { state } = new Driver();
     expect(() => state.apply(2 as Slot, encodeEntry(START_MS, []))).toThrow('does not follow');
     expect(() => state.applyOther(0 as Slot)).toThrow('does not follow');

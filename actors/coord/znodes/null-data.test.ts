@@ -1,7 +1,7 @@
-/** Data that were written as null are not data of no bytes: ZooKeeper's clients are told which. */
+/** Null data differ from empty data, and ZooKeeper clients can see the difference. */
 import { describe, expect, test } from 'vitest';
+import { znodeStates } from './state-machine.ts';
 import { create, Driver, multi, remove, set } from './testing/driver.ts';
-import { znodeStates } from './znodes.ts';
 
 const configuration = { members: [] };
 
@@ -17,7 +17,7 @@ function states() {
 }
 
 describe('null data', () => {
-  test('are kept by create and by set, and go with the next data', () => {
+  test('are stored by create and set, and replaced by the next write', () => {
     const { session, shown } = states();
     session.write(create('/a', { data: null }));
     session.write(create('/b'));
@@ -29,7 +29,7 @@ describe('null data', () => {
     expect(shown('/b')).toBe(4);
   });
 
-  test('make another tree than no bytes', () => {
+  test('give another digest than empty data', () => {
     const digests = [null, ''].map((data) => {
       const { driver, session } = states();
       session.write(create('/a', { data }));
@@ -38,7 +38,7 @@ describe('null data', () => {
     expect(digests[0]).not.toBe(digests[1]);
   });
 
-  test('come back when a multi fails', () => {
+  test('are restored when a multi fails', () => {
     const { driver, session, shown } = states();
     session.write(create('/a', { data: null }));
     session.write(multi(set('/a', 'data'), remove('/none')));
@@ -48,7 +48,7 @@ describe('null data', () => {
     );
   });
 
-  test('count as no bytes for quotas', () => {
+  test('count as zero bytes for quotas', () => {
     const { session, shown } = states();
     session.write(create('/a', { data: 'four' }));
     session.write(create('/zookeeper/quota/a'));

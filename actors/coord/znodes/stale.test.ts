@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
+import { znodeStates } from './state-machine.ts';
 import { create, Driver, remove, removeStale, START_MS, set } from './testing/driver.ts';
-import { znodeStates } from './znodes.ts';
 
 function prepared() {
   const driver = new Driver();
@@ -8,15 +8,15 @@ function prepared() {
 }
 
 describe('a container', () => {
-  test('goes once it has had a child and has none', () => {
+  test('is removed once its last child is deleted', () => {
     const { driver, session } = prepared();
     session.write(create('/c', { container: true }));
     expect(session.outcome(removeStale('/c'))).toBe('checked');
     session.write(create('/c/lock-', { ephemeral: true, sequential: true }));
-    expect(driver.state.stale(START_MS, 10)).toEqual([]);
+    expect(driver.state.findStale(START_MS, 10)).toEqual([]);
     expect(session.outcome(removeStale('/c'))).toBe('checked');
     session.write(remove('/c/lock-0000000000'));
-    expect(driver.state.stale(START_MS, 10)).toEqual(['/c']);
+    expect(driver.state.findStale(START_MS, 10)).toEqual(['/c']);
     const { result, events } = session.write(removeStale('/c'));
     expect(result.kind).toBe('deleted');
     expect(events).toEqual([
@@ -26,15 +26,16 @@ describe('a container', () => {
     expect(session.outcome(removeStale('/c'))).toBe('checked');
   });
 
-  test('that never had a child goes when it was not changed for longer than it may be so', () => {
+  test('that never had a child is removed after being unchanged for unusedMs', () => {
     const { driver, session } = prepared();
     session.write(create('/c', { container: true }));
     const changedMs = driver.wallMs + 1;
     session.write(set('/c', 'x'));
-    expect(driver.state.stale(changedMs + 4, 10, 4)).toEqual([]);
-    expect(driver.state.stale(changedMs + 5, 10, 4)).toEqual(['/c']);
-    expect(driver.state.stale(changedMs + 2 ** 41, 10)).toEqual([]);
-    // Each write is a millisecond; the time is that of the entry, and how long is said by the operation alone.
+    expect(driver.state.findStale(changedMs + 4, 10, 4)).toEqual([]);
+    expect(driver.state.findStale(changedMs + 5, 10, 4)).toEqual(['/c']);
+    expect(driver.state.findStale(changedMs + 2 ** 41, 10)).toEqual([]);
+    // Each write takes a millisecond. The time comes from the entry, and the limit from the
+    // operation.
     expect(session.outcome(removeStale('/c', 1))).toBe('checked');
     expect(session.outcome(removeStale('/c'))).toBe('checked');
     expect(session.outcome(removeStale('/c', 2))).toBe('deleted');
@@ -47,14 +48,14 @@ describe('a container', () => {
   });
 });
 
-describe('a node with a time to live', () => {
-  test('goes when it was not changed for so long, and has no children', () => {
+describe('a TTL node', () => {
+  test('is removed after being unchanged for its TTL, if it has no children', () => {
     const { driver, session } = prepared();
     session.write(create('/t', { ttlMs: 4 }));
     const changedMs = driver.wallMs + 1;
     session.write(set('/t', 'x'));
-    expect(driver.state.stale(changedMs + 3, 10)).toEqual([]);
-    expect(driver.state.stale(changedMs + 4, 10)).toEqual(['/t']);
+    expect(driver.state.findStale(changedMs + 3, 10)).toEqual([]);
+    expect(driver.state.findStale(changedMs + 4, 10)).toEqual(['/t']);
     expect(session.outcome(removeStale('/t'))).toBe('checked');
     session.write(create('/t/child'));
     for (let slot = 0; slot < 4; slot++) session.write(set('/t/child', 'x'));
@@ -84,7 +85,7 @@ test.each([
   expect(prepared().session.outcome(create('/a', options))).toBe('BAD_REQUEST');
 });
 
-test('both are known again after a snapshot', () => {
+test('containers and TTL nodes survive a snapshot', () => {
   const { driver, session } = prepared();
   session.write(create('/c', { container: true }));
   session.write(create('/c/t', { ttlMs: 2 ** 40 - 1 }));
@@ -92,8 +93,8 @@ test('both are known again after a snapshot', () => {
   const chunks: Uint8Array[] = [];
   for (let chunk = reader.next(); chunk !== undefined; chunk = reader.next()) chunks.push(chunk);
   driver.state = znodeStates.restore(chunks);
-  expect(driver.state.stale(START_MS + 2 ** 41, 10)).toEqual(['/c/t']);
-  expect(driver.state.stale(START_MS + 2 ** 41, 0)).toEqual([]);
+  expect(driver.state.findStale(START_MS + 2 ** 41, 10)).toEqual(['/c/t']);
+  expect(driver.state.findStale(START_MS + 2 ** 41, 0)).toEqual([]);
   session.write(remove('/c/t'));
-  expect(driver.state.stale(START_MS, 10)).toEqual(['/c']);
+  expect(driver.state.findStale(START_MS, 10)).toEqual(['/c']);
 });

@@ -1,234 +1,212 @@
 /**
- * Pings, and what follows from silence: an agent that is not heard is unreachable, and after a further time it is
- * removed and its attempts are lost (removal.ts says when). Orders of which nothing is heard are sent again.
+ * Monitors agents with pings. An agent that stops answering becomes unreachable. After a further
+ * timeout it is removed and its attempts are lost (see removal.ts). Also triggers the
+ * retransmission of unanswered launch and kill messages.
  */
 
-import type { ExecutorName } from '../../../protocol/agents/orders.ts';
-import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
 import type { AgentId } from '../../../protocol/core/ids.ts';
 import { contains, NOTHING, type Resources } from '../../../protocol/resources/resources.ts';
 import type { TaskReason } from '../../../protocol/tasks/task-states.ts';
 import type { Clock, Logger } from '../../ports/actor.ts';
-import type { SecretKeeper } from '../auth/secrets/keeper.ts';
-import type { Offers } from '../frameworks/offers/offers.ts';
-import type { Executors } from '../launches/executors/executors.ts';
-import { killGraceMsOf, type Launch, ownerOf } from '../launches/launch.ts';
-import type { LaunchLife } from '../launches/life.ts';
-import type { Chronicle } from '../metrics/recent/chronicle.ts';
-import { IDLE_TICKS, type MasterTiming } from '../options.ts';
+import type { UserStore } from '../auth/user-store.ts';
+import { IDLE_TICKS, type MasterTiming } from '../config/options.ts';
+import type { LaunchDispatcher } from '../launches/dispatcher.ts';
+import type { LaunchLifecycle } from '../launches/lifecycle.ts';
+import type { Agent } from '../model/agent.ts';
+import { isConnected } from '../model/agent.ts';
+import type { OfferManager } from '../offers/offer-manager.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
-import type { Agent, Agents } from './agents.ts';
-import type { Orders } from './orders.ts';
-import { Removal } from './removal.ts';
+import type { AgentMessenger } from '../state/agent-messenger.ts';
+import type { AgentRegistry } from '../state/agent-registry.ts';
+import type { EventBus } from '../state/event-bus.ts';
+import type { FrameworkStore } from '../state/framework-store.ts';
+import type { LeaderStatus } from '../state/leader-status.ts';
+import type { MaintenanceStore } from '../state/maintenance.ts';
+import { RemovalLimiter } from './removal.ts';
 
-export interface LivenessDeps {
+export interface LivenessMonitorDeps {
   readonly clock: Clock;
   readonly log: Logger;
   readonly timing: MasterTiming;
-  readonly agents: Agents;
+  readonly agents: AgentRegistry;
   readonly ledger: Ledger;
-  readonly offers: Offers;
-  readonly chronicle: Chronicle;
-  readonly life: LaunchLife;
-  readonly orders: Orders;
-  readonly hasUsers: () => boolean;
-  readonly secrets: Pick<SecretKeeper, 'withValues'>;
-  readonly executor: ExecutorName;
-  readonly accountOf: (owner: string) => string | undefined;
-  readonly orderFields: Executors['orderFields'];
-  /** Connected, and still leading as far as the clock can tell: otherwise nothing is sent and nobody is lost. */
-  readonly isHeard: () => boolean;
-  /** It will not come back. */
-  readonly removed: (agentId: AgentId) => void;
+  readonly offers: OfferManager;
+  readonly eventBus: EventBus;
+  readonly launchLifecycle: LaunchLifecycle;
+  readonly messenger: AgentMessenger;
+  readonly dispatcher: LaunchDispatcher;
+  readonly frameworkStore: FrameworkStore;
+  readonly maintenance: MaintenanceStore;
+  readonly users: UserStore;
+  readonly leader: LeaderStatus;
 }
 
-export class Liveness {
-  private readonly deps: LivenessDeps;
-  private readonly removal: Removal;
+export class LivenessMonitor {
+  private readonly deps: LivenessMonitorDeps;
+  private readonly removal: RemovalLimiter;
   private tickedAtMs: number;
-  private lookedAgainAtMs: number;
+  private resentAtMs: number;
 
-  constructor(deps: LivenessDeps) {
+  constructor(deps: LivenessMonitorDeps) {
     this.deps = deps;
-    this.removal = new Removal(deps);
+    this.removal = new RemovalLimiter(deps);
     this.tickedAtMs = deps.clock.monotonicMs();
-    this.lookedAgainAtMs = this.tickedAtMs;
+    this.resentAtMs = this.tickedAtMs;
   }
 
-  heard(agent: Agent): void {
-    agent.heardAtMs = this.deps.clock.monotonicMs();
+  /** Starts the reregistration timeout for each agent on which a new leader has recovered active launches. */
+  awaitAgents(launchesByAgent: ReadonlyMap<AgentId, Agent['attempts']>): void {
+    const { agents, timing, clock } = this.deps;
+    for (const [agentId, attempts] of launchesByAgent) {
+      const agent = agents.getOrCreate(agentId);
+      const waitMs = agent.chart.context.isRestarting
+        ? timing.agentRestartTimeoutMs
+        : timing.agentReregisterTimeoutMs;
+      agent.attempts = attempts;
+      agent.removeAtMs = clock.monotonicMs() + waitMs;
+    }
+  }
+
+  markAlive(agent: Agent): void {
+    agent.lastSeenAtMs = this.deps.clock.monotonicMs();
   }
 
   tick(): void {
     const { clock, timing, agents } = this.deps;
     const nowMs = clock.monotonicMs();
-    // While this process stood still or was cut off itself, agents were not silent: it did not hear them.
-    const isCutOff = !this.deps.isHeard();
+    // Time during which this process was paused or disconnected does not count against the agents.
+    const isCutOff = !this.deps.leader.isReachable();
     const sinceMs = nowMs - this.tickedAtMs;
-    const deafMs = isCutOff ? sinceMs : Math.max(0, sinceMs - IDLE_TICKS * timing.tickMs);
+    const pausedMs = isCutOff ? sinceMs : Math.max(0, sinceMs - IDLE_TICKS * timing.tickMs);
     this.tickedAtMs = nowMs;
     for (const agent of [...agents.all()]) {
-      agent.heardAtMs += deafMs;
-      agent.removeAtMs += deafMs;
-      if (!isCutOff) this.lookAfter(agent, nowMs);
+      agent.lastSeenAtMs += pausedMs;
+      agent.removeAtMs += pausedMs;
+      if (!isCutOff) this.checkAgent(agent, nowMs);
     }
     if (isCutOff) return;
-    for (const agent of this.removal.due(nowMs)) this.remove(agent);
-    if (nowMs - this.lookedAgainAtMs < timing.resendMs / 2) return;
-    this.lookedAgainAtMs = nowMs;
-    for (const agent of agents.all()) if (agent.standing === 'active') this.orderAgain(agent);
+    for (const agent of this.removal.findDue(nowMs)) this.remove(agent);
+    if (nowMs - this.resentAtMs < timing.resendMs / 2) return;
+    this.resentAtMs = nowMs;
+    for (const agent of agents.all())
+      if (agent.chart.state === 'active') this.deps.dispatcher.resend(agent);
   }
 
-  /** Takes no launch from now on; what it has goes on, and its updates are needed. */
-  drains(agent: Agent): void {
-    if (agent.standing !== 'active' && agent.standing !== 'registering') return;
-    this.deps.log.info('agent drains', { agentId: agent.id, attempts: agent.attempts.size });
-    agent.drainingSinceMs ??= this.deps.clock.monotonicMs();
+  /**
+   * Handles a shutdown notice. The agent gets no new launches; its status updates are still
+   * processed.
+   */
+  onStopping(agent: Agent, restarts = false): void {
+    this.deps.log.info('agent is stopping', { agentId: agent.id, attempts: agent.attempts.size });
+    if (!agent.chart.context.isStopping) agent.stopAnnouncedAtMs = this.deps.clock.monotonicMs();
+    this.deps.agents.send(agent, restarts ? 'RESTART_ANNOUNCED' : 'STOP_ANNOUNCED');
     this.withdraw(agent);
   }
 
-  /** Stops in good order: where it `restarts` within the time for pings, its attempts do not change their state. */
-  leaves(agent: Agent, restarts = false): void {
-    if (agent.standing === 'awaited') return;
+  /**
+   * Handles a graceful exit. If the agent `restarts` within the ping timeout, its attempts keep
+   * their state.
+   */
+  onLeaving(agent: Agent, restarts = false): void {
     this.deps.log.info('agent leaves', { agentId: agent.id, attempts: agent.attempts.size });
     if (agent.attempts.size === 0) {
       this.withdraw(agent);
-      this.deps.agents.remove(agent);
-      this.deps.chronicle.agentLost(agent, 'left');
-    } else if (restarts) {
-      this.deps.agents.setRestarting(agent, true);
-      this.drains(agent);
-    } else if (agent.standing !== 'unreachable')
-      this.loseContact(agent, 'REASON_AGENT_DISCONNECTED', 'the agent has left');
+      this.deps.eventBus.onAgentLost(agent, 'left');
+      this.deps.agents.send(agent, 'LEFT');
+    } else if (restarts) this.onStopping(agent, true);
+    else this.loseContact(agent, 'REASON_AGENT_DISCONNECTED', 'the agent has left');
   }
 
-  /** Call when the attempt is decided. One that is to be killed meanwhile is not to begin any more. */
-  launch(launch: Launch): void {
-    if (launch.chart.value === 'killing' || launch.executor?.type === 'DEFAULT') return;
-    const { agentId, attemptId } = launch;
-    if (!this.mayOrder(agentId)) return;
-    launch.orderedAtMs = this.deps.clock.monotonicMs();
-    const { orders, executor, orderFields, secrets } = this.deps;
-    const info = secrets.withValues(launch.info);
-    // It is ordered again, as if this order had been lost.
-    if (info === undefined) return;
-    const owner = ownerOf(launch);
-    const ownerAccount = this.deps.accountOf(owner);
-    const frameworkAccount = launch.framework.info.user;
-    orders.send(agentId, {
-      type: 'launch',
-      attemptId,
-      info,
-      executor,
-      ...(owner !== LOCAL_USER && { owner }),
-      ...(ownerAccount && { ownerAccount }),
-      ...(frameworkAccount && { frameworkAccount }),
-      ...orderFields(launch),
-    });
-  }
-
-  kill(launch: Launch): void {
-    const { agentId, attemptId } = launch;
-    if (!this.mayOrder(agentId) || launch.executor?.type === 'DEFAULT') return;
-    launch.orderedAtMs = this.deps.clock.monotonicMs();
-    this.deps.orders.send(agentId, { type: 'kill', attemptId, graceMs: killGraceMsOf(launch) });
-  }
-
-  /** What the agent's attempts still need, where nothing was heard of it for a while. */
-  orderAgain(agent: Agent, atOnce = false): void {
-    const { clock, timing } = this.deps;
-    const before = clock.monotonicMs() - timing.resendMs;
-    for (const launch of agent.attempts.values()) {
-      if (!launch.decided) continue;
-      if (!atOnce && (launch.orderedAtMs ?? before) > before) continue;
-      if (launch.chart.value === 'killing') this.kill(launch);
-      else if (launch.updateNumber === 0) this.launch(launch);
-    }
-  }
-
-  private mayOrder(agentId: AgentId): boolean {
-    return this.deps.agents.isActive(agentId) && this.deps.isHeard();
-  }
-
-  private lookAfter(agent: Agent, nowMs: number): void {
+  private checkAgent(agent: Agent, nowMs: number): void {
     const { timing } = this.deps;
-    if (agent.standing === 'awaited' || agent.standing === 'unreachable') {
-      if (agent.standing === 'unreachable') this.ping(agent, nowMs);
+    if (!isConnected(agent)) {
+      if (agent.chart.state === 'unreachable') this.ping(agent, nowMs);
       return;
     }
-    if (nowMs - agent.heardAtMs > timing.pingTimeoutMs)
-      this.loseContact(agent, 'REASON_AGENT_DISCONNECTED', 'nothing is heard of the agent');
+    if (nowMs - agent.lastSeenAtMs > timing.pingTimeoutMs)
+      this.loseContact(agent, 'REASON_AGENT_DISCONNECTED', 'the agent does not answer pings');
     else {
       this.ping(agent, nowMs);
-      if (agent.standing === 'registering') this.askAgain(agent, nowMs);
-      // Its word was old, or it is slow to go: as long as it drains it refuses what it is given.
-      else if (nowMs - (agent.drainingSinceMs ?? nowMs) > timing.agentRemoveTimeoutMs)
-        this.askAgain(agent, nowMs);
+      if (agent.chart.state === 'registering') this.requestReregistration(agent, nowMs);
+      // The shutdown notice may be stale, or shutdown is slow. A stopping agent rejects launches,
+      // so ask it to register again.
+      else if (
+        agent.chart.value === 'stopping' &&
+        nowMs - agent.stopAnnouncedAtMs > timing.agentRemoveTimeoutMs
+      )
+        this.requestReregistration(agent, nowMs);
     }
   }
 
-  /** Our answer or its own was lost: it is heard, but has not said that it keeps the epoch. */
-  private askAgain(agent: Agent, nowMs: number): void {
-    if (nowMs - agent.askedAtMs < this.deps.timing.resendMs) return;
-    agent.askedAtMs = nowMs;
-    this.deps.orders.send(agent.id, { type: 'registerAgain' });
+  /**
+   * Asks the agent to register again, for example because the reply or its confirmation of the
+   * epoch was lost.
+   */
+  private requestReregistration(agent: Agent, nowMs: number): void {
+    if (nowMs - agent.reportRequestedAtMs < this.deps.timing.resendMs) return;
+    agent.reportRequestedAtMs = nowMs;
+    this.deps.messenger.send(agent.id, { type: 'registerAgain' });
   }
 
   private ping(agent: Agent, nowMs: number): void {
     const { pingIntervalMs, tickMs } = this.deps.timing;
-    // At the tick that is nearest to its time.
+    // Pings at the tick that is closest to the due time.
     if (nowMs - agent.pingedAtMs < pingIntervalMs - tickMs / 2) return;
     agent.pingedAtMs = nowMs;
-    this.deps.orders.send(agent.id, { type: 'ping', hasUsers: this.deps.hasUsers() });
+    this.deps.messenger.send(agent.id, { type: 'ping', hasUsers: !this.deps.users.isEmpty });
   }
 
-  private loseContact(agent: Agent, reason: TaskReason, why: string): void {
-    const { clock, log, timing, life } = this.deps;
+  private loseContact(agent: Agent, reason: TaskReason, explanation: string): void {
+    const { clock, log, timing, launchLifecycle } = this.deps;
     log.warn('agent is unreachable', { agentId: agent.id, attempts: agent.attempts.size });
-    agent.standing = 'unreachable';
-    const restarts = this.deps.agents.isRestarting(agent);
+    this.deps.agents.send(agent, 'CONTACT_LOST');
+    const restarts = agent.chart.context.isRestarting;
     const waitMs = restarts ? timing.agentRestartTimeoutMs : timing.agentRemoveTimeoutMs;
     const message = restarts
       ? `the agent was stopped and left the task running: it is waited for ${waitMs / 1000} s`
-      : why;
+      : explanation;
     agent.removeAtMs = clock.monotonicMs() + waitMs;
     this.withdraw(agent);
     const atMs = clock.wallMs();
     for (const launch of [...agent.attempts.values()])
-      if (life.knows(launch, 'AGENT_UNREACHABLE'))
-        life.send(launch, 'AGENT_UNREACHABLE', { atMs, reason, message });
-    this.deps.chronicle.agentLost(agent, 'unreachable');
+      if (launchLifecycle.accepts(launch, 'AGENT_UNREACHABLE'))
+        launchLifecycle.send(launch, 'AGENT_UNREACHABLE', { atMs, reason, message });
+    this.deps.eventBus.onAgentLost(agent, 'unreachable');
   }
 
-  /** What programs outside the cluster use there is not offered. */
-  noteTaken(agent: Agent, taken: Resources | undefined): void {
-    if (JSON.stringify(taken) === JSON.stringify(agent.taken)) return;
-    if (taken && !contains(agent.taken ?? NOTHING, taken)) this.withdraw(agent);
-    agent.taken = taken;
+  /** Excludes the resources that programs outside the cluster use from offers. */
+  updateExternalUse(agent: Agent, taken: Resources | undefined): void {
+    if (JSON.stringify(taken) === JSON.stringify(agent.externallyUsed)) return;
+    if (taken && !contains(agent.externallyUsed ?? NOTHING, taken)) this.withdraw(agent);
+    agent.externallyUsed = taken;
     this.deps.agents.open(agent);
   }
 
-  /** Nothing of it is offered any more. */
+  /** Rescinds the agent's offers and stops allocating on it. */
   withdraw(agent: Agent): void {
     this.deps.offers.rescindOfAgent(agent.id);
     this.deps.ledger.close(agent.id);
   }
 
-  /** Its attempts are lost. `why`, where an operator has said so, is what their frameworks are told. */
-  remove(agent: Agent, why?: string): void {
-    const { clock, log, agents, life, removed } = this.deps;
+  /**
+   * Removes the agent; its attempts are lost. An operator's action passes the message that the
+   * frameworks receive.
+   */
+  remove(agent: Agent, explanation?: string): void {
+    const { clock, log, agents, launchLifecycle, maintenance, frameworkStore } = this.deps;
     log.warn('agent is removed', { agentId: agent.id, attempts: agent.attempts.size });
     const atMs = clock.wallMs();
-    const message = why ?? `the agent ${agent.id} did not come back`;
+    const message = explanation ?? `the agent ${agent.id} did not come back`;
     for (const launch of [...agent.attempts.values()]) {
-      // To a submitted task both are the same.
-      const isByOperator = why !== undefined && !launch.framework.isBundled;
+      // The bundled framework treats both reasons alike.
+      const isByOperator = explanation !== undefined && !launch.framework.isBundled;
       const reason = isByOperator ? 'REASON_AGENT_REMOVED_BY_OPERATOR' : 'REASON_AGENT_REMOVED';
-      life.send(launch, 'ATTEMPT_LOST', { atMs, reason, message });
+      launchLifecycle.send(launch, 'ATTEMPT_LOST', { atMs, reason, message });
     }
-    agents.forgetStrays(agent);
-    agents.remove(agent);
-    this.deps.chronicle.agentLost(agent, 'removed');
-    removed(agent.id);
+    agents.releaseOrphans(agent);
+    this.deps.eventBus.onAgentLost(agent, 'removed');
+    agents.send(agent, maintenance.isGone(agent.id) ? 'MARKED_GONE' : 'REMOVED');
+    for (const framework of frameworkStore.all())
+      framework.send({ type: 'FAILURE', failure: { agent_id: { value: agent.id } } });
   }
 }

@@ -1,107 +1,116 @@
 /**
- * Registration: what an agent reports against what the tree says.
+ * Agent registration and reregistration: reconciles the attempts that an agent reports with the
+ * master's launches.
  *
- * - Reported, but not live here: its task was decided without it. It is given up.
- * - Live in the tree, not reported, no update written: the launch never arrived, or is on its way. It is launched
- *   again under the same attempt id: the agent had not checkpointed it, so it has not run; an agent that has ended it
- *   keeps its id until the last update is acknowledged, and after that it is not live in the tree any more.
- * - Live in the tree, not reported, but started: the agent has lost it (its checkpoint is gone). A report may be old,
- *   since the network repeats and delays: the agent is asked to register again, and what is missing twice is lost.
+ * - Reported, but with no active launch: an orphan. The agent is told to abandon it.
+ * - Active, not reported, and without any status update: the launch message was lost or is in
+ *   transit. It is resent with the same attempt id. That is safe: the agent checkpoints an attempt
+ *   before starting it, and remembers a finished one until its last update is acknowledged, after
+ *   which the launch is no longer active.
+ * - Active and started, but not reported: the agent has lost its checkpoint, or the report is
+ *   stale. The agent is asked to register again, and an attempt that is missing twice is lost.
  *
- * An agent that is gone for good is told that it is registered, so that it obeys and asks seldom: it gives up all that
- * it has, and nobody here knows it.
+ * An agent that is marked as gone gets a normal reply, so that it abandons all its attempts and
+ * retries rarely, but it is not added to the registry.
  */
 
 import {
+  AGENT_PROTOCOL_VERSION,
   type AgentInfo,
   type AttemptReport,
-  ORDERS_VERSION,
-} from '../../../protocol/agents/orders.ts';
-import { DEFAULT_ROLE } from '../../../protocol/cluster/role-names.ts';
+} from '../../../protocol/agents/messages.ts';
 import type { AgentId, AttemptId, Epoch, FrameworkId } from '../../../protocol/core/ids.ts';
+import { DEFAULT_ROLE } from '../../../protocol/resources/role-names.ts';
 import { isFinal } from '../../../protocol/tasks/task-states.ts';
 import type { Clock, Logger } from '../../ports/actor.ts';
-import type { Offers } from '../frameworks/offers/offers.ts';
-import type { LaunchEventType } from '../launches/chart.ts';
-import type { Launch } from '../launches/launch.ts';
-import type { LaunchLife } from '../launches/life.ts';
-import { isRefusal, type StatusUpdates } from '../launches/updates.ts';
-import type { Writes } from '../leadership/writes.ts';
-import type { Chronicle } from '../metrics/recent/chronicle.ts';
-import type { MasterTiming } from '../options.ts';
+import type { UserStore } from '../auth/user-store.ts';
+import type { MasterTiming } from '../config/options.ts';
+import type { LaunchDispatcher } from '../launches/dispatcher.ts';
+import type { LaunchLifecycle } from '../launches/lifecycle.ts';
+import { isLaunchRejection, type StatusUpdateHandler } from '../launches/status-updates.ts';
+import type { Agent } from '../model/agent.ts';
+import type { Launch } from '../model/launch.ts';
+import type { LaunchEventType } from '../model/launch-chart.ts';
+import type { OfferManager } from '../offers/offer-manager.ts';
+import type { WriteBatcher } from '../persistence/write-batcher.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
-import type { Agent, Agents } from './agents.ts';
-import type { Orders } from './orders.ts';
+import type { AgentMessenger } from '../state/agent-messenger.ts';
+import type { AgentRegistry } from '../state/agent-registry.ts';
+import type { EventBus } from '../state/event-bus.ts';
+import type { LeaderStatus } from '../state/leader-status.ts';
 
-export interface RegistrationDeps {
+export interface RegistrationHandlerDeps {
   readonly clock: Clock;
   readonly log: Logger;
   readonly timing: MasterTiming;
   readonly epoch: Epoch;
-  readonly agents: Agents;
+  readonly agents: AgentRegistry;
   readonly ledger: Ledger;
-  readonly offers: Offers;
-  readonly chronicle: Chronicle;
-  readonly life: LaunchLife;
-  readonly updates: StatusUpdates;
-  readonly orders: Orders;
-  readonly hasUsers: () => boolean;
-  readonly writes: Writes;
-  /** Sends what the agent's attempts still need: launches that were not heard of, kills. */
-  readonly orderAgain: (agent: Agent) => void;
-  /** Whether the leadership is over. */
-  readonly ended: () => boolean;
+  readonly offers: OfferManager;
+  readonly eventBus: EventBus;
+  readonly launchLifecycle: LaunchLifecycle;
+  readonly updates: StatusUpdateHandler;
+  readonly messenger: AgentMessenger;
+  readonly users: UserStore;
+  readonly writes: WriteBatcher;
+  readonly dispatcher: LaunchDispatcher;
+  readonly leader: LeaderStatus;
 }
 
-/** Of whom a stray attempt is, no launch tells any more. */
-const NOBODY = { frameworkId: 'strays' as FrameworkId, role: DEFAULT_ROLE, user: '' };
+/** The owner of orphans' allocations, since their framework is unknown. */
+const ORPHAN_OWNER = { frameworkId: 'strays' as FrameworkId, role: DEFAULT_ROLE, user: '' };
 
-/** A new leader of more does not log each that comes back to it. */
-const AGENTS_TOLD_MAX = 1000;
+/** With more agents than this, a new leader logs reregistrations at debug level. */
+const AGENTS_LOGGED_MAX = 1000;
 
-export class Registration {
-  private readonly deps: RegistrationDeps;
+export class RegistrationHandler {
+  private readonly deps: RegistrationHandlerDeps;
 
-  constructor(deps: RegistrationDeps) {
+  constructor(deps: RegistrationHandlerDeps) {
     this.deps = deps;
   }
 
   register(agentId: AgentId, info: AgentInfo, attempts: readonly AttemptReport[]): void {
     const { agents, ledger, offers, clock, log } = this.deps;
-    const agent = agents.obtain(agentId);
+    const agent = agents.getOrCreate(agentId);
     const { hostname, version } = info;
-    // One line is enough, when it is active.
-    const level = agent.standing === 'awaited' ? 'debug' : 'info';
-    log[level]('agent registers', { agentId, hostname, was: agent.standing });
-    if (info.orders !== ORDERS_VERSION)
-      log.warn('agent of another version gets no tasks', { agentId, hostname, version });
+    // For a new agent, one info line is enough; it is logged on activation.
+    const level = agent.chart.state === 'awaited' ? 'debug' : 'info';
+    log[level]('agent registers', { agentId, hostname, was: agent.chart.state });
+    if (info.protocolVersion !== AGENT_PROTOCOL_VERSION)
+      log.warn('agent has another protocol version and gets no tasks; upgrade it', {
+        agentId,
+        hostname,
+        version,
+      });
     offers.rescindOfAgent(agentId);
     ledger.close(agentId);
-    agent.standing = 'registering';
+    agents.send(agent, 'REGISTERED');
     agent.info = info;
     agent.registeredAtMs = clock.wallMs();
-    agent.registration += 1;
-    agent.heardAtMs = clock.monotonicMs();
-    agent.askedAtMs = agent.heardAtMs;
-    // It was heard just now, and a new leader has better things to do than to ask thousands.
-    agent.pingedAtMs = agent.heardAtMs;
+    agent.registrationCount += 1;
+    agent.lastSeenAtMs = clock.monotonicMs();
+    agent.reportRequestedAtMs = agent.lastSeenAtMs;
+    // Delays the first ping, which saves a new leader from pinging thousands of agents at once.
+    agent.pingedAtMs = agent.lastSeenAtMs;
     agent.removeAtMs = Number.POSITIVE_INFINITY;
-    agent.vanishedWithMany = false;
-    agent.drainingSinceMs = undefined;
-    agents.setRestarting(agent, false);
-    agents.forgetStrays(agent);
-    this.deps.chronicle.agentRegistered(agent);
-    const giveUp = this.takeReports(agent, attempts);
-    this.missing(agent, attempts);
-    this.askAgain(agent);
-    this.confirm(agentId, giveUp);
+
+    agents.releaseOrphans(agent);
+    this.deps.eventBus.onAgentRegistered(agent);
+    const abandon = this.reconcileReported(agent, attempts);
+    this.reconcileMissing(agent, attempts);
+    this.scheduleReportRequest(agent);
+    this.confirm(agentId, abandon);
   }
 
-  /** Gone for good or down for maintenance, and here all the same. */
-  turnAway(agentId: AgentId, attempts: readonly AttemptReport[]): void {
-    // It asks again and again.
+  /**
+   * Answers the registration of an agent that is marked as gone or whose host is down for
+   * maintenance.
+   */
+  reject(agentId: AgentId, attempts: readonly AttemptReport[]): void {
+    // Such an agent retries indefinitely.
     const level = attempts.length > 0 ? 'warn' : 'debug';
-    this.deps.log[level]('agent that is gone or down is turned away', {
+    this.deps.log[level]('rejecting agent that is marked as gone or down for maintenance', {
       agentId,
       attempts: attempts.length,
     });
@@ -114,116 +123,127 @@ export class Registration {
     );
   }
 
-  /** The agent keeps our epoch from now on: it can be used. */
-  epochAccepted(agentId: AgentId): void {
+  /** The agent has stored this leader's epoch, so it can be activated. */
+  onEpochAccepted(agentId: AgentId): void {
     const { agents, log } = this.deps;
     const agent = agents.get(agentId);
-    if (agent?.standing !== 'registering' || agent.info === undefined) return;
-    agent.standing = 'active';
+    if (agent?.chart.state !== 'registering' || agent.info === undefined) return;
+    agents.send(agent, 'EPOCH_ACCEPTED');
     agents.open(agent);
     const { hostname } = agent.info;
-    const isExpected = agent.registration === 1 && agent.attempts.size > 0;
-    const level = isExpected && agents.size > AGENTS_TOLD_MAX ? 'debug' : 'info';
+    const isExpected = agent.registrationCount === 1 && agent.attempts.size > 0;
+    const level = isExpected && agents.size > AGENTS_LOGGED_MAX ? 'debug' : 'info';
     log[level]('agent is active', { agentId, hostname, attempts: agent.attempts.size });
-    this.deps.orderAgain(agent);
+    this.deps.dispatcher.resend(agent, true);
   }
 
-  /** What the agent must give up. */
-  private takeReports(agent: Agent, attempts: readonly AttemptReport[]): readonly AttemptId[] {
-    const giveUp: AttemptId[] = [];
+  /** Processes the reported attempts, and returns those that the agent must abandon. */
+  private reconcileReported(
+    agent: Agent,
+    attempts: readonly AttemptReport[],
+  ): readonly AttemptId[] {
+    const abandon: AttemptId[] = [];
     for (const report of attempts) {
       const launch = agent.attempts.get(report.attemptId);
       if (launch === undefined) {
-        giveUp.push(report.attemptId);
+        abandon.push(report.attemptId);
         if (report.state === 'TASK_STAGING' || !isFinal(report.state))
-          agent.strays.set(
+          agent.orphans.set(
             report.attemptId,
-            this.deps.ledger.take(agent.id, NOBODY, report.resources, 1),
+            this.deps.ledger.allocate(agent.id, ORPHAN_OWNER, report.resources, 1),
           );
         continue;
       }
-      this.seenAgain(launch, report);
+      this.markReachable(launch, report);
       for (const update of report.unacknowledged) this.deps.updates.receive(agent.id, update);
     }
-    return giveUp;
+    return abandon;
   }
 
-  private seenAgain(launch: Launch, report: AttemptReport): void {
-    // A refused attempt was never there again.
-    if (launch.chart.value !== 'unreachable' || report.unacknowledged.some(isRefusal)) return;
-    const event = returned[report.state];
-    this.deps.life.send(launch, event, {
+  private markReachable(launch: Launch, report: AttemptReport): void {
+    // An attempt that the agent has rejected never ran, so it does not leave `unreachable` before
+    // its update.
+    if (launch.chart.value !== 'unreachable' || report.unacknowledged.some(isLaunchRejection))
+      return;
+    const event = eventOnReturn[report.state];
+    this.deps.launchLifecycle.send(launch, event, {
       atMs: this.deps.clock.wallMs(),
       reason: 'REASON_AGENT_REREGISTERED',
     });
   }
 
-  private missing(agent: Agent, attempts: readonly AttemptReport[]): void {
+  private reconcileMissing(agent: Agent, attempts: readonly AttemptReport[]): void {
     const reported = new Set(attempts.map((report) => report.attemptId));
-    const missing = new Set<AttemptId>();
+    const reconcileMissing = new Set<AttemptId>();
     const atMs = this.deps.clock.wallMs();
     for (const [attemptId, launch] of [...agent.attempts]) {
       if (reported.has(attemptId)) continue;
       if (launch.updateNumber === 0) {
         if (launch.chart.value === 'unreachable')
-          this.deps.life.send(launch, 'ATTEMPT_STAGING', {
+          this.deps.launchLifecycle.send(launch, 'ATTEMPT_STAGING', {
             atMs,
             reason: 'REASON_AGENT_REREGISTERED',
           });
-      } else if (agent.missing.has(attemptId)) this.lose(agent, launch, atMs);
-      else missing.add(attemptId);
+      } else if (agent.missing.has(attemptId)) this.markLost(agent, launch, atMs);
+      else reconcileMissing.add(attemptId);
     }
-    agent.missing = missing;
+    agent.missing = reconcileMissing;
   }
 
-  private lose(agent: Agent, launch: Launch, atMs: number): void {
+  private markLost(agent: Agent, launch: Launch, atMs: number): void {
     const { attemptId } = launch;
     this.deps.log.warn('attempt unknown to its agent', { agentId: agent.id, attemptId });
-    this.deps.life.send(launch, 'ATTEMPT_LOST', {
+    this.deps.launchLifecycle.send(launch, 'ATTEMPT_LOST', {
       atMs,
       reason: 'REASON_ATTEMPT_UNKNOWN',
       message: `the agent ${agent.id} does not know the attempt any more`,
     });
     this.deps.writes.afterwards(() =>
-      this.deps.orders.send(agent.id, { type: 'giveUp', attemptId }),
+      this.deps.messenger.send(agent.id, { type: 'abandon', attemptId }),
     );
   }
 
-  /** For another report, while this one leaves something open; ever more seldom. */
-  private askAgain(agent: Agent): void {
-    const { agents, clock, orders, timing } = this.deps;
-    const isOpen = () => agent.missing.size > 0 || agent.strays.size > 0;
+  /**
+   * Requests another report, with exponential backoff, while there are missing or orphaned
+   * attempts.
+   */
+  private scheduleReportRequest(agent: Agent): void {
+    const { agents, clock, messenger, timing } = this.deps;
+    const isOpen = () => agent.missing.size > 0 || agent.orphans.size > 0;
     if (!isOpen()) {
-      agent.asked = 0;
+      agent.reportRequests = 0;
       return;
     }
-    const delayMs = timing.pingIntervalMs * 2 ** Math.min(agent.asked++, 5);
-    const { registration } = agent;
+    const delayMs = timing.pingIntervalMs * 2 ** Math.min(agent.reportRequests++, 5);
+    const { registrationCount } = agent;
     clock.after(delayMs, () => {
-      if (this.deps.ended() || agents.get(agent.id) !== agent) return;
-      if (agent.registration === registration && isOpen())
-        orders.send(agent.id, { type: 'registerAgain' });
+      if (this.deps.leader.ended || agents.get(agent.id) !== agent) return;
+      if (agent.registrationCount === registrationCount && isOpen())
+        messenger.send(agent.id, { type: 'registerAgain' });
     });
   }
 
-  private confirm(agentId: AgentId, giveUp: readonly AttemptId[], isTurnedAway = false): void {
+  private confirm(agentId: AgentId, abandon: readonly AttemptId[], isRejected = false): void {
     const { pingIntervalMs, pingTimeoutMs } = this.deps.timing;
-    // What is given up must have been decided.
+    // The state that makes these attempts orphans must be committed before the agent kills them.
     this.deps.writes.afterwards(() =>
-      this.deps.orders.send(agentId, {
+      this.deps.messenger.send(agentId, {
         type: 'registered',
         pingIntervalMs,
         pingTimeoutMs,
-        giveUp,
-        ...(isTurnedAway && { isTurnedAway }),
-        hasUsers: this.deps.hasUsers(),
+        abandon: abandon,
+        ...(isRejected && { isRejected }),
+        hasUsers: !this.deps.users.isEmpty,
       }),
     );
   }
 }
 
-/** What an unreachable attempt turned out to be; its end, if it has one, follows with the updates. */
-const returned: Readonly<Record<AttemptReport['state'], LaunchEventType>> = {
+/**
+ * The event for an unreachable attempt that is reported again. A terminal state follows with its
+ * status updates.
+ */
+const eventOnReturn: Readonly<Record<AttemptReport['state'], LaunchEventType>> = {
   TASK_STAGING: 'ATTEMPT_STAGING',
   TASK_STARTING: 'ATTEMPT_STARTING',
   TASK_RUNNING: 'ATTEMPT_RUNNING',

@@ -51,7 +51,7 @@ describe('agents that fall silent', () => {
       cluster.submit({ name: `t${index}`, requeue: false, resources }),
     );
     cluster.run(100);
-    for (const agent of agents) agent.run(agent.began[0]!);
+    for (const agent of agents) agent.run(agent.started[0]!);
     cluster.run(100);
     for (const agent of agents) agent.silent = true;
     cluster.failOver(master);

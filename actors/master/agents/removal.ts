@@ -1,70 +1,83 @@
 /**
- * When agents that do not come back are removed. Where many fall silent at once it is rather the network than they, and
- * what they run goes on: then they go one after the other, so that most tasks are still there when they come back.
- * Mesos bounds the rate of all removals (`--agent_removal_rate_limit`); a single agent is not to wait for others here.
+ * Decides when disconnected agents are removed. If many disconnect at once, the cause is probably a
+ * network partition and their tasks are still running. Their removal is then rate-limited, so that
+ * most tasks survive until the partition heals. Mesos rate-limits all removals
+ * (`--agent_removal_rate_limit`); here a single failed agent does not wait.
  */
+
 import type { Logger } from '../../ports/actor.ts';
-import type { MasterTiming } from '../options.ts';
-import type { Agent, Agents } from './agents.ts';
+import type { MasterTiming } from '../config/options.ts';
+import type { Agent } from '../model/agent.ts';
+import { isConnected } from '../model/agent.ts';
+import type { AgentRegistry } from '../state/agent-registry.ts';
 
-/** Fewer are no crowd, however small the cluster. */
-const MANY = 3;
-/** Of those that were there. */
-const MANY_SHARE = 1 / 3;
+/** A mass failure involves at least this many agents. */
+const MASS_FAILURE_MIN = 3;
+/** It also involves more than this fraction of all agents. */
+const MASS_FAILURE_SHARE = 1 / 3;
 
-export interface RemovalDeps {
-  readonly agents: Agents;
+export interface RemovalLimiterDeps {
+  readonly agents: AgentRegistry;
   readonly timing: MasterTiming;
   readonly log: Logger;
 }
 
-export class Removal {
-  private readonly deps: RemovalDeps;
-  /** Monotonic: when the last one of many was removed. */
+export class RemovalLimiter {
+  private readonly deps: RemovalLimiterDeps;
+  /** Monotonic time of the last rate-limited removal. */
   private lastAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(deps: RemovalDeps) {
+  constructor(deps: RemovalLimiterDeps) {
     this.deps = deps;
   }
 
-  /** Those that are to be removed now. Call at every tick. */
-  due(nowMs: number): readonly Agent[] {
-    const due: Agent[] = [];
-    const silent: Agent[] = [];
+  /** Returns the agents to remove now. Call on every tick. */
+  findDue(nowMs: number): readonly Agent[] {
+    const findDue: Agent[] = [];
+    const failed: Agent[] = [];
     let present = 0;
     for (const agent of this.deps.agents.all()) {
-      if (agent.standing === 'active' || agent.standing === 'registering') {
+      if (isConnected(agent)) {
         present += 1;
         continue;
       }
-      if (nowMs >= agent.removeAtMs) due.push(agent);
-      if (this.isNewlySilent(agent, nowMs) && !this.deps.agents.isRestarting(agent))
-        silent.push(agent);
+      if (nowMs >= agent.removeAtMs) findDue.push(agent);
+      if (this.hasJustFailed(agent, nowMs) && !agent.chart.context.isRestarting) failed.push(agent);
     }
-    if (silent.length >= MANY && silent.length > (silent.length + present) * MANY_SHARE)
-      this.spare(silent, present);
-    return due.filter((agent) => !agent.vanishedWithMany || this.isNext(nowMs));
+    if (
+      failed.length >= MASS_FAILURE_MIN &&
+      failed.length > (failed.length + present) * MASS_FAILURE_SHARE
+    )
+      this.markMassFailure(failed, present);
+    return findDue.filter(
+      (agent) => !agent.chart.context.isInMassFailure || this.takeRemovalSlot(nowMs),
+    );
   }
 
-  /** For a new leader those that it has waited for in vain fall silent together, when the time is up. */
-  private isNewlySilent({ standing, removeAtMs }: Agent, nowMs: number): boolean {
+  /** Agents that a new leader has awaited count as failing together when their timeout expires. */
+  private hasJustFailed({ chart, removeAtMs }: Agent, nowMs: number): boolean {
     const { agentRemoveTimeoutMs, pingTimeoutMs } = this.deps.timing;
-    if (standing === 'awaited') return nowMs >= removeAtMs;
+    if (chart.state === 'awaited') return nowMs >= removeAtMs;
     return nowMs - (removeAtMs - agentRemoveTimeoutMs) <= pingTimeoutMs;
   }
 
-  private spare(silent: readonly Agent[], present: number): void {
+  private markMassFailure(failed: readonly Agent[], present: number): void {
     const { log, timing } = this.deps;
-    if (!silent.some((agent) => agent.vanishedWithMany))
-      log.warn('many agents fell silent at once: perhaps the network, they are removed slowly', {
-        silent: silent.length,
-        present,
-        oneInMs: timing.removalIntervalMs,
-      });
-    for (const agent of silent) agent.vanishedWithMany = true;
+    if (!failed.some((agent) => agent.chart.context.isInMassFailure))
+      log.warn(
+        'many agents became unreachable at once; suspecting a network partition and rate-limiting their removal',
+        {
+          silent: failed.length,
+          present,
+          oneInMs: timing.removalIntervalMs,
+        },
+      );
+    for (const agent of failed)
+      if (!agent.chart.context.isInMassFailure)
+        this.deps.agents.send(agent, 'MASS_FAILURE_DETECTED');
   }
 
-  private isNext(nowMs: number): boolean {
+  private takeRemovalSlot(nowMs: number): boolean {
     if (nowMs - this.lastAtMs < this.deps.timing.removalIntervalMs) return false;
     this.lastAtMs = nowMs;
     return true;

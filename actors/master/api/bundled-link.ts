@@ -11,7 +11,7 @@ import type {
   CallResult,
   SchedulerLink,
 } from '../../shared/scheduler/scheduler-link.ts';
-import type { Calls } from '../frameworks/calls/call-handler.ts';
+import type { CallHandler } from '../frameworks/calls/call-handler.ts';
 import type { EventStream } from '../model/event-stream.ts';
 import type { Framework } from '../model/framework.ts';
 
@@ -19,11 +19,11 @@ export class BundledLink implements SchedulerLink, EventStream {
   readonly id = 'bundled';
   /** Set when the framework subscribes. */
   framework: Framework | undefined;
-  private readonly calls: Calls;
+  private readonly calls: CallHandler;
   private events: FrameworkEvent[] = [];
   private handler: (event: FrameworkEvent) => void = () => undefined;
 
-  constructor(calls: Calls) {
+  constructor(calls: CallHandler) {
     this.calls = calls;
   }
 
@@ -39,7 +39,7 @@ export class BundledLink implements SchedulerLink, EventStream {
     try {
       // Calls of a bundled framework are trusted, and already contain the fields that the schema
       // would default.
-      this.calls.carryOut(
+      this.calls.handle(
         this.framework,
         call as unknown as FrameworkCall,
         Object.assign((reply: unknown) => answer({ ok: true, reply: reply as never }), {
@@ -70,11 +70,11 @@ export class BundledLink implements SchedulerLink, EventStream {
     }
   }
 
-  heard(): void {
+  markAlive(): void {
     // A bundled framework is alive as long as this process is.
   }
 
-  isRepeat(): boolean {
+  isDuplicate(): boolean {
     return false;
   }
 

@@ -12,7 +12,7 @@ import { TreeReader, type TreeReaderDeps } from '../../client/tree-reader.ts';
 import type { UserStore } from './user-store.ts';
 
 export interface AclMigrationDeps extends TreeReaderDeps {
-  readonly people: Pick<UserStore, 'isEmpty'>;
+  readonly users: Pick<UserStore, 'isEmpty'>;
   /**
    * Whether NATS requires credentials. Other accounts and joined hosts can then read znodes without
    * being users.
@@ -32,7 +32,7 @@ export class AclMigration {
   private readonly restrictedAcl: AclEntry[];
   private readonly reader: TreeReader;
   private readonly pendingPaths: string[] = [];
-  private step: 'open' | 'closing' | 'closed' | 'over' = 'open';
+  private step: 'pending' | 'running' | 'finished' | 'done' = 'pending';
   private inFlight = 0;
 
   constructor(deps: AclMigrationDeps) {
@@ -43,12 +43,12 @@ export class AclMigration {
 
   /** The ACL for a new task, schedule or launch znode. */
   get acl(): AclEntry[] {
-    return this.step === 'open' && !this.isShared() ? this.deps.acl : this.restrictedAcl;
+    return this.step === 'pending' && !this.isShared() ? this.deps.acl : this.restrictedAcl;
   }
 
   recover(reader: Pick<TreeReader, 'get'>): void {
     reader.get(treePaths.closed, (data) => {
-      if (data !== undefined) this.step = 'over';
+      if (data !== undefined) this.step = 'done';
     });
   }
 
@@ -57,24 +57,24 @@ export class AclMigration {
    * complete.
    */
   takeChanges(): readonly WriteGroup[] {
-    if (this.step === 'open' && this.isShared()) {
-      this.step = 'closing';
+    if (this.step === 'pending' && this.isShared()) {
+      this.step = 'running';
       // List the znodes only after all earlier writes are committed.
       this.deps.afterwards(() => this.list());
     }
-    if (this.step !== 'closed') return [];
-    this.step = 'over';
+    if (this.step !== 'finished') return [];
+    this.step = 'done';
     return [[{ op: 'create', path: treePaths.closed, data: '', acl: this.deps.acl }]];
   }
 
   /** Called when the leadership ends. */
   end(): void {
     this.reader.cancel();
-    this.step = 'over';
+    this.step = 'done';
   }
 
   private isShared(): boolean {
-    return !this.deps.people.isEmpty || this.deps.isLocked();
+    return !this.deps.users.isEmpty || this.deps.isLocked();
   }
 
   private list(): void {
@@ -95,19 +95,19 @@ export class AclMigration {
   }
 
   private restrictMore(): void {
-    if (this.step !== 'closing') return;
+    if (this.step !== 'running') return;
     for (const path of this.pendingPaths.splice(
       Math.max(0, this.pendingPaths.length + this.inFlight - WRITES_IN_FLIGHT_MAX),
     )) {
       this.inFlight += 1;
       this.restrict(path);
     }
-    if (this.inFlight === 0) this.step = 'closed';
+    if (this.inFlight === 0) this.step = 'finished';
   }
 
   private restrict(path: string): void {
     const { client, clock } = this.deps;
-    if (this.step !== 'closing') return;
+    if (this.step !== 'running') return;
     client.request('acl.set', { path, acl: this.restrictedAcl }, (answer) => {
       if (answer.ok || answer.error.code === 'NO_NODE') {
         this.inFlight -= 1;

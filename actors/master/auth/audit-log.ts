@@ -12,7 +12,7 @@ import type { WriteGroup } from '../../client/system/bundled-framework.ts';
 import type { TreeReader } from '../../client/tree-reader.ts';
 import type { Clock, Logger } from '../../ports/actor.ts';
 import type { Caller } from '../../shared/auth/caller.ts';
-import { TreeRecords } from '../persistence/znode-records.ts';
+import { ZnodeRecords } from '../persistence/znode-records.ts';
 
 export interface AuditEvent {
   /** The subject without the cluster name, or the HTTP call. */
@@ -45,7 +45,7 @@ export class AuditLog {
   private readonly clock: Clock;
   private readonly log: Logger;
   private readonly pages = new Map<number, Entry[]>();
-  private readonly records = new TreeRecords<string>(treePaths.audit);
+  private readonly records = new ZnodeRecords<string>(treePaths.audit);
   private nextId = 0;
   /** The aggregated entries of the current minute, by user. */
   private readonly aggregates = new Map<

@@ -24,20 +24,20 @@ beforeEach(() => {
 });
 
 const inTree = (path: string) => new TextDecoder().decode(cluster.coord.nodes.get(path)!.data);
-const codeOf = (name: string, request: object) => cluster.refusal(name, request)?.code;
+const getErrorCode = (name: string, request: object) => cluster.refusal(name, request)?.code;
 const audited = (request: object = {}, as = '') =>
   cluster.ask(`${as}user.audit`, request).entries as AuditEntry[];
 
 describe('users', () => {
   test('a user is authenticated only after being added and until being removed', () => {
-    expect(codeOf('as.ada.role.list', {})).toBe('AUTH_FAILED');
+    expect(getErrorCode('as.ada.role.list', {})).toBe('AUTH_FAILED');
     cluster.ask('user.add', { name: 'ada' });
-    expect(codeOf('as.ada.role.list', {})).toBeUndefined();
-    expect(codeOf('as.ada.role.nothing', {})).toBe('BAD_REQUEST');
+    expect(getErrorCode('as.ada.role.list', {})).toBeUndefined();
+    expect(getErrorCode('as.ada.role.nothing', {})).toBe('BAD_REQUEST');
     cluster.ask('user.remove', { name: 'ada' });
-    expect(codeOf('as.ada.role.list', {})).toBe('AUTH_FAILED');
+    expect(getErrorCode('as.ada.role.list', {})).toBe('AUTH_FAILED');
     cluster.failOver(master);
-    expect(codeOf('as.ada.role.list', {})).toBe('AUTH_FAILED');
+    expect(getErrorCode('as.ada.role.list', {})).toBe('AUTH_FAILED');
   });
 
   test('a name with dots is one token', () => {
@@ -57,7 +57,7 @@ describe('users', () => {
     cluster.ask('user.add', { name: 'bob' });
     expect(cluster.ask('user.add', { name: 'ada', groups: ['lab'] }).password).toBeUndefined();
     expect(cluster.ask('as.ada.user.password', {}).password).toBe(password);
-    expect(codeOf('as.bob.user.password', { name: 'ada' })).toBe('NOT_ALLOWED');
+    expect(getErrorCode('as.bob.user.password', { name: 'ada' })).toBe('NOT_ALLOWED');
     for (const path of cluster.coord.nodes.keys()) expect(inTree(path)).not.toContain(password);
     expect(inTree('/mesozoo/users/ada')).toContain(passwordSha256(password));
     expect(cluster.ask('as.ada.user.password', { renew: true }).password).not.toBe(password);
@@ -99,7 +99,7 @@ describe('grants', () => {
   });
 
   test("a group's grant applies immediately, survives a failover, and ends immediately when revoked", () => {
-    const setsRole = () => codeOf('as.ada.role.set', { role: 'a', weight: 2 });
+    const setsRole = () => getErrorCode('as.ada.role.set', { role: 'a', weight: 2 });
     cluster.ask('user.add', { name: 'ada', groups: ['admins'] });
     expect(setsRole()).toBe('NOT_ALLOWED');
     cluster.ask('user.grant', { to: '@admins', right: 'operate' });
@@ -125,10 +125,10 @@ describe('grants', () => {
     expect(cluster.ask('user.revoke', grant).notes).toEqual([
       'ada may still submit: "submit" is granted to @everybody',
     ]);
-    expect(codeOf('user.revoke', grant)).toBe('NO_GRANT');
-    expect(codeOf('user.grant', { ...grant, to: 'bob' })).toBe('NO_USER');
-    expect(codeOf('user.grant', { ...grant, right: 'operate' })).toBe('BAD_REQUEST');
-    expect(codeOf('as.ada.user.grant', { to: 'ada', right: 'operate' })).toBe('NOT_ALLOWED');
+    expect(getErrorCode('user.revoke', grant)).toBe('NO_GRANT');
+    expect(getErrorCode('user.grant', { ...grant, to: 'bob' })).toBe('NO_USER');
+    expect(getErrorCode('user.grant', { ...grant, right: 'operate' })).toBe('BAD_REQUEST');
+    expect(getErrorCode('as.ada.user.grant', { to: 'ada', right: 'operate' })).toBe('NOT_ALLOWED');
     expect(cluster.ask('user.grants', {}).grants).toHaveLength(1);
     expect(cluster.ask('user.grant', { ...grant, to: '@lba' }).notes).toHaveLength(1);
   });
@@ -151,7 +151,7 @@ describe('the audit', () => {
     expect(JSON.stringify(audited())).not.toContain('private');
     expect(audited({ action: 'task', before: 3 }).map(({ id }) => id)).toEqual([2]);
     expect(audited({}, 'as.ada.').map(({ user }) => user)).toEqual(['ada']);
-    expect(codeOf('as.ada.user.audit', { user: 'local' })).toBe('NOT_ALLOWED');
+    expect(getErrorCode('as.ada.user.audit', { user: 'local' })).toBe('NOT_ALLOWED');
   });
 
   test('a hundred submissions become one entry, whose count survives a failover', () => {

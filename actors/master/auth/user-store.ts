@@ -25,7 +25,7 @@ import type { TreeReader } from '../../client/tree-reader.ts';
 import type { Clock, Logger, Random } from '../../ports/actor.ts';
 import { type Caller, hasGrant } from '../../shared/auth/caller.ts';
 import { derivePassword, passwordSha256 } from '../../shared/auth/user-password.ts';
-import { TreeRecords } from '../persistence/znode-records.ts';
+import { ZnodeRecords } from '../persistence/znode-records.ts';
 import { GrantStore } from './grant-store.ts';
 
 export interface UserStoreDeps {
@@ -48,7 +48,7 @@ export class UserStore {
   listener: PermissionListener | undefined;
   private readonly deps: UserStoreDeps;
   private readonly users = new Map<string, UserRecord>();
-  private readonly records = new TreeRecords<string>(treePaths.users);
+  private readonly records = new ZnodeRecords<string>(treePaths.users);
   private readonly grants = new GrantStore();
   /** Caches the applicable grants by user. Cleared on each change. */
   private readonly grantsByUser = new Map<string, readonly Grant[]>();

@@ -1,30 +1,39 @@
-/** What the chart of a framework does: above all, how it comes to stand in the allocator's lines, and leaves them. */
+/**
+ * Implements the actions of the framework chart, mainly adding the framework to the allocator and
+ * removing it.
+ */
 
 import { frameworkMachine } from '../../../machines/scheduling/framework.ts';
 import type { FrameworkId } from '../../../protocol/core/ids.ts';
 import { REQUESTED_OFFERS } from '../../../protocol/frameworks/framework-api.ts';
+import type { Framework } from '../model/framework.ts';
+import { isAtOfferLimit, type OfferManager } from '../offers/offer-manager.ts';
 import type { Allocator } from '../scheduling/allocator/allocator.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
-import type { Framework } from './framework.ts';
-import { isFull, type Offers } from './offers/offers.ts';
 
-interface TakingDeps {
+interface AllocationDeps {
   readonly allocator: Allocator;
   readonly ledger: Ledger;
-  readonly offers: Offers;
+  readonly offers: OfferManager;
 }
 
-interface Book {
+interface FrameworkActions {
   readonly find: (id: FrameworkId) => Framework;
   readonly record: (framework: Framework) => void;
   readonly forget: (framework: Framework) => void;
 }
 
-/** With a framework's id behind it, the id of its lifecycle. */
+/** A framework's lifecycle id is this prefix followed by the framework id. */
 export const CHART_PREFIX = 'framework.';
 
-/** One for all frameworks: `provide` copies the whole chart, which is more than all else that a framework needs. */
-export function frameworkChart(deps: TakingDeps, { find, record, forget }: Book) {
+/**
+ * Creates one chart for all frameworks: `provide` copies the whole chart, which would be most of a
+ * framework's memory.
+ */
+export function createFrameworkChart(
+  deps: AllocationDeps,
+  { find, record, forget }: FrameworkActions,
+) {
   const { allocator } = deps;
   const action =
     (run: (framework: Framework) => void) =>
@@ -34,9 +43,9 @@ export function frameworkChart(deps: TakingDeps, { find, record, forget }: Book)
     actions: {
       activateFramework: action((framework) => {
         allocator.activateFramework(framework.id);
-        takeAnything(deps, framework);
+        syncOfferQueues(deps, framework);
       }),
-      deactivateFramework: action((framework) => takeNothing(deps, framework)),
+      deactivateFramework: action((framework) => removeFromAllocator(deps, framework)),
       suppressOffers: action(({ id }) => allocator.deactivateFramework(id)),
       reviveOffers: action(({ id }) => allocator.activateFramework(id)),
       recordFramework: action(record),
@@ -45,34 +54,34 @@ export function frameworkChart(deps: TakingDeps, { find, record, forget }: Book)
   });
 }
 
-/** Its subscription is over: what it has not answered or not got yet is void. */
-function takeNothing({ allocator, offers }: TakingDeps, framework: Framework): void {
+/** When a subscription ends, its outstanding offers and pending requests are discarded. */
+function removeFromAllocator({ allocator, offers }: AllocationDeps, framework: Framework): void {
   allocator.deactivateFramework(framework.id);
   offers.closeAll(framework);
-  for (const role of framework.taking) allocator.removeTaker(framework.id, role);
-  framework.taking.clear();
-  for (const request of framework.requests.keys()) allocator.requestLeaves(request);
+  for (const role of framework.offerRoles) allocator.removeOfferConsumer(framework.id, role);
+  framework.offerRoles.clear();
+  for (const request of framework.requests.keys()) allocator.dequeue(request);
   framework.requests.clear();
 }
 
-/** In each of its roles that it has not suppressed. */
-export function takeAnything({ allocator, ledger }: TakingDeps, framework: Framework): void {
+/** Gives the framework an offer queue in each role that it has not suppressed, and in no other. */
+export function syncOfferQueues({ allocator, ledger }: AllocationDeps, framework: Framework): void {
   const wanted = framework.hasCapability(REQUESTED_OFFERS)
     ? []
     : framework.roles.filter((role) => !framework.suppressed.has(role));
-  for (const role of framework.taking)
+  for (const role of framework.offerRoles)
     if (!wanted.includes(role)) {
-      allocator.removeTaker(framework.id, role);
-      framework.taking.delete(role);
+      allocator.removeOfferConsumer(framework.id, role);
+      framework.offerRoles.delete(role);
     }
   for (const role of wanted) {
-    if (framework.taking.has(role)) continue;
-    framework.taking.add(role);
-    allocator.addTaker(framework.id, role, {
-      refuses: (agentId, resources) =>
+    if (framework.offerRoles.has(role)) continue;
+    framework.offerRoles.add(role);
+    allocator.addOfferConsumer(framework.id, role, {
+      excludes: (agentId, resources) =>
         framework.filters.covers(role, agentId, resources) ||
-        framework.wishes!.exclude(role, ledger.get(agentId)?.agent, resources),
-      isFull: () => isFull(framework),
+        framework.offerConstraints!.excludes(role, ledger.get(agentId)?.agent, resources),
+      isFull: () => isAtOfferLimit(framework),
     });
   }
 }

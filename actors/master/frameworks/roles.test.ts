@@ -171,7 +171,9 @@ describe('a role that cannot be is named with its field:', () => {
     const name = type.toLowerCase();
     expect(messages).toEqual([
       expect.stringMatching(`"${name}.roles" .*not in the role "c", but in a, b`),
-      expect.stringMatching(`"${name}.roles.1" is not valid: no part of a role begins with "-"`),
+      expect.stringMatching(
+        `"${name}.roles.1" is not valid: a role component must not begin with "-"`,
+      ),
       expect.stringMatching(`"${name}.role" is not valid: give either "role" or "roles"`),
     ]);
     expect(offeredTo(framework)).toEqual(before);

@@ -1,8 +1,8 @@
 /** What a master is told about offers when it is started (runtime/process/config.ts reads it). */
 import { expect, test } from 'vitest';
-import { fromMesos } from '../../../protocol/resources/entries.ts';
+import { fromMesos } from '../../../protocol/resources/mesos-resources.ts';
 import { TestFramework } from '../../framework/testing/test-framework.ts';
-import type { OfferSettings } from '../options.ts';
+import type { OfferSettings } from '../config/options.ts';
 import { SmallCluster } from '../testing/small-cluster.ts';
 
 function withSettings(offers: Partial<OfferSettings>) {
@@ -50,7 +50,7 @@ test.each([
 });
 
 test('how much an agent must have left to be offered', () => {
-  const { cluster, agent, framework } = withSettings({ least: [{ cpus: 2, mem: 512 }] });
+  const { cluster, agent, framework } = withSettings({ minAllocatable: [{ cpus: 2, mem: 512 }] });
   const launch = (id: string, cpus: number) => {
     const task = framework.task(id, 'a1', cpus);
     framework.scheduler.launch(framework.take(), [task], { refuse_seconds: 0 });
@@ -59,6 +59,6 @@ test('how much an agent must have left to be offered', () => {
   launch('t1', 2);
   expect(fromMesos(framework.offers[0]!.resources).cpus).toBe(2);
   launch('t2', 0.5);
-  expect(agent.began).toHaveLength(2);
+  expect(agent.started).toHaveLength(2);
   expect(framework.offers).toEqual([]);
 });

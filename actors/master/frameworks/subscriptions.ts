@@ -1,31 +1,34 @@
 /**
- * The latest subscriptions over NATS, by their inboxes. Every SUBSCRIBE names an inbox of its own: one whose inbox is
- * known is the repeat of a message, and must not take the framework away from whoever has subscribed since. Nor must one
- * that comes late, from a connection that its instance has given up: the instance would be told that it is failed over.
+ * Deduplicates SUBSCRIBE calls over NATS. Each call names a new inbox, so a known inbox marks a
+ * duplicate, which must not displace a later subscriber. Neither may a delayed call from a
+ * connection that its instance has abandoned: the instance would be failed over by itself.
  */
 
-import type { EventStream } from './event-stream.ts';
-import type { Framework } from './framework.ts';
+import type { EventStream } from '../model/event-stream.ts';
+import type { Framework } from '../model/framework.ts';
 
 export interface Subscription {
   readonly framework: Framework;
   readonly stream: EventStream;
 }
 
-/** A repeat comes soon, or not at all. */
+/** Duplicates arrive soon after the original, so a short history is enough. */
 const REMEMBERED_MAX = 1000;
 
 export class Subscriptions {
   private readonly byInbox = new Map<string, Subscription>();
-  /** By inbox without its last token: the greatest number that this one had. */
+  /**
+   * The highest attempt number of each instance, which is identified by the inbox without its last
+   * token.
+   */
   private readonly attempts = new Map<string, number>();
 
   find(inbox: string): Subscription | undefined {
     return this.byInbox.get(inbox);
   }
 
-  /** The same instance has subscribed since: it has given this one up, and listens no more. */
-  isOvertaken(inbox: string): boolean {
+  /** Whether the same instance has subscribed again since, and so has abandoned this inbox. */
+  isSuperseded(inbox: string): boolean {
     const { instance, attempt } = parse(inbox);
     return attempt < (this.attempts.get(instance) ?? 0);
   }
@@ -40,7 +43,7 @@ export class Subscriptions {
   }
 }
 
-/** Whoever does not count has an attempt of 0, which nothing overtakes. */
+/** An inbox without a trailing number has attempt 0. */
 function parse(inbox: string): { readonly instance: string; readonly attempt: number } {
   const [, instance, attempt] = /^(.*)\.(\d{1,15})$/.exec(inbox) ?? [];
   return instance === undefined

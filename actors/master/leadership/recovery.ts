@@ -1,22 +1,25 @@
-/** What a new leader reads from the tree: the frameworks, and what each of them has launched. */
+/**
+ * Recovery after a failover: a new leader reads the operators' settings, the frameworks and their
+ * launches from the znodes.
+ */
 
 import type { AttemptId, FrameworkId } from '../../../protocol/core/ids.ts';
 import { treePaths } from '../../../protocol/znodes/paths.ts';
 import { type ReadRecord, TreeReader, type TreeReaderDeps } from '../../client/tree-reader.ts';
-import { decodeFramework, type Framework, type FrameworkNode } from '../frameworks/framework.ts';
-import type { Frameworks } from '../frameworks/frameworks.ts';
-import { decodeLaunch, type FoundLaunch } from '../launches/launch.ts';
+import type { FrameworkManager } from '../frameworks/framework-manager.ts';
+import { decodeFramework, type Framework, type FrameworkNode } from '../model/framework.ts';
+import { type DecodedLaunch, decodeLaunch } from '../model/launch.ts';
 import type { Reservations } from '../scheduling/ledger/reservations.ts';
-import type { Inheritance } from './inheritance.ts';
+import type { RecoveredLaunches } from './recovered-launches.ts';
 
 export interface RecoveryDeps extends TreeReaderDeps {
-  readonly frameworks: Frameworks;
-  /** Of what operators have set. */
-  readonly keepers: readonly { recover(reader: TreeReader): void }[];
+  readonly frameworks: FrameworkManager;
+  /** Stores that recover their own znodes. */
+  readonly stores: readonly { recover(reader: TreeReader): void }[];
   readonly reservations: Reservations;
   readonly isBundled: (id: FrameworkId) => boolean;
-  /** Is told the launches. */
-  readonly inheritance: Inheritance;
+  /** Receives the launches. */
+  readonly recoveredLaunches: RecoveredLaunches;
   readonly done: () => void;
 }
 
@@ -30,11 +33,11 @@ export class Recovery {
   }
 
   start(): void {
-    this.deps.inheritance.beginReading();
+    this.deps.recoveredLaunches.beginScan();
     this.reader.start(
       treePaths.root,
       () => {
-        for (const keeper of this.deps.keepers) keeper.recover(this.reader);
+        for (const keeper of this.deps.stores) keeper.recover(this.reader);
         this.deps.reservations.recover(this.reader, this.deps.log);
         this.reader.children(treePaths.frameworks, (id) => this.readFramework(id as FrameworkId));
       },
@@ -48,58 +51,64 @@ export class Recovery {
 
   private readFramework(id: FrameworkId): void {
     this.reader.get(treePaths.framework(id), (data) => {
-      const node = data && this.readable(id, () => decodeFramework(data));
+      const node = data && this.tryDecode(id, () => decodeFramework(data));
       if (node === undefined) return;
-      const framework = this.recovered(id, node);
+      const framework = this.recoverFramework(id, node);
       readLaunches(
         this.reader,
-        framework,
-        (found) => this.deps.inheritance.found(found, framework),
-        (attemptId, error) => this.noteUnreadable(attemptId, error),
+        id,
+        (found) => this.deps.recoveredLaunches.addFound(found, framework),
+        (attemptId, error) => this.logUnreadable(attemptId, error),
       );
     });
   }
 
-  private recovered(id: FrameworkId, node: FrameworkNode): Framework {
+  private recoverFramework(id: FrameworkId, node: FrameworkNode): Framework {
     const framework = this.deps.frameworks.recover(id, node, this.deps.isBundled(id));
-    const { launches, executors } = this.deps.inheritance.launcherOf(id);
+    const { launches, executors } = this.deps.recoveredLaunches.getLauncher(id);
     return Object.assign(framework, { launches, executors });
   }
 
-  private readable<Value>(id: string, decode: () => Value): Value | undefined {
+  private tryDecode<Value>(id: string, decode: () => Value): Value | undefined {
     try {
       return decode();
     } catch (error) {
-      this.noteUnreadable(id, error);
+      this.logUnreadable(id, error);
       return undefined;
     }
   }
 
-  /** No master writes what is not readable: somebody with the system's secret did. It stays where it is. */
-  private noteUnreadable(id: string, error: unknown): void {
-    this.deps.log.error('record is not readable', { id, error: String(error) });
+  /**
+   * No master writes an unreadable record, so it was written by hand with the system secret. It is
+   * skipped and left in place.
+   */
+  private logUnreadable(id: string, error: unknown): void {
+    this.deps.log.error('skipping unreadable znode', { id, error: String(error) });
   }
 }
 
-/** Asks for all launches of a framework. Who reads ahead passes over what is unreadable: the leader meets it again. */
+/**
+ * Reads all launches of a framework. A warm standby ignores unreadable ones; it reports them when
+ * it becomes the leader.
+ */
 export function readLaunches(
   reader: TreeReader,
-  framework: Pick<Framework, 'id' | 'isBundled'>,
-  found: (launch: FoundLaunch) => void,
+  frameworkId: FrameworkId,
+  found: (launch: DecodedLaunch) => void,
   unreadable: (id: AttemptId, error: unknown) => void = () => undefined,
 ): void {
-  let last: FoundLaunch | undefined;
-  const read: ReadRecord<FoundLaunch> = (name, keep) => {
+  let last: DecodedLaunch | undefined;
+  const read: ReadRecord<DecodedLaunch> = (name, keep) => {
     const attemptId = name as AttemptId;
-    reader.get(treePaths.launch(framework.id, attemptId), (data) => {
+    reader.get(treePaths.launch(frameworkId, attemptId), (data) => {
       if (data === undefined) return;
       try {
-        last = decodeLaunch(framework, attemptId, data, last);
+        last = decodeLaunch(attemptId, data, last);
         keep(last);
       } catch (error) {
         unreadable(attemptId, error);
       }
     });
   };
-  reader.records(treePaths.launches(framework.id), read, found);
+  reader.records(treePaths.launches(frameworkId), read, found);
 }

@@ -1,50 +1,54 @@
-/** The znodes under which the system keeps its own state. The leading coord makes them; a master waits for them. */
+/**
+ * Preconditions for joining the election. The system znodes are created by the leading coord; a
+ * master waits for them.
+ */
 import { treePaths } from '../../../protocol/znodes/paths.ts';
 import type { CoordClient } from '../../client/contract.ts';
 import type { Clock, Logger } from '../../ports/actor.ts';
 
-const LOOK_AGAIN_MS = 250;
-const LOOK_FOR_CANDIDATE_MS = 50;
+const RETRY_MS = 250;
+const CANDIDATE_POLL_MS = 50;
 
-/** Calls `there` once they are, while `wanted` says that somebody waits for it. */
+/** Calls `done` once the system znodes exist. Gives up when `isWanted` returns false. */
 export function awaitSystemTree(
   client: CoordClient,
   ports: { readonly clock: Clock; readonly log: Logger },
-  wanted: () => boolean,
-  there: () => void,
+  isWanted: () => boolean,
+  done: () => void,
 ): void {
-  // All are made by one multi: where one is, all are.
+  // One multi creates all of them, so checking one is enough.
   client.request('exists', { path: treePaths.frameworks }, (answer) => {
-    if (!wanted()) return;
+    if (!isWanted()) return;
     if (answer.ok && answer.value.exists) {
-      there();
+      done();
       return;
     }
-    if (!answer.ok) ports.log.warn('system znodes not read', { error: answer.error.message });
-    ports.clock.after(LOOK_AGAIN_MS, () => {
-      if (wanted()) awaitSystemTree(client, ports, wanted, there);
+    if (!answer.ok)
+      ports.log.warn('cannot read the system znodes; retrying', { error: answer.error.message });
+    ports.clock.after(RETRY_MS, () => {
+      if (isWanted()) awaitSystemTree(client, ports, isWanted, done);
     });
   });
 }
 
-/** Calls `there` once another master stands for election, or at `untilMs` by the monotonic clock. */
+/** Calls `done` once another master is a candidate, or at the monotonic time `untilMs`. */
 export function awaitOtherCandidate(
   client: CoordClient,
   clock: Clock,
   untilMs: number,
-  wanted: () => boolean,
-  there: () => void,
+  isWanted: () => boolean,
+  done: () => void,
 ): void {
-  if (!wanted()) return;
+  if (!isWanted()) return;
   if (clock.monotonicMs() >= untilMs) {
-    there();
+    done();
     return;
   }
   client.request('exists', { path: treePaths.masters }, (answer) => {
-    if (wanted() && answer.ok && answer.value.stat?.numChildren) there();
+    if (isWanted() && answer.ok && answer.value.stat?.numChildren) done();
     else
-      clock.after(LOOK_FOR_CANDIDATE_MS, () =>
-        awaitOtherCandidate(client, clock, untilMs, wanted, there),
+      clock.after(CANDIDATE_POLL_MS, () =>
+        awaitOtherCandidate(client, clock, untilMs, isWanted, done),
       );
   });
 }

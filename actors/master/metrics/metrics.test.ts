@@ -8,7 +8,7 @@ import { TestFramework } from '../../framework/testing/test-framework.ts';
 import { formatPrometheus } from '../../shared/prometheus.ts';
 import { type RunningMaster, SmallCluster } from '../testing/small-cluster.ts';
 
-function started() {
+function startCluster() {
   const cluster = new SmallCluster();
   const master = cluster.master('m1');
   cluster.lead(master);
@@ -16,11 +16,11 @@ function started() {
   cluster.run(100);
   return { cluster, master, agent };
 }
-const told = (cluster: SmallCluster) => cluster.ask('metrics.get', {}) as unknown as Metrics;
+const getMetrics = (cluster: SmallCluster) => cluster.ask('metrics.get', {}) as unknown as Metrics;
 const page = ({ actor }: RunningMaster) => readPrometheus(formatPrometheus(actor.metricFamilies()));
 
 /** Submits a task and lets it run. */
-function run({ cluster, agent }: ReturnType<typeof started>, queue: string, cpus: number) {
+function run({ cluster, agent }: ReturnType<typeof startCluster>, queue: string, cpus: number) {
   const id = cluster.submit({ name: 'task', queue, resources: { cpus, mem: 100 } });
   cluster.run(50);
   const attemptId = cluster.attempt(id);
@@ -41,11 +41,11 @@ test('without agents every share is null: 0 ÷ 0', () => {
     taskSchedulingDelay: { ratio: null, secondsMean: null },
     taskSuccessRate: null,
   };
-  expect(told(cluster)).toMatchObject({ ...ratios, lastMinute: ratios, lastHour: ratios });
+  expect(getMetrics(cluster)).toMatchObject({ ...ratios, lastMinute: ratios, lastHour: ratios });
 });
 
 test('allocations count for their role and its ancestors; offers are counted separately', () => {
-  const world = started();
+  const world = startCluster();
   const { cluster, agent } = world;
   const attempts = [run(world, 'team/a', 1), run(world, 'team/b', 0.5)];
   agent.send({
@@ -57,7 +57,7 @@ test('allocations count for their role and its ancestors; offers are counted sep
   });
   const framework = new TestFramework(cluster.world, 'f1', { id: { value: 'fw' } });
   cluster.world.runUntil(() => framework.offers.length > 0);
-  const metrics = told(cluster);
+  const metrics = getMetrics(cluster);
   expect(metrics).toMatchObject({
     resourceAllocationRatio: { cpus: 0.375, mem: 0.2, disk: null, ports: 0 },
     resourceOfferedRatio: { cpus: 0.625, mem: 0.8 },
@@ -72,21 +72,21 @@ test('allocations count for their role and its ancestors; offers are counted sep
   });
   agent.silent = true;
   cluster.run(12_000);
-  expect(told(cluster)).toMatchObject({
+  expect(getMetrics(cluster)).toMatchObject({
     resourceAllocationRatio: { cpus: null },
     lastMinute: { resourceAllocationRatio: { cpus: 0.375 } },
   });
 });
 
 test('a drained agent still counts as reachable', () => {
-  const world = started();
+  const world = startCluster();
   run(world, 'a', 1);
   world.cluster.ask('cluster.drain', { agentId: 'a1' });
-  expect(told(world.cluster)).toMatchObject({ resourceAllocationRatio: { cpus: 0.25 } });
+  expect(getMetrics(world.cluster)).toMatchObject({ resourceAllocationRatio: { cpus: 0.25 } });
 });
 
 test('the last minute and hour are averages, and survive a change of leader', () => {
-  const world = started();
+  const world = startCluster();
   const { cluster, agent, master } = world;
   const first = run(world, 'team/a', 4);
   cluster.run(30_000);
@@ -97,12 +97,12 @@ test('the last minute and hour are averages, and survive a change of leader', ()
   cluster.run(15_000);
   const third = run(world, 'team/b', 1);
   cluster.run(100);
-  const expected = (held: number) => ({
-    resourceAllocationRatio: { cpus: expect.closeTo(held, 1) as number },
+  const expected = (allocated: number) => ({
+    resourceAllocationRatio: { cpus: expect.closeTo(allocated, 1) as number },
     taskSuccessRate: 0.5,
     taskSchedulingDelay: { ratio: expect.closeTo(1, 2) as number },
   });
-  const before = told(cluster);
+  const before = getMetrics(cluster);
   expect(before).toMatchObject({
     resourceAllocationRatio: { cpus: 0.25 },
     lastMinute: expected(37.5 / 60),
@@ -114,7 +114,7 @@ test('the last minute and hour are averages, and survive a change of leader', ()
     },
   });
   const next = cluster.failOver(master);
-  const after = told(cluster);
+  const after = getMetrics(cluster);
   expect(cluster.crashes).toEqual([]);
   expect(page(next).get('mesozoo_master_leading')?.samples.get('')).toBe(1);
   expect(after).toMatchObject({
@@ -128,24 +128,24 @@ test('the last minute and hour are averages, and survive a change of leader', ()
   });
   agent.finish(third);
   cluster.run(70_000);
-  expect(told(cluster)).toMatchObject({
+  expect(getMetrics(cluster)).toMatchObject({
     lastMinute: { resourceAllocationRatio: { cpus: 0 }, taskSuccessRate: null },
   });
 });
 
 test('with too many roles, those with the largest allocations are reported', () => {
-  const world = started();
+  const world = startCluster();
   const { cluster } = world;
   run(world, 'zz', 1);
   for (let number = 0; number < limits.rolesInMetrics + 9; number++)
     cluster.ask('role.set', { role: `r${number}`, weight: 2 });
-  const { roles, rolesLeftOut } = told(cluster);
+  const { roles, rolesLeftOut } = getMetrics(cluster);
   expect([Object.keys(roles).length, rolesLeftOut]).toEqual([limits.rolesInMetrics, 10]);
   expect(roles.zz).toBeDefined();
 });
 
 test('Prometheus gets the same values from the leader, and no cluster metrics from a standby', () => {
-  const world = started();
+  const world = startCluster();
   const { cluster, master, agent } = world;
   const other = cluster.master('m2', { series: () => [{ name: 'a', kind: 'gauge', value: 1 }] });
   agent.finish(run(world, 'team/a', 1));

@@ -47,12 +47,12 @@ export interface MetricsDeps extends UsageDeps {
 export interface Report {
   readonly metrics: Metrics;
   /** Current usage by role, keyed as in usage.ts. Includes roles that `metrics` omits. */
-  readonly use: Sums;
+  readonly usage: Sums;
 }
 
 interface WindowSums {
   readonly sums: Sums;
-  readonly whole: Capacity;
+  readonly capacity: Capacity;
 }
 
 export class ClusterMetrics {
@@ -72,12 +72,13 @@ export class ClusterMetrics {
   }
 
   /** Adds allocations from before this leadership. */
-  past(allocations: Iterable<PastAllocation>): void {
-    const held = new Map<Resources, Quantities>();
+  addPastAllocations(allocations: Iterable<PastAllocation>): void {
+    const allocated = new Map<Resources, Quantities>();
     const toInterval = ({ resources, fromMs, toMs }: PastAllocation) => {
-      if (!held.has(resources)) held.set(resources, withKind('held', toQuantities(resources)));
+      if (!allocated.has(resources))
+        allocated.set(resources, withKind('allocated', toQuantities(resources)));
       this.knownSinceMs = Math.min(this.knownSinceMs, fromMs);
-      return { perSecond: held.get(resources)!, fromMs, toMs };
+      return { perSecond: allocated.get(resources)!, fromMs, toMs };
     };
     for (const [role, ofRole] of Map.groupBy(allocations, ({ role }) => role))
       this.recent.addIntervals(
@@ -96,16 +97,16 @@ export class ClusterMetrics {
     this.sampledAtMs = nowMs;
     const seconds = Math.min(sinceMs, intervalMs + PAUSE_THRESHOLD_MS) / 1000;
     const wallMs = clock.wallMs();
-    for (const [role, use] of computeUsage(this.deps))
-      this.recent.add(role, times(use, seconds), wallMs, wallMs);
+    for (const [role, usage] of computeUsage(this.deps))
+      this.recent.add(role, times(usage, seconds), wallMs, wallMs);
   }
 
   report(tasks: BundledFramework): Report {
-    const use = computeUsage(this.deps);
-    const total = extractKind('total', use.get(ALL));
+    const usage = computeUsage(this.deps);
+    const total = extractKind('total', usage.get(ALL));
     const now: WindowSums = {
-      sums: mergeSums(use, tasks.outcomes()),
-      whole: { total, seen: total },
+      sums: mergeSums(usage, tasks.outcomes()),
+      capacity: { total, seen: total },
     };
     const lastMinute = this.over('lastMinute', total, tasks);
     const lastHour = this.over('lastHour', total, tasks);
@@ -116,14 +117,14 @@ export class ClusterMetrics {
     });
     const names = new Set([now, lastMinute, lastHour].flatMap(({ sums }) => [...sums.keys()]));
     names.delete(ALL);
-    const roles = selectLargestRoles([...names], use, total);
+    const roles = selectLargestRoles([...names], usage, total);
     const metrics: Metrics = {
       ...ratios(ALL),
       ...tasks.metrics(),
       roles: Object.fromEntries(roles.map((role) => [role, ratios(role)])),
       rolesLeftOut: names.size - roles.length,
     };
-    return { metrics, use };
+    return { metrics, usage: usage };
   }
 
   /** Returns the cluster-wide ratios for each minute of the last hour. */
@@ -133,41 +134,41 @@ export class ClusterMetrics {
     const outcomes = tasks.outcomesByMinute();
     return this.recent.minutes(nowMs).map((sums, index) => {
       const atMs = windowStartMs + index * MINUTE_MS;
-      const use = sums.get(ALL);
-      const seen = extractKind('total', use);
+      const usage = sums.get(ALL);
+      const seen = extractKind('total', usage);
       const beforeMs =
         Math.min(atMs + MINUTE_MS, this.beganAtMs) - Math.max(atMs, this.knownSinceMs);
-      const total = times(this.deps.ledger.roles.whole, Math.max(0, beforeMs) / 1000);
+      const total = times(this.deps.ledger.roles.clusterTotal, Math.max(0, beforeMs) / 1000);
       add(total, seen);
       const { finished = 0, failed = 0 } = outcomes[index]!;
       return {
         atMs,
         finished,
         failed,
-        ...computeRatios({ ...use, ...outcomes[index] }, { total, seen }),
+        ...computeRatios({ ...usage, ...outcomes[index] }, { total, seen }),
       };
     });
   }
 
   private over(span: TimeWindow, total: Quantities, tasks: BundledFramework): WindowSums {
     const nowMs = this.deps.clock.wallMs();
-    const use = this.recent.over(span, nowMs);
-    const seen = extractKind('total', use.get(ALL));
+    const usage = this.recent.over(span, nowMs);
+    const seen = extractKind('total', usage.get(ALL));
     const sinceMs = Math.max(this.knownSinceMs, this.recent.getWindowStartMs(span, nowMs));
     const before = times(total, Math.max(0, this.beganAtMs - sinceMs) / 1000);
     add(before, seen);
-    return { sums: mergeSums(use, tasks.outcomes(span)), whole: { total: before, seen } };
+    return { sums: mergeSums(usage, tasks.outcomes(span)), capacity: { total: before, seen } };
   }
 }
 
-function getRatios({ sums, whole }: WindowSums, role: string): Ratios {
-  return computeRatios(sums.get(role) ?? {}, whole);
+function getRatios({ sums, capacity }: WindowSums, role: string): Ratios {
+  return computeRatios(sums.get(role) ?? {}, capacity);
 }
 
-function selectLargestRoles(names: string[], use: Sums, total: Quantities): readonly string[] {
+function selectLargestRoles(names: string[], usage: Sums, total: Quantities): readonly string[] {
   if (names.length > limits.rolesInMetrics) {
     const shares = new Map(
-      names.map((name) => [name, dominantShare(extractKind('held', use.get(name)), total)]),
+      names.map((name) => [name, dominantShare(extractKind('allocated', usage.get(name)), total)]),
     );
     names.sort((a, b) => shares.get(b)! - shares.get(a)!);
     names.length = limits.rolesInMetrics;

@@ -60,7 +60,7 @@ export function masterFamilies({
 }
 
 function clusterFamilies(facts: LeaderMetricsInput): MetricFamily[] {
-  const { metrics, use } = facts;
+  const { metrics, usage } = facts;
   const gauge = (name: string, help: string, samples: readonly MetricSample[]): MetricFamily => ({
     name,
     kind: 'gauge',
@@ -73,14 +73,14 @@ function clusterFamilies(facts: LeaderMetricsInput): MetricFamily[] {
       help,
       Object.entries(of).map(([state, value]) => ({ value, labels: { state } })),
     );
-  const capacity = extractKind('total', use.get(ALL));
+  const capacity = extractKind('total', usage.get(ALL));
   /** Exports zeros too, so that series do not appear and disappear. */
   const amounts = (name: string, help: string, kind: Kind, resources = Object.keys(capacity)) =>
     gauge(
       name,
       help,
       (kind === 'total' ? [ALL] : [ALL, ...Object.keys(metrics.roles)]).flatMap((role) => {
-        const quantities = extractKind(kind, use.get(role));
+        const quantities = extractKind(kind, usage.get(role));
         return resources.map((resource) => ({
           value: inUnits(quantities[resource] ?? 0),
           labels: { ...roleLabels(role), resource },
@@ -113,7 +113,7 @@ function clusterFamilies(facts: LeaderMetricsInput): MetricFamily[] {
       'Total resources of the reachable agents; mem and disk in MiB',
       'total',
     ),
-    amounts('mesozoo_resource_allocated', 'Resources allocated to tasks', 'held'),
+    amounts('mesozoo_resource_allocated', 'Resources allocated to tasks', 'allocated'),
     amounts('mesozoo_resource_offered', 'Resources in outstanding offers', 'offered'),
     amounts('mesozoo_resource_reserved', 'Reserved resources that are free', 'reserved'),
     amounts('mesozoo_resource_used', 'Resources used by tasks, as measured by the agents', 'used', [

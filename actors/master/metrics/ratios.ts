@@ -17,21 +17,21 @@ export interface Capacity {
 
 /** `sums` has the keys of usage.ts and of `Outcomes`. */
 export function computeRatios(sums: Quantities, { total, seen }: Capacity): Ratios {
-  const share = (kind: Kind, resource: string, whole: Quantities) =>
-    ratio(sums[usageKey(kind, resource)], whole[resource]);
-  const shares = (kind: Kind, whole: Quantities): ResourceShares => ({
-    cpus: share(kind, 'cpus', whole),
-    mem: share(kind, 'mem', whole),
-    disk: share(kind, 'disk', whole),
+  const share = (kind: Kind, resource: string, capacity: Quantities) =>
+    ratio(sums[usageKey(kind, resource)], capacity[resource]);
+  const shares = (kind: Kind, capacity: Quantities): ResourceShares => ({
+    cpus: share(kind, 'cpus', capacity),
+    mem: share(kind, 'mem', capacity),
+    disk: share(kind, 'disk', capacity),
     ...Object.fromEntries(
-      Object.keys(whole)
-        .filter((resource) => whole[resource]! > 0)
-        .map((resource) => [resource, share(kind, resource, whole)]),
+      Object.keys(capacity)
+        .filter((resource) => capacity[resource]! > 0)
+        .map((resource) => [resource, share(kind, resource, capacity)]),
     ),
   });
   const outcomes = sums as Partial<Outcomes>;
   return {
-    resourceAllocationRatio: shares('held', total),
+    resourceAllocationRatio: shares('allocated', total),
     resourceOfferedRatio: shares('offered', seen),
     resourceReservedRatio: shares('reserved', seen),
     resourceUtilization: { cpus: share('used', 'cpus', seen), mem: share('used', 'mem', seen) },
@@ -44,6 +44,6 @@ export function computeRatios(sums: Quantities, { total, seen }: Capacity): Rati
 }
 
 /** Rounds to six decimals. Returns null if the divisor is 0. */
-function ratio(part = 0, whole = 0): number | null {
-  return whole === 0 ? null : Math.round((part / whole) * 1e6) / 1e6;
+function ratio(part = 0, capacity = 0): number | null {
+  return capacity === 0 ? null : Math.round((part / capacity) * 1e6) / 1e6;
 }

@@ -14,24 +14,24 @@ import { listRolePath } from '../../../protocol/resources/role-names.ts';
 import { addTo, type Sums } from '../../shared/sliding-window.ts';
 import type { Agent } from '../model/agent.ts';
 import { MeasuredSum } from '../model/measured-usage.ts';
-import type { Offers } from '../offers/offer-manager.ts';
+import type { OfferManager } from '../offers/offer-manager.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
 import type { Role } from '../scheduling/roles/role.ts';
-import type { Agents } from '../state/agent-registry.ts';
+import type { AgentRegistry } from '../state/agent-registry.ts';
 
 export interface UsageDeps {
   readonly ledger: Ledger;
-  readonly offers: Offers;
-  readonly agents: Agents;
+  readonly offers: OfferManager;
+  readonly agents: AgentRegistry;
 }
 
 /** The key of the cluster-wide sum, next to the role names. */
 export const ALL = '';
 /**
- * The first word of a key such as `held cpus` or `offered mem`. `reserved` counts only free
+ * The first word of a key such as `allocated cpus` or `offered mem`. `reserved` counts only free
  * resources; `total` exists only cluster-wide.
  */
-export type Kind = 'held' | 'offered' | 'reserved' | 'used' | 'total';
+export type Kind = 'allocated' | 'offered' | 'reserved' | 'used' | 'total';
 export const usageKey = (kind: Kind, resource: string) => `${kind} ${resource}`;
 
 /**
@@ -44,23 +44,23 @@ export function computeUsage({ ledger, offers, agents }: UsageDeps): Sums {
   const offered = new Map<Role, Tally>();
   const unreachable = new Map<Role, Tally>();
   const used = new MeasuredSum();
-  used.add(agents.use);
-  const total = { ...ledger.roles.whole };
-  for (const { holdings } of offers.all())
-    for (const { account, quantities } of holdings) addTo(offered, account.role, quantities);
+  used.add(agents.usage);
+  const total = { ...ledger.roles.clusterTotal };
+  for (const { allocations } of offers.all())
+    for (const { account, quantities } of allocations) addTo(offered, account.role, quantities);
   for (const agent of agents.all()) {
-    const books = ledger.get(agent.id);
-    if (books?.agent !== undefined) continue;
+    const pool = ledger.get(agent.id);
+    if (pool?.agent !== undefined) continue;
     // A drained agent counts towards the total, although the allocator does not include it.
     if (isReachable(agent)) add(total, toQuantities(agent.info!.total));
     else {
-      used.subtract(agent.measured);
-      for (const { account, quantities } of books?.holdings ?? [])
+      used.subtract(agent.recordUsage);
+      for (const { account, quantities } of pool?.allocations ?? [])
         addTo(unreachable, account.role, quantities);
     }
   }
   const sums = new Map<string, Tally>([[ALL, {}]]);
-  const names = { held: {}, offered: {}, reserved: {}, used: {}, total: {} } as Record<
+  const names = { allocated: {}, offered: {}, reserved: {}, used: {}, total: {} } as Record<
     Kind,
     Record<string, string>
   >;
@@ -87,19 +87,20 @@ export function computeUsage({ ledger, offers, agents }: UsageDeps): Sums {
   change(ALL, 'total', total, 1);
   change(ALL, 'used', used.all, 1);
   for (const role of ledger.roles.all()) {
-    change(role.name, 'held', role.held.quantities, 1);
-    if (role.parent === ledger.roles.root) change(ALL, 'held', role.held.quantities, 1);
+    change(role.name, 'allocated', role.allocated.quantities, 1);
+    if (role.parent === ledger.roles.root) change(ALL, 'allocated', role.allocated.quantities, 1);
   }
-  for (const { agent, free, reservation, agentId, holdings } of ledger.allReserved())
+  for (const { agent, free, reservation, agentId, allocations } of ledger.allReserved())
     if (agent !== undefined)
       // The role may not be in the role tree at the moment, so use its name.
       for (const role of [ALL, ...listRolePath(reservation!.role)])
         change(role, 'reserved', toQuantities(free), 1);
     else if (!isReachable(agents.get(agentId)))
-      for (const { account, quantities } of holdings) addTo(unreachable, account.role, quantities);
-  changeAll(offered, 'held', -1);
+      for (const { account, quantities } of allocations)
+        addTo(unreachable, account.role, quantities);
+  changeAll(offered, 'allocated', -1);
   changeAll(offered, 'offered', 1);
-  changeAll(unreachable, 'held', -1);
+  changeAll(unreachable, 'allocated', -1);
   changeAll(used.byRole, 'used', 1);
   return sums;
 }

@@ -10,26 +10,30 @@ import {
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import type { AgentId } from '../../../protocol/core/ids.ts';
 import type { Clock, Logger } from '../../ports/actor.ts';
-import type { Liveness } from '../agents/liveness.ts';
-import type { LaunchLife } from '../launches/lifecycle.ts';
+import type { LivenessMonitor } from '../agents/liveness.ts';
+import type { LaunchLifecycle } from '../launches/lifecycle.ts';
 import type { Agent } from '../model/agent.ts';
-import { killGraceMsOf } from '../model/launch.ts';
-import type { Offers } from '../offers/offer-manager.ts';
+import { getKillGraceMs } from '../model/launch.ts';
+import type { OfferManager } from '../offers/offer-manager.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
-import type { Orders } from '../state/agent-messenger.ts';
-import type { Agents } from '../state/agent-registry.ts';
-import { drainViewOf, type Maintenance, type MaintenanceRecord } from '../state/maintenance.ts';
+import type { AgentMessenger } from '../state/agent-messenger.ts';
+import type { AgentRegistry } from '../state/agent-registry.ts';
+import {
+  type MaintenanceRecord,
+  type MaintenanceStore,
+  toDrainView,
+} from '../state/maintenance.ts';
 
 export interface AgentControllerDeps {
   readonly clock: Clock;
   readonly log: Logger;
-  readonly maintenance: Maintenance;
-  readonly agents: Agents;
-  readonly life: LaunchLife;
-  readonly liveness: Pick<Liveness, 'withdraw' | 'remove'>;
-  readonly orders: Orders;
+  readonly maintenance: MaintenanceStore;
+  readonly agents: AgentRegistry;
+  readonly launchLifecycle: LaunchLifecycle;
+  readonly liveness: Pick<LivenessMonitor, 'withdraw' | 'remove'>;
+  readonly messenger: AgentMessenger;
   readonly ledger: Ledger;
-  readonly offers: Pick<Offers, 'rescindOfAgent'>;
+  readonly offers: Pick<OfferManager, 'rescindOfAgent'>;
   readonly afterwards: (effect: () => void) => void;
   /**
    * True while agents that lost their NATS server together with the previous leader may still be
@@ -60,7 +64,7 @@ export class AgentController {
     maintenance.set(agentId, {
       state: 'draining',
       hostname,
-      sinceMs: maintenance.drainOf(agentId)?.sinceMs ?? nowMs,
+      sinceMs: maintenance.getDrain(agentId)?.sinceMs ?? nowMs,
       ...(withinSeconds !== undefined && { untilMs: nowMs + withinSeconds * 1000 }),
       ...drainOptions,
     });
@@ -70,7 +74,7 @@ export class AgentController {
       liveness.withdraw(agent);
       this.enforceDrainDeadline(agent, nowMs);
     }
-    return this.entry(agentId, agents.get(agentId));
+    return this.describe(agentId, agents.get(agentId));
   }
 
   /** Does nothing if the agent is not being drained. Throws NO_AGENT or AGENT_GONE. */
@@ -79,7 +83,7 @@ export class AgentController {
     const agentId = id as AgentId;
     const { agent, hostname } = this.requireAgent(agentId);
     this.rejectIfGone(agentId);
-    if (maintenance.drainOf(agentId) !== undefined) {
+    if (maintenance.getDrain(agentId) !== undefined) {
       maintenance.remove(agentId);
       log.info('undraining agent', { agentId });
       if (agent !== undefined) {
@@ -87,36 +91,36 @@ export class AgentController {
         agents.open(agent);
       }
     }
-    return { ...this.entry(agentId, agent), hostname };
+    return { ...this.describe(agentId, agent), hostname };
   }
 
   /**
    * Marks the agent as gone. Its attempts are lost immediately, and abandoned if it reconnects.
    * Idempotent. Throws NO_AGENT.
    */
-  gone({ agentId: id }: Request<'gone'>): AgentReplies['gone'] {
+  markGone({ agentId: id }: Request<'gone'>): AgentReplies['gone'] {
     const { maintenance, clock, log, ledger } = this.deps;
     const agentId = id as AgentId;
     const { agent, hostname } = this.requireAgent(agentId);
     if (!maintenance.isGone(agentId)) {
       maintenance.set(agentId, { state: 'gone', hostname, sinceMs: clock.wallMs() });
       log.warn('marking agent as gone', { agentId });
-      if (agent !== undefined) this.expel(agent, `agent ${agentId} was marked as gone`);
+      if (agent !== undefined) this.evict(agent, `agent ${agentId} was marked as gone`);
       // Must come last: the ledger needs the reservations to find the agent allocations that it
       // closes.
       ledger.reservations.forget(agentId);
     }
-    return this.entry(agentId, undefined);
+    return this.describe(agentId, undefined);
   }
 
   /** Removes the agent, declares its attempts lost, and tells it to abandon them. */
-  expel(agent: Agent, reason: string): void {
-    const { liveness, orders, afterwards } = this.deps;
-    const attempts = [...agent.attempts.keys(), ...agent.strays.keys()];
+  evict(agent: Agent, reason: string): void {
+    const { liveness, messenger, afterwards } = this.deps;
+    const attempts = [...agent.attempts.keys(), ...agent.orphans.keys()];
     liveness.withdraw(agent);
     liveness.remove(agent, reason);
     afterwards(() => {
-      for (const attemptId of attempts) orders.send(agent.id, { type: 'abandon', attemptId });
+      for (const attemptId of attempts) messenger.send(agent.id, { type: 'abandon', attemptId });
     });
   }
 
@@ -144,14 +148,14 @@ export class AgentController {
         `tasks still use what is reserved for "${role}" on the agent "${agentId}": end them first`,
       );
     log.info('removed reservations of role', { agentId, role });
-    return this.entry(agentId, agents.get(agentId));
+    return this.describe(agentId, agents.get(agentId));
   }
 
   list({ after = '', limit }: Request<'agents'>): AgentReplies['agents'] {
     const { agents } = this.deps;
     const found = [...this.ids()].filter((id) => id > after).sort();
     return {
-      agents: found.slice(0, limit).map((id) => this.entry(id, agents.get(id))),
+      agents: found.slice(0, limit).map((id) => this.describe(id, agents.get(id))),
       more: found.length > limit,
       ...(this.deps.isLeaderNew() && { mayBeIncomplete: true }),
     };
@@ -175,21 +179,22 @@ export class AgentController {
     for (const [agentId, record] of maintenance.all()) {
       if (record.state !== 'draining') continue;
       const agent = agents.get(agentId);
-      if (record.thenGone && !agent?.attempts.size) this.gone({ agentId });
+      if (record.thenGone && !agent?.attempts.size) this.markGone({ agentId });
       else if (agent !== undefined) this.enforceDrainDeadline(agent, nowMs);
     }
   }
 
   private enforceDrainDeadline(agent: Agent, nowMs: number): void {
-    const { maintenance, life } = this.deps;
-    const drain = maintenance.drainOf(agent.id);
+    const { maintenance, launchLifecycle } = this.deps;
+    const drain = maintenance.getDrain(agent.id);
     if (drain?.untilMs === undefined || nowMs < drain.untilMs) return;
     const graceMsMax = (drain.graceSecondsMax ?? Number.POSITIVE_INFINITY) * 1000;
     for (const launch of [...agent.attempts.values()]) {
-      if (graceMsMax < killGraceMsOf(launch)) life.shortenKill(launch, graceMsMax);
-      if (launch.chart.context.killRequested || !life.knows(launch, 'KILL_REQUESTED')) continue;
-      launch.takenBack = 'REASON_AGENT_DRAINING';
-      life.send(launch, 'KILL_REQUESTED', {
+      if (graceMsMax < getKillGraceMs(launch)) launchLifecycle.shortenKill(launch, graceMsMax);
+      if (launch.chart.context.killRequested || !launchLifecycle.accepts(launch, 'KILL_REQUESTED'))
+        continue;
+      launch.evictionReason = 'REASON_AGENT_DRAINING';
+      launchLifecycle.send(launch, 'KILL_REQUESTED', {
         atMs: nowMs,
         reason: 'REASON_AGENT_DRAINING',
         message: `the agent ${agent.id} is drained`,
@@ -210,9 +215,9 @@ export class AgentController {
       throw new MesozooError('AGENT_GONE', `agent "${agentId}" was marked as gone`);
   }
 
-  entry(agentId: AgentId, agent: Agent | undefined): AgentEntry {
+  describe(agentId: AgentId, agent: Agent | undefined): AgentEntry {
     const record = this.deps.maintenance.get(agentId);
-    const view = agent && this.deps.agents.viewOf(agent);
+    const view = agent && this.deps.agents.getView(agent);
     if (view === undefined || record?.state === 'gone')
       return buildAbsentEntry(agentId, agent, record);
     const { hostname, total, available, attributes, attempts, drain } = view;
@@ -245,5 +250,5 @@ function buildAbsentEntry(
   if (record?.state === 'gone') return { ...common, state: 'gone', goneSinceMs: record.sinceMs };
   if (record === undefined) return { ...common, state: 'unreachable' };
   const state = attempts > 0 ? 'unreachable' : 'drained';
-  return { ...common, state, drain: drainViewOf(record) };
+  return { ...common, state, drain: toDrainView(record) };
 }

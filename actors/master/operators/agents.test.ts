@@ -75,7 +75,7 @@ describe('a drained agent', () => {
     });
     const other = cluster.agent('a2', master);
     cluster.run(1_000);
-    expect(other.began).toEqual([cluster.attempt(task, 2)]);
+    expect(other.started).toEqual([cluster.attempt(task, 2)]);
     expect(cluster.get(later).state).toBe('TASK_QUEUED');
     // The task allows one attempt, and the drain has not used it up.
     other.run(cluster.attempt(task, 2));
@@ -138,20 +138,20 @@ describe('a drained agent', () => {
 test('an agent marked as gone loses its attempts immediately, and cannot register again', () => {
   const { cluster, master, agent, task } = withTask({ retry: { attempts: 2, delaySeconds: 0 } });
   agent.silent = true;
-  const stray = cluster.attempt(task);
+  const orphan = cluster.attempt(task);
   expect(cluster.ask('cluster.gone', { agentId: 'a1' })).toMatchObject({ state: 'gone' });
   const other = cluster.agent('a2', master);
   cluster.run(1_000);
-  expect(cluster.statesOf(task)).not.toContain('TASK_UNREACHABLE');
+  expect(cluster.listStates(task)).not.toContain('TASK_UNREACHABLE');
   expect(cluster.get(task).history).toContainEqual(
     expect.objectContaining({ state: 'TASK_QUEUED', reason: 'REASON_AGENT_REMOVED' }),
   );
-  expect(other.began).toEqual([cluster.attempt(task, 2)]);
+  expect(other.started).toEqual([cluster.attempt(task, 2)]);
 
   agent.silent = false;
   agent.restart();
   cluster.run(15_000);
-  expect(agent.gaveUp).toContain(stray);
+  expect(agent.abandoned).toContain(orphan);
   expect(agent.attempts.size).toBe(0);
   expect(cluster.ask('cluster.gone', { agentId: 'a1' })).toMatchObject({ state: 'gone' });
   for (const name of ['cluster.drain', 'cluster.undrain'])

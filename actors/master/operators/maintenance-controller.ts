@@ -1,15 +1,19 @@
 /** Applies an operator's changes of the maintenance schedule: rescinds outdated offers and evicts the agents of hosts that go down. */
 import type { AgentId } from '../../../protocol/core/ids.ts';
-import type { InverseOffers } from '../offers/inverse-offers.ts';
-import type { Offers } from '../offers/offer-manager.ts';
-import type { Schedule, ScheduledMachine, Window } from '../state/maintenance-schedule.ts';
+import type { InverseOfferManager } from '../offers/inverse-offers.ts';
+import type { OfferManager } from '../offers/offer-manager.ts';
+import type {
+  MaintenanceSchedule,
+  ScheduledMachine,
+  Window,
+} from '../state/maintenance-schedule.ts';
 import type { AgentController } from './agent-controller.ts';
 
 export interface MaintenanceControllerDeps {
-  readonly schedule: Schedule;
-  readonly offers: Offers;
-  readonly inverseOffers: InverseOffers;
-  readonly agentKeeper: AgentController;
+  readonly schedule: MaintenanceSchedule;
+  readonly offers: OfferManager;
+  readonly inverseOffers: InverseOfferManager;
+  readonly agentController: AgentController;
 }
 
 export class MaintenanceController {
@@ -26,7 +30,10 @@ export class MaintenanceController {
 
   takeDown(hosts: readonly ScheduledMachine[]): void {
     for (const agent of this.deps.schedule.takeDown(hosts))
-      this.deps.agentKeeper.expel(agent, `the host of agent ${agent.id} is down for maintenance`);
+      this.deps.agentController.evict(
+        agent,
+        `the host of agent ${agent.id} is down for maintenance`,
+      );
   }
 
   bringUp(hosts: readonly ScheduledMachine[]): void {

@@ -2,8 +2,12 @@ import { describe, expect, test } from 'vitest';
 import { type PolicyName, roleRequests } from '../../../protocol/cluster/role-api.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import { silentLog } from '../../testing/silent-log.ts';
-import { agentOf, requestOf, SmallMaster } from '../scheduling/allocator/testing/small-master.ts';
-import { Maintenance } from '../state/maintenance.ts';
+import {
+  createAgent,
+  createRequest,
+  SmallMaster,
+} from '../scheduling/allocator/testing/small-master.ts';
+import { MaintenanceStore } from '../state/maintenance.ts';
 import { Operators } from './operators.ts';
 import { FakeTree } from './testing/fake-tree.ts';
 
@@ -20,13 +24,13 @@ class Leader {
     const first = { policy, strict: false };
     this.operators = new Operators({
       roles,
-      maintenance: new Maintenance(silentLog),
+      maintenance: new MaintenanceStore(silentLog),
       allocator,
       log: silentLog,
       policy: first,
     });
     this.operators.recover(tree.reader);
-    if (cpus > 0) this.master.ledger.open(agentOf('a', { cpus, mem: 16_384 }));
+    if (cpus > 0) this.master.ledger.open(createAgent('a', { cpus, mem: 16_384 }));
     this.write();
   }
 
@@ -101,13 +105,15 @@ describe('a role', () => {
     expect(remove('a')).toEqual(['roles/a', 'roles/a/b', 'roles/a/b/c']);
     expect(leader.tree.content['roles/a']).toBe('');
     expect(remove('a/b/c')).toEqual([]);
-    expect(leader.refusal(() => leader.operators.roles.remove('a'))).toMatch(/uses a role "a"/);
+    expect(leader.refusal(() => leader.operators.roles.remove('a'))).toMatch(
+      /role "a" does not exist/,
+    );
   });
 
   test('falls back to the defaults if it is removed while in use', () => {
     const leader = new Leader();
     leader.set('busy', { tasksMax: 0 });
-    leader.master.wait(requestOf('r1', {}, { role: 'busy' }));
+    leader.master.enqueue(createRequest('r1', {}, { role: 'busy' }));
     expect(leader.master.placed()).toEqual([]);
     expect(leader.list()).toMatchObject([{ role: 'busy', waiting: 1, tasks: 0, isSet: true }]);
     leader.operators.roles.remove('busy');
@@ -120,7 +126,10 @@ describe('a role', () => {
   test('is subject to its quota immediately', () => {
     const leader = new Leader('fcfs');
     leader.set('q', { maximum: 'cpus=1' });
-    leader.master.wait(requestOf('r1', {}, { role: 'q' }), requestOf('r2', {}, { role: 'q' }));
+    leader.master.enqueue(
+      createRequest('r1', {}, { role: 'q' }),
+      createRequest('r2', {}, { role: 'q' }),
+    );
     expect(leader.master.placed()).toEqual(['r1']);
     leader.set('q', { maximum: 'cpus=2' });
     expect(leader.master.placed()).toEqual(['r2']);
@@ -129,7 +138,7 @@ describe('a role', () => {
   test('is listed in pages before its descendants, and its sums include them', () => {
     const leader = new Leader();
     for (const role of ['b', 'a-b', 'a/c', 'a']) leader.set(role);
-    leader.master.wait(requestOf('r1', { cpus: 99 }, { role: 'a/c' }));
+    leader.master.enqueue(createRequest('r1', { cpus: 99 }, { role: 'a/c' }));
     expect(leader.list().map(({ role, waiting }) => [role, waiting])).toEqual([
       ['a', 1],
       ['a/c', 1],
@@ -149,7 +158,7 @@ describe('a role', () => {
     expect(ignored('drf')).toEqual(['priority']);
     expect(ignored('capacity')).toEqual([]);
     expect(new Leader('lrf').set('a', { weight: 2 }).notes).toEqual([
-      'the present policy, lrf, does not look at "weight": it counts under drf and capacity',
+      'the current policy, lrf, ignores "weight": it applies under drf and capacity',
     ]);
   });
 });
@@ -240,7 +249,9 @@ describe('is rejected with the field name, and changes nothing:', () => {
     const leader = new Leader();
     for (let index = 0; index < 1000; index++)
       leader.master.roles.set(`r${index}`, { weight: 1, priority: 0 });
-    expect(leader.refusal(() => leader.set('one-more'))).toMatch(/1000 roles have settings/);
+    expect(leader.refusal(() => leader.set('one-more'))).toMatch(
+      /limit of 1000 roles with settings/,
+    );
     leader.set('r7', { weight: 2 });
   });
 });
@@ -253,13 +264,16 @@ describe('the policy', () => {
     leader.write();
     const next = new Leader('fcfs', leader.tree);
     expect(next.operators.policy.current).toEqual({ policy: 'lrf', strict: false });
-    next.master.wait(requestOf('large', { cpus: 4 }), requestOf('small', { cpus: 1 }));
+    next.master.enqueue(createRequest('large', { cpus: 4 }), createRequest('small', { cpus: 1 }));
     expect(next.master.placed()).toEqual(['small', 'large']);
   });
 
   test('applies to pending requests immediately', () => {
     const leader = new Leader('fcfs', new FakeTree(), 1);
-    leader.master.wait(requestOf('first', { cpus: 1 }), requestOf('small', { cpus: 0.5 }));
+    leader.master.enqueue(
+      createRequest('first', { cpus: 1 }),
+      createRequest('small', { cpus: 0.5 }),
+    );
     leader.operators.policy.set({ policy: 'lrf', strict: false });
     expect(leader.master.placed()).toEqual(['small']);
   });

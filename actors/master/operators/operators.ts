@@ -11,14 +11,14 @@ import { type InjectedBugs, NO_INJECTED_BUGS } from '../../core/injected-bugs.ts
 import type { Logger } from '../../ports/actor.ts';
 import type { Allocator } from '../scheduling/allocator/allocator.ts';
 import type { Roles } from '../scheduling/roles/roles.ts';
-import type { Maintenance } from '../state/maintenance.ts';
+import type { MaintenanceStore } from '../state/maintenance.ts';
 import { PolicyStore } from './policy-store.ts';
 import { RoleStore } from './role-store.ts';
 
 export interface OperatorsDeps {
   readonly roles: Roles;
-  readonly maintenance: Maintenance;
-  readonly allocator: Pick<Allocator, 'settingsChanged' | 'usePolicy' | 'waitingByRole'>;
+  readonly maintenance: MaintenanceStore;
+  readonly allocator: Pick<Allocator, 'settingsChanged' | 'usePolicy' | 'countPendingByRole'>;
   readonly log: Logger;
   /** The configured policy, with which the allocator was created. */
   readonly policy: PolicySetting;
@@ -29,7 +29,7 @@ export class Operators {
   readonly roles: RoleStore;
   readonly policy: PolicyStore;
   /** The drain and gone records of agents; agent-controller.ts acts on them. */
-  readonly maintenance: Maintenance;
+  readonly maintenance: MaintenanceStore;
   private readonly injectedBugs: InjectedBugs;
 
   constructor({ roles, maintenance, allocator, log, policy: first, injectedBugs }: OperatorsDeps) {

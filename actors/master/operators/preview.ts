@@ -21,7 +21,7 @@ import {
   toAmounts,
 } from '../../../protocol/resources/quantities.ts';
 import type { Logger } from '../../ports/actor.ts';
-import type { Frameworks } from '../frameworks/framework-manager.ts';
+import type { FrameworkManager } from '../frameworks/framework-manager.ts';
 import type { Allocator } from '../scheduling/allocator/allocator.ts';
 import { isLess, type Policy } from '../scheduling/policies/contract.ts';
 import { policies } from '../scheduling/policies/policies.ts';
@@ -34,7 +34,7 @@ import { RoleStore } from './role-store.ts';
 interface Deps {
   readonly roles: Roles;
   readonly allocator: Allocator;
-  readonly frameworks: Frameworks;
+  readonly frameworks: FrameworkManager;
   readonly operators: Operators;
   readonly log: Logger;
 }
@@ -55,7 +55,7 @@ export function preview(deps: Deps, changes: RoleChanges): RoleReplies['preview'
   const current = deps.operators.policy.current;
   const next = changes.policy ?? current;
   const [before, after] = [cloneRoles(deps.roles), cloneRoles(deps.roles)];
-  const allocator = { settingsChanged: () => undefined, waitingByRole: () => new Map() };
+  const allocator = { settingsChanged: () => undefined, countPendingByRole: () => new Map() };
   new RoleStore({ roles: after, allocator, log: deps.log, policy: () => next.policy }).setAll(
     changes.roles,
   );
@@ -68,8 +68,8 @@ export function preview(deps: Deps, changes: RoleChanges): RoleReplies['preview'
   const forecast = (roles: Roles, name: string, isKnown: boolean) => {
     const role = roles.find(name);
     return {
-      guaranteed: rounded(role ? roles.guaranteeOf(role) : {}),
-      settled: isKnown ? rounded(role?.held.quantities ?? {}) : undefined,
+      guaranteed: rounded(role ? roles.getGuarantee(role) : {}),
+      settled: isKnown ? rounded(role?.allocated.quantities ?? {}) : undefined,
     };
   };
   const roles = [...after.all()]
@@ -95,18 +95,18 @@ export function listIgnoredSettings(policy: PolicyName, { roles }: RoleChanges):
 
 function cloneRoles(roles: Roles): Roles {
   const copy = new Roles();
-  copy.agentOpened(roles.whole);
+  copy.addCapacity(roles.clusterTotal);
   copy.smallest = roles.smallest;
-  for (const { name, isSet, settings } of roles.all())
-    if (isSet) copy.set(name, settings);
-    else copy.obtain(name);
+  for (const { name, isConfigured, settings } of roles.all())
+    if (isConfigured) copy.set(name, settings);
+    else copy.getOrCreate(name);
   return copy;
 }
 
 function collectDemands({ roles, allocator, frameworks }: Deps): ReadonlyMap<string, Demand> {
   const demands = new Map<string, Demand>();
   const addDemand = (name: string, quantities: Quantities, tasks: number) => {
-    if (dominantShare(quantities, roles.whole) === 0) return;
+    if (dominantShare(quantities, roles.clusterTotal) === 0) return;
     const demand = demands.get(name) ?? { quantities: tally(), tasks: 0 };
     demands.set(name, demand);
     add(demand.quantities, quantities);
@@ -118,10 +118,11 @@ function collectDemands({ roles, allocator, frameworks }: Deps): ReadonlyMap<str
       own.quantities,
       [...children.values()].reduce((left, child) => left - child.tasks, tasks),
     );
-  for (const { line, shape, size } of allocator.waitingGroups())
-    if (shape.isPossible) addDemand(line.account.role.name, times(shape.quantities, size), size);
-  for (const { taking } of frameworks.all())
-    for (const name of taking) addDemand(name, roles.whole, 0);
+  for (const { queue, requestClass, size } of allocator.listPendingGroups())
+    if (requestClass.isPossible)
+      addDemand(queue.account.role.name, times(requestClass.quantities, size), size);
+  for (const { offerRoles } of frameworks.all())
+    for (const name of offerRoles) addDemand(name, roles.clusterTotal, 0);
   return demands;
 }
 
@@ -136,16 +137,16 @@ function simulateAllocation(
 ) {
   const policy = policies[setting.policy]({ roles, isStrict: setting.strict });
   if (policy.rankRole === undefined || demands.size > ROLES_MAX) return false;
-  const free = { ...roles.whole };
+  const free = { ...roles.clusterTotal };
   const protectedRoles = [...roles.root.children.values()].filter(
     ({ settings }) => policy.keepsHeadroom && settings.guarantee,
   );
   if (protectedRoles.length > ROLES_MAX) return false;
   const unsatisfied = new Map(
     Array.from(demands, ([name, { quantities, tasks }]) => {
-      const left = Math.ceil(dominantShare(quantities, roles.whole) * PIECES);
+      const left = Math.ceil(dominantShare(quantities, roles.clusterTotal) * PIECES);
       return [
-        roles.obtain(name),
+        roles.getOrCreate(name),
         { piece: times(quantities, 1 / left), tasks: tasks / left, left },
       ];
     }),
@@ -158,9 +159,9 @@ function simulateAllocation(
     const taken = times(demand.piece, fraction);
     subtract(free, taken);
     role.own.change(taken, 1);
-    for (const above of role.path) {
-      above.held.change(taken, 1);
-      above.tasks += demand.tasks * fraction;
+    for (const ancestorRole of role.path) {
+      ancestorRole.allocated.change(taken, 1);
+      ancestorRole.tasks += demand.tasks * fraction;
     }
   }
   return true;
@@ -171,7 +172,9 @@ function goesBefore({ rankRole }: Policy, a: Role, b: Role): boolean {
   const depth = a.path.findIndex((role, at) => role !== b.path[at]);
   const getRank = (role: Role) => {
     const ancestor = role.path[depth < 0 ? a.path.length : depth];
-    return ancestor === undefined ? rankRole!(role, role.own) : rankRole!(ancestor, ancestor.held);
+    return ancestor === undefined
+      ? rankRole!(role, role.own)
+      : rankRole!(ancestor, ancestor.allocated);
   };
   return isLess(getRank(a), getRank(b));
 }
@@ -195,17 +198,20 @@ function findFittingFraction(
   };
   for (const name in free) {
     const getShortfall = (other: Role) =>
-      Math.max(0, (roles.guaranteeOf(other)[name] ?? 0) - (other.held.quantities[name] ?? 0));
+      Math.max(0, (roles.getGuarantee(other)[name] ?? 0) - (other.allocated.quantities[name] ?? 0));
     const others = protectedRoles.filter((other) => other !== role.path[0]);
     limitTo(
       others.reduce((available, other) => available - getShortfall(other), free[name]!),
       piece[name],
     );
   }
-  for (const above of role.path) {
-    for (const [name, max] of Object.entries(roles.maximumOf(above) ?? {}))
-      limitTo(max - (above.held.quantities[name] ?? 0), piece[name]);
-    limitTo((above.settings.tasksMax ?? Number.POSITIVE_INFINITY) - above.tasks, tasks);
+  for (const ancestorRole of role.path) {
+    for (const [name, max] of Object.entries(roles.getMaximum(ancestorRole) ?? {}))
+      limitTo(max - (ancestorRole.allocated.quantities[name] ?? 0), piece[name]);
+    limitTo(
+      (ancestorRole.settings.tasksMax ?? Number.POSITIVE_INFINITY) - ancestorRole.tasks,
+      tasks,
+    );
   }
   return fraction;
 }

@@ -6,7 +6,7 @@
 import type { SetRole } from '../../../protocol/cluster/role-api.ts';
 import { type Quantities, subtract } from '../../../protocol/resources/quantities.ts';
 import type { Logger } from '../../ports/actor.ts';
-import type { Offers } from '../offers/offer-manager.ts';
+import type { OfferManager } from '../offers/offer-manager.ts';
 import type { Role } from '../scheduling/roles/role.ts';
 import type { Roles } from '../scheduling/roles/roles.ts';
 import type { Operators } from './operators.ts';
@@ -14,7 +14,7 @@ import type { Operators } from './operators.ts';
 interface Deps {
   readonly operators: Operators;
   readonly roles: Roles;
-  readonly offers: Offers;
+  readonly offers: OfferManager;
   readonly log: Logger;
 }
 
@@ -45,17 +45,17 @@ export function setQuotas(deps: Deps, all: readonly SetRole[]): void {
  * cover its guarantee.
  */
 function rescindFor({ roles, offers }: Deps, role: Role): void {
-  const { quantities: held } = role.held;
-  const maximum = Object.entries(roles.maximumOf(role) ?? {});
-  const missing: Quantities = { ...(role.settings.guarantee && roles.guaranteeOf(role)) };
-  subtract(missing, held);
+  const { quantities: allocated } = role.allocated;
+  const maximum = Object.entries(roles.getMaximum(role) ?? {});
+  const missing: Quantities = { ...(role.settings.guarantee && roles.getGuarantee(role)) };
+  subtract(missing, allocated);
   for (const offer of [...offers.all()]) {
-    const isAbove = maximum.some(([name, most]) => (held[name] ?? 0) > most);
+    const isAbove = maximum.some(([name, max]) => (allocated[name] ?? 0) > max);
     const isBelow = Object.values(missing).some((amount) => amount > 0);
     if (!isAbove && !isBelow) return;
     const isOwn = `${offer.role}/`.startsWith(`${role.name}/`);
     if (!(isOwn ? isAbove : isBelow)) continue;
-    if (!isOwn) for (const { quantities } of offer.holdings) subtract(missing, quantities);
+    if (!isOwn) for (const { quantities } of offer.allocations) subtract(missing, quantities);
     offers.rescind(offer);
   }
 }

@@ -31,18 +31,18 @@ export function sumGuarantees(roles: Roles): GuaranteeSums {
       ({ settings }) => settings.guarantee ?? [],
     );
     if (quotas.length === 0) continue;
-    const available = { ...roles.guaranteeOf(parent), [PERCENT]: 100 };
+    const available = { ...roles.getGuarantee(parent), [PERCENT]: 100 };
     all.set(parent, { guaranteed: sumQuotas(quotas, available), available });
   }
   return all;
 }
 
-function sumQuotas(quotas: readonly Quota[], whole: Quantities): Quantities {
+function sumQuotas(quotas: readonly Quota[], total: Quantities): Quantities {
   const sum: Tally = {};
   for (const quota of quotas) {
-    const names = 'fraction' in quota ? whole : quota.amounts;
+    const names = 'fraction' in quota ? total : quota.amounts;
     for (const name in names) {
-      const amount = 'fraction' in quota ? quota.fraction * whole[name]! : quota.amounts[name]!;
+      const amount = 'fraction' in quota ? quota.fraction * total[name]! : quota.amounts[name]!;
       sum[name] = (sum[name] ?? 0) + amount;
     }
   }
@@ -58,11 +58,14 @@ export function validateNoNewOvercommit(
   after: GuaranteeSums,
 ): string | undefined {
   for (const [parent, { guaranteed, available }] of after) {
-    const former = before.get(parent);
+    const previous = before.get(parent);
     for (const name in guaranteed) {
       const excess = getExcess(guaranteed, available, name);
       if (excess <= TOLERANCE) continue;
-      if (former !== undefined && excess <= getExcess(former.guaranteed, former.available, name))
+      if (
+        previous !== undefined &&
+        excess <= getExcess(previous.guaranteed, previous.available, name)
+      )
         continue;
       const whose = parent.parent === undefined ? 'all agents have' : `"${parent.name}" itself has`;
       const where = parent.parent === undefined ? 'roles' : `the roles under "${parent.name}"`;
@@ -91,25 +94,25 @@ export function validateWithinMaxima(
   force: boolean,
 ): string | undefined {
   for (const role of [changed, ...roles.all(changed)])
-    for (const above of role.path) {
+    for (const ancestor of role.path) {
       const { guarantee } = role.settings;
-      const { maximum } = above.settings;
+      const { maximum } = ancestor.settings;
       if (guarantee === undefined || maximum === undefined) continue;
-      if (isWithin(roles, role, above, force)) continue;
-      return `"${role.name}" is guaranteed ${formatQuota(guarantee)}, and the maximum of "${above.name}" is ${formatQuota(maximum)}`;
+      if (isWithin(roles, role, ancestor, force)) continue;
+      return `"${role.name}" is guaranteed ${formatQuota(guarantee)}, and the maximum of "${ancestor.name}" is ${formatQuota(maximum)}`;
     }
   return undefined;
 }
 
-function isWithin(roles: Roles, role: Role, above: Role, force: boolean): boolean {
+function isWithin(roles: Roles, role: Role, ancestor: Role, force: boolean): boolean {
   const guarantee = role.settings.guarantee!;
-  const maximum = above.settings.maximum!;
+  const maximum = ancestor.settings.maximum!;
   // Percentages of different roles cannot be compared: each refers to its own parent.
   if ('fraction' in guarantee && 'fraction' in maximum)
-    return role !== above || guarantee.fraction <= maximum.fraction;
+    return role !== ancestor || guarantee.fraction <= maximum.fraction;
   if (force && ('fraction' in guarantee || 'fraction' in maximum)) return true;
-  const guaranteed = 'fraction' in guarantee ? roles.guaranteeOf(role) : guarantee.amounts;
-  const max = roles.maximumOf(above)!;
+  const guaranteed = 'fraction' in guarantee ? roles.getGuarantee(role) : guarantee.amounts;
+  const max = roles.getMaximum(ancestor)!;
   return Object.keys(guaranteed).every(
     (name) => max[name] === undefined || guaranteed[name]! <= max[name] + TOLERANCE,
   );

@@ -20,18 +20,18 @@ import {
 } from '../../../protocol/resources/resources.ts';
 import { DEFAULT_ROLE } from '../../../protocol/resources/role-names.ts';
 import type { Logger } from '../../ports/actor.ts';
-import { boundsCheck, volumeCheck } from '../frameworks/calls/reserve.ts';
+import { createReservationLimitCheck, createVolumeCheck } from '../frameworks/calls/reserve.ts';
 import type { Agent } from '../model/agent.ts';
-import type { Offers } from '../offers/offer-manager.ts';
-import { keyOf } from '../scheduling/ledger/by-reservation.ts';
+import type { OfferManager } from '../offers/offer-manager.ts';
+import { getPoolKey } from '../scheduling/ledger/by-reservation.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
-import type { Volumes } from '../volumes/volume-manager.ts';
+import type { VolumeManager } from '../volumes/volume-manager.ts';
 
 export interface ReservationManagerDeps {
   readonly log: Logger;
   readonly ledger: Ledger;
-  readonly offers: Offers;
-  readonly volumes: Volumes;
+  readonly offers: OfferManager;
+  readonly volumes: VolumeManager;
 }
 
 /** `reservation` is undefined for unreserved resources. */
@@ -107,8 +107,8 @@ export class ReservationManager {
     if ([...from, ...to].some(({ reservation }) => reservation?.role === DEFAULT_ROLE))
       refuse(`nothing can be reserved for the role "${DEFAULT_ROLE}"`);
     if (from.some(isVolume)) return;
-    const checkVolume = volumeCheck(this.deps.volumes, agent.id);
-    const checkBounds = boundsCheck(this.deps.ledger, agent.id);
+    const checkVolume = createVolumeCheck(this.deps.volumes, agent.id);
+    const checkBounds = createReservationLimitCheck(this.deps.ledger, agent.id);
     for (const { reservation, resources } of from)
       if (reservation) refuse(checkBounds('UNRESERVE', { reservation, resources }));
     for (const { reservation, resources } of to) {
@@ -125,13 +125,13 @@ export class ReservationManager {
       if (part !== undefined) parts.set(key, { ...part, resources: without(part.resources, some) });
       return contains(part?.resources ?? NOTHING, some);
     };
-    const held = [...agent.attempts.values()].flatMap(({ holdings }) => holdings);
-    for (const { books, resources } of [...held, ...agent.strays.values()])
-      deduct(keyOf(books), resources);
-    deduct('', agent.taken ?? NOTHING);
+    const held = [...agent.attempts.values()].flatMap(({ allocations }) => allocations);
+    for (const { pool, resources } of [...held, ...agent.orphans.values()])
+      deduct(getPoolKey(pool), resources);
+    deduct('', agent.externallyUsed ?? NOTHING);
     for (const part of wanted) {
       const before = [...parts.values()];
-      if (!deduct(keyOf(part), part.resources))
+      if (!deduct(getPoolKey(part), part.resources))
         return { free: toMesosEntries(before), wanted: toMesosEntries([part]) };
     }
     return undefined;

@@ -36,7 +36,7 @@ import { getRolePath, ROOT, RoleZnodes } from './role-znodes.ts';
 
 export interface RoleStoreDeps {
   readonly roles: Roles;
-  readonly allocator: Pick<Allocator, 'settingsChanged' | 'waitingByRole'>;
+  readonly allocator: Pick<Allocator, 'settingsChanged' | 'countPendingByRole'>;
   readonly log: Logger;
   readonly policy: () => PolicyName;
 }
@@ -69,7 +69,7 @@ export class RoleStore {
    */
   setAll(requests: readonly SetRole[]): void {
     const { roles, allocator } = this.deps;
-    const getSettings = (role?: Role) => (role?.isSet ? role.settings : undefined);
+    const getSettings = (role?: Role) => (role?.isConfigured ? role.settings : undefined);
     const before = new Map(requests.map(({ role }) => [role, getSettings(roles.find(role))]));
     this.enforceRoleLimit([...before.values()].filter((one) => one === undefined).length);
     const guarantees = sumGuarantees(roles);
@@ -106,7 +106,7 @@ export class RoleStore {
       .map((role) => ({ role, sortKey: toSortKey(role.name) }))
       .filter(({ sortKey }) => sortKey > from)
       .sort((a, b) => (a.sortKey < b.sortKey ? -1 : 1));
-    const waiting = allocator.waitingByRole();
+    const waiting = allocator.countPendingByRole();
     const page = found.slice(0, limit).map(({ role }) => this.view(role, waiting.get(role) ?? 0));
     return { roles: page, more: found.length > limit } satisfies RoleReplies['list'];
   }
@@ -115,7 +115,7 @@ export class RoleStore {
   recover(reader: Pick<TreeReader, 'get' | 'children'>): void {
     reader.get(getRolePath(ROOT), (data) => {
       if (data === undefined) return;
-      this.znodes.found(ROOT);
+      this.znodes.markExisting(ROOT);
       this.recoverBelow(reader, ROOT);
     });
   }
@@ -125,7 +125,7 @@ export class RoleStore {
     if (changes.size === 0) return [];
     this.dirty = new Set();
     const { roles } = this.deps;
-    const isSet = (name: string) => roles.find(name)?.isSet === true;
+    const isSet = (name: string) => roles.find(name)?.isConfigured === true;
     return [...changes]
       .map((name) =>
         isSet(name)
@@ -138,7 +138,7 @@ export class RoleStore {
   private enforceRoleLimit(added: number): void {
     if (added === 0) return;
     let count = added;
-    for (const { isSet } of this.deps.roles.all()) if (isSet) count++;
+    for (const { isConfigured } of this.deps.roles.all()) if (isConfigured) count++;
     if (count > limits.roles)
       throw new MesozooError(
         'BAD_REQUEST',
@@ -169,10 +169,10 @@ export class RoleStore {
     const { roles } = this.deps;
     return {
       role: role.name,
-      isSet: role.isSet,
+      isSet: role.isConfigured,
       settings: toSettingsView(role.settings),
-      guaranteed: toAmounts(roundDown(roles.guaranteeOf(role))),
-      allocated: toAmounts(role.held.quantities),
+      guaranteed: toAmounts(roundDown(roles.getGuarantee(role))),
+      allocated: toAmounts(role.allocated.quantities),
       tasks: role.tasks,
       waiting,
     };
@@ -187,7 +187,7 @@ export class RoleStore {
       }
       reader.get(getRolePath(name), (data) => {
         if (data === undefined) return;
-        this.znodes.found(name);
+        this.znodes.markExisting(name);
         if (data.length > 0) this.recoverOne(name, data);
         this.recoverBelow(reader, name);
       });

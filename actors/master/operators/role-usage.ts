@@ -4,7 +4,7 @@
 
 import { add, subtract, type Tally, toQuantities } from '../../../protocol/resources/quantities.ts';
 import { listRolePath } from '../../../protocol/resources/role-names.ts';
-import type { Offers } from '../offers/offer-manager.ts';
+import type { OfferManager } from '../offers/offer-manager.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
 
 /** `consumed`: the role's reservations plus the unreserved resources allocated to its tasks. */
@@ -14,21 +14,21 @@ export class RoleUsage {
   private readonly byRole = new Map<string, Sums>();
 
   /** Takes time linear in the number of roles, offers and reservations. */
-  constructor({ ledger, offers }: { readonly ledger: Ledger; readonly offers: Offers }) {
-    for (const { name, held } of ledger.roles.all()) {
+  constructor({ ledger, offers }: { readonly ledger: Ledger; readonly offers: OfferManager }) {
+    for (const { name, allocated: held } of ledger.roles.all()) {
       add(this.of(name).allocated, held.quantities);
       add(this.of(name).consumed, held.quantities);
     }
-    for (const { holdings } of offers.all())
-      for (const { account, books, quantities } of holdings)
+    for (const { allocations } of offers.all())
+      for (const { account, pool, quantities } of allocations)
         for (const { name } of account.role.path) {
           const { allocated, offered, consumed } = this.of(name);
           add(offered, quantities);
           subtract(allocated, quantities);
-          if (books.reservation === undefined) subtract(consumed, quantities);
+          if (pool.reservation === undefined) subtract(consumed, quantities);
         }
-    for (const { holdings } of ledger.allReserved())
-      for (const { account, quantities } of holdings)
+    for (const { allocations } of ledger.allReserved())
+      for (const { account, quantities } of allocations)
         for (const { name } of account.role.path) subtract(this.of(name).consumed, quantities);
     for (const { reservation, resources } of ledger.reservations.all())
       for (const name of listRolePath(reservation.role)) {

@@ -6,7 +6,7 @@ import type { AclEntry } from '../../../protocol/znodes/operations.ts';
 import { treePaths } from '../../../protocol/znodes/paths.ts';
 import type { Write, WriteGroup } from '../../client/system/bundled-framework.ts';
 
-/** Stands for `/mesozoo/roles` itself, which is created with the first role. */
+/** The name for `/mesozoo/roles` itself, which is created with the first role. */
 export const ROOT = '';
 
 export function getRolePath(name: string): string {
@@ -22,7 +22,7 @@ export class RoleZnodes {
   }
 
   /** Records that the znode exists. Ancestors must be recorded first. */
-  found(name: string): void {
+  markExisting(name: string): void {
     this.childrenByRole.set(name, new Set());
     if (name !== ROOT) this.childrenByRole.get(getParent(name))!.add(name);
   }
@@ -33,7 +33,7 @@ export class RoleZnodes {
     while (missing[0] !== ROOT && !this.has(getParent(missing[0]!)))
       missing.unshift(getParent(missing[0]!));
     return missing.map((each): Write => {
-      this.found(each);
+      this.markExisting(each);
       return { op: 'create', path: getRolePath(each), data: each === name ? data : '', acl };
     });
   }

@@ -1,31 +1,32 @@
 /**
- * An agent for tests of the master: keeps to protocol/agents/orders.ts, and does with its attempts what a test says. It keeps
- * updates until they are acknowledged, and remembers every attempt that ever began to run.
+ * A fake agent for tests of the master. It follows protocol/agents/messages.ts, and the test
+ * controls its attempts. It resends updates until they are acknowledged, and records every attempt
+ * that it has started.
  */
 
-import { machineOf } from '../../../protocol/agents/agent-ids.ts';
+import { parseJoinedHost } from '../../../protocol/agents/agent-ids.ts';
 import type {
   AgentMessageBody,
   AttemptState,
-  MasterOrder,
-  MasterOrders,
+  MasterMessage,
+  MasterMessages,
   StatusUpdate,
-} from '../../../protocol/agents/orders.ts';
-import { ORDERS_VERSION } from '../../../protocol/agents/orders.ts';
+} from '../../../protocol/agents/messages.ts';
+import { AGENT_PROTOCOL_VERSION } from '../../../protocol/agents/messages.ts';
 import type { Account } from '../../../protocol/auth/accounts.ts';
 import { pack, unpack } from '../../../protocol/core/codec.ts';
 import type { AgentId, AttemptId, Epoch, MasterId } from '../../../protocol/core/ids.ts';
 import { findAttempt } from '../../../protocol/frameworks/latest-attempt.ts';
-import { subjectsOf } from '../../../protocol/nats/subjects.ts';
-import { fromMesos } from '../../../protocol/resources/entries.ts';
+import { createSubjects } from '../../../protocol/nats/subjects.ts';
+import { fromMesos } from '../../../protocol/resources/mesos-resources.ts';
 import type { Resources, StandardResources } from '../../../protocol/resources/resources.ts';
 import { isFinal, type TaskReason } from '../../../protocol/tasks/task-states.ts';
 import type { Ports } from '../../ports/actor.ts';
 
-const subjects = subjectsOf('mz');
+const subjects = createSubjects('mz');
 
 interface Running {
-  readonly order: MasterOrders['launch'];
+  readonly message: MasterMessages['launch'];
   state: AttemptState | 'TASK_STAGING';
   number: number;
   unacknowledged: StatusUpdate[];
@@ -37,34 +38,34 @@ export class FakeAgent {
   readonly total: Resources;
   readonly attributes: Record<string, string>;
   readonly attempts = new Map<AttemptId, Running>();
-  /** Every attempt that began, each time it did. */
-  readonly began: AttemptId[] = [];
+  /** One entry for each start of an attempt. */
+  readonly started: AttemptId[] = [];
   readonly killed: AttemptId[] = [];
   readonly removedVolumes: string[] = [];
-  readonly gaveUp: AttemptId[] = [];
+  readonly abandoned: AttemptId[] = [];
   epoch = 0 as Epoch;
   master: MasterId | undefined;
   leaderEpoch = 0 as Epoch;
   registered = false;
   account: Account | undefined;
-  /** Undefined for one of the first version. */
-  orders: number | undefined = ORDERS_VERSION;
-  /** With which it refuses every launch. */
+  /** Tests change it to simulate an agent of another version. */
+  protocolVersion: number | undefined = AGENT_PROTOCOL_VERSION;
+  /** If set, every launch is rejected with this reason. */
   refusal: TaskReason | undefined;
-  /** Of the kills it was asked for. */
+  /** The grace periods of the kill messages received. */
   readonly graces: number[] = [];
-  /** What it is to kill goes on for a while. */
+  /** If set, killed attempts keep running. */
   slowToKill = false;
-  /** What it is to give up goes on for a while. */
-  slowToGiveUp = false;
-  private heardAtMs = 0;
+  /** If set, abandoned attempts keep running. */
+  slowToAbandon = false;
+  private lastMessageAtMs = 0;
   private pingTimeoutMs = Number.POSITIVE_INFINITY;
-  /** Prints of directories, by their paths and those of the marks in them. */
+  /** Directory fingerprints, by directory path or marker file path. */
   readonly directories = new Map<string, string>();
-  /** A silent agent neither hears nor says anything. */
+  /** If set, the agent neither receives nor sends messages. */
   silent = false;
-  /** What an attempt does when it is launched; nothing by default. */
-  onLaunch: (order: MasterOrders['launch']) => void = () => undefined;
+  /** Called for each launched attempt. */
+  onLaunch: (message: MasterMessages['launch']) => void = () => undefined;
 
   constructor(
     ports: Ports,
@@ -77,12 +78,12 @@ export class FakeAgent {
     this.attributes = attributes;
     this.total = { cpus: 4, mem: 4096, disk: 1000, gpus: 0, ports: [[31000, 31009]], ...total };
     ports.transport.subscribe(subjects.toAgent(this.agentId), (delivery) => {
-      if (!this.silent) this.receive(unpack(delivery.payload) as MasterOrder);
+      if (!this.silent) this.receive(unpack(delivery.payload) as MasterMessage);
     });
     this.repeat();
   }
 
-  /** The process ends and comes back with what it had written down. */
+  /** Simulates a restart with an intact checkpoint. */
   restart(): void {
     this.registered = false;
   }
@@ -115,7 +116,7 @@ export class FakeAgent {
   send(message: AgentMessageBody): void {
     if (this.master === undefined || this.silent) return;
     this.ports.transport.publish(
-      subjects.toMaster(this.master, machineOf(this.agentId)),
+      subjects.toMaster(this.master, parseJoinedHost(this.agentId)),
       pack({ ...message, agentId: this.agentId }),
     );
   }
@@ -130,21 +131,21 @@ export class FakeAgent {
         attributes: this.attributes,
         account: this.account,
         version: '1',
-        orders: this.orders,
+        protocolVersion: this.protocolVersion,
       },
-      attempts: [...this.attempts.values()].map(({ order, state, unacknowledged }) => ({
-        attemptId: order.attemptId,
+      attempts: [...this.attempts.values()].map(({ message, state, unacknowledged }) => ({
+        attemptId: message.attemptId,
         state,
-        resources: fromMesos(order.info.resources),
+        resources: fromMesos(message.info.resources),
         unacknowledged,
       })),
     });
   }
 
-  /** Registers and sends its updates again until somebody answers. */
+  /** Retries registration and unacknowledged updates. */
   private repeat(): void {
     this.ports.clock.after(500, () => {
-      if (this.ports.clock.monotonicMs() - this.heardAtMs > this.pingTimeoutMs)
+      if (this.ports.clock.monotonicMs() - this.lastMessageAtMs > this.pingTimeoutMs)
         this.registered = false;
       if (!this.registered) this.register();
       else
@@ -155,19 +156,19 @@ export class FakeAgent {
     });
   }
 
-  private receive(order: MasterOrder): void {
-    if (order.epoch < this.epoch) {
-      this.send({ type: 'refused', epoch: this.epoch, order: order.type });
+  private receive(message: MasterMessage): void {
+    if (message.epoch < this.epoch) {
+      this.send({ type: 'refused', epoch: this.epoch, messageType: message.type });
       return;
     }
-    this.heardAtMs = this.ports.clock.monotonicMs();
-    switch (order.type) {
+    this.lastMessageAtMs = this.ports.clock.monotonicMs();
+    switch (message.type) {
       case 'registered':
-        this.pingTimeoutMs = order.pingTimeoutMs;
-        this.epoch = order.epoch;
+        this.pingTimeoutMs = message.pingTimeoutMs;
+        this.epoch = message.epoch;
         this.registered = true;
-        for (const attemptId of order.giveUp) this.giveUp(attemptId);
-        this.send({ type: 'epochAccepted', epoch: order.epoch });
+        for (const attemptId of message.abandon) this.abandon(attemptId);
+        this.send({ type: 'epochAccepted', epoch: message.epoch });
         return;
       case 'registerAgain':
         this.register();
@@ -176,39 +177,39 @@ export class FakeAgent {
         this.send({ type: 'pong', epoch: this.epoch });
         return;
       case 'launch':
-        this.launch(order);
+        this.launch(message);
         return;
       case 'kill':
-        this.kill(order.attemptId, order.graceMs);
+        this.kill(message.attemptId, message.graceMs);
         return;
       case 'message':
-        this.send({ type: 'message', attemptId: order.attemptId, data: order.data });
+        this.send({ type: 'message', attemptId: message.attemptId, data: message.data });
         return;
       case 'removeVolume':
-        this.removedVolumes.push(order.volumeId);
-        this.send({ type: 'volumeRemoved', volumeId: order.volumeId });
+        this.removedVolumes.push(message.volumeId);
+        this.send({ type: 'volumeRemoved', volumeId: message.volumeId });
         return;
-      case 'giveUp':
-        this.giveUp(order.attemptId);
+      case 'abandon':
+        this.abandon(message.attemptId);
         return;
       case 'acknowledge':
-        this.acknowledged(order.attemptId, order.number);
+        this.acknowledged(message.attemptId, message.number);
         return;
       case 'readOutput':
         this.send({
           type: 'outputRead',
-          requestId: order.requestId,
-          found: this.began.includes(findAttempt(order.attemptId, this.began)),
-          data: new TextEncoder().encode('hi\n').subarray(order.offset),
-          offset: order.offset,
+          requestId: message.requestId,
+          found: this.started.includes(findAttempt(message.attemptId, this.started)),
+          data: new TextEncoder().encode('hi\n').subarray(message.offset),
+          offset: message.offset,
           size: 3,
         });
         return;
       case 'follow':
         this.send({
           type: 'following',
-          requestId: order.requestId,
-          found: this.began.includes(findAttempt(order.attemptId, this.began)),
+          requestId: message.requestId,
+          found: this.started.includes(findAttempt(message.attemptId, this.started)),
           stdoutOffset: 3,
           stderrOffset: 0,
         });
@@ -216,39 +217,45 @@ export class FakeAgent {
       case 'signal':
         this.send({
           type: 'signalled',
-          requestId: order.requestId,
-          found: this.began.includes(order.attemptId),
+          requestId: message.requestId,
+          found: this.started.includes(message.attemptId),
         });
         return;
       case 'attach':
         this.send({
           type: 'attached',
-          requestId: order.requestId,
-          found: this.began.includes(order.attemptId),
+          requestId: message.requestId,
+          found: this.started.includes(message.attemptId),
           token: 'token',
         });
         return;
       case 'exec':
-        this.send({ type: 'executed', requestId: order.requestId, token: 'token' });
+        this.send({ type: 'executed', requestId: message.requestId, token: 'token' });
         return;
-      case 'lookAtDirectory': {
-        const { requestId, path, mark } = order;
-        const print = this.directories.get(mark === undefined ? path : `${path}/${mark}`);
-        this.send({ type: 'directorySeen', requestId, ...(print !== undefined && { print }) });
+      case 'probeDirectory': {
+        const { requestId, path, markerFile } = message;
+        const fingerprint = this.directories.get(
+          markerFile === undefined ? path : `${path}/${markerFile}`,
+        );
+        this.send({
+          type: 'directoryProbed',
+          requestId,
+          ...(fingerprint !== undefined && { fingerprint }),
+        });
         return;
       }
       default:
-        order satisfies never;
+        message satisfies never;
     }
   }
 
-  private launch(order: MasterOrders['launch']): void {
-    const { attemptId } = order;
-    if (this.attempts.has(attemptId) || this.began.includes(attemptId)) return;
-    if (this.refusal === undefined) this.began.push(attemptId);
-    this.attempts.set(attemptId, { order, state: 'TASK_STAGING', number: 0, unacknowledged: [] });
+  private launch(message: MasterMessages['launch']): void {
+    const { attemptId } = message;
+    if (this.attempts.has(attemptId) || this.started.includes(attemptId)) return;
+    if (this.refusal === undefined) this.started.push(attemptId);
+    this.attempts.set(attemptId, { message, state: 'TASK_STAGING', number: 0, unacknowledged: [] });
     if (this.refusal !== undefined) this.status(attemptId, 'TASK_LOST', { reason: this.refusal });
-    else this.onLaunch(order);
+    else this.onLaunch(message);
   }
 
   private killBeforeLaunch(attemptId: AttemptId): void {
@@ -264,7 +271,8 @@ export class FakeAgent {
 
   private kill(attemptId: AttemptId, graceMs: number): void {
     const attempt = this.attempts.get(attemptId);
-    if (attempt === undefined && !this.began.includes(attemptId)) this.killBeforeLaunch(attemptId);
+    if (attempt === undefined && !this.started.includes(attemptId))
+      this.killBeforeLaunch(attemptId);
     if (attempt === undefined || isFinal(attempt.state as AttemptState)) return;
     this.graces.push(graceMs);
     if (this.slowToKill) return;
@@ -272,9 +280,9 @@ export class FakeAgent {
     this.status(attemptId, 'TASK_KILLED', { signal: 'SIGTERM' });
   }
 
-  private giveUp(attemptId: AttemptId): void {
-    this.gaveUp.push(attemptId);
-    if (!this.slowToGiveUp) this.attempts.delete(attemptId);
+  private abandon(attemptId: AttemptId): void {
+    this.abandoned.push(attemptId);
+    if (!this.slowToAbandon) this.attempts.delete(attemptId);
   }
 
   private acknowledged(attemptId: AttemptId, number: number): void {

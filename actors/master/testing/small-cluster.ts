@@ -1,34 +1,34 @@
 /**
- * For tests of the master: masters over a fake quorum and fake agents in one virtual world. The whole cluster with
- * real coords and agents, under seeds, is `simulation/`.
+ * Test fixture: real masters with a fake quorum and fake agents in a virtual world. Seeded runs
+ * with real coords and agents are in `simulation/`.
  */
-import { decode, encode, type Form } from '../../../protocol/core/codec.ts';
+import { decode, encode, type PayloadFormat } from '../../../protocol/core/codec.ts';
 import type { ErrorBody } from '../../../protocol/core/errors.ts';
 import type { AttemptId, MasterId, TaskId } from '../../../protocol/core/ids.ts';
-import { subjectsOf } from '../../../protocol/nats/subjects.ts';
+import { createSubjects } from '../../../protocol/nats/subjects.ts';
 import type { StandardResources } from '../../../protocol/resources/resources.ts';
-import type { TaskEvent, TaskView } from '../../../protocol/tasks/task-api.ts';
 import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
-import { parentOf, taskBuckets, treePaths } from '../../../protocol/znodes/paths.ts';
+import type { TaskEvent, TaskView } from '../../../protocol/tasks/task-views.ts';
+import { parentPath, taskBuckets, treePaths } from '../../../protocol/znodes/paths.ts';
 import { FakeCoord } from '../../client/testing/fake-coord.ts';
 import { type VirtualTransport, VirtualWorld } from '../../client/testing/virtual-world.ts';
 import { Host } from '../../core/host.ts';
-import { decodeTaskNode } from '../../framework/tasks/model/task.ts';
-import { attemptIdOf } from '../../framework/tasks/submit/identity.ts';
+import { buildAttemptId } from '../../framework/tasks/model/identity.ts';
+import { decodeTaskNode } from '../../framework/tasks/model/task-codec.ts';
 import { bundledTasks, type TasksOptions } from '../../framework/tasks/tasks-framework.ts';
 import type { Storage } from '../../ports/actor.ts';
 import type { HistoryStore } from '../../ports/history-store.ts';
+import type { MasterOptions } from '../config/options.ts';
 import { MasterActor } from '../master.ts';
-import type { MasterOptions } from '../options.ts';
 import { FakeAgent } from './fake-agent.ts';
 
-const subjects = subjectsOf('mz');
+const subjects = createSubjects('mz');
 
 export interface RunningMaster {
   readonly id: MasterId;
   readonly actor: MasterActor;
   readonly transport: VirtualTransport;
-  /** Ends as a crash would; its session lives on until it is expired. */
+  /** Simulates a crash. The session lives on until it is expired. */
   readonly kill: () => void;
   readonly stop: (done: () => void) => void;
 }
@@ -50,9 +50,10 @@ export class SmallCluster {
     this.client.subscribe('mz.task.events.*', ({ payload }) => {
       this.events.push(decode(payload).value as unknown as TaskEvent);
     });
-    // The fake carries out a multi's operations one by one: what must fail as a whole is refused before.
+    // The fake coord applies a multi's operations one by one, so a multi that must fail atomically
+    // is rejected beforehand.
     this.coord.refuse = (name, request) =>
-      name === 'multi' ? this.multiProblem(request.operations as Operation[]) : undefined;
+      name === 'multi' ? this.validateMulti(request.operations as Operation[]) : undefined;
   }
 
   master(
@@ -114,7 +115,7 @@ export class SmallCluster {
     return agent;
   }
 
-  /** Agents find a new leader through the tree; here they are told. */
+  /** Points the fake agents at a new leader. Real agents detect it through the znodes. */
   follow(master: RunningMaster): void {
     for (const agent of this.agents) {
       agent.master = master.id;
@@ -123,7 +124,7 @@ export class SmallCluster {
     }
   }
 
-  /** The next leader, which the agents follow. */
+  /** Kills the leader and returns its successor, which the agents then follow. */
   failOver(from: RunningMaster): RunningMaster {
     const next = this.master(`${from.id}x`);
     this.run(500);
@@ -139,14 +140,14 @@ export class SmallCluster {
     this.world.runUntil(() => master.actor.state().endsWith('serving'));
   }
 
-  /** The session of a master that is gone. */
+  /** Expires the sessions of a killed master. */
   expireSessions(master: RunningMaster): void {
     for (const [id, { eventsTo }] of [...this.coord.sessions])
       if (eventsTo.startsWith(master.transport.inbox)) this.coord.expire(id);
   }
 
-  /** Sends and waits for the answer. */
-  ask(name: string, request: unknown, form: Form = 'json'): Record<string, unknown> {
+  /** Sends a request and runs the world until the reply arrives. */
+  ask(name: string, request: unknown, form: PayloadFormat = 'json'): Record<string, unknown> {
     return this.askBytes(name, request instanceof Uint8Array ? request : encode(request, form));
   }
 
@@ -180,7 +181,7 @@ export class SmallCluster {
     return answer.taskId as string;
   }
 
-  refusal(name: string, request: unknown, form: Form = 'json'): ErrorBody {
+  refusal(name: string, request: unknown, form: PayloadFormat = 'json'): ErrorBody {
     return this.ask(name, request, form).error as ErrorBody;
   }
 
@@ -188,8 +189,8 @@ export class SmallCluster {
     return this.ask('task.get', { taskId }) as unknown as TaskView;
   }
 
-  /** Events of a task, by state. */
-  statesOf(taskId: string): string[] {
+  /** Returns the states in the task's events, in order. */
+  listStates(taskId: string): string[] {
     return this.events.filter((event) => event.taskId === taskId).map(({ state }) => state);
   }
 
@@ -197,10 +198,10 @@ export class SmallCluster {
   attempt(taskId: string, number = 1): AttemptId {
     const data = this.coord.nodes.get(treePaths.task(taskId as TaskId))?.data;
     if (data === undefined) throw new Error(`no task ${taskId} in the tree`);
-    return attemptIdOf({ id: taskId as TaskId, ...decodeTaskNode(data) }, number);
+    return buildAttemptId({ id: taskId as TaskId, ...decodeTaskNode(data) }, number);
   }
 
-  /** What a task's state znode holds. */
+  /** Returns the state in the task's state znode. */
   stateInTree(taskId: string): string | undefined {
     for (const [path, node] of this.coord.nodes)
       if (path.endsWith(`/${taskId}/state`))
@@ -212,19 +213,19 @@ export class SmallCluster {
     this.world.run(forMs);
   }
 
-  private multiProblem(operations: readonly Operation[]) {
+  private validateMulti(operations: readonly Operation[]) {
     const made = new Set<string>();
     const gone = new Set<string>();
     for (const { op, path } of operations) {
       const exists = (this.coord.nodes.has(path) && !gone.has(path)) || made.has(path);
       if (op === 'create') {
         if (exists) return 'NODE_EXISTS' as const;
-        if (!this.coord.nodes.has(parentOf(path)) && !made.has(parentOf(path)))
+        if (!this.coord.nodes.has(parentPath(path)) && !made.has(parentPath(path)))
           return 'NO_NODE' as const;
         made.add(path);
       } else if (!exists) return 'NO_NODE' as const;
       if (op !== 'delete') continue;
-      const isParent = (each: string) => parentOf(each) === path && !gone.has(each);
+      const isParent = (each: string) => parentPath(each) === path && !gone.has(each);
       if ([...this.coord.nodes.keys(), ...made].some(isParent)) return 'NOT_EMPTY' as const;
       made.delete(path);
       gone.add(path);

@@ -1,6 +1,9 @@
-/** For tests: one master, the fake agent `a1` that runs what it is given, and the framework `fw` in the role `db`. */
+/**
+ * Test fixture: one master, the fake agent `a1`, which runs every launch, and the framework `fw` in
+ * the role `db`.
+ */
 import { expect, onTestFinished } from 'vitest';
-import type { MasterOrders } from '../../../protocol/agents/orders.ts';
+import type { MasterMessages } from '../../../protocol/agents/messages.ts';
 import type { Operation } from '../../framework/sdk/scheduler.ts';
 import { TestFramework } from '../../framework/testing/test-framework.ts';
 import { SmallCluster } from './small-cluster.ts';
@@ -10,10 +13,10 @@ export function withFramework() {
   let master = cluster.master('m1');
   cluster.lead(master);
   const agent = cluster.agent('a1', master);
-  /** By the name of the task. */
-  const orders = new Map<string, MasterOrders['launch']>();
+  /** Launch messages, by task name. */
+  const launchMessages = new Map<string, MasterMessages['launch']>();
   agent.onLaunch = (order) => {
-    orders.set(order.info.name, order);
+    launchMessages.set(order.info.name, order);
     agent.status(order.attemptId, 'TASK_RUNNING');
   };
   const framework = new TestFramework(cluster.world, 'f1', { id: { value: 'fw' }, roles: ['db'] });
@@ -32,12 +35,14 @@ export function withFramework() {
     cluster,
     agent,
     framework,
-    orders,
+    launchMessages,
     settle,
     addAgent: (id: string, disk: number) => cluster.agent(id, master, { disk }),
-    /** With all offers. The message of its refusal, if it is refused. */
+    /**
+     * Accepts all offers with these operations. Returns the error message if the call is rejected.
+     */
     accept(...operations: readonly object[]): string | undefined {
-      let problem: string | undefined;
+      let errorMessage: string | undefined;
       const offers = framework.take();
       framework.scheduler.accept(
         offers,
@@ -45,17 +50,17 @@ export function withFramework() {
         { refuse_seconds: 0 },
         (result) => {
           if (result.ok) return;
-          problem = result.error.message;
+          errorMessage = result.error.message;
           framework.offers.push(...offers);
         },
       );
       settle();
-      return problem;
+      return errorMessage;
     },
     offered: () => framework.offers.flatMap(({ resources }) => resources),
     last: (id: string) => framework.updates.findLast(({ task_id }) => task_id.value === id),
     end(name: string, state: 'TASK_FINISHED' | 'TASK_FAILED' = 'TASK_FINISHED') {
-      agent.status(orders.get(name)!.attemptId, state, {
+      agent.status(launchMessages.get(name)!.attemptId, state, {
         exitCode: state === 'TASK_FAILED' ? 4 : 0,
       });
       settle();

@@ -2,23 +2,23 @@ import { expect, test } from 'vitest';
 import { Seal } from './seal.ts';
 
 const random = { next: () => 0.5, bytes: (count: number) => new Uint8Array(count).fill(7) };
-const brought = {
+const payload = {
   variables: { TOKEN: 'hunter2', 'a.b': 'ü' },
   files: [{ path: 'run.sh', dataBase64: 'aGk=', executable: true }],
 };
 
-test('whoever has the secret reads it, and nobody else', () => {
-  const sealed = new Seal('system:one').close(brought, random);
+test('a payload can be unsealed only with the secret', () => {
+  const sealed = new Seal('system:one').seal(payload, random);
   expect(Buffer.from(sealed, 'base64').toString('latin1')).not.toMatch(/TOKEN|hunter2/);
-  expect(new Seal('system:one').open(sealed)).toEqual(brought);
-  expect(new Seal('system:two').open(sealed)).toBeUndefined();
+  expect(new Seal('system:one').unseal(sealed)).toEqual(payload);
+  expect(new Seal('system:two').unseal(sealed)).toBeUndefined();
 });
 
-test('what was changed, or is something else, is not opened', () => {
+test('modified or foreign data cannot be unsealed', () => {
   const seal = new Seal('system:one');
-  const bytes = Buffer.from(seal.close(brought, random), 'base64');
+  const bytes = Buffer.from(seal.seal(payload, random), 'base64');
   bytes[20]! ^= 1;
-  expect(seal.open(bytes.toString('base64'))).toBeUndefined();
-  expect(seal.open('')).toBeUndefined();
-  expect(seal.open('aGVsbG8=')).toBeUndefined();
+  expect(seal.unseal(bytes.toString('base64'))).toBeUndefined();
+  expect(seal.unseal('')).toBeUndefined();
+  expect(seal.unseal('aGVsbG8=')).toBeUndefined();
 });

@@ -1,22 +1,31 @@
-/** The logins of people, for NATS' servers and for the HTTP doors. */
-import { type Login, loginNameOf } from '../../../protocol/auth/logins.ts';
+/** Derives the logins of users, for the NATS servers and the HTTP APIs. */
+
+import { type Login, toLoginName } from '../../../protocol/auth/logins.ts';
 import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
+import type { UserRecord } from '../../../protocol/auth/user-api.ts';
 import type { NatsLogin } from '../../../protocol/nats/nats-config.ts';
 import { rolePermissions, userPermissions } from '../../../protocol/nats/permissions.ts';
-import type { Users } from '../../client/watches/known-users.ts';
-import { passwordOf } from './user-password.ts';
+import { derivePassword } from './user-password.ts';
 
-/** `digest`: `system:<secret>`. Undefined for one who is no user, or none any more. */
-export function loginOf(digest: string, users: Users, owner: string): Login | undefined {
+/** `digest` is `system:<secret>`. Returns undefined for an unknown or removed user. */
+export function deriveLogin(
+  digest: string,
+  users: ReadonlyMap<string, UserRecord>,
+  owner: string,
+): Login | undefined {
   const record = owner === LOCAL_USER ? { nonce: '', isRemoved: false } : users.get(owner);
   if (record === undefined || record.isRemoved) return undefined;
-  return { user: loginNameOf(owner), password: passwordOf(digest, owner, record.nonce) };
+  return { user: toLoginName(owner), password: derivePassword(digest, owner, record.nonce) };
 }
 
-/** Of `local` and of every user, in the order of their names. */
-export function userLogins(cluster: string, digest: string, users: Users): NatsLogin[] {
+/** Returns the logins of `local` and all users, sorted by name. */
+export function userLogins(
+  cluster: string,
+  digest: string,
+  users: ReadonlyMap<string, UserRecord>,
+): NatsLogin[] {
   return [...new Set([LOCAL_USER, ...users.keys()])].sort().flatMap((owner) => {
-    const login = loginOf(digest, users, owner);
+    const login = deriveLogin(digest, users, owner);
     if (login === undefined) return [];
     const permissions =
       owner === LOCAL_USER

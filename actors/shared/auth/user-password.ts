@@ -1,13 +1,19 @@
-/** A user's password is kept nowhere: whoever has the system's secret derives it, all others check it by its hash. */
+/**
+ * User passwords are not stored. Holders of the system secret derive them; all others verify a
+ * hash.
+ */
 import { createHash, createHmac } from 'node:crypto';
 
-/** `digest`: `system:<secret>`. It begins with a letter and an underscore: nats-server reads bare numbers as numbers. */
-export function passwordOf(digest: string, name: string, nonce: string): string {
+/**
+ * `digest` is `system:<secret>`. The result starts with `u_` because nats-server would parse bare
+ * digits as a number.
+ */
+export function derivePassword(digest: string, name: string, nonce: string): string {
   const proof = createHmac('sha256', digest).update(`mesozoo: password of ${name} ${nonce}`);
   return `u_${proof.digest('hex').slice(0, 40)}`;
 }
 
-/** A quick hash is enough: the password is 160 random bits, and no word. */
+/** A fast hash is enough, because the password is 160 random bits. */
 export function passwordSha256(password: string): string {
   return createHash('sha256').update(password).digest('hex');
 }

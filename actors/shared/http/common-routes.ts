@@ -1,10 +1,10 @@
-/** What every master and every agent answers by itself. */
-import { type MetricFamily, PROMETHEUS_CONTENT_TYPE, prometheusText } from '../prometheus.ts';
-import { emptyAnswer, jsonAnswer, methodNotAllowed } from './answers.ts';
+/** The routes that every master and agent serves: help, health, version and metrics. */
+import { formatPrometheus, type MetricFamily, PROMETHEUS_CONTENT_TYPE } from '../prometheus.ts';
+import { emptyResponse, jsonResponse, methodNotAllowed } from './responses.ts';
 import type { Handler, Route } from './routes.ts';
 import { MESOS_VERSION, versionInfo } from './version.ts';
 
-/** `own` and the common ones. */
+/** Returns the common routes followed by `own`. */
 export function withCommonRoutes(
   kind: string,
   own: readonly Route[],
@@ -12,18 +12,18 @@ export function withCommonRoutes(
 ): readonly Route[] {
   const help: Handler = (_, reply) =>
     reply({ status: 200, contentType: 'text/html', body: helpPage(kind, routes) });
-  const version: Handler = (request, reply) => reply(jsonAnswer(request, versionInfo));
+  const version: Handler = (request, reply) => reply(jsonResponse(request, versionInfo));
   const prometheus: Handler = ({ method }, reply) =>
     reply(
       method === 'GET' || method === 'HEAD'
-        ? { status: 200, contentType: PROMETHEUS_CONTENT_TYPE, body: prometheusText(metrics()) }
+        ? { status: 200, contentType: PROMETHEUS_CONTENT_TYPE, body: formatPrometheus(metrics()) }
         : methodNotAllowed(['GET', 'HEAD'], method),
     );
   const routes: readonly Route[] = [
-    // avmesos takes a master for dead that does not answer here.
+    // avmesos considers a master dead if it does not respond here.
     { path: '/', isGlobal: true, isExact: true, isOpen: true, handle: help },
     { path: '/help', isGlobal: true, isOpen: true, handle: help },
-    { path: '/health', isOpen: true, handle: (_, reply) => reply(emptyAnswer(200)) },
+    { path: '/health', isOpen: true, handle: (_, reply) => reply(emptyResponse(200)) },
     { path: '/version', isGlobal: true, isOpen: true, handle: version },
     { path: '/metrics', isGlobal: true, isExact: true, handle: prometheus },
     ...own,

@@ -8,33 +8,34 @@ export interface Credential {
 }
 
 export class Passwords {
-  /** By the hash of `principal:secret`: how long a look takes tells nothing about either. */
+  /** Keyed by the hash of `principal:secret`, so that lookup time leaks nothing about either. */
   private readonly principals: ReadonlyMap<string, string>;
 
   constructor(credentials: readonly Credential[]) {
     this.principals = new Map(
-      credentials.map(({ principal, secret }) => [hashOf(`${principal}:${secret}`), principal]),
+      credentials.map(({ principal, secret }) => [hashPair(`${principal}:${secret}`), principal]),
     );
   }
 
-  /** Whom the value of an Authorization header proves, if anybody. */
-  principalOf(authorization = ''): string | undefined {
-    const pair = pairIn(authorization);
-    return pair && this.principals.get(hashOf(pair));
+  /** Returns the principal that an Authorization header authenticates, if any. */
+  authenticate(authorization = ''): string | undefined {
+    const pair = decodeBasic(authorization);
+    return pair && this.principals.get(hashPair(pair));
   }
 }
 
-/** Of the value of an Authorization header. */
-export function loginIn(authorization = ''): Login | undefined {
-  const [, user, password] = /^([^:]*):(.*)$/.exec(pairIn(authorization)?.toString() ?? '') ?? [];
+/** Parses the value of an Authorization header. */
+export function parseBasicLogin(authorization = ''): Login | undefined {
+  const [, user, password] =
+    /^([^:]*):(.*)$/.exec(decodeBasic(authorization)?.toString() ?? '') ?? [];
   return user === undefined || password === undefined ? undefined : { user, password };
 }
 
-function pairIn(authorization: string): Buffer | undefined {
+function decodeBasic(authorization: string): Buffer | undefined {
   const encoded = /^Basic +([A-Za-z0-9+/]+=*)$/i.exec(authorization)?.[1];
   return encoded === undefined ? undefined : Buffer.from(encoded, 'base64');
 }
 
-function hashOf(pair: string | Uint8Array): string {
+function hashPair(pair: string | Uint8Array): string {
   return createHash('sha256').update(pair).digest('base64');
 }

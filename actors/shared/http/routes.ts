@@ -1,26 +1,38 @@
-/** Who answers a path. As in Mesos the longest known prefix does: `/slaves/` and `/slaves/x` are `/slaves`. */
+/**
+ * Maps paths to handlers. As in Mesos the longest known prefix wins: `/slaves/` and `/slaves/x`
+ * match `/slaves`.
+ */
 import type { HttpReply, HttpRequest } from '../../ports/actor.ts';
 
 export interface RoutedRequest extends HttpRequest {
   /** The `path` of its route. */
   readonly route: string;
-  /** Whose password came with it; undefined where none is asked for. */
+  /** The authenticated principal. Undefined for an anonymous request. */
   readonly principal: string | undefined;
-  /** Whose rights it has. On an open route nobody's: what needs none must not look at it. */
+  /** The user whose permissions apply. Empty on an open route, whose handler must not use it. */
   readonly owner: string;
 }
 
-/** A MesozooError that it throws before it has answered is answered with 400 and its message. */
+/**
+ * If the handler throws a MesozooError before it replies, the response is 400 with the error's
+ * message.
+ */
 export type Handler = (request: RoutedRequest, reply: HttpReply) => void;
 
 export interface Route {
-  /** `/api/v1/scheduler`. Every method comes here. */
+  /** For example `/api/v1/scheduler`. Matches every method. */
   readonly path: string;
-  /** Is not found below the name of the process: `/version` is, `/master/version` is not. */
+  /**
+   * The route is not also served under the process name: `/version` exists, `/master/version` does
+   * not.
+   */
   readonly isGlobal?: boolean;
-  /** Does not answer for the paths below it. */
+  /** The route does not match subpaths. */
   readonly isExact?: boolean;
-  /** Needs no password: it tells nothing of the cluster, or asks for a proof of its own. */
+  /**
+   * The route needs no password: it reveals nothing about the cluster, or does its own
+   * authentication.
+   */
   readonly isOpen?: boolean;
   readonly handle: Handler;
 }

@@ -1,14 +1,14 @@
 import { expect, test } from 'vitest';
-import type { Http, HttpAnswer, HttpReply } from '../../ports/actor.ts';
+import type { Http, HttpReply, HttpResponse } from '../../ports/actor.ts';
 import { silentLog } from '../../testing/silent-log.ts';
-import { textAnswer } from './answers.ts';
+import { textResponse } from './responses.ts';
 import type { Handler } from './routes.ts';
 import { type HttpLogins, type HttpSettings, serveHttp } from './server.ts';
 
-const tell: Handler = ({ route, principal }, reply) =>
-  reply(textAnswer(200, `${route} for ${principal}`));
+const echo: Handler = ({ route, principal }, reply) =>
+  reply(textResponse(200, `${route} for ${principal}`));
 
-function ask(
+function send(
   line: string,
   settings: Partial<HttpSettings> = {},
   { peerAddress = '127.0.0.1', authorization = '' } = {},
@@ -22,8 +22,8 @@ function ask(
     headers: new Map([['authorization', authorization]]),
     connection: { peerAddress, peerPort: 1, ownAddress: '', ownPort: 2 },
   };
-  const said: string[] = [];
-  const reply = ({ status, body }: HttpAnswer) => void said.push(`${status} ${body}`);
+  const response: string[] = [];
+  const reply = ({ status, body }: HttpResponse) => void response.push(`${status} ${body}`);
   const http: Http = {
     listen(_, handler) {
       handler(request, reply as unknown as HttpReply);
@@ -37,13 +37,13 @@ function ask(
     log: silentLog,
     settings: { host: '0.0.0.0', port: 5050, ...settings },
     routes: [
-      ...['/api/v1', '/api/v1/scheduler', '/state'].map((path) => ({ path, handle: tell })),
-      { path: '/owner', handle: ({ owner }, reply) => reply(textAnswer(200, owner)) },
+      ...['/api/v1', '/api/v1/scheduler', '/state'].map((path) => ({ path, handle: echo })),
+      { path: '/owner', handle: ({ owner }, reply) => reply(textResponse(200, owner)) },
     ],
     ...(path === '/owner' && { logins }),
     metrics: () => [{ name: 'a', kind: 'gauge', help: 'a', samples: [{ value: 1 }] }],
   });
-  return said.join();
+  return response.join();
 }
 
 test.each([
@@ -57,7 +57,7 @@ test.each([
   ['GET /states', '404 Not Found'],
   ['GET /master/version', '404 Not Found'],
 ])('%s is answered with %j', (line, answer) => {
-  expect(ask(line)).toContain(answer);
+  expect(send(line)).toContain(answer);
 });
 
 const basic = (pair: string) => `Basic ${Buffer.from(pair).toString('base64')}`;
@@ -66,18 +66,20 @@ const credentials = [
   { principal: 'ben', secret: 'b' },
 ];
 
-test('a password says who asks, and nothing where none is set', () => {
+test('a password identifies the principal, and is ignored if no credentials are configured', () => {
   const caller = { authorization: basic('anna:a:ü') };
-  expect(ask('GET /state', { credentials }, { ...caller, peerAddress: '10.0.0.1' })).toBe(
+  expect(send('GET /state', { credentials }, { ...caller, peerAddress: '10.0.0.1' })).toBe(
     '200 /state for anna',
   );
-  expect(ask('GET /state', {}, caller)).toBe('200 /state for undefined');
+  expect(send('GET /state', {}, caller)).toBe('200 /state for undefined');
 });
 
 test.each(['', 'Basic ', 'Basic ?', 'Bearer b', ...[':', 'anna', 'anna:', 'anna:b'].map(basic)])(
-  '%j is no password',
+  '%j does not authenticate',
   (authorization) => {
-    expect(ask('GET /state', { credentials, anonymous: 'all' }, { authorization })).toMatch(/^401/);
+    expect(send('GET /state', { credentials, anonymous: 'all' }, { authorization })).toMatch(
+      /^401/,
+    );
   },
 );
 
@@ -89,13 +91,13 @@ test.each([
   [undefined, '10.0.0.1', '/health', '200'],
   ['all', '10.0.0.1', '/state', '200'],
   ['none', '127.0.0.1', '/state', '403'],
-] as const)('anonymous %s: %j asks for %s and gets %s', (anonymous, peerAddress, path, status) => {
-  expect(ask(`GET ${path}`, { anonymous }, { peerAddress }).slice(0, 3)).toBe(status);
+] as const)('anonymous %s: %j requests %s and gets %s', (anonymous, peerAddress, path, status) => {
+  expect(send(`GET ${path}`, { anonymous }, { peerAddress }).slice(0, 3)).toBe(status);
 });
 
 const adas = `u_${'a'.repeat(40)}`;
 const logins: HttpLogins = {
-  ownerOf: (name, password, done) =>
+  authenticate: (name, password, done) =>
     done(password === undefined ? 'local' : password === adas ? name : undefined),
 };
 
@@ -103,11 +105,11 @@ test.each<[string, Partial<HttpSettings>, string]>([
   [`ada:${adas}`, {}, '200 ada'],
   [`ada:${adas}`, { credentials }, '200 ada'],
   [`~agent:${adas}`, { anonymous: 'none' }, '200 agent'],
-  // Not as anonymous either.
+  // The caller is not admitted as anonymous either.
   [`ada:u_${'b'.repeat(40)}`, {}, '401'],
   ['marathon:any', {}, '200 local'],
   ['ben:b', { credentials }, '200 local'],
-  ['marathon:any', { anonymousNow: () => 'none' }, '401 Give your name and password'],
+  ['marathon:any', { getAnonymous: () => 'none' }, '401 Give your name and password'],
 ])('where there are users, %s with %o gets %s', (pair, settings, answer) => {
-  expect(ask('GET /owner', settings, { authorization: basic(pair) })).toContain(answer);
+  expect(send('GET /owner', settings, { authorization: basic(pair) })).toContain(answer);
 });

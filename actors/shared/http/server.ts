@@ -1,46 +1,47 @@
-/** The HTTP port of a master or an agent: finds the route of each request, and says who asks. */
+/** The HTTP server of a master or agent: routes each request and authenticates the caller. */
 
-import { claimedOwnerOf } from '../../../protocol/auth/logins.ts';
+import { getClaimedOwner } from '../../../protocol/auth/logins.ts';
 import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import { limits } from '../../../protocol/core/limits.ts';
-import type { Http, HttpAnswer, HttpReply, HttpRequest, Logger } from '../../ports/actor.ts';
+import type { Http, HttpReply, HttpRequest, HttpResponse, Logger } from '../../ports/actor.ts';
 import type { MetricFamily } from '../prometheus.ts';
-import { statusAnswer, textAnswer } from './answers.ts';
 import { withCommonRoutes } from './common-routes.ts';
-import { type Credential, loginIn, Passwords } from './passwords.ts';
+import { type Credential, Passwords, parseBasicLogin } from './passwords.ts';
+import { statusResponse, textResponse } from './responses.ts';
 import { type Handler, type Route, type RoutedRequest, Routes } from './routes.ts';
 
 export interface HttpSettings {
   readonly host: string;
   readonly port: number;
-  /** Another address of loopback on which it listens, since the machine's name leads there. */
-  readonly hostOfName?: string | undefined;
-  /** By which others ask for it, beside the machine's own. */
+  /** A second loopback address to listen on, because the hostname resolves to it. */
+  readonly hostnameAddress?: string | undefined;
+  /** Additional names under which clients reach this server. */
   readonly names?: readonly string[] | undefined;
-  /** Given, all but the open routes need one of them. */
+  /** If set, all routes except the open ones require a password. */
   readonly credentials?: readonly Credential[] | undefined;
-  /** Who gets in where there are no credentials; `loopback` without it. */
+  /** Which clients need no password if there are no `credentials`. Defaults to `loopback`. */
   readonly anonymous?: Anonymous | undefined;
-  /** The same, where it changes while the process runs. */
-  readonly anonymousNow?: (() => Anonymous) | undefined;
+  /** Overrides `anonymous` with a value that can change at run time. */
+  readonly getAnonymous?: (() => Anonymous) | undefined;
 }
 type Anonymous = 'loopback' | 'all' | 'none';
 
-/** The users of the cluster. */
+/** Authenticates the cluster's users. */
 export interface HttpLogins {
   /**
-   * Tells, now or later, whose rights somebody has; nothing where he is to be refused. Without a password he has shown
-   * that of the credentials file: he is the user of his name where there is one, and else `local`.
+   * Calls `done`, now or later, with the user whose permissions apply, or with undefined to reject.
+   * If `password` is undefined, the caller has already passed the credentials file, and maps to the
+   * user of that name or else to `local`.
    */
-  ownerOf(name: string, password: string | undefined, done: (owner?: string) => void): void;
+  authenticate(name: string, password: string | undefined, done: (owner?: string) => void): void;
 }
 
 export interface ServerDeps {
   readonly kind: 'master' | 'agent';
   readonly http: Http;
   readonly settings: HttpSettings;
-  /** By which others find this machine. */
+  /** The name under which clients reach this host. */
   readonly hostname: string;
   readonly log: Logger;
   readonly routes: readonly Route[];
@@ -49,48 +50,49 @@ export interface ServerDeps {
 }
 
 /** No user can have this name. */
-const NOBODY = '';
-const ASKS_FOR_PASSWORD =
+const NO_USER = '';
+const PASSWORD_REQUIRED =
   'Give your name and password (curl -u NAME:PASSWORD): "mesozoo whoami --credentials" shows them';
 
 const processNames = { master: 'master', agent: 'slave(1)' } as const;
 
-/** Where the port is taken HTTP is missed, and nothing else: the service on NATS goes on. */
+/** If the port is in use, this logs a warning and the process continues to serve NATS. */
 export function serveHttp(deps: ServerDeps): { close(): void } {
   const { kind, http, hostname, log, metrics } = deps;
   const { settings, logins } = deps;
-  const { host, hostOfName = host, port, names = [], credentials } = settings;
+  const { host, hostnameAddress = host, port, names = [], credentials } = settings;
   const routes = new Routes(processNames[kind], withCommonRoutes(kind, deps.routes, metrics));
   const passwords = credentials && new Passwords(credentials);
   const receive = (request: HttpRequest, reply: HttpReply) => {
     const route = routes.find(request.path);
-    if (route === undefined) return reply(statusAnswer(404));
+    if (route === undefined) return reply(statusResponse(404));
     const admit = (principal: string | undefined, owner: string | undefined) =>
       owner === undefined
         ? reply(unauthorized(kind, route))
-        : handleOrRefuse(route.handle, { ...request, route: route.path, principal, owner }, reply);
+        : handleOrReject(route.handle, { ...request, route: route.path, principal, owner }, reply);
     const authorization = request.headers.get('authorization');
-    const principal = passwords?.principalOf(authorization);
-    if (route.isOpen) return admit(principal, NOBODY);
+    const principal = passwords?.authenticate(authorization);
+    if (route.isOpen) return admit(principal, NO_USER);
     if (principal !== undefined) {
       if (logins === undefined) return admit(principal, LOCAL_USER);
-      return logins.ownerOf(principal, undefined, (owner) => admit(principal, owner));
+      return logins.authenticate(principal, undefined, (owner) => admit(principal, owner));
     }
-    // A user's password that is wrong is not overlooked, as others are: he would go on as `local`.
-    const login = loginIn(authorization);
-    const claimed = login && claimedOwnerOf(login);
+    // A wrong password for a cluster user is rejected. Ignoring it would let the caller continue as
+    // `local`.
+    const login = parseBasicLogin(authorization);
+    const claimed = login && getClaimedOwner(login);
     if (logins !== undefined && claimed !== undefined)
-      return logins.ownerOf(claimed, login?.password, (owner) => admit(claimed, owner));
+      return logins.authenticate(claimed, login?.password, (owner) => admit(claimed, owner));
     if (passwords !== undefined) return reply(unauthorized(kind, route));
-    const anonymous = anonymousOf(settings);
+    const anonymous = getAnonymousAccess(settings);
     if (admits(anonymous, request)) return admit(undefined, LOCAL_USER);
-    if (route.path === '/metrics') return admit(undefined, NOBODY);
+    if (route.path === '/metrics') return admit(undefined, NO_USER);
     if (logins !== undefined && anonymous === 'none')
-      return reply({ ...unauthorized(kind, route), ...textAnswer(401, ASKS_FOR_PASSWORD) });
+      return reply({ ...unauthorized(kind, route), ...textResponse(401, PASSWORD_REQUIRED) });
     reply(
-      textAnswer(
+      textResponse(
         403,
-        `This ${kind} has no passwords, and does not let you in without one: start it with --credentials FILE, or with --http-anonymous all`,
+        `This ${kind} has no passwords configured and does not allow anonymous access from your address: start it with --credentials FILE, or with --http-anonymous all`,
       ),
     );
   };
@@ -101,9 +103,9 @@ export function serveHttp(deps: ServerDeps): { close(): void } {
     mayCompress: true,
     uploadType: kind === 'agent' ? 'application/recordio' : undefined,
   };
-  const listeners = [...new Set([host, hostOfName])].map((each) =>
+  const listeners = [...new Set([host, hostnameAddress])].map((each) =>
     http.listen({ ...address, host: each }, receive, (reason) =>
-      log.warn('pages cannot be served', { host: each, port, reason }),
+      log.warn('cannot listen for HTTP', { host: each, port, reason }),
     ),
   );
   return {
@@ -113,39 +115,45 @@ export function serveHttp(deps: ServerDeps): { close(): void } {
   };
 }
 
-/** Of an address, or of a name as it stands in a URL. */
+/** Accepts an address, or a host as written in a URL. */
 export function isLoopback(host: string): boolean {
   return /^(127(\.\d+){3}|\[?::1\]?|localhost)$/.test(host);
 }
 
-export function comesOverLoopback({ connection }: HttpRequest): boolean {
+export function isFromLoopback({ connection }: HttpRequest): boolean {
   return connection === undefined || isLoopback(connection.peerAddress);
 }
 
-/** Who gets in without a password at this moment, where no `credentials` are set. */
-export function anonymousOf({ anonymous = 'loopback', anonymousNow }: HttpSettings): Anonymous {
-  return anonymousNow?.() ?? anonymous;
+/** Returns which clients currently need no password if there are no `credentials`. */
+export function getAnonymousAccess({
+  anonymous = 'loopback',
+  getAnonymous,
+}: HttpSettings): Anonymous {
+  return getAnonymous?.() ?? anonymous;
 }
 
-/** A port that was opened to the network for Prometheus, or for the files of tasks, must not run commands for all. */
+/**
+ * A port that was opened to the network for Prometheus or task files must not let anonymous clients
+ * run commands.
+ */
 function admits(anonymous: Anonymous, request: HttpRequest): boolean {
-  return anonymous === 'all' || (anonymous === 'loopback' && comesOverLoopback(request));
+  return anonymous === 'all' || (anonymous === 'loopback' && isFromLoopback(request));
 }
 
-export function handleOrRefuse(handle: Handler, request: RoutedRequest, reply: HttpReply): void {
+export function handleOrReject(handle: Handler, request: RoutedRequest, reply: HttpReply): void {
   try {
     handle(request, reply);
   } catch (error) {
     if (!(error instanceof MesozooError)) throw error;
-    reply(textAnswer(400, error.message));
+    reply(textResponse(400, error.message));
   }
 }
 
-/** The realms are Mesos'; here a password holds in all of them. */
-function unauthorized(kind: ServerDeps['kind'], { path }: Route): HttpAnswer {
+/** Uses Mesos' realm names, but here a password is valid in all realms. */
+function unauthorized(kind: ServerDeps['kind'], { path }: Route): HttpResponse {
   const changes =
     /^\/(api|teardown|(un)?reserve|\w+-volumes|quota|weights|maintenance|machine|logging)/;
   const access = changes.test(path) ? 'readwrite' : 'readonly';
   const realm = `mesos-${kind}-${path === '/api/v1/scheduler' ? 'scheduler' : access}`;
-  return { ...statusAnswer(401), headers: { 'WWW-Authenticate': `Basic realm="${realm}"` } };
+  return { ...statusResponse(401), headers: { 'WWW-Authenticate': `Basic realm="${realm}"` } };
 }

@@ -1,7 +1,13 @@
-/** The release of Mesos whose protocol is spoken. Clients compare it, and some can read nothing but integers. */
+/**
+ * The Mesos release whose protocol is implemented. Clients compare it, and some parse only
+ * integers.
+ */
 export const MESOS_VERSION = '1.11.0';
 
-/** Mesos' VersionInfo: for `/version`, `/state` and GET_VERSION. All but `build_user` name that release. */
+/**
+ * Mesos' VersionInfo for `/version`, `/state` and GET_VERSION. All fields except `build_user`
+ * describe that release.
+ */
 export const versionInfo = {
   build_date: '2020-11-24 15:38:37',
   build_time: 1_606_232_317,
@@ -13,7 +19,7 @@ export const versionInfo = {
 
 export const MASTER_CAPABILITIES = ['AGENT_UPDATE', 'AGENT_DRAINING', 'QUOTA_V2'] as const;
 
-/** Of those that an agent of that release has, the ones that ours has too. */
+/** The agent capabilities of that release that our agent has too. */
 export const AGENT_CAPABILITIES = [
   'MULTI_ROLE',
   'HIERARCHICAL_ROLE',

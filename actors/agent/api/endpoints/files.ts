@@ -1,70 +1,76 @@
-/** `/files/…`: the sandboxes. They know no `jsonp`, by which any page that a browser has open could read them. */
-import { wholeCharacters } from '../../../../protocol/core/codec.ts';
+/**
+ * The `/files/…` endpoints, which serve sandboxes. They ignore `jsonp`, which would let any web
+ * page read the files.
+ */
+import { countCompleteUtf8Bytes } from '../../../../protocol/core/codec.ts';
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
-import type { HttpAnswer, HttpReply, HttpRequest } from '../../../ports/actor.ts';
-import type { FileRefusal, SandboxPiece } from '../../../ports/sandbox-files.ts';
+import type { HttpReply, HttpRequest, HttpResponse } from '../../../ports/actor.ts';
+import type { FileAccessError, SandboxPiece } from '../../../ports/sandbox-files.ts';
 import type { Route } from '../../../shared/http/routes.ts';
-import type { AgentContext, ContextOf } from '../contract.ts';
-import { locate, pathIn, refusalAnswer, sandboxPaths } from '../sandbox-paths.ts';
-import { WINDOW_BYTES } from '../stream-slots.ts';
+import type { AgentContext, ContextFactory } from '../context/context.ts';
+import { WINDOW_BYTES } from '../context/stream-slots.ts';
+import { fileErrorResponse, joinPath, locate, sandboxPaths } from '../views/sandbox-paths.ts';
 
 const BUSY_PAUSE_MS = 1000;
 
-export function fileRoutes(contextOf: ContextOf): Route[] {
+export function fileRoutes(getContext: ContextFactory): Route[] {
   return Object.entries({ browse, read, download, debug }).map(([name, answer]) => ({
     path: `/files/${name}`,
     isGlobal: true,
-    handle: (request, reply) => answer(contextOf(request), request, reply),
+    handle: (request, reply) => answer(getContext(request), request, reply),
   }));
 }
 
 function browse(context: AgentContext, request: HttpRequest, reply: HttpReply): void {
-  const path = pathOf(request);
+  const path = getPathParameter(request);
   const found = locate(context, path, reply);
   found?.files.list(found.where, (entries) => {
-    if ('refused' in entries) return reply(refusalAnswer(entries, path));
-    const shown = entries.map((entry) => ({
+    if ('refused' in entries) return reply(fileErrorResponse(entries, path));
+    const select = entries.map((entry) => ({
       gid: entry.group,
-      mode: modeText(entry.mode),
+      mode: formatMode(entry.mode),
       mtime: Math.floor(entry.modifiedAtMs / 1000),
       nlink: entry.links,
-      path: pathIn(path, entry.name),
+      path: joinPath(path, entry.name),
       size: entry.bytes,
       uid: entry.owner,
     }));
-    reply(json(shown));
+    reply(json(select));
   });
 }
 
-/** Without an offset, or with -1, it tells the size as the offset. */
+/** Without an offset, or with -1, the response's offset is the file size. */
 function read(context: AgentContext, request: HttpRequest, reply: HttpReply): void {
-  const path = pathOf(request);
-  const from = countOf(request, 'offset');
-  const length = Math.min(countOf(request, 'length'), limits.outputChunkBytes);
+  const path = getPathParameter(request);
+  const from = parseCount(request, 'offset');
+  const length = Math.min(parseCount(request, 'length'), limits.outputChunkBytes);
   const found = locate(context, path, reply);
   found?.files.read(found.where, from, length, (piece) => {
-    if ('refused' in piece) return reply(refusalAnswer(piece, path));
+    if ('refused' in piece) return reply(fileErrorResponse(piece, path));
     const { data, offset, size } = piece;
-    const whole = (offset + data.length < size && wholeCharacters(data)) || data.length;
+    const whole = (offset + data.length < size && countCompleteUtf8Bytes(data)) || data.length;
     reply(json({ data: Buffer.from(data).toString('utf8', 0, whole), offset }));
   });
 }
 
-/** Up to the size that the file has at first. Where it cannot be had whole the connection is cut, so that clients notice. */
+/**
+ * Sends the file up to its size at the time of the request. On an error the connection is aborted,
+ * so that clients notice.
+ */
 function download(context: AgentContext, request: HttpRequest, reply: HttpReply): void {
-  const path = pathOf(request);
+  const path = getPathParameter(request);
   const found = locate(context, path, reply);
   found?.files.read(found.where, 0, WINDOW_BYTES, (first) => {
-    if ('refused' in first) return reply(refusalAnswer(first, path, 'download'));
+    if ('refused' in first) return reply(fileErrorResponse(first, path, 'download'));
     const head = downloadHead(found.where.path);
     if (first.offset + first.data.length >= first.size) return reply({ ...head, body: first.data });
     if (context.slots.isFull(reply)) return;
-    const freeSlot = context.slots.take();
-    const endVisit = context.visit(found.where.attemptId, () => stream.cutOff());
+    const freeSlot = context.slots.acquire();
+    const endSession = context.beginSession(found.where.attemptId, () => stream.abort());
     const release = () => {
       freeSlot();
-      endVisit();
+      endSession();
     };
     let { offset } = first;
     let isReading = false;
@@ -72,14 +78,14 @@ function download(context: AgentContext, request: HttpRequest, reply: HttpReply)
     const next = () => {
       if (isGone) return;
       isReading = true;
-      context.sandboxes.wanted(found.where.attemptId);
+      context.sandboxes.markRead(found.where.attemptId);
       found.files.read(found.where, offset, Math.min(WINDOW_BYTES, first.size - offset), send);
     };
-    const send = (piece: SandboxPiece | FileRefusal) => {
+    const send = (piece: SandboxPiece | FileAccessError) => {
       if ('refused' in piece && piece.refused === 'busy')
         context.ports.clock.after(BUSY_PAUSE_MS, next);
       else if ('refused' in piece || piece.offset !== offset || piece.data.length === 0)
-        stream.cutOff();
+        stream.abort();
       else {
         offset += piece.data.length;
         stream.write(piece.data);
@@ -99,7 +105,10 @@ function download(context: AgentContext, request: HttpRequest, reply: HttpReply)
   });
 }
 
-/** Never a type that a browser would run: a task's page would have the origin of this door. */
+/**
+ * Never uses a type that a browser would execute: a task's HTML file would run with this server's
+ * origin.
+ */
 function downloadHead(path: string) {
   const name = path.slice(path.lastIndexOf('/') + 1).replace(/[^\w.+-]/g, '_');
   const headers = {
@@ -112,19 +121,19 @@ function downloadHead(path: string) {
 function debug(context: AgentContext, _: HttpRequest, reply: HttpReply): void {
   const pairs = [...sandboxPaths(context)].map(([path, { attemptId }]) => [
     path,
-    context.ports.files!.sandboxes.directoryOf(attemptId),
+    context.ports.files!.sandboxes.getDirectory(attemptId),
   ]);
   reply(json(Object.fromEntries(pairs)));
 }
 
-function pathOf({ query }: HttpRequest): string {
+function getPathParameter({ query }: HttpRequest): string {
   const path = query.get('path');
   if (!path) throw new MesozooError('BAD_REQUEST', "Expecting 'path=value' in query.\n");
   return path;
 }
 
-/** Infinite for -1, and where there is none. */
-function countOf({ query }: HttpRequest, name: string): number {
+/** Returns infinity for -1 or a missing parameter. */
+function parseCount({ query }: HttpRequest, name: string): number {
   const text = query.get(name) ?? '-1';
   if (!/^[+-]?\d{1,19}$/.test(text))
     throw new MesozooError(
@@ -136,12 +145,14 @@ function countOf({ query }: HttpRequest, name: string): number {
   return count === -1 ? Number.POSITIVE_INFINITY : count;
 }
 
-/** As `ls -l` writes it. */
-function modeText(mode: number): string {
-  const rights = [...'rwxrwxrwx'].map((letter, index) => (mode & (0o400 >> index) ? letter : '-'));
-  return `${'-pc-d-b---l-s---'[(mode >> 12) & 15]}${rights.join('')}`;
+/** Formats a mode as `ls -l` does. */
+function formatMode(mode: number): string {
+  const permissions = [...'rwxrwxrwx'].map((letter, index) =>
+    mode & (0o400 >> index) ? letter : '-',
+  );
+  return `${'-pc-d-b---l-s---'[(mode >> 12) & 15]}${permissions.join('')}`;
 }
 
-function json(value: unknown): HttpAnswer {
+function json(value: unknown): HttpResponse {
   return { status: 200, contentType: 'application/json', body: JSON.stringify(value) };
 }

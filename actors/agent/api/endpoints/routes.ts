@@ -1,41 +1,41 @@
-/** The endpoints of before v1, which most tools poll. */
+/** Mesos' pre-v1 endpoints, which most tools poll. */
 import type { HttpRequest } from '../../../ports/actor.ts';
-import { jsonAnswer, textAnswer } from '../../../shared/http/answers.ts';
-import { processRoutes } from '../../../shared/http/process.ts';
+import { processRoutes } from '../../../shared/http/process-routes.ts';
+import { jsonResponse, textResponse } from '../../../shared/http/responses.ts';
 import type { Route } from '../../../shared/http/routes.ts';
-import type { AgentContext, ContextOf, WholeAgent } from '../contract.ts';
+import type { AgentContext, ContextFactory, ServerContext } from '../context/context.ts';
 import { flagsView, metricsView } from '../views/agent.ts';
-import { containersView, type ShownContainer } from '../views/containers.ts';
+import { type ContainerView, containersView } from '../views/containers.ts';
 import { fileRoutes } from './files.ts';
 import { stateView } from './state.ts';
 
-export function endpointRoutes(whole: WholeAgent, contextOf: ContextOf): Route[] {
+export function endpointRoutes(whole: ServerContext, getContext: ContextFactory): Route[] {
   const route = (
     path: string,
     view: (context: AgentContext, request: HttpRequest) => unknown,
   ): Route => ({
     path,
-    handle: (request, reply) => reply(jsonAnswer(request, view(contextOf(request), request))),
+    handle: (request, reply) => reply(jsonResponse(request, view(getContext(request), request))),
   });
   return [
     route('/state', stateView),
     route('/flags', (context) => ({ flags: flagsView(context) })),
     route('/containers', containers),
     route('/monitor/statistics', (context) => containersView(context, false).map(oldStatistics)),
-    ...fileRoutes(contextOf),
+    ...fileRoutes(getContext),
     ...processRoutes(whole.ports.ownProcess, () => metricsView(whole)).map((each) =>
-      each.path === '/logging/toggle' ? forOperators(each, contextOf) : each,
+      each.path === '/logging/toggle' ? forOperators(each, getContext) : each,
     ),
   ];
 }
 
-function forOperators(route: Route, contextOf: ContextOf): Route {
+function forOperators(route: Route, getContext: ContextFactory): Route {
   return {
     ...route,
     handle: (request, reply) =>
-      contextOf(request).caller.may('operate')
+      getContext(request).caller.may('operate')
         ? route.handle(request, reply)
-        : reply(textAnswer(403, 'Only operators change how much an agent logs')),
+        : reply(textResponse(403, 'Only operators may change the log level of an agent')),
   };
 }
 
@@ -50,7 +50,7 @@ function containers(context: AgentContext, { query }: HttpRequest) {
     }));
 }
 
-function oldStatistics(container: ShownContainer) {
+function oldStatistics(container: ContainerView) {
   return {
     executor_id: container.executor_id?.value,
     executor_name: container.executor_name,

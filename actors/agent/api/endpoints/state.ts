@@ -1,22 +1,31 @@
 /** `/state`: the agent, and its frameworks with their executors and tasks. */
-import { oldAttributes, oldResources, oldTask } from '../../../../protocol/mesos/old-forms.ts';
+import {
+  oldAttributes,
+  oldResources,
+  oldTask,
+} from '../../../../protocol/mesos/codec/old-forms.ts';
 import { mesosRole, resourcesInForm } from '../../../../protocol/mesos/resource-forms.ts';
-import { toMesos } from '../../../../protocol/resources/entries.ts';
+import { toMesos } from '../../../../protocol/resources/mesos-resources.ts';
 import { AGENT_CAPABILITIES, versionInfo } from '../../../shared/http/version.ts';
-import type { AgentContext } from '../contract.ts';
-import { directoryOf } from '../sandbox-paths.ts';
+import type { AgentContext } from '../context/context.ts';
 import { agentInfoView, flagsView } from '../views/agent.ts';
-import { executorsOf, frameworksOf, resourcesOf, type ShownExecutor } from '../views/executors.ts';
+import {
+  collectResources,
+  type ExecutorView,
+  groupByExecutor,
+  groupByFramework,
+} from '../views/executors.ts';
+import { getDirectory } from '../views/sandbox-paths.ts';
 import { taskView } from '../views/tasks.ts';
 
 export function stateView(context: AgentContext) {
-  const { options, registration, chronicle, started } = context;
+  const { options, registration, history, started } = context;
   const { hostname, port, resources, attributes } = agentInfoView(context);
-  const executors = executorsOf(chronicle.all());
-  const frameworks = frameworksOf(executors);
-  const held = executors.filter(({ isLive }) => isLive).flatMap(resourcesOf);
+  const executors = groupByExecutor(history.all());
+  const frameworks = groupByFramework(executors);
+  const held = executors.filter(({ isLive }) => isLive).flatMap(collectResources);
   const byRole = Map.groupBy(held, ({ reservations }) => reservations?.at(-1)?.role);
-  const shown = (isLive: boolean) =>
+  const select = (isLive: boolean) =>
     frameworks.filter((each) => each.isLive === isLive).map((each) => oldFramework(context, each));
   return {
     ...versionInfo,
@@ -26,7 +35,7 @@ export function stateView(context: AgentContext) {
     hostname,
     capabilities: AGENT_CAPABILITIES,
     resources: oldResources(resources),
-    // Reservations are kept by the masters: an agent knows only what its tasks hold of them.
+    // The masters track reservations. An agent knows only the part that its tasks use.
     reserved_resources: {},
     unreserved_resources: oldResources(resources),
     reserved_resources_full: {},
@@ -39,17 +48,17 @@ export function stateView(context: AgentContext) {
     attributes: oldAttributes(attributes),
     master_hostname: context.masterHostname(),
     flags: flagsView(context),
-    frameworks: shown(true),
-    completed_frameworks: shown(false),
+    frameworks: select(true),
+    completed_frameworks: select(false),
   };
 }
 
 function oldFramework(
   context: AgentContext,
-  { info, executors }: ReturnType<typeof frameworksOf>[number],
+  { info, executors }: ReturnType<typeof groupByFramework>[number],
 ) {
   const { name, user, failover_timeout = 0, checkpoint = false, hostname = '', principal } = info;
-  const shown = (isLive: boolean) =>
+  const select = (isLive: boolean) =>
     executors.filter((each) => each.isLive === isLive).map((each) => oldExecutor(context, each));
   return {
     id: info.id.value,
@@ -62,14 +71,14 @@ function oldFramework(
     ...(info.roles?.length
       ? { roles: info.roles.map(mesosRole) }
       : { role: mesosRole(info.role ?? '*') }),
-    executors: shown(true),
-    completed_executors: shown(false),
+    executors: select(true),
+    completed_executors: select(false),
   };
 }
 
-function oldExecutor(context: AgentContext, executor: ShownExecutor) {
+function oldExecutor(context: AgentContext, executor: ExecutorView) {
   const { info, containerId, role, tasks } = executor;
-  const shown = (isLive: boolean) =>
+  const select = (isLive: boolean) =>
     tasks
       .filter(({ end }) => (end === undefined) === isLive)
       .map((record) => oldTask(taskView(record, executor, context.options.ip)));
@@ -78,13 +87,13 @@ function oldExecutor(context: AgentContext, executor: ShownExecutor) {
     name: info.name ?? '',
     source: info.source ?? '',
     container: containerId.value,
-    directory: directoryOf(context, executor),
-    resources: oldResources(resourcesOf(executor)),
+    directory: getDirectory(context, executor),
+    resources: oldResources(collectResources(executor)),
     role: mesosRole(role),
     labels: info.labels?.labels,
     type: info.type,
-    tasks: shown(true),
+    tasks: select(true),
     queued_tasks: [],
-    completed_tasks: shown(false),
+    completed_tasks: select(false),
   };
 }

@@ -3,15 +3,15 @@ import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { Mesos } from '../../../../protocol/mesos/messages.ts';
 import { signalOfNumber, waitStatusOf } from '../../../../protocol/mesos/wait-status.ts';
 import { taskSignals } from '../../../../protocol/tasks/spec/signals.ts';
-import { emptyAnswer, textAnswer } from '../../../shared/http/answers.ts';
-import type { Console } from '../../exec/consoles/console.ts';
-import { type NestedCommand, nameOf } from '../../exec/consoles/consoles.ts';
-import { attachable, notFound, sizeOf } from './attaching.ts';
+import { emptyResponse, textResponse } from '../../../shared/http/responses.ts';
+import type { Console } from '../../exec/console.ts';
+import { formatContainerId, type NestedCommand } from '../../exec/console-registry.ts';
+import { findAttachable, notFound, parseTerminalSize } from './attaching.ts';
 import { type CallHandlers, type Exchange, respond } from './exchange.ts';
 import { streamOutput } from './output.ts';
 
 const SIGKILL = 9;
-const USUAL_TERMINAL = { columns: 80, rows: 24 };
+const DEFAULT_TERMINAL = { columns: 80, rows: 24 };
 
 type Launch = Mesos<'agent.Call.LaunchContainer'>;
 type Named = Mesos<'agent.Call.WaitContainer'>;
@@ -21,15 +21,15 @@ export const containerCalls: CallHandlers = {
   LAUNCH_NESTED_CONTAINER: (exchange, call) => launch(exchange, call.launch_nested_container!),
   LAUNCH_NESTED_CONTAINER_SESSION: (exchange, call) => {
     if (exchange.context.slots.isFull(exchange.reply)) return;
-    const asked = call.launch_nested_container_session!;
-    const console = start(exchange, asked, true);
+    const requested = call.launch_nested_container_session!;
+    const console = start(exchange, requested, true);
     if (console)
-      streamOutput(exchange, asked.container_id, console, () => console.signal('SIGKILL'));
+      streamOutput(exchange, requested.container_id, console, () => console.signal('SIGKILL'));
   },
   ATTACH_CONTAINER_OUTPUT: (exchange, call) => {
     const { context, reply } = exchange;
     const { container_id } = call.attach_container_output!;
-    const found = attachable(context, container_id);
+    const found = findAttachable(context, container_id);
     if ('status' in found) reply(found);
     else if (!context.slots.isFull(reply)) streamOutput(exchange, container_id, found);
   },
@@ -42,36 +42,42 @@ export const containerCalls: CallHandlers = {
   REMOVE_NESTED_CONTAINER: (exchange, call) => remove(exchange, call.remove_nested_container!),
 };
 
-function launch(exchange: Exchange, asked: Launch): void {
-  if (start(exchange, asked, false)) exchange.reply(emptyAnswer(200));
+function launch(exchange: Exchange, requested: Launch): void {
+  if (start(exchange, requested, false)) exchange.reply(emptyResponse(200));
 }
 
-/** Undefined where it has answered that this one runs already. */
+/** Returns undefined after replying that the container is already running. */
 function start(
   { context: { consoles, audit }, reply }: Exchange,
-  asked: Launch,
+  requested: Launch,
   isSession: boolean,
 ): Console | undefined {
-  const { parent, value } = asked.container_id;
+  const { parent, value } = requested.container_id;
   if (parent === undefined)
     throw new MesozooError(
       'UNIMPLEMENTED',
       "Standalone containers are not supported: launch a task, or name one's container as 'parent'",
     );
-  const command = commandOf(asked, isSession);
-  if (isRunning(consoles.find(asked.container_id))) {
-    reply(emptyAnswer(202));
+  const command = buildCommand(requested, isSession);
+  if (isRunning(consoles.find(requested.container_id))) {
+    reply(emptyResponse(202));
     return undefined;
   }
   const console = consoles.launch({ parent, value }, command);
   if (console === undefined)
-    throw new MesozooError('BAD_REQUEST', `Parent container ${nameOf(parent)} does not exist`);
+    throw new MesozooError(
+      'BAD_REQUEST',
+      `Parent container ${formatContainerId(parent)} does not exist`,
+    );
   audit('LAUNCH_CONTAINER', parent);
   return console;
 }
 
-/** What would not be honoured is refused: nobody is to believe in an image or a limit that is not there. */
-function commandOf(
+/**
+ * Rejects unsupported fields, so that a client never relies on an image or limit that is not
+ * applied.
+ */
+function buildCommand(
   { command, container = { type: 'MESOS' }, resources, limits }: Launch,
   isSession: boolean,
 ): NestedCommand {
@@ -90,7 +96,7 @@ function commandOf(
   return {
     argv: shell ? ['/bin/sh', '-c', value] : [value, ...argv.slice(1)],
     env: Object.fromEntries(environment?.variables?.map((each) => [each.name, each.value!]) ?? []),
-    terminal: tty_info && (sizeOf(tty_info) ?? USUAL_TERMINAL),
+    terminal: tty_info && (parseTerminalSize(tty_info) ?? DEFAULT_TERMINAL),
     user: user || undefined,
     isSession,
   };
@@ -104,7 +110,7 @@ function wait(
   const { context, request, reply } = exchange;
   const waiting = context.consoles.find(container_id)?.whenEnded((end) => {
     const { state, reason, message } = end;
-    // An ordinary end has its status alone.
+    // An ordinary exit reports only its status.
     const cause =
       reason?.startsWith('REASON_CONTAINER_') || state === undefined
         ? { state, reason, message }
@@ -123,22 +129,28 @@ function kill(
   const signal = taskSignals.find((name) => name === signalOfNumber(number));
   if (!isRunning(console))
     reply(
-      textAnswer(404, `Container '${nameOf(container_id)}' cannot be found (or is already killed)`),
+      textResponse(
+        404,
+        `Container '${formatContainerId(container_id)}' cannot be found (or is already killed)`,
+      ),
     );
   else if (signal === undefined)
-    reply(textAnswer(400, `Signal ${number} is none of ${taskSignals.join(', ')}`));
+    reply(textResponse(400, `Signal ${number} is none of ${taskSignals.join(', ')}`));
   else {
-    context.ports.log.info('signal for a container', { container: nameOf(container_id), signal });
+    context.ports.log.info('signalling container', {
+      container: formatContainerId(container_id),
+      signal,
+    });
     console.signal(signal);
     context.audit('KILL_CONTAINER', container_id);
-    reply(emptyAnswer(200));
+    reply(emptyResponse(200));
   }
 }
 
 function remove({ context: { consoles }, reply }: Exchange, { container_id }: Named): void {
   if (isRunning(consoles.find(container_id)))
-    reply(textAnswer(500, 'Nested container has not terminated yet'));
-  else consoles.remove(container_id, () => reply(emptyAnswer(200)));
+    reply(textResponse(500, 'Nested container has not terminated yet'));
+  else consoles.remove(container_id, () => reply(emptyResponse(200)));
 }
 
 function isRunning(console: Console | undefined): console is Console {

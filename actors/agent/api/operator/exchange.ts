@@ -1,4 +1,7 @@
-/** One request to `/api/v1`. Unlike Mesos' other APIs this one has streams both ways, and two more headers for them. */
+/**
+ * One request to `/api/v1`, and its content negotiation. Unlike Mesos' other APIs this one streams
+ * in both directions, with two extra headers.
+ */
 import {
   isMediaType,
   JSON_TYPE,
@@ -7,10 +10,10 @@ import {
   RECORDIO_TYPE,
 } from '../../../../protocol/mesos/codec/codec.ts';
 import type { Mesos } from '../../../../protocol/mesos/messages.ts';
-import type { HttpAnswer, HttpReply, HttpRequest } from '../../../ports/actor.ts';
-import { methodNotAllowed, textAnswer } from '../../../shared/http/answers.ts';
-import { accepts, expecting, messageAnswer } from '../../../shared/http/calls.ts';
-import type { AgentContext } from '../contract.ts';
+import type { HttpReply, HttpRequest, HttpResponse } from '../../../ports/actor.ts';
+import { accepts, expecting, messageResponse } from '../../../shared/http/calls.ts';
+import { methodNotAllowed, textResponse } from '../../../shared/http/responses.ts';
+import type { AgentContext } from '../context/context.ts';
 
 const EITHER = `${JSON_TYPE} or ${PROTOBUF_TYPE}`;
 
@@ -18,8 +21,8 @@ export type Call = Mesos<'agent.Call'>;
 
 export interface MediaTypes {
   readonly callType: MediaType;
-  readonly answerType: MediaType;
-  /** It accepts nothing but a stream. */
+  readonly responseType: MediaType;
+  /** The client accepts only a RecordIO stream. */
   readonly wantsRecords: boolean;
 }
 
@@ -29,51 +32,57 @@ export interface Exchange extends MediaTypes {
   readonly reply: HttpReply;
 }
 
-/** Each gets a call that is valid, and answers it once. */
+/** Each handler receives a validated call and replies once. */
 export type CallHandlers = {
   readonly [Type in Mesos<'agent.Call.Type'>]?: (exchange: Exchange, call: Call) => void;
 };
 
-export function respond({ reply, answerType }: Exchange, response: Mesos<'agent.Response'>): void {
-  reply(messageAnswer('agent.Response', response, answerType));
+export function respond(
+  { reply, responseType }: Exchange,
+  response: Mesos<'agent.Response'>,
+): void {
+  reply(messageResponse('agent.Response', response, responseType));
 }
 
-/** Or the refusal of the request. */
-export function mediaTypesOf({ method, headers }: HttpRequest): MediaTypes | HttpAnswer {
+/** Returns the negotiated media types, or the error response. */
+export function negotiateMediaTypes({ method, headers }: HttpRequest): MediaTypes | HttpResponse {
   if (method !== 'POST') return methodNotAllowed(['POST'], method);
-  const callType = callTypeOf(headers.get('content-type'), headers.get('message-content-type'));
+  const callType = parseCallType(headers.get('content-type'), headers.get('message-content-type'));
   if (typeof callType !== 'string') return callType;
   const choose = (name: string) =>
     ([JSON_TYPE, PROTOBUF_TYPE] as const).find((type) => accepts(headers.get(name), type));
-  // mesos-go sends two lines of Accept, and counts on Mesos reading only the last.
+  // mesos-go sends two Accept headers and relies on Mesos reading only the last.
   const isStream = headers.has('message-accept') && headers.get('accept')?.endsWith(RECORDIO_TYPE);
   const whole = isStream ? undefined : choose('accept');
   if (whole !== undefined)
     return headers.has('message-accept')
-      ? textAnswer(406, "Expecting 'Message-Accept' to be not set for non-streaming responses")
-      : { callType, answerType: whole, wantsRecords: false };
+      ? textResponse(406, "Expecting 'Message-Accept' to be not set for non-streaming responses")
+      : { callType, responseType: whole, wantsRecords: false };
   if (!accepts(headers.get('accept'), RECORDIO_TYPE))
-    return textAnswer(406, `Expecting 'Accept' to allow ${EITHER} or ${RECORDIO_TYPE}`);
-  const answerType = choose('message-accept');
-  if (answerType === undefined)
-    return textAnswer(406, `Expecting 'Message-Accept' to allow ${EITHER}`);
-  return { callType, answerType, wantsRecords: true };
+    return textResponse(406, `Expecting 'Accept' to allow ${EITHER} or ${RECORDIO_TYPE}`);
+  const responseType = choose('message-accept');
+  if (responseType === undefined)
+    return textResponse(406, `Expecting 'Message-Accept' to allow ${EITHER}`);
+  return { callType, responseType, wantsRecords: true };
 }
 
-function callTypeOf(outer: string | undefined, inner: string | undefined): MediaType | HttpAnswer {
-  if (outer === undefined) return textAnswer(400, expecting('Content-Type'));
+function parseCallType(
+  outer: string | undefined,
+  inner: string | undefined,
+): MediaType | HttpResponse {
+  if (outer === undefined) return textResponse(400, expecting('Content-Type'));
   if (isMediaType(outer))
     return inner === undefined
       ? outer
-      : textAnswer(
+      : textResponse(
           415,
           "Expecting 'Message-Content-Type' to be not set for non-streaming requests",
         );
   if (outer !== RECORDIO_TYPE)
-    return textAnswer(415, `Expecting 'Content-Type' of ${EITHER} or ${RECORDIO_TYPE}`);
+    return textResponse(415, `Expecting 'Content-Type' of ${EITHER} or ${RECORDIO_TYPE}`);
   if (inner === undefined)
-    return textAnswer(400, "Expecting 'Message-Content-Type' to be set for streaming requests");
+    return textResponse(400, "Expecting 'Message-Content-Type' to be set for streaming requests");
   return isMediaType(inner)
     ? inner
-    : textAnswer(415, `Expecting 'Message-Content-Type' of ${EITHER}`);
+    : textResponse(415, `Expecting 'Message-Content-Type' of ${EITHER}`);
 }

@@ -1,7 +1,7 @@
-/** The calls about the files of sandboxes. */
+/** The operator API calls that read sandbox files. */
 import { limits } from '../../../../protocol/core/limits.ts';
-import { textAnswer } from '../../../shared/http/answers.ts';
-import { locate, pathIn, refusalAnswer } from '../sandbox-paths.ts';
+import { textResponse } from '../../../shared/http/responses.ts';
+import { fileErrorResponse, joinPath, locate } from '../views/sandbox-paths.ts';
 import { type CallHandlers, respond } from './exchange.ts';
 
 export const fileCalls: CallHandlers = {
@@ -10,9 +10,9 @@ export const fileCalls: CallHandlers = {
     const { path } = call.list_files!;
     const found = locate(context, path, reply);
     found?.files.list(found.where, (entries) => {
-      if ('refused' in entries) return reply(refusalAnswer(entries, path));
+      if ('refused' in entries) return reply(fileErrorResponse(entries, path));
       const file_infos = entries.map((entry) => ({
-        path: pathIn(path, entry.name),
+        path: joinPath(path, entry.name),
         nlink: entry.links,
         size: entry.bytes,
         mtime: { nanoseconds: Math.floor(entry.modifiedAtMs / 1000) * 1e9 },
@@ -29,11 +29,11 @@ export const fileCalls: CallHandlers = {
     const { path, offset, length = limits.outputChunkBytes } = call.read_file!;
     const found = locate(context, path, reply);
     found?.files.read(found.where, offset, Math.min(length, limits.outputChunkBytes), (piece) => {
-      if ('refused' in piece) return reply(refusalAnswer(piece, path));
-      // The answer has no field for where its bytes begin.
+      if ('refused' in piece) return reply(fileErrorResponse(piece, path));
+      // The response has no field for a different start offset.
       if (piece.offset > offset)
         return reply(
-          textAnswer(400, `Old output was dropped: read from offset ${piece.offset}.\n`),
+          textResponse(400, `Old output was dropped: read from offset ${piece.offset}.\n`),
         );
       const data = Buffer.from(piece.data).toString('base64');
       respond(exchange, { type: 'READ_FILE', read_file: { size: piece.size, data } });

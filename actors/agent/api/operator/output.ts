@@ -1,31 +1,33 @@
-/** What a container writes, as a stream of ProcessIO until it ends. */
+/** Streams a container's output as ProcessIO records until it exits. */
 
 import { RECORDIO_TYPE } from '../../../../protocol/mesos/codec/codec.ts';
 import type { ContainerId } from '../../../../protocol/tasks/spec/container-info.ts';
-import { openRecords } from '../../../shared/http/records.ts';
-import type { Console, Reader } from '../../exec/consoles/console.ts';
-import { WINDOW_BYTES } from '../stream-slots.ts';
+import { openRecords } from '../../../shared/http/record-stream.ts';
+import type { Console, Reader } from '../../exec/console.ts';
+import { WINDOW_BYTES } from '../context/stream-slots.ts';
 import type { Exchange } from './exchange.ts';
 
-/** Keeps proxies from closing a quiet stream, and finds out a client that has vanished. */
+/** Heartbeats keep proxies from closing an idle stream, and detect a vanished client. */
 const HEARTBEAT_MS = 30_000;
 
-/** `gone`: the client has left before the end. */
+/** `gone` is called if the client disconnects before the container exits. */
 export function streamOutput(
-  { context, reply, answerType, wantsRecords }: Exchange,
+  { context, reply, responseType, wantsRecords }: Exchange,
   id: ContainerId,
   console: Console,
   gone?: () => void,
 ): void {
   const { clock } = context.ports;
-  const release = context.slots.take();
-  const endVisit = context.visit(context.consoles.attemptOf(id), () => records.cutOff());
+  const release = context.slots.acquire();
+  const endSession = context.beginSession(context.consoles.findAttemptId(id), () =>
+    records.abort(),
+  );
   const records = openRecords(reply, {
     name: 'agent.ProcessIO',
-    mediaType: answerType,
+    mediaType: responseType,
     ...(wantsRecords && {
       contentType: RECORDIO_TYPE,
-      headers: { 'Message-Content-Type': answerType },
+      headers: { 'Message-Content-Type': responseType },
     }),
     drained: () => console.flow(),
     gone: () => {
@@ -34,17 +36,17 @@ export function streamOutput(
       gone?.();
     },
   });
-  const beat = () => {
+  const sendHeartbeat = () => {
     const heartbeat = { interval: { nanoseconds: HEARTBEAT_MS * 1e6 } };
     if (!reader.isFull())
       records.send({ type: 'CONTROL', control: { type: 'HEARTBEAT', heartbeat } });
-    timer = clock.after(HEARTBEAT_MS, beat);
+    timer = clock.after(HEARTBEAT_MS, sendHeartbeat);
   };
-  let timer = clock.after(HEARTBEAT_MS, beat);
+  let timer = clock.after(HEARTBEAT_MS, sendHeartbeat);
   const close = () => {
     timer.cancel();
     release();
-    endVisit();
+    endSession();
   };
   const reader: Reader = {
     isFull: () => records.waitingBytes >= WINDOW_BYTES,

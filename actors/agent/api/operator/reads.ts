@@ -1,13 +1,13 @@
-/** The calls about the agent as a whole. */
+/** The operator API calls that read the agent's state, and the logging level calls. */
 import type { Mesos } from '../../../../protocol/mesos/messages.ts';
-import { demand } from '../../../shared/auth/caller.ts';
-import { emptyAnswer } from '../../../shared/http/answers.ts';
-import { systemMetrics } from '../../../shared/http/process.ts';
+import { requirePermission } from '../../../shared/auth/caller.ts';
+import { systemMetrics } from '../../../shared/http/process-routes.ts';
+import { emptyResponse } from '../../../shared/http/responses.ts';
 import { versionInfo } from '../../../shared/http/version.ts';
-import type { AgentContext } from '../contract.ts';
+import type { AgentContext } from '../context/context.ts';
 import { agentInfoView, flagsView, metricsView } from '../views/agent.ts';
 import { containersView } from '../views/containers.ts';
-import { executorsOf, frameworksOf } from '../views/executors.ts';
+import { groupByExecutor, groupByFramework } from '../views/executors.ts';
 import { taskView } from '../views/tasks.ts';
 import { type Call, type CallHandlers, type Exchange, respond } from './exchange.ts';
 
@@ -22,10 +22,10 @@ const read =
 export const readingCalls: CallHandlers = {
   GET_HEALTH: read(() => ({ get_health: { healthy: true } })),
   GET_VERSION: read(() => ({ get_version: { version_info: versionInfo } })),
-  GET_FLAGS: read((context) => ({ get_flags: { flags: pairsOf(flagsView(context)) } })),
+  GET_FLAGS: read((context) => ({ get_flags: { flags: toPairs(flagsView(context)) } })),
   GET_METRICS: read((context) => {
-    const metrics = pairsOf({
-      ...metricsView(context.whole),
+    const metrics = toPairs({
+      ...metricsView(context.unfiltered),
       ...systemMetrics(context.ports.ownProcess),
     });
     return { get_metrics: { metrics } };
@@ -34,10 +34,10 @@ export const readingCalls: CallHandlers = {
     get_logging_level: { level: ports.ownProcess?.verbosity() ?? 0 },
   })),
   SET_LOGGING_LEVEL: ({ context, reply }, call) => {
-    demand(context.caller, 'operate');
+    requirePermission(context.caller, 'operate');
     const { level, duration } = call.set_logging_level!;
     context.ports.ownProcess?.setVerbosity(level, duration.nanoseconds / 1e6);
-    reply(emptyAnswer(200));
+    reply(emptyResponse(200));
   },
   GET_AGENT: read((context) => ({ get_agent: { agent_info: agentInfoView(context) } })),
   GET_TASKS: read(tasks),
@@ -50,17 +50,17 @@ export const readingCalls: CallHandlers = {
     const containers = containersView(context, call.get_containers?.show_nested === true);
     return containers.length === 0 ? {} : { get_containers: { containers } };
   }),
-  // The masters carry out all operations, and all resources are the agent's own.
+  // The masters apply all operations, and there are no resource providers.
   GET_OPERATIONS: read(() => ({ get_operations: {} })),
   GET_RESOURCE_PROVIDERS: read(() => ({ get_resource_providers: {} })),
 };
 
-function tasks({ chronicle, attempts, options }: AgentContext) {
+function tasks({ history, attempts, options }: AgentContext) {
   const list = (): Mesos<'Task'>[] => [];
   const [launched_tasks, terminated_tasks, completed_tasks] = [list(), list(), list()];
-  for (const executor of executorsOf(chronicle.all()))
+  for (const executor of groupByExecutor(history.all()))
     for (const record of executor.tasks) {
-      // An attempt stays until its end is acknowledged.
+      // An ended attempt counts as terminated until its terminal update is acknowledged.
       const ended = attempts.has(record.attemptId) ? terminated_tasks : completed_tasks;
       (record.end ? ended : launched_tasks).push(taskView(record, executor, options.ip));
     }
@@ -75,20 +75,20 @@ function tasks({ chronicle, attempts, options }: AgentContext) {
   };
 }
 
-function executors({ chronicle }: AgentContext) {
-  const all = executorsOf(chronicle.all());
-  const shown = (isLive: boolean) =>
+function executors({ history }: AgentContext) {
+  const all = groupByExecutor(history.all());
+  const select = (isLive: boolean) =>
     all.filter((each) => each.isLive === isLive).map(({ info }) => ({ executor_info: info }));
-  return { get_executors: { executors: shown(true), completed_executors: shown(false) } };
+  return { get_executors: { executors: select(true), completed_executors: select(false) } };
 }
 
-function frameworks({ chronicle }: AgentContext) {
-  const all = frameworksOf(executorsOf(chronicle.all()));
-  const shown = (isLive: boolean) =>
+function frameworks({ history }: AgentContext) {
+  const all = groupByFramework(groupByExecutor(history.all()));
+  const select = (isLive: boolean) =>
     all.filter((each) => each.isLive === isLive).map(({ info }) => ({ framework_info: info }));
-  return { get_frameworks: { frameworks: shown(true), completed_frameworks: shown(false) } };
+  return { get_frameworks: { frameworks: select(true), completed_frameworks: select(false) } };
 }
 
-function pairsOf<Value>(byName: Record<string, Value>) {
+function toPairs<Value>(byName: Record<string, Value>) {
   return Object.entries(byName).map(([name, value]) => ({ name, value }));
 }

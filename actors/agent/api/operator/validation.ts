@@ -1,4 +1,4 @@
-/** What is wrong with a call whatever the agent runs. */
+/** Stateless validation of operator API calls. */
 
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
@@ -9,36 +9,36 @@ import { messages } from '../../../../protocol/mesos/schema/agent.ts';
 import { expecting } from '../../../shared/http/calls.ts';
 import type { Call } from './exchange.ts';
 
-/** Both as in Mesos. */
+/** Both limits are Mesos'. */
 const ID_BYTES_MAX = 242;
 const DEPTH_MAX = 32;
 
-/** It has a type, and the payload of that type. Throws BAD_REQUEST. */
-export function validCall(bytes: Uint8Array, mediaType: MediaType) {
+/** Decodes a call and checks that it has a type and the matching payload. Throws BAD_REQUEST. */
+export function decodeValidCall(bytes: Uint8Array, mediaType: MediaType) {
   const call = decodeMessage('agent.Call', bytes, mediaType);
-  const problem = callProblem(call);
-  if (problem !== undefined)
-    throw new MesozooError('BAD_REQUEST', `Failed to validate agent::Call: ${problem}`);
+  const error = validateCall(call);
+  if (error !== undefined)
+    throw new MesozooError('BAD_REQUEST', `Failed to validate agent::Call: ${error}`);
   return { ...call, type: call.type! };
 }
 
-function callProblem(call: Call): string | undefined {
+function validateCall(call: Call): string | undefined {
   if (call.type === undefined) return expecting('type');
   const field = call.type.toLowerCase() as Exclude<keyof Call, 'type'>;
   if (!(field in messages['agent.Call']) || field === 'get_containers' || field === 'prune_images')
     return undefined;
   if (call[field] === undefined) return expecting(field);
   const { container_id: id, command } = call[field] as Partial<Mesos<'agent.Call.LaunchContainer'>>;
-  const ofId = id && containerIdProblem(id);
+  const ofId = id && validateContainerId(id);
   if (ofId) return `'${field}.container_id' is invalid: ${ofId}`;
   if (field.includes('_nested_') && id!.parent === undefined)
     return expecting(`${field}.container_id.parent`);
-  if (field === 'attach_container_input') return inputProblem(call[field]!);
-  const ofCommand = command && commandProblem(command);
+  if (field === 'attach_container_input') return validateInput(call[field]!);
+  const ofCommand = command && validateCommand(command);
   return ofCommand && `'${field}.command' is invalid: ${ofCommand}`;
 }
 
-function containerIdProblem(
+function validateContainerId(
   { value, parent }: Mesos<'ContainerID'>,
   depth = 1,
 ): string | undefined {
@@ -47,26 +47,26 @@ function containerIdProblem(
   const ofAnyId = idProblem(value);
   if (ofAnyId !== undefined) return ofAnyId;
   if (/[. ]/.test(value)) return `'ContainerID.value' '${value}' contains invalid characters`;
-  if (depth > DEPTH_MAX) return `Containers are nested ${DEPTH_MAX} deep at most`;
-  const ofParent = parent && containerIdProblem(parent, depth + 1);
+  if (depth > DEPTH_MAX) return `Containers must not be nested more than ${DEPTH_MAX} deep`;
+  const ofParent = parent && validateContainerId(parent, depth + 1);
   return ofParent && `'ContainerID.parent' is invalid: ${ofParent}`;
 }
 
-function commandProblem(command: Mesos<'CommandInfo'>): string | undefined {
+function validateCommand(command: Mesos<'CommandInfo'>): string | undefined {
   const words = [command.value ?? '', ...(command.arguments ?? [])];
   for (const { name, value } of command.environment?.variables ?? []) {
     if (value === undefined)
       return `Environment variable '${name}' of type 'VALUE' must have a value set`;
-    if (!/^[^=]+$/.test(name)) return `'${name}' is no name of an environment variable`;
+    if (!/^[^=]+$/.test(name)) return `'${name}' is not a valid environment variable name`;
     words.push(name, value);
   }
   const all = words.join(' ');
   if (all.length > limits.taskRequestBytes)
-    return `It may have ${limits.taskRequestBytes} characters`;
+    return `It must not be longer than ${limits.taskRequestBytes} characters`;
   return all.includes('\0') ? 'It must not contain null bytes' : undefined;
 }
 
-function inputProblem({
+function validateInput({
   type,
   container_id,
   process_io: io,

@@ -1,14 +1,14 @@
-/** The agent itself in Mesos' words: what it has, its settings and its figures. */
+/** The agent's info, flags and metrics in Mesos' formats. */
 
 import { formatDuration } from '../../../../protocol/mesos/durations.ts';
 import type { Mesos } from '../../../../protocol/mesos/messages.ts';
 import { resourcesText } from '../../../../protocol/mesos/resource-forms.ts';
-import { toMesos, toMesosAttributes } from '../../../../protocol/resources/entries.ts';
+import { toMesos, toMesosAttributes } from '../../../../protocol/resources/mesos-resources.ts';
 import { RECOVERY_TIMEOUT } from '../../executors/custom/translation.ts';
-import { defaultAgentTiming } from '../../options.ts';
-import type { AgentContext, WholeAgent } from '../contract.ts';
-import { executorsOf, frameworksOf } from './executors.ts';
-import { stateOf } from './tasks.ts';
+import { defaultAgentTiming } from '../../model/options.ts';
+import type { AgentContext, ServerContext } from '../context/context.ts';
+import { groupByExecutor, groupByFramework } from './executors.ts';
+import { getTaskState } from './tasks.ts';
 
 export function agentInfoView({ options, registration }: AgentContext): Mesos<'AgentInfo'> {
   return {
@@ -20,7 +20,7 @@ export function agentInfoView({ options, registration }: AgentContext): Mesos<'A
   };
 }
 
-/** Those of Mesos' flags that say something true of this agent. */
+/** Returns those Mesos flags that have a meaning for this agent. */
 export function flagsView({ options }: AgentContext): Record<string, string> {
   const timing = { ...defaultAgentTiming, ...options.timing };
   const hasPasswords = String(options.http?.credentials !== undefined);
@@ -43,11 +43,11 @@ export function flagsView({ options }: AgentContext): Record<string, string> {
   };
 }
 
-export function metricsView(context: WholeAgent): Record<string, number> {
-  const { options, chronicle, attempts, registration, ports, started } = context;
-  const executors = executorsOf(chronicle.live());
-  const states = executors.flatMap(({ tasks }) => tasks.map(stateOf));
-  const ownStates = executors.map(({ own }) => own && stateOf(own));
+export function metricsView(context: ServerContext): Record<string, number> {
+  const { options, history, attempts, registration, ports, started } = context;
+  const executors = groupByExecutor(history.live());
+  const states = executors.flatMap(({ tasks }) => tasks.map(getTaskState));
+  const ownStates = executors.map(({ own }) => own && getTaskState(own));
   const registering = ownStates.filter(
     (state) => state === 'TASK_STAGING' || state === 'TASK_STARTING',
   ).length;
@@ -56,16 +56,16 @@ export function metricsView(context: WholeAgent): Record<string, number> {
   const figures: Record<string, number> = {
     registered: Number(registration.isAdmitted),
     uptime_secs: (ports.clock.monotonicMs() - started.monotonicMs) / 1000,
-    frameworks_active: frameworksOf(executors).length,
+    frameworks_active: groupByFramework(executors).length,
     executors_registering: registering,
     executors_running: executors.length - registering - terminating,
     executors_terminating: terminating,
-    executors_terminated: chronicle.ends.executors,
-    // That is for revocable resources, of which there are none.
+    executors_terminated: history.ends.executors,
+    // Mesos counts this only for revocable resources, which do not exist here.
     executors_preempted: 0,
     executor_directory_max_allowed_age_secs: sandboxRetentionMs / 1000,
-    container_launch_errors: chronicle.ends.failedLaunches,
-    valid_status_updates: context.updates.made,
+    container_launch_errors: history.ends.failedLaunches,
+    valid_status_updates: context.updates.createdCount,
   };
   for (const name of [
     'staging',
@@ -80,10 +80,10 @@ export function metricsView(context: WholeAgent): Record<string, number> {
   ]) {
     const state = `TASK_${name.toUpperCase()}`;
     figures[`tasks_${name}`] =
-      chronicle.ends.tasks.get(state) ?? states.filter((each) => each === state).length;
+      history.ends.tasks.get(state) ?? states.filter((each) => each === state).length;
   }
   for (const name of ['cpus', 'mem', 'disk', 'gpus'] as const) {
-    const [total, used] = [options.total[name], attempts.heldNow[name]];
+    const [total, used] = [options.total[name], attempts.allocated[name]];
     for (const [kind, value] of Object.entries({ total, used, percent: total && used / total })) {
       figures[`${name}_${kind}`] = value;
       figures[`${name}_revocable_${kind}`] = 0;

@@ -1,40 +1,46 @@
-/** Attempts as Mesos orders them: a framework has executors, and each task has one, also where here no process stands for it. */
+/**
+ * Groups attempts as Mesos does: a framework has executors, and every task has an executor, even if
+ * no such process exists here.
+ */
 
-import { DEFAULT_ROLE } from '../../../../protocol/cluster/role-names.ts';
 import type { AttemptId } from '../../../../protocol/core/ids.ts';
 import type { Mesos } from '../../../../protocol/mesos/messages.ts';
 import { resourcesInForm } from '../../../../protocol/mesos/resource-forms.ts';
 import { executorSettings } from '../../../../protocol/mesos/shown-settings.ts';
+import { DEFAULT_ROLE } from '../../../../protocol/resources/role-names.ts';
 import type { ContainerId } from '../../../../protocol/tasks/spec/container-info.ts';
-import { containerIdOf } from '../../../shared/scheduler/container-status.ts';
-import type { AttemptRecord } from '../../attempts/chronicle.ts';
+import { deriveContainerId } from '../../../shared/scheduler/container-status.ts';
+import type { AttemptRecord } from '../../attempts/attempt-history.ts';
 
-/** Orders for its tasks do not describe it. */
+/** Launch messages do not describe the bundled framework. */
 const BUNDLED = { id: { value: 'tasks' }, name: 'tasks', user: '' };
-/** Of a command in the name of its executor. */
+/** The number of characters of a command that appear in its executor's name. */
 const SHOWN_CHARACTERS = 15;
 
-export type ShownFramework = Mesos<'FrameworkInfo'> & { readonly id: Mesos<'FrameworkID'> };
+export type FrameworkView = Mesos<'FrameworkInfo'> & { readonly id: Mesos<'FrameworkID'> };
 
-export interface ShownExecutor {
-  readonly framework: ShownFramework;
+export interface ExecutorView {
+  readonly framework: FrameworkView;
   readonly info: Mesos<'ExecutorInfo'>;
   readonly containerId: ContainerId;
   readonly role: string;
-  /** What runs in its container: a command task or a custom executor. A default executor has nothing. */
+  /**
+   * The attempt that runs in the executor's container: a command task or a custom executor.
+   * Undefined for a default executor.
+   */
   readonly own: AttemptRecord | undefined;
   readonly tasks: readonly AttemptRecord[];
   readonly isLive: boolean;
 }
 
-/** In the order of the records. */
-export function executorsOf(records: readonly AttemptRecord[]): ShownExecutor[] {
+/** Preserves the order of the records. */
+export function groupByExecutor(records: readonly AttemptRecord[]): ExecutorView[] {
   const groups = Map.groupBy(records, (record) => record.membership?.executor ?? record.attemptId);
-  return [...groups].map(([attemptId, members]) => executorOf(attemptId, members));
+  return [...groups].map(([attemptId, members]) => getExecutor(attemptId, members));
 }
 
-/** Each as its latest launch has described it. */
-export function frameworksOf(all: readonly ShownExecutor[]) {
+/** Each framework's info is taken from its latest launch. */
+export function groupByFramework(all: readonly ExecutorView[]) {
   return [...Map.groupBy(all, ({ framework }) => framework.id.value).values()].map((executors) => ({
     info: executors.at(-1)!.framework,
     executors,
@@ -42,23 +48,23 @@ export function frameworksOf(all: readonly ShownExecutor[]) {
   }));
 }
 
-/** Its own and those of its live tasks. */
-export function resourcesOf({ info, tasks }: ShownExecutor): Mesos<'Resource'>[] {
+/** Returns the resources of the executor and its live tasks. */
+export function collectResources({ info, tasks }: ExecutorView): Mesos<'Resource'>[] {
   const held = tasks.flatMap((task) => (task.end ? [] : task.info.resources));
   return [...(info.resources ?? []), ...resourcesInForm(held)] as Mesos<'Resource'>[];
 }
 
-function executorOf(attemptId: AttemptId, members: readonly AttemptRecord[]): ShownExecutor {
+function getExecutor(attemptId: AttemptId, members: readonly AttemptRecord[]): ExecutorView {
   const own = members.find((record) => record.attemptId === attemptId);
   const { origin, program, membership, info: task } = own ?? members.at(-1)!;
   const framework = {
     ...BUNDLED,
     ...(program?.framework_info ?? origin?.framework),
-  } as ShownFramework;
+  } as FrameworkView;
   const role = origin?.role ?? DEFAULT_ROLE;
   const described = program?.executor_info ?? origin?.executor;
   const info = {
-    ...(described ? executorSettings(described) : own && commandExecutorOf(own)),
+    ...(described ? executorSettings(described) : own && describeCommandExecutor(own)),
     executor_id: { value: membership?.executorId ?? task.task_id.value },
     framework_id: framework.id,
     resources: resourcesInForm(described?.resources ?? [], { allocatedTo: role }),
@@ -68,24 +74,24 @@ function executorOf(attemptId: AttemptId, members: readonly AttemptRecord[]): Sh
     info,
     role,
     own,
-    containerId: containerIdOf({ attemptId }),
+    containerId: deriveContainerId({ attemptId }),
     tasks: members.filter((record) => record.program === undefined),
     isLive: members.some(({ end }) => end === undefined),
   };
 }
 
-function commandExecutorOf({ info: { task_id, command, labels }, origin }: AttemptRecord) {
-  const shown = {
+function describeCommandExecutor({ info: { task_id, command, labels }, origin }: AttemptRecord) {
+  const select = {
     name: `Command Executor (Task: ${task_id.value})`,
     source: task_id.value,
     labels,
   };
-  // What a submitted task runs is its owner's business.
-  if (origin?.framework === undefined) return shown;
-  return { ...shown, command, name: `${shown.name} (Command: ${commandText(command)})` };
+  // The command of a submitted task is redacted.
+  if (origin?.framework === undefined) return select;
+  return { ...select, command, name: `${select.name} (Command: ${formatCommand(command)})` };
 }
 
-function commandText(command: AttemptRecord['info']['command']): string {
+function formatCommand(command: AttemptRecord['info']['command']): string {
   const { shell, value, arguments: argv = [] } = command!;
   const cut = (text: string) =>
     text.length > SHOWN_CHARACTERS

@@ -1,30 +1,30 @@
-/** An attempt as Mesos' Task, with the statuses that its agent has made. */
+/** Converts an attempt to Mesos' Task, with the statuses that this agent created. */
 import type { Mesos } from '../../../../protocol/mesos/messages.ts';
 import { resourcesInForm } from '../../../../protocol/mesos/resource-forms.ts';
 import { taskSettings } from '../../../../protocol/mesos/shown-settings.ts';
 import { statusInForm } from '../../../../protocol/mesos/status-form.ts';
-import { containerStatusOf } from '../../../shared/scheduler/container-status.ts';
-import { uuidOf } from '../../../shared/scheduler/status-uuid.ts';
-import type { AttemptRecord } from '../../attempts/chronicle.ts';
-import type { ShownExecutor } from './executors.ts';
+import { buildContainerStatus } from '../../../shared/scheduler/container-status.ts';
+import { deriveStatusUuid } from '../../../shared/scheduler/status-uuid.ts';
+import type { AttemptRecord } from '../../attempts/attempt-history.ts';
+import type { ExecutorView } from './executors.ts';
 
-export function stateOf({ end, updates }: AttemptRecord): Mesos<'TaskState'> {
+export function getTaskState({ end, updates }: AttemptRecord): Mesos<'TaskState'> {
   return (end ?? updates.at(-1))?.state ?? 'TASK_STAGING';
 }
 
 export function taskView(
   record: AttemptRecord,
-  executor: ShownExecutor,
+  executor: ExecutorView,
   agentIp: string | undefined,
 ): Mesos<'Task'> {
   const { info, membership } = record;
-  const statuses = statusesOf(record, executor.info.executor_id, agentIp);
+  const statuses = buildStatuses(record, executor.info.executor_id, agentIp);
   return {
     ...taskSettings(info, record.origin?.framework === undefined),
     agent_id: info.agent_id,
     framework_id: executor.framework.id,
     executor_id: membership && executor.info.executor_id,
-    state: stateOf(record),
+    state: getTaskState(record),
     resources: resourcesInForm(info.resources, { allocatedTo: executor.role }),
     statuses,
     status_update_state: statuses.at(-1)?.state,
@@ -32,16 +32,16 @@ export function taskView(
   } as Mesos<'Task'>;
 }
 
-function statusesOf(
+function buildStatuses(
   record: AttemptRecord,
   executor_id: Mesos<'ExecutorID'>,
   agentIp: string | undefined,
 ) {
   const { attemptId, membership, info, updates } = record;
   const { pid, container } = updates.findLast((update) => update.pid ?? update.container) ?? {};
-  const container_status = containerStatusOf({ attemptId, membership, agentIp, pid, container });
+  const container_status = buildContainerStatus({ attemptId, membership, agentIp, pid, container });
   const [first] = updates;
-  // A quick start is one update here, and two statuses for its framework.
+  // A fast start is one update on the agent, but its framework sees two statuses.
   const isQuick = first?.state === 'TASK_RUNNING' && !membership?.isCustom;
   const all: typeof updates = isQuick
     ? [{ attemptId, number: 0, state: 'TASK_STARTING', atMs: first.atMs }, ...updates]
@@ -61,7 +61,7 @@ function statusesOf(
       ...(update.notExecuted && { not_executed: true }),
       source: 'SOURCE_EXECUTOR',
       timestamp: update.atMs / 1000,
-      uuid: uuidOf(attemptId, index + 1),
+      uuid: deriveStatusUuid(attemptId, index + 1),
       healthy: checks?.failures === undefined ? details?.healthy : checks.failures === 0,
     }),
   );

@@ -1,21 +1,28 @@
-/** Between the words of custom executors and those of attempts. */
+/** Translates between the executor API and attempts: tasks, environment variables and statuses. */
 import type {
   ExecutorProgram,
   ExecutorStatus,
 } from '../../../../protocol/frameworks/executor-api.ts';
-import { graceMsOf, type TaskInfo, taskInfo } from '../../../../protocol/tasks/spec/task-info.ts';
+import {
+  getTaskGraceMs,
+  type TaskInfo,
+  taskInfo,
+} from '../../../../protocol/tasks/spec/task-info.ts';
 import { UNLIMITED } from '../../../../protocol/tasks/spec/task-limits.ts';
-import type { Verdict } from '../../attempts/checkpoint/records.ts';
-import type { Status } from '../../attempts/status-updates.ts';
-import { type OrderedTask, withVariables } from '../../launch/task-process.ts';
+import { withVariables } from '../../launch/launch-spec.ts';
+import type { Status, Verdict } from '../../model/status.ts';
+import type { AssignedTask } from '../../model/task.ts';
 
 const MESSAGE_MAX = 2048;
-/** How long an executor is to wait for an agent that has gone. */
+/** How long an executor should wait for a restarting agent. */
 export const RECOVERY_TIMEOUT = '15mins';
 
-/** Of an executor; in Mesos a command inherits them from its own. `endpoint`: `host:port` of the agent, where it has HTTP. */
-export function mesosVariablesOf(
-  { info, membership }: OrderedTask,
+/**
+ * Returns an executor's variables, which in Mesos a command inherits. `endpoint` is the agent's
+ * `host:port`, if it serves HTTP.
+ */
+export function buildMesosVariables(
+  { info, membership }: AssignedTask,
   frameworkId: string,
   endpoint: string | undefined,
 ): Record<string, string> {
@@ -27,17 +34,20 @@ export function mesosVariablesOf(
   };
 }
 
-/** Its memory grows with its tasks, so the agent watches it (program.ts). */
-export function asProgram(
-  task: OrderedTask,
+/**
+ * Turns the task into an executor's process. Its memory limit grows with its tasks, so the agent
+ * enforces it instead of a cgroup.
+ */
+export function toExecutorProcess(
+  task: AssignedTask,
   program: ExecutorProgram,
   { endpoint, token }: { readonly endpoint: string; readonly token: string },
-): OrderedTask {
+): AssignedTask {
   const info = withVariables(task.info, {
-    ...mesosVariablesOf(task, program.executor_info.framework_id!.value, endpoint),
+    ...buildMesosVariables(task, program.executor_info.framework_id!.value, endpoint),
     MESOS_EXECUTOR_AUTHENTICATION_TOKEN: token,
-    MESOS_EXECUTOR_SHUTDOWN_GRACE_PERIOD: `${graceMsOf(task.info) / 1000}secs`,
-    // Whatever its framework says: an agent of ours finds everything again.
+    MESOS_EXECUTOR_SHUTDOWN_GRACE_PERIOD: `${getTaskGraceMs(task.info) / 1000}secs`,
+    // Regardless of the framework's setting: this agent always checkpoints.
     MESOS_CHECKPOINT: '1',
     MESOS_RECOVERY_TIMEOUT: RECOVERY_TIMEOUT,
     MESOS_SUBSCRIPTION_BACKOFF_MAX: '2secs',
@@ -45,37 +55,43 @@ export function asProgram(
   return { ...task, program, info: { ...info, limits: { mem: { value: UNLIMITED } } } };
 }
 
-/** As `readTask`, of one that needs no command. */
-export function readCustomTask(info: unknown): TaskInfo | { readonly problem: string } {
+/** Like `parseTask`, for a task that needs no command. */
+export function parseCustomTask(info: unknown): TaskInfo | { readonly error: string } {
   const { data, error } = taskInfo.safeParse(info);
-  return data ?? { problem: `${error!.issues[0]!.path.join('.')}: ${error!.issues[0]!.message}` };
+  return data ?? { error: `${error!.issues[0]!.path.join('.')}: ${error!.issues[0]!.message}` };
 }
 
-/** The agent only holds its resources and passes on a kill: command, files and checks are for the executor to read. */
-export function asCustomTask(task: OrderedTask): OrderedTask {
+/**
+ * The agent only accounts for the task's resources and forwards kills. The executor interprets
+ * command, files and checks.
+ */
+export function toCustomTask(task: AssignedTask): AssignedTask {
   const { name, task_id, agent_id, resources, kill_policy } = task.info;
   const info = { name, task_id, agent_id, resources, kill_policy, command: { shell: true } };
   return { ...task, executor: 'custom', info, forExecutor: task.info };
 }
 
-export function statusOf(said: ExecutorStatus): Status {
-  const { task_id, uuid, state, reason, message, ...details } = said;
+export function translateStatus(reported: ExecutorStatus): Status {
+  const { task_id, uuid, state, reason, message, ...details } = reported;
   return {
-    state: stateOf(state),
+    state: translateState(state),
     ...(reason !== undefined && { reason }),
     ...(message !== undefined && { message: message.slice(0, MESSAGE_MAX) }),
     details,
   };
 }
 
-function stateOf(state: ExecutorStatus['state']): Status['state'] {
-  // TASK_ERROR is the master's word, for a task that was never launched.
+function translateState(state: ExecutorStatus['state']): Status['state'] {
+  // TASK_ERROR is reserved for the master, for a task that was never launched.
   if (state === 'TASK_ERROR') return 'TASK_FAILED';
   return state === 'TASK_DROPPED' || state === 'TASK_GONE' ? 'TASK_LOST' : state;
 }
 
-/** Of the tasks that an executor leaves behind; `end` is its own, where that is still known. */
-export function endOfTasksAfter(end: Status | undefined): Verdict {
+/**
+ * Returns the status for the tasks that an executor leaves behind. `end` is the executor's own
+ * status, if still known.
+ */
+export function toOrphanedTaskStatus(end: Status | undefined): Verdict {
   const terminated = 'REASON_EXECUTOR_TERMINATED';
   if (end === undefined || end.state === 'TASK_KILLED')
     return { state: 'TASK_LOST', reason: terminated, message: 'Its executor was shut down' };
@@ -90,5 +106,5 @@ export function endOfTasksAfter(end: Status | undefined): Verdict {
 export const neverReceived: Status = {
   state: 'TASK_LOST',
   reason: 'REASON_AGENT_RESTARTED',
-  message: 'Its executor has subscribed again, and does not know it',
+  message: 'Its executor resubscribed and does not know the task',
 };

@@ -1,23 +1,26 @@
-/** What a leader says of itself over NATS: to all when it has recovered, and to an agent that asks. */
+/**
+ * Subscribes to leader announcements, which a master broadcasts after its recovery and sends to an
+ * agent on request.
+ */
 
-import { readLeading } from '../../../../protocol/agents/orders.ts';
+import { readLeaderAnnouncement } from '../../../../protocol/agents/messages.ts';
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { Ports, Subscription } from '../../../ports/actor.ts';
-import type { SeenMaster } from './contract.ts';
+import type { DetectedMaster } from './contract.ts';
 
-export function hearLeaders(
+export function subscribeToLeaderAnnouncements(
   { transport, log }: Pick<Ports, 'transport' | 'log'>,
   subject: string,
-  leaderSeen: (master: SeenMaster) => void,
+  onLeaderDetected: (master: DetectedMaster) => void,
 ): Subscription {
   return transport.subscribe(subject, ({ payload, status }) => {
     if (status !== undefined) return;
     try {
-      const { masterId, epoch, hostname, spreadMs } = readLeading(payload);
-      leaderSeen({ masterId, epoch, hostname, ...(spreadMs !== undefined && { spreadMs }) });
+      const { masterId, epoch, hostname, spreadMs } = readLeaderAnnouncement(payload);
+      onLeaderDetected({ masterId, epoch, hostname, ...(spreadMs !== undefined && { spreadMs }) });
     } catch (error) {
       if (!(error instanceof MesozooError) || error.code !== 'BAD_REQUEST') throw error;
-      log.warn('what names no leader was ignored', { message: error.message });
+      log.warn('ignoring invalid leader announcement', { message: error.message });
     }
   });
 }

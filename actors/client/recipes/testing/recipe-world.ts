@@ -1,12 +1,15 @@
-/** For tests of the recipes: programs with sessions, each a process of its own, over real members in virtual time. */
+/**
+ * Test fixture for the recipes: simulated client processes with sessions, against real coords in
+ * virtual time.
+ */
 import { SimulatedProcess } from '../../../../simulation/process.ts';
 import { CLUSTER, Cluster } from '../../../coord/testing/cluster.ts';
 import type { HostedPorts } from '../../../core/host.ts';
 import type { Actor } from '../../../ports/actor.ts';
 import type { CoordClientOptions } from '../../contract.ts';
 import { SessionClient } from '../../session/session-client.ts';
-import type { Claim } from '../lock.ts';
-import type { RecipeDeps } from '../parts.ts';
+import type { RecipeDeps } from '../common.ts';
+import type { ContenderFactory } from '../lock.ts';
 
 export class Program implements Actor, RecipeDeps {
   readonly client: SessionClient;
@@ -29,7 +32,7 @@ export class Program implements Actor, RecipeDeps {
   }
 
   endTurn(): void {
-    // Nothing is gathered.
+    // Nothing is batched.
   }
 
   stop(done: () => void): void {
@@ -51,49 +54,51 @@ export function recipeWorld(seed = 1) {
     const program = process.actor!;
     return Object.assign(program, {
       process,
-      holder: () => cluster.member(program.client.member!),
+      owner: () => cluster.member(program.client.member!),
     });
   };
-  /** Names under a path, in order; asked by a client of its own. */
+  /** A separate client, which lists and changes znodes for the test. */
   const caller = cluster.client();
   const children = (path: string): string[] =>
-    (caller.insist('mz.znode.children', { path }).children as string[] | undefined) ?? [];
+    (caller.requestWithRetry('mz.znode.children', { path }).children as string[] | undefined) ?? [];
   const write = (name: 'create' | 'set' | 'delete', body: Record<string, unknown>) =>
-    caller.insist(`mz.znode.${name}`, body);
-  const read = (path: string) => caller.insist('mz.znode.get', { path });
+    caller.requestWithRetry(`mz.znode.${name}`, body);
+  const read = (path: string) => caller.requestWithRetry('mz.znode.get', { path });
   return { cluster, open, children, write, read };
 }
 
-/** Notes who holds, and that nobody is let in who may not be. */
-export class Watchman {
-  /** `name held`, `name lost CODE`. */
+/** Records who holds a lock, and throws if mutual exclusion is violated. */
+export class ExclusionChecker {
+  /** Entries are `<name> held` or `<name> lost <CODE>`. */
   readonly log: string[] = [];
-  readonly inside = new Set<string>();
+  readonly holders = new Set<string>();
   readonly tokens: number[] = [];
-  private readonly mayEnter: (name: string, inside: ReadonlySet<string>) => boolean;
+  private readonly mayEnter: (name: string, holders: ReadonlySet<string>) => boolean;
 
-  constructor(mayEnter: (name: string, inside: ReadonlySet<string>) => boolean) {
+  constructor(mayEnter: (name: string, holders: ReadonlySet<string>) => boolean) {
     this.mayEnter = mayEnter;
   }
 
-  enter(deps: RecipeDeps, name: string, claim: Claim) {
-    const contender = claim(deps, {
-      held: ({ token }) => {
-        if (!this.mayEnter(name, this.inside))
-          throw new Error(`${name} was let in beside ${[...this.inside].join()}`);
-        this.inside.add(name);
+  enter(deps: RecipeDeps, name: string, factory: ContenderFactory) {
+    const contender = factory(deps, {
+      onAcquired: ({ token }) => {
+        if (!this.mayEnter(name, this.holders))
+          throw new Error(
+            `${name} acquired the lock while it was held by ${[...this.holders].join()}`,
+          );
+        this.holders.add(name);
         this.tokens.push(token);
         this.log.push(`${name} held`);
       },
-      lost: (error) => {
-        this.inside.delete(name);
+      onLost: (error) => {
+        this.holders.delete(name);
         this.log.push(`${name} lost ${error.code}`);
       },
     });
     return {
       contender,
       leave: (done?: () => void) => {
-        this.inside.delete(name);
+        this.holders.delete(name);
         contender.leave(done);
       },
     };

@@ -1,16 +1,16 @@
-/** Reads of the member's own state, and the watches that they set. */
+/** Serves reads from this coord's local state, and sets their watches. */
 import { assert, MesozooError } from '../../../../protocol/core/errors.ts';
 import type { SessionId } from '../../../../protocol/core/ids.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
 import type { Identity } from '../../../../protocol/znodes/operations.ts';
 import type { ZnodeReplies, ZnodeRequestName } from '../../../../protocol/znodes/znode-api.ts';
-import type { WatchTable, ZnodeState } from '../../znodes/contract.ts';
+import type { WatchTable, ZnodeState } from '../../znodes/model/contract.ts';
 import type { AnyZnodeBody, ZnodeBody } from './validation.ts';
 
-export interface Reader {
+export interface ReadContext {
   readonly state: ZnodeState;
   readonly identities: readonly Identity[];
-  /** Of the session that watches; undefined for a request without one. */
+  /** Undefined for a request without a session. */
   readonly watcher: { readonly session: SessionId; readonly watches: WatchTable } | undefined;
 }
 
@@ -22,66 +22,69 @@ export type ReadBody =
   | ZnodeReplies['sync']
   | ZnodeReplies['acl.get'];
 
-/** Data as they are: the answer's form decides how they are written. */
+/** The result of `get`. The data is raw; it is converted when the reply is encoded. */
 export interface ReadGet {
   readonly data: Uint8Array;
   readonly stat: ZnodeReplies['get']['stat'];
   readonly zxid: number;
 }
 
-/** The same of several znodes. */
+/** The result of `get.many`, also with raw data. */
 export interface ReadMany {
-  readonly many: readonly (Uint8Array | undefined)[];
+  readonly values: readonly (Uint8Array | undefined)[];
   readonly zxid: number;
 }
 
-/** Data in one answer, but for the first one: JSON makes six characters of a byte at the worst. */
+/**
+ * Limit on the data in one reply, except for its first znode. JSON needs up to six characters per
+ * byte.
+ */
 const DATA_BYTES_MAX = limits.natsPayloadBytes / 8;
-/** Names in one answer: well below a message, whatever the form. */
+/** Limit on the names in one reply. It fits into a message in either encoding. */
 const NAMES_BYTES_MAX = limits.quorumMessageBytes / 2;
 
 /** Throws NO_NODE, NO_AUTH, TOO_MANY_REQUESTS (watches). */
-export function read(name: ZnodeRequestName, body: AnyZnodeBody, reader: Reader): ReadBody {
+export function read(name: ZnodeRequestName, body: AnyZnodeBody, context: ReadContext): ReadBody {
   switch (name) {
     case 'get':
-      return readData(body as ZnodeBody<'get'>, reader);
+      return readData(body as ZnodeBody<'get'>, context);
     case 'get.many':
-      return readMany(body as ZnodeBody<'get.many'>, reader);
+      return readMany(body as ZnodeBody<'get.many'>, context);
     case 'exists':
-      return readExists(body as ZnodeBody<'exists'>, reader);
+      return readExists(body as ZnodeBody<'exists'>, context);
     case 'children':
-      return readChildren(body as ZnodeBody<'children'>, reader);
+      return readChildren(body as ZnodeBody<'children'>, context);
     case 'acl.get': {
       const { path } = body as ZnodeBody<'acl.get'>;
-      const { acl, stat } = reader.state.acl(path, reader.identities);
-      return { acl: [...acl], stat, zxid: reader.state.zxid };
+      const { acl, stat } = context.state.acl(path, context.identities);
+      return { acl: [...acl], stat, zxid: context.state.zxid };
     }
     case 'sync':
-      return { zxid: reader.state.zxid };
+      return { zxid: context.state.zxid };
     default:
-      assert(false, `${name} is no read`);
+      assert(false, `${name} is not a read`);
   }
 }
 
-function readData({ path, watch }: ZnodeBody<'get'>, reader: Reader): ReadGet {
-  const { data, stat } = reader.state.get(path, reader.identities);
-  if (watch) setWatch(reader, 'data', path);
-  return { data, stat, zxid: reader.state.zxid };
+function readData({ path, watch }: ZnodeBody<'get'>, context: ReadContext): ReadGet {
+  const { data, stat } = context.state.get(path, context.identities);
+  if (watch) setWatch(context, 'data', path);
+  return { data, stat, zxid: context.state.zxid };
 }
 
-function readMany({ paths }: ZnodeBody<'get.many'>, { state, identities }: Reader): ReadMany {
-  const many: (Uint8Array | undefined)[] = [];
+function readMany({ paths }: ZnodeBody<'get.many'>, { state, identities }: ReadContext): ReadMany {
+  const values: (Uint8Array | undefined)[] = [];
   let bytes = 0;
   for (const path of paths) {
-    const data = dataOf(state, path, identities);
+    const data = readDataIfExists(state, path, identities);
     bytes += data?.length ?? 0;
-    if (many.length > 0 && bytes > DATA_BYTES_MAX) break;
-    many.push(data);
+    if (values.length > 0 && bytes > DATA_BYTES_MAX) break;
+    values.push(data);
   }
-  return { many, zxid: state.zxid };
+  return { values, zxid: state.zxid };
 }
 
-function dataOf(state: ZnodeState, path: string, identities: readonly Identity[]) {
+function readDataIfExists(state: ZnodeState, path: string, identities: readonly Identity[]) {
   try {
     return state.get(path, identities).data;
   } catch (error) {
@@ -90,29 +93,32 @@ function dataOf(state: ZnodeState, path: string, identities: readonly Identity[]
   }
 }
 
-function readExists({ path, watch }: ZnodeBody<'exists'>, reader: Reader): ZnodeReplies['exists'] {
-  const stat = reader.state.stat(path, reader.identities);
-  if (watch) setWatch(reader, stat === undefined ? 'exist' : 'data', path);
-  const { zxid } = reader.state;
+function readExists(
+  { path, watch }: ZnodeBody<'exists'>,
+  context: ReadContext,
+): ZnodeReplies['exists'] {
+  const stat = context.state.stat(path, context.identities);
+  if (watch) setWatch(context, stat === undefined ? 'exist' : 'data', path);
+  const { zxid } = context.state;
   return stat === undefined ? { exists: false, zxid } : { exists: true, stat, zxid };
 }
 
 function readChildren(
   { path, watch, after, limit, changedSince }: ZnodeBody<'children'>,
-  reader: Reader,
+  context: ReadContext,
 ): ZnodeReplies['children'] {
-  const page = reader.state.children(path, reader.identities, after, limit);
-  if (watch) setWatch(reader, 'child', path);
+  const page = context.state.children(path, context.identities, after, limit);
+  if (watch) setWatch(context, 'child', path);
   const count = countThatFits(page.names);
   const children = page.names.slice(0, count);
   return {
     children,
     ...(changedSince !== undefined && {
-      changed: reader.state.changedAmong(path, children, reader.identities, changedSince),
+      changed: context.state.findChanged(path, children, context.identities, changedSince),
     }),
     stat: page.stat,
     more: page.more || count < page.names.length,
-    zxid: reader.state.zxid,
+    zxid: context.state.zxid,
   };
 }
 
@@ -125,9 +131,9 @@ function countThatFits(names: readonly string[]): number {
   return names.length;
 }
 
-function setWatch(reader: Reader, kind: 'data' | 'exist' | 'child', path: string): void {
-  if (reader.watcher === undefined) {
-    throw new MesozooError('BAD_REQUEST', 'a watch needs a session: open one, and give sessionId');
+function setWatch(context: ReadContext, kind: 'data' | 'exist' | 'child', path: string): void {
+  if (context.watcher === undefined) {
+    throw new MesozooError('BAD_REQUEST', 'a watch needs a session; open one and pass sessionId');
   }
-  reader.watcher.watches.add(reader.watcher.session, kind, path);
+  context.watcher.watches.add(context.watcher.session, kind, path);
 }

@@ -1,5 +1,5 @@
-/** Opening, attaching, keeping alive and closing sessions. */
-import type { Form } from '../../../../protocol/core/codec.ts';
+/** Handles the requests that open, attach, ping and close sessions. */
+import type { PayloadFormat } from '../../../../protocol/core/codec.ts';
 import { assert, type ErrorBody, MesozooError } from '../../../../protocol/core/errors.ts';
 import type { SessionId, SessionIncarnation } from '../../../../protocol/core/ids.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
@@ -7,40 +7,40 @@ import { isInbox } from '../../../../protocol/nats/subjects.ts';
 import type { OperationResult } from '../../../../protocol/znodes/operations.ts';
 import type { SessionReplies } from '../../../../protocol/znodes/znode-api.ts';
 import type { Ports } from '../../../ports/actor.ts';
-import { identitiesOf, NOBODY } from './credentials.ts';
-import { HeldSession } from './held-session.ts';
-import type { OpenRequest } from './open-request.ts';
-import type { Quorum } from './quorum.ts';
+import { ANONYMOUS, toIdentities } from '../identities.ts';
+import type { Quorum } from '../quorum.ts';
+import { OwnedSession } from './owned-session.ts';
+import type { PendingRequest } from './pending-request.ts';
 import type { SessionTable } from './session-table.ts';
-import { parseHolderPing, parseSessionRequest, type SessionBody } from './validation.ts';
+import { parseOwnerPing, parseSessionRequest, type SessionBody } from './validation.ts';
 
 const NO_INCARNATION = 0 as SessionIncarnation;
 const SESSION_ID_BYTES = 8;
 const PASSWORD_BYTES = 16;
 const TOKEN_BYTES = 16;
 
-export interface SessionRequestsOptions {
+export interface SessionRequestHandlerOptions {
   readonly quorum: Quorum;
   readonly ports: Ports;
-  /** Subject prefix of the requests of held sessions. */
-  readonly holder: (token: string) => string;
+  /** Builds the subject prefix for requests in a session that this coord owns. */
+  readonly ownerSubject: (token: string) => string;
   readonly sessions: SessionTable;
 }
 
-export class SessionRequests {
+export class SessionRequestHandler {
   private readonly quorum: Quorum;
   private readonly ports: Ports;
-  private readonly holder: (token: string) => string;
+  private readonly ownerSubject: (token: string) => string;
   private readonly sessions: SessionTable;
 
-  constructor({ quorum, ports, holder, sessions }: SessionRequestsOptions) {
+  constructor({ quorum, ports, ownerSubject, sessions }: SessionRequestHandlerOptions) {
     this.quorum = quorum;
     this.ports = ports;
-    this.holder = holder;
+    this.ownerSubject = ownerSubject;
     this.sessions = sessions;
   }
 
-  open(request: OpenRequest, value: Record<string, unknown>, form: Form): void {
+  open(request: PendingRequest, value: Record<string, unknown>, form: PayloadFormat): void {
     const body = parseSessionRequest('open', value);
     if (body.eventsTo !== undefined && !isInbox(body.eventsTo)) {
       throw new MesozooError(
@@ -49,22 +49,22 @@ export class SessionRequests {
       );
     }
     if ((body.sessionId === undefined) !== (body.password === undefined)) {
-      throw new MesozooError('BAD_REQUEST', 'give sessionId and password together, or neither');
+      throw new MesozooError('BAD_REQUEST', 'pass both sessionId and password, or neither');
     }
-    const identities = body.auth === undefined ? NOBODY : identitiesOf(body.auth);
+    const identities = body.auth === undefined ? ANONYMOUS : toIdentities(body.auth);
     const attaching = body.sessionId !== undefined;
     const id = (body.sessionId ?? this.randomHex(SESSION_ID_BYTES)) as SessionId;
     const password = body.password ?? this.randomHex(PASSWORD_BYTES);
     const common = {
       password: Buffer.from(password, 'hex'),
       timeoutMs: clampTimeout(body.timeoutMs),
-      holder: this.quorum.member,
+      owner: this.quorum.member,
     };
     const operation = {
       session: id,
       incarnation: NO_INCARNATION,
       number: 0,
-      identities: NOBODY,
+      identities: ANONYMOUS,
       body: attaching
         ? ({ kind: 'attachSession', ...common } as const)
         : ({ kind: 'openSession', ...common, clientNumbered: body.numbered } as const),
@@ -74,14 +74,14 @@ export class SessionRequests {
         request.failWith(result.error);
         return;
       }
-      assert(result.kind === 'session', `opening a session gave ${result.kind}`);
+      assert(result.kind === 'session', `opening a session returned ${result.kind}`);
       const token = this.randomHex(TOKEN_BYTES);
-      this.hold(id, { password, token, identities }, body, form, result);
+      this.register(id, { password, token, identities }, body, form, result);
       request.answer({
         sessionId: id,
         password,
         timeoutMs: result.timeoutMs,
-        holder: this.holder(token),
+        ownerSubject: this.ownerSubject(token),
         member: this.quorum.member,
         incarnation: result.incarnation,
         number: result.number,
@@ -92,18 +92,18 @@ export class SessionRequests {
     request.isSubmitted = true;
   }
 
-  private hold(
+  private register(
     id: SessionId,
-    secrets: Pick<HeldSession['options'], 'password' | 'token' | 'identities'>,
+    secrets: Pick<OwnedSession['options'], 'password' | 'token' | 'identities'>,
     body: SessionBody<'open'>,
-    form: Form,
+    form: PayloadFormat,
     result: Extract<OperationResult, { kind: 'session' }>,
   ): void {
     const view = this.quorum.state().session(id);
-    // Later operations of the same entry may have moved or ended it already.
+    // A later operation in the same log entry may already have moved or ended the session.
     if (view === undefined || view.incarnation !== result.incarnation) return;
-    this.sessions.hold(
-      new HeldSession(this.quorum, {
+    this.sessions.add(
+      new OwnedSession(this.quorum, {
         id,
         ...secrets,
         incarnation: result.incarnation,
@@ -116,12 +116,12 @@ export class SessionRequests {
     this.quorum.touch(id);
   }
 
-  /** Through the queue: any member can tell the leader that the session lives. */
-  ping(request: OpenRequest, value: Record<string, unknown>): void {
+  /** A ping through the queue group. Any coord can report the session as alive to the leader. */
+  ping(request: PendingRequest, value: Record<string, unknown>): void {
     const { sessionId, password } = parseSessionRequest('ping', value);
     this.checkContact();
     const id = sessionId as SessionId;
-    this.withKnown(id, request, () => {
+    this.ifSessionExists(id, request, () => {
       if (!this.quorum.state().isPassword(id, Buffer.from(password, 'hex'))) {
         request.fail(new MesozooError('SESSION_EXPIRED'));
         return;
@@ -130,60 +130,65 @@ export class SessionRequests {
     });
   }
 
-  pingHolder(request: OpenRequest, value: Record<string, unknown>, token: string): void {
-    const { sessionId } = parseHolderPing(value);
+  pingOwner(request: PendingRequest, value: Record<string, unknown>, token: string): void {
+    const { sessionId } = parseOwnerPing(value);
     this.checkContact();
     const id = sessionId as SessionId;
-    if (this.sessions.findBy(id, token) === undefined) {
-      this.refuseForeign(request, id);
+    if (this.sessions.findWithToken(id, token) === undefined) {
+      this.rejectNotOwned(request, id);
       return;
     }
     this.answerPing(request, id);
   }
 
-  private answerPing(request: OpenRequest, id: SessionId): void {
-    const cameMs = this.ports.clock.monotonicMs();
-    this.quorum.pinged(id, (isLull) => request.answer(this.pingAnswer(id, cameMs, isLull)));
+  private answerPing(request: PendingRequest, id: SessionId): void {
+    const receivedMs = this.ports.clock.monotonicMs();
+    this.quorum.recordPing(id, (isQuiescent) =>
+      request.answer(this.buildPingReply(id, receivedMs, isQuiescent)),
+    );
   }
 
-  /** A pong says that the session lives on, which only a leader can bring about. */
+  /** A successful ping means that the session stays alive, which requires a leader. */
   private checkContact(): void {
     if (this.quorum.isInContact()) return;
     throw new MesozooError(
       'UNAVAILABLE',
-      'this member has no leader, or is far behind it: attach to another',
+      'this coord has no leader or is far behind it; attach to another coord',
     );
   }
 
-  close(request: OpenRequest, value: Record<string, unknown>): void {
+  close(request: PendingRequest, value: Record<string, unknown>): void {
     const { sessionId, password } = parseSessionRequest('close', value);
     const id = sessionId as SessionId;
-    const held = this.sessions.find(id);
-    if (held === undefined) {
+    const owned = this.sessions.find(id);
+    if (owned === undefined) {
       this.attachAndClose(request, id, password);
       return;
     }
-    if (held.options.password !== password) throw new MesozooError('SESSION_EXPIRED');
-    const written = (result: OperationResult) => answerClosed(request, result);
-    held.take({ request, isClose: true, written }, this.ports.clock.monotonicMs());
+    if (owned.options.password !== password) throw new MesozooError('SESSION_EXPIRED');
+    const onApplied = (result: OperationResult) => answerClosed(request, result);
+    owned.add({ request, isClose: true, onApplied }, this.ports.clock.monotonicMs());
   }
 
-  /** Attaching proves the password, and ends what the former holder may still have under way. */
-  private attachAndClose(request: OpenRequest, id: SessionId, password: string): void {
+  /**
+   * Attaching first verifies the password, and fences off writes that the previous owner still has
+   * in flight.
+   */
+  private attachAndClose(request: PendingRequest, id: SessionId, password: string): void {
     const timeoutMs = this.quorum.state().session(id)?.timeoutMs ?? limits.sessionTimeoutDefaultMs;
-    const operation = { session: id, number: 0, identities: NOBODY };
+    const operation = { session: id, number: 0, identities: ANONYMOUS };
     const body = {
       kind: 'attachSession',
       password: Buffer.from(password, 'hex'),
       timeoutMs,
-      holder: this.quorum.member,
+      owner: this.quorum.member,
     } as const;
     this.quorum.submit({ ...operation, incarnation: NO_INCARNATION, body }, (attached) => {
       if (attached.kind === 'error') {
         request.failWith(attached.error);
         return;
       }
-      assert(attached.kind === 'session', `attaching a session gave ${attached.kind}`);
+      assert(attached.kind === 'session', `attaching a session returned ${attached.kind}`);
       try {
         this.quorum.submit(
           {
@@ -201,36 +206,44 @@ export class SessionRequests {
     request.isSubmitted = true;
   }
 
-  /** A request in a session that is not held here, or not under this token. This member may lag, so it asks before it says that there is none. */
-  refuseForeign(request: OpenRequest, id: SessionId): void {
-    this.withKnown(id, request, () => request.fail(new MesozooError('SESSION_MOVED')));
+  /**
+   * Rejects a request for a session that this coord does not own, or with a wrong token. The local
+   * state may lag, so a read index precedes any SESSION_EXPIRED.
+   */
+  rejectNotOwned(request: PendingRequest, id: SessionId): void {
+    this.ifSessionExists(id, request, () => request.fail(new MesozooError('SESSION_MOVED')));
   }
 
-  private withKnown(id: SessionId, request: OpenRequest, known: () => void): void {
+  private ifSessionExists(id: SessionId, request: PendingRequest, known: () => void): void {
     const isKnown = () => {
       const view = this.quorum.state().session(id);
-      return view !== undefined && !view.ofMember;
+      return view !== undefined && !view.isMemberSession;
     };
     if (isKnown()) {
       known();
       return;
     }
-    this.quorum.confirm(() => {
+    this.quorum.readIndex(() => {
       if (isKnown()) known();
       else request.fail(new MesozooError('SESSION_EXPIRED'));
     });
   }
 
-  private pingAnswer(id: SessionId, cameMs: number, isLull: boolean): SessionReplies['ping'] {
+  private buildPingReply(
+    id: SessionId,
+    receivedMs: number,
+    isQuiescent: boolean,
+  ): SessionReplies['ping'] {
     const { zxid } = this.quorum.state();
-    const held = this.sessions.find(id);
+    const owned = this.sessions.find(id);
     const confirmedMs = this.quorum.confirmedMs(id);
     return {
       zxid,
-      ...(held !== undefined && { events: held.eventNumber }),
+      ...(owned !== undefined && { events: owned.eventNumber }),
       ...(confirmedMs !== undefined && {
-        // By 0 a client knows that it may ping seldom.
-        confirmedAgoMs: Math.max(isLull ? 0 : 1, Math.ceil(cameMs - confirmedMs)),
+        // 0 is reserved: it tells the client that the quorum is quiescent and that it may ping less
+        // often.
+        confirmedAgoMs: Math.max(isQuiescent ? 0 : 1, Math.ceil(receivedMs - confirmedMs)),
       }),
     };
   }
@@ -240,7 +253,7 @@ export class SessionRequests {
   }
 }
 
-function answerClosed(request: OpenRequest, result: OperationResult): void {
+function answerClosed(request: PendingRequest, result: OperationResult): void {
   const error: ErrorBody | undefined = result.kind === 'error' ? result.error : undefined;
   if (error === undefined) request.answer({} satisfies SessionReplies['close']);
   else request.failWith(error);

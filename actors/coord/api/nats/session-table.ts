@@ -1,65 +1,68 @@
-/** The sessions that this member holds, their watches, and the events that are published to them. */
+/** The sessions that this coord owns, with their watches. Publishes their events. */
 import { encode } from '../../../../protocol/core/codec.ts';
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { SessionId, Zxid } from '../../../../protocol/core/ids.ts';
 import type { TreeEvent } from '../../../../protocol/znodes/operations.ts';
 import type { SessionEvent } from '../../../../protocol/znodes/znode-api.ts';
 import type { Transport } from '../../../ports/actor.ts';
-import type { Applied, WatchTable } from '../../znodes/contract.ts';
-import { mayHear } from '../../znodes/operations/acl.ts';
+import { mayNotify } from '../../znodes/model/acl.ts';
+import type { Applied, WatchTable } from '../../znodes/model/contract.ts';
 import { createWatchTable } from '../../znodes/sessions/watches.ts';
-import type { HeldSession } from './held-session.ts';
+import type { OwnedSession } from './owned-session.ts';
 
 export class SessionTable {
   readonly watches: WatchTable = createWatchTable();
   private readonly transport: Transport;
-  private readonly held = new Map<SessionId, HeldSession>();
-  /** Was held here and is about to be held here again: its client, if it is the same, has not lost it. */
-  private reattaching: HeldSession | undefined;
+  private readonly owned = new Map<SessionId, OwnedSession>();
+  /**
+   * A session that is being attached to this coord again. If the client is the same, it gets no
+   * `moved` event.
+   */
+  private reattaching: OwnedSession | undefined;
 
   constructor(transport: Transport) {
     this.transport = transport;
   }
 
   get size(): number {
-    return this.held.size;
+    return this.owned.size;
   }
 
-  all(): Iterable<HeldSession> {
-    return this.held.values();
+  all(): Iterable<OwnedSession> {
+    return this.owned.values();
   }
 
-  find(id: SessionId): HeldSession | undefined {
-    const session = this.held.get(id);
+  find(id: SessionId): OwnedSession | undefined {
+    const session = this.owned.get(id);
     return session?.isEnded === true ? undefined : session;
   }
 
-  /** Undefined as well for who does not know the token of the present attachment. */
-  findBy(id: SessionId, token: string | undefined): HeldSession | undefined {
+  /** Like `find`, but also requires the token of the current attachment. */
+  findWithToken(id: SessionId, token: string | undefined): OwnedSession | undefined {
     const session = this.find(id);
     return session?.options.token === token ? session : undefined;
   }
 
-  hold(session: HeldSession): void {
-    this.drop(session.id, new MesozooError('SESSION_MOVED', 'the session was attached anew'));
-    const former = this.reattaching;
+  add(session: OwnedSession): void {
+    this.drop(session.id, new MesozooError('SESSION_MOVED', 'the session was attached again'));
+    const previous = this.reattaching;
     this.reattaching = undefined;
-    const isSameClient = former?.options.events?.subject === session.options.events?.subject;
-    if (former?.id === session.id && !isSameClient) {
-      this.publish(former, { event: 'moved', sessionId: former.id });
-    } else if (former?.id === session.id) {
-      // The request may have been a repeat by the network, of which the client knows nothing: by the number that is
-      // left out here it learns that its watches are gone.
-      session.eventNumber = former.eventNumber + 1;
+    const isSameClient = previous?.options.events?.subject === session.options.events?.subject;
+    if (previous?.id === session.id && !isSameClient) {
+      this.publish(previous, { event: 'moved', sessionId: previous.id });
+    } else if (previous?.id === session.id) {
+      // The attach may be a duplicate from the network that the client does not know about.
+      // Skipping an event number makes the client re-register its watches.
+      session.eventNumber = previous.eventNumber + 1;
     }
-    this.held.set(session.id, session);
+    this.owned.set(session.id, session);
   }
 
   fire(event: TreeEvent, zxid: Zxid): void {
-    const told = this.watches.fire(event, this.hears);
-    for (let at = 0; at < told.length; at++) {
-      const id = told[at]!;
-      const session = this.held.get(id);
+    const watchers = this.watches.fire(event, this.mayReceive);
+    for (let at = 0; at < watchers.length; at++) {
+      const id = watchers[at]!;
+      const session = this.owned.get(id);
       if (session === undefined) continue;
       session.eventNumber += 1;
       this.publish(session, {
@@ -72,54 +75,63 @@ export class SessionTable {
     }
   }
 
-  private readonly hears = (id: SessionId, event: TreeEvent): boolean => {
-    const identities = this.held.get(id)?.options.identities;
-    return identities !== undefined && mayHear(event, identities);
+  private readonly mayReceive = (id: SessionId, event: TreeEvent): boolean => {
+    const identities = this.owned.get(id)?.options.identities;
+    return identities !== undefined && mayNotify(event, identities);
   };
 
-  /** An entry has ended an incarnation; `staysHere`: the next one is this member's as well. */
-  ended(
-    { session: id, why, incarnation }: NonNullable<Applied['ended']>,
+  /**
+   * Handles the end of a session incarnation. `staysHere` is true if this coord also owns the next
+   * one.
+   */
+  handleSessionEnd(
+    { session: id, reason, incarnation }: NonNullable<Applied['ended']>,
     staysHere: boolean,
   ): void {
-    const session = this.held.get(id);
+    const session = this.owned.get(id);
     if (session === undefined || session.options.incarnation > incarnation) return;
-    if (why === 'moved') {
+    if (reason === 'moved') {
       if (staysHere) this.reattaching = session;
       else this.publish(session, { event: 'moved', sessionId: id });
       this.drop(id, new MesozooError('SESSION_MOVED'));
     } else {
-      if (why === 'expired') this.publish(session, { event: 'expired', sessionId: id });
+      if (reason === 'expired') this.publish(session, { event: 'expired', sessionId: id });
       this.drop(id, new MesozooError('SESSION_EXPIRED'));
     }
   }
 
-  /** They go elsewhere. Until then their watches are told, before what is under way is answered. */
-  leave(error: MesozooError): void {
-    for (const [id, session] of this.held) {
+  /**
+   * Tells all sessions to move to another coord. Their watches keep firing, so events still precede
+   * the replies to in-flight writes.
+   */
+  drain(error: MesozooError): void {
+    for (const [id, session] of this.owned) {
       this.publish(session, { event: 'moved', sessionId: id });
       session.end(error);
     }
   }
 
-  /** The state has jumped, and with it over what their watches would have told: they begin again. */
+  /**
+   * Drops all sessions after a snapshot was installed, because their watches may have missed
+   * events. The clients attach again.
+   */
   moveAll(error: MesozooError): void {
-    for (const [id, session] of this.held) {
+    for (const [id, session] of this.owned) {
       this.publish(session, { event: 'moved', sessionId: id });
-      session.missEvents();
+      session.markEventsMissed();
       this.drop(id, error);
     }
   }
 
   private drop(id: SessionId, error: MesozooError): void {
-    const session = this.held.get(id);
+    const session = this.owned.get(id);
     if (session === undefined) return;
-    this.held.delete(id);
+    this.owned.delete(id);
     this.watches.removeSession(id);
     session.end(error);
   }
 
-  private publish({ options }: HeldSession, event: SessionEvent): void {
+  private publish({ options }: OwnedSession, event: SessionEvent): void {
     if (options.events === undefined) return;
     this.transport.publish(options.events.subject, encode(event, options.events.form));
   }

@@ -1,12 +1,10 @@
-/**
- * The border: what a client has sent is checked here once, and believed behind it. Each complaint names the field.
- */
+/** Validates client requests, once, at the API boundary. Each error names the offending field. */
 import type { z } from 'zod';
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
-import { pathProblem } from '../../../../protocol/znodes/paths.ts';
+import { validatePath } from '../../../../protocol/znodes/paths.ts';
 import {
-  holderPing,
+  ownerPing,
   sessionRequests,
   type ZnodeRequestName,
   znodeRequests,
@@ -36,16 +34,16 @@ export function parseZnodeRequest<Name extends ZnodeRequestName>(
   value: Record<string, unknown>,
 ): ZnodeBody<Name> {
   const parsed = znodeRequests[name].safeParse(value);
-  if (!parsed.success) throw complaint(parsed.error.issues, value);
+  if (!parsed.success) throw toValidationError(parsed.error.issues, value);
   const body = parsed.data as AnyZnodeBody;
   if ('path' in body) checkPath(body.path, 'sequential' in body && body.sequential, '');
   if ('paths' in body)
     body.paths.forEach((path, index) => void checkPath(path, false, `paths[${index}]: `));
   if ('operations' in body) {
     body.operations.forEach((operation, index) => {
-      const where = `operations[${index}]: `;
-      checkPath(operation.path, operation.op === 'create' && operation.sequential, where);
-      checkData(operation, where);
+      const prefix = `operations[${index}]: `;
+      checkPath(operation.path, operation.op === 'create' && operation.sequential, prefix);
+      checkData(operation, prefix);
     });
   } else {
     checkData(body, '');
@@ -59,27 +57,26 @@ export function parseSessionRequest<Name extends SessionRequestName>(
   value: Record<string, unknown>,
 ): SessionBody<Name> {
   const parsed = sessionRequests[name].safeParse(value);
-  if (!parsed.success) throw complaint(parsed.error.issues, value);
+  if (!parsed.success) throw toValidationError(parsed.error.issues, value);
   return parsed.data as SessionBody<Name>;
 }
 
 /** Throws BAD_REQUEST, UNKNOWN_FIELD. */
-export function parseHolderPing(value: Record<string, unknown>): z.output<typeof holderPing> {
-  const parsed = holderPing.safeParse(value);
-  if (!parsed.success) throw complaint(parsed.error.issues, value);
+export function parseOwnerPing(value: Record<string, unknown>): z.output<typeof ownerPing> {
+  const parsed = ownerPing.safeParse(value);
+  if (!parsed.success) throw toValidationError(parsed.error.issues, value);
   return parsed.data;
 }
 
-function checkPath(path: string, sequential: boolean, where: string): void {
-  const problem = pathProblem(path, sequential);
-  if (problem !== undefined)
-    throw new MesozooError('BAD_PATH', `${where}${problem}: ${show(path)}`);
+function checkPath(path: string, sequential: boolean, prefix: string): void {
+  const error = validatePath(path, sequential);
+  if (error !== undefined) throw new MesozooError('BAD_PATH', `${prefix}${error}: ${quote(path)}`);
 }
 
-function checkData(body: object, where: string): void {
+function checkData(body: object, prefix: string): void {
   const { data, dataBase64 } = body as { data?: string | Uint8Array; dataBase64?: string };
   if (data !== undefined && dataBase64 !== undefined) {
-    throw new MesozooError('BAD_REQUEST', `${where}give either data or dataBase64, not both`);
+    throw new MesozooError('BAD_REQUEST', `${prefix}specify either data or dataBase64, not both`);
   }
   const bytes =
     typeof data === 'string'
@@ -88,7 +85,7 @@ function checkData(body: object, where: string): void {
   if (bytes > limits.znodeDataBytes) {
     throw new MesozooError(
       'PAYLOAD_TOO_LARGE',
-      `${where}the data have ${bytes} bytes, a znode holds at most ${limits.znodeDataBytes}`,
+      `${prefix}the data is ${bytes} bytes long; a znode holds at most ${limits.znodeDataBytes}`,
     );
   }
 }
@@ -101,12 +98,15 @@ interface Issue {
   readonly errors?: readonly (readonly Issue[])[];
 }
 
-function complaint(issues: readonly unknown[], value: Record<string, unknown>): MesozooError {
+function toValidationError(
+  issues: readonly unknown[],
+  value: Record<string, unknown>,
+): MesozooError {
   const all = issues as readonly Issue[];
   const unknown = all.find(({ code }) => code === 'unrecognized_keys');
   if (unknown !== undefined) {
     const names = (unknown.keys ?? []).map((key) => `"${fieldName([...unknown.path, key])}"`);
-    return new MesozooError('UNKNOWN_FIELD', `there is no field ${names.join(', ')}`);
+    return new MesozooError('UNKNOWN_FIELD', `unknown field ${names.join(', ')}`);
   }
   const [first] = all;
   if (first === undefined) return new MesozooError('BAD_REQUEST');
@@ -116,9 +116,9 @@ function complaint(issues: readonly unknown[], value: Record<string, unknown>): 
     typeof valueAt(value, first.path) === 'string'
   ) {
     const path = valueAt(value, first.path) as string;
-    return new MesozooError('BAD_PATH', `${field}: ${pathProblem(path) ?? first.message}`);
+    return new MesozooError('BAD_PATH', `${field}: ${validatePath(path) ?? first.message}`);
   }
-  return new MesozooError('BAD_REQUEST', `the field "${field}" is wrong: ${first.message}`);
+  return new MesozooError('BAD_REQUEST', `invalid field "${field}": ${first.message}`);
 }
 
 function valueAt(value: unknown, path: readonly PropertyKey[]): unknown {
@@ -135,8 +135,10 @@ function fieldName(path: readonly PropertyKey[]): string {
     .join('');
 }
 
-const SHOWN_MAX = 100;
+const QUOTED_LENGTH_MAX = 100;
 
-function show(text: string): string {
-  return JSON.stringify(text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX)}…` : text);
+function quote(text: string): string {
+  return JSON.stringify(
+    text.length > QUOTED_LENGTH_MAX ? `${text.slice(0, QUOTED_LENGTH_MAX)}…` : text,
+  );
 }

@@ -1,4 +1,4 @@
-/** From a checked request to the operation that the log carries, and from its result to the answer. */
+/** Converts a validated write request into a log operation, and its result into a reply. */
 import { assert, type ErrorBody } from '../../../../protocol/core/errors.ts';
 import type { Zxid } from '../../../../protocol/core/ids.ts';
 import type {
@@ -7,17 +7,17 @@ import type {
   ZnodeOperation,
 } from '../../../../protocol/znodes/operations.ts';
 import type { ZnodeReplies, ZnodeRequestName } from '../../../../protocol/znodes/znode-api.ts';
-import { OPEN_ACL } from './credentials.ts';
+import { OPEN_ACL } from '../identities.ts';
 import type { AnyZnodeBody, MultiOperationBody, ZnodeBody } from './validation.ts';
 
 const NO_DATA = new Uint8Array(0);
 
-export function operationOf(name: ZnodeRequestName, body: AnyZnodeBody): WriteOperation {
+export function toOperation(name: ZnodeRequestName, body: AnyZnodeBody): WriteOperation {
   switch (name) {
     case 'create':
-      return createOf(body as ZnodeBody<'create'>);
+      return toCreate(body as ZnodeBody<'create'>);
     case 'set':
-      return setOf(body as ZnodeBody<'set'>);
+      return toSet(body as ZnodeBody<'set'>);
     case 'delete': {
       const { path, version } = body as ZnodeBody<'delete'>;
       return { kind: 'delete', path, version };
@@ -29,10 +29,10 @@ export function operationOf(name: ZnodeRequestName, body: AnyZnodeBody): WriteOp
     case 'multi':
       return {
         kind: 'multi',
-        operations: (body as ZnodeBody<'multi'>).operations.map(multiOperationOf),
+        operations: (body as ZnodeBody<'multi'>).operations.map(toMultiOperation),
       };
     default:
-      assert(false, `${name} is no write`);
+      assert(false, `${name} is not a write`);
   }
 }
 
@@ -41,12 +41,12 @@ export function hasEphemeral(operation: WriteOperation): boolean {
   return operations.some((one) => one.kind === 'create' && one.ephemeral);
 }
 
-function multiOperationOf(body: MultiOperationBody): ZnodeOperation {
+function toMultiOperation(body: MultiOperationBody): ZnodeOperation {
   switch (body.op) {
     case 'create':
-      return createOf(body);
+      return toCreate(body);
     case 'set':
-      return setOf(body);
+      return toSet(body);
     case 'delete':
       return { kind: 'delete', path: body.path, version: body.version };
     case 'check':
@@ -61,11 +61,11 @@ type CreateFields = Pick<
   'path' | 'data' | 'dataBase64' | 'acl' | 'ephemeral' | 'sequential' | 'container' | 'ttlMs'
 >;
 
-function createOf(body: CreateFields): ZnodeOperation {
+function toCreate(body: CreateFields): ZnodeOperation {
   return {
     kind: 'create',
     path: body.path,
-    data: dataOf(body),
+    data: toData(body),
     acl: body.acl ?? OPEN_ACL,
     ephemeral: body.ephemeral,
     sequential: body.sequential,
@@ -74,22 +74,22 @@ function createOf(body: CreateFields): ZnodeOperation {
   };
 }
 
-function setOf(body: Pick<ZnodeBody<'set'>, 'path' | 'data' | 'dataBase64' | 'version'>) {
-  return { kind: 'set', path: body.path, data: dataOf(body), version: body.version } as const;
+function toSet(body: Pick<ZnodeBody<'set'>, 'path' | 'data' | 'dataBase64' | 'version'>) {
+  return { kind: 'set', path: body.path, data: toData(body), version: body.version } as const;
 }
 
-function dataOf(body: { data?: string | Uint8Array; dataBase64?: string }): Uint8Array {
+function toData(body: { data?: string | Uint8Array; dataBase64?: string }): Uint8Array {
   if (body.dataBase64 !== undefined) return Buffer.from(body.dataBase64, 'base64');
   if (typeof body.data === 'string') return Buffer.from(body.data);
   return body.data ?? NO_DATA;
 }
 
-/** What is answered: the body, or an error (with each operation's own, for a multi). */
-export type WriteAnswer =
+/** The reply body or an error. A failed multi also has one error per operation. */
+export type WriteReply =
   | { readonly body: Record<string, unknown> }
   | { readonly error: ErrorBody; readonly failures?: readonly (ErrorBody | undefined)[] };
 
-export function answerOf(result: OperationResult, zxid: Zxid): WriteAnswer {
+export function toReply(result: OperationResult, zxid: Zxid): WriteReply {
   switch (result.kind) {
     case 'created':
       return {
@@ -101,7 +101,7 @@ export function answerOf(result: OperationResult, zxid: Zxid): WriteAnswer {
       return { body: { stat: result.stat, zxid } satisfies ZnodeReplies['set'] };
     case 'multi':
       return {
-        body: { results: result.results.map(resultOfOne), zxid } satisfies ZnodeReplies['multi'],
+        body: { results: result.results.map(toMultiResult), zxid } satisfies ZnodeReplies['multi'],
       };
     case 'error':
       return result.failures === undefined
@@ -110,14 +110,14 @@ export function answerOf(result: OperationResult, zxid: Zxid): WriteAnswer {
     case 'checked':
     case 'session':
     case 'closed':
-      assert(false, `${result.kind} is no result of a write`);
+      assert(false, `${result.kind} is not the result of a write`);
       break;
     default:
       return result satisfies never;
   }
 }
 
-function resultOfOne(result: OperationResult): ZnodeReplies['multi']['results'][number] {
+function toMultiResult(result: OperationResult): ZnodeReplies['multi']['results'][number] {
   switch (result.kind) {
     case 'created':
       return { op: 'create', path: result.path, stat: result.stat };
@@ -128,6 +128,6 @@ function resultOfOne(result: OperationResult): ZnodeReplies['multi']['results'][
     case 'checked':
       return { op: 'check' };
     default:
-      assert(false, `${result.kind} is no result of an operation in a multi`);
+      assert(false, `${result.kind} is not the result of an operation in a multi`);
   }
 }

@@ -1,7 +1,17 @@
-/** Whatever a client sends: the connection is answered or closed, and the next client finds the member as it was. */
+/**
+ * For any input, the connection gets a reply or is closed, and the coord keeps serving other
+ * clients.
+ */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { createBody, header, hello, readBody, request, setBody } from './testing/frames.ts';
+import {
+  connectRequest,
+  createBody,
+  header,
+  readBody,
+  request,
+  setBody,
+} from './testing/frames.ts';
 import { GatewayWorld } from './testing/gateway-world.ts';
 import type { JuteWriter } from './wire/jute.ts';
 import { opcodes } from './wire/opcodes.ts';
@@ -33,7 +43,7 @@ const watches = (out: JuteWriter) => {
 };
 
 const real: readonly Buffer[] = [
-  hello(),
+  connectRequest(),
   request(1, opcodes.create, createBody('/a', 'data')),
   request(2, opcodes.create2, createBody('/a/b-', 'data', 3)),
   request(3, opcodes.createContainer, createBody('/c', '', 4)),
@@ -84,7 +94,7 @@ const mutated = fc
     for (const [at, value] of changes) copy[at % copy.length] = value;
     return copy;
   });
-/** As above, but the length before it stays right, so that the body is read. */
+/** Like the above, but with a correct length prefix, so that the body is parsed. */
 const mutatedBody = mutated.map((bytes) => {
   bytes.writeInt32BE(bytes.length - 4);
   return bytes;
@@ -95,7 +105,7 @@ const body = noise.map((bytes) => {
   length.writeInt32BE(bytes.length);
   return Buffer.concat([length, bytes]);
 });
-/** Every field of every type, as wild as its type allows. */
+/** Arbitrary values for every field of every request type. */
 const NO_AUTH = -102;
 const users = new Map([['ann', 'secret']]);
 const int = fc.oneof(fc.integer(), fc.constantFrom(-1, 0, 1, 31, 2 ** 31 - 1, -(2 ** 31)));
@@ -132,26 +142,26 @@ const anything = fc.oneof(
   noise,
 );
 
-describe('whatever a client sends', () => {
-  it('costs at most its connection', () => {
+describe('arbitrary client input', () => {
+  it('closes at most its own connection', () => {
     fc.assert(
       fc.property(fc.array(anything, { maxLength: 20 }), fc.boolean(), (sent, isGreeted) => {
         const world = new GatewayWorld({}, { saslUsers: users });
         const bad = world.connect();
-        if (isGreeted) bad.send(hello());
+        if (isGreeted) bad.send(connectRequest());
         world.run();
         for (const bytes of sent) {
           bad.send(bytes);
           world.run();
         }
         const good = world.connect();
-        good.send(hello());
+        good.send(connectRequest());
         world.run();
         good.send(request(1, opcodes.create, createBody('/good', 'x')));
         good.send(request(2, opcodes.exists, readBody('/')));
         world.run();
         const [created, seen] = good.frames().slice(-2).map(header);
-        // The bad one may have changed the ACL of the root: that was its right.
+        // The fuzzing client may legitimately have changed the root's ACL.
         expect([0, NO_AUTH]).toContain(created?.error);
         expect(seen).toMatchObject({ xid: 2, error: 0 });
       }),
@@ -159,7 +169,7 @@ describe('whatever a client sends', () => {
     );
   });
 
-  it('may come in any pieces', () => {
+  it('may arrive in any chunks', () => {
     const whole = Buffer.concat(real.slice(0, -1));
     const answersTo = (pieces: readonly Buffer[]) => {
       const world = new GatewayWorld();

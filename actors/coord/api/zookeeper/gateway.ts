@@ -1,10 +1,10 @@
 /**
- * ZooKeeper's wire protocol at one member: the same tree, sessions, watches and ACLs as over NATS, for clients that
- * were written for ZooKeeper.
+ * The ZooKeeper gateway: serves ZooKeeper's wire protocol on one coord. Its clients use the same
+ * tree, sessions, watches and ACLs as NATS clients.
  */
 import type { SessionId, Zxid } from '../../../../protocol/core/ids.ts';
 import type { TreeEvent } from '../../../../protocol/znodes/operations.ts';
-import type { PlantedBugs } from '../../../core/planted.ts';
+import type { InjectedBugs } from '../../../core/injected-bugs.ts';
 import type {
   Clock,
   Gss,
@@ -15,28 +15,29 @@ import type {
   TcpAddress,
   TcpConnection,
 } from '../../../ports/actor.ts';
-import type { Applied } from '../../znodes/contract.ts';
-import { mayHear } from '../../znodes/operations/acl.ts';
+import { mayNotify } from '../../znodes/model/acl.ts';
+import type { Applied } from '../../znodes/model/contract.ts';
 import { createWatchTable } from '../../znodes/sessions/watches.ts';
-import type { Door, SessionEnd } from '../doors.ts';
-import type { Quorum } from '../nats/quorum.ts';
-import { answerHttp, type HttpPages } from './admin/http.ts';
+import type { ClientApi, SessionEnd } from '../client-api.ts';
+import type { Quorum } from '../quorum.ts';
+import { type HttpEndpoints, handleHttp } from './admin/http.ts';
 import type { GatewaySettings, HttpSettings } from './config/settings.ts';
 import { ClientConnection } from './connection/connection.ts';
 import { ConnectionThrottle } from './connection/connection-throttle.ts';
-import { RequestGate, requestsMax } from './connection/request-gate.ts';
+import { computeRequestLimit, RequestThrottler } from './connection/request-throttler.ts';
+import { answerWord } from './four-letter-words/answer.ts';
+import { type FourLetterWord, isFourLetterWord } from './four-letter-words/names.ts';
 import { SaslExchange } from './sasl/exchange.ts';
-import { Counts } from './stats/counts.ts';
-import { type MemberFacts, type ProcessFacts, serverReport } from './stats/server-report.ts';
-import { Tally } from './stats/tally.ts';
+import { buildServerReport } from './server-report.ts';
+import { GatewayCounters } from './stats/counters.ts';
+import type { ServerReport } from './stats/report.ts';
+import { RunningStats } from './stats/running-stats.ts';
+import type { MemberInfo, ProcessInfo } from './stats/server-info.ts';
 import { eventTypes } from './wire/opcodes.ts';
-import { answerWord } from './words/answer.ts';
-import { type FourLetterWord, isFourLetterWord } from './words/names.ts';
-import type { ServerReport } from './words/report.ts';
 
 export interface GatewayOptions {
   readonly tcp: Tcp;
-  /** Absent where nobody asks for pages. */
+  /** If absent, the admin and metrics endpoints are not served. */
   readonly http?: Http | undefined;
   readonly clock: Clock;
   readonly random: Random;
@@ -45,36 +46,36 @@ export interface GatewayOptions {
   readonly settings: GatewaySettings;
   readonly host: string;
   readonly port: number;
-  readonly process: ProcessFacts;
-  readonly facts: () => MemberFacts;
-  /** Absent where no client proves itself with Kerberos. */
+  readonly process: ProcessInfo;
+  readonly memberInfo: () => MemberInfo;
+  /** Absent unless Kerberos is configured. */
   readonly gss?: Gss | undefined;
-  /** Names and passwords of SASL; absent where there are none. */
+  /** User names and passwords for DIGEST-MD5, if configured. */
   readonly saslUsers?: ReadonlyMap<string, string> | undefined;
-  readonly planted?: PlantedBugs | undefined;
+  readonly injectedBugs?: InjectedBugs | undefined;
 }
 
-/** Without a leader for so long the clients are sent away: another member may have one. */
-const PATIENCE_MS = 1500;
+/** After this long without a leader, clients are disconnected so that they try another coord. */
+const LEADERLESS_TIMEOUT_MS = 1500;
 
-export class Gateway implements Door {
+export class Gateway implements ClientApi {
   readonly watches = createWatchTable();
   readonly connections = new Set<ClientConnection>();
   private readonly options: GatewayOptions;
   private readonly sessions = new Map<SessionId, ClientConnection>();
   private readonly byAddress = new Map<string, number>();
-  /** Of this turn. */
-  private answeredMs: number | undefined;
-  private touched: ClientConnection[] = [];
+  /** The clock reading cached for this turn. */
+  private turnTimeMs: number | undefined;
+  private dirty: ClientConnection[] = [];
   private listeners: { close(): void }[] = [];
   private contactMs = 0;
   private startedMs = 0;
-  private silentCheckedMs = 0;
-  private gate: RequestGate | undefined;
+  private sessionlessCheckedMs = 0;
+  private requestThrottler: RequestThrottler | undefined;
   private throttle: ConnectionThrottle | undefined;
-  readonly latencyMs = new Tally();
-  readonly responseBytes = new Tally();
-  readonly counts = new Counts();
+  readonly latencyMs = new RunningStats();
+  readonly responseBytes = new RunningStats();
+  readonly counters = new GatewayCounters();
   received = 0;
   sent = 0;
 
@@ -87,8 +88,8 @@ export class Gateway implements Door {
     this.contactMs = clock.monotonicMs();
     this.startedMs = this.contactMs;
     const { settings, random } = this.options;
-    const max = requestsMax(settings, this.options.facts().members.length);
-    this.gate = new RequestGate(max, () => this.outstanding);
+    const max = computeRequestLimit(settings, this.options.memberInfo().members.length);
+    this.requestThrottler = new RequestThrottler(max, () => this.outstanding);
     if (settings.connectionThrottle !== undefined)
       this.throttle = new ConnectionThrottle(settings.connectionThrottle, clock, random);
     const { admin, metrics, secure, clientPortListenBacklog: backlog } = this.options.settings;
@@ -99,13 +100,13 @@ export class Gateway implements Door {
     if (metrics !== undefined) this.serve(metrics, undefined, metrics.path);
   }
 
-  /** Nobody connects any more; each connection ends once what it has asked is answered. */
-  leave(): void {
+  /** Stops listening. Each connection closes once its requests are answered. */
+  drain(): void {
     for (const listener of this.listeners.splice(0)) listener.close();
-    for (const connection of [...this.connections]) connection.leave();
+    for (const connection of [...this.connections]) connection.drain();
   }
 
-  get isQuiet(): boolean {
+  get isDrained(): boolean {
     return this.connections.size === 0;
   }
 
@@ -113,64 +114,70 @@ export class Gateway implements Door {
     this.closeAll();
   }
 
-  /** Once a turn: what was answered leaves, and who waited for room reads on. */
+  /** Called once per turn. Sends buffered replies and resumes paused connections. */
   flush(): void {
-    this.gate?.endTurn();
-    this.answeredMs = undefined;
-    const touched = this.touched;
-    this.touched = [];
-    for (const connection of touched) connection.flush();
+    this.requestThrottler?.endTurn();
+    this.turnTimeMs = undefined;
+    const dirty = this.dirty;
+    this.dirty = [];
+    for (const connection of dirty) connection.flush();
   }
 
   sweep(): void {
     const nowMs = this.options.clock.monotonicMs();
     const isInContact = this.options.quorum.isInContact();
     if (isInContact) this.contactMs = nowMs;
-    // What was let in to read goes to where it can write; what wants to write looks for a member that can.
+    // Disconnect read-only clients when the quorum is back, and read-write clients when it is lost.
     if (isInContact || !this.isInQuorum())
-      this.closeAll((one) => one.isReadOnly === isInContact && one.state !== 'greeting');
-    this.closeAll((one) => one.isInDoubt(nowMs));
-    this.closeSilent(nowMs);
-    this.counts.timePasses(nowMs);
+      this.closeAll((each) => each.isReadOnly === isInContact && each.state !== 'handshaking');
+    this.closeAll((each) => each.isLeaseExpiring(nowMs));
+    this.closeSessionless(nowMs);
+    this.counters.rotate(nowMs);
   }
 
-  /** Whoever connects and does not begin a session has another purpose. */
-  private closeSilent(nowMs: number): void {
+  /** Closes connections that have not sent a ConnectRequest in time. */
+  private closeSessionless(nowMs: number): void {
     const { sessionlessTimeoutMs } = this.options.settings;
-    if (nowMs - this.silentCheckedMs < sessionlessTimeoutMs / 10) return;
-    this.silentCheckedMs = nowMs;
+    if (nowMs - this.sessionlessCheckedMs < sessionlessTimeoutMs / 10) return;
+    this.sessionlessCheckedMs = nowMs;
     for (const connection of [...this.connections])
-      if (connection.state === 'greeting' && nowMs - connection.acceptedMs > sessionlessTimeoutMs)
+      if (
+        connection.state === 'handshaking' &&
+        nowMs - connection.acceptedMs > sessionlessTimeoutMs
+      )
         connection.close();
   }
 
-  fire({ events, zxid }: Applied): void {
+  fireWatches({ events, zxid }: Applied): void {
     for (let at = 0; at < events.length; at++) this.fireOne(events[at]!, zxid);
   }
 
   private fireOne(event: TreeEvent, zxid: Zxid): void {
-    const told = this.watches.fire(event, this.hears);
-    for (let at = 0; at < told.length; at++) {
-      const id = told[at]!;
+    const watchers = this.watches.fire(event, this.mayReceive);
+    for (let at = 0; at < watchers.length; at++) {
+      const id = watchers[at]!;
       this.sessions.get(id)?.notify(eventTypes[event.type], event.path, zxid);
     }
   }
 
-  private readonly hears = (id: SessionId, event: TreeEvent): boolean => {
+  private readonly mayReceive = (id: SessionId, event: TreeEvent): boolean => {
     const identities = this.sessions.get(id)?.identities;
-    return identities !== undefined && mayHear(event, identities);
+    return identities !== undefined && mayNotify(event, identities);
   };
 
-  ended({ session, incarnation }: SessionEnd): void {
+  handleSessionEnd({ session, incarnation }: SessionEnd): void {
     const connection = this.sessions.get(session);
     if (connection === undefined || connection.incarnation > incarnation) return;
     this.forget(connection);
-    // One that closes its own session has its reply to come.
+    // A connection that is closing its own session stays open for the reply.
     if (connection.state !== 'closing') connection.close();
   }
 
-  /** The state has jumped: nobody can say which watches should have fired, so the clients come back and look again. */
-  stateReplaced(): void {
+  /**
+   * Watches may have missed events, so disconnect all clients. They re-register their watches when
+   * they reconnect.
+   */
+  handleSnapshotInstalled(): void {
     this.closeAll();
   }
 
@@ -185,7 +192,7 @@ export class Gateway implements Door {
     );
   }
 
-  /** Pages are of less use than the service: one whose port is taken is missed, and nothing else. */
+  /** Failure to listen is only a warning: the gateway works without its HTTP endpoints. */
   private serve(
     { address, port }: HttpSettings,
     commandUrl: string | undefined,
@@ -194,23 +201,33 @@ export class Gateway implements Door {
     const { http, log } = this.options;
     if (http === undefined) return;
     const host = address ?? this.options.host;
-    const pages: HttpPages = {
+    const endpoints: HttpEndpoints = {
       commandUrl,
       metricsUrl,
       report: () => this.report(),
-      reset: (what) => (what === 'statistics' ? this.resetStatistics() : this.resetConnections()),
+      reset: (counters) =>
+        counters === 'statistics' ? this.resetStatistics() : this.resetConnections(),
     };
     this.listeners.push(
       http.listen(
         { host, port },
-        (request, reply) => reply(answerHttp(request, pages)),
-        (reason) => log.warn('pages cannot be served', { host, port, reason }),
+        (request, reply) => reply(handleHttp(request, endpoints)),
+        (reason) => log.warn('cannot serve admin or metrics endpoint', { host, port, reason }),
       ),
     );
   }
 
   private accept(tcp: TcpConnection): ClientConnection {
-    const { quorum, settings, random, log, clock, planted, gss, saslUsers: users } = this.options;
+    const {
+      quorum,
+      settings,
+      random,
+      log,
+      clock,
+      injectedBugs,
+      gss,
+      saslUsers: users,
+    } = this.options;
     const connection = new ClientConnection({
       tcp,
       quorum,
@@ -219,66 +236,67 @@ export class Gateway implements Door {
       clock,
       log,
       watches: this.watches,
-      word: (word) => this.word(word),
-      heard: () => {
+      handleFourLetterWord: (handleFourLetterWord) =>
+        this.handleFourLetterWord(handleFourLetterWord),
+      onRequest: () => {
         this.received += 1;
-        this.gate?.heard();
+        this.requestThrottler?.recordRequest();
       },
-      hasRoom: () => this.gate?.hasRoom() ?? true,
-      authFailed: () => {
-        this.counts.authFailed += 1;
+      hasCapacity: () => this.requestThrottler?.hasCapacity() ?? true,
+      onAuthFailed: () => {
+        this.counters.authFailed += 1;
       },
       admits: (isRenewal) => this.admits(isRenewal),
-      planted,
-      wrote: (bytes) => this.responseBytes.add(bytes),
-      answeredMs: () => (this.answeredMs ??= this.options.clock.monotonicMs()),
-      answered: (latencyMs, isWrite) => {
+      injectedBugs,
+      onFlush: (bytes) => this.responseBytes.add(bytes),
+      turnTimeMs: () => (this.turnTimeMs ??= this.options.clock.monotonicMs()),
+      onAnswered: (latencyMs, isWrite) => {
         this.sent += 1;
         this.latencyMs.add(latencyMs);
-        this.counts.answered(latencyMs, isWrite);
+        this.counters.recordReply(latencyMs, isWrite);
       },
       beginSasl: () => new SaslExchange({ settings, users, gss, random }),
-      touched: (one) => this.touched.push(one),
-      opened: (one) => this.sessions.set(one.session, one),
-      closed: (one) => this.closed(one),
+      onDirty: (each) => this.dirty.push(each),
+      onSessionEstablished: (each) => this.sessions.set(each.session, each),
+      onClosed: (each) => this.handleClosed(each),
     });
     const { remoteAddress } = tcp;
-    const fromThere = (this.byAddress.get(remoteAddress) ?? 0) + 1;
-    this.byAddress.set(remoteAddress, fromThere);
+    const fromAddress = (this.byAddress.get(remoteAddress) ?? 0) + 1;
+    this.byAddress.set(remoteAddress, fromAddress);
     this.connections.add(connection);
     const { maxClientConnections, maxConnections } = settings;
-    const tooMany =
-      (maxClientConnections > 0 && fromThere > maxClientConnections) ||
+    const isRejected =
+      (maxClientConnections > 0 && fromAddress > maxClientConnections) ||
       (maxConnections > 0 && this.connections.size > maxConnections) ||
       !this.isServing();
-    if (tooMany) {
-      this.counts.connectionsRejected += 1;
+    if (isRejected) {
+      this.counters.connectionsRejected += 1;
       connection.abort();
     }
     return connection;
   }
 
   private admits(isRenewal: boolean): boolean {
-    this.counts.sessionsAsked += 1;
+    this.counters.sessionsRequested += 1;
     const isAdmitted = this.throttle?.admits(isRenewal) ?? true;
-    if (!isAdmitted) this.counts.sessionsDropped += 1;
+    if (!isAdmitted) this.counters.sessionsDropped += 1;
     return isAdmitted;
   }
 
-  /** Requests that were taken and not answered. */
+  /** Number of unanswered requests on all connections. */
   get outstanding(): number {
     let sum = 0;
     for (const connection of this.connections) sum += connection.outstanding;
     return sum;
   }
 
-  /** Everything that can be told about this member. */
+  /** Builds the report behind the four-letter words, admin commands and metrics. */
   report(): ServerReport {
-    const { quorum, facts, process, settings, host, port, clock } = this.options;
-    return serverReport({
+    const { quorum, memberInfo, process, settings, host, port, clock } = this.options;
+    return buildServerReport({
       gateway: this,
       member: quorum.member,
-      facts: facts(),
+      memberInfo: memberInfo(),
       process,
       settings,
       host,
@@ -290,17 +308,17 @@ export class Gateway implements Door {
     });
   }
 
-  private word(word: string): string | undefined {
-    if (!isFourLetterWord(word)) return undefined;
+  private handleFourLetterWord(handleFourLetterWord: string): string | undefined {
+    if (!isFourLetterWord(handleFourLetterWord)) return undefined;
     const { fourLetterWords } = this.options.settings;
-    const answer = answerWord(word, fourLetterWords, this.report());
-    if (fourLetterWords.includes(word)) this.reset(word);
+    const answer = answerWord(handleFourLetterWord, fourLetterWords, this.report());
+    if (fourLetterWords.includes(handleFourLetterWord)) this.reset(handleFourLetterWord);
     return answer;
   }
 
-  private reset(word: FourLetterWord): void {
-    if (word === 'srst') this.resetStatistics();
-    else if (word === 'crst') this.resetConnections();
+  private reset(handleFourLetterWord: FourLetterWord): void {
+    if (handleFourLetterWord === 'srst') this.resetStatistics();
+    else if (handleFourLetterWord === 'crst') this.resetConnections();
   }
 
   private resetStatistics(): void {
@@ -315,14 +333,14 @@ export class Gateway implements Door {
   }
 
   private isInQuorum(): boolean {
-    return this.options.clock.monotonicMs() - this.contactMs <= PATIENCE_MS;
+    return this.options.clock.monotonicMs() - this.contactMs <= LEADERLESS_TIMEOUT_MS;
   }
 
   private isServing(): boolean {
     return this.options.settings.readOnlyModeEnabled || this.isInQuorum();
   }
 
-  private closed(connection: ClientConnection): void {
+  private handleClosed(connection: ClientConnection): void {
     this.connections.delete(connection);
     const { remoteAddress } = connection.options.tcp;
     const left = (this.byAddress.get(remoteAddress) ?? 1) - 1;
@@ -337,7 +355,7 @@ export class Gateway implements Door {
     this.watches.removeSession(connection.session);
   }
 
-  private closeAll(which: (connection: ClientConnection) => boolean = () => true): void {
-    for (const connection of [...this.connections]) if (which(connection)) connection.close();
+  private closeAll(predicate: (connection: ClientConnection) => boolean = () => true): void {
+    for (const connection of [...this.connections]) if (predicate(connection)) connection.close();
   }
 }

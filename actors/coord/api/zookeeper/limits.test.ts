@@ -1,10 +1,10 @@
-/** What a zoo.cfg may ask of clients: limits of connections and requests, and proofs of who they are. */
+/** The connection limits, request limits and authentication requirements that a zoo.cfg can set. */
 import { createHash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import type { ConnectionThrottleSettings } from './config/settings.ts';
 import { ConnectionThrottle } from './connection/connection-throttle.ts';
-import { RequestGate, requestsMax } from './connection/request-gate.ts';
-import { createBody, header, hello, readBody, request } from './testing/frames.ts';
+import { computeRequestLimit, RequestThrottler } from './connection/request-throttler.ts';
+import { connectRequest, createBody, header, readBody, request } from './testing/frames.ts';
 import { GatewayWorld, type Peer } from './testing/gateway-world.ts';
 import { opcodes } from './wire/opcodes.ts';
 
@@ -18,12 +18,12 @@ function addAuth(scheme: string, proof: string): Buffer {
 
 function open(world: GatewayWorld): Peer {
   const peer = world.connect();
-  peer.send(hello());
+  peer.send(connectRequest());
   world.run();
   return peer;
 }
 
-/** Errors of the replies after the welcome. */
+/** The error codes of the replies after the ConnectResponse. */
 function asked(world: GatewayWorld, peer: Peer, ...requests: readonly Buffer[]): number[] {
   const before = peer.frames().length;
   peer.send(...requests);
@@ -35,7 +35,7 @@ function asked(world: GatewayWorld, peer: Peer, ...requests: readonly Buffer[]):
 }
 
 describe('connections', () => {
-  it('from one address are bounded by maxClientCnxns', () => {
+  it('from one address are limited by maxClientCnxns', () => {
     const world = new GatewayWorld({ maxClientConnections: 2 });
     const [one, , third] = [open(world), open(world), open(world)];
     expect(third?.isClosed).toBe(true);
@@ -43,10 +43,10 @@ describe('connections', () => {
     expect(open(world).isClosed).toBe(false);
   });
 
-  it('that begin no session are closed after a while, others stay', () => {
+  it('without a session are closed after a timeout, while others stay', () => {
     const world = new GatewayWorld({ sessionlessTimeoutMs: 1_000 });
     const [silent, greeted, half] = [world.connect(), open(world), world.connect()];
-    half.send(hello().subarray(0, 10));
+    half.send(connectRequest().subarray(0, 10));
     world.nowMs += 900;
     world.gateway.sweep();
     expect([silent.isClosed, half.isClosed]).toEqual([false, false]);
@@ -55,24 +55,24 @@ describe('connections', () => {
     expect([silent.isClosed, greeted.isClosed, half.isClosed]).toEqual([true, false, true]);
   });
 
-  it('in all are bounded by maxCnxns', () => {
+  it('in total are limited by maxCnxns', () => {
     const world = new GatewayWorld({ maxConnections: 1 });
     expect([open(world).isClosed, open(world).isClosed]).toEqual([false, true]);
   });
 });
 
-describe('a member that leaves', () => {
+describe('a coord that shuts down', () => {
   it('answers what it has read, reads nothing more, and closes', () => {
     const world = new GatewayWorld();
     const [busy, idle] = [open(world), open(world)];
-    const greeting = world.connect();
+    const handshaking = world.connect();
     busy.send(
       request(1, opcodes.create, createBody('/a', 'x')),
       request(2, opcodes.getData, readBody('/a')),
       request(3, opcodes.closeSession),
     );
-    world.gateway.leave();
-    expect([busy.isClosed, idle.isClosed, greeting.isClosed]).toEqual([false, true, true]);
+    world.gateway.drain();
+    expect([busy.isClosed, idle.isClosed, handshaking.isClosed]).toEqual([false, true, true]);
     busy.send(request(4, opcodes.create, createBody('/b', 'x')));
     world.run();
     expect(
@@ -85,11 +85,11 @@ describe('a member that leaves', () => {
     expect(world.state.exists('/b')).toBeUndefined();
   });
 
-  it('lets a session begin that was asked for, and closes then', () => {
+  it('completes a handshake in progress, and then closes', () => {
     const world = new GatewayWorld();
     const peer = world.connect();
-    peer.send(hello());
-    world.gateway.leave();
+    peer.send(connectRequest());
+    world.gateway.drain();
     world.run();
     expect(peer.frames()).toHaveLength(1);
     expect(peer.isClosed).toBe(true);
@@ -120,7 +120,7 @@ describe('new sessions take tokens', () => {
     return { world, throttle: new ConnectionThrottle({ ...throttle, ...settings }, clock, random) };
   };
 
-  it('until there are none, and again when time has filled the bucket', () => {
+  it('until the bucket is empty, and again once it has refilled', () => {
     const { world, throttle: one } = bucket({});
     expect([1, 2, 3].map(() => one.admits(false))).toEqual([true, true, false]);
     world.nowMs = 150;
@@ -129,27 +129,28 @@ describe('new sessions take tokens', () => {
     expect([1, 2, 3].map(() => one.admits(false))).toEqual([true, true, false]);
   });
 
-  it('by their weight', () => {
+  it('according to their weight', () => {
     const { throttle: one } = bucket({ tokensMax: 5, openWeight: 3, renewWeight: 2 });
     expect([one.admits(false), one.admits(false), one.admits(true), one.admits(true)]).toEqual([
       ...[true, false, true, false],
     ]);
   });
 
-  it('or by chance, the more often the bucket was found empty', () => {
+  it('or are dropped at random, more often the more the bucket was found empty', () => {
     const settings = { tokensMax: 1, fillTimeMs: 1_000, freezeMs: 10 };
     const { world, throttle: one } = bucket(settings, 0.2);
     expect(one.admits(false)).toBe(true);
     world.nowMs = 20;
     expect(one.admits(false)).toBe(false);
-    // A token is there again: it is chance that sends away, until the bucket has been found full twice.
+    // A token is available again, so rejections are random drops until the bucket was found full
+    // twice.
     world.nowMs = 2_000;
     expect(one.admits(false)).toBe(false);
     world.nowMs = 2_020;
     expect(one.admits(false)).toBe(true);
   });
 
-  it('and whoever finds none is closed, without an answer', () => {
+  it('and a client that gets none is disconnected without a reply', () => {
     const world = new GatewayWorld({ connectionThrottle: { ...throttle, tokensMax: 1 } });
     expect(open(world).frames()).toHaveLength(1);
     const late = open(world);
@@ -159,31 +160,31 @@ describe('new sessions take tokens', () => {
   });
 });
 
-describe('requests without an answer', () => {
-  it('are counted again once a turn at most', () => {
+describe('outstanding requests', () => {
+  it('are recounted at most once per turn', () => {
     let counts = 0;
-    const gate = new RequestGate(2, () => {
+    const throttler = new RequestThrottler(2, () => {
       counts += 1;
       return 1;
     });
-    gate.heard();
-    gate.heard();
-    expect([gate.hasRoom(), counts]).toEqual([true, 1]);
-    gate.heard();
-    expect([gate.hasRoom(), counts]).toEqual([false, 1]);
-    gate.endTurn();
-    expect([gate.hasRoom(), counts]).toEqual([true, 2]);
+    throttler.recordRequest();
+    throttler.recordRequest();
+    expect([throttler.hasCapacity(), counts]).toEqual([true, 1]);
+    throttler.recordRequest();
+    expect([throttler.hasCapacity(), counts]).toEqual([false, 1]);
+    throttler.endTurn();
+    expect([throttler.hasCapacity(), counts]).toEqual([true, 2]);
   });
 
-  it('are bounded by a share of the ensemble, or by what one member may take', () => {
+  it('are limited by a share of the global limit, or by the per-coord limit', () => {
     const max = (globalOutstandingLimit: number, requestThrottleMax: number, members: number) =>
-      requestsMax({ globalOutstandingLimit, requestThrottleMax }, members);
+      computeRequestLimit({ globalOutstandingLimit, requestThrottleMax }, members);
     expect([max(1000, 0, 1), max(1000, 0, 3), max(1000, 7, 3), max(1, 0, 5)]).toEqual([
       ...[1000, 500, 7, 1],
     ]);
   });
 
-  it('keep a connection from being read, and not others that wait for nothing', () => {
+  it('pause their own connection, but not idle ones', () => {
     const world = new GatewayWorld({ requestThrottleMax: 2 });
     const [busy, idle] = [open(world), open(world)] as [Peer, Peer];
     const creates = [1, 2, 3, 4].map((xid) =>
@@ -205,11 +206,11 @@ describe('requests without an answer', () => {
   });
 });
 
-describe('proofs', () => {
+describe('credentials', () => {
   const exists = request(1, opcodes.exists, readBody('/'));
   const create = request(2, opcodes.create, createBody('/a', ''));
 
-  it('are asked of every session: without one of the schemes its first request is its last', () => {
+  it('can be enforced: an unauthenticated client is disconnected at its first request', () => {
     for (const first of [exists, create]) {
       const world = new GatewayWorld({ enforcedAuthSchemes: ['digest', 'x509'] });
       const peer = open(world);
@@ -220,12 +221,12 @@ describe('proofs', () => {
     }
   });
 
-  it('of the address are there from the beginning', () => {
+  it('include the address from the start', () => {
     const world = new GatewayWorld({ enforcedAuthSchemes: ['ip'] });
     expect(asked(world, open(world), exists)).toEqual([0]);
   });
 
-  it('of the ensemble send away who wants another one, without an answer', () => {
+  it('for another ensemble cause a disconnect without a reply', () => {
     const world = new GatewayWorld({ ensembleNames: ['zoo', 'park'] });
     expect(asked(world, open(world), addAuth('ensemble', 'park'), exists)).toEqual([0, 0]);
     expect(asked(world, open(world), addAuth('ensemble', ''), exists)).toEqual([0, 0]);
@@ -236,17 +237,20 @@ describe('proofs', () => {
     expect(asked(any, open(any), addAuth('ensemble', 'jungle'))).toEqual([0]);
   });
 
-  it.each(['SHA1', 'SHA512', 'SHA3-256'] as const)('of a digest are hashed with %s', (name) => {
-    const world = new GatewayWorld({ digestAlgorithm: name });
-    const hash = createHash(name).update('ann:secret').digest('base64');
-    const acl = [{ permissions: 31, scheme: 'digest', id: `ann:${hash}` }];
-    const own = request(1, opcodes.create, createBody('/own', '', 0, acl));
-    const get = request(2, opcodes.getData, readBody('/own'));
-    expect(asked(world, open(world), own, get)).toEqual([0, -102]);
-    expect(asked(world, open(world), addAuth('digest', 'ann:secret'), get)).toEqual([0, 0]);
-  });
+  it.each(['SHA1', 'SHA512', 'SHA3-256'] as const)(
+    'of the digest scheme are hashed with %s',
+    (name) => {
+      const world = new GatewayWorld({ digestAlgorithm: name });
+      const hash = createHash(name).update('ann:secret').digest('base64');
+      const acl = [{ permissions: 31, scheme: 'digest', id: `ann:${hash}` }];
+      const own = request(1, opcodes.create, createBody('/own', '', 0, acl));
+      const get = request(2, opcodes.getData, readBody('/own'));
+      expect(asked(world, open(world), own, get)).toEqual([0, -102]);
+      expect(asked(world, open(world), addAuth('digest', 'ann:secret'), get)).toEqual([0, 0]);
+    },
+  );
 
-  it('are not asked for where no ACL is looked at', () => {
+  it('are not needed when ACLs are skipped', () => {
     const world = new GatewayWorld({ skipAcl: true });
     const acl = [{ permissions: 31, scheme: 'digest', id: 'ann:hash' }];
     const own = request(1, opcodes.create, createBody('/own', '', 0, acl));

@@ -1,13 +1,13 @@
-/** A member without a quorum lets those in who only want to read; and reads that are as new as their question. */
+/** Read-only mode on a coord without a quorum, and linearizable reads. */
 import { describe, expect, it } from 'vitest';
 import {
+  connectRequest,
   createBody,
   header,
-  hello,
+  parseConnectResponse,
   readBody,
   request,
   setBody,
-  welcome,
 } from './testing/frames.ts';
 import { GatewayWorld, type Peer } from './testing/gateway-world.ts';
 import { opcodes } from './wire/opcodes.ts';
@@ -15,10 +15,10 @@ import { opcodes } from './wire/opcodes.ts';
 const NOT_READ_ONLY = -119;
 const NOBODY = Buffer.alloc(16);
 
-/** With `/a`, made by the client that is returned; then out of contact for `ms`. */
+/** Creates `/a` with the returned client, then loses contact with the quorum for `ms`. */
 function cutOff(settings = {}, ms = 2_000) {
   const world = new GatewayWorld(settings);
-  const writer = connected(world, hello());
+  const writer = connected(world, connectRequest());
   writer.send(request(1, opcodes.create, createBody('/a', 'x')));
   world.run();
   world.isInContact = false;
@@ -44,11 +44,11 @@ function errors(world: GatewayWorld, peer: Peer, ...requests: readonly Buffer[])
     .map((reply) => header(reply).error);
 }
 
-describe('a member without a quorum', () => {
-  it('serves reads to clients that asked for it, and refuses what needs others', () => {
+describe('a coord without a quorum', () => {
+  it('serves reads to read-only clients, and rejects requests that need the quorum', () => {
     const { world } = cutOff();
-    const reader = connected(world, hello('', NOBODY, 0, true));
-    expect(welcome(reader.frames()[0]!).isReadOnly).toBe(true);
+    const reader = connected(world, connectRequest('', NOBODY, 0, true));
+    expect(parseConnectResponse(reader.frames()[0]!).isReadOnly).toBe(true);
     const replies = errors(
       world,
       reader,
@@ -63,24 +63,24 @@ describe('a member without a quorum', () => {
     expect(reader.isClosed).toBe(true);
   });
 
-  it('turns others away, and closes those that could write', () => {
+  it('rejects other clients, and disconnects read-write ones', () => {
     const { world, writer } = cutOff();
     expect(writer.isClosed).toBe(true);
     const other = world.connect();
-    other.send(hello());
+    other.send(connectRequest());
     world.gateway.sweep();
     expect(other.isClosed).toBe(true);
     expect(other.frames()).toEqual([]);
   });
 
-  it('knows its sessions by their passwords, and calls none expired that it does not know', () => {
+  it('checks session passwords, and never reports an unknown session as expired', () => {
     const { world, writer } = cutOff();
-    const { session, password } = welcome(writer.frames()[0]!);
-    const back = connected(world, hello(session, password, 0, true));
-    expect(welcome(back.frames()[0]!)).toMatchObject({ session, isReadOnly: true });
+    const { session, password } = parseConnectResponse(writer.frames()[0]!);
+    const back = connected(world, connectRequest(session, password, 0, true));
+    expect(parseConnectResponse(back.frames()[0]!)).toMatchObject({ session, isReadOnly: true });
     for (const unknown of [
-      hello(session, NOBODY, 0, true),
-      hello('01'.repeat(8), NOBODY, 0, true),
+      connectRequest(session, NOBODY, 0, true),
+      connectRequest('01'.repeat(8), NOBODY, 0, true),
     ]) {
       const peer = connected(world, unknown);
       expect(peer.frames()).toEqual([]);
@@ -88,27 +88,28 @@ describe('a member without a quorum', () => {
     }
   });
 
-  it('sends its readers away when the quorum is back', () => {
+  it('disconnects read-only clients when the quorum is back', () => {
     const { world } = cutOff();
-    const reader = connected(world, hello('', NOBODY, 0, true));
+    const reader = connected(world, connectRequest('', NOBODY, 0, true));
     world.isInContact = true;
     world.gateway.sweep();
     expect(reader.isClosed).toBe(true);
-    expect(welcome(connected(world, hello('', NOBODY, 0, true)).frames()[0]!).isReadOnly).toBe(
-      false,
-    );
+    expect(
+      parseConnectResponse(connected(world, connectRequest('', NOBODY, 0, true)).frames()[0]!)
+        .isReadOnly,
+    ).toBe(false);
   });
 
-  it('lets nobody in where readonlymode.enabled is off', () => {
+  it('admits no client unless readonlymode.enabled is set', () => {
     const { world } = cutOff({ readOnlyModeEnabled: false });
-    expect(connected(world, hello('', NOBODY, 0, true)).isClosed).toBe(true);
+    expect(connected(world, connectRequest('', NOBODY, 0, true)).isClosed).toBe(true);
   });
 });
 
 describe('reads with linearizableReads', () => {
-  it('wait for the leader, in their place; pings do not', () => {
+  it('wait for a read index and keep their order; pings do not wait', () => {
     const world = new GatewayWorld({ linearizableReads: true });
-    const peer = connected(world, hello());
+    const peer = connected(world, connectRequest());
     const before = peer.frames().length;
     peer.send(
       request(-2, opcodes.ping),
@@ -128,7 +129,7 @@ describe('reads with linearizableReads', () => {
     peer.send(request(4, opcodes.getData, readBody('/a')));
     world.gateway.flush();
     expect(xids()).toEqual([-2, 1, 2, 3]);
-    world.confirm();
+    world.completeReadIndexes();
     world.gateway.flush();
     expect(xids()).toEqual([-2, 1, 2, 3, 4]);
   });

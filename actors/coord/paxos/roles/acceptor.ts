@@ -1,10 +1,10 @@
 /**
- * Promises and accepts: what this member's disk stands for.
+ * The acceptor: handles prepare and accept messages.
  *
- * Who may not vote (an observer, or a disk that has not been admitted) does as an acceptor does, but says nothing of it:
- * it promises and keeps what a leader proposes, and so decides it as soon as anybody. To all others it is an acceptor
- * whose every message was lost; what it holds was proposed under the ballot that it is held under, and may be reported
- * once it votes (decision 0016).
+ * A member without a vote (an observer, or a disk that is not yet admitted) stores proposals like
+ * an acceptor, but does not acknowledge them, so it learns decisions as early as the voters. To its
+ * peers it looks like an acceptor whose messages are all lost. Each entry that it holds was really
+ * proposed under its ballot, so it may report the entry once it votes (decision 16).
  */
 
 import { assert } from '../../../../protocol/core/errors.ts';
@@ -14,23 +14,26 @@ import {
   type MemberId,
   type Slot,
 } from '../../../../protocol/core/ids.ts';
-import { chunksOf } from '../log/chunks.ts';
-import { acceptEntry, raisePromise } from '../log/durable.ts';
-import { entriesBetween, type LogEntry, maybeSameValue } from '../log/log-view.ts';
-import { heldValue } from '../log/values.ts';
-import type { Accept, Prepare } from '../messages.ts';
-import { acknowledgeAccept, send, sendAfterSave } from '../outbox.ts';
-import type { Context } from '../state.ts';
-import { applyMark, followLeader } from './learner.ts';
+import { splitIntoChunks } from '../model/chunks.ts';
+import { entriesBetween, type LogEntry, maybeSameValue } from '../model/log-view.ts';
+import type { Accept, Prepare } from '../model/messages.ts';
+import { acknowledgeAccept, send, sendAfterSave } from '../model/outbox.ts';
+import type { Context } from '../model/state.ts';
+import { loadValue } from '../model/values.ts';
+import { acceptEntry, raisePromise } from './durable.ts';
+import { applyCommitIndex, followLeader } from './learner.ts';
 import { armElection, knownBallot, observeBallot, stepDown } from './role.ts';
 
-/** Slots and bytes above the decided prefix that an acceptor takes; a leader in step with it never goes so far. */
+/**
+ * Limits on what an acceptor stores above its commit index. A leader does not reach them unless the
+ * acceptor lags.
+ */
 const AHEAD_WINDOWS_MAX = 8;
 const AHEAD_BYTES_MAX = 256 * 1024 * 1024;
 
 /**
- * Messages of one promise. A candidate that is far behind asks on: what it lacks may lie on disk here, and all of it at
- * once would be a long pause, and memory for everything that is kept.
+ * Most chunks sent per prepare; a candidate that is far behind requests more. Sending everything at
+ * once could read the whole log from disk into memory, and stall this member.
  */
 export const PROMISE_CHUNKS_MAX = 4;
 
@@ -42,11 +45,11 @@ export function onPrepare(context: Context, message: Prepare): void {
     refuse(context, message.from, message.ballot);
     return;
   }
-  if (message.after < state.log.forgottenUpTo) {
+  if (message.after < state.log.compactedUpTo) {
     send(context, message.from, {
       type: 'snapshotNeeded',
       from: context.me,
-      forgottenUpTo: state.log.forgottenUpTo,
+      compactedUpTo: state.log.compactedUpTo,
     });
     return;
   }
@@ -57,16 +60,17 @@ export function onPrepare(context: Context, message: Prepare): void {
 }
 
 /**
- * What this member holds above `after`, in chunks: to another as many as one answer may have, the last of all being told by
- * `last`. They leave when all that is held is on disk. Its own promise is whole: what is not decided is in memory.
+ * Sends the entries above `after` in chunks, once they are durable. A peer gets at most
+ * `PROMISE_CHUNKS_MAX` chunks. The member's promise to itself is always complete, because undecided
+ * values are in memory.
  */
 export function sendPromise(context: Context, to: MemberId, ballot: Ballot, after: Slot): void {
   const { state } = context;
   let entries = [...entriesBetween(state.log, after, state.log.lastSlot)];
-  if (context.options.planted?.has('promise-leaves-out-accepted-slot'))
+  if (context.options.injectedBugs?.has('promise-leaves-out-accepted-slot'))
     entries = entries.slice(0, -1);
-  const chunks = chunksOf(
-    reported(context, entries),
+  const chunks = splitIntoChunks(
+    loadEntries(context, entries),
     context.options.messageBytesMax,
     to === context.me ? undefined : PROMISE_CHUNKS_MAX,
   );
@@ -95,10 +99,10 @@ export function sendPromise(context: Context, to: MemberId, ballot: Ballot, afte
   });
 }
 
-/** Each value is read when it is asked for. */
-function* reported(context: Context, entries: readonly LogEntry[]) {
+/** Loads each value lazily. */
+function* loadEntries(context: Context, entries: readonly LogEntry[]) {
   for (const entry of entries)
-    yield { slot: entry.slot, ballot: entry.ballot, value: heldValue(context, entry) };
+    yield { slot: entry.slot, ballot: entry.ballot, value: loadValue(context, entry) };
 }
 
 export function onAccept(context: Context, message: Accept): void {
@@ -110,15 +114,15 @@ export function onAccept(context: Context, message: Accept): void {
   }
   raisePromise(context, message.ballot);
   followLeader(context, message.from, message.ballot, message.decidedUpTo);
-  const isVoting = state.mayVote || context.options.planted?.has('observer-votes');
-  if (take(context, message) && isVoting) {
+  const isVoting = state.mayVote || context.options.injectedBugs?.has('observer-votes');
+  if (storeProposal(context, message) && isVoting) {
     acknowledgeAccept(context, message.ballot, message.slot);
   }
-  applyMark(context, message.from, message.ballot, message.decidedUpTo);
+  applyCommitIndex(context, message.from, message.ballot, message.decidedUpTo);
 }
 
-/** False when the slot is too far ahead to be kept. */
-function take(context: Context, { slot, ballot, value }: Accept): boolean {
+/** Returns false if the slot is too far ahead to be stored. */
+function storeProposal(context: Context, { slot, ballot, value }: Accept): boolean {
   const { state } = context;
   const entry = state.log.entries.get(slot);
   if (slot <= state.decidedUpTo || entry?.decided) {
@@ -139,12 +143,12 @@ function take(context: Context, { slot, ballot, value }: Accept): boolean {
 }
 
 function isTooOld(context: Context, ballot: Ballot): boolean {
-  if (context.options.planted?.has('ballots-not-compared')) return false;
+  if (context.options.injectedBugs?.has('ballots-not-compared')) return false;
   return ballot < knownBallot(context);
 }
 
 export function refuse(context: Context, to: MemberId, refused: Ballot): void {
   const ballot = knownBallot(context);
-  assert(ballotMember(refused) === to, `ballot ${refused} is not of member ${to}`);
+  assert(ballotMember(refused) === to, `ballot ${refused} does not belong to member ${to}`);
   send(context, to, { type: 'refused', from: context.me, refused, ballot });
 }

@@ -1,21 +1,27 @@
-/** Decided entries, in slot order, each once: by the leader's mark, by a count of votes, or fetched. */
+/**
+ * The learner: advances the commit index (`decidedUpTo`) and outputs each decided slot once, in
+ * order. A slot is learned from the leader's commit index, by counting votes, or by fetching it.
+ */
 
 import { assert } from '../../../../protocol/core/errors.ts';
 import type { Ballot, MemberId, Slot } from '../../../../protocol/core/ids.ts';
-import { configurationDecided } from '../configuration.ts';
-import { acceptEntry, raisePromise } from '../log/durable.ts';
-import { heardDecided } from '../log/fetching.ts';
-import { type LogEntry, markDecided, maybeSameValue } from '../log/log-view.ts';
-import { heldValue } from '../log/values.ts';
-import type { Accepted, ReportedEntry } from '../messages.ts';
-import { isMajority } from '../quorum.ts';
-import type { Context } from '../state.ts';
+import { type LogEntry, markDecided, maybeSameValue } from '../model/log-view.ts';
+import type { Accepted, ReportedEntry } from '../model/messages.ts';
+import { isMajority } from '../model/quorum.ts';
+import type { Context } from '../model/state.ts';
+import { loadValue } from '../model/values.ts';
+import { acceptEntry, raisePromise } from './durable.ts';
+import { onPeerCommitIndex } from './fetching.ts';
+import { onConfigurationDecided } from './reconfiguration.ts';
 import { armElection, isKnownRemoved, stepDown } from './role.ts';
 
-/** Decided entries out of order are kept this far ahead; others are fetched again. */
+/** Votes and fetched entries further ahead of the commit index are dropped. */
 const LEARN_AHEAD_SLOTS_MAX = 4096;
 
-/** A live leader, which has decided so much, was heard under a ballot that is not below the known one. */
+/**
+ * Handles any message of a leader whose ballot is not below the known one. `decidedUpTo` is that
+ * leader's commit index.
+ */
 export function followLeader(
   context: Context,
   leader: MemberId,
@@ -28,52 +34,63 @@ export function followLeader(
   state.leaderBallot = ballot;
   const ownBallot = state.candidacy?.ballot;
   if (isKnownRemoved(context, leader, decidedUpTo)) {
-    // Its last words: it steps down as soon as it hears.
+    // A removed leader steps down as soon as it learns of its removal, so do not follow it.
     state.leader = undefined;
     if (ownBallot !== undefined && ownBallot < ballot) stepDown(context, 'SUPERSEDED');
     return;
   }
   state.leader = leader;
-  state.leaderHeardMs = state.nowMs;
+  state.leaderContactMs = state.nowMs;
   if (ownBallot === undefined || ownBallot < ballot) stepDown(context, 'SUPERSEDED');
   armElection(context);
 }
 
 /**
- * The mark decides only what was accepted under its own ballot: under another ballot this slot may hold another
- * value than the one that was chosen. What it does not decide is fetched.
+ * Applies the leader's commit index. It decides only entries accepted under that leader's ballot:
+ * an entry of another ballot may differ from the chosen value, so it is fetched instead.
  */
-export function applyMark(context: Context, from: MemberId, ballot: Ballot, upTo: Slot): void {
+export function applyCommitIndex(
+  context: Context,
+  from: MemberId,
+  ballot: Ballot,
+  upTo: Slot,
+): void {
   const { state } = context;
-  if (ballot > state.mark.ballot || (ballot === state.mark.ballot && upTo > state.mark.upTo)) {
-    state.mark = { ballot, upTo };
+  if (
+    ballot > state.leaderCommit.ballot ||
+    (ballot === state.leaderCommit.ballot && upTo > state.leaderCommit.upTo)
+  ) {
+    state.leaderCommit = { ballot, upTo };
   }
   advance(context);
-  heardDecided(context, from, upTo);
+  onPeerCommitIndex(context, from, upTo);
 }
 
-function isDecidedByMark({ state, options }: Context, entry: LogEntry): boolean {
-  if (entry.slot > state.mark.upTo) return false;
+function isDecidedByCommitIndex({ state, options }: Context, entry: LogEntry): boolean {
+  if (entry.slot > state.leaderCommit.upTo) return false;
   return (
-    entry.ballot === state.mark.ballot ||
-    options.planted?.has('decided-mark-under-another-ballot') === true
+    entry.ballot === state.leaderCommit.ballot ||
+    options.injectedBugs?.has('commit-index-under-another-ballot') === true
   );
 }
 
 /**
- * What was accepted here under the leader's ballot is decided with a majority under it: nobody needs to say so. That
- * leader must have known the configuration by which the votes are counted: what it proposed under a former one was
- * asked of other members.
+ * An entry of the leader's ballot is decided once a majority has accepted it under that ballot. The
+ * leader must have known the configuration used for counting: a proposal made under an earlier one
+ * was addressed to other members.
  */
 function isDecidedByVotes({ state, options }: Context, entry: LogEntry): boolean {
-  const { mark, leaderBallot, configurationSlot } = state;
+  const { leaderCommit, leaderBallot, configurationSlot } = state;
   if (entry.ballot !== leaderBallot) return false;
-  if (mark.ballot !== leaderBallot || mark.upTo < configurationSlot) return false;
+  if (leaderCommit.ballot !== leaderBallot || leaderCommit.upTo < configurationSlot) return false;
   const votes = state.votes.get(entry.slot);
-  return votes !== undefined && isMajority(state.configuration, votes, options.planted);
+  return votes !== undefined && isMajority(state.configuration, votes, options.injectedBugs);
 }
 
-/** Another member has accepted under the leader that this one follows: sooner known than by the leader's mark. */
+/**
+ * Counts a peer's votes under the current leader's ballot. They arrive earlier than the leader's
+ * commit index.
+ */
 export function learnAccepted(context: Context, { from, disk, ballot, slots }: Accepted): void {
   const { state } = context;
   if (ballot !== state.leaderBallot) return;
@@ -93,18 +110,18 @@ export function advance(context: Context): void {
     const entry = state.log.entries.get(slot);
     if (entry === undefined) return;
     const isDecided =
-      entry.decided || isDecidedByMark(context, entry) || isDecidedByVotes(context, entry);
+      entry.decided || isDecidedByCommitIndex(context, entry) || isDecidedByVotes(context, entry);
     if (!isDecided) return;
     markDecided(state.log, entry);
     state.votes.delete(slot);
     state.decidedUpTo = slot;
-    const value = heldValue(context, entry);
+    const value = loadValue(context, entry);
     state.decided.push({ slot, value });
-    if (value.kind === 'configuration') configurationDecided(context, slot, value.configuration);
+    if (value.kind === 'configuration') onConfigurationDecided(context, slot, value.configuration);
   }
 }
 
-/** Entries that another member knows to be decided, whatever the ballots here say. */
+/** Stores entries that a peer knows to be decided, regardless of the local ballots. */
 export function learnDecided(context: Context, entries: readonly ReportedEntry[]): void {
   const { state } = context;
   for (const { slot, ballot, value } of entries) {
@@ -112,14 +129,14 @@ export function learnDecided(context: Context, entries: readonly ReportedEntry[]
     const entry = state.log.entries.get(slot);
     if (entry?.decided) continue;
     if (entry !== undefined && entry.ballot >= ballot) {
-      // Every ballot from the one that decided on proposes the same value.
+      // Every ballot from the deciding one onwards proposes the same value.
       assert(
         value === undefined || maybeSameValue(entry.value, value),
         `slot ${slot} is decided under ${ballot} with another value than under ${entry.ballot}`,
       );
       markDecided(state.log, entry);
     } else if (value !== undefined) {
-      // For the same reason a decided value may be kept under the ballot of whoever told it.
+      // For the same reason, a decided value may be stored under the ballot that the peer reports.
       raisePromise(context, ballot);
       acceptEntry(context, slot, ballot, value, true);
     }

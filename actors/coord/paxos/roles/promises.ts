@@ -1,7 +1,9 @@
-/** What a candidate has been promised: chunks put together, and what they report. */
+/**
+ * A candidate's collection of promises: reassembles their chunks and merges the reported entries.
+ */
 import type { DiskId, MemberId, Slot } from '../../../../protocol/core/ids.ts';
-import type { Promised, ReportedEntry } from '../messages.ts';
-import type { Context, PromiseProgress } from '../state.ts';
+import type { Promised, ReportedEntry } from '../model/messages.ts';
+import type { Context, PromiseProgress } from '../model/state.ts';
 
 export function addChunk(context: Context, message: Promised): void {
   const { candidacy, decidedUpTo } = context.state;
@@ -29,14 +31,14 @@ export function mergeRanges(ranges: PromiseProgress['ranges']): PromiseProgress[
   return merged;
 }
 
-/** How far the chunks reach without a gap above `after`; Infinity when nothing is missing. */
+/** How far the chunks extend above `after` without a gap; Infinity if the promise is complete. */
 export function coveredUpTo(progress: PromiseProgress | undefined, after: Slot): number {
   return (
     progress?.ranges.find((range) => range.after <= after && after <= range.upTo)?.upTo ?? after
   );
 }
 
-/** Members whose promise covers everything that is not decided here. */
+/** Returns the members whose promise covers every slot that is not decided here. */
 export function completePromises(context: Context): Map<MemberId, DiskId> {
   const { candidacy, decidedUpTo } = context.state;
   const complete = new Map<MemberId, DiskId>();
@@ -48,7 +50,9 @@ export function completePromises(context: Context): Map<MemberId, DiskId> {
   return complete;
 }
 
-/** The entry of the greatest ballot that anybody reported in this slot: its value may have been chosen. */
+/**
+ * Returns the reported entry with the greatest ballot in this slot. Its value may have been chosen.
+ */
 export function reportedAt(context: Context, slot: Slot): ReportedEntry | undefined {
   let best: ReportedEntry | undefined;
   for (const progress of context.state.candidacy?.promises.values() ?? []) {
@@ -66,7 +70,7 @@ export function lastReportedSlot(context: Context): Slot {
   return last as Slot;
 }
 
-/** What is decided need not be remembered as reported. */
+/** Discards reported entries that are now decided. */
 export function dropReports(context: Context, upTo: Slot): void {
   for (const progress of context.state.candidacy?.promises.values() ?? []) {
     if (progress.entries.size === 0) continue;

@@ -1,20 +1,20 @@
 /**
- * Leading: first the slots that may have been chosen under earlier ballots, then new values, one round trip a slot,
- * as many slots at a time as the window allows. The leader's own accept counts when its own save is done.
+ * The proposer. A new leader first re-proposes the slots that earlier ballots may have chosen, then
+ * new values. Each slot takes one round trip, and slots are pipelined up to the window size. The
+ * leader's own vote counts once it is saved.
  */
 import { assert } from '../../../../protocol/core/errors.ts';
 import { type Ballot, NO_SLOT, type Slot } from '../../../../protocol/core/ids.ts';
-import { admissionOf } from '../configuration.ts';
-import type { Value } from '../contract.ts';
-import { acceptEntry } from '../log/durable.ts';
-import { markDecided, NOOP, valueBytes } from '../log/log-view.ts';
-import type { Accepted, AdmissionRequest, Promised } from '../messages.ts';
-import { acknowledgeAccept, send, sendMark } from '../outbox.ts';
-import { isMajority, reachedByMajority } from '../quorum.ts';
-import type { Context, Flight, Leadership } from '../state.ts';
-import { confirmReached, heard, sendHeartbeat } from './confirmation.ts';
-import { askOn } from './election.ts';
+import type { Value } from '../model/contract.ts';
+import { markDecided, NOOP, valueBytes } from '../model/log-view.ts';
+import type { Accepted, AdmissionRequest, Promised } from '../model/messages.ts';
+import { acknowledgeAccept, send, sendCommitIndex } from '../model/outbox.ts';
+import { isMajority, reachedByMajority } from '../model/quorum.ts';
+import type { Context, Leadership, Proposal } from '../model/state.ts';
+import { acceptEntry } from './durable.ts';
+import { confirmReached, recordContact, sendHeartbeat } from './heartbeat.ts';
 import { advance, learnAccepted, learnDecided } from './learner.ts';
+import { requestNextChunks } from './prepare.ts';
 import {
   addChunk,
   completePromises,
@@ -22,9 +22,10 @@ import {
   lastReportedSlot,
   reportedAt,
 } from './promises.ts';
+import { planAdmission } from './reconfiguration.ts';
 import { stepDown } from './role.ts';
 
-/** Accepts sent again in one tick: a majority that is slow must not be drowned. */
+/** Limits the accepts resent per tick, so that a slow majority is not flooded. */
 const RESEND_BYTES_MAX = 4 * 1024 * 1024;
 
 export function onPromise(context: Context, message: Promised): void {
@@ -37,10 +38,10 @@ export function onPromise(context: Context, message: Promised): void {
     message.entries.filter((entry) => entry.slot <= message.decidedUpTo),
   );
   if (lifecycle.role() !== 'preparing') return;
-  if (isMajority(state.configuration, completePromises(context), options.planted)) {
+  if (isMajority(state.configuration, completePromises(context), options.injectedBugs)) {
     lifecycle.send({ type: 'ELECTED' });
     startLeading(context);
-  } else askOn(context, message);
+  } else requestNextChunks(context, message);
 }
 
 function startLeading(context: Context): void {
@@ -52,18 +53,21 @@ function startLeading(context: Context): void {
     recoverUpTo: lastReportedSlot(context),
     barrier: NO_SLOT,
     inFlight: new Map(),
-    heardMs: new Map(state.configuration.members.map(({ id }) => [id, state.nowMs])),
+    lastContactMs: new Map(state.configuration.members.map(({ id }) => [id, state.nowMs])),
     round: 0,
     heartbeatSentMs: state.nowMs,
     acknowledged: new Map(),
     confirmations: [],
-    markSent: NO_SLOT,
+    commitIndexSent: NO_SLOT,
   };
   sendHeartbeat(context);
 }
 
-/** After each message, since any may have decided slots: drops what is done, and proposes what may be proposed now. */
-export function settle(context: Context): void {
+/**
+ * Called after each message, since any may decide slots. Drops decided proposals and continues
+ * recovery and reads.
+ */
+export function advanceProposals(context: Context): void {
   const { state } = context;
   const { leadership } = state;
   if (leadership === undefined) return;
@@ -81,7 +85,7 @@ export function settle(context: Context): void {
 function proposeRecovered(context: Context, leadership: Leadership): void {
   const { state } = context;
   while (state.leadership === leadership && leadership.nextSlot <= leadership.recoverUpTo) {
-    if (windowRoom(context, leadership) <= 0) return;
+    if (freeWindowSlots(context, leadership) <= 0) return;
     const slot = leadership.nextSlot;
     const known = state.log.entries.get(slot);
     if (known?.decided) {
@@ -93,21 +97,21 @@ function proposeRecovered(context: Context, leadership: Leadership): void {
   }
 }
 
-function windowRoom({ state, options }: Context, leadership: Leadership): number {
+function freeWindowSlots({ state, options }: Context, leadership: Leadership): number {
   if (leadership.barrier > state.decidedUpTo) return 0;
   return options.slotsInFlightMax - (leadership.nextSlot - 1 - state.decidedUpTo);
 }
 
 /** How many new values may be proposed now. */
-export function room(context: Context): number {
+export function freeSlots(context: Context): number {
   const { leadership } = context.state;
   if (leadership === undefined || leadership.nextSlot <= leadership.recoverUpTo) return 0;
-  return Math.max(0, windowRoom(context, leadership));
+  return Math.max(0, freeWindowSlots(context, leadership));
 }
 
 export function propose(context: Context, value: Value): boolean {
   const { leadership } = context.state;
-  if (leadership === undefined || room(context) === 0) return false;
+  if (leadership === undefined || freeSlots(context) === 0) return false;
   assert(
     valueBytes(value) <= context.options.messageBytesMax,
     'a proposed value is larger than a message',
@@ -119,14 +123,14 @@ export function propose(context: Context, value: Value): boolean {
 function proposeNext(context: Context, leadership: Leadership, value: Value): void {
   const { state } = context;
   const { ballot } = state.candidacy!;
-  assert(state.promised === ballot, 'a leader has promised its own ballot');
+  assert(state.promised === ballot, "the leader's promise differs from its own ballot");
   const slot = leadership.nextSlot;
   leadership.nextSlot = (slot + 1) as Slot;
   if (value.kind === 'configuration') leadership.barrier = slot;
-  const flight: Flight = { slot, value, votes: new Map(), sentMs: state.nowMs };
-  leadership.inFlight.set(slot, flight);
+  const proposal: Proposal = { slot, value, votes: new Map(), sentMs: state.nowMs };
+  leadership.inFlight.set(slot, proposal);
   acceptEntry(context, slot, ballot, value, false);
-  sendAccept(context, 'all', ballot, flight);
+  sendAccept(context, 'all', ballot, proposal);
   acknowledgeAccept(context, ballot, slot);
 }
 
@@ -134,10 +138,10 @@ function sendAccept(
   context: Context,
   to: Parameters<typeof send>[1],
   ballot: Ballot,
-  { slot, value }: Flight,
+  { slot, value }: Proposal,
 ): void {
   const { state, me } = context;
-  if (to === 'all') state.leadership!.markSent = state.decidedUpTo;
+  if (to === 'all') state.leadership!.commitIndexSent = state.decidedUpTo;
   send(context, to, {
     type: 'accept',
     from: me,
@@ -155,40 +159,46 @@ export function onAccepted(context: Context, message: Accepted): void {
     learnAccepted(context, message);
     return;
   }
-  heard(context, leadership, message);
+  recordContact(context, leadership, message);
   for (const slot of message.slots) {
-    const flight = leadership.inFlight.get(slot);
-    flight?.votes.set(message.from, message.disk);
+    const proposal = leadership.inFlight.get(slot);
+    proposal?.votes.set(message.from, message.disk);
   }
   decideVoted(context, leadership, message.ballot);
 }
 
-/** In slot order: each slot is governed by the configuration that is in force when all below it are decided. */
+/**
+ * Decides in slot order, because a slot's configuration is known only when all slots below it are
+ * decided.
+ */
 function decideVoted(context: Context, leadership: Leadership, ballot: Ballot): void {
   const { state, options, me } = context;
   while (state.leadership === leadership) {
     const slot = (state.decidedUpTo + 1) as Slot;
-    const flight = leadership.inFlight.get(slot);
-    if (flight === undefined) return;
-    if (!isMajority(state.configuration, flight.votes, options.planted)) return;
+    const proposal = leadership.inFlight.get(slot);
+    if (proposal === undefined) return;
+    if (!isMajority(state.configuration, proposal.votes, options.injectedBugs)) return;
     leadership.inFlight.delete(slot);
     const entry = state.log.entries.get(slot);
     assert(entry?.ballot === ballot, 'a slot was lost while it was in flight');
     markDecided(state.log, entry);
     advance(context);
-    // The others count with this member's vote, and its disk is slower than theirs.
-    if (!flight.votes.has(me) && state.leadership === leadership) sendMark(context);
+    // The followers count on the leader's vote, but its disk is slower than theirs.
+    if (!proposal.votes.has(me) && state.leadership === leadership) sendCommitIndex(context);
   }
 }
 
-/** A leader whom no majority hears steps down, so that nobody waits for it in vain. */
+/**
+ * Sends heartbeats and resends. Steps down if no majority has replied for an election timeout
+ * (etcd's CheckQuorum).
+ */
 export function leaderTick(context: Context): void {
   const { state, me, options } = context;
   const { leadership } = state;
   if (leadership === undefined) return;
-  leadership.heardMs.set(me, state.nowMs);
-  const heardMs = reachedByMajority(state.configuration, leadership.heardMs);
-  if (state.nowMs - heardMs >= options.timing.electionTimeoutMs) {
+  leadership.lastContactMs.set(me, state.nowMs);
+  const contactMs = reachedByMajority(state.configuration, leadership.lastContactMs);
+  if (state.nowMs - contactMs >= options.timing.electionTimeoutMs) {
     stepDown(context, 'MAJORITY_LOST');
     return;
   }
@@ -197,31 +207,34 @@ export function leaderTick(context: Context): void {
     sendHeartbeat(context);
 }
 
-/** What it has proposed is the next leader's to settle. */
-export function handOver(context: Context, restMs: number): void {
+/**
+ * Leadership transfer: steps down and backs off from elections. The next leader completes the
+ * proposals in flight.
+ */
+export function transferLeadership(context: Context, backoffMs: number): void {
   const { state } = context;
   if (state.leadership === undefined) return;
-  state.restUntilMs = state.nowMs + restMs;
-  stepDown(context, 'HANDED_OVER');
+  state.backoffUntilMs = state.nowMs + backoffMs;
+  stepDown(context, 'LEADERSHIP_TRANSFERRED');
 }
 
 function resendAccepts(context: Context, leadership: Leadership): void {
   const { state, me, options } = context;
   let bytes = 0;
-  for (const flight of leadership.inFlight.values()) {
-    if (state.nowMs - flight.sentMs < options.timing.resendMs) continue;
-    bytes += valueBytes(flight.value);
-    if (bytes > RESEND_BYTES_MAX && bytes > valueBytes(flight.value)) return;
-    flight.sentMs = state.nowMs;
+  for (const proposal of leadership.inFlight.values()) {
+    if (state.nowMs - proposal.sentMs < options.timing.resendMs) continue;
+    bytes += valueBytes(proposal.value);
+    if (bytes > RESEND_BYTES_MAX && bytes > valueBytes(proposal.value)) return;
+    proposal.sentMs = state.nowMs;
     for (const { id } of state.configuration.members) {
-      if (id !== me && !flight.votes.has(id)) {
-        sendAccept(context, id, state.candidacy!.ballot, flight);
+      if (id !== me && !proposal.votes.has(id)) {
+        sendAccept(context, id, state.candidacy!.ballot, proposal);
       }
     }
   }
 }
 
 export function onAdmissionRequest(context: Context, message: AdmissionRequest): void {
-  const value = admissionOf(context, message);
+  const value = planAdmission(context, message);
   if (value !== undefined) propose(context, value);
 }

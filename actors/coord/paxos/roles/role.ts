@@ -1,32 +1,40 @@
-/** Changes of role: each goes through the coordinator's chart, and takes down what the old role had set up. */
+/**
+ * Role changes and election timers. Each change goes through the coordinator's statechart and
+ * clears the old role's state.
+ */
 import type { Ballot, MemberId, Slot } from '../../../../protocol/core/ids.ts';
-import { isMember, votesIn } from '../quorum.ts';
-import type { Context } from '../state.ts';
+import { isMember, votesIn } from '../model/quorum.ts';
+import type { Context } from '../model/state.ts';
 
-/** For a member that has handed its leadership over: long enough for any other, and not for ever, should there be none. */
-const RESTING_PATIENCE = 4;
+/**
+ * Multiplies the election timeout after a leadership transfer: any other member goes first, yet
+ * this one still campaigns if none does.
+ */
+const BACKOFF_FACTOR = 4;
 
 export function armElection(context: Context, share = 1): void {
   const { state, options } = context;
-  const timeoutMs = options.timing.electionTimeoutMs * patience(context);
+  const timeoutMs = options.timing.electionTimeoutMs * electionTimeoutFactor(context);
   state.electionDeadlineMs = state.nowMs + share * timeoutMs * (1 + options.random());
 }
 
-/** By so much longer than others it waits before it stands for election. */
-export function patience({ state }: Context): number {
-  return state.nowMs < state.restUntilMs ? RESTING_PATIENCE : 1;
+export function electionTimeoutFactor({ state }: Context): number {
+  return state.nowMs < state.backoffUntilMs ? BACKOFF_FACTOR : 1;
 }
 
-/** Without waiting for a timeout; only so long that the others know it too, and not all equally long. */
+/**
+ * Skips the election timeout, and waits only a random time that lets the others notice the change
+ * too.
+ */
 export function electSoon({ state, options }: Context): void {
   const dueMs = state.nowMs + options.timing.heartbeatMs * (1 + options.random());
   state.electionDeadlineMs = Math.min(state.electionDeadlineMs, dueMs);
 }
 
-/** Ends a pre-vote, a candidacy or a leadership; for any other role nothing happens. */
+/** Ends a pre-vote, candidacy or leadership. Has no effect in other roles. */
 export function stepDown(
   context: Context,
-  why: 'SUPERSEDED' | 'ELECTION_TIMED_OUT' | 'MAJORITY_LOST' | 'HANDED_OVER',
+  reason: 'SUPERSEDED' | 'ELECTION_TIMED_OUT' | 'MAJORITY_LOST' | 'LEADERSHIP_TRANSFERRED',
 ): void {
   const { state, lifecycle } = context;
   const role = lifecycle.role();
@@ -36,22 +44,22 @@ export function stepDown(
   state.candidacy = undefined;
   state.preVotes.clear();
   if (state.leader === context.me) state.leader = undefined;
-  lifecycle.send({ type: why });
-  armElection(context, why === 'ELECTION_TIMED_OUT' ? 0.5 : 1);
+  lifecycle.send({ type: reason });
+  armElection(context, reason === 'ELECTION_TIMED_OUT' ? 0.5 : 1);
 }
 
 export function observeBallot({ state }: Context, ballot: Ballot): void {
   if (ballot > state.greatestBallot) state.greatestBallot = ballot;
 }
 
-/** Nothing below this is promised, accepted or followed any more. */
+/** Ballots below this one are no longer promised, accepted or followed. */
 export function knownBallot({ state }: Context): Ballot {
   return Math.max(state.promised, state.leaderBallot) as Ballot;
 }
 
 /**
- * By a configuration that it may not have heard of. Whoever has decided more than this member may have been added by
- * one that this member has not heard of.
+ * Whether `member` was removed by a configuration that it may not know. False if it has decided
+ * more than this member, because a later configuration may have added it again.
  */
 export function isKnownRemoved({ state }: Context, member: MemberId, decidedUpTo: Slot): boolean {
   const { configuration } = state;
@@ -59,12 +67,12 @@ export function isKnownRemoved({ state }: Context, member: MemberId, decidedUpTo
   return !isMember(configuration, member);
 }
 
-/** Only who votes, and counts, may ask others to follow. */
+/** Only a member whose vote counts may campaign. */
 export function mayCampaign({ state, me, disk, options }: Context): boolean {
   if (!state.mayVote) return false;
   return (
     votesIn(state.configuration, me, disk) ||
-    (options.planted?.has('wiped-disk-votes') === true &&
+    (options.injectedBugs?.has('wiped-disk-votes') === true &&
       state.configuration.members.some((member) => member.id === me))
   );
 }

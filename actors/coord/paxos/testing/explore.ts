@@ -1,80 +1,78 @@
 /**
- * Explores a small world of members exhaustively: every order in which messages may arrive, be repeated or be lost,
- * every moment at which a save may finish, every crash that loses any suffix of what was not synced, within bounds on
- * campaigns, proposals, heartbeats and crashes.
+ * Model checker: exhaustively explores a small cluster. It covers every order in which messages
+ * arrive, are duplicated or are lost, every moment at which a save completes, and every crash that
+ * loses a suffix of the unsynced records, within limits on campaigns, proposals, heartbeats and
+ * crashes.
  *
- * The network is the set of all messages ever sent: each may be delivered at any time, again, or never, so that loss,
- * repetition and reordering need no steps of their own. Time stands still; a campaign may begin at any moment (the
- * pre-vote only makes them rarer). What one member does with one input is computed once and then looked up, so that a
- * step of the world costs a few table look-ups. Worlds are told apart by what the members hold, not by how they came to it.
+ * The network is the set of all messages ever sent. Each may be delivered at any time, again, or
+ * never, so loss, duplication and reordering need no steps of their own. Time does not pass, and a
+ * campaign may start at any moment (the pre-vote only makes them rarer). A member's reaction to an
+ * input is memoized, so a step costs a few lookups. Global states are identified by their content,
+ * not by the path to them.
  */
 import type { Ballot, DiskId, MemberId, Slot } from '../../../../protocol/core/ids.ts';
 import type { Configuration } from '../../../../protocol/znodes/operations.ts';
-import { NO_PLANTED_BUGS, type PlantedBugs } from '../../../core/planted.ts';
-import type { LogRecord, PaxosOptions, Recovered, Value } from '../contract.ts';
+import { type InjectedBugs, NO_INJECTED_BUGS } from '../../../core/injected-bugs.ts';
 import { PaxosCore } from '../core.ts';
 import { CoordinatorChartValue, type CoordinatorRole } from '../lifecycle.ts';
-import type { QuorumMessage } from '../messages.ts';
-import type { PaxosState } from '../state.ts';
+import type { PaxosOptions, Recovered, Value } from '../model/contract.ts';
+import type { QuorumMessage } from '../model/messages.ts';
+import type { PaxosState } from '../model/state.ts';
+import {
+  applyRecords,
+  canonical,
+  clearFetchState,
+  type Durable,
+  deepCopy,
+  type MemberState,
+  mayMatter,
+  rebaseTokens,
+} from './explore-state.ts';
 
 export interface World {
   readonly members: number;
-  /** With the numbers behind them. */
+  /** Observers get the ids after the members'. */
   readonly observers?: number;
-  /** Members from 1 to this one campaign; the others only promise and accept. */
+  /** Members 1 to `candidates` campaign; the others only promise and accept. */
   readonly candidates: number;
-  /** Without, what a mark does not decide stays undecided: half of the worlds for the same choices of values. */
+  /**
+   * If false, slots that the commit index does not decide stay undecided. That halves the states
+   * for the same choices of values.
+   */
   readonly fetches: boolean;
-  /** In all, whoever begins them. */
+  /** Total over all members. */
   readonly campaignsMax: number;
   readonly proposalsMax: number;
   readonly crashesMax: number;
   readonly beatsMax: number;
-  /** False: a save is finished at once. Crashes then lose only what is in memory. */
+  /** If false, saves complete at once, and crashes lose only what is in memory. */
   readonly savesTakeTime: boolean;
   readonly statesMax: number;
-  readonly planted?: PlantedBugs;
+  readonly injectedBugs?: InjectedBugs;
 }
 
 export interface Exploration {
   readonly states: number;
   readonly steps: number;
-  /** False when `statesMax` ended it. */
+  /** False if the search stopped at `statesMax`. */
   readonly isComplete: boolean;
-  /** Those in which something was decided: shows that the exploration reaches what it should. */
+  /** States in which something was decided; shows that the search goes deep enough. */
   readonly decidedWorlds: number;
   readonly violation?: { readonly message: string; readonly trace: readonly string[] };
 }
 
-/** A message's number stands for its delivery; anything else is named. */
+/** A message id, meaning its delivery, or the name of another action. */
 type Input = number | string;
-
-/** One member with its disk, between two inputs. Never changed: each step makes a new one. */
-interface Local {
-  readonly state: PaxosState;
-  readonly role: CoordinatorRole;
-  readonly disk: Durable;
-  /** Written, not yet synced. */
-  readonly unsynced: readonly (readonly LogRecord[])[];
-  /** Values of the decided slots, as text, from slot 1. */
-  readonly decided: readonly string[];
-}
-
-interface Durable {
-  readonly promised: Ballot;
-  readonly accepted: ReadonlyMap<Slot, { readonly ballot: Ballot; readonly value: Value }>;
-  readonly decidedUpTo: Slot;
-}
 
 interface Outcome {
   readonly local: number;
-  /** Ids of the messages that it sends, one for each receiver. */
+  /** Ids of the messages sent, one per receiver. */
   readonly sends: readonly number[];
   readonly violation?: string;
 }
 
-/** What the world remembers besides its members: messages, budgets, and every value that was ever decided. */
-interface Past {
+/** The global state besides the members: messages, used budgets, and every value ever decided. */
+interface History {
   readonly messages: readonly number[];
   readonly decided: readonly string[];
   readonly campaigns: number;
@@ -84,7 +82,10 @@ interface Past {
 }
 
 const TIMING = { heartbeatMs: 1, electionTimeoutMs: 10, resendMs: 5 };
-/** The states of all members must fit beside each other into one exact number: the more members, the fewer of each. */
+/**
+ * The state ids of all members are packed into one safe integer, so more members leave fewer ids
+ * for each.
+ */
 const EXACT_BITS = 53;
 
 export function explore(world: World): Exploration {
@@ -93,13 +94,13 @@ export function explore(world: World): Exploration {
 
 class Explorer {
   private readonly world: World;
-  /** And observers. */
+  /** Includes the observers. */
   private readonly members: readonly MemberId[];
   private readonly configuration: Configuration;
   private readonly localsMax: number;
-  private readonly locals = new Interned<Local>();
+  private readonly locals = new Interned<MemberState>();
   private readonly messages = new Interned<{ to: MemberId; message: QuorumMessage }>();
-  private readonly pasts = new Interned<Past>();
+  private readonly histories = new Interned<History>();
   private readonly outcomes: Map<Input, Outcome>[] = [];
   private readonly inputs: {
     campaign: boolean;
@@ -107,11 +108,12 @@ class Explorer {
     beat: boolean;
     unsynced: number;
   }[] = [];
-  // Worlds, by number: their members (as one number) and their past; how each was first reached.
+  // Visited states, by packed member states and history id. `queue` records how each was first
+  // reached.
   private readonly known = new Map<number, Set<number>>();
   private readonly queue: {
     locals: number[];
-    past: number;
+    history: number;
     parent: number;
     member: MemberId;
     input: Input;
@@ -125,7 +127,7 @@ class Explorer {
     const count = world.members + (world.observers ?? 0);
     this.members = Array.from({ length: count }, (_, index) => (index + 1) as MemberId);
     this.localsMax = 2 ** Math.floor(EXACT_BITS / count);
-    const servers = this.members.map((id) => ({ id, disk: diskOf(id) }));
+    const servers = this.members.map((id) => ({ id, disk: diskId(id) }));
     const observers = servers.slice(world.members).map(({ id }) => ({ id }));
     this.configuration = {
       members: servers.slice(0, world.members),
@@ -140,8 +142,8 @@ class Explorer {
       decidedUpTo: 0 as Slot,
     };
     const locals = this.members.map((member) => this.intern(member, this.restart(member, empty)));
-    const past = { messages: [], decided: [], campaigns: 0, proposals: 0, crashes: 0, beats: 0 };
-    this.visit(locals, past, -1, this.members[0]!, 'start');
+    const history = { messages: [], decided: [], campaigns: 0, proposals: 0, crashes: 0, beats: 0 };
+    this.visit(locals, history, -1, this.members[0]!, 'start');
     let next = 0;
     for (; next < this.queue.length && this.violation === undefined; next++) {
       if (this.queue.length > this.world.statesMax) break;
@@ -157,34 +159,38 @@ class Explorer {
   }
 
   private expand(index: number): void {
-    const { locals, past: pastId } = this.queue[index]!;
-    const past = this.pasts.at(pastId);
+    const { locals, history: historyId } = this.queue[index]!;
+    const history = this.histories.at(historyId);
     const { world } = this;
     this.members.forEach((member, at) => {
       const local = locals[at]!;
       const possible = this.inputs[local]!;
-      const go = (input: string, change: Partial<Past> = {}) =>
-        this.step(index, member, at, input, { ...past, ...change });
-      if (possible.campaign && member <= world.candidates && past.campaigns < world.campaignsMax) {
-        go('campaign', { campaigns: past.campaigns + 1 });
+      const go = (input: string, change: Partial<History> = {}) =>
+        this.step(index, member, at, input, { ...history, ...change });
+      if (
+        possible.campaign &&
+        member <= world.candidates &&
+        history.campaigns < world.campaignsMax
+      ) {
+        go('campaign', { campaigns: history.campaigns + 1 });
       }
-      if (possible.propose && past.proposals < world.proposalsMax) {
-        go(`propose ${letter(past.proposals)}`, { proposals: past.proposals + 1 });
+      if (possible.propose && history.proposals < world.proposalsMax) {
+        go(`propose ${letter(history.proposals)}`, { proposals: history.proposals + 1 });
       }
-      if (possible.beat && past.beats < world.beatsMax) go('beat', { beats: past.beats + 1 });
+      if (possible.beat && history.beats < world.beatsMax) go('beat', { beats: history.beats + 1 });
       if (possible.unsynced > 0) go('sync');
-      if (past.crashes < world.crashesMax) {
+      if (history.crashes < world.crashesMax) {
         for (let kept = 0; kept <= possible.unsynced; kept++) {
-          go(`crash ${kept}`, { crashes: past.crashes + 1 });
+          go(`crash ${kept}`, { crashes: history.crashes + 1 });
         }
       }
-      for (const message of past.messages) {
-        if (this.messages.at(message).to === member) this.step(index, member, at, message, past);
+      for (const message of history.messages) {
+        if (this.messages.at(message).to === member) this.step(index, member, at, message, history);
       }
     });
   }
 
-  private step(index: number, member: MemberId, at: number, input: Input, past: Past): void {
+  private step(index: number, member: MemberId, at: number, input: Input, history: History): void {
     if (this.violation !== undefined) return;
     this.steps++;
     const { locals } = this.queue[index]!;
@@ -197,10 +203,10 @@ class Explorer {
     if (isWithoutEffect && typeof input === 'number') return;
     const nextLocals = [...locals];
     nextLocals[at] = outcome.local;
-    const sends = outcome.sends.filter((message) => !past.messages.includes(message));
+    const sends = outcome.sends.filter((message) => !history.messages.includes(message));
     const messages =
-      sends.length === 0 ? past.messages : [...past.messages, ...sends].sort((a, b) => a - b);
-    const decided = [...past.decided];
+      sends.length === 0 ? history.messages : [...history.messages, ...sends].sort((a, b) => a - b);
+    const decided = [...history.decided];
     const mine = this.locals.at(outcome.local).decided;
     for (let slot = 0; slot < mine.length; slot++) {
       if (decided[slot] !== undefined && decided[slot] !== mine[slot]) {
@@ -210,38 +216,39 @@ class Explorer {
       }
       decided[slot] = mine[slot]!;
     }
-    this.visit(nextLocals, { ...past, messages, decided }, index, member, input);
+    this.visit(nextLocals, { ...history, messages, decided }, index, member, input);
   }
 
   private visit(
     locals: number[],
-    reached: Past,
+    reached: History,
     parent: number,
     member: MemberId,
     input: Input,
   ): void {
-    const past = { ...reached, messages: this.alive(locals, reached) };
-    const pastId = this.pasts.id(pastKey(past), () => past);
+    const history = { ...reached, messages: this.filterRelevant(locals, reached) };
+    const historyId = this.histories.id(historyKey(history), () => history);
     let key = 0;
     for (const local of locals) key = key * this.localsMax + local;
-    let pasts = this.known.get(key);
-    if (pasts === undefined) {
-      pasts = new Set();
-      this.known.set(key, pasts);
+    let histories = this.known.get(key);
+    if (histories === undefined) {
+      histories = new Set();
+      this.known.set(key, histories);
     }
-    if (pasts.has(pastId)) return;
-    pasts.add(pastId);
-    if (past.decided.length > 0) this.decidedWorlds++;
-    this.queue.push({ locals, past: pastId, parent, member, input });
+    if (histories.has(historyId)) return;
+    histories.add(historyId);
+    if (history.decided.length > 0) this.decidedWorlds++;
+    this.queue.push({ locals, history: historyId, parent, member, input });
   }
 
   /**
-   * Messages that can have no effect any more, now or ever, are the same as lost: a promise to somebody who does not
-   * prepare that ballot, a slot that is on disk already. While a crash may come, only what is on disk counts as known.
+   * Drops messages that can never have an effect again, such as a promise for an abandoned ballot
+   * or an accept that is already durable. While a crash is still possible, only durable state
+   * counts as known.
    */
-  private alive(locals: readonly number[], past: Past): readonly number[] {
-    const mayCrash = past.crashes < this.world.crashesMax;
-    return past.messages.filter((id) => {
+  private filterRelevant(locals: readonly number[], history: History): readonly number[] {
+    const mayCrash = history.crashes < this.world.crashesMax;
+    return history.messages.filter((id) => {
       const { to, message } = this.messages.at(id);
       const receiver = this.locals.at(locals[to - 1]!);
       const sender = this.locals.at(locals[message.from - 1]!);
@@ -278,21 +285,21 @@ class Explorer {
     return outcome;
   }
 
-  private compute(member: MemberId, before: Local, input: Input): Outcome {
+  private compute(member: MemberId, before: MemberState, input: Input): Outcome {
     const [verb, argument] = String(input).split(' ') as [string, string];
     if (verb === 'crash') {
       const kept = before.unsynced.slice(0, Number(argument));
-      return this.settle(member, this.restart(member, kept.reduce(written, before.disk)), []);
+      return this.settle(member, this.restart(member, kept.reduce(applyRecords, before.disk)), []);
     }
-    const core = this.core(member, before.disk, before.role, copied(before.state));
+    const core = this.core(member, before.disk, before.role, deepCopy(before.state));
     let { disk, unsynced } = before;
     if (verb === 'sync') {
-      disk = written(disk, unsynced[0]!);
+      disk = applyRecords(disk, unsynced[0]!);
       unsynced = unsynced.slice(1);
       core.saved(core.context.state.savedToken + 1);
     } else if (verb === 'campaign') core.campaign();
-    else if (verb === 'beat') core.beat();
-    else if (verb === 'propose') core.propose({ kind: 'entry', bytes: bytesOf(argument) });
+    else if (verb === 'beat') core.forceHeartbeat();
+    else if (verb === 'propose') core.propose({ kind: 'entry', bytes: toBytes(argument) });
     else {
       const { message } = this.messages.at(Number(input));
       const isLate = message.type === 'promise' && before.role === 'leading';
@@ -303,9 +310,9 @@ class Explorer {
     return this.settle(member, after, sends);
   }
 
-  private restart(member: MemberId, disk: Durable): Local {
+  private restart(member: MemberId, disk: Durable): MemberState {
     const core = this.core(member, disk, 'recovering');
-    const fresh: Local = {
+    const fresh: MemberState = {
       state: core.context.state,
       role: core.status().role,
       disk,
@@ -322,7 +329,7 @@ class Explorer {
     state?: PaxosState,
   ): PaxosCore {
     const recovered: Recovered = {
-      disk: diskOf(member),
+      disk: diskId(member),
       promised: disk.promised,
       accepted: [...disk.accepted]
         .map(([slot, entry]) => ({ slot, ...entry }))
@@ -341,18 +348,26 @@ class Explorer {
       nowMs: 0,
       messageBytesMax: 4096,
       slotsInFlightMax: this.world.proposalsMax,
-      planted: this.world.planted ?? NO_PLANTED_BUGS,
+      injectedBugs: this.world.injectedBugs ?? NO_INJECTED_BUGS,
     };
     return new PaxosCore(options, state);
   }
 
-  /** Takes what comes out until nothing more does: records are written, and synced too where saves take no time. */
-  private drain(core: PaxosCore, before: Local, member: MemberId, sends: number[]): Local {
+  /**
+   * Processes the core's output until there is none. Records are written, and synced too if saves
+   * take no time.
+   */
+  private drain(
+    core: PaxosCore,
+    before: MemberState,
+    member: MemberId,
+    sends: number[],
+  ): MemberState {
     let { disk, unsynced } = before;
     const decided = [...before.decided];
     for (;;) {
       const output = core.takeOutput();
-      for (const { slot, value } of output.decided) decided[slot - 1] = textOf(value);
+      for (const { slot, value } of output.decided) decided[slot - 1] = formatValue(value);
       for (const { to, message } of output.messages) {
         if (message.type === 'fetch' && !this.world.fetches) continue;
         if (this.world.beatsMax === 0 && message.type.startsWith('heartbeat')) continue;
@@ -365,27 +380,27 @@ class Explorer {
       if (output.token === undefined) break;
       if (this.world.savesTakeTime) unsynced = [...unsynced, output.records];
       else {
-        disk = written(disk, output.records);
+        disk = applyRecords(disk, output.records);
         core.saved(output.token);
       }
     }
     core.invariants();
     const { state } = core.context;
     rebaseTokens(state);
-    forgetHearsay(state);
+    clearFetchState(state);
     return { state, role: core.status().role, disk, unsynced, decided };
   }
 
-  private settle(member: MemberId, local: Local, sends: readonly number[]): Outcome {
+  private settle(member: MemberId, local: MemberState, sends: readonly number[]): Outcome {
     return { local: this.intern(member, local), sends: [...new Set(sends)] };
   }
 
-  private intern(member: MemberId, local: Local): number {
+  private intern(member: MemberId, local: MemberState): number {
     const id = this.locals.id(`${member} ${canonical(local)}`, () => local);
     if (id >= this.localsMax) throw new Error('too many states of one member');
     this.inputs[id] ??= {
       campaign: local.role === 'following',
-      propose: this.core(member, local.disk, local.role, local.state).room() > 0,
+      propose: this.core(member, local.disk, local.role, local.state).freeSlots() > 0,
       beat: local.role === 'leading',
       unsynced: local.unsynced.length,
     };
@@ -393,127 +408,33 @@ class Explorer {
   }
 }
 
-function mayMatter(
-  message: QuorumMessage,
-  sender: Local,
-  receiver: Local,
-  mayCrash: boolean,
-): boolean {
-  const decidedUpTo = (local: Local) => (mayCrash ? local.disk : local.state).decidedUpTo;
-  /** A refusal would depose the sender; a mark would decide something. */
-  const mayDepose = (ballot: Ballot) => sender.state.candidacy?.ballot === ballot;
-  const mayDecide = (ballot: Ballot, upTo: Slot) =>
-    upTo > decidedUpTo(receiver) && ballot >= receiver.disk.promised;
-  switch (message.type) {
-    case 'prepare':
-      return receiver.disk.promised > message.ballot
-        ? mayDepose(message.ballot)
-        : receiver.disk.promised < message.ballot;
-    case 'promise':
-      return receiver.role === 'preparing' && receiver.state.candidacy?.ballot === message.ballot;
-    case 'refused':
-      return receiver.state.candidacy?.ballot === message.refused;
-    case 'accept': {
-      if (receiver.disk.promised > message.ballot) return mayDepose(message.ballot);
-      const held = receiver.disk.accepted.get(message.slot);
-      const isNew = message.slot > decidedUpTo(receiver) && (held?.ballot ?? 0) < message.ballot;
-      return isNew || mayDecide(message.ballot, message.decidedUpTo);
-    }
-    case 'accepted':
-      return (
-        receiver.state.candidacy?.ballot === message.ballot &&
-        message.slots.some((slot) => receiver.state.leadership?.inFlight.has(slot))
-      );
-    case 'mark':
-      return (
-        mayDecide(message.ballot, message.decidedUpTo) ||
-        (receiver.disk.promised > message.ballot && mayDepose(message.ballot))
-      );
-    case 'fetch':
-      return decidedUpTo(sender) <= message.after;
-    case 'fetched':
-      return message.entries.some(({ slot }) => slot > decidedUpTo(receiver));
-    default:
-      return true;
-  }
-}
-
-/** Gives equal things equal small numbers. */
-class Interned<Thing> {
+/** Assigns the same small id to equal items. */
+class Interned<Item> {
   private readonly ids = new Map<string, number>();
-  private readonly things: Thing[] = [];
+  private readonly items: Item[] = [];
 
-  id(key: string, make: () => Thing): number {
+  id(key: string, make: () => Item): number {
     let id = this.ids.get(key);
     if (id === undefined) {
-      id = this.things.length;
+      id = this.items.length;
       this.ids.set(key, id);
-      this.things.push(make());
+      this.items.push(make());
     }
     return id;
   }
 
-  at(id: number): Thing {
-    return this.things[id]!;
+  at(id: number): Item {
+    return this.items[id]!;
   }
 }
 
-function pastKey(past: Past): string {
-  const { messages, decided, campaigns, proposals, crashes, beats } = past;
+function historyKey(history: History): string {
+  const { messages, decided, campaigns, proposals, crashes, beats } = history;
   return `${messages.join(',')}|${decided.join(',')}|${campaigns},${proposals},${crashes},${beats}`;
 }
 
-function written(disk: Durable, records: readonly LogRecord[]): Durable {
-  let { promised, decidedUpTo } = disk;
-  const accepted = new Map(disk.accepted);
-  for (const record of records) {
-    if (record.kind === 'promise') promised = record.ballot;
-    else if (record.kind === 'decided') decidedUpTo = record.slot;
-    else accepted.set(record.slot, { ballot: record.ballot, value: record.value });
-  }
-  return { promised, accepted, decidedUpTo };
-}
-
-/** Tokens only order saves: counted from the last saved one, equal situations look equal. */
-function rebaseTokens(state: PaxosState): void {
-  const base = state.savedToken;
-  state.nextToken -= base;
-  state.syncToken = Math.max(0, state.syncToken - base);
-  const held = state.held.map((one) => ({ ...one, token: one.token - base }));
-  // The same message held twice says no more than once.
-  state.held = [...new Map(held.map((one) => [canonical(one), one])).values()];
-  state.savedToken = 0;
-}
-
-/** Whom to fetch from, and whether a fetch is out, is nobody's promise: time may have passed. */
-function forgetHearsay(state: PaxosState): void {
-  state.heardDecided.clear();
-  state.fetching = undefined;
-}
-
-/** A deep copy; bytes, and whatever else is never changed, may be shared, but nothing here is large. */
-function copied<Thing>(thing: Thing): Thing {
-  if (typeof thing !== 'object' || thing === null || thing instanceof Uint8Array) return thing;
-  if (thing instanceof Map) {
-    return new Map([...thing].map(([key, value]) => [key, copied(value)])) as Thing;
-  }
-  if (Array.isArray(thing)) return thing.map(copied) as Thing;
-  return Object.fromEntries(
-    Object.entries(thing).map(([key, value]) => [key, copied(value)]),
-  ) as Thing;
-}
-
-/** The same text for the same content, whatever the order in which a Map was filled. */
-function canonical(thing: unknown): string {
-  return JSON.stringify(thing, (_, value) => {
-    if (value instanceof Map) return [...value].sort(([a], [b]) => Number(a) - Number(b));
-    if (value instanceof Uint8Array) return new TextDecoder().decode(value);
-    return value;
-  });
-}
-
-const diskOf = (member: MemberId): DiskId => `d${member}` as DiskId;
+const diskId = (member: MemberId): DiskId => `d${member}` as DiskId;
 const letter = (index: number): string => String.fromCharCode(97 + index);
-const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);
-const textOf = (value: Value): string =>
+const toBytes = (text: string): Uint8Array => new TextEncoder().encode(text);
+const formatValue = (value: Value): string =>
   value.kind === 'entry' ? new TextDecoder().decode(value.bytes) : value.kind;

@@ -1,20 +1,23 @@
 /**
- * Runs the protocol traces in scenarios/*.txt. A scenario is a text: `> step` lines, and under each what came of it.
- * Running it gives the same text with the outcomes as they are now; the test compares. Steps (members are numbers):
+ * Runs the protocol traces in scenarios/*.txt. A scenario consists of `> step` lines, each followed
+ * by its outcome. Running it yields the same text with the actual outcomes, which the test compares.
+ * Steps (members are numbers):
  *
- *   members 3 [spare=1] [chunk=BYTES] [window=SLOTS] [kept=SLOTS]    first step, or a new beginning; all start with empty disks d1, d2, …;
- *                                    without a leader 1 waits 300 ms, 2 waits 330, 3 waits 360; spare ones, with the
- *                                    next numbers, are no members at first
- *   tick 1 500 | tick all 50         time passes at a member
- *   deliver 1->2 [type]              the oldest such message; `*` for any member, `all` for everything that waits now
- *   repeat 1->2 [type]               delivers it, and keeps it for a second time
- *   drop 1->2 [type]                 loses all such messages
- *   settle                           delivers until nothing waits; shows only what was decided and who changed its role
+ *   members 3 [spare=1] [chunk=BYTES] [window=SLOTS] [kept=SLOTS]
+ *                                  starts a new cluster with empty disks d1, d2, …; the election
+ *                                  timeouts are 300, 330, 360 ms; spare members start without a vote
+ *   tick 1 500 | tick all 50       advances a member's time
+ *   deliver 1->2 [type]            delivers the oldest matching message; `*` matches any member,
+ *                                  `all` delivers every pending message
+ *   repeat 1->2 [type]             delivers it, and keeps a duplicate
+ *   drop 1->2 [type]               drops all matching messages
+ *   settle                         delivers until none is pending; shows only decisions and roles
  *   propose 1 a | propose 1 configuration 1:d1 2:d2 3:e3 4:observer
- *   confirm 1 7                      asks the leader for a confirmation with the id 7
- *   hold 1 | save 1 | release 1      saves wait; the oldest is done; all are done and wait no more
- *   crash 1 [kept] | restart 1       the first `kept` of the unfinished saves had reached the disk
- *   wipe 1 e1                        (after a crash) a new, empty disk with this id
+ *   confirm 1 7                    requests a read index with the id 7
+ *   transfer 1 2000 | leaves       the leader steps down with this backoff; all members learn of it
+ *   hold 1 | save 1 | release 1    delays saves; completes the oldest; completes all from now on
+ *   crash 1 [kept] | restart 1     the first `kept` pending saves had reached the disk
+ *   wipe 1 e1                      after a crash: a new, empty disk with this id
  *   snapshot 1 | install 3 from 1
  *   status | log 1
  */
@@ -25,14 +28,14 @@ import {
   type DiskId,
   type MemberId,
 } from '../../../../protocol/core/ids.ts';
-import type { PlantedBugs } from '../../../core/planted.ts';
-import type { LogRecord, Value } from '../contract.ts';
-import { decodeQuorumMessage, encodeQuorumMessage, type QuorumMessage } from '../messages.ts';
+import type { InjectedBugs } from '../../../core/injected-bugs.ts';
+import type { LogRecord, Value } from '../model/contract.ts';
+import { decodeQuorumMessage, encodeQuorumMessage, type QuorumMessage } from '../model/messages.ts';
 import { TestMember } from './test-member.ts';
 
-/** Throws where two members decide differently. */
-export function runScenario(text: string, planted?: PlantedBugs): string {
-  const scenario = new Scenario(planted);
+/** Throws if two members decide different values in a slot. */
+export function runScenario(text: string, injectedBugs?: InjectedBugs): string {
+  const scenario = new Scenario(injectedBugs);
   const lines: string[] = [];
   for (const line of text.split('\n')) {
     if (line.startsWith('> ')) {
@@ -42,7 +45,7 @@ export function runScenario(text: string, planted?: PlantedBugs): string {
   return lines.join('\n');
 }
 
-/** In the place of a disk. */
+/** Written instead of a disk id to denote an observer. */
 const OBSERVER = 'observer';
 
 interface Waiting {
@@ -59,10 +62,10 @@ class Scenario {
   private readonly decided = new Map<number, string>();
   private isQuiet = false;
   private trace: string[] = [];
-  private readonly planted: PlantedBugs | undefined;
+  private readonly injectedBugs: InjectedBugs | undefined;
 
-  constructor(planted: PlantedBugs | undefined) {
-    this.planted = planted;
+  constructor(injectedBugs: InjectedBugs | undefined) {
+    this.injectedBugs = injectedBugs;
   }
 
   step(words: string[]): string[] {
@@ -97,16 +100,18 @@ class Scenario {
         this.settle();
         break;
       case 'propose':
-        if (!this.member(first).core.propose(valueFrom(words.slice(1)))) this.note('refused');
+        if (!this.member(first).core.propose(parseValue(words.slice(1))))
+          this.addTraceLine('refused');
         break;
       case 'confirm':
         this.member(first).core.confirmLeadership(Number(second), 'now');
         break;
-      case 'handOver':
-        this.member(first).core.handOver(Number(second));
+      case 'transfer':
+        this.member(first).core.transferLeadership(Number(second));
         break;
       case 'leaves':
-        for (const { core } of this.members.values()) core.leaderLeaves(core.status().leaderBallot);
+        for (const { core } of this.members.values())
+          core.onLeaderResigned(core.status().leaderBallot);
         break;
       case 'hold':
         this.holding.add(this.member(first).id);
@@ -130,7 +135,7 @@ class Scenario {
       case 'snapshot': {
         const { decidedUpTo, configuration } = this.member(first).core.status();
         this.member(first).takeSnapshot(decidedUpTo, configuration);
-        this.note(`${first} keeps a snapshot at ${decidedUpTo}`);
+        this.addTraceLine(`${first} keeps a snapshot at ${decidedUpTo}`);
         break;
       }
       case 'install': {
@@ -165,7 +170,7 @@ class Scenario {
         messageBytesMax: number('chunk'),
         slotsInFlightMax: number('window'),
         keptSlotsMax: number('kept'),
-        planted: this.planted,
+        injectedBugs: this.injectedBugs,
       });
       this.members.set(id, member);
       this.roles.set(id, ids.includes(id) ? 'following' : 'catchingUp');
@@ -175,12 +180,12 @@ class Scenario {
   private deliver(route: string, type: string, again: boolean): void {
     const found = this.network.filter((one) => matches(one, route, type));
     const taken = route === 'all' ? found : found.slice(0, 1);
-    if (taken.length === 0) this.note('nothing to deliver');
+    if (taken.length === 0) this.addTraceLine('nothing to deliver');
     if (!again) this.network = this.network.filter((one) => !taken.includes(one));
     for (const { to, message } of taken) {
       const member = this.member(String(to));
       if (!member.isUp) continue;
-      // Through the codec, as in the real world.
+      // Pass the message through the codec, as in production.
       member.core.receive(decodeQuorumMessage(encodeQuorumMessage(message)));
       this.drain(member);
     }
@@ -199,7 +204,7 @@ class Scenario {
   private drain(member: TestMember): void {
     if (!member.isUp) return;
     for (;;) {
-      const output = member.take();
+      const output = member.takeOutput();
       const { id } = member;
       const role = member.core.status().role;
       if (role !== this.roles.get(id)) {
@@ -207,15 +212,15 @@ class Scenario {
         this.roles.set(id, role);
       }
       if (output.records.length > 0) {
-        this.note(`${id} writes ${output.records.map(recordText).join(', ')}`);
+        this.addTraceLine(`${id} writes ${output.records.map(formatRecord).join(', ')}`);
       }
       for (const { to, message, bulk } of output.messages) {
-        this.note(`${id} -> ${to} ${messageText(message)}${bulk ? ' (bulk)' : ''}`);
+        this.addTraceLine(`${id} -> ${to} ${formatMessage(message)}${bulk ? ' (bulk)' : ''}`);
         for (const receiver of to === 'all' ? this.members.keys() : [to]) {
           if (receiver !== id) this.network.push({ from: id, to: receiver, message });
         }
       }
-      for (const { slot, value } of output.decided) this.learn(id, slot, valueText(value));
+      for (const { slot, value } of output.decided) this.learn(id, slot, formatValue(value));
       for (const { id: read, slot } of output.confirmed) {
         this.trace.push(`${id} confirms ${read} at slot ${slot}`);
       }
@@ -228,7 +233,7 @@ class Scenario {
     }
   }
 
-  /** One value a slot, whoever decides it, and for ever. */
+  /** Checks that all members always decide the same value in a slot. */
   private learn(id: MemberId, slot: number, value: string): void {
     const before = this.decided.get(slot);
     if (before !== undefined && before !== value) {
@@ -243,7 +248,7 @@ class Scenario {
       const { role, promised, leader, decidedUpTo, acceptedUpTo } = member.core.status();
       this.trace.push(
         member.isUp
-          ? `${member.id} ${role}, promised ${ballotText(promised)}, leader ${leader ?? 'unknown'}, decided up to ${decidedUpTo}, holds up to ${acceptedUpTo}`
+          ? `${member.id} ${role}, promised ${formatBallot(promised)}, leader ${leader ?? 'unknown'}, decided up to ${decidedUpTo}, holds up to ${acceptedUpTo}`
           : `${member.id} down`,
       );
     }
@@ -252,12 +257,12 @@ class Scenario {
   private log(member: TestMember): void {
     for (const { slot, ballot, value, decided } of member.core.context.state.log.entries.values()) {
       this.trace.push(
-        `${slot} ${ballotText(ballot)} ${value.kind === 'stored' ? 'on disk' : valueText(value)}${decided ? ' decided' : ''}`,
+        `${slot} ${formatBallot(ballot)} ${value.kind === 'stored' ? 'on disk' : formatValue(value)}${decided ? ' decided' : ''}`,
       );
     }
   }
 
-  private note(line: string): void {
+  private addTraceLine(line: string): void {
     if (!this.isQuiet) this.trace.push(line);
   }
 
@@ -280,7 +285,7 @@ function pair(word: string, separator: string): [string, string] {
   return [name, value];
 }
 
-function valueFrom(words: readonly string[]): Value {
+function parseValue(words: readonly string[]): Value {
   if (words[0] !== 'configuration') {
     return { kind: 'entry', bytes: new TextEncoder().encode(words.join(' ')) };
   }
@@ -294,7 +299,7 @@ function valueFrom(words: readonly string[]): Value {
   return { kind: 'configuration', configuration };
 }
 
-function valueText(value: Value): string {
+function formatValue(value: Value): string {
   switch (value.kind) {
     case 'entry': {
       const text = new TextDecoder().decode(value.bytes);
@@ -312,16 +317,16 @@ function valueText(value: Value): string {
   }
 }
 
-function ballotText(ballot: Ballot): string {
+function formatBallot(ballot: Ballot): string {
   return ballot === 0 ? 'none' : `${ballotCounter(ballot)}.${ballotMember(ballot)}`;
 }
 
-function recordText(record: LogRecord): string {
+function formatRecord(record: LogRecord): string {
   switch (record.kind) {
     case 'promise':
-      return `promise ${ballotText(record.ballot)}`;
+      return `promise ${formatBallot(record.ballot)}`;
     case 'accept':
-      return `accept ${record.slot} ${ballotText(record.ballot)} ${valueText(record.value)}`;
+      return `accept ${record.slot} ${formatBallot(record.ballot)} ${formatValue(record.value)}`;
     case 'decided':
       return `decided ${record.slot}`;
     default:
@@ -329,29 +334,29 @@ function recordText(record: LogRecord): string {
   }
 }
 
-function messageText(message: QuorumMessage): string {
+function formatMessage(message: QuorumMessage): string {
   const fields = Object.entries(message)
     .filter(([name]) => name !== 'type' && name !== 'from')
-    .map(([name, value]) => fieldText(name, value));
+    .map(([name, value]) => formatField(name, value));
   return [message.type, ...fields].filter((field) => field !== '').join(' ');
 }
 
-function fieldText(name: string, value: unknown): string {
+function formatField(name: string, value: unknown): string {
   switch (name) {
     case 'ballot':
     case 'refused':
-      return `${name}=${ballotText(value as Ballot)}`;
+      return `${name}=${formatBallot(value as Ballot)}`;
     case 'value':
-      return valueText(value as Value);
+      return formatValue(value as Value);
     case 'held':
-      return `held=[${(value as Ballot[]).map(ballotText).join(' ')}]`;
+      return `held=[${(value as Ballot[]).map(formatBallot).join(' ')}]`;
     case 'slots':
       return `slots=${(value as number[]).join(',')}`;
     case 'entries':
       return `[${(value as { slot: number; ballot: Ballot; value?: Value }[])
         .map((entry) => {
-          const held = entry.value === undefined ? 'as held' : valueText(entry.value);
-          return `${entry.slot} ${ballotText(entry.ballot)} ${held}`;
+          const held = entry.value === undefined ? 'as held' : formatValue(entry.value);
+          return `${entry.slot} ${formatBallot(entry.ballot)} ${held}`;
         })
         .join(', ')}]`;
     default:

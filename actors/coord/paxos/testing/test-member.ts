@@ -1,23 +1,29 @@
-/** One member with a disk that can lose what was not synced: for scenarios and randomized tests. */
+/**
+ * A Paxos member with an in-memory disk that can lose unsynced records, for scenarios and
+ * randomized tests.
+ */
 import { assert } from '../../../../protocol/core/errors.ts';
 import type { Ballot, DiskId, MemberId, Slot } from '../../../../protocol/core/ids.ts';
 import type { Configuration } from '../../../../protocol/znodes/operations.ts';
-import type { PlantedBugs } from '../../../core/planted.ts';
-import type { LogRecord, PaxosOptions, PaxosOutput, Recovered, Value } from '../contract.ts';
+import type { InjectedBugs } from '../../../core/injected-bugs.ts';
 import { PaxosCore } from '../core.ts';
 import { CoordinatorChartValue } from '../lifecycle.ts';
+import type { LogRecord, PaxosOptions, PaxosOutput, Recovered, Value } from '../model/contract.ts';
 
 export interface TestMemberOptions {
   readonly id: MemberId;
-  /** Of the bootstrap, which its observers know too; a member that is not in it has a new disk, and knows nothing. */
+  /**
+   * The bootstrap configuration. A member that is neither voter nor observer in it starts with an
+   * empty disk.
+   */
   readonly configuration: Configuration;
   readonly random: () => number;
   readonly messageBytesMax?: number;
   readonly slotsInFlightMax?: number;
   readonly keptSlotsMax?: number;
-  /** Values beyond this are left to the disk. */
+  /** Values beyond this size are evicted from memory. */
   readonly memoryBytesMax?: number;
-  readonly planted?: PlantedBugs;
+  readonly injectedBugs?: InjectedBugs;
 }
 
 const testTiming = { heartbeatMs: 50, electionTimeoutMs: 300, resendMs: 100 };
@@ -38,7 +44,7 @@ export class TestMember {
   nowMs = 0;
   disk: Disk;
   unsynced: { readonly token: number; readonly records: readonly LogRecord[] }[] = [];
-  /** What the state machine of this run was given, by slot. */
+  /** Values applied since the last restart, by slot. */
   readonly applied = new Map<Slot, Value>();
 
   constructor(options: TestMemberOptions) {
@@ -59,7 +65,9 @@ export class TestMember {
     this.start();
   }
 
-  /** What it applied is gone as well: the state machine starts from the snapshot. */
+  /**
+   * Keeps the first `batchesKept` unsynced batches. The state machine restarts from the snapshot.
+   */
   crash(batchesKept = 0): void {
     for (const { records } of this.unsynced.slice(0, batchesKept)) {
       this.disk.records.push(...records);
@@ -74,7 +82,7 @@ export class TestMember {
     this.start();
   }
 
-  /** An empty disk, under a new id, in place of the old. */
+  /** Replaces the disk with an empty one under a new id. */
   wipe(id: DiskId): void {
     this.disk = {
       id,
@@ -97,7 +105,7 @@ export class TestMember {
     this.core.tick(this.nowMs);
   }
 
-  take(): PaxosOutput {
+  takeOutput(): PaxosOutput {
     const output = this.core.takeOutput();
     if (output.token !== undefined) {
       this.unsynced.push({ token: output.token, records: output.records });
@@ -107,15 +115,15 @@ export class TestMember {
     return output;
   }
 
-  /** Of everything applied; members at the same slot hold the same. */
+  /** Records a snapshot at `slot` and compacts the log. */
   takeSnapshot(slot: Slot, configuration: Configuration): void {
     this.disk.snapshot = { slot, configuration };
-    this.core.forgetUpTo(slot, Number.POSITIVE_INFINITY);
+    this.core.compactUpTo(slot, Number.POSITIVE_INFINITY);
   }
 
   install(slot: Slot, configuration: Configuration): void {
     this.disk.snapshot = { slot, configuration };
-    this.core.installed(slot, configuration);
+    this.core.onSnapshotInstalled(slot, configuration);
   }
 
   private start(): void {
@@ -134,7 +142,7 @@ export class TestMember {
         memoryBytesMax: options.memoryBytesMax ?? Number.POSITIVE_INFINITY,
         read: (slot) => valueOnDisk(disk, slot),
       },
-      planted: options.planted,
+      injectedBugs: options.injectedBugs,
     };
     this.core = new PaxosCore(core);
   }

@@ -1,33 +1,33 @@
 /**
- * The bytes of an entry, which is what a slot holds: format (1 byte), wall time in whole ms, number of operations, then each
- * (operation-codec.ts) with its length before it.
+ * Encoding of an entry, the value of a slot: format (1 byte), wall time in milliseconds, number of
+ * operations, then each operation (operation-codec.ts) prefixed with its length.
  */
 import { assert, MesozooError } from '../../../../protocol/core/errors.ts';
-import { ByteReader, ByteWriter, unreadable } from '../../codec/bytes.ts';
-import type { Span } from '../../codec/span.ts';
+import type { ByteView } from '../../codec/byte-view.ts';
+import { ByteReader, ByteWriter, decodeError } from '../../codec/bytes.ts';
 import { skipToNewPath } from './operation-codec.ts';
-import { framesOf, type OperationFrames } from './operation-frames.ts';
+import { encodeFrames, type OperationFrames } from './operation-frames.ts';
 
 const ENTRY_FORMAT = 1;
-/** Beyond any year that matters, and small enough for the differences of two times to be exact. */
+/** Far in the future, yet small enough for differences of two times to be exact. */
 const WALL_MS_MAX = 2 ** 48;
 
 const entryWriter = new ByteWriter(64 * 1024);
 
-/** `wallMs` is cut to whole milliseconds. */
+/** `wallMs` is truncated to whole milliseconds. */
 export function encodeEntry(wallMs: number, operations: readonly Uint8Array[]): Uint8Array {
-  return encodeFramedEntry(wallMs, [framesOf(operations)]);
+  return encodeFramedEntry(wallMs, [encodeFrames(operations)]);
 }
 
-/** The same, of operations that have their lengths already. */
+/** Like `encodeEntry`, for operations that already have their length prefixes. */
 export function encodeFramedEntry(wallMs: number, frames: readonly OperationFrames[]): Uint8Array {
   const whole = Math.floor(wallMs);
-  assert(whole >= 0 && whole < WALL_MS_MAX, 'the wall time is within bounds');
+  assert(whole >= 0 && whole < WALL_MS_MAX, 'wall time is out of range');
   entryWriter.clear();
   entryWriter.u8(ENTRY_FORMAT);
   entryWriter.varuint(whole);
   entryWriter.varuint(frames.reduce((sum, { count }) => sum + count, 0));
-  entryWriter.room(frames.reduce((sum, { bytes }) => sum + bytes.length, 0));
+  entryWriter.reserve(frames.reduce((sum, { bytes }) => sum + bytes.length, 0));
   for (const { bytes } of frames) entryWriter.raw(bytes);
   return entryWriter.take();
 }
@@ -46,46 +46,46 @@ export function decodeEntry(bytes: Uint8Array): {
 }
 
 export function readEntryHead(reader: ByteReader): { wallMs: number; count: number } {
-  if (reader.u8() !== ENTRY_FORMAT) throw unreadable('it is no entry');
+  if (reader.u8() !== ENTRY_FORMAT) throw decodeError('unknown entry format');
   const wallMs = reader.varuint();
-  if (wallMs >= WALL_MS_MAX) throw unreadable('the time is too large');
+  if (wallMs >= WALL_MS_MAX) throw decodeError('the time is too large');
   const count = reader.varuint();
-  if (count > reader.left) throw unreadable('it ends too early');
+  if (count > reader.remaining) throw decodeError('unexpected end of data');
   return { wallMs, count };
 }
 
 /**
- * Whether its operations are all there; one of them may still be unreadable. On the way `newPath` is told where the paths
- * of single creates stand.
+ * Returns whether the entry's framing is complete; a single operation may still be malformed. Calls
+ * `newPath` with the path of each create outside a multi, for the prefetch in store/path-index.ts.
  */
-export function surveyEntry(bytes: Uint8Array, newPath: PathVisitor): boolean {
+export function scanEntry(bytes: Uint8Array, newPath: PathVisitor): boolean {
   const reader = new ByteReader(bytes);
   try {
     const { count } = readEntryHead(reader);
     for (let index = 0; index < count; index++) {
       const size = reader.varuint();
-      if (size > reader.left) return false;
+      if (size > reader.remaining) return false;
       reader.end = reader.position + size;
       visitNewPath(reader, newPath);
       reader.position = reader.end;
       reader.end = bytes.length;
     }
-    return reader.left === 0;
+    return reader.remaining === 0;
   } catch (error) {
     if (error instanceof MesozooError) return false;
     throw error;
   }
 }
 
-type PathVisitor = (span: Span, start: number, length: number) => void;
+type PathVisitor = (source: ByteView, start: number, length: number) => void;
 
 function visitNewPath(reader: ByteReader, visit: PathVisitor): void {
   try {
     if (!skipToNewPath(reader)) return;
     const length = reader.varuint();
-    if (length <= reader.left) visit(reader.span, reader.position, length);
+    if (length <= reader.remaining) visit(reader.source, reader.position, length);
   } catch (error) {
-    // It fails when its turn comes, and the others are carried out.
+    // A malformed operation fails when it is applied, without affecting the others.
     if (!(error instanceof MesozooError)) throw error;
   }
 }

@@ -4,7 +4,7 @@ import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { MemberId, SessionId, SessionIncarnation } from '../../../../protocol/core/ids.ts';
 import type { Operation, ZnodeOperation } from '../../../../protocol/znodes/operations.ts';
 import { create, multi, openAclEntries, set } from '../testing/driver.ts';
-import { decodeEntry, encodeEntry, surveyEntry } from './entry-codec.ts';
+import { decodeEntry, encodeEntry, scanEntry } from './entry-codec.ts';
 import { decodeOperation, encodeOperation } from './operation-codec.ts';
 
 const text = fc.string({ unit: 'binary', maxLength: 200 });
@@ -17,7 +17,7 @@ const acl = fc.oneof(
 );
 const password = fc.uint8Array({ minLength: 0, maxLength: 20 });
 const count = fc.maxSafeNat();
-const holder = fc.nat(300).map((id) => id as MemberId);
+const owner = fc.nat(300).map((id) => id as MemberId);
 
 const znodeOperation: fc.Arbitrary<ZnodeOperation> = fc.oneof(
   fc.record(
@@ -57,17 +57,17 @@ const body: fc.Arbitrary<Operation['body']> = fc.oneof(
     kind: fc.constant('openSession' as const),
     password,
     timeoutMs: count,
-    holder,
+    owner,
     clientNumbered: fc.boolean(),
   }),
   fc.record({
     kind: fc.constant('attachSession' as const),
     password,
     timeoutMs: count,
-    holder,
+    owner,
   }),
   fc.record({ kind: fc.constant('closeSession' as const), expired: fc.boolean() }),
-  fc.record({ kind: fc.constant('memberSession' as const), holder }),
+  fc.record({ kind: fc.constant('memberSession' as const), owner }),
 );
 
 const operation: fc.Arbitrary<Operation> = fc.record({
@@ -88,7 +88,7 @@ const sample: Operation = {
   body: set('/a', 'data'),
 };
 
-function codeOf(run: () => unknown): string {
+function toErrorCode(run: () => unknown): string {
   try {
     run();
   } catch (error) {
@@ -99,7 +99,7 @@ function codeOf(run: () => unknown): string {
 }
 
 describe('operations', () => {
-  test('come back as they went in', () => {
+  test('survive a round trip', () => {
     fc.assert(
       fc.property(operation, (given) => {
         expect(decodeOperation(encodeOperation(given))).toEqual(given);
@@ -108,7 +108,7 @@ describe('operations', () => {
     );
   });
 
-  test('stay as they are while others are written behind them, by the same client or another', () => {
+  test('are unchanged when later operations are encoded, for the same or another client', () => {
     const clients = ['ada', 'bo', 'cy'].map((id) => [{ scheme: 'digest', id }]);
     const all = fc.sample(operation, { numRuns: 3000, seed: 1 }).map((one, at) => {
       return { ...one, identities: clients[(at >> 1) % clients.length]! };
@@ -116,46 +116,46 @@ describe('operations', () => {
     expect(all.map(encodeOperation).map(decodeOperation)).toEqual(all);
   });
 
-  test('of garbage are refused with BAD_REQUEST and nothing else', () => {
+  test('reject garbage with BAD_REQUEST and no other error', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
-        expect(['BAD_REQUEST', 'none']).toContain(codeOf(() => decodeOperation(bytes)));
+        expect(['BAD_REQUEST', 'none']).toContain(toErrorCode(() => decodeOperation(bytes)));
       }),
       { numRuns: 2000 },
     );
   });
 
-  test('with a byte changed are refused with BAD_REQUEST, or are another operation', () => {
+  test('with a byte changed are rejected with BAD_REQUEST, or decoded as another operation', () => {
     fc.assert(
       fc.property(operation, fc.nat(), fc.integer({ min: 1, max: 255 }), (given, at, change) => {
         const bytes = encodeOperation(given);
         bytes[at % bytes.length]! ^= change;
-        expect(['BAD_REQUEST', 'none']).toContain(codeOf(() => decodeOperation(bytes)));
+        expect(['BAD_REQUEST', 'none']).toContain(toErrorCode(() => decodeOperation(bytes)));
       }),
       { numRuns: 1000 },
     );
   });
 
-  test('cut short anywhere, or with a byte too many, are refused', () => {
+  test('that are truncated or have a trailing byte are rejected', () => {
     for (const body of [sample.body, multi(create('/a', { data: 'x' }), set('/a', 'y'))]) {
       const bytes = encodeOperation({ ...sample, body });
       for (let length = 0; length < bytes.length; length++)
-        expect(codeOf(() => decodeOperation(bytes.subarray(0, length)))).toBe('BAD_REQUEST');
-      expect(codeOf(() => decodeOperation(new Uint8Array([...bytes, 0])))).toBe('BAD_REQUEST');
+        expect(toErrorCode(() => decodeOperation(bytes.subarray(0, length)))).toBe('BAD_REQUEST');
+      expect(toErrorCode(() => decodeOperation(new Uint8Array([...bytes, 0])))).toBe('BAD_REQUEST');
     }
   });
 
-  test('lie anywhere within a larger buffer', () => {
+  test('can be at any offset in a larger buffer', () => {
     const bytes = encodeOperation(sample);
     const larger = new Uint8Array(bytes.length + 20).fill(255);
     larger.set(bytes, 7);
     expect(decodeOperation(larger.subarray(7, 7 + bytes.length))).toEqual(sample);
   });
 
-  test('that say they hold a million others cost nothing', () => {
+  test('with a bogus count of a million allocate nothing', () => {
     const bytes = encodeOperation({ ...sample, body: multi() });
     const huge = new Uint8Array([...bytes.subarray(0, -1), 0xff, 0xff, 0xff, 0x7f]);
-    expect(codeOf(() => decodeOperation(huge))).toBe('BAD_REQUEST');
+    expect(toErrorCode(() => decodeOperation(huge))).toBe('BAD_REQUEST');
   });
 
   test.each([
@@ -165,15 +165,15 @@ describe('operations', () => {
     ['a negative number', { number: -1 }],
     ['a number that is not whole', { number: 1.5 }],
     ['a version beyond 32 bits', { body: set('/a', 'x', 2 ** 31) }],
-  ])('with %s are faults of the encoder', (_, changes) => {
-    // The second time as well: what was refused is not remembered.
+  ])('with %s make the encoder throw', (_, changes) => {
+    // Also the second time: a rejected value is not cached.
     for (let time = 1; time <= 2; time++)
       expect(() => encodeOperation({ ...sample, ...changes })).toThrow();
   });
 });
 
 describe('entries', () => {
-  test('come back as they went in, with whole milliseconds', () => {
+  test('survive a round trip, with whole milliseconds', () => {
     fc.assert(
       fc.property(
         fc.double({ min: 0, max: 2 ** 47, noNaN: true }),
@@ -189,50 +189,48 @@ describe('entries', () => {
     );
   });
 
-  test('of garbage are refused with BAD_REQUEST and nothing else', () => {
+  test('reject garbage with BAD_REQUEST and no other error', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 100 }), (bytes) => {
-        expect(['BAD_REQUEST', 'none']).toContain(codeOf(() => decodeEntry(bytes)));
+        expect(['BAD_REQUEST', 'none']).toContain(toErrorCode(() => decodeEntry(bytes)));
       }),
       { numRuns: 2000 },
     );
   });
 
-  test('tell the paths of their creates', () => {
+  test('report the paths of their creates', () => {
     fc.assert(
       fc.property(fc.array(operation, { maxLength: 8 }), (operations) => {
         const entry = Buffer.from(encodeEntry(1, operations.map(encodeOperation)));
-        const told: string[] = [];
-        surveyEntry(entry, (span, start, length) => told.push(span.text(start, length)));
-        expect(told).toEqual(
+        const notified: string[] = [];
+        scanEntry(entry, (span, start, length) => notified.push(span.text(start, length)));
+        expect(notified).toEqual(
           operations.flatMap(({ body }) => (body.kind === 'create' ? [body.path] : [])),
         );
       }),
     );
   });
 
-  test('are whole with all their bytes, and no more', () => {
+  test('are complete only with exactly their bytes', () => {
     const entry = encodeEntry(1, [sample, { ...sample, body: create('/a') }].map(encodeOperation));
     const longer = Uint8Array.of(...entry, 0);
     for (let length = 0; length <= longer.length; length++)
-      expect(surveyEntry(longer.subarray(0, length), () => undefined)).toBe(
-        length === entry.length,
-      );
+      expect(scanEntry(longer.subarray(0, length), () => undefined)).toBe(length === entry.length);
   });
 
-  test('tell no path that is cut short', () => {
+  test('do not report a truncated path', () => {
     const whole = encodeOperation({ ...sample, body: create('/a/path') });
     const pathEnd = Buffer.from(whole).indexOf('/a/path') + '/a/path'.length;
     for (let length = 0; length <= whole.length; length++) {
       let count = 0;
       const entry = encodeEntry(1, [whole.subarray(0, length), encodeOperation(sample)]);
-      expect(surveyEntry(entry, () => count++)).toBe(true);
+      expect(scanEntry(entry, () => count++)).toBe(true);
       expect(count).toBe(length >= pathEnd ? 1 : 0);
     }
   });
 
   test.each([-1, Number.NaN, Number.POSITIVE_INFINITY, 2 ** 48])(
-    'cannot be made for the time %s',
+    'cannot be encoded with the time %s',
     (wallMs) => {
       expect(() => encodeEntry(wallMs, [])).toThrow('wall time');
     },

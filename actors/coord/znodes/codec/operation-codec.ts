@@ -1,10 +1,10 @@
 /**
- * The bytes of operations: encoded where a request enters, decoded by `apply` alone.
+ * Encoding of operations. They are encoded where the request arrives, and decoded only by `apply`.
  *
- * Operation: kind (1 byte), session (8), incarnation, number, tag (4), identities (a block), body. Integers are of
- * variable length. An ACL that is open to everybody, as nearly all are, is one bit.
+ * Layout: kind (1 byte), session (8), incarnation, number, tag (4), identities (a block), body.
+ * Integers have variable length. The open ACL, which nearly all nodes have, takes one bit.
  */
-import { assert, InvariantError } from '../../../../protocol/core/errors.ts';
+import { InvariantError } from '../../../../protocol/core/errors.ts';
 import type { MemberId, SessionId, SessionIncarnation } from '../../../../protocol/core/ids.ts';
 import {
   type AclEntry,
@@ -15,9 +15,10 @@ import {
   type WriteOperation,
   type ZnodeOperation,
 } from '../../../../protocol/znodes/operations.ts';
-import { ByteReader, ByteWriter, unreadable } from '../../codec/bytes.ts';
-import { EMPTY_SPAN, type KnownTexts, NO_KNOWN_TEXTS } from '../../codec/span.ts';
-import { openAcl } from '../operations/acl.ts';
+import { EMPTY_VIEW, NO_INTERNING, type StringInterner } from '../../codec/byte-view.ts';
+import { ByteReader, ByteWriter, decodeError } from '../../codec/bytes.ts';
+import { openAcl } from '../model/acl.ts';
+import { readAcl, writeAcl } from './acl-codec.ts';
 
 const kindCodes = {
   create: 1,
@@ -35,28 +36,31 @@ const kindCodes = {
 
 const EPHEMERAL = 1;
 const SEQUENTIAL = 2;
-/** The ACL is world:anyone with all permissions, as nearly always, and is left out. */
+/** The ACL is world:anyone with all permissions, and is omitted. */
 const OPEN_ACL = 4;
 
 const CONTAINER = 8;
 /** `ttlMs` follows. */
 const TTL = 16;
 const ENFORCE_QUOTA = 32;
-/** The data are null: no bytes stand for them. */
+/** The data are null, and are omitted. */
 const NULL_DATA = 64;
 const ALL_FLAGS = EPHEMERAL | SEQUENTIAL | OPEN_ACL | CONTAINER | TTL | ENFORCE_QUOTA | NULL_DATA;
-/** Stand in for the kind of a `set` that enforces quotas, of one to null, and of one that does both. */
+/** Kind codes for a `set` that enforces quotas, sets null, or both. */
 const ENFORCED_SET = 12;
 const NULL_SET = 13;
 const ENFORCED_NULL_SET = 14;
-/** Stands in for the kind of a `removeStale` with `unusedMs`. */
+/** Kind code for a `removeStale` with `unusedMs`. */
 const REMOVE_UNUSED = 15;
 
 type Create = Extract<ZnodeOperation, { kind: 'create' }>;
-/** What only some have is added to it: a spread would take longer than all the reading. */
-export type CreateInMaking = { -readonly [Field in keyof Create]: Create[Field] };
+/**
+ * Optional fields are assigned afterwards, because an object spread would take longer than the
+ * decoding.
+ */
+export type MutableCreate = { -readonly [Field in keyof Create]: Create[Field] };
 
-const nobody: readonly Identity[] = Object.freeze([]);
+const NO_IDENTITIES: readonly Identity[] = Object.freeze([]);
 
 const writer = new ByteWriter();
 const blockWriter = new ByteWriter();
@@ -65,11 +69,11 @@ export function encodeOperation(operation: Operation): Uint8Array {
   return encodeTagged(operation, operation.tag);
 }
 
-/** The same, with a tag that is given by whoever keeps the operation. */
+/** Like `encodeOperation`, with the tag passed separately. */
 export function encodeTagged(operation: Omit<Operation, 'tag'>, tag: number): Uint8Array {
   const { body } = operation;
   writer.clear();
-  writer.u8(codeOf(body));
+  writer.u8(toKindCode(body));
   writer.hex8(operation.session);
   writeCount(operation.incarnation, 'incarnation');
   writeCount(operation.number, 'number');
@@ -79,7 +83,7 @@ export function encodeTagged(operation: Omit<Operation, 'tag'>, tag: number): Ui
   return writer.take();
 }
 
-function codeOf(body: Operation['body']): number {
+function toKindCode(body: Operation['body']): number {
   if (body.kind === 'removeStale' && body.unusedMs !== undefined) return REMOVE_UNUSED;
   if (body.kind !== 'set') return kindCodes[body.kind];
   if (body.enforceQuota === true) return body.data === null ? ENFORCED_NULL_SET : ENFORCED_SET;
@@ -91,26 +95,26 @@ function writeBody(body: Operation['body']): void {
     case 'multi':
       writeCount(body.operations.length, 'operations');
       for (const operation of body.operations) {
-        writer.u8(codeOf(operation));
+        writer.u8(toKindCode(operation));
         writeZnodeOperation(operation);
       }
       return;
     case 'openSession':
       writer.block(body.password);
       writeCount(body.timeoutMs, 'timeoutMs');
-      writeCount(body.holder, 'holder');
+      writeCount(body.owner, 'owner');
       writer.u8(body.clientNumbered ? 1 : 0);
       return;
     case 'attachSession':
       writer.block(body.password);
       writeCount(body.timeoutMs, 'timeoutMs');
-      writeCount(body.holder, 'holder');
+      writeCount(body.owner, 'owner');
       return;
     case 'closeSession':
       writer.u8(body.expired ? 1 : 0);
       return;
     case 'memberSession':
-      writeCount(body.holder, 'holder');
+      writeCount(body.owner, 'owner');
       return;
     default:
       writeZnodeOperation(body);
@@ -160,29 +164,19 @@ function writeZnodeOperation(operation: ZnodeOperation): void {
   }
 }
 
-function writeCount(value: number, what: string): void {
+function writeCount(value: number, field: string): void {
   if (!Number.isSafeInteger(value) || value < 0)
-    throw new InvariantError(`${what} must be a whole number: ${value}`);
+    throw new InvariantError(`${field} must be a whole number: ${value}`);
   writer.varuint(value);
 }
 
 function writeVersion(version: number): void {
-  if ((version | 0) !== version) throw new InvariantError(`no version: ${version}`);
+  if ((version | 0) !== version) throw new InvariantError(`invalid version: ${version}`);
   writer.varint(version);
 }
 
-export function writeAcl(target: ByteWriter, acl: readonly AclEntry[]): void {
-  target.varuint(acl.length);
-  for (const entry of acl) {
-    assert((entry.permissions | 0) === entry.permissions, 'no permissions');
-    target.varuint(entry.permissions >>> 0);
-    target.string(entry.scheme);
-    target.string(entry.id);
-  }
-}
-
-/** Of the last ones that were written, which are a client's and never change. */
-let writtenIdentities: readonly Identity[] = nobody;
+/** Caches the encoding of the last identities written. A client's identity list is immutable. */
+let writtenIdentities: readonly Identity[] = NO_IDENTITIES;
 let writtenBytes: Uint8Array = new Uint8Array();
 
 function writeIdentities(identities: readonly Identity[]): void {
@@ -218,10 +212,10 @@ export function decodeOperation(bytes: Uint8Array): Operation {
 }
 
 /**
- * Reads one operation that ends at `reader.end`; `paths`: those that there are. Throws MesozooError BAD_REQUEST. Data are
- * views.
+ * Reads one operation that ends at `reader.end`. `paths` interns existing paths. Data are views.
+ * Throws BAD_REQUEST.
  */
-export function readOperation(reader: ByteReader, paths: KnownTexts = NO_KNOWN_TEXTS): Operation {
+export function readOperation(reader: ByteReader, paths: StringInterner = NO_INTERNING): Operation {
   const kind = reader.u8();
   const operation: Operation = {
     session: reader.hex8() as SessionId,
@@ -238,7 +232,7 @@ export function readOperation(reader: ByteReader, paths: KnownTexts = NO_KNOWN_T
 function readBody(
   reader: ByteReader,
   kind: number,
-  paths: KnownTexts,
+  paths: StringInterner,
 ): WriteOperation | SessionOperation {
   switch (kind) {
     case kindCodes.multi:
@@ -248,7 +242,7 @@ function readBody(
         kind: 'openSession',
         password: reader.block(),
         timeoutMs: reader.varuint(),
-        holder: reader.varuint() as MemberId,
+        owner: reader.varuint() as MemberId,
         clientNumbered: reader.flag(),
       };
     case kindCodes.attachSession:
@@ -256,62 +250,67 @@ function readBody(
         kind: 'attachSession',
         password: reader.block(),
         timeoutMs: reader.varuint(),
-        holder: reader.varuint() as MemberId,
+        owner: reader.varuint() as MemberId,
       };
     case kindCodes.closeSession:
       return { kind: 'closeSession', expired: reader.flag() };
     case kindCodes.memberSession:
-      return { kind: 'memberSession', holder: reader.varuint() as MemberId };
+      return { kind: 'memberSession', owner: reader.varuint() as MemberId };
     default:
       return readZnodeOperation(reader, kind, paths);
   }
 }
 
-function readMulti(reader: ByteReader, paths: KnownTexts): WriteOperation {
+function readMulti(reader: ByteReader, paths: StringInterner): WriteOperation {
   const count = reader.varuint();
-  // Each takes at least two bytes: a count beyond that is refused before anything is allocated for it.
-  if (count * 2 > reader.left) throw unreadable('it ends too early');
+  // Each operation takes at least two bytes, so a bogus count is rejected before memory is
+  // allocated.
+  if (count * 2 > reader.remaining) throw decodeError('unexpected end of data');
   const operations: ZnodeOperation[] = [];
   for (let index = 0; index < count; index++)
     operations.push(readZnodeOperation(reader, reader.u8(), paths));
   return { kind: 'multi', operations };
 }
 
-function readZnodeOperation(reader: ByteReader, kind: number, paths: KnownTexts): ZnodeOperation {
+function readZnodeOperation(
+  reader: ByteReader,
+  kind: number,
+  paths: StringInterner,
+): ZnodeOperation {
   switch (kind) {
     case kindCodes.create:
       return readCreate(reader, paths);
     case kindCodes.delete:
-      return { kind: 'delete', path: reader.knownString(paths), version: readVersion(reader) };
+      return { kind: 'delete', path: reader.internedString(paths), version: readVersion(reader) };
     case kindCodes.set:
     case NULL_SET:
     case ENFORCED_SET:
     case ENFORCED_NULL_SET:
       return readSet(reader, kind, paths);
     case kindCodes.check:
-      return { kind: 'check', path: reader.knownString(paths), version: readVersion(reader) };
+      return { kind: 'check', path: reader.internedString(paths), version: readVersion(reader) };
     case kindCodes.setAcl:
       return {
         kind: 'setAcl',
-        path: reader.knownString(paths),
+        path: reader.internedString(paths),
         acl: readAcl(reader),
         aversion: readVersion(reader),
       };
     case kindCodes.removeStale:
-      return { kind: 'removeStale', path: reader.knownString(paths) };
+      return { kind: 'removeStale', path: reader.internedString(paths) };
     case REMOVE_UNUSED:
       return {
         kind: 'removeStale',
-        path: reader.knownString(paths),
+        path: reader.internedString(paths),
         unusedMs: reader.varuint(),
       };
     default:
-      throw unreadable(`there is no operation of kind ${kind}`);
+      throw decodeError(`unknown operation kind ${kind}`);
   }
 }
 
-function readSet(reader: ByteReader, kind: number, paths: KnownTexts): ZnodeOperation {
-  const path = reader.knownString(paths);
+function readSet(reader: ByteReader, kind: number, paths: StringInterner): ZnodeOperation {
+  const path = reader.internedString(paths);
   const data = kind === NULL_SET || kind === ENFORCED_NULL_SET ? null : reader.block();
   const version = readVersion(reader);
   return kind === ENFORCED_SET || kind === ENFORCED_NULL_SET
@@ -319,13 +318,13 @@ function readSet(reader: ByteReader, kind: number, paths: KnownTexts): ZnodeOper
     : { kind: 'set', path, data, version };
 }
 
-function readCreate(reader: ByteReader, paths: KnownTexts): ZnodeOperation {
+function readCreate(reader: ByteReader, paths: StringInterner): ZnodeOperation {
   const flags = reader.u8();
-  if (flags > ALL_FLAGS) throw unreadable('unknown flags');
+  if (flags > ALL_FLAGS) throw decodeError('unknown flags');
   const ttlMs = (flags & TTL) === 0 ? undefined : reader.varuint();
-  const create: CreateInMaking = {
+  const create: MutableCreate = {
     kind: 'create',
-    path: reader.knownString(paths),
+    path: reader.internedString(paths),
     data: (flags & NULL_DATA) !== 0 ? null : reader.block(),
     acl: (flags & OPEN_ACL) !== 0 ? openAcl.entries : readAcl(reader),
     ephemeral: (flags & EPHEMERAL) !== 0,
@@ -337,7 +336,10 @@ function readCreate(reader: ByteReader, paths: KnownTexts): ZnodeOperation {
   return create;
 }
 
-/** Of the operation that begins here: false unless it is a create, whose path then comes next. Throws as `readOperation`. */
+/**
+ * If the operation at the current position is a create, advances to its path and returns true.
+ * Throws like `readOperation`.
+ */
 export function skipToNewPath(reader: ByteReader): boolean {
   if (reader.u8() !== kindCodes.create) return false;
   reader.hex8();
@@ -351,46 +353,30 @@ export function skipToNewPath(reader: ByteReader): boolean {
 
 function readVersion(reader: ByteReader): number {
   const version = reader.varint();
-  if ((version | 0) !== version) throw unreadable('a version is too large');
+  if ((version | 0) !== version) throw decodeError('a version is too large');
   return version;
 }
 
-export function readAcl(reader: ByteReader): readonly AclEntry[] {
-  const count = reader.varuint();
-  if (count * 3 > reader.left) throw unreadable('it ends too early');
-  const acl: AclEntry[] = [];
-  for (let index = 0; index < count; index++)
-    acl.push({
-      permissions: readPermissions(reader),
-      scheme: reader.string(),
-      id: reader.string(),
-    });
-  return acl;
-}
-
-function readPermissions(reader: ByteReader): number {
-  const bits = reader.varuint();
-  if (bits > 0xffff_ffff) throw unreadable('permissions are more than 32 bits');
-  return bits | 0;
-}
-
-/** Requests of one client come with the same identities again and again: the last ones are kept, with their length. */
-let lastBytes = EMPTY_SPAN;
-let lastIdentities: readonly Identity[] = nobody;
+/**
+ * Caches the last identities read, with their encoding: a client's requests all carry the same
+ * ones.
+ */
+let lastBytes = EMPTY_VIEW;
+let lastIdentities: readonly Identity[] = NO_IDENTITIES;
 
 function readIdentities(reader: ByteReader): readonly Identity[] {
   const start = reader.position;
   if (lastBytes.length > 0 && reader.skipEqual(lastBytes)) return lastIdentities;
   const block = reader.block();
-  if (block.length === 0) return nobody;
+  if (block.length === 0) return NO_IDENTITIES;
   const inner = new ByteReader(block);
   const count = inner.varuint();
-  if (count === 0 || count * 2 > inner.left) throw unreadable('it ends too early');
+  if (count === 0 || count * 2 > inner.remaining) throw decodeError('unexpected end of data');
   const identities: Identity[] = [];
   for (let index = 0; index < count; index++)
     identities.push({ scheme: inner.string(), id: inner.string() });
   inner.finish();
-  lastBytes = reader.since(start);
+  lastBytes = reader.copySince(start);
   lastIdentities = Object.freeze(identities);
   return identities;
 }

@@ -1,6 +1,6 @@
 /**
- * Operations on their way into an entry: one behind the other, each with its length before it, as they will stand there.
- * The leader puts together what holders have sent without a look at the single ones.
+ * Operations with length prefixes, concatenated exactly as in an entry. The leader can join the
+ * frames from session owners without decoding single operations.
  */
 import { ByteReader, ByteWriter } from '../../codec/bytes.ts';
 
@@ -13,23 +13,26 @@ const LENGTH_BYTES_MAX = 4;
 
 const writer = new ByteWriter(64 * 1024);
 
-export function framesOf(operations: readonly Uint8Array[]): OperationFrames {
+export function encodeFrames(operations: readonly Uint8Array[]): OperationFrames {
   writer.clear();
-  writer.room(operations.reduce((sum, { length }) => sum + LENGTH_BYTES_MAX + length, 0));
+  writer.reserve(operations.reduce((sum, { length }) => sum + LENGTH_BYTES_MAX + length, 0));
   for (let at = 0; at < operations.length; at++) writer.block(operations[at]!);
   return { count: operations.length, bytes: writer.take() };
 }
 
-/** Throws MesozooError BAD_REQUEST where they are not whole. */
-export function countOfFrames(bytes: Uint8Array): number {
+/** Throws BAD_REQUEST if the last frame is truncated. */
+export function countFrames(bytes: Uint8Array): number {
   const reader = new ByteReader(bytes);
   let count = 0;
-  for (; reader.left > 0; count++) reader.skip(reader.varuint());
+  for (; reader.remaining > 0; count++) reader.skip(reader.varuint());
   return count;
 }
 
-/** The first ones, at most so many, of at most so many bytes unless it is a single one; and the others. Views. */
-export function cutFrames(
+/**
+ * Splits off at most `countMax` operations and `bytesMax` bytes; a single operation may be larger.
+ * Returns views of these and of the rest.
+ */
+export function splitFrames(
   { count, bytes }: OperationFrames,
   countMax: number,
   bytesMax: number,

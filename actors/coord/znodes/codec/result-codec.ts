@@ -1,7 +1,9 @@
 /**
- * The bytes of results, as sessions remember them: small, because a session keeps many (replies.ts).
+ * Encoding of results for a session's reply cache (sessions/reply-cache.ts). It is compact because
+ * a session keeps many.
  *
- * Zxids are written as differences to the operation's own and times to the entry's: mostly one to four bytes.
+ * Zxids are stored relative to the operation's zxid and times relative to the entry's, mostly in
+ * one to four bytes.
  */
 import {
   type ErrorBody,
@@ -10,7 +12,7 @@ import {
 } from '../../../../protocol/core/errors.ts';
 import type { SessionId, SessionIncarnation, Zxid } from '../../../../protocol/core/ids.ts';
 import type { OperationResult, Stat } from '../../../../protocol/znodes/operations.ts';
-import { type ByteReader, type ByteWriter, unreadable } from '../../codec/bytes.ts';
+import { type ByteReader, type ByteWriter, decodeError } from '../../codec/bytes.ts';
 
 const codes = {
   created: 1,
@@ -97,8 +99,8 @@ export function readResult(reader: ByteReader, origin: Origin): OperationResult 
       return { kind: 'error', error: readError(reader) };
     case codes.failedMulti: {
       const count = reader.varuint();
-      const bad = reader.varuint();
-      return multiFailure(readError(reader), bad, count);
+      const failedIndex = reader.varuint();
+      return multiFailure(readError(reader), failedIndex, count);
     }
     case codes.session:
       return {
@@ -110,15 +112,22 @@ export function readResult(reader: ByteReader, origin: Origin): OperationResult 
     case codes.closed:
       return { kind: 'closed' };
     default:
-      throw unreadable(`there is no result of kind ${code}`);
+      throw decodeError(`unknown result kind ${code}`);
   }
 }
 
-/** Operation `bad` of `count` failed: those before it have no error, those after it were not tried. */
-export function multiFailure(error: ErrorBody, bad: number, count: number): OperationResult {
+/**
+ * Result of a multi whose operation `failedIndex` failed. Earlier operations have no error; later
+ * ones were not attempted.
+ */
+export function multiFailure(
+  error: ErrorBody,
+  failedIndex: number,
+  count: number,
+): OperationResult {
   const failures = Array.from({ length: count }, (_, index) => {
-    if (index === bad) return error;
-    return index < bad ? undefined : notTried;
+    if (index === failedIndex) return error;
+    return index < failedIndex ? undefined : notAttempted;
   });
   return { kind: 'error', error, failures };
 }
@@ -135,7 +144,7 @@ export function failure(
   return { kind: 'error', error: errorBody(code, message) };
 }
 
-const notTried = errorBody('RUNTIME_INCONSISTENCY');
+const notAttempted = errorBody('RUNTIME_INCONSISTENCY');
 
 function writeStat(writer: ByteWriter, stat: Stat, origin: Origin): void {
   writer.varint(origin.zxid - stat.czxid);
@@ -167,7 +176,7 @@ function readStat(reader: ByteReader, origin: Origin): Stat {
   };
 }
 
-/** The catalogue's own words are not stored. */
+/** The error's default message is not stored. */
 function writeError(writer: ByteWriter, error: ErrorBody): void {
   writer.string(error.code);
   writer.string(error.message === errorCatalogue[error.code].meaning ? '' : error.message);
@@ -176,6 +185,6 @@ function writeError(writer: ByteWriter, error: ErrorBody): void {
 function readError(reader: ByteReader): ErrorBody {
   const code = reader.string();
   const message = reader.string();
-  if (!(code in errorCatalogue)) throw unreadable(`there is no error ${code}`);
+  if (!(code in errorCatalogue)) throw decodeError(`unknown error code ${code}`);
   return errorBody(code as ErrorCode, message === '' ? undefined : message);
 }

@@ -1,15 +1,15 @@
 /**
- * The znode that tells ZooKeeper's clients who the members are, in the form of its dynamic configuration. Only an entry
- * of the quorum changes it.
+ * `/zookeeper/config`, which lists the members in the format of ZooKeeper's dynamic configuration.
+ * Only a configuration entry changes it.
  */
 import type { Zxid } from '../../../../protocol/core/ids.ts';
 import type { Configuration, TreeEvent } from '../../../../protocol/znodes/operations.ts';
 import { CONFIG_PATH } from '../../../../protocol/znodes/paths.ts';
+import { createEvent } from '../model/acl.ts';
 import type { Tree } from '../store/tree.ts';
-import { eventOf } from './acl.ts';
 
-/** By their numbers; undefined while the address of a member is not known. */
-function configText({ members, observers = [] }: Configuration, zxid: Zxid): string | undefined {
+/** Lists the servers by id. Returns undefined if an address is not known yet. */
+function formatConfig({ members, observers = [] }: Configuration, zxid: Zxid): string | undefined {
   const servers = [
     ...members.map(({ id, address }) => ({ id, address, role: 'participant' })),
     ...observers.map(({ id, address }) => ({ id, address, role: 'observer' })),
@@ -23,8 +23,11 @@ function configText({ members, observers = [] }: Configuration, zxid: Zxid): str
   return [...lines, `version=${zxid.toString(16)}`].join('\n');
 }
 
-/** The zxid is the version. False when there is nothing to be told: then nothing was changed. */
-export function tellConfiguration(
+/**
+ * Writes the configuration with `zxid` as its version. Returns false, changing nothing, if it lacks
+ * a time or an address.
+ */
+export function writeConfigNode(
   tree: Tree,
   configuration: Configuration,
   zxid: Zxid,
@@ -32,9 +35,9 @@ export function tellConfiguration(
 ): boolean {
   const node = tree.find(CONFIG_PATH);
   const { wallMs } = configuration;
-  const text = wallMs === undefined ? undefined : configText(configuration, zxid);
+  const text = wallMs === undefined ? undefined : formatConfig(configuration, zxid);
   if (node === undefined || wallMs === undefined || text === undefined) return false;
   tree.setData(node, new Uint8Array(Buffer.from(text)), zxid, wallMs);
-  events.push(eventOf('dataChanged', CONFIG_PATH, node.acl));
+  events.push(createEvent('dataChanged', CONFIG_PATH, node.acl));
   return true;
 }

@@ -1,14 +1,18 @@
 import { describe, expect, it } from 'vitest';
 
-import { eventOf, openAcl } from './acl.ts';
-import { NO_EVENTS, tell } from './context.ts';
+import { createEvent, openAcl } from '../model/acl.ts';
+import { emitEvents, NO_EVENTS } from './context.ts';
 
-describe('what has happened', () => {
-  it('is gathered in one array: a session that ends leaves a hundred thousand events', () => {
+describe('emitEvents', () => {
+  it('appends to one array, because closing a session may emit 100,000 events', () => {
     const context = { events: NO_EVENTS };
-    tell(context, eventOf('created', '/a', openAcl), eventOf('childrenChanged', '/', openAcl));
+    emitEvents(
+      context,
+      createEvent('created', '/a', openAcl),
+      createEvent('childrenChanged', '/', openAcl),
+    );
     const gathered = context.events;
-    tell(context, eventOf('dataChanged', '/a', openAcl));
+    emitEvents(context, createEvent('dataChanged', '/a', openAcl));
     expect(context.events).toBe(gathered);
     expect(gathered.map(({ type }) => type)).toEqual(['created', 'childrenChanged', 'dataChanged']);
     expect(NO_EVENTS).toEqual([]);

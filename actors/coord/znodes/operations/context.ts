@@ -1,4 +1,4 @@
-/** What the carrying out of one operation works with. */
+/** The context in which one operation is executed. */
 import type { Zxid } from '../../../../protocol/core/ids.ts';
 import type {
   Identity,
@@ -10,29 +10,30 @@ import type { Tree } from '../store/tree.ts';
 
 export interface Context {
   readonly tree: Tree;
-  /** The operation's own. */
   readonly zxid: Zxid;
   readonly wallMs: number;
   readonly session: Session;
   readonly identities: readonly Identity[];
-  /** Somebody looks at the result: otherwise that of what was carried out is `UNTOLD`. */
-  readonly isAsked: boolean;
-  /** What has happened so far: one array that grows, since a session that ends may leave many ephemerals. */
+  /**
+   * Whether a client needs the result. If not, a successful operation may return `OMITTED_RESULT`.
+   */
+  readonly needsResult: boolean;
+  /** Events so far. Appended in place, because closing a session may delete many ephemerals. */
   events: TreeEvent[];
 }
 
-/** What has happened to a node, and perhaps to its parent. */
-export function tell(
+/** Records an event of a node, and optionally one of its parent. */
+export function emitEvents(
   context: Pick<Context, 'events'>,
   event: TreeEvent,
-  ofParent?: TreeEvent,
+  parentEvent?: TreeEvent,
 ): void {
-  const events = ofParent === undefined ? [event] : [event, ofParent];
+  const events = parentEvent === undefined ? [event] : [event, parentEvent];
   if (context.events === NO_EVENTS) context.events = events;
   else context.events.push(...events);
 }
 
-/** Stands for none until there are some; frozen. */
+/** Shared, frozen placeholder that `emitEvents` replaces with the first event. */
 export const NO_EVENTS: TreeEvent[] = Object.freeze([]) as unknown as TreeEvent[];
-/** Of what was carried out where nobody looks: two of three members would make each Stat in vain. */
-export const UNTOLD: OperationResult = Object.freeze({ kind: 'checked' });
+/** Success without details. It saves building a Stat on the members that do not own the session. */
+export const OMITTED_RESULT: OperationResult = Object.freeze({ kind: 'checked' });

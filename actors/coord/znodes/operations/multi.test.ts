@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { limits } from '../../../../protocol/core/limits.ts';
 import { permissions, type ZnodeOperation } from '../../../../protocol/znodes/operations.ts';
-import { check, create, Driver, multi, remove, set, setAcl, textOf } from '../testing/driver.ts';
+import { check, create, Driver, multi, remove, set, setAcl, toText } from '../testing/driver.ts';
 
 const codes = (
   failures: readonly ({ readonly code: string } | undefined)[] | undefined,
@@ -13,7 +13,7 @@ describe('a multi', () => {
     expect(session.write(multi()).result).toEqual({ kind: 'multi', results: [] });
   });
 
-  test('is carried out in order, each operation seeing those before it, in one zxid', () => {
+  test('is executed in order under one zxid, each operation seeing the previous ones', () => {
     const driver = new Driver();
     const session = driver.open();
     const before = driver.state.zxid;
@@ -52,7 +52,7 @@ describe('a multi', () => {
       'childrenChanged /a',
     ]);
     const { data, stat } = driver.state.get('/a', []);
-    expect(textOf(data)).toBe('two');
+    expect(toText(data)).toBe('two');
     expect(stat).toMatchObject({ czxid: zxid, mzxid: zxid, pzxid: zxid, version: 1, cversion: 3 });
   });
 
@@ -96,14 +96,14 @@ describe('a multi', () => {
     expect(driver.state.exists('/after')).toBeUndefined();
     expect(driver.state.exists('/parent')).toEqual(before);
     expect(driver.state.exists('/')).toEqual(rootBefore);
-    expect(textOf(driver.state.get('/there', []).data)).toBe('old');
+    expect(toText(driver.state.get('/there', []).data)).toBe('old');
     expect(driver.state.get('/there', []).stat.version).toBe(0);
-    expect(textOf(driver.state.get('/parent/child', []).data)).toBe('child');
+    expect(toText(driver.state.get('/parent/child', []).data)).toBe('child');
     expect(driver.state.session(session.id)?.ephemeralCount).toBe(1);
     expect(session.outcome(set('/there', 'next', 0))).toBe('stat');
   });
 
-  test('that fails leaves the digest of an equal state that never tried', () => {
+  test('that fails leaves the same digest as if it had touched no node', () => {
     const failing = new Driver();
     const session = failing.open();
     session.write(create('/a'));
@@ -114,19 +114,20 @@ describe('a multi', () => {
     twin.write(create('/a/b'));
     const bad = check('/none');
     session.write(multi(remove('/a/b'), create('/c'), remove('/a'), set('/c', 'x'), bad));
-    // The twin fails with the same answer, but has not touched a node: the fifth of five.
+    // The twin fails with the same result at the fifth of five operations, but has not touched a
+    // node.
     twin.write(multi(check('/a'), check('/a'), check('/a'), check('/a'), bad));
     expect(failing.state.digest()).toBe(other.state.digest());
   });
 
-  test('with too many operations is refused', () => {
+  test('with too many operations is rejected', () => {
     const session = new Driver().open();
     const many = Array.from({ length: limits.tcpMultiOperations + 1 }, () => check('/'));
     expect(session.outcome(multi(...many))).toBe('PAYLOAD_TOO_LARGE');
     expect(session.outcome(multi(...many.slice(1)))).toBe('multi');
   });
 
-  test('with too many bytes is refused', () => {
+  test('with too many bytes is rejected', () => {
     const driver = new Driver();
     const session = driver.open();
     const half = create('/a', { data: 'x'.repeat(limits.multiBytes / 2) });

@@ -1,4 +1,6 @@
-/** A multi: all of its operations or none, in order, each seeing what those before it did. */
+/**
+ * Executes a multi atomically and in order; each operation sees the effects of the previous ones.
+ */
 import { limits } from '../../../../protocol/core/limits.ts';
 import type { OperationResult, ZnodeOperation } from '../../../../protocol/znodes/operations.ts';
 import { failure, multiFailure } from '../codec/result-codec.ts';
@@ -14,7 +16,7 @@ export function writeMulti(
       'PAYLOAD_TOO_LARGE',
       `a multi has at most ${limits.tcpMultiOperations} operations`,
     );
-  if (bytesOf(operations) > limits.multiBytes)
+  if (countBytes(operations) > limits.multiBytes)
     return failure('PAYLOAD_TOO_LARGE', `a multi has at most ${limits.multiBytes} bytes`);
   const results: OperationResult[] = [];
   context.tree.begin();
@@ -31,7 +33,7 @@ export function writeMulti(
   return { kind: 'multi', results };
 }
 
-function bytesOf(operations: readonly ZnodeOperation[]): number {
+function countBytes(operations: readonly ZnodeOperation[]): number {
   let bytes = 0;
   for (const operation of operations) {
     bytes += operation.path.length;

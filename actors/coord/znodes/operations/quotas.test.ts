@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { create, Driver, multi, remove, set, textOf } from '../testing/driver.ts';
+import { create, Driver, multi, remove, set, toText } from '../testing/driver.ts';
 
 const quota = '/zookeeper/quota';
 
@@ -11,13 +11,13 @@ function prepared(limits: string, path = '/q') {
   session.write(create(`${quota}${path}`));
   session.write(create(`${quota}${path}/zookeeper_limits`, { data: limits }));
   session.write(create(`${quota}${path}/zookeeper_stats`, { data: 'count=-1,bytes=-1' }));
-  const stats = () => textOf(driver.state.get(`${quota}${path}/zookeeper_stats`, []).data);
+  const stats = () => toText(driver.state.get(`${quota}${path}/zookeeper_stats`, []).data);
   return { driver, session, stats };
 }
 const enforced = (path: string, data = '') => create(path, { data, enforceQuota: true });
 
 describe('the stats of a quota', () => {
-  test('begin with what is there and follow every write, without a version or an event', () => {
+  test('start from the current usage and follow every write, without a new version or an event', () => {
     const { driver, session, stats } = prepared('count=-1,bytes=-1');
     expect(stats()).toBe('count=2,bytes=7');
     const { events } = session.write(create('/q/b', { data: '12345' }));
@@ -42,20 +42,20 @@ describe('the stats of a quota', () => {
     expect(session.outcome(remove('/q/e'))).toBe('NO_NODE');
   });
 
-  test('are as before after a multi that failed', () => {
+  test('are unchanged after a failed multi', () => {
     const { session, stats } = prepared('count=-1,bytes=-1');
     session.write(multi(create('/q/b'), remove('/q/a'), set('/q', ''), remove('/none')));
     expect(stats()).toBe('count=2,bytes=7');
   });
 
-  test('keep what else they tell, in their order', () => {
+  test('keep their other fields, in order', () => {
     const { session, stats } = prepared('count=-1,bytes=-1');
     session.write(set(`${quota}/q/zookeeper_stats`, 'count=2,bytes=7=;z=1;b=2;bad;c='));
     session.write(create('/q/b'));
     expect(stats()).toBe('count=3,bytes=7=;b=2;z=1');
   });
 
-  test('are no longer kept up without limits', () => {
+  test('are no longer updated without limits', () => {
     const { session, stats } = prepared('count=-1,bytes=-1');
     session.write(remove(`${quota}/q/zookeeper_limits`));
     session.write(create('/q/b'));
@@ -79,7 +79,7 @@ describe('limits', () => {
     expect(prepared(limits).session.outcome(operation)).toBe(expected);
   });
 
-  test('of bytes bound changes of data as well', () => {
+  test('on bytes also apply to changes of data', () => {
     const { session } = prepared('count=-1,bytes=-1=;byteHardLimit=8');
     const change = (data: string) => ({ ...set('/q/a', data), enforceQuota: true }) as const;
     expect(session.outcome(change('12345'))).toBe('QUOTA_EXCEEDED');
@@ -87,7 +87,7 @@ describe('limits', () => {
     expect(session.outcome(set('/q/a', '123456'))).toBe('stat');
   });
 
-  test('count for themselves where there are others above', () => {
+  test('take precedence over quotas higher up', () => {
     const { session, stats } = prepared('count=-1,bytes=-1=;countHardLimit=2');
     session.write(create(`${quota}/q/a`));
     session.write(create(`${quota}/q/a/zookeeper_limits`, { data: 'count=9,bytes=9' }));
@@ -96,7 +96,7 @@ describe('limits', () => {
     expect(stats()).toBe('count=2,bytes=7');
   });
 
-  test('directly below the root of the quotas limit nothing', () => {
+  test('directly below the quota root limit nothing', () => {
     const { session } = prepared('count=-1,bytes=-1');
     session.write(
       create(`${quota}/zookeeper_limits`, { data: 'count=0,bytes=0=;countHardLimit=0' }),

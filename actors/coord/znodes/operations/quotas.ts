@@ -1,63 +1,54 @@
 /**
- * Quotas, as ZooKeeper keeps them: `/zookeeper/quota/PATH/zookeeper_limits` limits the nodes and the bytes of data at
- * and below PATH; `zookeeper_stats` beside it tells how many there are, and is kept up with each write.
+ * ZooKeeper's quotas. `/zookeeper/quota/PATH/zookeeper_limits` limits the nodes and data bytes at
+ * and below PATH. Its sibling `zookeeper_stats` holds the current usage, and is updated by each
+ * write.
  *
- * Of several quotas on one branch the deepest counts. Soft limits (`count`, `bytes`) refuse nothing.
+ * Of several quotas on one branch the deepest applies. Soft limits (`count`, `bytes`) reject
+ * nothing.
  */
-import { parentOf } from '../../../../protocol/znodes/paths.ts';
+import { parentPath } from '../../../../protocol/znodes/paths.ts';
+import { LIMITS_SUFFIX, parseQuotaPath, QUOTA_ROOT, STATS_SUFFIX } from '../store/quota-paths.ts';
 import type { Tree, Znode } from '../store/tree.ts';
 
-const ROOT = '/zookeeper/quota';
-const LIMITS = '/zookeeper_limits';
-const STATS = '/zookeeper_stats';
-
-/** Of which path these are the limits; undefined for any other node. The root itself cannot be limited. */
-export function limitedBy(path: string): string | undefined {
-  return pathBetween(path, LIMITS);
-}
-
-function pathBetween(path: string, name: string): string | undefined {
-  if (!path.startsWith(ROOT) || !path.endsWith(name)) return undefined;
-  const between = path.slice(ROOT.length, -name.length);
-  return between.startsWith('/') ? between : undefined;
-}
-
-/** The deepest path at or above that has limits. */
-function limitedAbove(tree: Tree, path: string): string | undefined {
-  if (tree.limited.size === 0) return undefined;
-  for (let at = path; at !== '/'; at = parentOf(at)) if (tree.limited.has(at)) return at;
+/** Returns the deepest path at or above `path` that has a quota. */
+function findQuotaPath(tree: Tree, path: string): string | undefined {
+  if (tree.quotaPaths.size === 0) return undefined;
+  for (let at = path; at !== '/'; at = parentPath(at)) if (tree.quotaPaths.has(at)) return at;
   return undefined;
 }
 
-/** Whether hard limits leave no room. `nodes` and `bytes`: how many more there would be. */
-export function isExceeded(tree: Tree, path: string, nodes: number, bytes: number): boolean {
-  const limited = limitedAbove(tree, path);
+/** Whether adding `nodes` and `bytes` would exceed a hard limit. */
+export function exceedsQuota(tree: Tree, path: string, nodes: number, bytes: number): boolean {
+  const limited = findQuotaPath(tree, path);
   if (limited === undefined) return false;
-  const limits = trackOf(tree.find(ROOT + limited + LIMITS));
-  const stats = trackOf(tree.find(ROOT + limited + STATS));
+  const limits = parseTrack(tree.find(QUOTA_ROOT + limited + LIMITS_SUFFIX));
+  const stats = parseTrack(tree.find(QUOTA_ROOT + limited + STATS_SUFFIX));
   if (limits === undefined || stats === undefined) return false;
   const isAbove = (name: string, hardName: string, more: number) => {
-    const hard = numberOf(limits, hardName);
-    return more !== 0 && hard > -1 && numberOf(stats, name) + more > hard;
+    const hard = readField(limits, hardName);
+    return more !== 0 && hard > -1 && readField(stats, name) + more > hard;
   };
   return isAbove('count', 'countHardLimit', nodes) || isAbove('bytes', 'byteHardLimit', bytes);
 }
 
-/** After a node was created (1), removed (-1) or changed (0): `bytes` of data more or less. */
-export function account(tree: Tree, path: string, nodes: number, bytes: number): void {
-  const limited = limitedAbove(tree, path);
+/**
+ * Called after a node was created (`nodes` is 1), deleted (-1) or changed (0). `bytes` is the
+ * change in data size.
+ */
+export function updateQuotaStats(tree: Tree, path: string, nodes: number, bytes: number): void {
+  const limited = findQuotaPath(tree, path);
   if (limited === undefined) return;
-  const node = tree.find(ROOT + limited + STATS);
-  const stats = trackOf(node);
+  const node = tree.find(QUOTA_ROOT + limited + STATS_SUFFIX);
+  const stats = parseTrack(node);
   if (node === undefined || stats === undefined) return;
-  stats.set('count', numberOf(stats, 'count') + nodes);
-  stats.set('bytes', numberOf(stats, 'bytes') + bytes);
-  setTrack(tree, node, stats);
+  stats.set('count', readField(stats, 'count') + nodes);
+  stats.set('bytes', readField(stats, 'bytes') + bytes);
+  writeTrack(tree, node, stats);
 }
 
-/** Stats that have just been created, whatever their data are, begin with what is there. */
-export function beginStats(tree: Tree, node: Znode): void {
-  const path = pathBetween(node.path, STATS);
+/** If `node` is a new `zookeeper_stats` znode, replaces its data with the current usage. */
+export function initQuotaStats(tree: Tree, node: Znode): void {
+  const path = parseQuotaPath(node.path, STATS_SUFFIX);
   if (path === undefined) return;
   let count = 0;
   let bytes = 0;
@@ -68,7 +59,7 @@ export function beginStats(tree: Tree, node: Znode): void {
     bytes += next.dataLength;
     for (const child of next.children()) waiting.push(child);
   }
-  setTrack(
+  writeTrack(
     tree,
     node,
     new Map([
@@ -78,16 +69,16 @@ export function beginStats(tree: Tree, node: Znode): void {
   );
 }
 
-type Track = Map<string, number>;
+type StatsTrack = Map<string, number>;
 
-function numberOf(track: Track, name: string): number {
+function readField(track: StatsTrack, name: string): number {
   return track.get(name) ?? -1;
 }
 
-/** What is not `name=number` is passed over. */
-function trackOf(node: Znode | undefined): Track | undefined {
+/** Parses ZooKeeper's StatsTrack format, skipping anything that is not `name=number`. */
+function parseTrack(node: Znode | undefined): StatsTrack | undefined {
   if (node === undefined) return undefined;
-  const track: Track = new Map();
+  const track: StatsTrack = new Map();
   for (const pair of Buffer.from(node.data).toString('utf8').split(/[,;]+/)) {
     const [, name, value] = /^(\w+)=(-?\d{1,15})=?$/.exec(pair) ?? [];
     if (name !== undefined) track.set(name, Number(value));
@@ -95,12 +86,15 @@ function trackOf(node: Znode | undefined): Track | undefined {
   return track;
 }
 
-/** In ZooKeeper's form: the second `=` after the bytes hides what follows from its oldest clients. */
-function setTrack(tree: Tree, node: Znode, track: Track): void {
+/**
+ * Writes ZooKeeper's format, in which a second `=` after the bytes hides the remaining fields from
+ * old clients.
+ */
+function writeTrack(tree: Tree, node: Znode, track: StatsTrack): void {
   const more = [...track.keys()].filter((name) => name !== 'count' && name !== 'bytes').sort();
   const text = [
-    `count=${numberOf(track, 'count')},bytes=${numberOf(track, 'bytes')}${more.length > 0 ? '=' : ''}`,
-    ...more.map((name) => `${name}=${numberOf(track, name)}`),
+    `count=${readField(track, 'count')},bytes=${readField(track, 'bytes')}${more.length > 0 ? '=' : ''}`,
+    ...more.map((name) => `${name}=${readField(track, name)}`),
   ].join(';');
   tree.replaceData(node, Buffer.from(text));
 }

@@ -3,7 +3,7 @@ import type { MesozooError } from '../../../../protocol/core/errors.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
 import { create, Driver, multi, remove } from '../testing/driver.ts';
 
-const codeOf = (read: () => unknown): string => {
+const toErrorCode = (read: () => unknown): string => {
   try {
     read();
     return 'read';
@@ -24,18 +24,18 @@ describe('reads', () => {
   ])('of %s: %s', (path, expected) => {
     const driver = new Driver();
     driver.open().write(create('/a'));
-    expect(codeOf(() => driver.state.get(path, []))).toBe(expected);
-    expect(codeOf(() => driver.state.children(path, []))).toBe(expected);
-    expect(codeOf(() => driver.state.acl(path, []))).toBe(expected);
+    expect(toErrorCode(() => driver.state.get(path, []))).toBe(expected);
+    expect(toErrorCode(() => driver.state.children(path, []))).toBe(expected);
+    expect(toErrorCode(() => driver.state.acl(path, []))).toBe(expected);
     expect(driver.state.exists(path) === undefined).toBe(expected !== 'read');
   });
 
-  test('of a new state see the nodes that are always there', () => {
+  test('of a new state see the built-in nodes', () => {
     const { state } = new Driver();
     expect(state.nodeCount).toBe(4);
     expect(state.children('/', []).names).toEqual(['zookeeper']);
     expect(state.children('/zookeeper', []).names).toEqual(['config', 'quota']);
-    // As a new ZooKeeper shows it: the nodes that are always there were never counted as created.
+    // As in a new ZooKeeper, the built-in nodes do not count as created.
     expect(state.exists('/')).toMatchObject({ cversion: -1, numChildren: 1, czxid: 0 });
   });
 });
@@ -53,7 +53,7 @@ describe('children', () => {
     return { driver, session };
   };
 
-  test('come in the order of their bytes', () => {
+  test('are sorted in byte order', () => {
     const { driver, session } = prepared();
     expect(driver.state.children('/p', []).names).toEqual(sorted);
     session.write(create('/p/a1'));
@@ -99,7 +99,7 @@ describe('children', () => {
   });
 });
 
-test('what may be read, and what lies below', () => {
+test('mayRead and descendantCount', () => {
   const driver = new Driver();
   const session = driver.open();
   const acl = [{ permissions: 1, scheme: 'digest', id: 'ann:hash' }];
@@ -108,6 +108,6 @@ test('what may be read, and what lies below', () => {
   expect(driver.state.mayRead('/a', [{ scheme: 'digest', id: 'ann:hash' }])).toBe(true);
   expect(driver.state.mayRead('/none', [])).toBe(true);
   expect(driver.state.descendantCount('/')).toBe(driver.state.nodeCount - 1);
-  expect(codeOf(() => driver.state.descendantCount('/none'))).toBe('NO_NODE');
-  expect(codeOf(() => driver.state.descendantCount('/a/'))).toBe('BAD_PATH');
+  expect(toErrorCode(() => driver.state.descendantCount('/none'))).toBe('NO_NODE');
+  expect(toErrorCode(() => driver.state.descendantCount('/a/'))).toBe('BAD_PATH');
 });

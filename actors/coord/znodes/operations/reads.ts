@@ -1,4 +1,4 @@
-/** Local reads of the tree. They throw MesozooError: NO_NODE, NO_AUTH; BAD_PATH for what can be no path. */
+/** Local reads of the tree. They throw NO_NODE, NO_AUTH, or BAD_PATH for an invalid path. */
 import { type ErrorCode, MesozooError } from '../../../../protocol/core/errors.ts';
 import {
   type AclEntry,
@@ -6,28 +6,31 @@ import {
   permissions,
   type Stat,
 } from '../../../../protocol/znodes/operations.ts';
-import { pathProblem } from '../../../../protocol/znodes/paths.ts';
-import type { ReadNode } from '../contract.ts';
+import { validatePath } from '../../../../protocol/znodes/paths.ts';
+import { type Acl, allows, withoutHashes } from '../model/acl.ts';
+import type { ReadNode } from '../model/contract.ts';
+import { NULL_DATA } from '../model/data.ts';
 import { firstNotBefore } from '../store/children.ts';
-import { NULL_DATA } from '../store/data.ts';
 import type { Tree, Znode } from '../store/tree.ts';
-import { type Acl, allows, withoutHashes } from './acl.ts';
 
-/** At and below one child: bounds what a page of children costs. */
+/** Most nodes compared in one child's subtree; limits the cost of a page of children. */
 const COMPARED_MAX = 17;
-/** Different ACLs in one page: long ones, for each znode again, would hold a member up for seconds. */
-const JUDGED_MAX = 1000;
+/**
+ * Most distinct ACLs checked per page. Checking a long ACL for every znode could stall a member for
+ * seconds.
+ */
+const ACL_CHECKS_MAX = 1000;
 
-/** `how`: a copy of its data, or a view that is of use until the tree changes. */
+/** `mode`: whether to copy the data, or return a view that is valid until the tree changes. */
 export function readNode(
   tree: Tree,
   path: string,
   identities: readonly Identity[],
-  how: 'copy' | 'view',
+  mode: 'copy' | 'view',
 ): ReadNode {
   const node = find(tree, path);
-  demand(node, permissions.read, identities);
-  const data = how === 'copy' ? node.data : node.dataView;
+  requirePermission(node, permissions.read, identities);
+  const data = mode === 'copy' ? node.data : node.dataView;
   return { data, isNull: data === NULL_DATA, stat: node.stat() };
 }
 
@@ -37,7 +40,7 @@ export function readStat(
   identities: readonly Identity[],
 ): Stat | undefined {
   const node = tree.find(path);
-  if (node !== undefined) demand(node, permissions.read, identities);
+  if (node !== undefined) requirePermission(node, permissions.read, identities);
   return node?.stat();
 }
 
@@ -49,25 +52,25 @@ export function readChildren(
   limit: number,
 ): { readonly names: readonly string[]; readonly stat: Stat; readonly more: boolean } {
   const node = find(tree, path);
-  demand(node, permissions.read, identities);
+  requirePermission(node, permissions.read, identities);
   const all = node.names();
   const start = after === undefined ? 0 : indexAfter(all, after);
   const names = start === 0 && all.length <= limit ? all : all.slice(start, start + limit);
   return { names, stat: node.stat(), more: start + names.length < all.length };
 }
 
-export function changedAmong(
+export function findChanged(
   tree: Tree,
   parent: string,
   names: readonly string[],
   identities: readonly Identity[],
   sinceZxid: number,
 ): number[] {
-  const judged = new Map<Acl, boolean>();
+  const aclResults = new Map<Acl, boolean>();
   const isReadable = (acl: Acl) => {
-    if (!judged.has(acl) && judged.size < JUDGED_MAX)
-      judged.set(acl, allows(acl, permissions.read, identities));
-    return judged.get(acl) ?? false;
+    if (!aclResults.has(acl) && aclResults.size < ACL_CHECKS_MAX)
+      aclResults.set(acl, allows(acl, permissions.read, identities));
+    return aclResults.get(acl) ?? false;
   };
   const prefix = parent === '/' ? parent : `${parent}/`;
   return names.flatMap((name, position) =>
@@ -75,7 +78,7 @@ export function changedAmong(
   );
 }
 
-/** False only where that is certain, and the reader could find it out by reading. */
+/** False only if the subtree is certainly unchanged and the client may read all of it. */
 function mayHaveChanged(top: Znode, isReadable: (acl: Acl) => boolean, sinceZxid: number): boolean {
   const nodes = [top];
   for (const node of nodes) {
@@ -94,13 +97,13 @@ export function readAcl(
   identities: readonly Identity[],
 ): { readonly acl: readonly AclEntry[]; readonly stat: Stat } {
   const node = find(tree, path);
-  demand(node, permissions.read | permissions.admin, identities);
+  requirePermission(node, permissions.read | permissions.admin, identities);
   const { entries } = node.acl;
   const acl = allows(node.acl, permissions.admin, identities) ? entries : withoutHashes(entries);
   return { acl, stat: node.stat() };
 }
 
-/** All below a node, itself not counted. */
+/** Number of descendants, excluding the node itself. */
 export function countBelow(tree: Tree, path: string): number {
   const waiting = [find(tree, path)];
   if (path === '/') return tree.size - 1;
@@ -112,14 +115,14 @@ export function countBelow(tree: Tree, path: string): number {
   return count;
 }
 
-export function stalePaths(
+export function findStalePaths(
   tree: Tree,
   wallMs: number,
   limit: number,
   unusedMs: number | undefined,
 ): readonly string[] {
   const paths: string[] = [];
-  for (const node of tree.passingNodes()) {
+  for (const node of tree.expiringNodes()) {
     if (paths.length >= limit) return paths;
     if (node.isStale(wallMs, unusedMs)) paths.push(node.path);
   }
@@ -129,12 +132,12 @@ export function stalePaths(
 function find(tree: Tree, path: string): Znode {
   const node = tree.find(path);
   if (node !== undefined) return node;
-  const problem = pathProblem(path);
-  throw problem === undefined ? readFailure('NO_NODE') : new MesozooError('BAD_PATH', problem);
+  const pathError = validatePath(path);
+  throw pathError === undefined ? readFailure('NO_NODE') : new MesozooError('BAD_PATH', pathError);
 }
 
-function demand(node: Znode, wanted: number, identities: readonly Identity[]): void {
-  if (!allows(node.acl, wanted, identities)) throw readFailure('NO_AUTH');
+function requirePermission(node: Znode, required: number, identities: readonly Identity[]): void {
+  if (!allows(node.acl, required, identities)) throw readFailure('NO_AUTH');
 }
 
 function readFailure(code: ErrorCode): MesozooError {

@@ -9,7 +9,6 @@ import {
 import { encodeEntry } from '../codec/entry-codec.ts';
 import { encodeOperation } from '../codec/operation-codec.ts';
 import {
-  bytesOf,
   check,
   create,
   Driver,
@@ -19,11 +18,12 @@ import {
   set,
   setAcl,
   type TestSession,
-  textOf,
+  toBytes,
+  toText,
 } from '../testing/driver.ts';
 import { sequenceName } from './writes.ts';
 
-/** /open and below for everybody; /closed has no permissions at all; /temp is ephemeral. */
+/** /open and its children have the open ACL; /closed grants no permissions; /temp is ephemeral. */
 function prepared(): { driver: Driver; session: TestSession } {
   const driver = new Driver();
   const session = driver.open();
@@ -125,7 +125,7 @@ describe('one write', () => {
     else expect(wholeTree(driver)).not.toEqual(before);
   });
 
-  test('takes the next zxid, also one that fails', () => {
+  test('takes the next zxid, even if it fails', () => {
     const { driver, session } = prepared();
     const before = driver.state.zxid;
     expect(session.write(remove('/none')).zxid).toBe(before + 1);
@@ -134,14 +134,14 @@ describe('one write', () => {
   });
 });
 
-/** Data, Stat and ACL of every node; ACLs are read with all the rights there are. */
+/** Data, Stat and ACL of every node, read with all permissions. */
 function wholeTree(driver: Driver): unknown {
   const identities = [{ scheme: 'digest', id: 'nobody:hash' }];
   const found: Record<string, unknown> = {};
   const walk = (path: string): void => {
     const { data, stat } = driver.state.get(path, identities);
     const { acl } = driver.state.acl(path, identities);
-    found[path] = { data: textOf(data), stat, acl };
+    found[path] = { data: toText(data), stat, acl };
     for (const name of driver.state.children(path, identities).names)
       walk(path === '/' ? `/${name}` : `${path}/${name}`);
   };
@@ -187,7 +187,7 @@ describe('the Stat', () => {
       version: before.version + 1,
       dataLength: 5,
     });
-    expect(textOf(driver.state.get('/open', []).data)).toBe('three');
+    expect(toText(driver.state.get('/open', []).data)).toBe('three');
   });
 
   test('after a change of the ACL has a new aversion and nothing else', () => {
@@ -231,7 +231,7 @@ describe('sequential names', () => {
     expect(made(create('/p/a-', { sequential: true }))).toBe('/p/a-0000000004');
   });
 
-  test('that exist already are refused, and the number is not used up', () => {
+  test('that already exist are rejected, and the number is not consumed', () => {
     const driver = new Driver();
     const session = driver.open();
     session.write(create('/p'));
@@ -270,14 +270,14 @@ describe('events', () => {
 });
 
 describe('data', () => {
-  test('of a small node are a copy: nothing of the entry stays alive for them', () => {
+  test('of a small node are copied, and keep no part of the entry alive', () => {
     const driver = new Driver();
     const session = driver.open();
     const operation = session.operation(create('/small', { data: 'small' }), { number: 1 });
     const entry = encodeEntry(START_MS, [encodeOperation(operation)]);
     driver.state.apply((driver.state.slot + 1) as Slot, entry);
     entry.fill(0);
-    expect(textOf(driver.state.get('/small', []).data)).toBe('small');
+    expect(toText(driver.state.get('/small', []).data)).toBe('small');
   });
 
   test('of a large node keep no entry alive that is much larger', () => {
@@ -290,11 +290,11 @@ describe('data', () => {
       encodeOperation(session.operation(other, { number: 2 })),
     );
     expect(driver.state.get('/large', []).data.buffer.byteLength).toBe(5000);
-    // Nearly all of that entry is this node's: it is not copied.
+    // This node's data make up nearly all of that entry.
     expect(driver.state.get('/other', []).data.buffer.byteLength).toBeLessThan(110_000);
   });
 
-  test.each([0, 1, 1023, 1024, 1025, 100_000])('of %i bytes come back as they went in', (size) => {
+  test.each([0, 1, 1023, 1024, 1025, 100_000])('of %i bytes survive a round trip', (size) => {
     const driver = new Driver();
     const session = driver.open();
     const data = Uint8Array.from({ length: size }, (_, index) => index & 0xff);
@@ -307,6 +307,6 @@ describe('data', () => {
     const driver = new Driver();
     const session = driver.open();
     session.write(create('/empty'));
-    expect(driver.state.get('/empty', []).data).toEqual(bytesOf(''));
+    expect(driver.state.get('/empty', []).data).toEqual(toBytes(''));
   });
 });

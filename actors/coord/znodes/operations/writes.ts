@@ -1,23 +1,23 @@
 /**
- * The writes of a session on one znode. Each is checked whole before it changes anything, in ZooKeeper's order of
- * checks (PrepRequestProcessor), so that the first error is the one that its clients expect.
+ * Writes to a single znode. Each is fully validated before it changes anything, in ZooKeeper's
+ * order (PrepRequestProcessor), so that clients get the same first error.
  */
 
 import { limits } from '../../../../protocol/core/limits.ts';
-import { aclProblem } from '../../../../protocol/znodes/acl.ts';
+import { validateAcl } from '../../../../protocol/znodes/acl.ts';
 import {
   type OperationResult,
   permissions,
   TTL_MS_MAX,
   type ZnodeOperation,
 } from '../../../../protocol/znodes/operations.ts';
-import { pathProblem, treePaths } from '../../../../protocol/znodes/paths.ts';
+import { treePaths, validatePath } from '../../../../protocol/znodes/paths.ts';
 import { failure } from '../codec/result-codec.ts';
-import { dataOrNull } from '../store/data.ts';
+import { allows, createEvent, internAcl } from '../model/acl.ts';
+import { dataOrNull } from '../model/data.ts';
 import { isProtected, type Znode } from '../store/tree.ts';
-import { aclOf, allows, eventOf } from './acl.ts';
-import { type Context, tell, UNTOLD } from './context.ts';
-import { account, beginStats, isExceeded } from './quotas.ts';
+import { type Context, emitEvents, OMITTED_RESULT } from './context.ts';
+import { exceedsQuota, initQuotaStats, updateQuotaStats } from './quotas.ts';
 
 type Create = Extract<ZnodeOperation, { kind: 'create' }>;
 type Delete = Extract<ZnodeOperation, { kind: 'delete' }>;
@@ -49,20 +49,20 @@ export function writeZnode(context: Context, operation: ZnodeOperation): Operati
 
 function createNode(context: Context, operation: Create): OperationResult {
   const { tree, session, identities } = context;
-  const badKind = kindProblem(operation);
-  if (badKind !== undefined) return failure('BAD_REQUEST', badKind);
-  if (isNoPath(operation.path)) return failure('BAD_PATH', 'the path must begin with "/"');
+  const modeError = validateCreateMode(operation);
+  if (modeError !== undefined) return failure('BAD_REQUEST', modeError);
+  if (isMalformedPath(operation.path)) return failure('BAD_PATH', 'the path must begin with "/"');
   const bytes = operation.data?.length ?? 0;
   if (bytes > limits.znodeDataBytes) return tooLarge();
-  const badAcl = aclProblem(operation.acl);
-  if (badAcl !== undefined) return failure('INVALID_ACL', badAcl);
-  if (operation.ephemeral && session.ofMember)
-    return failure('BAD_REQUEST', 'an ephemeral znode needs a session of its own');
+  const aclError = validateAcl(operation.acl);
+  if (aclError !== undefined) return failure('INVALID_ACL', aclError);
+  if (operation.ephemeral && session.isMemberSession)
+    return failure('BAD_REQUEST', 'an ephemeral znode needs a session');
   const parent = tree.findParent(operation.path);
   if (parent === undefined) return failure('NO_NODE', 'the parent of the znode does not exist');
   if (!allows(parent.acl, permissions.create, identities)) return failure('NO_AUTH');
-  const problem = pathProblem(operation.path, operation.sequential);
-  if (problem !== undefined) return failure('BAD_PATH', problem);
+  const pathError = validatePath(operation.path, operation.sequential);
+  if (pathError !== undefined) return failure('BAD_PATH', pathError);
   const path = operation.sequential
     ? operation.path + sequenceName(parent.creates)
     : operation.path;
@@ -70,12 +70,12 @@ function createNode(context: Context, operation: Create): OperationResult {
     return failure('BAD_PATH', `the path is longer than ${limits.pathBytes} bytes`);
   if (tree.find(path) !== undefined) return failure('NODE_EXISTS');
   if (parent.owner !== '') return failure('NO_CHILDREN_FOR_EPHEMERALS');
-  if (operation.enforceQuota === true && isExceeded(tree, path, 1, bytes))
+  if (operation.enforceQuota === true && exceedsQuota(tree, path, 1, bytes))
     return failure('QUOTA_EXCEEDED');
   const node = tree.create(parent, {
     path,
     data: dataOrNull(operation.data),
-    acl: aclOf(operation.acl),
+    acl: internAcl(operation.acl),
     czxid: context.zxid,
     mzxid: context.zxid,
     pzxid: context.zxid,
@@ -88,28 +88,35 @@ function createNode(context: Context, operation: Create): OperationResult {
     container: operation.container === true,
     ttlMs: operation.ttlMs ?? 0,
   });
-  tell(
+  emitEvents(
     context,
-    eventOf('created', path, node.acl),
-    eventOf('childrenChanged', parent.path, parent.acl),
+    createEvent('created', path, node.acl),
+    createEvent('childrenChanged', parent.path, parent.acl),
   );
-  const result = context.isAsked ? ({ kind: 'created', path, stat: node.stat() } as const) : UNTOLD;
-  beginStats(tree, node);
-  account(tree, path, 1, bytes);
+  const result = context.needsResult
+    ? ({ kind: 'created', path, stat: node.stat() } as const)
+    : OMITTED_RESULT;
+  initQuotaStats(tree, node);
+  updateQuotaStats(tree, path, 1, bytes);
   return result;
 }
 
-/** A znode goes in one way at most. */
-function kindProblem({ ephemeral, sequential, container, ttlMs }: Create): string | undefined {
+/** A znode can be only one of ephemeral, container and TTL node. */
+function validateCreateMode({
+  ephemeral,
+  sequential,
+  container,
+  ttlMs,
+}: Create): string | undefined {
   if (ttlMs !== undefined && (ttlMs < 1 || ttlMs > TTL_MS_MAX))
     return `ttlMs must be 1 to ${TTL_MS_MAX}`;
-  if (ephemeral && ttlMs !== undefined) return 'an ephemeral znode has no ttlMs';
+  if (ephemeral && ttlMs !== undefined) return 'an ephemeral znode cannot have a ttlMs';
   if (container === true && (ephemeral || sequential || ttlMs !== undefined))
-    return 'a container is neither ephemeral nor sequential and has no ttlMs';
+    return 'a container cannot be ephemeral or sequential, or have a ttlMs';
   return undefined;
 }
 
-/** %010d of a 32-bit counter: it overflows to negative numbers, as ZooKeeper's does. */
+/** Formats a 32-bit counter as %010d. It overflows to negative numbers, as in ZooKeeper. */
 export function sequenceName(creates: number): string {
   const number = creates | 0;
   return number < 0 ? `-${String(-number).padStart(9, '0')}` : String(number).padStart(10, '0');
@@ -118,13 +125,14 @@ export function sequenceName(creates: number): string {
 function deleteNode(context: Context, operation: Delete): OperationResult {
   const { path } = operation;
   if (isProtected(path)) return failure('BAD_REQUEST', 'this znode cannot be deleted');
-  if (isNoPath(path)) return failure('BAD_PATH', 'the path must begin with "/"');
+  if (isMalformedPath(path)) return failure('BAD_PATH', 'the path must begin with "/"');
   const parent = context.tree.findParent(path);
   if (parent === undefined) return failure('NO_NODE');
   if (!allows(parent.acl, permissions.delete, context.identities)) return failure('NO_AUTH');
   const node = context.tree.find(path);
   if (node === undefined) return failure('NO_NODE');
-  // It is empty while no master runs, and the root is everybody's: who made it again would say where the masters are.
+  // This znode is empty while no master runs, and the root's ACL is open. A client that recreated
+  // it could redirect everyone to a fake master.
   if (path === treePaths.masters && !allows(node.acl, permissions.delete, context.identities))
     return failure('NO_AUTH');
   if (operation.version !== ANY_VERSION && operation.version !== node.version)
@@ -134,14 +142,14 @@ function deleteNode(context: Context, operation: Delete): OperationResult {
   return { kind: 'deleted' };
 }
 
-/** Also of an ephemeral whose session has ended: nothing is checked then. */
+/** Removes a node without any checks. Also used for the ephemerals of a closed session. */
 export function removeNode(context: Pick<Context, 'tree' | 'zxid' | 'events'>, node: Znode): void {
   context.tree.remove(node, context.zxid);
-  account(context.tree, node.path, -1, -node.dataLength);
-  tell(
+  updateQuotaStats(context.tree, node.path, -1, -node.dataLength);
+  emitEvents(
     context,
-    eventOf('deleted', node.path, node.acl),
-    eventOf('childrenChanged', node.parent!.path, node.parent!.acl),
+    createEvent('deleted', node.path, node.acl),
+    createEvent('childrenChanged', node.parent!.path, node.parent!.acl),
   );
 }
 
@@ -160,16 +168,18 @@ function setData(context: Context, operation: SetData): OperationResult {
   if (node === undefined) return missing(path);
   const { acl } = node;
   if (!allows(acl, permissions.write, context.identities)) return failure('NO_AUTH');
-  const more = bytes - node.dataLength;
-  if (operation.enforceQuota === true && isExceeded(context.tree, path, 0, more))
+  const addedBytes = bytes - node.dataLength;
+  if (operation.enforceQuota === true && exceedsQuota(context.tree, path, 0, addedBytes))
     return failure('QUOTA_EXCEEDED');
   if (operation.version !== ANY_VERSION && operation.version !== node.version)
     return failure('BAD_VERSION');
   const data = dataOrNull(operation.data);
   context.tree.setData(node, data, context.zxid, context.wallMs);
-  tell(context, eventOf('dataChanged', path, acl));
-  const result = context.isAsked ? ({ kind: 'stat', stat: node.stat() } as const) : UNTOLD;
-  account(context.tree, path, 0, more);
+  emitEvents(context, createEvent('dataChanged', path, acl));
+  const result = context.needsResult
+    ? ({ kind: 'stat', stat: node.stat() } as const)
+    : OMITTED_RESULT;
+  updateQuotaStats(context.tree, path, 0, addedBytes);
   return result;
 }
 
@@ -185,27 +195,29 @@ function checkVersion(context: Context, operation: Check): OperationResult {
 /** Fires no watch. */
 function setAcl(context: Context, operation: SetAcl): OperationResult {
   const node = context.tree.find(operation.path);
-  const problem = node === undefined ? pathProblem(operation.path) : undefined;
-  if (problem !== undefined) return failure('BAD_PATH', problem);
-  const badAcl = aclProblem(operation.acl);
-  if (badAcl !== undefined) return failure('INVALID_ACL', badAcl);
+  const pathError = node === undefined ? validatePath(operation.path) : undefined;
+  if (pathError !== undefined) return failure('BAD_PATH', pathError);
+  const aclError = validateAcl(operation.acl);
+  if (aclError !== undefined) return failure('INVALID_ACL', aclError);
   if (node === undefined) return failure('NO_NODE');
   if (!allows(node.acl, permissions.admin, context.identities)) return failure('NO_AUTH');
   if (operation.aversion !== ANY_VERSION && operation.aversion !== node.aversion)
     return failure('BAD_VERSION');
-  context.tree.setAcl(node, aclOf(operation.acl));
+  context.tree.setAcl(node, internAcl(operation.acl));
   return { kind: 'stat', stat: node.stat() };
 }
 
-/** As ZooKeeper: of a path that can be none, more is not looked at than whether it has a parent. */
-function isNoPath(path: string): boolean {
+/** As in ZooKeeper, only this much of a path is validated before its parent is looked up. */
+function isMalformedPath(path: string): boolean {
   return !path.includes('/') || path.includes('\0');
 }
 
-/** Only paths without a node need looking at: those with one are legal. */
+/**
+ * The error for a path without a node. Only such paths need validation: existing ones are valid.
+ */
 function missing(path: string): OperationResult {
-  const problem = pathProblem(path);
-  return problem === undefined ? failure('NO_NODE') : failure('BAD_PATH', problem);
+  const pathError = validatePath(path);
+  return pathError === undefined ? failure('NO_NODE') : failure('BAD_PATH', pathError);
 }
 
 function tooLarge(): OperationResult {

@@ -1,8 +1,8 @@
-/** Which sessions have something at which paths: sessions by path, and the other way round so that both can be asked. */
+/** A set of (session, path) pairs, indexed in both directions. */
 import type { SessionId } from '../../../../protocol/core/ids.ts';
 
 export class SessionPaths {
-  /** Pairs of a session and a path. */
+  /** Number of pairs. */
   size = 0;
   private readonly sessions = new Map<string, Set<SessionId>>();
   private readonly paths = new Map<SessionId, Set<string>>();
@@ -11,14 +11,14 @@ export class SessionPaths {
     return this.paths.get(session)?.has(path) === true;
   }
 
-  /** What is not there yet. */
+  /** The pair must not exist yet. */
   add(session: SessionId, path: string): void {
     put(this.sessions, path, session);
     put(this.paths, session, path);
     this.size += 1;
   }
 
-  /** False when there was nothing. */
+  /** Returns false if the pair did not exist. */
   remove(session: SessionId, path: string): boolean {
     if (!this.has(session, path)) return false;
     drop(this.sessions, path, session);
@@ -27,12 +27,12 @@ export class SessionPaths {
     return true;
   }
 
-  of(path: string): ReadonlySet<SessionId> | undefined {
+  get(path: string): ReadonlySet<SessionId> | undefined {
     return this.sessions.get(path);
   }
 
-  /** Removes all of a path. */
-  take(path: string): ReadonlySet<SessionId> | undefined {
+  /** Removes all pairs with this path, and returns their sessions. */
+  removePath(path: string): ReadonlySet<SessionId> | undefined {
     const sessions = this.sessions.get(path);
     if (sessions === undefined) return undefined;
     this.sessions.delete(path);

@@ -2,31 +2,31 @@ import { describe, expect, test } from 'vitest';
 import type { MemberId, SessionId } from '../../../../protocol/core/ids.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
 import type { Operation } from '../../../../protocol/znodes/operations.ts';
-import type { Applied } from '../contract.ts';
+import type { Applied } from '../model/contract.ts';
 import {
   create,
   Driver,
   multi,
-  passwordOf,
   remove,
-  sessionIdOf,
   set,
   type TestSession,
-  textOf,
+  testPassword,
+  testSessionId,
+  toText,
 } from '../testing/driver.ts';
 
-const codeOf = ({ result }: Applied): string =>
+const toErrorCode = ({ result }: Applied): string =>
   result.kind === 'error' ? result.error.code : result.kind;
 
 const openBody = {
   kind: 'openSession',
-  password: passwordOf(1),
+  password: testPassword(1),
   timeoutMs: 10_000,
-  holder: 1 as MemberId,
+  owner: 1 as MemberId,
   clientNumbered: false,
 } as const;
 
-/** Everything that an operation without effect must leave as it was. */
+/** The state that an operation without effect must leave unchanged. */
 function visible(driver: Driver): unknown {
   return {
     root: driver.state.children('/', []),
@@ -36,11 +36,11 @@ function visible(driver: Driver): unknown {
 }
 
 describe('opening', () => {
-  test('makes a session that its holder can see', () => {
+  test('creates a session that its owner can see', () => {
     const driver = new Driver();
     const applied = new OpenerOf(driver).open({});
     expect(applied).toMatchObject({
-      session: sessionIdOf(1),
+      session: testSessionId(1),
       incarnation: 0,
       number: 0,
       tag: 77,
@@ -48,10 +48,10 @@ describe('opening', () => {
       result: { kind: 'session', incarnation: 1, timeoutMs: 10_000, number: 0 },
     });
     expect(applied.ended).toBeUndefined();
-    expect(driver.state.session(sessionIdOf(1))).toEqual({
-      id: sessionIdOf(1),
+    expect(driver.state.session(testSessionId(1))).toEqual({
+      id: testSessionId(1),
       incarnation: 1,
-      holder: 1,
+      owner: 1,
       timeoutMs: 10_000,
       number: 0,
       clientNumbered: false,
@@ -65,15 +65,15 @@ describe('opening', () => {
     ['a long password', { password: new Uint8Array(17) }],
     ['no timeout', { timeoutMs: 0 }],
     ['an endless timeout', { timeoutMs: 2 ** 40 }],
-    ['a holder that can be no member', { holder: 256 as MemberId }],
-    ['no holder', { holder: 0 as MemberId }],
-  ])('with %s is refused', (_, changes) => {
+    ['an owner that can be no member', { owner: 256 as MemberId }],
+    ['no owner', { owner: 0 as MemberId }],
+  ])('with %s is rejected', (_, changes) => {
     const driver = new Driver();
-    expect(codeOf(new OpenerOf(driver).open(changes))).toBe('BAD_REQUEST');
+    expect(toErrorCode(new OpenerOf(driver).open(changes))).toBe('BAD_REQUEST');
     expect([...driver.state.sessions()]).toEqual([]);
   });
 
-  test('twice by the same operation is one opening', () => {
+  test('twice by the same operation opens it once', () => {
     const driver = new Driver();
     const opener = new OpenerOf(driver);
     const first = opener.open({});
@@ -82,12 +82,12 @@ describe('opening', () => {
     expect(second.result).toEqual(first.result);
   });
 
-  test('with an id that is in use is refused', () => {
+  test('with an id that is in use is rejected', () => {
     const driver = new Driver();
     const opener = new OpenerOf(driver);
     opener.open({});
-    expect(codeOf(opener.open({}, 78))).toBe('BAD_REQUEST');
-    expect(codeOf(opener.open({ password: passwordOf(9) }))).toBe('BAD_REQUEST');
+    expect(toErrorCode(opener.open({}, 78))).toBe('BAD_REQUEST');
+    expect(toErrorCode(opener.open({ password: testPassword(9) }))).toBe('BAD_REQUEST');
   });
 });
 
@@ -98,7 +98,7 @@ class OpenerOf {
   }
   open(changes: object, tag = 77): Applied {
     return this.driver.apply({
-      session: sessionIdOf(1),
+      session: testSessionId(1),
       incarnation: 0 as never,
       number: 0,
       tag,
@@ -109,13 +109,13 @@ class OpenerOf {
 }
 
 describe('attaching', () => {
-  test('begins a new incarnation and ends the old one', () => {
+  test('starts a new incarnation and ends the old one', () => {
     const driver = new Driver();
     const session = driver.open();
     const applied = session.attach(3);
     expect(applied.result).toMatchObject({ kind: 'session', incarnation: 2 });
     expect(applied.ended).toEqual({ session: session.id, why: 'moved', incarnation: 1 });
-    expect(driver.state.session(session.id)).toMatchObject({ incarnation: 2, holder: 3 });
+    expect(driver.state.session(session.id)).toMatchObject({ incarnation: 2, owner: 3 });
   });
 
   test('needs the password; an unknown session and a wrong password look alike', () => {
@@ -125,22 +125,22 @@ describe('attaching', () => {
       driver.apply({
         ...session.operation({
           kind: 'attachSession',
-          password: typeof secret === 'number' ? passwordOf(secret) : secret,
+          password: typeof secret === 'number' ? testPassword(secret) : secret,
           timeoutMs: 10_000,
-          holder: 2 as MemberId,
+          owner: 2 as MemberId,
         }),
         session: id,
       });
     const before = visible(driver);
     const wrong = attach(session.id, 2);
-    expect(codeOf(wrong)).toBe('SESSION_EXPIRED');
-    expect(attach(sessionIdOf(99), 1).result).toEqual(wrong.result);
+    expect(toErrorCode(wrong)).toBe('SESSION_EXPIRED');
+    expect(attach(testSessionId(99), 1).result).toEqual(wrong.result);
     expect(attach(session.id, new Uint8Array(0)).result).toEqual(wrong.result);
     expect(attach(session.id, new Uint8Array(17).fill(1)).result).toEqual(wrong.result);
     expect(visible(driver)).toEqual(before);
   });
 
-  test('twice by the same operation is one attachment', () => {
+  test('twice by the same operation attaches it once', () => {
     const driver = new Driver();
     const session = driver.open();
     const first = session.attach(2, 500);
@@ -157,19 +157,19 @@ describe('attaching', () => {
     session.attach(2, 500);
     session.attach(3, 501);
     const late = session.attach(2, 500);
-    expect(codeOf(late)).toBe('SESSION_MOVED');
-    expect(driver.state.session(session.id)).toMatchObject({ incarnation: 3, holder: 3 });
+    expect(toErrorCode(late)).toBe('SESSION_MOVED');
+    expect(driver.state.session(session.id)).toMatchObject({ incarnation: 3, owner: 3 });
   });
 
-  test('remembers a bounded number of attachments', () => {
+  test('remembers a limited number of attachments', () => {
     const driver = new Driver();
     const session = driver.open();
-    for (let tag = 100; tag < 100 + limits.sessionBeginnings + 1; tag++) session.attach(2, tag);
-    expect(codeOf(session.attach(2, 101))).toBe('SESSION_MOVED');
-    expect(codeOf(session.attach(2, 100))).toBe('session');
+    for (let tag = 100; tag < 100 + limits.sessionAttachHistory + 1; tag++) session.attach(2, tag);
+    expect(toErrorCode(session.attach(2, 101))).toBe('SESSION_MOVED');
+    expect(toErrorCode(session.attach(2, 100))).toBe('session');
   });
 
-  test('begins the numbers again where the holder gives them', () => {
+  test('restarts the write numbers if the owner assigns them', () => {
     const driver = new Driver();
     const session = driver.open();
     session.write(create('/a'));
@@ -179,7 +179,7 @@ describe('attaching', () => {
     expect(driver.state.session(session.id)?.number).toBe(1);
   });
 
-  test('goes on with the numbers where the client gives them, and still knows the replies', () => {
+  test('keeps the write numbers and cached replies if the client assigns the numbers', () => {
     const driver = new Driver();
     const session = driver.open(1, { clientNumbered: true });
     session.write(create('/a'));
@@ -227,7 +227,7 @@ describe('closing', () => {
     session.attach();
     const before = visible(driver);
     const applied = session.close(expired, 1);
-    expect(codeOf(applied)).toBe('SESSION_MOVED');
+    expect(toErrorCode(applied)).toBe('SESSION_MOVED');
     expect(applied.ended).toBeUndefined();
     expect(visible(driver)).toEqual(before);
   });
@@ -236,7 +236,7 @@ describe('closing', () => {
     const driver = new Driver();
     const session = driver.open();
     session.close();
-    expect(codeOf(session.close())).toBe('SESSION_EXPIRED');
+    expect(toErrorCode(session.close())).toBe('SESSION_EXPIRED');
   });
 
   test('ends the writes', () => {
@@ -269,10 +269,10 @@ describe('numbers', () => {
     const before = visible(driver);
     const { zxid } = driver.state;
     const applied = driver.apply(session.operation(set('/a', 'x'), changes));
-    expect(codeOf(applied)).toBe(expected);
+    expect(toErrorCode(applied)).toBe(expected);
     expect(driver.state.zxid).toBe(zxid + 1);
     const written = expected === 'stat';
-    expect(textOf(driver.state.get('/a', []).data)).toBe(written ? 'x' : '0');
+    expect(toText(driver.state.get('/a', []).data)).toBe(written ? 'x' : '0');
     expect(applied.repeat).toBe(expected === 'created');
     if (!written) {
       expect(visible(driver)).toEqual(before);
@@ -286,9 +286,9 @@ describe('numbers', () => {
     ['delete', remove('/a')],
     ['multi', multi(create('/m', { data: 'x' }), set('/a', '1'), remove('/m'))],
     ['a failure', remove('/none')],
-    ['a failure with words of its own', create('//')],
+    ['a failure with a custom message', create('//')],
     ['a failed multi', multi(create('/m'), remove('/none'), create('/n'))],
-  ])('a repeated %s gets its own reply', (_, body) => {
+  ])('a duplicate %s gets its original reply', (_, body) => {
     const { driver, session } = started();
     const first = session.write(body);
     const { number } = session;
@@ -300,18 +300,18 @@ describe('numbers', () => {
     expect(again.events).toEqual([]);
   });
 
-  test('of replies beyond the last ones are REPLY_FORGOTTEN', () => {
+  test('older than the cached replies yield REPLY_FORGOTTEN', () => {
     const { driver, session } = started();
     for (let count = 0; count < limits.sessionOutstanding; count++) session.write(set('/a', 'x'));
     const repeat = (number: number) => driver.apply(session.operation(set('/a', 'y'), { number }));
-    expect(codeOf(repeat(1))).toBe('REPLY_FORGOTTEN');
+    expect(toErrorCode(repeat(1))).toBe('REPLY_EXPIRED');
     expect(repeat(1).repeat).toBe(true);
-    expect(codeOf(repeat(2))).toBe('stat');
-    expect(codeOf(repeat(session.number))).toBe('stat');
-    expect(textOf(driver.state.get('/a', []).data)).toBe('x');
+    expect(toErrorCode(repeat(2))).toBe('stat');
+    expect(toErrorCode(repeat(session.number))).toBe('stat');
+    expect(toText(driver.state.get('/a', []).data)).toBe('x');
   });
 
-  test('are used up by failures too', () => {
+  test('are also consumed by failed writes', () => {
     const { session } = started();
     expect(session.outcome(remove('/none'))).toBe('NO_NODE');
     expect(session.outcome(remove('/none'))).toBe('NO_NODE');
@@ -320,18 +320,18 @@ describe('numbers', () => {
 });
 
 describe('the session of a member', () => {
-  const member = (driver: Driver, number: number, holder: number, tag: number): Applied =>
+  const member = (driver: Driver, number: number, owner: number, tag: number): Applied =>
     driver.apply({
-      session: sessionIdOf(number),
+      session: testSessionId(number),
       incarnation: 0 as never,
       number: 0,
       tag,
       identities: [],
-      body: { kind: 'memberSession', holder: holder as MemberId },
+      body: { kind: 'memberSession', owner: owner as MemberId },
     });
   const write = (driver: Driver, incarnation: number, number: number, body: Operation['body']) =>
     driver.apply({
-      session: sessionIdOf(5),
+      session: testSessionId(5),
       incarnation: incarnation as never,
       number,
       tag: 0,
@@ -339,57 +339,61 @@ describe('the session of a member', () => {
       body,
     });
 
-  test('is made, and begins again with each new tag', () => {
+  test('is created, and starts a new incarnation with each new tag', () => {
     const driver = new Driver();
     expect(member(driver, 5, 1, 10).result).toMatchObject({ kind: 'session', incarnation: 1 });
-    expect(codeOf(write(driver, 1, 1, create('/a')))).toBe('created');
+    expect(toErrorCode(write(driver, 1, 1, create('/a')))).toBe('created');
     const again = member(driver, 5, 1, 11);
     expect(again.result).toMatchObject({ kind: 'session', incarnation: 2, number: 0 });
-    expect(again.ended).toEqual({ session: sessionIdOf(5), why: 'moved', incarnation: 1 });
-    expect(codeOf(write(driver, 1, 2, create('/b')))).toBe('SESSION_MOVED');
-    expect(codeOf(write(driver, 2, 1, create('/b')))).toBe('created');
-    expect(driver.state.session(sessionIdOf(5))).toMatchObject({ ofMember: true, holder: 1 });
+    expect(again.ended).toEqual({ session: testSessionId(5), why: 'moved', incarnation: 1 });
+    expect(toErrorCode(write(driver, 1, 2, create('/b')))).toBe('SESSION_MOVED');
+    expect(toErrorCode(write(driver, 2, 1, create('/b')))).toBe('created');
+    expect(driver.state.session(testSessionId(5))).toMatchObject({ ofMember: true, owner: 1 });
   });
 
-  test('made twice by the same operation is one', () => {
+  test('is created once by a duplicated operation', () => {
     const driver = new Driver();
     member(driver, 5, 1, 10);
     expect(member(driver, 5, 1, 10)).toMatchObject({ repeat: true });
-    expect(driver.state.session(sessionIdOf(5))?.incarnation).toBe(1);
+    expect(driver.state.session(testSessionId(5))?.incarnation).toBe(1);
   });
 
   test('owns no ephemerals', () => {
     const driver = new Driver();
     member(driver, 5, 1, 10);
-    expect(codeOf(write(driver, 1, 1, create('/e', { ephemeral: true })))).toBe('BAD_REQUEST');
+    expect(toErrorCode(write(driver, 1, 1, create('/e', { ephemeral: true })))).toBe('BAD_REQUEST');
     expect(driver.state.exists('/e')).toBeUndefined();
   });
 
-  test('is neither closed nor attached nor opened nor taken by another', () => {
+  test('cannot be closed, attached, opened, or taken by another member', () => {
     const driver = new Driver();
     const client = driver.open(4);
     member(driver, 5, 1, 10);
     const session = driver.open(5);
     expect(session.incarnation).toBe(0);
-    expect(codeOf(session.attach())).toBe('SESSION_EXPIRED');
+    expect(toErrorCode(session.attach())).toBe('SESSION_EXPIRED');
     // It has no password, and the empty one does not open it either.
     const attach = { kind: 'attachSession', password: new Uint8Array(0) } as const;
-    const holder = 2 as MemberId;
-    expect(codeOf(session.begin({ ...attach, timeoutMs: 10_000, holder }))).toBe('SESSION_EXPIRED');
-    expect(codeOf(session.close(true, 1))).toBe('BAD_REQUEST');
-    expect(codeOf(member(driver, 5, 2, 11))).toBe('BAD_REQUEST');
-    expect(codeOf(member(driver, 4, 1, 12))).toBe('BAD_REQUEST');
-    expect(codeOf(member(driver, 6, 0, 12))).toBe('BAD_REQUEST');
-    expect(driver.state.session(client.id)?.ofMember).toBe(false);
-    expect(driver.state.session(sessionIdOf(5))).toMatchObject({ incarnation: 1, holder: 1 });
+    const owner = 2 as MemberId;
+    expect(toErrorCode(session.begin({ ...attach, timeoutMs: 10_000, owner }))).toBe(
+      'SESSION_EXPIRED',
+    );
+    expect(toErrorCode(session.close(true, 1))).toBe('BAD_REQUEST');
+    expect(toErrorCode(member(driver, 5, 2, 11))).toBe('BAD_REQUEST');
+    expect(toErrorCode(member(driver, 4, 1, 12))).toBe('BAD_REQUEST');
+    expect(toErrorCode(member(driver, 6, 0, 12))).toBe('BAD_REQUEST');
+    expect(driver.state.session(client.id)?.isMemberSession).toBe(false);
+    expect(driver.state.session(testSessionId(5))).toMatchObject({ incarnation: 1, owner: 1 });
   });
 });
 
-describe('planted bugs', () => {
+describe('injected bugs', () => {
   test('sequence-gap-skipped accepts a gap', () => {
     const driver = new Driver(undefined, new Set(['sequence-gap-skipped'] as const));
     const session = driver.open();
-    expect(codeOf(driver.apply(session.operation(create('/a'), { number: 4 })))).toBe('created');
+    expect(toErrorCode(driver.apply(session.operation(create('/a'), { number: 4 })))).toBe(
+      'created',
+    );
   });
 
   test('repeat-applied applies a repeat again', () => {

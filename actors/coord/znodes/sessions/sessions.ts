@@ -1,9 +1,9 @@
 /**
- * The sessions that the quorum knows: who holds them, what they have written, what was answered.
+ * The replicated session table: each session's owner, last write number and cached replies.
  *
- * Each attachment to a member begins a new incarnation; operations of an older one have no effect. An operation that
- * begins an incarnation may reach the log twice (the holder forwards it again to a new leader): its tag is
- * remembered, and the second has no effect either.
+ * Each attachment to a member starts a new incarnation, which fences the operations of older ones.
+ * An attach may reach the log twice, when the owner resends it to a new leader; its tag is
+ * remembered, so the duplicate has no effect.
  */
 import type {
   MemberId,
@@ -13,97 +13,100 @@ import type {
 } from '../../../../protocol/core/ids.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
 import type { OperationResult } from '../../../../protocol/znodes/operations.ts';
-import { HashSum, hasher } from '../store/hash.ts';
-import { Replies } from './replies.ts';
+import { HashSum, hasher } from '../model/hash.ts';
+import { ReplyCache } from './reply-cache.ts';
 
-/** How an incarnation began. */
-export interface Beginning {
+/** The open or attach operation that started an incarnation. */
+export interface Attachment {
   readonly tag: number;
-  readonly holder: MemberId;
+  readonly owner: MemberId;
   readonly incarnation: SessionIncarnation;
-  /** Last write number at that moment. */
+  /** The last write number at that time. */
   readonly number: number;
 }
 
-/** What is kept of a session, but for its replies and its ephemerals. */
+/** A session's state, without its cached replies and ephemerals. */
 export interface SessionRecord {
   readonly id: SessionId;
   readonly password: Uint8Array;
   readonly clientNumbered: boolean;
-  readonly ofMember: boolean;
-  holder: MemberId;
+  readonly isMemberSession: boolean;
+  owner: MemberId;
   incarnation: SessionIncarnation;
   timeoutMs: number;
-  /** Last write that was applied. */
+  /** Number of the last applied write. */
   number: number;
-  /** The last ones, at most `limits.sessionBeginnings`; never changed, only replaced. */
-  beginnings: readonly Beginning[];
+  /** The most recent attachments, up to a limit. The array is replaced, never modified. */
+  attachments: readonly Attachment[];
 }
 
 export class Session implements SessionRecord {
   readonly id: SessionId;
   readonly password: Uint8Array;
   readonly clientNumbered: boolean;
-  readonly ofMember: boolean;
-  holder: MemberId;
+  readonly isMemberSession: boolean;
+  owner: MemberId;
   incarnation: SessionIncarnation;
   timeoutMs: number;
   number: number;
-  beginnings: readonly Beginning[];
-  readonly replies = new Replies();
-  /** The snapshot that has seen this session or need not see it (snapshot.ts). */
+  attachments: readonly Attachment[];
+  readonly replies = new ReplyCache();
+  /**
+   * Generation of the last snapshot that has handled this session or can skip it
+   * (snapshot/snapshot.ts).
+   */
   snapshot = 0;
   hashHigh = 0;
   hashLow = 0;
-  /** Whether the two are in the sum of all sessions. */
+  /** Whether the hash is included in the sum over all sessions. */
   isSummed = false;
-  private beginHigh = 0;
-  private beginLow = 0;
+  private staticHigh = 0;
+  private staticLow = 0;
 
   constructor(record: SessionRecord) {
     this.id = record.id;
     this.password = record.password;
     this.clientNumbered = record.clientNumbered;
-    this.ofMember = record.ofMember;
-    this.holder = record.holder;
+    this.isMemberSession = record.isMemberSession;
+    this.owner = record.owner;
     this.incarnation = record.incarnation;
     this.timeoutMs = record.timeoutMs;
     this.number = record.number;
-    this.beginnings = record.beginnings;
-    this.hashBeginning();
+    this.attachments = record.attachments;
+    this.hashStaticFields();
   }
 
-  /** Everything that does not change from write to write. */
-  hashBeginning(): void {
+  /** Hashes the fields that do not change with each write. */
+  hashStaticFields(): void {
     hasher.begin(6);
     hasher.text(this.id);
     hasher.bytes(this.password);
-    hasher.word((this.clientNumbered ? 1 : 0) | (this.ofMember ? 2 : 0));
-    hasher.word(this.holder);
+    hasher.word((this.clientNumbered ? 1 : 0) | (this.isMemberSession ? 2 : 0));
+    hasher.word(this.owner);
     hasher.number(this.incarnation);
     hasher.number(this.timeoutMs);
-    for (const beginning of this.beginnings) {
-      hasher.word(beginning.tag);
-      hasher.word(beginning.holder);
-      hasher.number(beginning.incarnation);
-      hasher.number(beginning.number);
+    for (const attachment of this.attachments) {
+      hasher.word(attachment.tag);
+      hasher.word(attachment.owner);
+      hasher.number(attachment.incarnation);
+      hasher.number(attachment.number);
     }
-    this.beginHigh = hasher.high;
-    this.beginLow = hasher.low;
+    this.staticHigh = hasher.high;
+    this.staticLow = hasher.low;
   }
 
   /**
-   * Replies are for repeats. Where the holder numbers a client's writes nobody asks for them: the holder sees the first
-   * application of each, or loses the session.
+   * Replies are cached for duplicate writes. If the owner numbers a client's writes, none is
+   * needed: the owner sees the first application of each write, or loses the session.
    */
   get keepsReplies(): boolean {
-    return this.clientNumbered || this.ofMember;
+    return this.clientNumbered || this.isMemberSession;
   }
 
   hash(): void {
     hasher.begin(7);
-    hasher.word(this.beginHigh);
-    hasher.word(this.beginLow);
+    hasher.word(this.staticHigh);
+    hasher.word(this.staticLow);
     hasher.number(this.number);
     hasher.number(this.replies.first);
     hasher.word(this.replies.sum.high);
@@ -114,22 +117,25 @@ export class Session implements SessionRecord {
   }
 }
 
-/** So many may wait to be hashed: that is to be no pause that anybody notices. */
-const WAITING_SESSIONS_MAX = 4096;
+/** Dirty sessions are hashed at this count, so that hashing causes no noticeable pause. */
+const DIRTY_SESSIONS_MAX = 4096;
 
-export class Sessions {
+export class SessionStore {
   readonly all = new Map<SessionId, Session>();
-  /** That was found: writes of one session stand together. */
+  /** The last session found; a session's writes are usually adjacent. */
   private last: Session | undefined;
   private readonly sum = new HashSum();
-  /** Sessions to be hashed when the sum is asked for; some may have ended since. */
-  private waiting: Session[] = [];
-  /** Of all replies that are kept: follows from the state, so it is equal at all members. */
+  /** Sessions to hash when the sum is needed. Some may have ended since. */
+  private dirty: Session[] = [];
+  /**
+   * Size of all cached replies. It follows from the replicated state, so it is equal on all
+   * members.
+   */
   replyBytes = 0;
   private readonly replyBytesMax: number;
-  /** Told before a session changes for the first time since a snapshot began. */
+  /** Set by a running snapshot; called before each change of a session. */
   beforeChange: ((session: Session) => void) | undefined;
-  /** Given to sessions that are opened while a snapshot runs. */
+  /** Snapshot generation for new sessions, so that a running snapshot skips them. */
   snapshot = 0;
 
   constructor(replyBytesMax: number = limits.replyBytes) {
@@ -146,14 +152,14 @@ export class Sessions {
     this.replyBytes += session.replies.byteLength;
     this.all.set(session.id, session);
     this.last = session;
-    this.wait(session);
+    this.markDirty(session);
   }
 
-  /** A new incarnation. Where the holder numbers the writes, they begin again. */
-  attach(session: Session, tag: number, holder: MemberId, timeoutMs: number): void {
-    this.changing(session);
+  /** Starts a new incarnation. If the owner numbers the writes, the numbers restart. */
+  attach(session: Session, tag: number, owner: MemberId, timeoutMs: number): void {
+    this.prepareChange(session);
     session.incarnation = (session.incarnation + 1) as SessionIncarnation;
-    session.holder = holder;
+    session.owner = owner;
     session.timeoutMs = timeoutMs;
     if (!session.clientNumbered) {
       session.number = 0;
@@ -161,40 +167,30 @@ export class Sessions {
       session.replies.clear();
     }
     const { incarnation, number } = session;
-    session.beginnings = [...session.beginnings, { tag, holder, incarnation, number }].slice(
-      -limits.sessionBeginnings,
+    session.attachments = [...session.attachments, { tag, owner, incarnation, number }].slice(
+      -limits.sessionAttachHistory,
     );
-    session.hashBeginning();
+    session.hashStaticFields();
   }
 
   remove(session: Session): void {
-    this.changing(session);
+    this.prepareChange(session);
     this.replyBytes -= session.replies.byteLength;
     this.all.delete(session.id);
     this.last = undefined;
   }
 
-  /** A write was carried out or failed; either way its number is used up. */
-  took(
+  /** Records a write. Its number is consumed whether it succeeded or failed. */
+  recordWrite(
     session: Session,
     number: number,
     zxid: Zxid,
     wallMs: number,
     result: OperationResult,
   ): void {
-    this.changing(session);
+    this.prepareChange(session);
     session.number = Math.max(session.number, number);
     if (session.keepsReplies) this.remember(session, number, zxid, wallMs, result);
-  }
-
-  /** Snapshots of former versions have replies of all sessions. */
-  forgetUnasked(): void {
-    for (const session of this.all.values()) {
-      if (session.keepsReplies || session.replies.count === 0) continue;
-      this.changing(session);
-      this.replyBytes -= session.replies.byteLength;
-      session.replies.clear();
-    }
   }
 
   private remember(
@@ -206,38 +202,40 @@ export class Sessions {
   ): void {
     const others = this.replyBytes - session.replies.byteLength;
     session.replies.remember(number, zxid, wallMs, result);
-    if (others + session.replies.byteLength > this.replyBytesMax) session.replies.forgetFormer();
+    if (others + session.replies.byteLength > this.replyBytesMax) session.replies.evictAllButLast();
     this.replyBytes = others + session.replies.byteLength;
   }
 
-  /** Of all sessions as they are now. */
-  settledSum(): HashSum {
-    this.settle();
+  /** Returns the sum of the current hashes of all sessions. */
+  computeSum(): HashSum {
+    this.hashDirty();
     return this.sum;
   }
 
-  private settle(): void {
-    for (const session of this.waiting) {
+  private hashDirty(): void {
+    for (const session of this.dirty) {
       if (session.isSummed || this.all.get(session.id) !== session) continue;
       session.hash();
       this.sum.add(session.hashHigh, session.hashLow);
       session.isSummed = true;
     }
-    this.waiting = [];
+    this.dirty = [];
   }
 
-  /** Before the session is changed; no other is half changed then. */
-  private changing(session: Session): void {
+  /** Must be called before a session changes, while no other session is partly changed. */
+  private prepareChange(session: Session): void {
     this.beforeChange?.(session);
     if (!session.isSummed) return;
     this.sum.subtract(session.hashHigh, session.hashLow);
     session.isSummed = false;
-    this.wait(session);
+    this.markDirty(session);
   }
 
-  /** Those before it are hashed first, where they are many: this one is about to change. */
-  private wait(session: Session): void {
-    if (this.waiting.length >= WAITING_SESSIONS_MAX) this.settle();
-    this.waiting.push(session);
+  /**
+   * Hashes the other dirty sessions first if there are many, because this one is about to change.
+   */
+  private markDirty(session: Session): void {
+    if (this.dirty.length >= DIRTY_SESSIONS_MAX) this.hashDirty();
+    this.dirty.push(session);
   }
 }

@@ -4,16 +4,16 @@ import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { SessionId } from '../../../../protocol/core/ids.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
 import type { TreeEvent } from '../../../../protocol/znodes/operations.ts';
-import type { WatchKind, WatchRemoval } from '../contract.ts';
-import { create, Driver, remove, sessionIdOf, set } from '../testing/driver.ts';
+import type { WatchKind, WatchRemoval } from '../model/contract.ts';
+import { create, Driver, remove, set, testSessionId } from '../testing/driver.ts';
 import { createWatchTable } from './watches.ts';
 
-const ann = sessionIdOf(1);
-const bob = sessionIdOf(2);
+const ann = testSessionId(1);
+const bob = testSessionId(2);
 const types = ['created', 'deleted', 'dataChanged', 'childrenChanged'] as const;
 const at = (type: TreeEvent['type'], path = '/a'): TreeEvent => ({ type, path });
 
-describe('what fires what', () => {
+describe('which events fire which watches', () => {
   test.each([
     ['data', ['created', 'deleted', 'dataChanged']],
     ['exist', ['created', 'deleted', 'dataChanged']],
@@ -47,14 +47,14 @@ describe('watches', () => {
     expect(table.count(ann)).toBe(2);
   });
 
-  test('that are set twice are one', () => {
+  test('that are set twice count once', () => {
     const table = createWatchTable();
     for (const kind of ['data', 'data', 'exist'] as const) table.add(ann, kind, '/a');
     expect(table.count(ann)).toBe(1);
     expect(table.fire(at('dataChanged'))).toEqual([ann]);
   });
 
-  test('for data and children of a session get one event of a deletion', () => {
+  test('on both data and children yield one event for a deletion', () => {
     const table = createWatchTable();
     table.add(ann, 'data', '/a');
     table.add(bob, 'child', '/a');
@@ -70,19 +70,19 @@ describe('watches', () => {
     expect(table.fire(at('created'))).toEqual([bob, ann]);
   });
 
-  test('go with their session', () => {
+  test('are removed with their session', () => {
     const table = createWatchTable();
     table.add(ann, 'data', '/a');
     table.add(ann, 'child', '/b');
     table.add(bob, 'data', '/a');
     table.removeSession(ann);
-    table.removeSession(sessionIdOf(3));
+    table.removeSession(testSessionId(3));
     expect(table.count(ann)).toBe(0);
     expect(table.fire(at('dataChanged'))).toEqual([bob]);
     expect(table.fire(at('childrenChanged', '/b'))).toEqual([]);
   });
 
-  test('are bounded for each session', () => {
+  test('are limited per session', () => {
     const table = createWatchTable();
     for (let index = 0; index < limits.watchesPerSession; index++)
       table.add(ann, index % 2 === 0 ? 'data' : 'child', `/a${index}`);
@@ -114,8 +114,8 @@ describe('watches', () => {
   });
 });
 
-describe('watches that stay', () => {
-  test('fire again and again, until they are removed', () => {
+describe('persistent watches', () => {
+  test('fire repeatedly until they are removed', () => {
     const table = createWatchTable();
     table.add(ann, 'persistent', '/a');
     table.add(bob, 'recursive', '/a');
@@ -126,7 +126,7 @@ describe('watches that stay', () => {
     expect(table.fire(at('dataChanged'))).toEqual([ann]);
   });
 
-  test('for all below a node see their own node and no neighbour', () => {
+  test('that are recursive see their own node, but no sibling', () => {
     const table = createWatchTable();
     table.add(ann, 'recursive', '/a');
     table.add(bob, 'recursive', '/');
@@ -135,7 +135,7 @@ describe('watches that stay', () => {
     expect(table.fire(at('childrenChanged', '/a/b'))).toEqual([]);
   });
 
-  test('are kept beside the one that fires once', () => {
+  test('coexist with a one-shot watch', () => {
     const table = createWatchTable();
     for (const kind of ['data', 'child', 'persistent', 'recursive'] as const)
       table.add(ann, kind, '/a');
@@ -147,14 +147,14 @@ describe('watches that stay', () => {
   });
 });
 
-test('who may not read the node is not told, and the watch is gone all the same', () => {
+test('a session that may not read the node is not notified, but its watch is still removed', () => {
   const table = createWatchTable();
   for (const session of [ann, bob]) table.add(session, 'data', '/a');
   expect(table.fire(at('dataChanged'), (session) => session === bob)).toEqual([bob]);
   expect(table.total).toBe(0);
 });
 
-test('a table of watches is as a plain list of them', () => {
+test('the watch table behaves like a plain list of watches', () => {
   const kinds = ['data', 'exist', 'child', 'persistent', 'recursive'] as const;
   const session = fc.constantFrom(ann, bob);
   const path = fc.constantFrom('/', '/a', '/a/b', '/ab');
@@ -197,9 +197,9 @@ test('a table of watches is as a plain list of them', () => {
             if (watched !== where || set === 'persistent') return watched === where;
             return set === 'child' ? ofChildren || type === 'deleted' : !ofChildren;
           };
-          const told = [...table.fire(at(type, where))];
+          const notified = [...table.fire(at(type, where))];
           const expected = new Set(plain.filter(fires).map((watch) => watch.session));
-          expect(told.sort()).toEqual([...expected].sort());
+          expect(notified.sort()).toEqual([...expected].sort());
           const stays = ({ kind: set }: (typeof plain)[number]) =>
             set === 'persistent' || set === 'recursive';
           plain = plain.filter((watch) => stays(watch) || !fires(watch));

@@ -1,17 +1,17 @@
 /**
- * The watches of the sessions that one member holds.
+ * The watches of the sessions that one member owns.
  *
- * As in ZooKeeper, data and existence watches are one kind when they fire: set by a read of the data or by `exists`,
- * they tell of the node's creation, change and deletion. Child watches tell of children that come or go, and of the
- * node's own deletion. Both are gone when they have fired. Persistent watches tell of all of that and stay; recursive
- * ones tell, of the node and all below it, of creation, change and deletion, and stay as well.
+ * As in ZooKeeper, data and exists watches fire on a node's creation, change and deletion. Child
+ * watches fire when a child is created or deleted, or the node itself is deleted. These kinds fire
+ * once. Persistent watches fire on all of these events and remain. Recursive watches fire on
+ * creation, change and deletion of the node and its descendants, and also remain.
  */
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import type { SessionId } from '../../../../protocol/core/ids.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
 import type { TreeEvent } from '../../../../protocol/znodes/operations.ts';
-import { parentOf } from '../../../../protocol/znodes/paths.ts';
-import type { WatchKind, WatchRemoval, WatchTable } from '../contract.ts';
+import { parentPath } from '../../../../protocol/znodes/paths.ts';
+import type { WatchKind, WatchRemoval, WatchTable } from '../model/contract.ts';
 import { SessionPaths } from './session-paths.ts';
 
 const NO_SESSIONS: readonly SessionId[] = Object.freeze([]);
@@ -24,7 +24,7 @@ class Watches implements WatchTable {
   private readonly all = [this.nodes, this.children, this.persistent, this.recursive] as const;
 
   add(session: SessionId, kind: WatchKind, path: string): void {
-    const table = this.tableOf(kind);
+    const table = this.selectTable(kind);
     if (table.has(session, path)) return;
     if (this.count(session) >= limits.watchesPerSession)
       throw new MesozooError(
@@ -35,7 +35,7 @@ class Watches implements WatchTable {
   }
 
   remove(session: SessionId, kind: WatchRemoval, path: string): boolean {
-    if (kind !== 'any') return this.tableOf(kind).remove(session, path);
+    if (kind !== 'any') return this.selectTable(kind).remove(session, path);
     let removed = false;
     for (const table of this.all) removed = table.remove(session, path) || removed;
     return removed;
@@ -44,48 +44,50 @@ class Watches implements WatchTable {
   has(session: SessionId, kind: WatchKind | 'any', path: string): boolean {
     return kind === 'any'
       ? this.all.some((table) => table.has(session, path))
-      : this.tableOf(kind).has(session, path);
+      : this.selectTable(kind).has(session, path);
   }
 
   fire(
     event: TreeEvent,
-    mayHear?: (session: SessionId, event: TreeEvent) => boolean,
+    mayNotify?: (session: SessionId, event: TreeEvent) => boolean,
   ): readonly SessionId[] {
-    return this.mayFire(event) ? this.takeWatchers(event, mayHear) : NO_SESSIONS;
+    return this.mayFire(event) ? this.takeWatchers(event, mayNotify) : NO_SESSIONS;
   }
 
   private takeWatchers(
     event: TreeEvent,
-    mayHear: ((session: SessionId, event: TreeEvent) => boolean) | undefined,
+    mayNotify: ((session: SessionId, event: TreeEvent) => boolean) | undefined,
   ): readonly SessionId[] {
     const { type, path } = event;
     const sets: ReadonlySet<SessionId>[] = [];
-    const note = (sessions: ReadonlySet<SessionId> | undefined) => {
+    const collect = (sessions: ReadonlySet<SessionId> | undefined) => {
       if (sessions !== undefined) sets.push(sessions);
     };
-    if (type !== 'childrenChanged') note(this.nodes.take(path));
-    if (type === 'childrenChanged' || type === 'deleted') note(this.children.take(path));
-    note(this.persistent.of(path));
+    if (type !== 'childrenChanged') collect(this.nodes.removePath(path));
+    if (type === 'childrenChanged' || type === 'deleted') collect(this.children.removePath(path));
+    collect(this.persistent.get(path));
     if (type !== 'childrenChanged' && this.recursive.size > 0) {
-      for (let at = path; ; at = parentOf(at)) {
-        note(this.recursive.of(at));
+      for (let at = path; ; at = parentPath(at)) {
+        collect(this.recursive.get(at));
         if (at === '/') break;
       }
     }
     const [first] = sets;
     if (first === undefined) return NO_SESSIONS;
-    const told = sets.length === 1 ? [...first] : [...new Set(sets.flatMap((set) => [...set]))];
-    return mayHear === undefined ? told : told.filter((session) => mayHear(session, event));
+    const watchers = sets.length === 1 ? [...first] : [...new Set(sets.flatMap((set) => [...set]))];
+    return mayNotify === undefined
+      ? watchers
+      : watchers.filter((session) => mayNotify(session, event));
   }
 
-  /** Of most nodes that are written to nobody wants to hear: that is found out without anything being made for it. */
+  /** Fast check without allocation: most written nodes have no watchers. */
   private mayFire({ path }: TreeEvent): boolean {
     if (this.total === 0) return false;
     return (
       this.recursive.size > 0 ||
-      this.nodes.of(path) !== undefined ||
-      this.children.of(path) !== undefined ||
-      this.persistent.of(path) !== undefined
+      this.nodes.get(path) !== undefined ||
+      this.children.get(path) !== undefined ||
+      this.persistent.get(path) !== undefined
     );
   }
 
@@ -103,14 +105,14 @@ class Watches implements WatchTable {
   }
 
   paths(): Iterable<readonly [string, readonly SessionId[]]> {
-    return merged(this.all.map((table) => table.byPath()));
+    return mergeTables(this.all.map((table) => table.byPath()));
   }
 
   sessions(): Iterable<readonly [SessionId, readonly string[]]> {
-    return merged(this.all.map((table) => table.bySession()));
+    return mergeTables(this.all.map((table) => table.bySession()));
   }
 
-  private tableOf(kind: WatchKind): SessionPaths {
+  private selectTable(kind: WatchKind): SessionPaths {
     switch (kind) {
       case 'data':
       case 'exist':
@@ -127,7 +129,7 @@ class Watches implements WatchTable {
   }
 }
 
-function merged<Key, Value>(
+function mergeTables<Key, Value>(
   tables: readonly Iterable<readonly [Key, ReadonlySet<Value>]>[],
 ): Iterable<readonly [Key, readonly Value[]]> {
   const all = new Map<Key, Set<Value>>();

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import type { ZnodeState } from '../contract.ts';
+import type { ZnodeState } from '../model/contract.ts';
+import { znodeStates } from '../state-machine.ts';
 import { create, Driver } from '../testing/driver.ts';
-import { znodeStates } from '../znodes.ts';
 
 function restored(state: ZnodeState): ZnodeState {
   const reader = state.snapshot(64 * 1024);
@@ -11,14 +11,14 @@ function restored(state: ZnodeState): ZnodeState {
   return znodeStates.restore(chunks);
 }
 
-test('a path that its number has made longer than may be asked for is restored', () => {
+test('a path that exceeds the limit only through its sequence suffix is restored', () => {
   const driver = new Driver();
   const path = `/${'é'.repeat(2045)}`;
   driver.open().write(create(path, { sequential: true }));
   expect(restored(driver.state).exists(`${path}0000000000`)).toBeDefined();
 });
 
-test('whatever path is taken is restored', () => {
+test('every path that create accepts is restored', () => {
   const path = fc
     .tuple(
       fc.constantFrom('a', 'é', '語', '1'),

@@ -1,9 +1,12 @@
-/** Reads the chunks of a snapshot back. Anything that is not exactly a whole snapshot is LOG_DAMAGED. */
+/**
+ * Restores tree and sessions from a snapshot's chunks. Throws LOG_DAMAGED unless they are exactly
+ * one complete snapshot.
+ */
 import { MesozooError } from '../../../../protocol/core/errors.ts';
 import { limits } from '../../../../protocol/core/limits.ts';
-import { pathProblem } from '../../../../protocol/znodes/paths.ts';
+import { validatePath } from '../../../../protocol/znodes/paths.ts';
 import { ByteReader } from '../../codec/bytes.ts';
-import { Session, Sessions } from '../sessions/sessions.ts';
+import { Session, SessionStore } from '../sessions/sessions.ts';
 import { isProtected, type NodeRecord, Tree } from '../store/tree.ts';
 import {
   readRecord,
@@ -16,36 +19,36 @@ import {
 export interface Restored {
   readonly head: SnapshotHead;
   readonly tree: Tree;
-  readonly sessions: Sessions;
-  /** What the digest of the state must be. */
+  readonly sessions: SessionStore;
+  /** The expected digest of the restored state. */
   readonly digest: string;
 }
 
-/** Takes the chunks one after another. */
+/** Consumes the chunks in order. */
 export class SnapshotRestore {
   private readonly tree = new Tree();
-  private readonly sessions = new Sessions();
-  private readonly cutter = new RecordCutter();
+  private readonly sessions = new SessionStore();
+  private readonly splitter = new RecordSplitter();
   private head: SnapshotHead | undefined;
   private end: SnapshotEnd | undefined;
 
-  take(chunk: Uint8Array): void {
-    for (const record of this.cutter.take(chunk)) this.add(record);
+  addChunk(chunk: Uint8Array): void {
+    for (const record of this.splitter.addChunk(chunk)) this.add(record);
   }
 
   finish(): Restored {
-    this.cutter.finish();
+    this.splitter.finish();
     const { tree, sessions, head, end } = this;
-    if (head === undefined || end === undefined) throw damaged('it is not whole');
+    if (head === undefined || end === undefined) throw damaged('it is incomplete');
     if (end.nodes !== tree.size || end.sessions !== sessions.all.size)
       throw damaged('nodes or sessions are missing');
     return { head, tree, sessions, digest: end.digest };
   }
 
   private add(record: SnapshotRecord): void {
-    if (this.end !== undefined) throw damaged('it goes on after its end');
+    if (this.end !== undefined) throw damaged('it has data after its end record');
     if ((this.head === undefined) !== (record.kind === 'head'))
-      throw damaged('its head is not first');
+      throw damaged('its head is missing or duplicated');
     switch (record.kind) {
       case 'head':
         this.head = record.head;
@@ -65,55 +68,64 @@ export class SnapshotRestore {
   }
 }
 
-function restoreSession(sessions: Sessions, image: SessionImage): void {
-  if (sessions.find(image.id) !== undefined) throw damaged('a session is there twice');
+function restoreSession(sessions: SessionStore, image: SessionImage): void {
+  if (sessions.find(image.id) !== undefined) throw damaged('duplicate session');
   const session = new Session(image);
   for (const [index, reply] of image.replies.entries())
     session.replies.put(image.firstReply + index, reply);
   sessions.add(session);
 }
 
-/** Whatever `create` takes must be restored: it counts a path's bytes without the number of a sequential znode. */
+/**
+ * Every path that `create` accepts must be restorable, and `create` counts a path's bytes without
+ * the sequence suffix.
+ */
 function mayHaveBeenCreated(path: string): boolean {
-  if (pathProblem(path) === undefined) return true;
-  const asked = path.replace(/(\d{10}|-\d{9,10})$/, '');
+  if (validatePath(path) === undefined) return true;
+  const prefix = path.replace(/(\d{10}|-\d{9,10})$/, '');
   return (
-    path.length <= limits.pathBytes && asked !== path && pathProblem(asked, true) === undefined
+    path.length <= limits.pathBytes && prefix !== path && validatePath(prefix, true) === undefined
   );
 }
 
-function restoreNode(tree: Tree, sessions: Sessions, record: NodeRecord): void {
-  if (!mayHaveBeenCreated(record.path)) throw damaged('a path is not legal');
+function restoreNode(tree: Tree, sessions: SessionStore, record: NodeRecord): void {
+  if (!mayHaveBeenCreated(record.path)) throw damaged('invalid path');
   if (
     record.owner !== '' &&
     (isProtected(record.path) || sessions.find(record.owner) === undefined)
   )
     throw damaged('an ephemeral node has no session');
   if ((record.container || record.ttlMs > 0) && (record.owner !== '' || isProtected(record.path)))
-    throw damaged('a node goes in two ways');
-  if (!tree.restore(record)) throw damaged('a node is there twice, or has no parent');
+    throw damaged('a container or TTL node is also ephemeral or a system node');
+  if (!tree.restore(record)) throw damaged('a node is duplicated or has no parent');
 }
 
-/** Of the length before a record: as many as a whole number takes. */
+/** Most bytes of a record's length prefix. */
 const LENGTH_BYTES_MAX = 8;
 
-/** Records that lie across chunks are put together; a record within one chunk is read in place. */
-class RecordCutter {
+/**
+ * Splits chunks into records. A record that spans chunks is joined; one within a chunk is read in
+ * place.
+ */
+class RecordSplitter {
   private waiting: Uint8Array[] = [];
   private waitingBytes = 0;
-  /** Of the record that has begun, with its length; 1 while even that is not known. */
-  private wanted = 1;
+  /**
+   * Size of the incomplete record including its length prefix, or one more byte than is buffered if
+   * that is unknown.
+   */
+  private neededBytes = 1;
 
-  *take(chunk: Uint8Array): Generator<SnapshotRecord> {
+  *addChunk(chunk: Uint8Array): Generator<SnapshotRecord> {
     this.waiting.push(chunk);
     this.waitingBytes += chunk.length;
-    if (this.waitingBytes < this.wanted) return;
+    if (this.waitingBytes < this.neededBytes) return;
     const bytes = this.waiting.length === 1 ? chunk : Buffer.concat(this.waiting);
     const reader = new ByteReader(bytes);
     let start = 0;
     for (;;) {
       const size = recordSize(reader, bytes, start);
-      this.wanted = size ?? bytes.length - start + 1;
+      this.neededBytes = size ?? bytes.length - start + 1;
       if (size === undefined || start + size > bytes.length) break;
       yield decodeRecord(reader, start, start + size);
       start += size;
@@ -127,7 +139,7 @@ class RecordCutter {
   }
 }
 
-/** Length and body together; undefined when not even the length is there. */
+/** Size of length prefix and body together; undefined if the prefix is incomplete. */
 function recordSize(reader: ByteReader, bytes: Uint8Array, start: number): number | undefined {
   const longest = Math.min(bytes.length, start + LENGTH_BYTES_MAX);
   for (let index = start; index < longest; index++)
@@ -159,6 +171,6 @@ function guarded<Result>(read: () => Result): Result {
   }
 }
 
-export function damaged(why: string, cause?: unknown): MesozooError {
-  return new MesozooError('LOG_DAMAGED', `the snapshot is damaged: ${why}`, { cause });
+export function damaged(reason: string, cause?: unknown): MesozooError {
+  return new MesozooError('LOG_DAMAGED', `the snapshot is damaged: ${reason}`, { cause });
 }

@@ -1,6 +1,6 @@
 /**
- * The records of a snapshot: one head, the sessions, the nodes (parents before children), one end.
- * A record is its length, its kind and its body; chunks cut the stream of records anywhere.
+ * Snapshot records: one head, the sessions, the nodes (parents before children), one end record.
+ * Each consists of length, kind and body. Chunk boundaries may fall anywhere.
  */
 
 import { assert } from '../../../../protocol/core/errors.ts';
@@ -12,22 +12,21 @@ import type {
   Slot,
   Zxid,
 } from '../../../../protocol/core/ids.ts';
-import { aclProblem } from '../../../../protocol/znodes/acl.ts';
+import { validateAcl } from '../../../../protocol/znodes/acl.ts';
 import type { Configuration, QuorumMember } from '../../../../protocol/znodes/operations.ts';
-import { type ByteReader, ByteWriter, unreadable } from '../../codec/bytes.ts';
-import { EMPTY_SPAN } from '../../codec/span.ts';
-import { readAcl, writeAcl } from '../codec/operation-codec.ts';
-import { type Acl, aclOf } from '../operations/acl.ts';
-import type { Beginning, SessionRecord } from '../sessions/sessions.ts';
-import { NULL_DATA } from '../store/data.ts';
+import { EMPTY_VIEW } from '../../codec/byte-view.ts';
+import { type ByteReader, ByteWriter, decodeError } from '../../codec/bytes.ts';
+import { readAcl, writeAcl } from '../codec/acl-codec.ts';
+import { type Acl, internAcl } from '../model/acl.ts';
+import { NULL_DATA } from '../model/data.ts';
+import type { Attachment, SessionRecord } from '../sessions/sessions.ts';
 import type { NodeBytes, NodeRecord } from '../store/tree.ts';
 
-/** Another format also when something else is hashed: the digest in the last record is compared at the restore. */
+/**
+ * Must also change when the hashed fields change, because a restore verifies the digest in the end
+ * record.
+ */
 const FORMAT = 1;
-/** With the addresses of the members, which are hashed as well. */
-const ADDRESSED_FORMAT = 2;
-/** And with observers, which are hashed as well. */
-const OBSERVED_FORMAT = 3;
 const kinds = { head: 1, session: 2, node: 3, end: 4 } as const;
 
 export interface SnapshotHead {
@@ -54,46 +53,37 @@ const body = new ByteWriter(64 * 1024);
 
 export function writeHead(target: ByteWriter, { slot, zxid, configuration }: SnapshotHead): void {
   const { members, observers = [] } = configuration;
-  const format = formatOf(configuration);
   begin(kinds.head);
-  body.u8(format);
+  body.u8(FORMAT);
   body.varuint(slot);
   body.varuint(zxid);
   body.varuint(members.length);
   for (const { id, disk, address = '' } of members) {
     body.varuint(id);
     body.string(disk);
-    if (format !== FORMAT) body.string(address);
+    body.string(address);
   }
-  if (format === OBSERVED_FORMAT) {
-    body.varuint(observers.length);
-    for (const { id, address = '' } of observers) {
-      body.varuint(id);
-      body.string(address);
-    }
+  body.varuint(observers.length);
+  for (const { id, address = '' } of observers) {
+    body.varuint(id);
+    body.string(address);
   }
   finish(target);
-}
-
-/** The oldest that holds all, so that members of an older version can read what they know. */
-function formatOf({ members, observers = [] }: Configuration): number {
-  if (observers.length > 0) return OBSERVED_FORMAT;
-  return members.some(({ address }) => address !== undefined) ? ADDRESSED_FORMAT : FORMAT;
 }
 
 export function writeSession(target: ByteWriter, session: SessionImage): void {
   begin(kinds.session);
   body.hex8(session.id);
   body.block(session.password);
-  body.u8((session.clientNumbered ? 1 : 0) | (session.ofMember ? 2 : 0));
-  body.varuint(session.holder);
+  body.u8((session.clientNumbered ? 1 : 0) | (session.isMemberSession ? 2 : 0));
+  body.varuint(session.owner);
   body.varuint(session.incarnation);
   body.varuint(session.timeoutMs);
   body.varuint(session.number);
-  body.varuint(session.beginnings.length);
-  for (const beginning of session.beginnings) {
+  body.varuint(session.attachments.length);
+  for (const beginning of session.attachments) {
     body.u32(beginning.tag);
-    body.varuint(beginning.holder);
+    body.varuint(beginning.owner);
     body.varuint(beginning.incarnation);
     body.varuint(beginning.number);
   }
@@ -103,7 +93,7 @@ export function writeSession(target: ByteWriter, session: SessionImage): void {
   finish(target);
 }
 
-/** `bytes`: of its path and data, where they are to be had without a copy. */
+/** The third argument passes views of the node's path and data, to avoid copying them. */
 export function writeNode(
   target: ByteWriter,
   node: NodeRecord,
@@ -112,7 +102,7 @@ export function writeNode(
   begin(kinds.node);
   body.block(path);
   body.block(data);
-  body.raw(bytesOf(node.acl));
+  body.raw(encodeAcl(node.acl));
   body.varuint(node.czxid);
   body.varuint(node.mzxid);
   body.varuint(node.pzxid);
@@ -122,7 +112,7 @@ export function writeNode(
   body.varint(node.aversion);
   body.varuint(node.creates);
   body.string(node.owner);
-  // Left out where there is nothing to say: so are the records from before there were such nodes.
+  // Optional trailer, omitted for ordinary nodes.
   const isNull = data === NULL_DATA;
   if (node.container || node.ttlMs > 0 || isNull) {
     body.u8((node.container ? CONTAINER : 0) | (isNull ? NULL : 0));
@@ -132,10 +122,10 @@ export function writeNode(
 }
 
 const aclWriter = new ByteWriter();
-/** Most nodes have that of the node before them. */
+/** Caches the last encoded ACL: most nodes have the same ACL as the previous one. */
 let written: { readonly acl: Acl; readonly bytes: Uint8Array } | undefined;
 
-function bytesOf(acl: Acl): Uint8Array {
+function encodeAcl(acl: Acl): Uint8Array {
   if (written?.acl !== acl) {
     writeAcl(aclWriter, acl.entries);
     written = { acl, bytes: aclWriter.take() };
@@ -152,7 +142,7 @@ export function writeEnd(target: ByteWriter, end: SnapshotEnd): void {
 }
 
 const CONTAINER = 1;
-/** The data are null; as bytes, they were written as none. */
+/** The data are null; they are written as an empty block. */
 const NULL = 2;
 
 function begin(kind: number): void {
@@ -186,27 +176,25 @@ function readBody(reader: ByteReader, kind: number): SnapshotRecord {
         end: { sessions: reader.varuint(), nodes: reader.varuint(), digest: reader.string() },
       };
     default:
-      throw unreadable(`there is no record of kind ${kind}`);
+      throw decodeError(`unknown record kind ${kind}`);
   }
 }
 
 function readHead(reader: ByteReader): SnapshotHead {
   const format = reader.u8();
-  if (format < FORMAT || format > OBSERVED_FORMAT)
-    throw unreadable('the snapshot has another format');
+  if (format !== FORMAT) throw decodeError('unsupported snapshot format');
   const slot = reader.varuint() as Slot;
   const zxid = reader.varuint() as Zxid;
-  const members = times(reader, () => {
+  const members = readList(reader, () => {
     const id = reader.varuint() as MemberId;
     const disk = reader.string() as DiskId;
-    return { id, disk, ...(format !== FORMAT && readAddress(reader)) };
+    return { id, disk, ...readAddress(reader) };
   });
-  if (format !== OBSERVED_FORMAT) return { slot, zxid, configuration: { members } };
-  const observers = times(reader, () => ({
+  const observers = readList(reader, () => ({
     id: reader.varuint() as MemberId,
     ...readAddress(reader),
   }));
-  return { slot, zxid, configuration: { members, observers } };
+  return { slot, zxid, configuration: { members, ...(observers.length > 0 && { observers }) } };
 }
 
 function readAddress(reader: ByteReader): Pick<QuorumMember, 'address'> {
@@ -218,48 +206,48 @@ function readSession(reader: ByteReader): SessionImage {
   const id = reader.hex8() as SessionId;
   const password = reader.block().slice();
   const flags = reader.u8();
-  if (flags > 3) throw unreadable('unknown flags');
+  if (flags > 3) throw decodeError('unknown flags');
   return {
     id,
     password,
     clientNumbered: (flags & 1) !== 0,
-    ofMember: (flags & 2) !== 0,
-    holder: reader.varuint() as MemberId,
+    isMemberSession: (flags & 2) !== 0,
+    owner: reader.varuint() as MemberId,
     incarnation: reader.varuint() as SessionIncarnation,
     timeoutMs: reader.varuint(),
     number: reader.varuint(),
-    beginnings: times(
+    attachments: readList(
       reader,
-      (): Beginning => ({
+      (): Attachment => ({
         tag: reader.u32(),
-        holder: reader.varuint() as MemberId,
+        owner: reader.varuint() as MemberId,
         incarnation: reader.varuint() as SessionIncarnation,
         number: reader.varuint(),
       }),
     ),
     firstReply: reader.varuint(),
-    replies: times(reader, () => reader.latin1()),
+    replies: readList(reader, () => reader.latin1()),
   };
 }
 
-/** The same as before, mostly: so the bytes of the last one are kept. */
-let lastAclBytes = EMPTY_SPAN;
+/** Caches the last decoded ACL with its bytes: the next node's is usually the same. */
+let lastAclBytes = EMPTY_VIEW;
 let lastAcl: Acl | undefined;
 
-function readKeptAcl(reader: ByteReader): Acl {
+function readCachedAcl(reader: ByteReader): Acl {
   if (lastAcl !== undefined && reader.skipEqual(lastAclBytes)) return lastAcl;
   const start = reader.position;
   const entries = readAcl(reader);
-  if (aclProblem(entries) !== undefined) throw unreadable('an ACL is not valid');
-  lastAcl = aclOf(entries);
-  lastAclBytes = reader.since(start);
+  if (validateAcl(entries) !== undefined) throw decodeError('an ACL is not valid');
+  lastAcl = internAcl(entries);
+  lastAclBytes = reader.copySince(start);
   return lastAcl;
 }
 
 function readNode(reader: ByteReader): NodeRecord {
   const path = reader.string();
   const data = reader.block();
-  const acl = readKeptAcl(reader);
+  const acl = readCachedAcl(reader);
   return {
     path,
     data,
@@ -273,7 +261,7 @@ function readNode(reader: ByteReader): NodeRecord {
     aversion: reader.varint(),
     creates: reader.varuint(),
     owner: reader.string() as SessionId | '',
-    ...(reader.left === 0 ? ORDINARY : readSpecial(reader, data)),
+    ...(reader.remaining === 0 ? ORDINARY : readSpecial(reader, data)),
   };
 }
 
@@ -287,15 +275,16 @@ function readSpecial(
   const ttlMs = reader.varuint();
   const container = (flags & CONTAINER) !== 0;
   const isNull = (flags & NULL) !== 0;
-  if (flags > (CONTAINER | NULL) || (flags === 0 && ttlMs === 0)) throw unreadable('unknown flags');
-  if (container && ttlMs > 0) throw unreadable('a node goes in one way only');
-  if (isNull && bytes.length > 0) throw unreadable('null has bytes');
+  if (flags > (CONTAINER | NULL) || (flags === 0 && ttlMs === 0))
+    throw decodeError('unknown flags');
+  if (container && ttlMs > 0) throw decodeError('a container has a TTL');
+  if (isNull && bytes.length > 0) throw decodeError('null data are not empty');
   return { container, ttlMs, data: isNull ? NULL_DATA : bytes };
 }
 
-function times<Item>(reader: ByteReader, read: () => Item): Item[] {
+function readList<Item>(reader: ByteReader, read: () => Item): Item[] {
   const count = reader.varuint();
-  if (count > reader.left) throw unreadable('it ends too early');
+  if (count > reader.remaining) throw decodeError('unexpected end of data');
   const items: Item[] = [];
   for (let index = 0; index < count; index++) items.push(read());
   return items;

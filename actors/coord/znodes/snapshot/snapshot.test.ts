@@ -2,9 +2,9 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { InvariantError, MesozooError } from '../../../../protocol/core/errors.ts';
 import type { DiskId, MemberId, Slot } from '../../../../protocol/core/ids.ts';
-import type { SnapshotReader, ZnodeState } from '../contract.ts';
+import type { SnapshotReader, ZnodeState } from '../model/contract.ts';
+import { znodeStates } from '../state-machine.ts';
 import { create, Driver, multi, remove, set, setAcl, type TestSession } from '../testing/driver.ts';
-import { znodeStates } from '../znodes.ts';
 
 const readOnly = [{ permissions: 1, scheme: 'world', id: 'anyone' }];
 const configuration = { members: [{ id: 1 as MemberId, disk: 'disk-1' as DiskId }] };
@@ -28,7 +28,7 @@ function drain(reader: SnapshotReader): Uint8Array[] {
   return chunks;
 }
 
-/** All that can be seen of a state. */
+/** Everything observable about a state. */
 function visible(state: ZnodeState): unknown {
   const nodes: unknown[] = [];
   const identities = [{ scheme: 'digest', id: 'a:b' }];
@@ -56,7 +56,7 @@ describe('a snapshot', () => {
     for (const chunk of chunks) expect(chunk.length).toBeLessThanOrEqual(size);
     const restored = znodeStates.restore(chunks);
     expect(visible(restored)).toEqual(visible(driver.state));
-    // Both go on alike, remembered replies included.
+    // Both continue identically, including their cached replies.
     const twin = new Driver(restored);
     for (const operation of [
       session.operation(create('/n0'), { number: 51 }),
@@ -72,7 +72,7 @@ describe('a snapshot', () => {
     expect(visible(znodeStates.restore(drain(state.snapshot(10))))).toEqual(visible(state));
   });
 
-  test('shows the moment at which it began, whatever happens meanwhile', () => {
+  test('shows the state at its start, whatever happens meanwhile', () => {
     const { driver, session } = prepared();
     const before = visible(driver.state);
     const { slot } = driver.state;
@@ -101,13 +101,13 @@ describe('a snapshot', () => {
     }
     chunks.push(...drain(reader));
     expect(visible(znodeStates.restore(chunks))).toEqual(before);
-    // And the state itself has gone on as one of which no snapshot was taken.
+    // The live state is the same as if no snapshot had been taken.
     expect(visible(driver.state)).toEqual(visible(twin.driver.state));
     const now = znodeStates.restore(drain(driver.state.snapshot(1000)));
     expect(visible(now)).toEqual(visible(driver.state));
   });
 
-  test('shows that moment through any writes between any of its chunks', () => {
+  test('shows that state despite arbitrary writes between its chunks', () => {
     const paths = ['/a', '/a/b', '/a/b/c', '/a/b/d', '/a/c', '/e', '/e/f', '/e/g', '/e/g/h', '/i'];
     for (let index = 0; index < 10; index++) paths.push(`/e/n${index}`);
     const path = fc.constantFrom(...paths);
@@ -122,11 +122,12 @@ describe('a snapshot', () => {
       fc.record({ path, length }).map(({ path: at, length: bytes }) => set(at, 'z'.repeat(bytes))),
       path.map((at) => setAcl(at, readOnly)),
     );
-    // Some of them are undone, since one of the operations fails.
+    // Some multis are rolled back, because one of their operations fails.
     const body = fc.oneof(
       plain,
       leaf.map((at) => remove(at)),
-      // It takes the place in memory of what was removed, and another in the walk: /a comes after /e.
+      // The new node reuses the deleted node's row, but has another position in the traversal: /a
+      // comes after /e.
       fc.constant(create('/a/new-', { sequential: true })),
       fc.constant(multi(remove('/e/g/h'), remove('/e/g'))),
       fc.array(plain, { minLength: 1, maxLength: 3 }).map((operations) => multi(...operations)),
@@ -135,10 +136,10 @@ describe('a snapshot', () => {
     const grown = () => {
       const driver = new Driver(znodeStates.empty(configuration));
       const session = driver.open(1);
-      // Another one, that leaves no replies behind: so the nodes are most of the snapshot.
-      const gardener = driver.open(2);
-      for (const at of paths) gardener.write(create(at, { data: at }));
-      gardener.close();
+      // A second session without cached replies, so that nodes make up most of the snapshot.
+      const writerSession = driver.open(2);
+      for (const at of paths) writerSession.write(create(at, { data: at }));
+      writerSession.close();
       return { driver, session };
     };
     fc.assert(
@@ -165,7 +166,7 @@ describe('a snapshot', () => {
     );
   });
 
-  test('passes over many new nodes in short steps', () => {
+  test('skips many new nodes in short steps', () => {
     const driver = new Driver(znodeStates.empty(configuration));
     const session = driver.open(1, { clientNumbered: true });
     session.write(create('/parent'));
@@ -181,7 +182,7 @@ describe('a snapshot', () => {
     expect(visible(znodeStates.restore(chunks))).toEqual(before);
   });
 
-  test('goes on behind a node that is removed just before its turn, and whose place another takes', () => {
+  test('continues after a node that is deleted just before its visit, and whose row is reused', () => {
     for (let taken = 0; taken < 12; taken++) {
       const driver = new Driver(znodeStates.empty(configuration));
       const session = driver.open(1, { clientNumbered: true });
@@ -203,7 +204,7 @@ describe('a snapshot', () => {
     }
   });
 
-  test('can be followed by another, each showing its own moment', () => {
+  test('can be followed by another, each showing the state at its own start', () => {
     const { driver, session } = prepared();
     for (let round = 0; round < 3; round++) {
       const before = visible(driver.state);
@@ -215,7 +216,7 @@ describe('a snapshot', () => {
     }
   });
 
-  test('that is cancelled leaves room for the next, and gives nothing more', () => {
+  test('that is cancelled returns no more chunks, and allows the next to start', () => {
     const { driver, session } = prepared();
     const reader = driver.state.snapshot(100);
     reader.next();
@@ -271,7 +272,7 @@ describe('a damaged snapshot is LOG_DAMAGED:', () => {
     expect(restoring([all!])).toBe('restored');
   });
 
-  test('cut anywhere', () => {
+  test('truncated anywhere', () => {
     const all = Buffer.concat(whole);
     fc.assert(
       fc.property(fc.nat(all.length - 1), (length) => {

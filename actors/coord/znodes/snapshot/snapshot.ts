@@ -1,14 +1,15 @@
 /**
- * Snapshots taken piece by piece while `apply` goes on.
+ * Copy-on-write snapshots, taken incrementally while `apply` continues.
  *
- * The tree is walked, parents first, while it changes. What changes before its turn has come is kept as it was, what
- * is created later is left out, and what is removed before its turn is kept for the end. So nothing need be listed at
- * the start, and a snapshot costs memory only for what changes while it is taken.
+ * The tree is traversed parents first. A node that changes before it is visited is copied, a node
+ * created after the start is skipped, and a node deleted before it is visited is written at the
+ * end. So nothing is listed up front, and a snapshot needs memory only for what changes while it
+ * runs.
  */
 import { assert } from '../../../../protocol/core/errors.ts';
 import { ByteWriter } from '../../codec/bytes.ts';
-import type { SnapshotReader } from '../contract.ts';
-import type { Session, Sessions } from '../sessions/sessions.ts';
+import type { SnapshotReader } from '../model/contract.ts';
+import type { Session, SessionStore } from '../sessions/sessions.ts';
 import type { NodeRecord, Tree, TreeObserver, Znode } from '../store/tree.ts';
 import {
   type SessionImage,
@@ -19,28 +20,33 @@ import {
   writeSession,
 } from './snapshot-codec.ts';
 
-/** Marks what was created while a snapshot runs, or what it has seen; grows with each snapshot of this process. */
-let lastMark = 0;
+/**
+ * Each snapshot has a new generation, which marks the nodes and sessions that it has handled or
+ * must skip.
+ */
+let lastGeneration = 0;
 
-/** Nodes and sessions that one chunk looks at: many may be new, and are only passed over. */
-const LOOKS_MAX = 10_000;
+/** Most nodes and sessions visited per chunk. Many may be new and produce no bytes. */
+const VISITS_MAX = 10_000;
 
 export class Snapshot implements SnapshotReader, TreeObserver {
   readonly slot: SnapshotHead['slot'];
   private readonly tree: Tree;
-  private readonly sessions: Sessions;
+  private readonly sessions: SessionStore;
   private readonly chunkBytes: number;
   private readonly digest: string;
-  private readonly mark: number;
+  private readonly generation: number;
   private readonly sessionList: readonly Session[];
   private readonly sessionsBefore = new Map<Session, SessionImage>();
-  /** Nodes that have changed and have not been written, by their numbers. */
+  /** Original records of changed nodes that are not written yet, by node number. */
   private readonly nodesBefore = new Map<number, NodeRecord>();
-  /** Nodes that were removed and have not been written: children before their parents, since so they went. */
+  /**
+   * Deleted nodes that are not written yet, in order of deletion: children before their parents.
+   */
   private readonly nodesRemoved: NodeRecord[] = [];
   private readonly writer: ByteWriter;
   private sessionsDone = 0;
-  /** The next one that the walk comes to. */
+  /** The next node to visit. */
   private nextNode: Znode | undefined;
   private readonly nodeCount: number;
   private state: 'records' | 'rest' | 'ended' = 'records';
@@ -50,7 +56,7 @@ export class Snapshot implements SnapshotReader, TreeObserver {
     head: SnapshotHead,
     digest: string,
     tree: Tree,
-    sessions: Sessions,
+    sessions: SessionStore,
     chunkBytes: number,
     ended: () => void,
   ) {
@@ -61,21 +67,21 @@ export class Snapshot implements SnapshotReader, TreeObserver {
     this.sessions = sessions;
     this.chunkBytes = chunkBytes;
     this.ended = ended;
-    lastMark += 1;
-    this.mark = lastMark;
+    lastGeneration += 1;
+    this.generation = lastGeneration;
     this.sessionList = [...sessions.all.values()];
     this.nodeCount = tree.size;
     this.nextNode = tree.find('/');
-    tree.snapshot = this.mark;
+    tree.snapshot = this.generation;
     tree.observer = this;
-    sessions.snapshot = this.mark;
-    sessions.beforeChange = (session) => this.keepSession(session);
+    sessions.snapshot = this.generation;
+    sessions.beforeChange = (session) => this.preserveSession(session);
     this.writer = new ByteWriter(chunkBytes);
     writeHead(this.writer, head);
   }
 
   next(): Uint8Array | undefined {
-    for (let looks = 0; looks < LOOKS_MAX; looks++) {
+    for (let visits = 0; visits < VISITS_MAX; visits++) {
       if (this.state !== 'records' || this.writer.length >= this.chunkBytes) break;
       this.writeRecord();
     }
@@ -91,7 +97,7 @@ export class Snapshot implements SnapshotReader, TreeObserver {
 
   cancel(): void {
     if (this.state === 'ended') return;
-    this.stopKeeping();
+    this.stopCopyOnWrite();
     this.state = 'ended';
     this.writer.clear();
     this.ended();
@@ -100,9 +106,9 @@ export class Snapshot implements SnapshotReader, TreeObserver {
   private writeRecord(): void {
     if (this.sessionsDone < this.sessionList.length) {
       const session = this.sessionList[this.sessionsDone++]!;
-      writeSession(this.writer, this.sessionsBefore.get(session) ?? imageOf(session));
+      writeSession(this.writer, this.sessionsBefore.get(session) ?? captureSession(session));
       this.sessionsBefore.delete(session);
-      session.snapshot = this.mark;
+      session.snapshot = this.generation;
     } else if (this.nextNode !== undefined) {
       const node = this.nextNode;
       this.nextNode = successor(node);
@@ -115,13 +121,13 @@ export class Snapshot implements SnapshotReader, TreeObserver {
   }
 
   private writeNode(node: Znode): void {
-    if (node.snapshot !== this.mark) {
+    if (node.snapshot !== this.generation) {
       writeNode(this.writer, node, node.bytes);
-      node.snapshot = this.mark;
+      node.snapshot = this.generation;
       return;
     }
     const before = this.nodesBefore.get(node.number);
-    // It was created since, or removed and put back: then it is among the removed ones.
+    // The node is new, or was deleted and restored by a rollback; then it is in `nodesRemoved`.
     if (before === undefined) return;
     writeNode(this.writer, before);
     this.nodesBefore.delete(node.number);
@@ -130,36 +136,36 @@ export class Snapshot implements SnapshotReader, TreeObserver {
   private writeEnd(): void {
     const { length: sessions } = this.sessionList;
     writeEnd(this.writer, { sessions, nodes: this.nodeCount, digest: this.digest });
-    this.stopKeeping();
+    this.stopCopyOnWrite();
     this.state = 'rest';
   }
 
-  changing(node: Znode): void {
-    if (node.snapshot === this.mark) return;
-    node.snapshot = this.mark;
+  beforeChange(node: Znode): void {
+    if (node.snapshot === this.generation) return;
+    node.snapshot = this.generation;
     this.nodesBefore.set(node.number, node.record());
   }
 
-  removing(node: Znode): void {
-    // A leaf: the walk goes on behind it.
+  beforeRemove(node: Znode): void {
+    // The node is a leaf, so the traversal continues after it.
     if (this.nextNode?.number === node.number) this.nextNode = successor(node);
     const before = this.nodesBefore.get(node.number);
     if (before !== undefined) {
       this.nodesBefore.delete(node.number);
       this.nodesRemoved.push(before);
-    } else if (node.snapshot !== this.mark) {
-      node.snapshot = this.mark;
+    } else if (node.snapshot !== this.generation) {
+      node.snapshot = this.generation;
       this.nodesRemoved.push(node.record());
     }
   }
 
-  private keepSession(session: Session): void {
-    if (session.snapshot === this.mark) return;
-    session.snapshot = this.mark;
-    this.sessionsBefore.set(session, imageOf(session));
+  private preserveSession(session: Session): void {
+    if (session.snapshot === this.generation) return;
+    session.snapshot = this.generation;
+    this.sessionsBefore.set(session, captureSession(session));
   }
 
-  private stopKeeping(): void {
+  private stopCopyOnWrite(): void {
     this.tree.observer = undefined;
     this.sessions.beforeChange = undefined;
     this.nodesBefore.clear();
@@ -169,7 +175,7 @@ export class Snapshot implements SnapshotReader, TreeObserver {
   }
 }
 
-/** In the order of a walk that comes to parents before their children. */
+/** The next node in pre-order. */
 function successor(node: Znode): Znode | undefined {
   const child = node.firstChild;
   if (child !== undefined) return child;
@@ -180,19 +186,19 @@ function successor(node: Znode): Znode | undefined {
   return undefined;
 }
 
-function imageOf(session: Session): SessionImage {
-  const { id, password, clientNumbered, ofMember, holder, incarnation, timeoutMs } = session;
-  const { number, beginnings, replies } = session;
+function captureSession(session: Session): SessionImage {
+  const { id, password, clientNumbered, isMemberSession, owner, incarnation, timeoutMs } = session;
+  const { number, attachments, replies } = session;
   return {
     id,
     password,
     clientNumbered,
-    ofMember,
-    holder,
+    isMemberSession,
+    owner,
     incarnation,
     timeoutMs,
     number,
-    beginnings,
+    attachments,
     firstReply: replies.first,
     replies: replies.all(),
   };

@@ -5,7 +5,7 @@ import { ChildNames, firstNotBefore } from './children.ts';
 const name = fc.constantFrom('a', 'b', 'B', 'a0', 'ä', '漢', 'c', 'cc', 'z', '0', '10', '9');
 
 describe('children', () => {
-  test('are listed as if sorted each time, whatever comes, goes and is asked between', () => {
+  test('are always listed in sorted order, across any adds, removes and reads', () => {
     const step = fc.record({ name, asked: fc.boolean() });
     fc.assert(
       fc.property(fc.array(step, { maxLength: 100 }), (steps) => {
@@ -15,7 +15,7 @@ describe('children', () => {
           const comes = !there.has(changed);
           if (comes) there.add(changed);
           else there.delete(changed);
-          children.note(changed, comes);
+          children.recordChange(changed, comes);
           if (asked) expect(children.inOrder(() => [...there])).toEqual([...there].sort());
         }
         expect(children.inOrder(() => [...there])).toEqual([...there].sort());
@@ -24,15 +24,15 @@ describe('children', () => {
     );
   });
 
-  test('that were listed stay as they were for who has the list', () => {
+  test('that were returned are not changed afterwards', () => {
     const children = new ChildNames();
     const before = children.inOrder(() => ['b']);
-    children.note('a', true);
+    children.recordChange('a', true);
     expect(children.inOrder(() => ['b', 'a'])).toEqual(['a', 'b']);
     expect(before).toEqual(['b']);
   });
 
-  test('many of which change without being listed are sorted anew', () => {
+  test('are sorted again after many changes without a read', () => {
     const children = new ChildNames();
     const names = Array.from({ length: 200 }, (_, index) => `n${(index * 37) % 200}`);
     let sorted = 0;
@@ -41,7 +41,7 @@ describe('children', () => {
       return names.slice(0, count);
     };
     for (const [index, each] of names.entries()) {
-      children.note(each, true);
+      children.recordChange(each, true);
       if (index === 10) expect(children.inOrder(all(11))).toHaveLength(11);
     }
     expect(children.inOrder(all(200))).toEqual([...names].sort());
@@ -49,7 +49,7 @@ describe('children', () => {
   });
 });
 
-describe('the first name not before another', () => {
+describe('firstNotBefore', () => {
   test.each([
     ['', 0, 0],
     ['a', 0, 0],

@@ -1,30 +1,30 @@
 /**
  * The names of one node's children, in byte order.
  *
- * Names are sorted when somebody asks; from then on changes are noted and merged in at the next asking, so that a
- * list of a hundred thousand that is read after each change is copied, not sorted again.
+ * Names are sorted on first use. Later changes are recorded and merged in on the next read, so a
+ * list of 100,000 that is read after each change is copied rather than sorted again.
  */
 export class ChildNames {
   private sorted: readonly string[] | undefined = undefined;
-  /** Names that came (true) or went (false) since `sorted` was made. */
+  /** Names added (true) or removed (false) since `sorted` was built. */
   private changes: Map<string, boolean> | undefined = undefined;
 
   /**
-   * `all` tells them in any order, for when they must be sorted again. Legal names have no surrogates, so JavaScript's
-   * order of strings is that of their UTF-8. The result is never written to.
+   * `all` returns the unsorted names when a full sort is needed. Valid names contain no surrogates,
+   * so JavaScript's string order equals UTF-8 byte order. The caller must not modify the result.
    */
   inOrder(all: () => string[]): readonly string[] {
     if (this.sorted === undefined) this.sorted = all().sort();
-    else if (this.changes !== undefined) this.sorted = merged(this.sorted, this.changes);
+    else if (this.changes !== undefined) this.sorted = mergeChanges(this.sorted, this.changes);
     this.changes = undefined;
     return this.sorted;
   }
 
-  note(name: string, there: boolean): void {
+  recordChange(name: string, exists: boolean): void {
     if (this.sorted === undefined) return;
     this.changes ??= new Map();
-    this.changes.set(name, there);
-    // Nobody has asked for long: sorting again is as good, and needs no memory until then.
+    this.changes.set(name, exists);
+    // After many changes without a read, a full sort is as fast and needs no memory until then.
     if (this.changes.size > 16 + this.sorted.length / 4) {
       this.sorted = undefined;
       this.changes = undefined;
@@ -32,7 +32,7 @@ export class ChildNames {
   }
 }
 
-function merged(
+function mergeChanges(
   sorted: readonly string[],
   changes: ReadonlyMap<string, boolean>,
 ): readonly string[] {
@@ -48,7 +48,7 @@ function merged(
   return result;
 }
 
-/** Index of the first name, from `start` on, that does not come before `name`. */
+/** Binary search: index of the first name from `start` on that is not less than `name`. */
 export function firstNotBefore(names: readonly string[], name: string, start = 0): number {
   let low = start;
   let high = names.length;

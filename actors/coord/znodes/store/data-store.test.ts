@@ -1,11 +1,11 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { NO_DATA, NULL_DATA } from './data.ts';
+import { NO_DATA, NULL_DATA } from '../model/data.ts';
+import { hasher } from '../model/hash.ts';
 import { DataStore } from './data-store.ts';
-import { hasher } from './hash.ts';
 
-describe('a store of data', () => {
-  test('gives back what was put in, whatever comes and goes between', () => {
+describe('the data store', () => {
+  test('returns what was stored, across any puts and releases', () => {
     const length = fc.constantFrom(0, 1, 15, 16, 17, 128, 1023, 1024, 1025, 70_000);
     const step = fc.record({ length, fill: fc.nat(255), gone: fc.nat() });
     fc.assert(
@@ -18,7 +18,7 @@ describe('a store of data', () => {
           data.fill(fill ^ 0xff);
           if (gone % 3 === 0) {
             const [left] = kept.splice(gone % kept.length, 1);
-            store.give(left!.reference, left!.data.length);
+            store.release(left!.reference, left!.data.length);
           }
           for (const { reference, data: before } of kept)
             expect(store.get(reference, before.length)).toEqual(before);
@@ -28,7 +28,7 @@ describe('a store of data', () => {
     );
   });
 
-  test('replaces data by any others, and leaves their neighbours alone', () => {
+  test('replaces data of any length without affecting neighboring blocks', () => {
     const lengths = [0, 1, 15, 16, 17, 32, 1009, 1024, 1025, 1040];
     const data = fc.oneof(
       fc.constant(NULL_DATA),
@@ -53,17 +53,14 @@ describe('a store of data', () => {
     );
   });
 
-  test.each([100, 2000])(
-    'takes the block again whose %d bytes were replaced by fewer',
-    (length) => {
-      const store = new DataStore();
-      const reference = store.put(new Uint8Array(length));
-      store.replace(reference, length, new Uint8Array(1));
-      expect(store.put(new Uint8Array(length))).toBe(reference);
-    },
-  );
+  test.each([100, 2000])('reuses the block whose %d bytes were replaced by fewer', (length) => {
+    const store = new DataStore();
+    const reference = store.put(new Uint8Array(length));
+    store.replace(reference, length, new Uint8Array(1));
+    expect(store.put(new Uint8Array(length))).toBe(reference);
+  });
 
-  test('gives copies', () => {
+  test('returns copies', () => {
     const store = new DataStore();
     for (const length of [10, 5000]) {
       const reference = store.put(new Uint8Array(length).fill(1));
@@ -72,13 +69,13 @@ describe('a store of data', () => {
     }
   });
 
-  test('tells null from no bytes', () => {
+  test('distinguishes null from empty data', () => {
     const store = new DataStore();
     expect(store.get(store.put(NULL_DATA), 0)).toBe(NULL_DATA);
     expect(store.get(store.put(new Uint8Array(0)), 0)).toBe(NO_DATA);
   });
 
-  test('hashes them as bytes, wherever they lie', () => {
+  test('hashes data as plain bytes, wherever they are stored', () => {
     const store = new DataStore();
     fc.assert(
       fc.property(fc.uint8Array({ minLength: 1, maxLength: 1100 }), (data) => {
@@ -91,15 +88,12 @@ describe('a store of data', () => {
     );
   });
 
-  test.each([100, 2000])(
-    'takes the references of %d bytes again that were given back',
-    (length) => {
-      const store = new DataStore();
-      const references = Array.from({ length: 1000 }, () => store.put(new Uint8Array(length)));
-      for (const reference of references) store.give(reference, length);
-      const again = Array.from({ length: 1000 }, () => store.put(new Uint8Array(length + 5)));
-      expect(new Set(again)).toEqual(new Set(references));
-      expect(references).not.toContain(store.put(new Uint8Array(length)));
-    },
-  );
+  test.each([100, 2000])('reuses released references of %d bytes', (length) => {
+    const store = new DataStore();
+    const references = Array.from({ length: 1000 }, () => store.put(new Uint8Array(length)));
+    for (const reference of references) store.release(reference, length);
+    const again = Array.from({ length: 1000 }, () => store.put(new Uint8Array(length + 5)));
+    expect(new Set(again)).toEqual(new Set(references));
+    expect(references).not.toContain(store.put(new Uint8Array(length)));
+  });
 });

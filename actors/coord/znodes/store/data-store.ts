@@ -1,26 +1,32 @@
 /**
- * The data and paths of all znodes, outside of V8's heap: its collector would go through a million strings or buffers
- * again and again, and keep the member from its clients meanwhile.
+ * Slab allocator for the data and paths of all znodes, outside V8's heap. The garbage collector
+ * would otherwise traverse a million strings or buffers repeatedly, and stall the member (decision
+ * 13).
  *
- * Blocks of 16 bytes and multiples of it are cut from regions, and a block that was given back is taken again by data
- * that need one of the same size. Long data have a buffer each. A reference is meaningful with the length that it was
- * made for.
+ * Blocks are multiples of 16 bytes, cut from regions, and reused through a free list per size.
+ * Large data get a buffer of their own. A reference is valid only together with the length it was
+ * allocated for.
  */
 import { assert } from '../../../../protocol/core/errors.ts';
-import { NO_DATA, NULL_DATA } from './data.ts';
-import { hasher } from './hash.ts';
+import { NO_DATA, NULL_DATA } from '../model/data.ts';
+import { hasher } from '../model/hash.ts';
 
 const UNIT_BYTES = 16;
 const REGION_BITS = 12;
 const REGION_UNITS = 1 << REGION_BITS;
 const LONG_BYTES = 1024;
-/** Small copies share a buffer of so many: one for each would cost more than its content. */
+/**
+ * Small copies share a pool of this size, because a buffer for each would cost more than its
+ * content.
+ */
 const POOL_BYTES = 32 * 1024;
-/** References of data of no bytes, and of null. */
+/** Reserved references for empty and for null data. */
 const NOTHING = 0;
 const NULL = 1;
 
-/** The same memory as bytes and as words: whole words are copied and hashed several times faster. */
+/**
+ * One buffer viewed as bytes and as words. Copying and hashing whole words is several times faster.
+ */
 class Region {
   readonly bytes: Uint8Array;
   readonly words: Int32Array;
@@ -37,128 +43,138 @@ class Region {
 
 export class DataStore {
   private readonly regions: Region[] = [];
-  /** In the last region. The first two of all are no data's. */
-  private unitsTaken = REGION_UNITS;
-  /** By their size in units. */
+  /**
+   * Units used in the last region. The first two units of the first region are reserved references.
+   */
+  private unitsUsed = REGION_UNITS;
+  /** Free lists, by block size in units. */
   private readonly free: number[][] = [];
   private readonly long = new Map<number, Uint8Array>();
-  /** References have 32 bits, and a member may see more writes than that. */
+  /** Reused, because references have 32 bits and a member may see more writes than that. */
   private readonly freeLong: number[] = [];
   private pool = new Region(0);
-  private poolTaken = 0;
+  private poolUsed = 0;
 
-  /** A copy: what is given stays the caller's. */
+  /** Stores a copy of `data` and returns its reference. */
   put(data: Uint8Array): number {
     const { length } = data;
     if (length === 0) return data === NULL_DATA ? NULL : NOTHING;
     if (length > LONG_BYTES) return this.putLong(data);
-    const reference = this.take(unitsOf(length));
-    this.regionOf(reference).bytes.set(data, startOf(reference));
+    const reference = this.allocate(toUnits(length));
+    this.getRegion(reference).bytes.set(data, toOffset(reference));
     return reference;
   }
 
-  /** As `give` and `put`. Most data are about as long as those before them, and stay in their block. */
+  /**
+   * Like `release` followed by `put`. New data usually have a similar length, and reuse the block.
+   */
   replace(reference: number, length: number, data: Uint8Array): number {
-    if (reference > NULL && unitsOf(length) === unitsOf(data.length)) {
-      this.regionOf(reference).bytes.set(data, startOf(reference));
+    if (reference > NULL && toUnits(length) === toUnits(data.length)) {
+      this.getRegion(reference).bytes.set(data, toOffset(reference));
       return reference;
     }
-    this.give(reference, length);
+    this.release(reference, length);
     return this.put(data);
   }
 
-  /** As `put`, of the first `count` words, one at least: for so few as a path has, a view costs more than a loop. */
+  /**
+   * Like `put`, for the first `count` words (at least one). For a short path a loop is cheaper than
+   * creating a view.
+   */
   putWords(words: Int32Array, count: number): number {
     const length = 4 * count;
     if (length > LONG_BYTES) return this.putLong(new Uint8Array(words.buffer, 0, length));
-    const reference = this.take(unitsOf(length));
-    const own = this.regionOf(reference).words;
-    const first = startOf(reference) >>> 2;
-    for (let at = 0; at < count; at++) own[first + at] = words[at]!;
+    const reference = this.allocate(toUnits(length));
+    const stored = this.getRegion(reference).words;
+    const first = toOffset(reference) >>> 2;
+    for (let at = 0; at < count; at++) stored[first + at] = words[at]!;
     return reference;
   }
 
-  /** A copy. */
+  /** Returns a copy. */
   get(reference: number, length: number): Uint8Array {
     if (reference === NULL) return NULL_DATA;
     if (reference === NOTHING) return NO_DATA;
-    if (reference < 0) return this.longOf(reference).slice();
-    const size = unitsOf(length) * UNIT_BYTES;
-    if (this.poolTaken + size > this.pool.bytes.length) {
+    if (reference < 0) return this.getLong(reference).slice();
+    const size = toUnits(length) * UNIT_BYTES;
+    if (this.poolUsed + size > this.pool.bytes.length) {
       this.pool = new Region(POOL_BYTES);
-      this.poolTaken = 0;
+      this.poolUsed = 0;
     }
-    const start = this.poolTaken;
-    this.poolTaken += size;
-    const from = this.regionOf(reference).words;
+    const start = this.poolUsed;
+    this.poolUsed += size;
+    const from = this.getRegion(reference).words;
     const to = this.pool.words;
-    const firstFrom = startOf(reference) >>> 2;
+    const firstFrom = toOffset(reference) >>> 2;
     const firstTo = start >>> 2;
     for (let word = 0; word < size >>> 2; word++) to[firstTo + word] = from[firstFrom + word]!;
     return new Uint8Array(this.pool.memory, start, length);
   }
 
-  /** No copy: of use until something is put or given. */
+  /** Returns a view that is valid until the next `put` or `release`. */
   view(reference: number, length: number): Uint8Array {
     if (reference === NULL) return NULL_DATA;
     if (reference === NOTHING) return NO_DATA;
-    if (reference < 0) return this.longOf(reference).subarray(0, length);
-    return new Uint8Array(this.regionOf(reference).memory, startOf(reference), length);
+    if (reference < 0) return this.getLong(reference).subarray(0, length);
+    return new Uint8Array(this.getRegion(reference).memory, toOffset(reference), length);
   }
 
-  /** Of the first bytes, which are UTF-8; there is one at least. */
+  /** Decodes the first `length` bytes (at least one) as UTF-8. */
   text(reference: number, length: number): string {
     if (reference < 0)
-      return Buffer.from(this.longOf(reference).buffer).toString('utf8', 0, length);
-    const start = startOf(reference);
-    return this.regionOf(reference).buffer.toString('utf8', start, start + length);
+      return Buffer.from(this.getLong(reference).buffer).toString('utf8', 0, length);
+    const start = toOffset(reference);
+    return this.getRegion(reference).buffer.toString('utf8', start, start + length);
   }
 
-  /** Whether they begin with so many of these words; one at least, and no more than they have. */
+  /**
+   * Whether the stored data start with the first `count` words. `count` is at least one, and within
+   * the data.
+   */
   beginsWith(reference: number, words: Int32Array, count: number): boolean {
     const isLong = reference < 0;
-    const own = isLong
-      ? new Int32Array(this.longOf(reference).buffer, 0, count)
-      : this.regionOf(reference).words;
-    const first = isLong ? 0 : startOf(reference) >>> 2;
-    for (let at = 0; at < count; at++) if (own[first + at] !== words[at]) return false;
+    const stored = isLong
+      ? new Int32Array(this.getLong(reference).buffer, 0, count)
+      : this.getRegion(reference).words;
+    const first = isLong ? 0 : toOffset(reference) >>> 2;
+    for (let at = 0; at < count; at++) if (stored[first + at] !== words[at]) return false;
     return true;
   }
 
-  /** The result is the hasher's. */
+  /** Leaves the result in `hasher`. */
   hash(reference: number, length: number): void {
     hasher.begin(3);
     if (reference === NULL) hasher.word(-1);
     else if (reference === NOTHING) hasher.bytes(NO_DATA);
-    else if (reference < 0) hasher.bytes(this.longOf(reference));
+    else if (reference < 0) hasher.bytes(this.getLong(reference));
     else {
-      const { words, bytes } = this.regionOf(reference);
-      hasher.words(words, bytes, startOf(reference), length);
+      const { words, bytes } = this.getRegion(reference);
+      hasher.words(words, bytes, toOffset(reference), length);
     }
   }
 
-  give(reference: number, length: number): void {
+  release(reference: number, length: number): void {
     if (reference === NOTHING || reference === NULL) return;
     if (reference < 0) {
       this.long.delete(reference);
       this.freeLong.push(reference);
       return;
     }
-    const units = unitsOf(length);
+    const units = toUnits(length);
     const free = this.free[units];
     if (free === undefined) this.free[units] = [reference];
     else free.push(reference);
   }
 
-  private take(units: number): number {
-    const again = this.free[units]?.pop();
-    if (again !== undefined) return again;
-    if (this.unitsTaken + units > REGION_UNITS) {
+  private allocate(units: number): number {
+    const reused = this.free[units]?.pop();
+    if (reused !== undefined) return reused;
+    if (this.unitsUsed + units > REGION_UNITS) {
       this.regions.push(new Region(REGION_UNITS * UNIT_BYTES));
-      this.unitsTaken = this.regions.length === 1 ? 2 : 0;
+      this.unitsUsed = this.regions.length === 1 ? 2 : 0;
     }
-    const reference = (this.regions.length - 1) * REGION_UNITS + this.unitsTaken;
-    this.unitsTaken += units;
+    const reference = (this.regions.length - 1) * REGION_UNITS + this.unitsUsed;
+    this.unitsUsed += units;
     return reference;
   }
 
@@ -168,21 +184,21 @@ export class DataStore {
     return reference;
   }
 
-  private longOf(reference: number): Uint8Array {
+  private getLong(reference: number): Uint8Array {
     const bytes = this.long.get(reference);
-    assert(bytes !== undefined, 'data are read that were given back');
+    assert(bytes !== undefined, 'released data were read');
     return bytes;
   }
 
-  private regionOf(reference: number): Region {
+  private getRegion(reference: number): Region {
     return this.regions[reference >>> REGION_BITS]!;
   }
 }
 
-function unitsOf(length: number): number {
+function toUnits(length: number): number {
   return (length + UNIT_BYTES - 1) >>> 4;
 }
 
-function startOf(reference: number): number {
+function toOffset(reference: number): number {
   return (reference & (REGION_UNITS - 1)) * UNIT_BYTES;
 }

@@ -1,13 +1,14 @@
 /**
- * What is kept of every znode, in columns: numbers in typed arrays, outside of V8's heap, by the number of the node.
+ * Column store for znode metadata: typed arrays outside V8's heap, indexed by node number (decision
+ * 13).
  *
- * An object for each of a million znodes would be a million for the collector to follow, in every member at the same
- * time. Numbers of nodes are used again; 0 is no node.
+ * One object per znode would give the garbage collector a million objects to trace, on all members
+ * at once. Node numbers are reused; 0 means no node.
  */
 
 import type { SessionId } from '../../../../protocol/core/ids.ts';
-import type { Acl } from '../operations/acl.ts';
-import { openAcl } from '../operations/acl.ts';
+import type { Acl } from '../model/acl.ts';
+import { openAcl } from '../model/acl.ts';
 import type { ChildNames } from './children.ts';
 import { DataStore } from './data-store.ts';
 import { type PathKey, paddedLength } from './path-key.ts';
@@ -17,7 +18,7 @@ export const NO_NODE = 0;
 const PAGE_BITS = 10;
 const PAGE_NODES = 1 << PAGE_BITS;
 
-/** Whole numbers up to 2^53, and times. */
+/** Columns of 64-bit floats: zxids, counters and times. */
 export const wide = {
   czxid: 0,
   mzxid: 1,
@@ -29,7 +30,7 @@ export const wide = {
 } as const;
 export const WIDE_COLUMNS = 7;
 
-/** Whole numbers of 32 bits. */
+/** Columns of 32-bit integers. */
 export const narrow = {
   version: 0,
   aversion: 1,
@@ -48,25 +49,28 @@ export const narrow = {
   dataLow: 14,
   hashHigh: 15,
   hashLow: 16,
-  /** Whether `hashHigh` and `hashLow` are in the sum of all nodes (node-sum.ts). */
+  /** Whether `hashHigh` and `hashLow` are included in the sum over all nodes (node-sum.ts). */
   sum: 17,
-  /** 1: `dataHigh` and `dataLow` are of the present data. */
+  /** 1 if `dataHigh` and `dataLow` are up to date. */
   dataHashed: 18,
   pathReference: 19,
   pathLength: 20,
 } as const;
 export const NARROW_COLUMNS = 21;
 
-/** Paths that are kept as texts too, by the lowest bits of their nodes' numbers. */
-const TEXTS_KEPT = 512;
+/** Path cache: recently used paths as strings, indexed by the low bits of the node number. */
+const PATH_STRING_CACHE_SIZE = 512;
 
 export class NodePage {
   readonly wide = new Float64Array(PAGE_NODES * WIDE_COLUMNS);
   readonly narrow = new Int32Array(PAGE_NODES * NARROW_COLUMNS);
-  /** None while all are open, as in most pages: the collector would look at each of a million. */
+  /**
+   * Undefined while all nodes of the page have the open ACL, as is usual. That spares the garbage
+   * collector the references.
+   */
   private acls: Acl[] | undefined;
 
-  aclOf(row: number): Acl {
+  getAcl(row: number): Acl {
     return this.acls === undefined ? openAcl : this.acls[row]!;
   }
 
@@ -79,80 +83,83 @@ export class NodePage {
 
 export class NodeStore {
   readonly data = new DataStore();
-  /** Of ephemeral nodes. */
+  /** The owning session of each ephemeral node. */
   readonly owners = new Map<number, SessionId>();
-  /** Of nodes whose children somebody has asked for. */
+  /** Sorted child names, only for nodes whose children were listed. */
   readonly names = new Map<number, ChildNames>();
   private readonly pages: NodePage[] = [];
   private readonly free: number[] = [];
   private last = NO_NODE;
-  private readonly texts = new Array<string>(TEXTS_KEPT).fill('');
-  private readonly textNumbers = new Int32Array(TEXTS_KEPT);
+  private readonly cachedPaths = new Array<string>(PATH_STRING_CACHE_SIZE).fill('');
+  private readonly cachedPathNodes = new Int32Array(PATH_STRING_CACHE_SIZE);
 
   page(number: number): NodePage {
     return this.pages[number >>> PAGE_BITS]!;
   }
 
-  /** Where the row of a node stands in its page. */
+  /** A node's row within its page. */
   static row(number: number): number {
     return number & (PAGE_NODES - 1);
   }
 
-  /** A number whose columns hold anything. */
-  take(): number {
-    const again = this.free.pop();
-    if (again !== undefined) return again;
+  /** Returns a free node number. Its columns are not cleared. */
+  allocate(): number {
+    const reused = this.free.pop();
+    if (reused !== undefined) return reused;
     this.last += 1;
     if (this.last >>> PAGE_BITS >= this.pages.length) this.pages.push(new NodePage());
     return this.last;
   }
 
-  give(number: number): void {
+  release(number: number): void {
     const page = this.page(number);
     const row = NodeStore.row(number);
     const at = row * NARROW_COLUMNS;
-    this.data.give(page.narrow[at + narrow.dataReference]!, page.narrow[at + narrow.dataLength]!);
+    this.data.release(
+      page.narrow[at + narrow.dataReference]!,
+      page.narrow[at + narrow.dataLength]!,
+    );
     const pathLength = paddedLength(page.narrow[at + narrow.pathLength]!);
-    this.data.give(page.narrow[at + narrow.pathReference]!, pathLength);
+    this.data.release(page.narrow[at + narrow.pathReference]!, pathLength);
     page.setAcl(row, openAcl);
     this.owners.delete(number);
     this.names.delete(number);
     this.free.push(number);
   }
 
-  /** Of a number that was just taken; `key` holds the path. */
+  /** Sets the path of a newly allocated node. `key` must hold the same path. */
   setPath(number: number, path: string, key: PathKey): void {
     const reference = this.data.putWords(key.words, paddedLength(key.length) >>> 2);
-    this.link(number, narrow.pathReference, reference);
-    this.link(number, narrow.pathLength, key.length);
-    this.keepText(number, path);
+    this.setColumn(number, narrow.pathReference, reference);
+    this.setColumn(number, narrow.pathLength, key.length);
+    this.cachePath(number, path);
   }
 
   hasPath(number: number, { words, length }: PathKey): boolean {
-    if (this.linked(number, narrow.pathLength) !== length) return false;
-    const reference = this.linked(number, narrow.pathReference);
+    if (this.getColumn(number, narrow.pathLength) !== length) return false;
+    const reference = this.getColumn(number, narrow.pathReference);
     return this.data.beginsWith(reference, words, paddedLength(length) >>> 2);
   }
 
-  pathOf(number: number): string {
-    const place = number & (TEXTS_KEPT - 1);
-    if (this.textNumbers[place] !== number) {
-      const reference = this.linked(number, narrow.pathReference);
-      this.keepText(number, this.data.text(reference, this.linked(number, narrow.pathLength)));
+  getPath(number: number): string {
+    const index = number & (PATH_STRING_CACHE_SIZE - 1);
+    if (this.cachedPathNodes[index] !== number) {
+      const reference = this.getColumn(number, narrow.pathReference);
+      this.cachePath(number, this.data.text(reference, this.getColumn(number, narrow.pathLength)));
     }
-    return this.texts[place]!;
+    return this.cachedPaths[index]!;
   }
 
-  private keepText(number: number, path: string): void {
-    this.textNumbers[number & (TEXTS_KEPT - 1)] = number;
-    this.texts[number & (TEXTS_KEPT - 1)] = path;
+  private cachePath(number: number, path: string): void {
+    this.cachedPathNodes[number & (PATH_STRING_CACHE_SIZE - 1)] = number;
+    this.cachedPaths[number & (PATH_STRING_CACHE_SIZE - 1)] = path;
   }
 
-  linked(number: number, column: number): number {
+  getColumn(number: number, column: number): number {
     return this.page(number).narrow[NodeStore.row(number) * NARROW_COLUMNS + column]!;
   }
 
-  link(number: number, column: number, to: number): void {
+  setColumn(number: number, column: number, to: number): void {
     this.page(number).narrow[NodeStore.row(number) * NARROW_COLUMNS + column] = to;
   }
 }

@@ -1,74 +1,77 @@
 /**
- * The sum of the hashes of all nodes, kept up when it is asked for: a node that is written to a hundred times between
- * two questions is hashed once.
+ * The sum of the hashes of all nodes, updated lazily: a node that is written a hundred times
+ * between two digests is hashed once.
  */
-import { HashSum } from './hash.ts';
+import { HashSum } from '../model/hash.ts';
 import { type NodeStore, narrow } from './node-store.ts';
 import { Znode } from './znode.ts';
 
-/** What a node's column `sum` says. */
+/** Values of the column `sum`. */
 const GONE = 0;
-const WAITS = 1;
+const DIRTY = 1;
 const IN_SUM = 2;
 
-/** So much may wait: the hashing of it is to be no pause that anybody notices. */
-const WAITING_NODES_MAX = 4096;
-const WAITING_BYTES_MAX = 1024 * 1024;
+/** Dirty nodes are hashed at these limits, so that hashing causes no noticeable pause. */
+const DIRTY_NODES_MAX = 4096;
+const DIRTY_BYTES_MAX = 1024 * 1024;
 
 export class NodeSum {
   private readonly store: NodeStore;
   private readonly sum = new HashSum();
-  /** Numbers of nodes to be hashed. Some may have gone since, and their rows may be others' by now. */
-  private waiting: number[] = [];
-  private waitingBytes = 0;
+  /** Numbers of the nodes to hash. Some may have been deleted since, and their rows reused. */
+  private dirty: number[] = [];
+  private dirtyBytes = 0;
 
   constructor(store: NodeStore) {
     this.store = store;
   }
 
-  /** A new node, or one that comes back. */
+  /** Adds a new node, or one restored by a rollback. */
   add(node: Znode): void {
-    this.wait(node, node.dataLength);
+    this.markDirty(node, node.dataLength);
   }
 
-  /** Before the node is changed, its data to `bytes` of them where they are. No other node is half changed then. */
-  changing(node: Znode, bytes = 0): void {
-    if (this.waiting.length >= WAITING_NODES_MAX || this.waitingBytes >= WAITING_BYTES_MAX)
-      this.settle();
-    if (this.store.linked(node.number, narrow.sum) === IN_SUM) {
+  /**
+   * Must be called before a node changes, while no other node is partly changed. `bytes` is the
+   * size of its new data, if any.
+   */
+  beforeChange(node: Znode, bytes = 0): void {
+    if (this.dirty.length >= DIRTY_NODES_MAX || this.dirtyBytes >= DIRTY_BYTES_MAX)
+      this.hashDirty();
+    if (this.store.getColumn(node.number, narrow.sum) === IN_SUM) {
       this.sum.subtract(node.hashHigh, node.hashLow);
-      this.wait(node, bytes);
-    } else this.waitingBytes += bytes;
+      this.markDirty(node, bytes);
+    } else this.dirtyBytes += bytes;
   }
 
   remove(node: Znode): void {
-    if (this.store.linked(node.number, narrow.sum) === IN_SUM)
+    if (this.store.getColumn(node.number, narrow.sum) === IN_SUM)
       this.sum.subtract(node.hashHigh, node.hashLow);
-    this.store.link(node.number, narrow.sum, GONE);
+    this.store.setColumn(node.number, narrow.sum, GONE);
   }
 
-  /** Of all nodes as they are now. */
-  settled(): HashSum {
-    this.settle();
+  /** Returns the sum of the current hashes of all nodes. */
+  compute(): HashSum {
+    this.hashDirty();
     return this.sum;
   }
 
-  private wait({ number }: Znode, bytes: number): void {
-    this.store.link(number, narrow.sum, WAITS);
-    this.waiting.push(number);
-    this.waitingBytes += bytes;
+  private markDirty({ number }: Znode, bytes: number): void {
+    this.store.setColumn(number, narrow.sum, DIRTY);
+    this.dirty.push(number);
+    this.dirtyBytes += bytes;
   }
 
-  private settle(): void {
+  private hashDirty(): void {
     const { store } = this;
-    for (const number of this.waiting) {
-      if (store.linked(number, narrow.sum) !== WAITS) continue;
+    for (const number of this.dirty) {
+      if (store.getColumn(number, narrow.sum) !== DIRTY) continue;
       const node = new Znode(store, number);
       node.hash();
       this.sum.add(node.hashHigh, node.hashLow);
-      store.link(number, narrow.sum, IN_SUM);
+      store.setColumn(number, narrow.sum, IN_SUM);
     }
-    this.waiting = [];
-    this.waitingBytes = 0;
+    this.dirty = [];
+    this.dirtyBytes = 0;
   }
 }

@@ -1,19 +1,19 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { Span } from '../../codec/span.ts';
+import { ByteView } from '../../codec/byte-view.ts';
 import { NO_NODE, NodeStore } from './node-store.ts';
 import { PathIndex } from './path-index.ts';
 import { PathKey } from './path-key.ts';
 
-const spanOf = (text: string) => new Span(Buffer.from(text));
+const toView = (text: string) => new ByteView(Buffer.from(text));
 
-/** An index beside a map that says what it must answer. */
+/** An index together with a map of the expected results. */
 function indexed() {
   const store = new NodeStore();
   const index = new PathIndex(store);
   const there = new Map<string, number>();
   const add = (path: string) => {
-    const number = store.take();
+    const number = store.allocate();
     const added = index.add(path, number);
     expect(added).toBe(!there.has(path));
     if (added) there.set(path, number);
@@ -21,14 +21,14 @@ function indexed() {
   const remove = (path: string) => {
     const number = there.get(path)!;
     index.delete(path);
-    store.give(number);
+    store.release(number);
     there.delete(path);
   };
   return { store, index, there, add, remove };
 }
 
-describe('the index of paths', () => {
-  test('is as a map, whatever comes and goes', () => {
+describe('the path index', () => {
+  test('behaves like a map, across any adds and deletes', () => {
     const path = fc.integer({ min: 0, max: 60 }).map((name) => `/parent/${name}`);
     fc.assert(
       fc.property(fc.array(path, { maxLength: 300 }), (paths) => {
@@ -48,57 +48,57 @@ describe('the index of paths', () => {
     );
   });
 
-  test('finds each of many thousands, and none that is gone', () => {
+  test('finds each of many thousands of paths, and no deleted one', () => {
     const { store, index, there, add, remove } = indexed();
     const paths = Array.from({ length: 20_000 }, (_, at) => `/a/${at % 100}/member-${at}`);
     for (const path of paths) add(path);
     for (const path of paths.slice(0, 10_000)) remove(path);
     for (const path of paths) expect(index.get(path)).toBe(there.get(path) ?? NO_NODE);
     expect(index.size).toBe(10_000);
-    for (const [path, number] of there) expect(store.pathOf(number)).toBe(path);
+    for (const [path, number] of there) expect(store.getPath(number)).toBe(path);
   });
 
-  test('finds by its bytes what it finds by its text, of any length and script', () => {
+  test('finds the same node by bytes as by string, for any length and script', () => {
     const { store, index, there, add, remove } = indexed();
     const lengths = [1, 2, 3, 4, 5, 15, 16, 17, 341, 342, 1022, 1023, 1024, 1025, 1365];
     const paths = lengths.flatMap((length) => ['a', 'é', '語'].map((c) => `/${c.repeat(length)}`));
     for (const path of paths) add(path);
-    // So many others that the texts of these are no longer kept.
+    // Enough other paths to evict these from the path cache.
     for (let other = 0; other < 5000; other++) add(`/other-${other}`);
     for (const path of paths.filter((_, at) => at % 4 === 0)) remove(path);
     for (const path of [...paths, `/${'a'.repeat(20_000)}`, '/a\0', '']) {
-      const bytes = spanOf(`before${path}behind`);
+      const bytes = toView(`before${path}behind`);
       const number = there.get(path) ?? NO_NODE;
       expect(index.get(path)).toBe(number);
-      expect(index.textOf(bytes, 6, bytes.length - 12)).toBe(path);
+      expect(index.intern(bytes, 6, bytes.length - 12)).toBe(path);
       expect(index.get(path)).toBe(number);
-      if (number !== NO_NODE) expect(store.pathOf(number)).toBe(path);
+      if (number !== NO_NODE) expect(store.getPath(number)).toBe(path);
     }
   });
 
-  test('enters the path that it is given, whatever was looked for or expected in between', () => {
+  test('inserts the given path, whatever was looked up or prefetched in between', () => {
     const { store, index, there, add } = indexed();
-    const tooLong = spanOf(`/${'a'.repeat(20_000)}`);
+    const tooLong = toView(`/${'a'.repeat(20_000)}`);
     const between = [
-      () => index.expect(spanOf('/other'), 0, 6),
-      () => index.expect(tooLong, 0, tooLong.length),
-      () => index.textOf(tooLong, 0, tooLong.length),
+      () => index.queuePrefetch(toView('/other'), 0, 6),
+      () => index.queuePrefetch(tooLong, 0, tooLong.length),
+      () => index.intern(tooLong, 0, tooLong.length),
       () => index.get('/other'),
-      () => index.fetchExpected(),
+      () => index.prefetch(),
     ];
     for (const [at, look] of between.entries()) {
-      index.textOf(spanOf(`/${at}`), 0, 2);
+      index.intern(toView(`/${at}`), 0, 2);
       look();
       add(`/${at}`);
     }
     expect(index.get('/other')).toBe(NO_NODE);
     for (const [path, number] of there) {
       expect(index.get(path)).toBe(number);
-      expect(store.pathOf(number)).toBe(path);
+      expect(store.getPath(number)).toBe(path);
     }
   });
 
-  test('tells two paths of one hash apart', () => {
+  test('distinguishes two paths with the same hash', () => {
     const { index, there, add, remove } = indexed();
     const twins = ['/node-150804', '/node-190000'];
     const key = new PathKey();
@@ -110,9 +110,9 @@ describe('the index of paths', () => {
       }
   });
 
-  test('does not go by what it has found last once that has changed', () => {
+  test('does not return a cached result after the path has changed', () => {
     const { index, there, add, remove } = indexed();
-    expect(index.textOf(spanOf('/a'), 0, 2)).toBe('/a');
+    expect(index.intern(toView('/a'), 0, 2)).toBe('/a');
     add('/a');
     expect(index.get('/a')).toBe(there.get('/a'));
     remove('/a');

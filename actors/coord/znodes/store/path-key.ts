@@ -1,8 +1,11 @@
-/** A path as it is looked for and kept: its UTF-8 as whole words, which are hashed and compared four bytes at a time. */
+/**
+ * A path as a lookup key: its UTF-8 bytes padded to words, so that it is hashed and compared four
+ * bytes at a time.
+ */
 import { limits } from '../../../../protocol/core/limits.ts';
-import type { Span } from '../../codec/span.ts';
+import type { ByteView } from '../../codec/byte-view.ts';
 
-/** A character takes three bytes at most; and one word more, to fill up the last. */
+/** At most three bytes per character, plus one word of padding. */
 const KEY_BYTES = 3 * limits.pathBytes + 4;
 
 /** Holds one path at a time. */
@@ -12,10 +15,10 @@ export class PathKey {
   /** In bytes. */
   length = 0;
   hash = 0;
-  /** What it holds, where that is known as a text: to set it to the same costs nothing. */
+  /** The current path as a string, if known. Setting the same string again is free. */
   text: string | undefined;
 
-  /** False for what is longer than any path. */
+  /** Returns false if the path exceeds the length limit. */
   setText(path: string): boolean {
     if (path.length > limits.pathBytes) return false;
     if (path === this.text) return true;
@@ -27,8 +30,8 @@ export class PathKey {
     return true;
   }
 
-  /** False for what is longer than any path. */
-  setBytes({ words: from }: Span, start: number, length: number): boolean {
+  /** Returns false if the path exceeds the length limit. */
+  setBytes({ words: from }: ByteView, start: number, length: number): boolean {
     if (length > KEY_BYTES - 4) return false;
     const { buffer, words } = this;
     const whole = length >>> 2;

@@ -1,54 +1,55 @@
 /**
- * The znodes: path → node, each node with its parent and children, and the primitive changes.
+ * The znode tree: lookup by path, parent and child links, and the primitive mutations.
  *
- * Nothing is checked here (writes.ts does): a change that must not happen is a fault of ours. While a journal is
- * open, every change notes how to undo it (multi.ts). Before a node changes or goes, a running snapshot is told.
+ * Validation happens in operations/writes.ts; an invalid mutation here is a bug. Between `begin`
+ * and `commit` each mutation records how to undo it, for multi. A running snapshot is notified
+ * before a node is changed or deleted.
  */
 import { assert } from '../../../../protocol/core/errors.ts';
 import type { SessionId, Zxid } from '../../../../protocol/core/ids.ts';
-import { parentOf } from '../../../../protocol/znodes/paths.ts';
-import type { KnownTexts } from '../../codec/span.ts';
-import { type Acl, openAcl, readOnlyAcl } from '../operations/acl.ts';
-import { limitedBy } from '../operations/quotas.ts';
-import { NO_DATA } from './data.ts';
+import { parentPath } from '../../../../protocol/znodes/paths.ts';
+import type { StringInterner } from '../../codec/byte-view.ts';
+import { type Acl, openAcl, readOnlyAcl } from '../model/acl.ts';
+import { NO_DATA } from '../model/data.ts';
 import { NO_NODE, NodeStore } from './node-store.ts';
 import { NodeSum } from './node-sum.ts';
 import { PathIndex } from './path-index.ts';
+import { LIMITS_SUFFIX, parseQuotaPath } from './quota-paths.ts';
 import { type NodeRecord, Znode } from './znode.ts';
 
 export type { NodeBytes, NodeRecord, Znode } from './znode.ts';
 
-/** Told what happens to nodes, each time before it happens. */
+/** Notified before each change to a node. */
 export interface TreeObserver {
-  changing(node: Znode): void;
-  /** The node has no children; it may come back, when what removed it is undone. */
-  removing(node: Znode): void;
+  beforeChange(node: Znode): void;
+  /** The node has no children. A rollback may restore it. */
+  beforeRemove(node: Znode): void;
 }
 
 export class Tree {
   private readonly store = new NodeStore();
   private readonly index = new PathIndex(this.store);
-  /** Those of the nodes that there are. */
-  readonly paths: KnownTexts & Pick<PathIndex, 'expect' | 'fetchExpected'> = this.index;
-  /** By the session that owns them, then by their numbers. */
+  /** Interns the paths of existing nodes. */
+  readonly paths: StringInterner & Pick<PathIndex, 'queuePrefetch' | 'prefetch'> = this.index;
+  /** Ephemeral nodes by owning session, then by node number. */
   private readonly ephemerals = new Map<SessionId, Map<number, Znode>>();
-  /** Containers and nodes that have a `ttlMs`, by their numbers. */
-  private readonly passing = new Map<number, Znode>();
-  /** Paths that have limits (quotas.ts). */
-  readonly limited = new Set<string>();
+  /** Containers and TTL nodes, by node number. */
+  private readonly expiring = new Map<number, Znode>();
+  /** Paths that have a quota (operations/quotas.ts). */
+  readonly quotaPaths = new Set<string>();
   readonly sum = new NodeSum(this.store);
-  /** Of the paths and data of all nodes. */
+  /** Total size of the paths and data of all nodes. */
   byteLength = 0;
   observer: TreeObserver | undefined;
-  /** Given to nodes that are created while a snapshot runs. */
+  /** Snapshot generation for new nodes, so that a running snapshot skips them. */
   snapshot = 0;
   private journal: (() => void)[] | undefined;
-  /** Nodes that were removed and may still be looked at, or come back. */
+  /** Deleted nodes whose rows may still be read, or restored by a rollback. */
   private readonly removed = new Set<number>();
-  /** The last parent that was asked for: the next node often has the same. */
+  /** The last parent looked up; the next node often has the same one. */
   private lastParent: Znode | undefined;
 
-  /** The nodes that are always there, as in a new ZooKeeper. */
+  /** A tree with only the built-in nodes, as in a new ZooKeeper. */
   static initial(): Tree {
     const tree = new Tree();
     for (const [path, acl] of systemNodes)
@@ -65,8 +66,7 @@ export class Tree {
     return number === NO_NODE ? undefined : new Znode(this.store, number);
   }
 
-  /** Of a session. */
-  ephemeralsOf(session: SessionId): readonly Znode[] {
+  listEphemerals(session: SessionId): readonly Znode[] {
     return [...(this.ephemerals.get(session)?.values() ?? [])];
   }
 
@@ -74,31 +74,31 @@ export class Tree {
     return this.ephemerals.get(session)?.size ?? 0;
   }
 
-  /** Containers and nodes with a time to live. */
-  passingNodes(): Iterable<Znode> {
-    return this.passing.values();
+  /** Containers and TTL nodes. */
+  expiringNodes(): Iterable<Znode> {
+    return this.expiring.values();
   }
 
   /**
-   * Adds a node as it was, without changing counts. False when its parent is not there, or when it was there itself:
-   * then the tree is of no use any more.
+   * Adds a node from a snapshot, without changing its parent's counters. Returns false if the
+   * parent is missing or the node exists; the tree is then unusable.
    */
   restore(record: NodeRecord): boolean {
     const { path } = record;
     const parent = path === '/' ? undefined : this.findParent(path);
     if (path === '/' ? this.size > 0 : parent === undefined) return false;
-    if (parent !== undefined) this.changing(parent);
+    if (parent !== undefined) this.beforeChange(parent);
     const node = Znode.from(record, parent, this.store);
     if (!this.index.add(path, node.number)) return false;
     this.attach(node, parent);
     return true;
   }
 
-  /** Of a path that has a slash. */
+  /** `path` must contain a slash. */
   findParent(path: string): Znode | undefined {
     const last = this.lastParent;
     if (last !== undefined && isChildOf(last.path, path)) return last;
-    this.lastParent = this.find(parentOf(path));
+    this.lastParent = this.find(parentPath(path));
     return this.lastParent;
   }
 
@@ -107,13 +107,13 @@ export class Tree {
     const node = Znode.from(record, parent, this.store);
     node.snapshot = this.snapshot;
     const { pzxid, creates } = parent;
-    this.changing(parent);
+    this.beforeChange(parent);
     parent.creates = creates + 1;
     parent.pzxid = record.czxid;
-    assert(this.index.add(record.path, node.number), 'a path is there already');
+    assert(this.index.add(record.path, node.number), 'path already exists');
     this.attach(node, parent);
     this.journal?.push(() => {
-      this.changing(parent);
+      this.beforeChange(parent);
       parent.creates = creates;
       parent.pzxid = pzxid;
       this.detach(node);
@@ -126,30 +126,30 @@ export class Tree {
     const { parent } = node;
     assert(parent !== undefined && node.childCount === 0, 'only a leaf is removed');
     const { pzxid } = parent;
-    this.changing(parent);
+    this.beforeChange(parent);
     parent.pzxid = zxid;
     this.detach(node);
     this.journal?.push(() => {
-      this.changing(parent);
+      this.beforeChange(parent);
       parent.pzxid = pzxid;
-      assert(this.index.enter(node.path, node.number), 'a path is there already');
+      assert(this.index.reinsert(node.path, node.number), 'path already exists');
       this.attach(node, parent);
     });
   }
 
   setData(node: Znode, data: Uint8Array, zxid: Zxid, wallMs: number): void {
-    this.changing(node, data.length);
-    this.journal?.push(this.undoOfSet(node));
+    this.beforeChange(node, data.length);
+    this.journal?.push(this.createSetUndo(node));
     node.version = nextVersion(node.version);
     node.mzxid = zxid;
     node.mtimeMs = wallMs;
     this.putData(node, data);
   }
 
-  private undoOfSet(node: Znode): () => void {
+  private createSetUndo(node: Znode): () => void {
     const { data, version, mzxid, mtimeMs } = node;
     return () => {
-      this.changing(node, data.length);
+      this.beforeChange(node, data.length);
       node.version = version;
       node.mzxid = mzxid;
       node.mtimeMs = mtimeMs;
@@ -157,13 +157,13 @@ export class Tree {
     };
   }
 
-  /** Without a new version, and nobody is told. */
+  /** Replaces the data without changing the version or emitting an event. */
   replaceData(node: Znode, data: Uint8Array): void {
     if (this.journal !== undefined) {
       const { data: oldData } = node;
       this.journal.push(() => this.replaceData(node, oldData));
     }
-    this.changing(node, data.length);
+    this.beforeChange(node, data.length);
     this.putData(node, data);
   }
 
@@ -173,11 +173,11 @@ export class Tree {
   }
 
   setAcl(node: Znode, acl: Acl): void {
-    this.changing(node);
+    this.beforeChange(node);
     if (this.journal !== undefined) {
       const { acl: oldAcl, aversion } = node;
       this.journal.push(() => {
-        this.changing(node);
+        this.beforeChange(node);
         node.acl = oldAcl;
         node.aversion = aversion;
       });
@@ -186,7 +186,7 @@ export class Tree {
     node.aversion = nextVersion(node.aversion);
   }
 
-  /** From here on changes can be undone, until `commit` or `rollBack`. */
+  /** Starts recording changes for `rollBack`, until `commit`. */
   begin(): void {
     assert(this.journal === undefined, 'a journal is open already');
     this.journal = [];
@@ -203,29 +203,31 @@ export class Tree {
     for (let undo = journal.pop(); undo !== undefined; undo = journal.pop()) undo();
   }
 
-  /** The rows of removed nodes are used again once nobody looks at them any more, and nothing can be undone. */
+  /**
+   * Frees the rows of deleted nodes, once no caller reads them and no rollback can restore them.
+   */
   private releaseRemoved(): void {
     if (this.removed.size === 0 || this.journal !== undefined) return;
-    for (const number of this.removed) this.store.give(number);
+    for (const number of this.removed) this.store.release(number);
     this.removed.clear();
   }
 
-  /** `bytes`: that its data will have, where they are replaced. */
-  private changing(node: Znode, bytes?: number): void {
-    this.observer?.changing(node);
-    this.sum.changing(node, bytes);
+  /** `bytes`: size of the new data, if they are replaced. */
+  private beforeChange(node: Znode, bytes?: number): void {
+    this.observer?.beforeChange(node);
+    this.sum.beforeChange(node, bytes);
   }
 
-  /** It is in the index; the parent, if any, is about to be changed. */
+  /** Links a node that is already in the index. `beforeChange` was called for its parent. */
   private attach(node: Znode, parent: Znode | undefined): void {
     const { path, owner, number } = node;
     if (this.removed.size > 0) this.removed.delete(number);
     this.byteLength += path.length + node.dataLength;
     this.sum.add(node);
     if (parent !== undefined) node.attach();
-    const limited = limitedBy(path);
-    if (limited !== undefined) this.limited.add(limited);
-    if (node.container || node.ttlMs > 0) this.passing.set(number, node);
+    const quotaPaths = parseQuotaPath(path, LIMITS_SUFFIX);
+    if (quotaPaths !== undefined) this.quotaPaths.add(quotaPaths);
+    if (node.container || node.ttlMs > 0) this.expiring.set(number, node);
     if (owner === '') return;
     const owned = this.ephemerals.get(owner);
     if (owned === undefined) this.ephemerals.set(owner, new Map([[number, node]]));
@@ -234,16 +236,16 @@ export class Tree {
 
   private detach(node: Znode): void {
     const { path, owner, number } = node;
-    this.observer?.removing(node);
+    this.observer?.beforeRemove(node);
     this.index.delete(path);
     if (this.lastParent?.number === number) this.lastParent = undefined;
     this.removed.add(number);
     this.byteLength -= path.length + node.dataLength;
     this.sum.remove(node);
     node.detach();
-    const limited = limitedBy(path);
-    if (limited !== undefined) this.limited.delete(limited);
-    this.passing.delete(number);
+    const quotaPaths = parseQuotaPath(path, LIMITS_SUFFIX);
+    if (quotaPaths !== undefined) this.quotaPaths.delete(quotaPaths);
+    this.expiring.delete(number);
     if (owner === '') return;
     const owned = this.ephemerals.get(owner)!;
     owned.delete(number);
@@ -256,7 +258,10 @@ function isChildOf(parent: string, path: string): boolean {
   return path[length] === '/' && !path.includes('/', length + 1) && path.startsWith(parent);
 }
 
-/** 32 bits, as ZooKeeper's; -1 is left out, since it means "any version" in requests. */
+/**
+ * Versions have 32 bits, as in ZooKeeper. -1 is skipped, because it means "any version" in
+ * requests.
+ */
 function nextVersion(version: number): number {
   const next = (version + 1) | 0;
   return next === -1 ? 0 : next;
@@ -287,7 +292,7 @@ const systemNodes: readonly (readonly [string, Acl])[] = [
 
 const protectedPaths: ReadonlySet<string> = new Set(systemNodes.map(([path]) => path));
 
-/** The nodes that are always there cannot be deleted. */
+/** Whether the path is a built-in node, which cannot be deleted. */
 export function isProtected(path: string): boolean {
   return protectedPaths.has(path);
 }

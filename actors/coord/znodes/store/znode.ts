@@ -1,10 +1,10 @@
-/** One node of the tree, as a view of its row in the node store: made when it is looked up, and gone with who asked. */
+/** A znode as a short-lived view of its row in the node store, created by each lookup. */
 import type { SessionId, Zxid } from '../../../../protocol/core/ids.ts';
 import type { Stat } from '../../../../protocol/znodes/operations.ts';
-import { CONFIG_PATH, nameOf } from '../../../../protocol/znodes/paths.ts';
-import type { Acl } from '../operations/acl.ts';
+import { baseName, CONFIG_PATH } from '../../../../protocol/znodes/paths.ts';
+import type { Acl } from '../model/acl.ts';
+import { hasher } from '../model/hash.ts';
 import { ChildNames } from './children.ts';
-import { hasher } from './hash.ts';
 import {
   NARROW_COLUMNS,
   NO_NODE,
@@ -15,24 +15,24 @@ import {
   wide,
 } from './node-store.ts';
 
-/** What is kept of a node, but for its place in the tree. */
+/** A node's state, without its links in the tree. */
 export interface NodeRecord {
   readonly path: string;
   readonly data: Uint8Array;
   readonly acl: Acl;
   readonly czxid: Zxid;
   readonly mzxid: Zxid;
-  /** Of the last creation or deletion of a child. */
+  /** Zxid of the last creation or deletion of a child. */
   readonly pzxid: Zxid;
   readonly ctimeMs: number;
   readonly mtimeMs: number;
   readonly version: number;
   readonly aversion: number;
-  /** Children that were ever created: the next sequential child's number. */
+  /** Number of children ever created, which is the next sequence number. */
   readonly creates: number;
   readonly owner: SessionId | '';
   readonly container: boolean;
-  /** 0: it has none. */
+  /** 0 if the node has no TTL. */
   readonly ttlMs: number;
 }
 
@@ -41,7 +41,7 @@ export interface NodeBytes {
   readonly data: Uint8Array;
 }
 
-/** Of use until something else is created or removed after it was removed itself. */
+/** After its node is deleted, the view stays valid until the next create or delete. */
 export class Znode implements NodeRecord {
   readonly number: number;
   private readonly store: NodeStore;
@@ -59,9 +59,11 @@ export class Znode implements NodeRecord {
     this.narrowAt = this.row * NARROW_COLUMNS;
   }
 
-  /** A row of its own for a node that is nowhere in the tree yet: the index gives it its path. */
+  /**
+   * Allocates a row for a node that is not yet linked into the tree. The path index sets its path.
+   */
   static from(record: NodeRecord, parent: Znode | undefined, store: NodeStore): Znode {
-    const node = new Znode(store, store.take());
+    const node = new Znode(store, store.allocate());
     const { page, row, wideAt } = node;
     page.setAcl(row, record.acl);
     const wideRow = page.wide;
@@ -81,7 +83,7 @@ export class Znode implements NodeRecord {
     hasher.begin(2);
     hasher.text(record.path);
     hasher.text(record.owner);
-    // Not for the others, so that their hashes are those of before there were such nodes.
+    // Ordinary nodes hash neither field.
     if (record.container) hasher.word(1);
     if (record.ttlMs > 0) hasher.number(record.ttlMs);
     node.setNarrow(narrow.pathHigh, hasher.high);
@@ -91,10 +93,10 @@ export class Znode implements NodeRecord {
   }
 
   get path(): string {
-    return this.store.pathOf(this.number);
+    return this.store.getPath(this.number);
   }
   get acl(): Acl {
-    return this.page.aclOf(this.row);
+    return this.page.getAcl(this.row);
   }
   get czxid(): Zxid {
     return this.wide(wide.czxid) as Zxid;
@@ -139,11 +141,11 @@ export class Znode implements NodeRecord {
   get data(): Uint8Array {
     return this.store.data.get(this.narrow(narrow.dataReference), this.dataLength);
   }
-  /** No copy: of use until the tree changes. */
+  /** A view that is valid until the tree changes. */
   get dataView(): Uint8Array {
     return this.store.data.view(this.narrow(narrow.dataReference), this.dataLength);
   }
-  /** Views, of use until the tree changes. */
+  /** Views that are valid until the tree changes. */
   get bytes(): NodeBytes {
     const { data } = this.store;
     return {
@@ -166,13 +168,16 @@ export class Znode implements NodeRecord {
   get hashLow(): number {
     return this.narrow(narrow.hashLow);
   }
-  /** The snapshot that has seen this node or need not see it (snapshot.ts). */
+  /**
+   * Generation of the last snapshot that has handled this node or can skip it
+   * (snapshot/snapshot.ts).
+   */
   get snapshot(): number {
     return this.narrow(narrow.snapshot);
   }
 
-  set snapshot(mark: number) {
-    this.setNarrow(narrow.snapshot, mark);
+  set snapshot(generation: number) {
+    this.setNarrow(narrow.snapshot, generation);
   }
   set acl(acl: Acl) {
     this.page.setAcl(this.row, acl);
@@ -197,8 +202,8 @@ export class Znode implements NodeRecord {
   }
 
   setData(data: Uint8Array): void {
-    const former = this.narrow(narrow.dataReference);
-    const reference = this.store.data.replace(former, this.dataLength, data);
+    const previous = this.narrow(narrow.dataReference);
+    const reference = this.store.data.replace(previous, this.dataLength, data);
     this.setNarrow(narrow.dataReference, reference);
     this.setNarrow(narrow.dataLength, data.length);
     this.setNarrow(narrow.dataHashed, 0);
@@ -207,7 +212,8 @@ export class Znode implements NodeRecord {
   stat(): Stat {
     const childCount = this.childCount;
     const { czxid } = this;
-    // ZooKeeper does not count what becomes of this one. The tree does, and that stays so: it is hashed, and on disks.
+    // ZooKeeper reports no versions for the config node. The tree counts them as for any node, and
+    // hides that here.
     const isUncounted = czxid === 0 && this.path === CONFIG_PATH;
     return {
       czxid,
@@ -225,7 +231,10 @@ export class Znode implements NodeRecord {
     };
   }
 
-  /** Nobody needs it any more: it goes by itself. `unusedMs`: of a container that never had a child; without it that stays. */
+  /**
+   * Whether this is an empty container or an expired TTL node. A container that never had a child
+   * is stale after `unusedMs`.
+   */
   isStale(wallMs: number, unusedMs = Number.POSITIVE_INFINITY): boolean {
     if (this.childCount > 0) return false;
     const unchangedMs = wallMs - this.mtimeMs;
@@ -233,12 +242,12 @@ export class Znode implements NodeRecord {
     return this.ttlMs > 0 && unchangedMs >= this.ttlMs;
   }
 
-  /** In no order that matters. */
+  /** In no particular order. */
   *children(): Generator<Znode> {
     for (let child = this.firstChild; child !== undefined; child = child.nextSibling) yield child;
   }
 
-  /** Of the children, in byte order. Never written to. */
+  /** The children's names in byte order. The caller must not modify the array. */
   names(): readonly string[] {
     if (this.childCount === 0) return NO_NAMES;
     let names = this.store.names.get(this.number);
@@ -246,37 +255,37 @@ export class Znode implements NodeRecord {
       names = new ChildNames();
       this.store.names.set(this.number, names);
     }
-    return names.inOrder(() => Array.from(this.children(), ({ path }) => nameOf(path)));
+    return names.inOrder(() => Array.from(this.children(), ({ path }) => baseName(path)));
   }
 
-  /** Among its parent's children, as the first. */
+  /** Links the node as its parent's first child. */
   attach(): void {
     const { store, number } = this;
     const parent = this.narrow(narrow.parent);
     if (parent === NO_NODE) return;
-    const first = store.linked(parent, narrow.firstChild);
+    const first = store.getColumn(parent, narrow.firstChild);
     this.setNarrow(narrow.next, first);
     this.setNarrow(narrow.previous, NO_NODE);
-    if (first !== NO_NODE) store.link(first, narrow.previous, number);
-    store.link(parent, narrow.firstChild, number);
-    store.link(parent, narrow.childCount, store.linked(parent, narrow.childCount) + 1);
-    store.names.get(parent)?.note(nameOf(this.path), true);
+    if (first !== NO_NODE) store.setColumn(first, narrow.previous, number);
+    store.setColumn(parent, narrow.firstChild, number);
+    store.setColumn(parent, narrow.childCount, store.getColumn(parent, narrow.childCount) + 1);
+    store.names.get(parent)?.recordChange(baseName(this.path), true);
   }
 
-  /** It still knows its parent. */
+  /** Unlinks the node from its siblings. It keeps its parent, for a rollback. */
   detach(): void {
     const { store } = this;
     const [parent, next, previous] = [narrow.parent, narrow.next, narrow.previous].map((column) =>
       this.narrow(column),
     ) as [number, number, number];
-    if (next !== NO_NODE) store.link(next, narrow.previous, previous);
-    if (previous !== NO_NODE) store.link(previous, narrow.next, next);
-    else store.link(parent, narrow.firstChild, next);
-    store.link(parent, narrow.childCount, store.linked(parent, narrow.childCount) - 1);
-    store.names.get(parent)?.note(nameOf(this.path), false);
+    if (next !== NO_NODE) store.setColumn(next, narrow.previous, previous);
+    if (previous !== NO_NODE) store.setColumn(previous, narrow.next, next);
+    else store.setColumn(parent, narrow.firstChild, next);
+    store.setColumn(parent, narrow.childCount, store.getColumn(parent, narrow.childCount) - 1);
+    store.names.get(parent)?.recordChange(baseName(this.path), false);
   }
 
-  /** Of the whole node as it stands: the tree sums these up. */
+  /** Computes the node's hash, which the tree adds to its digest. */
   hash(): void {
     const { acl } = this;
     if (this.narrow(narrow.dataHashed) === 0) this.hashData();
@@ -308,7 +317,7 @@ export class Znode implements NodeRecord {
     this.setNarrow(narrow.dataHashed, 1);
   }
 
-  /** A copy that later changes do not reach. */
+  /** Returns a copy that later changes do not affect. */
   record(): NodeRecord {
     const { path, data, acl, czxid, mzxid, pzxid, ctimeMs, mtimeMs } = this;
     const { version, aversion, creates, owner, container, ttlMs } = this;

@@ -1,4 +1,4 @@
-/** Helpers of this directory's tests: a state, a session in it, and operations applied one slot each. */
+/** Test helpers: a state machine, sessions in it, and builders for operations. */
 import type {
   MemberId,
   SessionId,
@@ -12,22 +12,22 @@ import {
   permissions,
   type ZnodeOperation,
 } from '../../../../protocol/znodes/operations.ts';
-import type { PlantedBugs } from '../../../core/planted.ts';
+import type { InjectedBugs } from '../../../core/injected-bugs.ts';
 import { encodeEntry } from '../codec/entry-codec.ts';
 import { encodeOperation } from '../codec/operation-codec.ts';
-import type { Applied, ZnodeState } from '../contract.ts';
-import { znodeStates } from '../znodes.ts';
+import type { Applied, ZnodeState } from '../model/contract.ts';
+import { znodeStates } from '../state-machine.ts';
 
 export const START_MS = 1_700_000_000_000;
 export const openAclEntries: readonly AclEntry[] = [
   { permissions: permissions.all, scheme: 'world', id: 'anyone' },
 ];
 
-export const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);
-export const textOf = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
-export const sessionIdOf = (number: number): SessionId =>
+export const toBytes = (text: string): Uint8Array => new TextEncoder().encode(text);
+export const toText = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
+export const testSessionId = (number: number): SessionId =>
   number.toString(16).padStart(16, '0') as SessionId;
-export const passwordOf = (number: number): Uint8Array => new Uint8Array(16).fill(number);
+export const testPassword = (number: number): Uint8Array => new Uint8Array(16).fill(number);
 
 export const create = (
   path: string,
@@ -43,7 +43,7 @@ export const create = (
 ): ZnodeOperation => ({
   kind: 'create',
   path,
-  data: options.data === null ? null : bytesOf(options.data ?? ''),
+  data: options.data === null ? null : toBytes(options.data ?? ''),
   acl: options.acl ?? openAclEntries,
   ephemeral: options.ephemeral ?? false,
   sequential: options.sequential ?? false,
@@ -64,7 +64,7 @@ export const remove = (path: string, version = -1): ZnodeOperation => ({
 export const set = (path: string, data: string | null, version = -1): ZnodeOperation => ({
   kind: 'set',
   path,
-  data: data === null ? null : bytesOf(data),
+  data: data === null ? null : toBytes(data),
   version,
 });
 export const check = (path: string, version = -1): ZnodeOperation => ({
@@ -83,12 +83,12 @@ export const multi = (...operations: ZnodeOperation[]): Operation['body'] => ({
   operations,
 });
 
-/** A state machine fed one operation a slot; wall time grows by 1 ms a slot. */
+/** Applies one operation per slot. Wall time advances by 1 ms per slot. */
 export class Driver {
   state: ZnodeState;
 
-  constructor(state?: ZnodeState, planted?: PlantedBugs) {
-    this.state = state ?? znodeStates.empty({ members: [] }, planted);
+  constructor(state?: ZnodeState, injectedBugs?: InjectedBugs) {
+    this.state = state ?? znodeStates.empty({ members: [] }, injectedBugs);
   }
 
   get wallMs(): number {
@@ -104,13 +104,13 @@ export class Driver {
     return this.applyBytes(encodeOperation(operation))[0]!;
   }
 
-  open(number = 1, options: { clientNumbered?: boolean; holder?: number } = {}): TestSession {
+  open(number = 1, options: { clientNumbered?: boolean; owner?: number } = {}): TestSession {
     const session = new TestSession(this, number);
     session.begin({
       kind: 'openSession',
-      password: passwordOf(number),
+      password: testPassword(number),
       timeoutMs: 10_000,
-      holder: (options.holder ?? 1) as MemberId,
+      owner: (options.owner ?? 1) as MemberId,
       clientNumbered: options.clientNumbered ?? false,
     });
     return session;
@@ -128,10 +128,10 @@ export class TestSession {
   constructor(driver: Driver, number: number) {
     this.driver = driver;
     this.secret = number;
-    this.id = sessionIdOf(number);
+    this.id = testSessionId(number);
   }
 
-  /** An operation that begins an incarnation. */
+  /** Applies an operation that starts an incarnation. */
   begin(body: Operation['body'], tag = this.incarnation + 1): Applied {
     const applied = this.driver.apply(this.operation(body, { incarnation: 0, number: 0, tag }));
     if (applied.result.kind === 'session') {
@@ -141,13 +141,13 @@ export class TestSession {
     return applied;
   }
 
-  attach(holder = 2, tag = this.incarnation + 1): Applied {
+  attach(owner = 2, tag = this.incarnation + 1): Applied {
     return this.begin(
       {
         kind: 'attachSession',
-        password: passwordOf(this.secret),
+        password: testPassword(this.secret),
         timeoutMs: 10_000,
-        holder: holder as MemberId,
+        owner: owner as MemberId,
       },
       tag,
     );
@@ -159,13 +159,13 @@ export class TestSession {
     );
   }
 
-  /** The next write. */
+  /** Applies a write with the next number. */
   write(body: Operation['body']): Applied {
     this.number += 1;
     return this.driver.apply(this.operation(body));
   }
 
-  /** The code of the next write's error, or its kind. */
+  /** Applies the next write, and returns its error code or result kind. */
   outcome(body: Operation['body']): string {
     const { result } = this.write(body);
     return result.kind === 'error' ? result.error.code : result.kind;

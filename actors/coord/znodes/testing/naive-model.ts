@@ -1,6 +1,6 @@
 /**
- * The tree and its sessions written down as plainly as possible, for the property test: everything is copied before
- * each multi, searched from end to end, never fast. Read it as the specification of what `apply` answers.
+ * Reference model of the tree and its sessions for the property test, written for clarity rather
+ * than speed. It can be read as the specification of `apply`.
  */
 import type {
   AclEntry,
@@ -10,7 +10,7 @@ import type {
   WriteOperation,
   ZnodeOperation,
 } from '../../../../protocol/znodes/operations.ts';
-import { textOf } from './driver.ts';
+import { toText } from './driver.ts';
 
 export interface ModelNode {
   data: string;
@@ -34,12 +34,12 @@ interface ModelSession {
   number: number;
   password: string;
   clientNumbered: boolean;
-  holder: number;
+  owner: number;
   replies: Map<number, string>;
   tags: Map<number, number>;
 }
 
-/** In words that compare easily: the kind and path of a result, or the code of its error. */
+/** A result as a comparable string: its kind and path, or its error code. */
 export type Answer = string;
 
 class Refusal extends Error {}
@@ -105,7 +105,7 @@ export class NaiveModel {
           number: 0,
           password,
           clientNumbered: body.clientNumbered,
-          holder: body.holder,
+          owner: body.owner,
           replies: new Map(),
           tags: new Map([[tag, 1]]),
         });
@@ -118,7 +118,7 @@ export class NaiveModel {
         if (begun !== undefined)
           return begun === session.incarnation ? `session ${begun}` : 'SESSION_MOVED';
         session.incarnation += 1;
-        session.holder = body.holder;
+        session.owner = body.owner;
         session.tags.set(tag, session.incarnation);
         if (!session.clientNumbered) {
           session.number = 0;
@@ -141,7 +141,7 @@ export class NaiveModel {
         if (session.incarnation !== operation.incarnation) return 'SESSION_MOVED';
         const { number } = operation;
         if (number < 1) return 'BAD_REQUEST';
-        if (number <= session.number) return session.replies.get(number) ?? 'REPLY_FORGOTTEN';
+        if (number <= session.number) return session.replies.get(number) ?? 'REPLY_EXPIRED';
         if (number > session.number + 1) return 'SEQUENCE_GAP';
         const answer = this.write(operation, body);
         session.number = number;
@@ -155,7 +155,7 @@ export class NaiveModel {
     const { session, identities } = operation;
     if (body.kind !== 'multi') {
       try {
-        return this.one(body, session, identities);
+        return this.applyOne(body, session, identities);
       } catch (error) {
         if (error instanceof Refusal) return error.message;
         throw error;
@@ -165,7 +165,7 @@ export class NaiveModel {
     const answers: string[] = [];
     for (const [index, inner] of body.operations.entries()) {
       try {
-        answers.push(this.one(inner, session, identities));
+        answers.push(this.applyOne(inner, session, identities));
       } catch (error) {
         if (!(error instanceof Refusal)) throw error;
         this.nodes = before;
@@ -176,8 +176,12 @@ export class NaiveModel {
     return `multi(${answers.join(',')})`;
   }
 
-  private one(operation: ZnodeOperation, session: string, identities: readonly Identity[]): Answer {
-    const may = (acl: readonly AclEntry[], permission: number): void => {
+  private applyOne(
+    operation: ZnodeOperation,
+    session: string,
+    identities: readonly Identity[],
+  ): Answer {
+    const requirePermission = (acl: readonly AclEntry[], permission: number): void => {
       const granted = acl.some(
         (entry) =>
           (entry.permissions & permission) !== 0 &&
@@ -193,8 +197,8 @@ export class NaiveModel {
       const node = this.nodes.get(path);
       return node ?? refuse(isPath(path) ? 'NO_NODE' : 'BAD_PATH');
     };
-    const same = (wanted: number, version: number): void => {
-      if (wanted !== -1 && wanted !== version) refuse('BAD_VERSION');
+    const requireVersion = (expected: number, version: number): void => {
+      if (expected !== -1 && expected !== version) refuse('BAD_VERSION');
     };
     switch (operation.kind) {
       case 'create': {
@@ -205,7 +209,7 @@ export class NaiveModel {
         if (operation.acl.length === 0) refuse('INVALID_ACL');
         const parentPath = parentOf(operation.path);
         const parent = this.nodes.get(parentPath) ?? refuse('NO_NODE');
-        may(parent.acl, 4);
+        requirePermission(parent.acl, 4);
         if (!isPath(sequential ? `${operation.path}0` : operation.path)) refuse('BAD_PATH');
         const path = sequential
           ? operation.path + String(parent.created).padStart(10, '0')
@@ -215,7 +219,7 @@ export class NaiveModel {
         const bytes = operation.data?.length ?? 0;
         if (operation.enforceQuota === true) this.checkQuota(path, 1, bytes);
         const node = this.newNode(
-          textOf(operation.data ?? new Uint8Array(0)),
+          toText(operation.data ?? new Uint8Array(0)),
           operation.acl,
           ephemeral ? session : '',
         );
@@ -232,20 +236,20 @@ export class NaiveModel {
         if (/^\/$|^\/zookeeper(\/quota|\/config)?$/.test(operation.path)) refuse('BAD_REQUEST');
         if (!operation.path.includes('/')) refuse('BAD_PATH');
         const parent = this.nodes.get(parentOf(operation.path)) ?? refuse('NO_NODE');
-        may(parent.acl, 8);
+        requirePermission(parent.acl, 8);
         const node = this.nodes.get(operation.path) ?? refuse('NO_NODE');
-        same(operation.version, node.version);
+        requireVersion(operation.version, node.version);
         if (this.children(operation.path).length > 0) refuse('NOT_EMPTY');
         this.remove(operation.path);
         return 'deleted';
       }
       case 'set': {
         const node = existing(operation.path);
-        may(node.acl, 2);
+        requirePermission(node.acl, 2);
         const more = (operation.data?.length ?? 0) - node.data.length;
         if (operation.enforceQuota === true) this.checkQuota(operation.path, 0, more);
-        same(operation.version, node.version);
-        node.data = textOf(operation.data ?? new Uint8Array(0));
+        requireVersion(operation.version, node.version);
+        node.data = toText(operation.data ?? new Uint8Array(0));
         this.account(operation.path, 0, more);
         node.version += 1;
         node.mzxid = this.zxid;
@@ -255,16 +259,16 @@ export class NaiveModel {
       }
       case 'check': {
         const node = existing(operation.path);
-        may(node.acl, 1);
-        same(operation.version, node.version);
+        requirePermission(node.acl, 1);
+        requireVersion(operation.version, node.version);
         return 'checked';
       }
       case 'setAcl': {
         if (!isPath(operation.path)) refuse('BAD_PATH');
         if (operation.acl.length === 0) refuse('INVALID_ACL');
         const node = existing(operation.path);
-        may(node.acl, 16);
-        same(operation.aversion, node.aversion);
+        requirePermission(node.acl, 16);
+        requireVersion(operation.aversion, node.aversion);
         node.acl = operation.acl;
         node.aversion += 1;
         return `stat ${node.version}`;
@@ -288,12 +292,12 @@ export class NaiveModel {
     return node.ttlMs !== undefined && node.mtimeMs + node.ttlMs <= wallMs;
   }
 
-  /** Of the longest path at or above that has limits. */
-  private quotaOf(path: string): { limits: number[]; stats: ModelNode } | undefined {
+  /** Returns the quota of the deepest path at or above `path` that has one. */
+  private findQuota(path: string): { limits: number[]; stats: ModelNode } | undefined {
     const [longest] = [...this.nodes.keys()]
       .flatMap((at) => /^\/zookeeper\/quota(\/.+)\/zookeeper_limits$/.exec(at)?.[1] ?? [])
       .filter((limited) => `${path}/`.startsWith(`${limited}/`))
-      .sort((one, other) => other.length - one.length);
+      .sort((applyOne, other) => other.length - applyOne.length);
     const stats = this.nodes.get(`/zookeeper/quota${longest}/zookeeper_stats`);
     const limits = this.nodes.get(`/zookeeper/quota${longest}/zookeeper_limits`);
     if (stats === undefined || limits === undefined) return undefined;
@@ -301,7 +305,7 @@ export class NaiveModel {
   }
 
   private checkQuota(path: string, nodes: number, bytes: number): void {
-    const quota = this.quotaOf(path);
+    const quota = this.findQuota(path);
     if (quota === undefined) return;
     const [, , bytesMost = -1, countMost = -1] = quota.limits;
     const [count = 0, had = 0] = quota.stats.data.match(/-?\d+/g)!.map(Number);
@@ -310,7 +314,7 @@ export class NaiveModel {
   }
 
   private account(path: string, nodes: number, bytes: number): void {
-    const stats = this.quotaOf(path)?.stats;
+    const stats = this.findQuota(path)?.stats;
     if (stats === undefined) return;
     const [count = 0, had = 0] = stats.data.match(/-?\d+/g)!.map(Number);
     stats.data = `count=${count + nodes},bytes=${had + bytes}`;
@@ -356,8 +360,8 @@ function parentOf(path: string): string {
   return path.replace(/\/[^/]*$/, '') || '/';
 }
 
-/** A result of the real state in the model's words. */
-export function answerOf(result: OperationResult): Answer {
+/** Formats a result of the real state machine like the model's. */
+export function formatResult(result: OperationResult): Answer {
   switch (result.kind) {
     case 'created':
       return `created ${result.path}`;
@@ -366,7 +370,7 @@ export function answerOf(result: OperationResult): Answer {
     case 'session':
       return `session ${result.incarnation}`;
     case 'multi':
-      return `multi(${result.results.map(answerOf).join(',')})`;
+      return `multi(${result.results.map(formatResult).join(',')})`;
     case 'error': {
       const { failures, error } = result;
       if (failures === undefined) return error.code;

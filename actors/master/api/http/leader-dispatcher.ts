@@ -28,17 +28,17 @@ export class LeaderDispatcher {
       reply(textResponse(503, 'Too many requests are pending: retry later'));
       return;
     }
-    const { people } = this.context.leadership.kernel;
+    const { users } = this.context.leadership.kernel;
     // The user may have been removed while the request was queued.
-    if (!people.has(request.owner)) {
+    if (!users.has(request.owner)) {
       reply(textResponse(403, `${request.owner} is no longer a user of this cluster`));
       return;
     }
-    const caller = people.authenticate(request.owner, describeOrigin(request));
-    const opened = this.groups.get(group) ?? group.open(this.context);
-    this.groups.set(group, opened);
+    const caller = users.authenticate(request.owner, describeOrigin(request));
+    const handler = this.groups.get(group) ?? group.open(this.context);
+    this.groups.set(group, handler);
     this.unanswered.add(reply);
-    handleOrReject((...args) => opened.handle(...args, caller), request, this.afterCommit(reply));
+    handleOrReject((...args) => handler.handle(...args, caller), request, this.afterCommit(reply));
   }
 
   /** True when every accepted request has been answered. */

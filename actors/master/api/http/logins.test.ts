@@ -20,14 +20,14 @@ function setUp() {
   const tree = followedUsers();
   const logins = new MasterAuthenticator(clock, DIGEST);
   logins.follow(tree.client);
-  const told: (string | undefined)[] = [];
-  const ask = (name: string, nonce: string | undefined) =>
+  const results: (string | undefined)[] = [];
+  const authenticate = (name: string, nonce: string | undefined) =>
     logins.authenticate(
       name,
       nonce === undefined ? nonce : derivePassword(DIGEST, name, nonce),
-      (owner) => told.push(owner),
+      (owner) => results.push(owner),
     );
-  return { timers, tree, told, ask };
+  return { timers, tree, told: results, ask: authenticate };
 }
 
 test.each([
@@ -42,20 +42,20 @@ test.each([
   ['gone', undefined, undefined],
   ['marathon', undefined, 'local'],
 ])('%s with the password of the nonce %j is %s', (name, nonce, owner) => {
-  const { tree, told, ask } = setUp();
+  const { tree, told: results, ask: authenticate } = setUp();
   tree.set(users);
-  ask(name, nonce);
-  expect(told).toEqual([owner]);
+  authenticate(name, nonce);
+  expect(results).toEqual([owner]);
 });
 
 test('logins other than local wait for the first read of the users, and a timeout does not make them local', () => {
-  const { timers, tree, told, ask } = setUp();
-  ask('ada', undefined);
-  ask('local', '');
+  const { timers, tree, told: results, ask: authenticate } = setUp();
+  authenticate('ada', undefined);
+  authenticate('local', '');
   for (const run of [...timers]) run();
-  ask('ada', 'new');
-  expect(told).toEqual(['local', 'ada']);
+  authenticate('ada', 'new');
+  expect(results).toEqual(['local', 'ada']);
   tree.set(users);
-  expect(told).toEqual(['local', 'ada', 'ada']);
+  expect(results).toEqual(['local', 'ada', 'ada']);
   expect(timers.size).toBe(0);
 });

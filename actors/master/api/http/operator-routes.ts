@@ -23,7 +23,7 @@ export const operatorRoutes: LeaderRoutes = {
   open(context) {
     const { kernel } = context.leadership;
     const slicer = new ResponseSlicer(kernel.clock, () =>
-      kernel.chronicle.counts.add('answers shared'),
+      kernel.eventBus.counts.add('answers shared'),
     );
     const api = new OperatorApi(context, slicer);
     return {

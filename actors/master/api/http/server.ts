@@ -16,7 +16,7 @@ import {
   serveHttp,
 } from '../../../shared/http/server.ts';
 import type { MetricFamily } from '../../../shared/prometheus.ts';
-import { addressIn, type MasterAddress } from '../../config/master-info.ts';
+import { decodeMasterAddress, type MasterAddress } from '../../config/master-info.ts';
 import type { LeaderRoutes, MasterContext } from './core/context.ts';
 import { createLocalRoutes } from './endpoints/reads.ts';
 import { LeaderDispatcher } from './leader-dispatcher.ts';
@@ -78,9 +78,9 @@ export class MasterHttpServer {
   followLeader(client: CoordClient): void {
     this.forgetLeader();
     this.logins.follow(client);
-    const place = { parent: treePaths.masters, prefix: treePaths.masterPrefix };
-    this.leaderWatch = watchLeader(client, place, (leader) => {
-      this.leader = leader && addressIn(leader.data);
+    const election = { parent: treePaths.masters, prefix: treePaths.masterPrefix };
+    this.leaderWatch = watchLeader(client, election, (leader) => {
+      this.leader = leader && decodeMasterAddress(leader.data);
     });
   }
 
@@ -99,7 +99,7 @@ export class MasterHttpServer {
     this.pendingRequests.release(() => this.isAboutToServe);
   }
 
-  endTerm(): void {
+  endLeadership(): void {
     this.dispatcher?.end();
     this.dispatcher = undefined;
   }
@@ -139,10 +139,10 @@ export class MasterHttpServer {
   }
 
   private dispatchOrRedirect(group: LeaderRoutes, request: RoutedRequest, reply: HttpReply): void {
-    const term = this.context.servingLeadership();
+    const leadership = this.context.servingLeadership();
     if (this.isLeaving) reply(textResponse(503, 'Master is stopping: use another master'));
-    else if (term !== undefined) {
-      this.dispatcher ??= new LeaderDispatcher({ ...this.context, leadership: term });
+    else if (leadership !== undefined) {
+      this.dispatcher ??= new LeaderDispatcher({ ...this.context, leadership: leadership });
       this.dispatcher.receive(group, request, reply);
     } else if (this.isNamedLeader) reply(textResponse(503, 'Master has not finished recovery'));
     else reply(this.redirect(request, formatTarget(request)));

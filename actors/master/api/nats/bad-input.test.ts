@@ -166,13 +166,13 @@ test('a task that depends on the id derived from its own idempotency key is a cy
 
 test('a reply subject that is not an inbox gets no reply, since it would allow impersonation', () => {
   const client = cluster.world.ports('evil').transport;
-  const heard: string[] = [];
+  const received: string[] = [];
   for (const subject of ['mz.agent.to.a1', 'mz.task.events.x'])
-    client.subscribe(subject, () => heard.push(subject));
+    client.subscribe(subject, () => received.push(subject));
   for (const reply of ['mz.agent.to.a1', 'mz.task.events.x', '_INBOX.*'])
     client.publish('mz.task.get', bytes(JSON.stringify({ taskId: existing })), { reply });
   cluster.run(100);
-  expect(heard).toEqual([]);
+  expect(received).toEqual([]);
 });
 
 test('the reply uses the format of the request, and an empty payload is an empty request', () => {

@@ -39,7 +39,7 @@ function createDispatcher(maxPayloadBytes = 1000) {
     mayServe: () => mayServe,
     handlers: { 'cluster.state': { handle: (_, { respond }) => waiting.push(respond as Respond) } },
   });
-  dispatcher.offer();
+  dispatcher.register();
   const send = (reply = '_INBOX.x') =>
     handlers.get('mz.cluster.state')?.({
       subject: 'mz.cluster.state',
@@ -107,7 +107,7 @@ test('during shutdown it accepts no new requests, and is idle once all accepted 
   const { dispatcher, send, waiting, answers, commit, handlers } = createDispatcher();
   send();
   dispatcher.leave();
-  dispatcher.offer();
+  dispatcher.register();
   expect(handlers.size).toBe(0);
   await Promise.resolve();
   expect(dispatcher.isIdle).toBe(false);

@@ -54,7 +54,7 @@ const servicesByArea: Readonly<Record<string, ServiceName>> = {
 export interface NatsDispatcherDeps {
   readonly cluster: string;
   readonly epoch: Epoch;
-  readonly people: Pick<UserStore, 'authenticate'>;
+  readonly users: Pick<UserStore, 'authenticate'>;
   readonly audit: Pick<AuditLog, 'record'>;
   readonly transport: Transport;
   readonly log: Logger;
@@ -86,7 +86,7 @@ export class NatsDispatcher {
     });
   }
 
-  offer(): void {
+  register(): void {
     if (this.isLeaving) return;
     this.endpoints = this.routes.map((route) =>
       this.deps.transport.serve(
@@ -103,7 +103,7 @@ export class NatsDispatcher {
     this.endpoints.push(this.subscribeForUsers());
   }
 
-  withdraw(): void {
+  unregister(): void {
     for (const endpoint of this.endpoints) endpoint.unsubscribe();
     this.endpoints = [];
   }
@@ -131,7 +131,7 @@ export class NatsDispatcher {
 
   /** Ends the leadership. The outcome of each pending request is unknown. */
   end(): void {
-    this.withdraw();
+    this.unregister();
     const error = new MesozooError(
       'CONNECTION_LOST',
       'the master lost its leadership before the outcome was known; retry with the new leader',
@@ -175,7 +175,7 @@ export class NatsDispatcher {
     let caller: Caller | undefined;
     try {
       const origin = parseOrigin(reply);
-      caller = this.deps.people.authenticate(
+      caller = this.deps.users.authenticate(
         owner,
         origin === undefined ? 'NATS' : `NATS ${origin}`,
       );

@@ -25,7 +25,7 @@ export interface NatsEventStreamDeps {
    * False while the master is cut off from the quorum; missed heartbeats then do not count against
    * the framework.
    */
-  readonly isHeard: () => boolean;
+  readonly isReachable: () => boolean;
 }
 
 export class NatsEventStream implements EventStream {
@@ -50,7 +50,7 @@ export class NatsEventStream implements EventStream {
     this.heartbeatSubject = deps.heartbeatSubject ?? `${deps.transport.inbox}.framework-${deps.id}`;
     this.heartbeatReplies = deps.transport.subscribe(this.heartbeatSubject, ({ status }) => {
       // A message with a status is NATS' "no responders" notice, not a reply of the framework.
-      if (status === undefined) this.heard();
+      if (status === undefined) this.markAlive();
     });
   }
 
@@ -58,14 +58,14 @@ export class NatsEventStream implements EventStream {
     this.deps.afterwards(() => this.publish(event));
   }
 
-  heard(): void {
+  markAlive(): void {
     this.lastSeenMs = this.deps.clock.monotonicMs();
   }
 
   /**
    * NATS preserves the order of a connection's calls, so a lower sequence number is a duplicate.
    */
-  isRepeat(sequence: number | undefined): boolean {
+  isDuplicate(sequence: number | undefined): boolean {
     if (sequence === undefined) return false;
     if (sequence <= this.lastCallSequence) return true;
     this.lastCallSequence = sequence;
@@ -78,10 +78,10 @@ export class NatsEventStream implements EventStream {
     this.tickedAtMs = nowMs;
     // Time during which this master was paused or cut off does not count towards the framework's
     // timeout.
-    if (!this.deps.isHeard() || sinceMs > PAUSE_THRESHOLD_MS) this.lastSeenMs += sinceMs;
+    if (!this.deps.isReachable() || sinceMs > PAUSE_THRESHOLD_MS) this.lastSeenMs += sinceMs;
     // A master that may have been deposed stops its heartbeats, so that frameworks move to the next
     // leader.
-    if (this.deps.isHeard() && nowMs - this.lastHeartbeatMs >= HEARTBEAT_SECONDS * 1000) {
+    if (this.deps.isReachable() && nowMs - this.lastHeartbeatMs >= HEARTBEAT_SECONDS * 1000) {
       this.lastHeartbeatMs = nowMs;
       this.publish({ type: 'HEARTBEAT' }, this.heartbeatSubject);
     }

@@ -16,15 +16,19 @@ import { NatsEventStream } from './event-stream.ts';
 
 export function createFrameworkCallHandler(kernel: Kernel): EndpointHandlers['framework.call'] {
   return {
-    admitCaller: (reply) => kernel.budgets.admitCaller(reply),
-    admit: (call, reply) => kernel.budgets.admit(call, reply),
+    admitCaller: (reply) => kernel.rateLimiter.admitCaller(reply),
+    admit: (call, reply) => kernel.rateLimiter.admit(call, reply),
     handle: (call, { caller, respond, refuse }) => {
       // The reply type depends on the call type.
       const reply = respond as Respond;
       if (call.type === 'SUBSCRIBE') subscribe(kernel, call, caller, reply, refuse);
       else {
-        const framework = kernel.frameworks.ofCall(call.framework_id.value, call.stream_id, caller);
-        kernel.calls.carryOut(framework, call, reply, refuse);
+        const framework = kernel.frameworks.authorizeCall(
+          call.framework_id.value,
+          call.stream_id,
+          caller,
+        );
+        kernel.calls.handle(framework, call, reply, refuse);
       }
     },
     onRefused: (_, error) => {
@@ -72,7 +76,7 @@ function subscribe(
     answer(earlier.framework, earlier.stream);
     return;
   }
-  if (subscriptions.isOvertaken(call.events))
+  if (subscriptions.isSuperseded(call.events))
     throw new MesozooError('NOT_SUBSCRIBED', 'this instance has subscribed again in the meantime');
   const info = call.subscribe.framework_info;
   const id = call.framework_id ?? info.id;
@@ -86,7 +90,7 @@ function subscribe(
         transport: kernel.transport,
         log: kernel.log,
         afterwards: (effect) => kernel.writes.afterwards(effect),
-        isHeard: () => kernel.leader.isHeard(),
+        isReachable: () => kernel.leader.isReachable(),
         id: streamId,
         inbox: call.events,
         // Users may not publish to arbitrary inboxes, which would allow impersonation.

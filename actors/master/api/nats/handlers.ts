@@ -6,7 +6,7 @@ import type { Kernel } from '../../kernel/kernel.ts';
 import { preview } from '../../operators/preview.ts';
 import { statsOf } from '../../relay/stats.ts';
 import type { Supervisors } from '../../relay/supervisors.ts';
-import type { VolumeKeeper } from '../../volumes/volume-controller.ts';
+import type { VolumeController } from '../../volumes/volume-controller.ts';
 import { AgentRowCache } from '../overview/agent-rows.ts';
 import { listFrameworks } from '../overview/framework-rows.ts';
 import { buildOverview } from '../overview/overview.ts';
@@ -27,7 +27,7 @@ export interface HandlerDeps {
   };
   /** The bundled task framework. */
   readonly tasks: BundledFramework;
-  readonly volumes: VolumeKeeper;
+  readonly volumes: VolumeController;
   readonly supervisors: Supervisors;
 }
 
@@ -37,9 +37,9 @@ export function createHandlers(deps: HandlerDeps): EndpointHandlers {
   return {
     ...tasks.handlers,
     ...createRoleHandlers(kernel.operators),
-    ...createAgentHandlers(kernel.agentKeeper),
+    ...createAgentHandlers(kernel.agentController),
     ...createVolumeHandlers(volumes),
-    ...createUserHandlers(kernel.people, kernel.audit),
+    ...createUserHandlers(kernel.users, kernel.audit),
     'framework.call': createFrameworkCallHandler(kernel),
     'task.stats': (request) => statsOf(kernel.agents, request),
     'metrics.get': () => leadership.metrics(),

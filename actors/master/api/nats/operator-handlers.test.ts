@@ -9,19 +9,19 @@ import { silentLog } from '../../../testing/silent-log.ts';
 import { createSubscription } from '../../../testing/subscription.ts';
 import { Operators } from '../../operators/operators.ts';
 import { FakeTree } from '../../operators/testing/fake-tree.ts';
-import { agentOf, SmallMaster } from '../../scheduling/allocator/testing/small-master.ts';
-import { Maintenance } from '../../state/maintenance.ts';
+import { createAgent, SmallMaster } from '../../scheduling/allocator/testing/small-master.ts';
+import { MaintenanceStore } from '../../state/maintenance.ts';
 import { forLocalAlone } from '../../testing/local-caller.ts';
 import { NatsDispatcher } from './dispatcher.ts';
 import { createRoleHandlers } from './operator-handlers.ts';
 
 function createApi() {
   const { roles, allocator, ledger } = new SmallMaster('fcfs');
-  ledger.open(agentOf('a', { cpus: 8 }));
+  ledger.open(createAgent('a', { cpus: 8 }));
   const policy = { policy: 'fcfs', strict: false } as const;
   const operators = new Operators({
     roles,
-    maintenance: new Maintenance(silentLog),
+    maintenance: new MaintenanceStore(silentLog),
     allocator,
     log: silentLog,
     policy,
@@ -48,7 +48,7 @@ function createApi() {
     afterwards: (effect) => effects.push(effect),
     mayServe: () => true,
     handlers: createRoleHandlers(operators),
-  }).offer();
+  }).register();
   const send = (subject: string, request: object) => {
     handlers.get(subject)!({ subject, payload: pack(request), reply: '_INBOX.x' });
     tree.write(operators.takeChanges([]));

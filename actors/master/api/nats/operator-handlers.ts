@@ -6,7 +6,7 @@ import type { UserStore } from '../../auth/user-store.ts';
 import type { AgentController } from '../../operators/agent-controller.ts';
 import type { Operators } from '../../operators/operators.ts';
 import { listIgnoredSettings } from '../../operators/preview.ts';
-import type { VolumeKeeper } from '../../volumes/volume-controller.ts';
+import type { VolumeController } from '../../volumes/volume-controller.ts';
 
 export function createRoleHandlers({
   roles,
@@ -35,13 +35,13 @@ export function createAgentHandlers(
     'cluster.agents': (request) => agents.list(request),
     'cluster.drain': (request) => agents.drain(request),
     'cluster.undrain': (request) => agents.undrain(request),
-    'cluster.gone': (request) => agents.gone(request),
+    'cluster.gone': (request) => agents.markGone(request),
     'cluster.unreserve': (request) => agents.unreserve(request),
   };
 }
 
 export function createVolumeHandlers(
-  volumes: VolumeKeeper,
+  volumes: VolumeController,
 ): EndpointHandlers<EndpointsIn<'volume'>> {
   return {
     'volume.create': (request, caller) => volumes.create(request, caller),

@@ -23,7 +23,7 @@ import {
 import type { Kernel } from '../../kernel/kernel.ts';
 
 type Search = z.output<typeof overviewRequests.search>;
-type Deps = Pick<Kernel, 'agents' | 'agentKeeper' | 'clock'>;
+type Deps = Pick<Kernel, 'agents' | 'agentController' | 'clock'>;
 
 /**
  * Rows are cached this long per agent, which keeps their cost to a few percent of the master's time
@@ -41,10 +41,10 @@ export class AgentRowCache {
 
   /** Sorted by id in natural order: `agent-2` before `agent-10`. */
   all(): readonly AgentRow[] {
-    const { clock, agentKeeper } = this.deps;
+    const { clock, agentController } = this.deps;
     const nowMs = clock.monotonicMs();
     if (this.cached !== undefined && nowMs < this.cached.untilMs) return this.cached.rows;
-    const rows = [...agentKeeper.ids()]
+    const rows = [...agentController.ids()]
       .map((id) => ({
         id,
         sortKey: id.replace(/(?<=-)\d+(?=-|$)/, (number) => number.padStart(9, '0')),
@@ -70,13 +70,13 @@ export class AgentRowCache {
   }
 
   private findById(id: AgentId): readonly AgentRow[] {
-    return this.deps.agentKeeper.ids().has(id) ? [this.buildRow(id)] : [];
+    return this.deps.agentController.ids().has(id) ? [this.buildRow(id)] : [];
   }
 
   private buildRow(id: AgentId): AgentRow {
-    const { agents, agentKeeper, clock } = this.deps;
+    const { agents, agentController, clock } = this.deps;
     const agent = agents.get(id);
-    const { total, available, ...entry } = agentKeeper.entry(id, agent);
+    const { total, available, ...entry } = agentController.describe(id, agent);
     const capacity = total === undefined ? {} : toQuantities(total);
     const allocated = { ...capacity };
     if (available !== undefined) subtract(allocated, toQuantities(available));
@@ -91,7 +91,7 @@ export class AgentRowCache {
       used: isUnreachable || agent === undefined ? {} : agent.used,
       registeredAtMs: agent?.registeredAtMs || undefined,
       unreachable: isUnreachable
-        ? { sinceMs: toWallMs(agent?.heardAtMs), untilMs: toWallMs(agent?.removeAtMs) }
+        ? { sinceMs: toWallMs(agent?.lastSeenAtMs), untilMs: toWallMs(agent?.removeAtMs) }
         : undefined,
     });
   }

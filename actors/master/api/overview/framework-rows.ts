@@ -28,13 +28,13 @@ export function listFrameworks(
   { frameworkId, after = '', limit }: z.output<typeof overviewRequests.frameworks>,
 ): OverviewReplies['frameworks'] {
   if (frameworkId !== undefined) {
-    const one = deps.frameworks.get(frameworkId as FrameworkId);
-    if (one === undefined)
+    const framework = deps.frameworks.get(frameworkId as FrameworkId);
+    if (framework === undefined)
       throw new MesozooError('NO_FRAMEWORK', `framework "${frameworkId}" does not exist`);
     return {
-      frameworks: [buildFrameworkRow(deps, one)],
+      frameworks: [buildFrameworkRow(deps, framework)],
       more: false,
-      details: buildDetails(deps, one, limit),
+      details: buildDetails(deps, framework, limit),
     };
   }
   const found = [...deps.frameworks.all()]
@@ -59,14 +59,14 @@ export function buildFrameworkRow({ ledger }: Deps, framework: Framework): Frame
     tasks: launches.size - endedLaunches,
     requests: framework.requests.size,
     offers: framework.offers.size,
-    allocated: toAmounts(toQuantities(ledger.heldBy(id))),
+    allocated: toAmounts(toQuantities(ledger.sumByFramework(id))),
   };
 }
 
 function buildDetails({ clock }: Deps, framework: Framework, limit: number): FrameworkDetails {
-  const offers = framework.offers.values().map(({ id, agentId, role, holdings, madeAtMs }) => {
+  const offers = framework.offers.values().map(({ id, agentId, role, allocations, madeAtMs }) => {
     const sum = tally();
-    for (const { quantities } of holdings) add(sum, quantities);
+    for (const { quantities } of allocations) add(sum, quantities);
     const sinceMs = Math.round(clock.wallMs() - clock.monotonicMs() + madeAtMs);
     return { offerId: id, agentId, role, resources: toAmounts(sum), sinceMs };
   });

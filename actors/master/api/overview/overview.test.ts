@@ -24,7 +24,9 @@ function withAgents(count: number) {
     ask,
     overview: () => ask<Overview>('cluster.overview'),
     found: (request: object) =>
-      ask<OverviewReplies['search']>('cluster.search', request).agents.map((one) => one.agentId),
+      ask<OverviewReplies['search']>('cluster.search', request).agents.map(
+        (framework) => framework.agentId,
+      ),
   };
 }
 
@@ -156,7 +158,7 @@ describe('role changes', () => {
     const changes = { roles: [{ role: 'a', weight: 3 }], policy: { policy: 'fcfs' } };
     const { roles, notes } = contended().ask<RoleReplies['preview']>('role.preview', changes);
     expect(roles[0]!.after.settled).toBeUndefined();
-    expect(notes).toEqual([expect.stringContaining('does not look at "weight"')]);
+    expect(notes).toEqual([expect.stringContaining('ignores "weight"')]);
   });
 
   test('a partly invalid change applies nothing, and its preview fails too', () => {
@@ -173,8 +175,11 @@ describe('role changes', () => {
   });
 
   test('waiting tasks are counted by role, including array elements that are not yet tasks', () => {
-    const { waitingByRole } = contended().cluster.ask('task.search', { limit: 0, byRole: true });
-    const waiting = Object.fromEntries((waitingByRole as object[]).map(Object.values));
+    const { countPendingByRole } = contended().cluster.ask('task.search', {
+      limit: 0,
+      byRole: true,
+    });
+    const waiting = Object.fromEntries((countPendingByRole as object[]).map(Object.values));
     expect(waiting.b).toBe(waiting['b/c']);
     expect(waiting.a + waiting.b).toBe(2000 - 20);
   });

@@ -3,7 +3,7 @@ import type { Overview } from '../../../../protocol/cluster/overview-api.ts';
 import { toAmounts, toQuantities } from '../../../../protocol/resources/quantities.ts';
 import type { BundledFramework } from '../../../client/system/bundled-framework.ts';
 import type { Kernel } from '../../kernel/kernel.ts';
-import { nameOfRequest } from '../../model/framework.ts';
+import { getRequestName } from '../../model/framework.ts';
 import { type AgentRowCache, buildColumns, countByState, sumResources } from './agent-rows.ts';
 import { buildFrameworkRow } from './framework-rows.ts';
 
@@ -15,7 +15,7 @@ export function buildOverview(
   agents: AgentRowCache,
   tasks: BundledFramework,
 ): Overview {
-  const { clock, chronicle, frameworks, operators } = kernel;
+  const { clock, eventBus, frameworks, operators } = kernel;
   const rows = agents.all().filter(({ state }) => state !== 'gone');
   const resources = sumResources(rows);
   const chartedResources = ['cpus', 'mem', 'gpus'].filter((name) =>
@@ -28,32 +28,37 @@ export function buildOverview(
     resources,
     columns: Object.fromEntries(chartedResources.map((name) => [name, buildColumns(rows, name)])),
     unavailableAgents: [...first('unreachable'), ...first('draining')],
-    removedAgents: [...chronicle.vanished.values()]
+    removedAgents: [...eventBus.recentlyLost.values()]
       .filter(({ id }) => operators.maintenance.get(id) === undefined)
-      .map(({ id, info, heardAtMs }) => ({
+      .map(({ id, info, lastSeenAtMs }) => ({
         agentId: id,
         hostname: info?.hostname ?? '',
-        lastHeartbeatMs: Math.round(clock.wallMs() - clock.monotonicMs() + heardAtMs),
+        lastHeartbeatMs: Math.round(clock.wallMs() - clock.monotonicMs() + lastSeenAtMs),
       })),
     unschedulable:
       kernel.leader.isSettled() && rows.some(({ state }) => state === 'active')
         ? listUnschedulable(kernel)
         : [],
     disconnectedFrameworks: [...frameworks.all()]
-      .filter((one) => !one.isEmpty && !one.isTornDown && !one.lifecycle.matches('subscribed'))
+      .filter(
+        (framework) =>
+          !framework.isEmpty && !framework.isTornDown && !framework.lifecycle.matches('subscribed'),
+      )
       .slice(0, ALERTS_MAX)
-      .map((one) => buildFrameworkRow(kernel, one)),
+      .map((framework) => buildFrameworkRow(kernel, framework)),
     warnings: tasks.warnings(),
     minutes: kernel.clusterMetrics.minutes(tasks),
   };
 }
 
 function listUnschedulable({ allocator, frameworks }: Kernel): Overview['unschedulable'] {
-  const groups = allocator.waitingGroups().filter(({ shape }) => !shape.isPossible);
+  const groups = allocator
+    .listPendingGroups()
+    .filter(({ requestClass }) => !requestClass.isPossible);
   return Array.from(groups.take(ALERTS_MAX), ({ first, size }) => {
     const { frameworkId, requestId, role, resources } = first!.request;
     const framework = frameworks.get(frameworkId)!;
-    const taskId = framework.isBundled ? nameOfRequest(framework, requestId) : undefined;
+    const taskId = framework.isBundled ? getRequestName(framework, requestId) : undefined;
     return {
       frameworkId,
       taskId,

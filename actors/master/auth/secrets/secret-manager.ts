@@ -74,7 +74,7 @@ export class SecretManager implements SecretStorage {
     this.sweepAfter(FIRST_SWEEP_MS);
   }
 
-  keep(owner: string, variables: Readonly<Record<string, string>>, done: Done): void {
+  store(owner: string, variables: Readonly<Record<string, string>>, done: Done): void {
     const { clock, random, seal, copy } = this.deps;
     const sorted = Object.entries(variables).sort(([a], [b]) => (a < b ? -1 : 1));
     // The owner is part of the id; otherwise a user could test guesses against the ids of other

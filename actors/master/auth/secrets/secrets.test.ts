@@ -61,8 +61,8 @@ afterEach(() => expect(cluster.crashes).toEqual([]));
 
 test('secrets survive a leader that dies right after its reply: for attempts, elements and retries', () => {
   const next = master('b');
-  const wish = { secrets, held: true, array: { indices: '1-2' }, retry: { attempts: 2 } };
-  const taskId = cluster.submit({ name: 'n', ...wish });
+  const request = { secrets, held: true, array: { indices: '1-2' }, retry: { attempts: 2 } };
+  const taskId = cluster.submit({ name: 'n', ...request });
   replaceLeader(() => next);
   cluster.ask('task.release', { taskId });
   cluster.run(5_000);
@@ -167,8 +167,8 @@ test.each([
   [{ secrets: 'hunter2' }, 'BAD_REQUEST'],
   [{ secrets: { TOKEN: 'hunter2' }, env: { TOKEN: 'x' } }, 'BAD_REQUEST'],
   [{ secrets: { TOKEN: 'hunter2'.padEnd(limits.secretsBytes) } }, 'PAYLOAD_TOO_LARGE'],
-])('a rejection does not quote secret values (%#)', (wish, code) => {
-  const error = cluster.refusal('task.submit', { name: 'n', command: 'x', ...wish });
+])('a rejection does not quote secret values (%#)', (request, code) => {
+  const error = cluster.refusal('task.submit', { name: 'n', command: 'x', ...request });
   expect([error.code, error.message.includes('hunter2'), files('a')]).toEqual([code, false, 0]);
 });
 
@@ -195,6 +195,6 @@ test('an agent does not start a task whose secrets are lost', () => {
   expect(way.processes.launches).toEqual([]);
   expect(way.cluster.get(taskId)).toMatchObject({
     state: 'TASK_FAILED',
-    message: expect.stringContaining('no master that runs has its secrets'),
+    message: expect.stringContaining('no running master has its secrets'),
   });
 });

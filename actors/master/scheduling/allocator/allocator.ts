@@ -1,85 +1,96 @@
 /**
- * Gives what agents have free to those who wait: the policy says who is next, the search where there is room, and the
- * ledger books it. A change costs what it concerns: who found no room is looked at again when an agent that has grown
- * could take it.
+ * Allocates free resources to pending requests and offer-based frameworks. The policy chooses who
+ * is next, placement finds an agent, and the ledger records the allocation. Allocation is
+ * incremental: a request that did not fit is reconsidered only when an agent that could run it
+ * gains free resources.
  *
- * A request that merely waits for room holds up nobody, and starves not either: as soon as others would pass it, an agent
- * on which it could run is kept for the first such request, until it runs. For a gang there are several.
+ * Smaller requests may overtake one that does not fit (backfill). To prevent starvation, the first
+ * such request gets a backfill reservation as soon as it would be overtaken: an agent (several, for
+ * a gang) is held for it until it is placed.
  */
 
 import { assert } from '../../../../protocol/core/errors.ts';
 import type { FrameworkId, RequestId } from '../../../../protocol/core/ids.ts';
-import type { AgentBooks, Holding, Ledger, LedgerListener } from '../ledger/ledger.ts';
-import { ALONE } from '../placement/gang.ts';
-import { Openings } from '../placement/openings.ts';
-import { Places } from '../placement/search.ts';
+import type { Allocation, Ledger, LedgerListener, ResourcePool } from '../ledger/ledger.ts';
+import { SINGLE_RANK } from '../placement/gang.ts';
+import { OfferableAgents } from '../placement/offerable-agents.ts';
+import type { OfferConsumer, PendingRequest, Placement } from '../placement/request.ts';
+import { Candidates } from '../placement/search.ts';
 import { isBefore, type Policy, type PolicyName } from '../policies/contract.ts';
 import type { Role } from '../roles/role.ts';
-import { type Ahead, aheadOf, goesBefore } from './ahead.ts';
-import { type BoundMet, Bounds } from './bounds.ts';
-import type { Placement, Taker, WaitingRequest } from './contract.ts';
+import { BackfillReservation } from './backfill-reservation.ts';
+import type { EquivalenceClass } from './equivalence-class.ts';
 import { Headroom } from './headroom.ts';
-import { Keeping } from './keeping.ts';
-import { defaultLeastOffer, type IsWorthOffering, worthOffering } from './least-offer.ts';
-import { LineQueue } from './line-queue.ts';
-import type { Claim } from './preemption.ts';
-import type { Group, RequestLine, RequestTurn } from './request-line.ts';
-import { mayHave, ReservedPlaces } from './reserved-places.ts';
-import type { Shape } from './shape.ts';
-import { TakerLine } from './taker-line.ts';
-import { lineKey, Waiting } from './waiting.ts';
+import {
+  compileMinAllocatable,
+  defaultMinAllocatable,
+  type IsAllocatable,
+} from './min-allocatable.ts';
+import { OfferQueue } from './offer-queue.ts';
+import { getQueueKey, PendingRequests } from './pending-requests.ts';
+import type { BlockedDemand } from './preemption.ts';
+import { computeQueuePosition, isServedBefore, type QueuePosition } from './queue-position.ts';
+import { QueueSorter } from './queue-sorter.ts';
+import { QuotaEnforcer, type QuotaViolation } from './quota.ts';
+import type { QueueEntry, RequestGroup, RequestQueue } from './request-queue.ts';
+import { isReservedFor, ReservedPoolIndex } from './reserved-resources.ts';
 
-/** In one turn of the master's loop, which is to take less than 10 ms (`npm run bench:scheduler` says how long it takes). */
-export const PLACED_A_TURN = 500;
+/**
+ * Limits one turn of the master's loop to about 10 ms, as measured by `npm run bench:scheduler`.
+ */
+export const PLACEMENTS_PER_TURN = 500;
 
 export interface AllocateOptions {
-  /** Placed, at the most. */
+  /** Maximum number of placements. */
   readonly placedMax: number;
-  /** Frameworks that take anything get something also while nobody waits. */
-  readonly takersToo: boolean;
+  /** Serve offer-based frameworks even if no request is pending. */
+  readonly includeOfferQueues: boolean;
 }
 
 export class Allocator implements LedgerListener {
   private readonly ledger: Ledger;
   private policy: Policy;
-  private readonly isWorthOffering: IsWorthOffering;
-  private readonly places = new Places();
-  private readonly openings: Openings;
-  private readonly reserved = new ReservedPlaces();
-  private readonly waits: Waiting;
-  private readonly takers = new Map<string, TakerLine>();
+  private readonly isAllocatable: IsAllocatable;
+  private readonly candidates = new Candidates();
+  private readonly offerableAgents: OfferableAgents;
+  private readonly reserved = new ReservedPoolIndex();
+  private readonly pending: PendingRequests;
+  private readonly offerQueues = new Map<string, OfferQueue>();
   private readonly active = new Set<FrameworkId>();
-  /** Lines of which somebody may be served. */
-  private readonly openLines = new Set<RequestLine>();
-  private readonly bounds: Bounds;
+  /** Queues that may have a request that can be placed. */
+  private readonly activeQueues = new Set<RequestQueue>();
+  private readonly quotas: QuotaEnforcer;
   private readonly headroom: Headroom;
-  /** More may be free beside the headroom than at the last look. */
+  /** The free resources beyond the quota headroom may have grown since the last allocation. */
   private hasSurplusGrown = false;
-  private readonly keeping = new Keeping(this.places);
-  /** Of the last round. It stays: with the last of its class V8 would throw away the compiled code of all rounds. */
-  private queue: LineQueue<RequestLine | TakerLine> | undefined;
+  private readonly backfill = new BackfillReservation(this.candidates);
+  /**
+   * The sorter of the last round. It is retained because V8 discards the optimized code when the
+   * last instance of a class is collected.
+   */
+  private sorter: QueueSorter<RequestQueue | OfferQueue> | undefined;
   private isInRound = false;
   private lastOrder = 0;
-  /** Version of the roles. */
+  /** The version of the role tree for which the queues were sorted. */
   private orderedFor = -1;
-  private readonly isKept = (books: AgentBooks) => this.keeping.has(books);
+  private readonly isHeldForBackfill = (pool: ResourcePool) => this.backfill.has(pool);
 
-  constructor(ledger: Ledger, policy: Policy, least = defaultLeastOffer) {
+  constructor(ledger: Ledger, policy: Policy, least = defaultMinAllocatable) {
     this.ledger = ledger;
     this.policy = policy;
     this.headroom = new Headroom(ledger.roles, () => this.policy.keepsHeadroom === true);
-    this.bounds = new Bounds(ledger, this.headroom);
-    this.waits = new Waiting({
+    this.quotas = new QuotaEnforcer(ledger, this.headroom);
+    this.pending = new PendingRequests({
       ledger,
-      places: this.places,
-      isKept: this.isKept,
+      candidates: this.candidates,
+      isHeldForBackfill: this.isHeldForBackfill,
       policy: () => this.policy,
-      rolesMove: (role) => this.userLimitsMove(role),
-      groupGone: (group) => this.bounds.forget(group),
-      lineGone: (line) => this.openLines.delete(line),
+      onUsersChanged: (role) => this.recheckUserLimits(role),
+      onGroupRemoved: (group) => this.quotas.forget(group),
+      onQueueRemoved: (queue) => this.activeQueues.delete(queue),
     });
-    this.isWorthOffering = worthOffering(least);
-    this.openings = new Openings(this.isWorthOffering);
+    this.isAllocatable = compileMinAllocatable(least);
+    this.offerableAgents = new OfferableAgents(this.isAllocatable);
     ledger.listener = this;
   }
 
@@ -91,520 +102,596 @@ export class Allocator implements LedgerListener {
     return this.policy.isStrict;
   }
 
-  get waitingCount(): number {
-    return this.waits.size;
+  get pendingCount(): number {
+    return this.pending.size;
   }
 
-  /** What is offered, runs and waits stays as it is. */
+  /** Switches the policy. Offers, running tasks and pending requests are not affected. */
   usePolicy(policy: Policy): void {
     this.policy = policy;
-    // Another one measures otherwise.
-    this.ledger.roles.changed();
-    this.stopKeeping();
-    for (const line of this.waits.lines.values()) line.reorder(policy);
+    // Invalidates cached shares, which each policy computes differently.
+    this.ledger.roles.invalidate();
+    this.endBackfillReservation();
+    for (const queue of this.pending.queues.values()) queue.reorder(policy);
     this.settingsChanged();
   }
 
-  /** Bounds or weights of roles are others now. */
+  /** Call after quotas or weights of roles have changed. */
   settingsChanged(): void {
-    for (const role of this.bounds.roles()) this.release(role);
-    for (const taker of this.takers.values()) taker.lookAnew();
-    for (const line of this.waits.lines.values()) this.open(line);
+    for (const role of this.quotas.roles()) this.unblockRole(role);
+    for (const offerQueue of this.offerQueues.values()) offerQueue.resetSearch();
+    for (const queue of this.pending.queues.values()) this.activateQueue(queue);
   }
 
   // ── Who waits ───────────────────────────────────────────────────────────────────────────────────────────────
 
-  /** Only frameworks that are active get anything. */
+  /** Only active frameworks are allocated resources. */
   activateFramework(frameworkId: FrameworkId): void {
     this.active.add(frameworkId);
-    for (const line of this.waits.lines.values())
-      if (line.account.frameworkId === frameworkId) this.open(line);
-    this.refusedNothing(frameworkId);
+    for (const queue of this.pending.queues.values())
+      if (queue.account.frameworkId === frameworkId) this.activateQueue(queue);
+    this.resetOfferSearch(frameworkId);
   }
 
   deactivateFramework(frameworkId: FrameworkId): void {
     this.active.delete(frameworkId);
-    if (this.keeping.turn?.request.frameworkId === frameworkId) this.stopKeeping();
-    for (const line of this.openLines)
-      if (line.account.frameworkId === frameworkId) this.openLines.delete(line);
-    this.refusedNothing(frameworkId);
+    if (this.backfill.entry?.request.frameworkId === frameworkId) this.endBackfillReservation();
+    for (const queue of this.activeQueues)
+      if (queue.account.frameworkId === frameworkId) this.activeQueues.delete(queue);
+    this.resetOfferSearch(frameworkId);
   }
 
-  /** It takes anything in this role, from now on. */
-  addTaker(frameworkId: FrameworkId, role: string, taker: Taker): void {
-    this.removeTaker(frameworkId, role);
-    const account = this.ledger.enter(frameworkId, role);
-    const { openings, ledger, headroom, isKept, isWorthOffering } = this;
-    const turn = this.newTurn();
+  /** Starts offering the framework any free resources in this role. */
+  addOfferConsumer(frameworkId: FrameworkId, role: string, offerConsumer: OfferConsumer): void {
+    this.removeOfferConsumer(frameworkId, role);
+    const account = this.ledger.acquireAccount(frameworkId, role);
+    const { offerableAgents, ledger, headroom, isHeldForBackfill, isAllocatable } = this;
+    const entry = this.createOfferEntry();
     const { roles } = ledger;
-    const line = new TakerLine(account, taker, turn, {
-      openings,
+    const queue = new OfferQueue(account, offerConsumer, entry, {
+      offerableAgents,
       roles,
       headroom,
-      isKept,
-      isWorthOffering,
+      isHeldForBackfill,
+      isAllocatable,
     });
-    this.takers.set(lineKey(frameworkId, role), line);
+    this.offerQueues.set(getQueueKey(frameworkId, role), queue);
   }
 
-  removeTaker(frameworkId: FrameworkId, role: string): void {
-    const key = lineKey(frameworkId, role);
-    const line = this.takers.get(key);
-    if (line === undefined) return;
-    this.takers.delete(key);
-    this.ledger.leave(line.account);
+  removeOfferConsumer(frameworkId: FrameworkId, role: string): void {
+    const key = getQueueKey(frameworkId, role);
+    const queue = this.offerQueues.get(key);
+    if (queue === undefined) return;
+    this.offerQueues.delete(key);
+    this.ledger.releaseAccount(queue.account);
   }
 
-  /** What it has refused is forgotten, or some of it is over. */
-  refusedNothing(frameworkId: FrameworkId): void {
-    for (const taker of this.takers.values())
-      if (taker.account.frameworkId === frameworkId) taker.lookAnew();
+  /**
+   * Reconsiders all agents for the framework, after its offer filters were cleared or some have
+   * expired.
+   */
+  resetOfferSearch(frameworkId: FrameworkId): void {
+    for (const offerQueue of this.offerQueues.values())
+      if (offerQueue.account.frameworkId === frameworkId) offerQueue.resetSearch();
   }
 
-  /** The request waits until it is placed or leaves. */
-  requestWaits(request: WaitingRequest): void {
+  /** The request stays pending until it is placed or dequeued. */
+  enqueue(request: PendingRequest): void {
     this.lastOrder = Math.max(this.lastOrder, request.order);
-    this.open(this.waits.add(request).group.line);
+    this.activateQueue(this.pending.add(request).group.queue);
   }
 
-  /** Whether it waited. A placed request does not wait any more. */
-  requestLeaves(requestId: RequestId): boolean {
-    const turn = this.waits.get(requestId);
-    if (turn === undefined) return false;
-    this.remove(turn);
+  /** Returns whether the request was pending. */
+  dequeue(requestId: RequestId): boolean {
+    const entry = this.pending.get(requestId);
+    if (entry === undefined) return false;
+    this.remove(entry);
     return true;
   }
 
-  private remove(turn: RequestTurn): void {
-    if (this.keeping.turn === turn) this.stopKeeping();
-    this.waits.remove(turn);
+  private remove(entry: QueueEntry): void {
+    if (this.backfill.entry === entry) this.endBackfillReservation();
+    this.pending.remove(entry);
   }
 
-  waiting(requestId: RequestId): WaitingRequest | undefined {
-    return this.waits.get(requestId)?.request;
+  getPending(requestId: RequestId): PendingRequest | undefined {
+    return this.pending.get(requestId)?.request;
   }
 
-  /** Whether a request waits that could be met, if there was more room. */
+  /** Whether some pending request is blocked only by a lack of free resources. */
   isContended(): boolean {
-    for (const shape of this.waits.shapes.values())
-      if (this.isWanted(shape) && shape.lacksOnlyRoom) return true;
+    for (const requestClass of this.pending.classes.values())
+      if (this.hasEligibleGroup(requestClass) && requestClass.lacksOnlyCapacity) return true;
     return false;
   }
 
-  private isWanted(shape: Shape): boolean {
-    for (const { line, boundedBy } of shape.groups)
-      if (boundedBy === undefined && this.isActive(line)) return true;
+  private hasEligibleGroup(requestClass: EquivalenceClass): boolean {
+    for (const { queue, blockedBy } of requestClass.groups)
+      if (blockedBy === undefined && this.isActive(queue)) return true;
     return false;
   }
 
-  /** How many wait in a role and below, for each where somebody does. Costs what there are of lines and groups. */
-  waitingByRole(): ReadonlyMap<Role, number> {
-    return this.waits.byRole();
+  /**
+   * Counts pending requests by role, including subroles. Takes time linear in the number of queues
+   * and groups.
+   */
+  countPendingByRole(): ReadonlyMap<Role, number> {
+    return this.pending.byRole();
   }
 
-  /** All that wait, those that want the same together. */
-  waitingGroups(): IteratorObject<Group> {
-    return this.waits.lines.values().flatMap(({ groups }) => groups.values());
+  /** Returns all pending requests, in groups of equivalent ones. */
+  listPendingGroups(): IteratorObject<RequestGroup> {
+    return this.pending.queues.values().flatMap(({ groups }) => groups.values());
   }
 
-  /** Of a request that waits. In line stand those that lack nothing but room. */
-  ahead(requestId: RequestId): Ahead {
-    const standsInLine = ({ line, shape, first }: Group) =>
-      this.isActive(line) && shape.lacksOnlyRoom && this.bounds.boundOf(first!) === undefined;
-    return aheadOf(
-      this.waits.get(requestId)!,
+  /**
+   * Returns the position of a pending request. Only requests that lack nothing but free resources
+   * count as ahead of it.
+   */
+  getQueuePosition(requestId: RequestId): QueuePosition {
+    const standsInLine = ({ queue, requestClass, first }: RequestGroup) =>
+      this.isActive(queue) &&
+      requestClass.lacksOnlyCapacity &&
+      this.quotas.findBlockingRole(first!) === undefined;
+    return computeQueuePosition(
+      this.pending.get(requestId)!,
       this.policy,
-      this.waits.lines.values(),
+      this.pending.queues.values(),
       standsInLine,
     );
   }
 
-  /** Calls `look` while those agents are kept that would be before this waiting request could pass anybody. */
-  atTurnOf<Seen>(requestId: RequestId, look: () => Seen): Seen {
-    const turn = this.waits.get(requestId)!;
-    const isKeptAnew = this.keepsForEarlier((first) => goesBefore(this.policy, first, turn));
-    const seen = look();
-    if (isKeptAnew) this.stopKeeping();
-    return seen;
+  /**
+   * Calls `inspect` with the backfill reservation in place that would be made before this request
+   * could overtake others.
+   */
+  withBackfillBefore<Result>(requestId: RequestId, inspect: () => Result): Result {
+    const entry = this.pending.get(requestId)!;
+    const isTemporary = this.reserveForEarlier((first) =>
+      isServedBefore(this.policy, first, entry),
+    );
+    const result = inspect();
+    if (isTemporary) this.endBackfillReservation();
+    return result;
   }
 
-  get keptFor(): RequestId | undefined {
-    return this.keeping.turn?.request.requestId;
+  get backfillRequestId(): RequestId | undefined {
+    return this.backfill.entry?.request.requestId;
   }
 
-  /** Nobody else gets anything of them. */
-  get keptAgents(): ReadonlySet<AgentBooks> {
-    return this.keeping.agents;
+  /** Agents under the backfill reservation. Nothing on them is allocated to others. */
+  get backfillAgents(): ReadonlySet<ResourcePool> {
+    return this.backfill.agents;
   }
 
-  /** How many parts of it the agents that there are could run if nothing else ran; 0 when it does not wait. */
+  /**
+   * Returns how many ranks of the request the agents could run if they were empty; 0 if it is not
+   * pending.
+   */
   countPossible(requestId: RequestId): number {
-    return this.waits.get(requestId)?.group.shape.countPossible() ?? 0;
+    return this.pending.get(requestId)?.group.requestClass.countPossible() ?? 0;
   }
 
-  /** Where its parts would go at this moment, whoever else waits. */
-  roomFor(requestId: RequestId): readonly AgentBooks[] | undefined {
-    return this.waits.get(requestId)?.group.shape.findRoom();
+  /**
+   * Returns the agents on which the request would be placed now, ignoring other pending requests.
+   */
+  findPlacement(requestId: RequestId): readonly ResourcePool[] | undefined {
+    return this.pending.get(requestId)?.group.requestClass.findPlacement();
   }
 
-  /** What lacks nothing but room, for those who say what has to be given back. */
-  *withoutRoom(): Generator<Claim> {
-    for (const shape of this.waits.shapes.values()) {
-      // Nobody gives back for one who wants more than he needs.
-      if (shape.isExclusive) continue;
-      if (!shape.isExhausted && shape.findRoom() !== undefined) continue;
-      for (const group of shape.groups) {
-        const { line, first, size } = group;
-        if (first === undefined || !this.isActive(line) || this.bounds.boundOf(first) !== undefined)
+  /**
+   * Yields the demands that are blocked only by a lack of free resources, as input for preemption.
+   */
+  *listBlockedDemands(): Generator<BlockedDemand> {
+    for (const requestClass of this.pending.classes.values()) {
+      // Exclusive requests never trigger preemption.
+      if (requestClass.isExclusive) continue;
+      if (!requestClass.isExhausted && requestClass.findPlacement() !== undefined) continue;
+      for (const group of requestClass.groups) {
+        const { queue, first, size } = group;
+        if (
+          first === undefined ||
+          !this.isActive(queue) ||
+          this.quotas.findBlockingRole(first) !== undefined
+        )
           continue;
-        const suits = (books: AgentBooks) =>
-          (!this.isKept(books) || this.keeping.turn?.group === group) && shape.suits(books);
-        // Two that may not be near to each other are looked at one after the other.
-        const count = shape.kind === undefined ? size : 1;
-        yield { role: line.account.role, request: first.request, count, suits };
+        const suits = (pool: ResourcePool) =>
+          (!this.isHeldForBackfill(pool) || this.backfill.entry?.group === group) &&
+          requestClass.isFeasible(pool);
+        // Requests with a spread constraint affect each other's placement, so they are handled one
+        // at a time.
+        const count = requestClass.kind === undefined ? size : 1;
+        yield { role: queue.account.role, request: first.request, count, isFeasible: suits };
       }
     }
-    for (const line of this.takers.values()) {
-      const { taker, account, search } = line;
-      if (!this.isActive(line) || taker.isFull() || search.next() !== undefined) continue;
-      const suits = (books: AgentBooks) =>
-        books.agent !== undefined && !taker.refuses(books.agentId, books.agent.total);
-      yield { role: account.role, request: undefined, count: Number.POSITIVE_INFINITY, suits };
+    for (const queue of this.offerQueues.values()) {
+      const { offerConsumer, account, search } = queue;
+      if (!this.isActive(queue) || offerConsumer.isFull() || search.next() !== undefined) continue;
+      const suits = (pool: ResourcePool) =>
+        pool.agent !== undefined && !offerConsumer.excludes(pool.agentId, pool.agent.total);
+      yield {
+        role: account.role,
+        request: undefined,
+        count: Number.POSITIVE_INFINITY,
+        isFeasible: suits,
+      };
     }
   }
 
   // ── Who gets something ──────────────────────────────────────────────────────────────────────────────────────
 
-  /** `more`: another call might place something without any other change. */
-  allocate({ placedMax, takersToo }: AllocateOptions): {
+  /**
+   * Runs the allocator. `more` is true if another call could place more without any other change.
+   */
+  allocate({ placedMax, includeOfferQueues }: AllocateOptions): {
     readonly placements: readonly Placement[];
     readonly more: boolean;
   } {
     const placements: Placement[] = [];
-    if (this.hasSurplusGrown && this.headroom.isKept) this.settingsChanged();
+    if (this.hasSurplusGrown && this.headroom.isEnforced) this.settingsChanged();
     this.hasSurplusGrown = false;
-    this.lookAtShares();
-    this.serveKept(placements);
-    // Unless another agent has got room for it.
-    if (this.policy.isStrict && this.keeping.turn?.group.shape.isExhausted === true)
+    this.resortIfSharesChanged();
+    this.serveBackfillReservation(placements);
+    // A strict policy blocks until some agent has room for the first request.
+    if (this.policy.isStrict && this.backfill.entry?.group.requestClass.isExhausted === true)
       return { placements, more: false };
-    const withTakers = takersToo || this.waits.size > 0;
+    const withOfferQueues = includeOfferQueues || this.pending.size > 0;
     let more = true;
-    // In rounds, since who waits for long may have become the first meanwhile (lrf).
+    // Each round sorts again, because under `lrf` a long-waiting request may have moved to the
+    // front.
     while (more && placements.length < placedMax) {
-      const most = Math.min(placedMax, placements.length + PLACED_A_TURN);
-      more = this.round(placements, most, withTakers);
+      const most = Math.min(placedMax, placements.length + PLACEMENTS_PER_TURN);
+      more = this.runRound(placements, most, withOfferQueues);
     }
     return { placements, more };
   }
 
-  /** Whether somebody may be served yet. */
-  private round(placements: Placement[], placedMax: number, withTakers: boolean): boolean {
+  /** Returns whether more might be placed. */
+  private runRound(placements: Placement[], placedMax: number, withOfferQueues: boolean): boolean {
     const { root } = this.ledger.roles;
-    const queue = new LineQueue<RequestLine | TakerLine>(this.policy, root);
-    // It is put in again when that changes.
-    for (const line of this.openLines)
-      if (line.first === undefined) this.openLines.delete(line);
-      else queue.add(line);
-    if (withTakers)
-      for (const taker of this.takers.values()) if (this.isActive(taker)) queue.add(taker);
-    this.queue = queue;
+    const sorter = new QueueSorter<RequestQueue | OfferQueue>(this.policy, root);
+    // A queue without a ready request is reactivated when it gets one.
+    for (const queue of this.activeQueues)
+      if (queue.first === undefined) this.activeQueues.delete(queue);
+      else sorter.add(queue);
+    if (withOfferQueues)
+      for (const offerQueue of this.offerQueues.values())
+        if (this.isActive(offerQueue)) sorter.add(offerQueue);
+    this.sorter = sorter;
     this.isInRound = true;
-    let line = queue.next();
-    for (; line !== undefined && placements.length < placedMax; line = this.nextOf(queue)) {
-      const mayOthersPass =
-        line instanceof TakerLine
-          ? this.serveTaker(line, placements)
-          : this.serve(line.first!, placements);
-      if (!mayOthersPass && this.policy.isStrict) {
-        line = undefined;
+    let queue = sorter.next();
+    for (; queue !== undefined && placements.length < placedMax; queue = this.nextQueue(sorter)) {
+      const mayOvertake =
+        queue instanceof OfferQueue
+          ? this.serveOfferQueue(queue, placements)
+          : this.serve(queue.first!, placements);
+      if (!mayOvertake && this.policy.isStrict) {
+        queue = undefined;
         break;
       }
-      queue.add(line);
+      sorter.add(queue);
     }
     this.isInRound = false;
-    return line !== undefined;
+    return queue !== undefined;
   }
 
-  /** Where nothing is left the takers need not be asked one by one. */
-  private nextOf(queue: LineQueue<RequestLine | TakerLine>) {
-    const isOver = this.openLines.size === 0 && this.openings.isEmpty && this.reserved.isEmpty;
-    return isOver ? undefined : queue.next();
+  /**
+   * Ends the round early when nothing is left to offer, instead of visiting every offer-based
+   * framework.
+   */
+  private nextQueue(sorter: QueueSorter<RequestQueue | OfferQueue>) {
+    const isOver =
+      this.activeQueues.size === 0 && this.offerableAgents.isEmpty && this.reserved.isEmpty;
+    return isOver ? undefined : sorter.next();
   }
 
-  private lookAtShares(): void {
+  private resortIfSharesChanged(): void {
     const { version } = this.ledger.roles;
-    if (!this.policy.looksAtShares || this.orderedFor === version) return;
+    if (!this.policy.dependsOnShares || this.orderedFor === version) return;
     this.orderedFor = version;
-    for (const line of this.waits.lines.values()) line.reorder(this.policy);
+    for (const queue of this.pending.queues.values()) queue.reorder(this.policy);
   }
 
-  /** False: it waits for room, or one before it does; a strict policy lets nobody pass then. */
-  private serve(turn: RequestTurn, placements: Placement[]): boolean {
-    const { group } = turn;
-    const { shape } = group;
-    const bounding = this.bounds.boundOf(turn);
-    if (bounding !== undefined) {
-      this.bounds.holdBack(group, bounding);
+  /**
+   * Tries to place a request. Returns false if it or an earlier request waits for resources; a
+   * strict policy then ends the round.
+   */
+  private serve(entry: QueueEntry, placements: Placement[]): boolean {
+    const { group } = entry;
+    const { requestClass } = group;
+    const blockingRole = this.quotas.findBlockingRole(entry);
+    if (blockingRole !== undefined) {
+      this.quotas.block(group, blockingRole);
       return true;
     }
     const reserved = group.mayUseReserved ? this.findReserved(group) : undefined;
     if (reserved !== undefined) {
-      this.place(turn, [reserved], placements);
+      this.place(entry, [reserved], placements);
       return true;
     }
     group.mayUseReserved = false;
-    const agents = shape.isExhausted ? undefined : shape.findRoom();
+    const agents = requestClass.isExhausted ? undefined : requestClass.findPlacement();
     if (agents === undefined) {
-      shape.isExhausted = true;
-      if (this.policy.isStrict && shape.lacksOnlyRoom) this.keepFor(turn);
-      return this.keeping.turn === undefined;
+      requestClass.isExhausted = true;
+      if (this.policy.isStrict && requestClass.lacksOnlyCapacity) this.reserveFor(entry);
+      return this.backfill.entry === undefined;
     }
-    if (this.keepsForEarlier((first) => goesBefore(this.policy, first, turn))) return false;
-    this.place(turn, agents, placements);
+    if (this.reserveForEarlier((first) => isServedBefore(this.policy, first, entry))) return false;
+    this.place(entry, agents, placements);
     return true;
   }
 
-  /** Deps of a gang are not looked for there. */
-  private findReserved({ shape, line }: Group): AgentBooks | undefined {
-    if (shape.gang !== ALONE || shape.isExclusive) return undefined;
+  /** Finds reserved resources for the request. Gangs and exclusive requests do not use them. */
+  private findReserved({ requestClass, queue }: RequestGroup): ResourcePool | undefined {
+    if (requestClass.gang !== SINGLE_RANK || requestClass.isExclusive) return undefined;
     return this.reserved.find(
-      line.account.role,
-      (books) => !books.reservation!.volume && shape.fitsOn(books),
+      queue.account.role,
+      (pool) => !pool.reservation!.volume && requestClass.fitsOn(pool),
     );
   }
 
-  /** `agents`: one for each part. */
-  private place(turn: RequestTurn, agents: readonly AgentBooks[], placements: Placement[]): void {
-    const { request, group } = turn;
-    const { line, shape } = group;
-    const { account } = line;
+  /** `agents` has one entry per rank. */
+  private place(entry: QueueEntry, agents: readonly ResourcePool[], placements: Placement[]): void {
+    const { request, group } = entry;
+    const { queue, requestClass } = group;
+    const { account } = queue;
     const { frameworkId } = account;
     let rank = 0;
-    for (const books of agents) {
-      if (books.reservation === undefined) shape.search.used(books);
-      assert(shape.hasRoomOn(books), `request ${request.requestId} was said to fit`);
-      const resources = shape.isExclusive
-        ? shape.takeAllFrom(books, agents.slice(rank + 1).filter((one) => one === books).length)
-        : shape.takeFrom(books);
-      const quantities = shape.isExclusive ? undefined : shape.partOn(books).quantities;
-      // Before the line goes, and its account with it.
-      const holding = this.ledger.takeFor(account, books, request, resources, 1, quantities);
-      placements.push({ frameworkId, request, holding, rank: rank++ });
+    for (const pool of agents) {
+      if (pool.reservation === undefined) requestClass.search.markUsed(pool);
+      assert(
+        requestClass.hasCapacity(pool),
+        `request ${request.requestId} does not fit the agent chosen for it`,
+      );
+      const resources = requestClass.isExclusive
+        ? requestClass.pickAllResources(
+            pool,
+            agents.slice(rank + 1).filter((one) => one === pool).length,
+          )
+        : requestClass.pickResources(pool);
+      const quantities = requestClass.isExclusive
+        ? undefined
+        : requestClass.getRankResources(pool).quantities;
+      // Allocate before dequeuing: removing the last request of a queue releases its account.
+      const allocation = this.ledger.allocateTo(account, pool, request, resources, 1, quantities);
+      placements.push({ frameworkId, request, allocation, rank: rank++ });
     }
-    this.remove(turn);
-    this.userLimitsMove(account.role);
-    this.policy.served(turn);
-    this.keeping.passed();
+    this.remove(entry);
+    this.recheckUserLimits(account.role);
+    this.policy.onServed(entry);
+    this.backfill.countOvertake();
   }
 
-  /** False: one before it waits for room. */
-  private serveTaker(line: TakerLine, placements: Placement[]): boolean {
-    const { account } = line;
-    const reserved = line.mayUseReserved
-      ? this.reserved.find(account.role, (place) => line.takes(place))
+  /** Returns false if an earlier request waits for resources. */
+  private serveOfferQueue(queue: OfferQueue, placements: Placement[]): boolean {
+    const { account } = queue;
+    const reserved = queue.mayUseReserved
+      ? this.reserved.find(account.role, (place) => queue.accepts(place))
       : undefined;
-    if (reserved === undefined) line.mayUseReserved = false;
-    const books = reserved ?? line.search.next();
-    if (books === undefined) return true;
-    const isEarlier = (first: RequestTurn) =>
-      isBefore(this.policy, [first.group.line.account, first], [account, line.next]);
-    if (reserved === undefined && this.keepsForEarlier(isEarlier)) return false;
-    const room = line.roomOn(books);
-    const holding = this.ledger.takeFor(account, books, { user: '' }, room, 0);
-    line.next = this.newTurn();
-    placements.push({ frameworkId: account.frameworkId, request: undefined, holding, rank: 0 });
-    this.keeping.passed();
+    if (reserved === undefined) queue.mayUseReserved = false;
+    const pool = reserved ?? queue.search.next();
+    if (pool === undefined) return true;
+    const isEarlier = (first: QueueEntry) =>
+      isBefore(this.policy, [first.group.queue.account, first], [account, queue.next]);
+    if (reserved === undefined && this.reserveForEarlier(isEarlier)) return false;
+    const placement = queue.getOfferable(pool);
+    const allocation = this.ledger.allocateTo(account, pool, { user: '' }, placement, 0);
+    queue.next = this.createOfferEntry();
+    placements.push({ frameworkId: account.frameworkId, request: undefined, allocation, rank: 0 });
+    this.backfill.countOvertake();
     return true;
   }
 
   // ── The agents that are kept ────────────────────────────────────────────────────────────────────────────────
 
-  private serveKept(placements: Placement[]): void {
-    const { turn, agents } = this.keeping;
-    if (turn === undefined) return;
-    const { shape } = turn.group;
-    if (this.bounds.boundOf(turn) !== undefined || shape.seatsWithRoom(agents) === undefined) {
-      // It lacks more than room now.
-      this.stopKeeping();
+  private serveBackfillReservation(placements: Placement[]): void {
+    const { entry, agents } = this.backfill;
+    if (entry === undefined) return;
+    const { requestClass } = entry.group;
+    if (
+      this.quotas.findBlockingRole(entry) !== undefined ||
+      requestClass.placeWhenFree(agents) === undefined
+    ) {
+      // The request is now blocked by quota or constraints, which a reservation cannot help.
+      this.endBackfillReservation();
       return;
     }
-    const room = shape.findRoomWith(agents);
-    if (room === undefined) {
-      for (const books of this.keeping.tryOthers()) this.grew(books);
+    const placement = requestClass.findPlacementWith(agents);
+    if (placement === undefined) {
+      for (const pool of this.backfill.moveIfStalled()) this.onCapacityIncreased(pool);
       return;
     }
-    const kept = this.keeping.end();
-    this.place(turn, room, placements);
-    for (const books of kept) this.grew(books);
+    const kept = this.backfill.end();
+    this.place(entry, placement, placements);
+    for (const pool of kept) this.onCapacityIncreased(pool);
   }
 
-  /** Before somebody passes those that wait for room: an agent is kept for the first of them. */
-  private keepsForEarlier(isEarlier: (first: RequestTurn) => boolean): boolean {
-    if (this.keeping.turn !== undefined) return false;
-    const first = this.firstWithoutRoom();
+  /**
+   * Called before a request overtakes others: makes a backfill reservation for the first blocked
+   * request, if that is earlier.
+   */
+  private reserveForEarlier(isEarlier: (first: QueueEntry) => boolean): boolean {
+    if (this.backfill.entry !== undefined) return false;
+    const first = this.findFirstBlocked();
     if (first === undefined || !isEarlier(first)) return false;
-    this.keepFor(first);
-    return this.keeping.turn !== undefined;
+    this.reserveFor(first);
+    return this.backfill.entry !== undefined;
   }
 
-  private firstWithoutRoom(): RequestTurn | undefined {
-    let first: RequestTurn | undefined;
-    for (const shape of this.waits.shapes.values()) {
-      if (!shape.isExhausted || !shape.lacksOnlyRoom) continue;
-      for (const group of shape.groups) {
-        const turn = this.active.has(group.line.account.frameworkId) ? group.first : undefined;
-        if (turn === undefined || group.boundedBy !== undefined) continue;
-        if (first !== undefined && !goesBefore(this.policy, turn, first)) continue;
-        if (this.bounds.boundOf(turn) === undefined) first = turn;
+  private findFirstBlocked(): QueueEntry | undefined {
+    let first: QueueEntry | undefined;
+    for (const requestClass of this.pending.classes.values()) {
+      if (!requestClass.isExhausted || !requestClass.lacksOnlyCapacity) continue;
+      for (const group of requestClass.groups) {
+        const entry = this.active.has(group.queue.account.frameworkId) ? group.first : undefined;
+        if (entry === undefined || group.blockedBy !== undefined) continue;
+        if (first !== undefined && !isServedBefore(this.policy, entry, first)) continue;
+        if (this.quotas.findBlockingRole(entry) === undefined) first = entry;
       }
     }
     return first;
   }
 
-  private keepFor(turn: RequestTurn): void {
-    if (this.keeping.turn === turn) return;
-    const before = this.keeping.agents;
-    if (!this.keeping.begin(turn)) return;
-    for (const books of before) if (!this.isKept(books)) this.grew(books);
+  private reserveFor(entry: QueueEntry): void {
+    if (this.backfill.entry === entry) return;
+    const before = this.backfill.agents;
+    if (!this.backfill.begin(entry)) return;
+    for (const pool of before) if (!this.isHeldForBackfill(pool)) this.onCapacityIncreased(pool);
   }
 
-  private stopKeeping(): void {
-    for (const books of this.keeping.end()) if (this.places.has(books)) this.grew(books);
+  private endBackfillReservation(): void {
+    for (const pool of this.backfill.end())
+      if (this.candidates.has(pool)) this.onCapacityIncreased(pool);
   }
 
   // ── What changes ────────────────────────────────────────────────────────────────────────────────────────────
 
-  opened(books: AgentBooks): void {
-    this.surplusMoves(books);
-    if (books.reservation === undefined) this.places.add(books);
-    else this.reserved.add(books);
-    this.grew(books);
+  onOpened(pool: ResourcePool): void {
+    this.invalidateHeadroom(pool);
+    if (pool.reservation === undefined) this.candidates.add(pool);
+    else this.reserved.add(pool);
+    this.onCapacityIncreased(pool);
     for (const role of this.ledger.roles.relative) {
-      this.release(role);
-      this.takersMayGetMore(role);
+      this.unblockRole(role);
+      this.resetOfferQueues(role);
     }
   }
 
-  located(books: AgentBooks): void {
-    for (const shape of this.waits.shapes.values())
-      if (shape.kind !== undefined && this.ledger.ofKind(shape.kind)?.has(books) === true)
-        this.lookAnew(shape);
+  onLocated(pool: ResourcePool): void {
+    for (const requestClass of this.pending.classes.values())
+      if (
+        requestClass.kind !== undefined &&
+        this.ledger.getSpread(requestClass.kind)?.has(pool) === true
+      )
+        this.restartSearch(requestClass);
   }
 
-  closed(books: AgentBooks): void {
-    this.surplusMoves(books);
-    if (books.reservation !== undefined) {
-      this.reserved.remove(books);
+  onClosed(pool: ResourcePool): void {
+    this.invalidateHeadroom(pool);
+    if (pool.reservation !== undefined) {
+      this.reserved.remove(pool);
       return;
     }
-    this.places.remove(books);
-    this.openings.forget(books);
-    // Who was counted with what he would get of this agent may be within his bounds now.
-    for (const role of this.bounds.roles()) this.release(role);
-    if (this.isKept(books)) this.stopKeeping();
+    this.candidates.remove(pool);
+    this.offerableAgents.forget(pool);
+    // A request whose size was estimated from this agent may now be within its quota.
+    for (const role of this.quotas.roles()) this.unblockRole(role);
+    if (this.isHeldForBackfill(pool)) this.endBackfillReservation();
   }
 
-  grew(books: AgentBooks): void {
-    if (books.reservation !== undefined) {
-      this.reservedGrew(books);
+  onCapacityIncreased(pool: ResourcePool): void {
+    if (pool.reservation !== undefined) {
+      this.onReservedCapacityIncreased(pool);
       return;
     }
-    this.keeping.grew(books);
-    for (const shape of this.waits.shapes.values())
-      if (shape.search.grew(books) && shape.isExhausted) this.revive(shape);
-    this.openings.grew(books);
+    this.backfill.grew(pool);
+    for (const requestClass of this.pending.classes.values())
+      if (requestClass.search.onCapacityIncreased(pool) && requestClass.isExhausted)
+        this.reactivateClass(requestClass);
+    this.offerableAgents.onCapacityIncreased(pool);
   }
 
-  gave({ account, kind, books }: Holding): void {
-    this.surplusMoves(books);
+  onReleased({ account, kind, pool }: Allocation): void {
+    this.invalidateHeadroom(pool);
     for (const role of account.role.path) {
-      this.release(role);
-      if (role.settings.maximum !== undefined) this.takersMayGetMore(role);
+      this.unblockRole(role);
+      if (role.settings.maximum !== undefined) this.resetOfferQueues(role);
     }
     if (kind === undefined) return;
-    for (const shape of this.waits.shapes.values()) if (shape.kind === kind) this.lookAnew(shape);
+    for (const requestClass of this.pending.classes.values())
+      if (requestClass.kind === kind) this.restartSearch(requestClass);
   }
 
-  private surplusMoves(books: AgentBooks): void {
-    this.headroom.changed(books);
+  private invalidateHeadroom(pool: ResourcePool): void {
+    this.headroom.onPoolChanged(pool);
     this.hasSurplusGrown = true;
   }
 
-  private reservedGrew(books: AgentBooks): void {
-    for (const line of this.waits.lines.values()) {
-      if (!mayHave(line.account.role, books)) continue;
-      for (const group of line.groups.values()) {
+  private onReservedCapacityIncreased(pool: ResourcePool): void {
+    for (const queue of this.pending.queues.values()) {
+      if (!isReservedFor(queue.account.role, pool)) continue;
+      for (const group of queue.groups.values()) {
         group.mayUseReserved = true;
-        line.renew(group);
+        queue.refresh(group);
       }
-      this.open(line);
+      this.activateQueue(queue);
     }
-    for (const taker of this.takers.values())
-      if (mayHave(taker.account.role, books)) taker.mayUseReserved = true;
+    for (const offerQueue of this.offerQueues.values())
+      if (isReservedFor(offerQueue.account.role, pool)) offerQueue.mayUseReserved = true;
   }
 
-  private lookAnew(shape: Shape): void {
-    shape.search.anew();
-    if (shape.isExhausted) this.revive(shape);
+  private restartSearch(requestClass: EquivalenceClass): void {
+    requestClass.search.reset();
+    if (requestClass.isExhausted) this.reactivateClass(requestClass);
   }
 
-  private revive(shape: Shape): void {
-    shape.isExhausted = false;
-    for (const group of shape.groups) {
-      group.line.renew(group);
-      this.open(group.line);
+  private reactivateClass(requestClass: EquivalenceClass): void {
+    requestClass.isExhausted = false;
+    for (const group of requestClass.groups) {
+      group.queue.refresh(group);
+      this.activateQueue(group.queue);
     }
   }
 
-  /** Of any agent: what the role may hold has grown, or what it holds has become less. */
-  private takersMayGetMore(role: Role): void {
-    for (const taker of this.takers.values())
-      if (taker.account.role.path.includes(role)) taker.lookAnew();
+  /**
+   * Call when the role's quota has grown or its allocation has shrunk: any agent may now be
+   * offerable to it.
+   */
+  private resetOfferQueues(role: Role): void {
+    for (const offerQueue of this.offerQueues.values())
+      if (offerQueue.account.role.path.includes(role)) offerQueue.resetSearch();
   }
 
-  private isActive({ account }: TakerLine | RequestLine): boolean {
+  private isActive({ account }: OfferQueue | RequestQueue): boolean {
     return this.active.has(account.frameworkId);
   }
 
-  private open(line: RequestLine): void {
-    if (!this.isActive(line)) return;
-    this.openLines.add(line);
-    if (this.isInRound) this.queue!.add(line);
+  private activateQueue(queue: RequestQueue): void {
+    if (!this.isActive(queue)) return;
+    this.activeQueues.add(queue);
+    if (this.isInRound) this.sorter!.add(queue);
   }
 
-  private newTurn() {
-    // After all requests that have come, and before the next.
-    return { priority: 0, order: this.lastOrder + 0.5, share: 1 / Math.max(1, this.places.size) };
+  private createOfferEntry() {
+    // Sorts after all requests so far, and before the next one.
+    return {
+      priority: 0,
+      order: this.lastOrder + 0.5,
+      share: 1 / Math.max(1, this.candidates.size),
+    };
   }
 
   // ── Bounds of roles ─────────────────────────────────────────────────────────────────────────────────────────
 
-  /** Which role's bound holds a request back, in words. */
-  boundOfRequest(requestId: RequestId): BoundMet | undefined {
-    const turn = this.waits.get(requestId);
-    return turn && this.bounds.explain(turn);
+  /** Describes the quota that blocks a request, if any. */
+  explainQuota(requestId: RequestId): QuotaViolation | undefined {
+    const entry = this.pending.get(requestId);
+    return entry && this.quotas.explain(entry);
   }
 
-  /** They depend on what all users of the role hold, and on who waits. */
-  private userLimitsMove(role: Role): void {
-    for (const above of role.path) if (above.settings.userLimit !== undefined) this.release(above);
+  /**
+   * User limits depend on the allocations of all users of the role, and on which users have pending
+   * requests.
+   */
+  private recheckUserLimits(role: Role): void {
+    for (const above of role.path)
+      if (above.settings.userLimit !== undefined) this.unblockRole(above);
   }
 
-  private release(role: Role): void {
-    for (const group of this.bounds.release(role)) {
-      group.line.renew(group);
-      this.open(group.line);
+  private unblockRole(role: Role): void {
+    for (const group of this.quotas.unblock(role)) {
+      group.queue.refresh(group);
+      this.activateQueue(group.queue);
     }
   }
 
-  /** Throws InvariantError when something that must always hold does not. */
+  /** Throws InvariantError if an invariant is violated. */
   invariants(): void {
-    this.waits.invariants();
+    this.pending.invariants();
     assert(
-      this.keeping.turn === undefined ||
-        this.waits.get(this.keeping.turn.request.requestId) === this.keeping.turn,
-      'an agent is kept for somebody who waits',
+      this.backfill.entry === undefined ||
+        this.pending.get(this.backfill.entry.request.requestId) === this.backfill.entry,
+      'the backfill reservation must belong to a pending request',
     );
   }
 }

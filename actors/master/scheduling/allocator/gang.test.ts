@@ -3,53 +3,53 @@ import { describe, expect, it } from 'vitest';
 import type { RequestId } from '../../../../protocol/core/ids.ts';
 import type { Gang } from '../../../../protocol/tasks/task-request.ts';
 import { type PolicyName, policyNames } from '../policies/contract.ts';
-import { agentOf, agentOfPlacement, requestOf, SmallMaster } from './testing/small-master.ts';
+import { createAgent, createRequest, getPlacedAgent, SmallMaster } from './testing/small-master.ts';
 
 const gangOf = (id: string, gang: Gang, resources = {}, more = {}) =>
-  requestOf(id, { cpus: 4, ...resources }, { gang, ...more });
+  createRequest(id, { cpus: 4, ...resources }, { gang, ...more });
 const four = { parts: 4, perAgent: 1 };
 const agentsOf = (master: SmallMaster) =>
   master
     .allocate()
     .map(
       (placement) =>
-        `${placement.request?.requestId} ${placement.rank} ${agentOfPlacement(placement)}`,
+        `${placement.request?.requestId} ${placement.rank} ${getPlacedAgent(placement)}`,
     );
 
 function masterWith(agents: number, policy: PolicyName = 'fcfs'): SmallMaster {
   const master = new SmallMaster(policy);
-  for (let index = 0; index < agents; index++) master.addAgent(agentOf(`a${index}`));
+  for (let index = 0; index < agents; index++) master.addAgent(createAgent(`a${index}`));
   return master;
 }
 
 describe.each(policyNames)('a gang under %s', (policy) => {
   it('starts on all its agents at once', () => {
     const master = masterWith(4, policy);
-    master.wait(gangOf('gang', four));
+    master.enqueue(gangOf('gang', four));
     expect(agentsOf(master)).toEqual(['gang 0 a0', 'gang 1 a1', 'gang 2 a2', 'gang 3 a3']);
-    expect(master.allocator.waitingCount).toBe(0);
+    expect(master.allocator.pendingCount).toBe(0);
     master.allocator.invariants();
   });
 
   it('starts on none while one is missing', () => {
     const master = masterWith(3, policy);
-    master.wait(gangOf('gang', four));
+    master.enqueue(gangOf('gang', four));
     expect(agentsOf(master)).toEqual([]);
     expect(master.allocator.countPossible('gang' as RequestId)).toBe(3);
-    master.addAgent(agentOf('a3'));
+    master.addAgent(createAgent('a3'));
     expect(agentsOf(master)).toHaveLength(4);
   });
 
   it('is not starved by those that are small', () => {
     const master = masterWith(4, policy);
-    const small = (id: string) => requestOf(id, { cpus: 4 });
-    master.wait(small('s0'), small('s1'), small('s2'), small('s3'));
+    const small = (id: string) => createRequest(id, { cpus: 4 });
+    master.enqueue(small('s0'), small('s1'), small('s2'), small('s3'));
     expect(master.placed()).toHaveLength(4);
-    master.wait(gangOf('gang', four));
+    master.enqueue(gangOf('gang', four));
     let running = ['s0', 's1', 's2', 's3'];
     // Of lrf a hundred may pass.
     for (let round = 0; round < 150 && running.length > 0; round++) {
-      master.wait(small(`later${round}`));
+      master.enqueue(small(`later${round}`));
       master.end(running.shift()!);
       const placed = master.placed();
       if (placed.includes('gang')) {
@@ -64,27 +64,27 @@ describe.each(policyNames)('a gang under %s', (policy) => {
 
 it('has as many parts on one agent as it allows', () => {
   const master = masterWith(2);
-  master.wait(gangOf('gang', { parts: 4, perAgent: 3 }, { cpus: 1 }));
+  master.enqueue(gangOf('gang', { parts: 4, perAgent: 3 }, { cpus: 1 }));
   expect(agentsOf(master)).toEqual(['gang 0 a0', 'gang 1 a0', 'gang 2 a0', 'gang 3 a1']);
 });
 
 it('counts its own parts where tasks may not be near to each other', () => {
   const master = new SmallMaster('fcfs');
   for (const [index, rack] of ['r1', 'r1', 'r2', 'r3'].entries())
-    master.addAgent(agentOf(`a${index}`, {}, { rack }));
+    master.addAgent(createAgent(`a${index}`, {}, { rack }));
   const apart = { constraints: [{ attribute: 'rack', unique: true }], kind: 'db' };
-  master.wait(gangOf('gang', { parts: 3, perAgent: 1 }, {}, apart));
+  master.enqueue(gangOf('gang', { parts: 3, perAgent: 1 }, {}, apart));
   expect(agentsOf(master)).toEqual(['gang 0 a0', 'gang 1 a2', 'gang 2 a3']);
-  master.wait(gangOf('more', { parts: 4, perAgent: 1 }, {}, apart));
+  master.enqueue(gangOf('more', { parts: 4, perAgent: 1 }, {}, apart));
   expect(master.allocator.countPossible('more' as RequestId)).toBe(3);
 });
 
 it('counts with all its parts for the bounds of its role', () => {
   const master = masterWith(4);
   master.roles.set('default', { weight: 1, priority: 0, tasksMax: 3 });
-  master.wait(gangOf('gang', four), gangOf('small', { parts: 3, perAgent: 1 }));
+  master.enqueue(gangOf('gang', four), gangOf('small', { parts: 3, perAgent: 1 }));
   expect(new Set(master.placed())).toEqual(new Set(['small']));
-  expect(master.allocator.boundOfRequest('gang' as RequestId)?.words).toMatch(
+  expect(master.allocator.explainQuota('gang' as RequestId)?.description).toMatch(
     /may run 3, and this one has 4 parts/,
   );
 });

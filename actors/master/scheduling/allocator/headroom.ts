@@ -1,33 +1,33 @@
 /**
- * Where no task is preempted, a guarantee holds only if so much stays free as its role lacks of it, anywhere in the
- * cluster. Mesos does so for roles at the top of the tree (its docs/quota.md), and so it is here.
+ * Quota headroom. Without task preemption, a guarantee holds only if its unused part stays free
+ * somewhere in the cluster. As in Mesos (its docs/quota.md), this applies to top-level roles.
  */
 import {
   add,
   type Quantities,
-  quantitiesOf,
   subtract,
   type Tally,
+  toQuantities,
 } from '../../../../protocol/resources/quantities.ts';
-import type { AgentBooks } from '../ledger/ledger.ts';
+import type { ResourcePool } from '../ledger/ledger.ts';
 import type { Role } from '../roles/role.ts';
 import type { Roles } from '../roles/roles.ts';
 
 export class Headroom {
   private readonly roles: Roles;
-  private readonly isWanted: () => boolean;
-  /** What is held there is no part of the whole. */
-  private readonly closedAgents = new Set<AgentBooks>();
+  private readonly isEnabled: () => boolean;
+  /** Closed pools that still have allocations, which are not part of the cluster's total. */
+  private readonly closedAgents = new Set<ResourcePool>();
   private guaranteed: readonly Role[] = [];
   private version = -1;
 
-  constructor(roles: Roles, isWanted: () => boolean) {
+  constructor(roles: Roles, isEnabled: () => boolean) {
     this.roles = roles;
-    this.isWanted = isWanted;
+    this.isEnabled = isEnabled;
   }
 
-  get isKept(): boolean {
-    if (!this.isWanted()) return false;
+  get isEnforced(): boolean {
+    if (!this.isEnabled()) return false;
     const { root, version } = this.roles;
     if (this.version !== version)
       this.guaranteed = [...root.children.values()].filter(({ settings }) => settings.guarantee);
@@ -35,45 +35,49 @@ export class Headroom {
     return this.guaranteed.length > 0;
   }
 
-  /** The agent was opened or closed, or something on it was given back. */
-  changed(books: AgentBooks): void {
-    if (books.agent === undefined && books.holdings.size > 0) this.closedAgents.add(books);
-    else this.closedAgents.delete(books);
+  /** Call when the pool was opened or closed, or an allocation in it was released. */
+  onPoolChanged(pool: ResourcePool): void {
+    if (pool.agent === undefined && pool.allocations.size > 0) this.closedAgents.add(pool);
+    else this.closedAgents.delete(pool);
   }
 
-  /** Other roles that have less than their guarantee of this resource. */
-  keptFor({ path }: Role, name: string): readonly Role[] {
-    return this.guaranteed.filter((role) => role !== path[0] && this.lackOf(role, name) > 0);
+  /** Returns the other roles that are below their guarantee of this resource. */
+  findUnmetRoles({ path }: Role, name: string): readonly Role[] {
+    return this.guaranteed.filter((role) => role !== path[0] && this.getShortfall(role, name) > 0);
   }
 
-  /** How much more a role may take, of the resources that are kept for others; undefined where none is. */
-  leftFor(role: Role): Quantities | undefined {
-    if (!this.isKept) return undefined;
+  /**
+   * Returns how much more the role may allocate of the resources that have headroom; undefined if
+   * none has.
+   */
+  getAvailableTo(role: Role): Quantities | undefined {
+    if (!this.isEnforced) return undefined;
     const left: Tally = {};
     let free: Quantities | undefined;
-    for (const name in this.roles.whole) {
-      const kept = this.keptFor(role, name).reduce(
-        (sum, other) => sum + this.lackOf(other, name),
+    for (const name in this.roles.clusterTotal) {
+      const reserved = this.findUnmetRoles(role, name).reduce(
+        (sum, other) => sum + this.getShortfall(other, name),
         0,
       );
-      if (kept === 0) continue;
+      if (reserved === 0) continue;
       free ??= this.free();
-      // Where there is too little for all guarantees, nobody waits for the others.
-      left[name] = Math.max(free[name]! - kept, this.lackOf(role.path[0]!, name));
+      // If the cluster cannot meet all guarantees, a role may still fill its own.
+      left[name] = Math.max(free[name]! - reserved, this.getShortfall(role.path[0]!, name));
     }
     return free && left;
   }
 
-  private lackOf(role: Role, name: string): number {
+  private getShortfall(role: Role, name: string): number {
     if (role.settings.guarantee === undefined) return 0;
-    const guarantee = Math.floor(this.roles.guaranteeOf(role)[name] ?? 0);
-    return Math.max(0, guarantee - (role.held.quantities[name] ?? 0));
+    const guarantee = Math.floor(this.roles.getGuarantee(role)[name] ?? 0);
+    return Math.max(0, guarantee - (role.allocated.quantities[name] ?? 0));
   }
 
   private free(): Quantities {
-    const free: Tally = { ...this.roles.whole };
-    for (const { held } of this.roles.root.children.values()) subtract(free, held.quantities);
-    for (const { held } of this.closedAgents) add(free, quantitiesOf(held));
+    const free: Tally = { ...this.roles.clusterTotal };
+    for (const { allocated } of this.roles.root.children.values())
+      subtract(free, allocated.quantities);
+    for (const { allocated } of this.closedAgents) add(free, toQuantities(allocated));
     return free;
   }
 }

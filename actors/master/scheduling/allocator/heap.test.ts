@@ -13,7 +13,7 @@ test('the least is the first, in whatever order they come and leave', () => {
       const heap = new Heap<number>((a, b) => a < b);
       const sorted: number[] = [];
       for (const step of all) {
-        if (step === undefined) expect(heap.take()).toBe(sorted.shift());
+        if (step === undefined) expect(heap.pop()).toBe(sorted.shift());
         else {
           heap.push(step);
           sorted.push(step);

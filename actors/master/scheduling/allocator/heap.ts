@@ -5,37 +5,37 @@
 export class Heap<Item> {
   private readonly isBefore: (a: Item, b: Item) => boolean;
   /** In order, from `start` on. */
-  private row: Item[] = [];
+  private sorted: Item[] = [];
   private start = 0;
-  private readonly others: Item[] = [];
+  private readonly heap: Item[] = [];
 
   constructor(isBefore: (a: Item, b: Item) => boolean) {
     this.isBefore = isBefore;
   }
 
   get size(): number {
-    return this.row.length - this.start + this.others.length;
+    return this.sorted.length - this.start + this.heap.length;
   }
 
   get first(): Item | undefined {
-    return this.isOtherFirst() ? this.others[0] : this.row[this.start];
+    return this.isHeapFirst() ? this.heap[0] : this.sorted[this.start];
   }
 
   push(item: Item): void {
-    const { row } = this;
-    const last = row.at(-1);
-    if (last === undefined || !this.isBefore(item, last)) row.push(item);
-    else this.rise(item);
+    const { sorted } = this;
+    const last = sorted.at(-1);
+    if (last === undefined || !this.isBefore(item, last)) sorted.push(item);
+    else this.siftUp(item);
   }
 
   /** The first one leaves. */
-  take(): Item | undefined {
-    if (this.isOtherFirst()) return this.takeOther();
-    if (this.row.length <= 1) return this.row.pop();
-    const first = this.row[this.start++];
+  pop(): Item | undefined {
+    if (this.isHeapFirst()) return this.popHeap();
+    if (this.sorted.length <= 1) return this.sorted.pop();
+    const first = this.sorted[this.start++];
     // What has left must not outgrow what is there.
-    if (2 * this.start >= this.row.length) {
-      this.row = this.row.slice(this.start);
+    if (2 * this.start >= this.sorted.length) {
+      this.sorted = this.sorted.slice(this.start);
       this.start = 0;
     }
     return first;
@@ -43,48 +43,47 @@ export class Heap<Item> {
 
   /** In no order. */
   *[Symbol.iterator](): Generator<Item> {
-    for (let index = this.start; index < this.row.length; index++) yield this.row[index]!;
-    yield* this.others;
+    for (let index = this.start; index < this.sorted.length; index++) yield this.sorted[index]!;
+    yield* this.heap;
   }
 
-  private isOtherFirst(): boolean {
-    const other = this.others[0];
+  private isHeapFirst(): boolean {
+    const other = this.heap[0];
     if (other === undefined) return false;
-    return this.start === this.row.length || this.isBefore(other, this.row[this.start]!);
+    return this.start === this.sorted.length || this.isBefore(other, this.sorted[this.start]!);
   }
 
-  private takeOther(): Item {
-    const first = this.others[0]!;
-    const last = this.others.pop()!;
-    if (this.others.length > 0) this.sink(last);
+  private popHeap(): Item {
+    const first = this.heap[0]!;
+    const last = this.heap.pop()!;
+    if (this.heap.length > 0) this.siftDown(last);
     return first;
   }
 
   /** From the end to its place. */
-  private rise(item: Item): void {
-    const { others } = this;
-    let index = others.length;
+  private siftUp(item: Item): void {
+    const { heap } = this;
+    let index = heap.length;
     while (index > 0) {
       const parent = (index - 1) >> 1;
-      if (!this.isBefore(item, others[parent]!)) break;
-      others[index] = others[parent]!;
+      if (!this.isBefore(item, heap[parent]!)) break;
+      heap[index] = heap[parent]!;
       index = parent;
     }
-    others[index] = item;
+    heap[index] = item;
   }
 
   /** From the top, which is empty, to its place. */
-  private sink(item: Item): void {
-    const { others } = this;
+  private siftDown(item: Item): void {
+    const { heap } = this;
     let index = 0;
-    for (let left = 1; left < others.length; left = 2 * index + 1) {
+    for (let left = 1; left < heap.length; left = 2 * index + 1) {
       const right = left + 1;
-      const child =
-        right < others.length && this.isBefore(others[right]!, others[left]!) ? right : left;
-      if (!this.isBefore(others[child]!, item)) break;
-      others[index] = others[child]!;
+      const child = right < heap.length && this.isBefore(heap[right]!, heap[left]!) ? right : left;
+      if (!this.isBefore(heap[child]!, item)) break;
+      heap[index] = heap[child]!;
       index = child;
     }
-    others[index] = item;
+    heap[index] = item;
   }
 }

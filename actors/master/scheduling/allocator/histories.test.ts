@@ -5,15 +5,15 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { AgentId, FrameworkId, RequestId } from '../../../../protocol/core/ids.ts';
-import type { Constraint } from '../../../../protocol/frameworks/constraints.ts';
+import type { Constraint } from '../../../../protocol/resources/constraints.ts';
 import { fits, type Resources } from '../../../../protocol/resources/resources.ts';
-import type { Holding, OpenAgent } from '../ledger/ledger.ts';
-import { attributeOf, Constraints } from '../placement/constraints.ts';
-import { ALONE } from '../placement/gang.ts';
+import type { Allocation, OpenAgent } from '../ledger/ledger.ts';
+import { Constraints, getAttribute } from '../placement/constraints.ts';
+import { SINGLE_RANK } from '../placement/gang.ts';
+import type { PendingRequest } from '../placement/request.ts';
 import { policyNames } from '../policies/contract.ts';
-import { type Bound, DEFAULT_SETTINGS, type RoleSettings } from '../roles/role.ts';
-import type { WaitingRequest } from './contract.ts';
-import { agentOf, requestOf, SmallMaster } from './testing/small-master.ts';
+import { DEFAULT_SETTINGS, type Quota, type RoleSettings } from '../roles/role.ts';
+import { createAgent, createRequest, SmallMaster } from './testing/small-master.ts';
 
 const roleNames = ['x', 'x/y', 'x/z', 'w'] as const;
 const kinds: readonly (readonly Constraint[])[] = [
@@ -29,8 +29,8 @@ const settings: readonly Partial<RoleSettings>[] = [
   { tasksMax: 2 },
   { tasksPerUserMax: 1 },
   { maximum: { amounts: { cpus: 3000 } } },
-  { maximum: { part: 0.5 } },
-  { guarantee: { part: 0.3 }, weight: 3, priority: 2 },
+  { maximum: { fraction: 0.5 } },
+  { guarantee: { fraction: 0.3 }, weight: 3, priority: 2 },
 ];
 
 const step = fc.record({
@@ -43,8 +43,8 @@ const step = fc.record({
 });
 
 interface Held {
-  readonly request: WaitingRequest | undefined;
-  readonly holding: Holding;
+  readonly request: PendingRequest | undefined;
+  readonly allocation: Allocation;
 }
 
 class World {
@@ -53,9 +53,9 @@ class World {
   private readonly agents = new Map<string, OpenAgent>();
   /** Where closed ones are, too. */
   private readonly known = new Map<string, OpenAgent>();
-  private readonly waiting = new Map<string, WaitingRequest>();
+  private readonly waiting = new Map<string, PendingRequest>();
   private readonly settings = new Map<string, Partial<RoleSettings>>();
-  private held: Held[] = [];
+  private allocated: Held[] = [];
   private count = 0;
 
   step(kind: string, a: number, b: number): void {
@@ -69,8 +69,7 @@ class World {
     else if (kind === 'end') this.end(a);
     else if (kind === 'withdraw') {
       const id = [...this.waiting.keys()][a];
-      if (id !== undefined && this.waiting.delete(id))
-        master.allocator.requestLeaves(id as RequestId);
+      if (id !== undefined && this.waiting.delete(id)) master.allocator.dequeue(id as RequestId);
     } else if (kind === 'role') {
       this.settings.set(name, settings[b]!);
       master.roles.set(name, { ...DEFAULT_SETTINGS, ...settings[b] });
@@ -80,22 +79,22 @@ class World {
       this.isStrict = policy === 'fcfs' && b === 0;
       master.allocator.usePolicy(master.policy(policy, this.isStrict));
     } else if (kind === 'take') {
-      master.allocator.removeTaker('taker' as FrameworkId, name);
-      master.take('taker', name);
-    } else if (kind === 'leave') master.allocator.removeTaker('taker' as FrameworkId, name);
+      master.allocator.removeOfferConsumer('taker' as FrameworkId, name);
+      master.addOfferConsumer('taker', name);
+    } else if (kind === 'leave') master.allocator.removeOfferConsumer('taker' as FrameworkId, name);
     else this.returnOffers();
     this.allocate();
   }
 
   /** Everything ends, one after the other: whoever can run at all gets his turn. */
   end(which: number): void {
-    const [ended] = this.held.splice(which, 1);
-    if (ended !== undefined) this.master.ledger.give(ended.holding);
+    const [ended] = this.allocated.splice(which, 1);
+    if (ended !== undefined) this.master.ledger.release(ended.allocation);
   }
 
   finish(): void {
     for (const name of roleNames) this.step('leave', roleNames.indexOf(name), 0);
-    for (let round = 0; round < 300 && this.held.length > 0; round++) {
+    for (let round = 0; round < 300 && this.allocated.length > 0; round++) {
       this.end(0);
       this.allocate();
     }
@@ -104,7 +103,7 @@ class World {
   }
 
   private open(a: number, b: number): void {
-    const agent = agentOf(`a${a}`, { cpus: 1 + b }, { rack: `r${a % 2}` });
+    const agent = createAgent(`a${a}`, { cpus: 1 + b }, { rack: `r${a % 2}` });
     this.agents.set(agent.agentId, agent);
     this.known.set(agent.agentId, agent);
     this.master.ledger.open(agent);
@@ -112,7 +111,7 @@ class World {
 
   private ask(role: string, a: number, b: number): void {
     const constraints = kinds[(a + b) % kinds.length]!;
-    const request = requestOf(
+    const request = createRequest(
       `t${this.count++}`,
       { cpus: 1 + (b % 3) },
       {
@@ -125,21 +124,21 @@ class World {
       },
     );
     this.waiting.set(request.requestId, request);
-    this.master.wait(request);
+    this.master.enqueue(request);
   }
 
   private returnOffers(): void {
-    for (const { request, holding } of this.held)
-      if (request === undefined) this.master.ledger.give(holding);
-    this.held = this.held.filter(({ request }) => request !== undefined);
+    for (const { request, allocation } of this.allocated)
+      if (request === undefined) this.master.ledger.release(allocation);
+    this.allocated = this.allocated.filter(({ request }) => request !== undefined);
   }
 
   private allocate(): void {
     const { master } = this;
     // Once more: whoever was to get an agent may have lost it to others of his kind elsewhere.
     const placements = [...master.allocate(true), ...master.allocate(true)];
-    for (const { request, holding, rank } of placements) {
-      this.held.push({ request, holding });
+    for (const { request, allocation, rank } of placements) {
+      this.allocated.push({ request, allocation });
       if (request === undefined || rank > 0) continue;
       expect(this.waiting.delete(request.requestId)).toBe(true);
       const ofIt = placements.filter((other) => other.request === request);
@@ -151,8 +150,8 @@ class World {
   }
 
   private checkNothingIdle(): void {
-    const kept = [...this.master.allocator.keptAgents].map(({ agentId }) => agentId);
-    const wants = (request: WaitingRequest, agent: OpenAgent) =>
+    const kept = [...this.master.allocator.backfillAgents].map(({ agentId }) => agentId);
+    const wants = (request: PendingRequest, agent: OpenAgent) =>
       fits(agent.total, request.resources) && this.allows(request, agent);
     for (const agentId of kept)
       expect([...this.waiting.values()].some((one) => wants(one, this.agents.get(agentId)!))).toBe(
@@ -165,36 +164,36 @@ class World {
   }
 
   private couldRun(
-    request: WaitingRequest,
+    request: PendingRequest,
     agents: readonly OpenAgent[],
     roomOn: (agent: OpenAgent) => Resources,
   ): boolean {
-    const { parts, perAgent } = request.gang ?? ALONE;
+    const { parts, perAgent } = request.gang ?? SINGLE_RANK;
     const { cpus, mem } = request.resources;
-    let seats = 0;
+    let ranks = 0;
     for (const agent of agents) {
       const room = roomOn(agent);
       if (!fits(room, request.resources) || !this.allows(request, agent)) continue;
-      seats += Math.min(perAgent, Math.floor(room.cpus / cpus), Math.floor(room.mem / mem));
+      ranks += Math.min(perAgent, Math.floor(room.cpus / cpus), Math.floor(room.mem / mem));
     }
     return (
-      seats >= parts &&
+      ranks >= parts &&
       this.boundOf(request, parts) === undefined &&
       !this.needsHeadroom(request, parts)
     );
   }
 
   /** Under `drf`, so much stays free as the other role at the top lacks of its guarantee. */
-  private needsHeadroom({ role, resources }: WaitingRequest, parts: number): boolean {
+  private needsHeadroom({ role, resources }: PendingRequest, parts: number): boolean {
     const other = role === 'w' ? 'x' : 'w';
     const guarantee = this.settings.get(other)?.guarantee;
     if (this.master.allocator.policyName !== 'drf' || guarantee === undefined) return false;
     return (['cpus', 'mem'] as const).some((name) => {
       let lack = this.mostOf(guarantee, name);
-      let free = this.mostOf({ part: 1 }, name);
-      for (const { holding } of this.held) {
-        if (holding.account.role.name.startsWith(other)) lack -= holding.resources[name];
-        if (this.agents.has(holding.books.agentId)) free -= holding.resources[name];
+      let free = this.mostOf({ fraction: 1 }, name);
+      for (const { allocation } of this.allocated) {
+        if (allocation.account.role.name.startsWith(other)) lack -= allocation.resources[name];
+        if (this.agents.has(allocation.pool.agentId)) free -= allocation.resources[name];
       }
       return lack > 0 && parts * resources[name] > free - lack;
     });
@@ -204,46 +203,49 @@ class World {
     return this.master.free(agentId)!;
   }
 
-  private allows({ constraints, kind }: WaitingRequest, agent: OpenAgent): boolean {
+  private allows({ constraints, kind }: PendingRequest, agent: OpenAgent): boolean {
     return (
       new Constraints(constraints).allow(agent) &&
       constraints.every(({ attribute, unique, atMost = 1000 }) => {
-        const value = attributeOf(agent, attribute);
-        const near = this.held.filter(
-          ({ request, holding }) =>
+        const value = getAttribute(agent, attribute);
+        const near = this.allocated.filter(
+          ({ request, allocation }) =>
             request?.kind === kind &&
-            attributeOf(this.known.get(holding.books.agentId)!, attribute) === value,
+            getAttribute(this.known.get(allocation.pool.agentId)!, attribute) === value,
         );
         return near.length < (unique === true ? 1 : atMost);
       })
     );
   }
 
-  private boundOf({ role, user, resources }: WaitingRequest, more: number): string | undefined {
+  private boundOf({ role, user, resources }: PendingRequest, more: number): string | undefined {
     return roleNames.find((name) => {
       const own = this.settings.get(name);
       if (own === undefined || !`${role}/`.startsWith(`${name}/`)) return false;
-      const held = this.held.filter(({ holding }) =>
-        `${holding.account.role.name}/`.startsWith(`${name}/`),
+      const allocated = this.allocated.filter(({ allocation }) =>
+        `${allocation.account.role.name}/`.startsWith(`${name}/`),
       );
-      const tasks = held.filter(({ request }) => request !== undefined);
+      const tasks = allocated.filter(({ request }) => request !== undefined);
       const ofUser = tasks.filter(({ request }) => request?.user === user);
       const { tasksMax = 1000, tasksPerUserMax = 1000, maximum } = own;
       // Of x and its children a part is one of the nearest maximum above, which the account does not follow.
-      if (maximum !== undefined && 'part' in maximum && name.includes('/')) return true;
+      if (maximum !== undefined && 'fraction' in maximum && name.includes('/')) return true;
       const isPassed = (['cpus', 'mem'] as const).some((resource) => {
-        const sum = held.reduce((all, { holding }) => all + holding.resources[resource], 0);
+        const sum = allocated.reduce(
+          (all, { allocation }) => all + allocation.resources[resource],
+          0,
+        );
         return sum + more * resources[resource] > this.mostOf(maximum, resource);
       });
       return tasks.length + more > tasksMax || ofUser.length + more > tasksPerUserMax || isPassed;
     });
   }
 
-  private mostOf(maximum: Bound | undefined, resource: 'cpus' | 'mem'): number {
+  private mostOf(maximum: Quota | undefined, resource: 'cpus' | 'mem'): number {
     if (maximum === undefined) return Number.POSITIVE_INFINITY;
     if ('amounts' in maximum) return (maximum.amounts[resource] ?? Number.POSITIVE_INFINITY) / 1000;
     const whole = [...this.agents.values()].reduce((sum, { total }) => sum + total[resource], 0);
-    return maximum.part * whole;
+    return maximum.fraction * whole;
   }
 }
 

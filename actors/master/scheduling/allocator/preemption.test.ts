@@ -1,18 +1,18 @@
 /** Who has to give back, and that what waits then really runs. */
 import { describe, expect, test } from 'vitest';
 import type { AgentId, FrameworkId } from '../../../../protocol/core/ids.ts';
-import { ofAmounts } from '../../../../protocol/resources/quantities.ts';
+import { fromAmounts } from '../../../../protocol/resources/quantities.ts';
 import { NOTHING } from '../../../../protocol/resources/resources.ts';
-import type { Holding } from '../ledger/ledger.ts';
+import type { Allocation } from '../ledger/ledger.ts';
+import type { PendingRequest } from '../placement/request.ts';
 import type { PolicyName } from '../policies/contract.ts';
 import { DEFAULT_SETTINGS, type RoleSettings } from '../roles/role.ts';
-import type { WaitingRequest } from './contract.ts';
-import { whoGivesBack } from './preemption.ts';
-import { agentOf, requestOf, SmallMaster } from './testing/small-master.ts';
+import { selectVictims } from './preemption.ts';
+import { createAgent, createRequest, SmallMaster } from './testing/small-master.ts';
 
 const part = (share: number, more: Partial<RoleSettings> = {}) => ({
   ...DEFAULT_SETTINGS,
-  guarantee: { part: share },
+  guarantee: { fraction: share },
   ...more,
 });
 
@@ -24,36 +24,41 @@ class World extends SmallMaster {
     this.policyName = policy;
     for (const [name, settings] of Object.entries(roles)) this.roles.set(name, settings);
     for (let number = 1; number <= agents; number++)
-      this.ledger.open(agentOf(`n${number}`, { cpus: 4, mem: 4096 }));
+      this.ledger.open(createAgent(`n${number}`, { cpus: 4, mem: 4096 }));
   }
 
   /** So many tasks of 1 cpu and 1 GB run in the role, as `prefix1` and on. */
-  runs(role: string, prefix: string, count: number, more: Partial<WaitingRequest> = {}): void {
+  runs(role: string, prefix: string, count: number, more: Partial<PendingRequest> = {}): void {
     for (let index = 1; index <= count; index++)
-      this.wait(requestOf(`${prefix}${index}`, { mem: 1024 }, { role, ...more }));
+      this.enqueue(createRequest(`${prefix}${index}`, { mem: 1024 }, { role, ...more }));
     expect(this.placed()).toHaveLength(count);
   }
 
   waits(role: string, prefix: string, count: number, resources = {}): void {
     for (let index = 1; index <= count; index++)
-      this.wait(requestOf(`${prefix}${index}`, { mem: 1024, ...resources }, { role }));
+      this.enqueue(createRequest(`${prefix}${index}`, { mem: 1024, ...resources }, { role }));
     expect(this.placed()).toEqual([]);
   }
 
-  offer(role: string, agent: string, cpus: number): Holding {
-    const holder = { frameworkId: 'taker' as FrameworkId, role, user: '' };
-    return this.ledger.take(agent as AgentId, holder, { ...NOTHING, cpus, mem: cpus * 1024 }, 0);
+  offer(role: string, agent: string, cpus: number): Allocation {
+    const consumer = { frameworkId: 'taker' as FrameworkId, role, user: '' };
+    return this.ledger.allocate(
+      agent as AgentId,
+      consumer,
+      { ...NOTHING, cpus, mem: cpus * 1024 },
+      0,
+    );
   }
 
-  chosen(ending: readonly Holding[] = []): readonly Holding[] {
+  chosen(ending: readonly Allocation[] = []): readonly Allocation[] {
     const { ledger, policyName: policy } = this;
-    return whoGivesBack({ ledger, policy, claims: this.allocator.withoutRoom(), ending });
+    return selectVictims({ ledger, policy, demands: this.allocator.listBlockedDemands(), ending });
   }
 
   /** Ids of the tasks that have to go, which then are gone. */
   preempts(): readonly string[] {
     const ids = this.chosen().map(
-      (holding) => [...this.held].find(([, other]) => other === holding)![0],
+      (allocation) => [...this.allocated].find(([, other]) => other === allocation)![0],
     );
     this.end(...ids);
     return ids;
@@ -87,7 +92,7 @@ describe('capacity', () => {
     world.runs('a', 'a', 12);
     world.waits('b', 'big', 1, { cpus: 4, mem: 4096 });
     const gone = world.chosen();
-    expect(new Set(gone.map(({ books }) => books.agentId)).size).toBe(1);
+    expect(new Set(gone.map(({ pool }) => pool.agentId)).size).toBe(1);
     expect(world.preempts()).toHaveLength(4);
     expect(world.placed()).toEqual(['big1']);
   });
@@ -99,8 +104,8 @@ describe('capacity', () => {
     world.waits('b', 'b', 1, { cpus: 3 });
     expect(world.preempts()).toEqual([]);
     // Nor for what could run nowhere else either.
-    world.wait(
-      requestOf('far', {}, { role: 'b', constraints: [{ attribute: 'rack', equals: 'r1' }] }),
+    world.enqueue(
+      createRequest('far', {}, { role: 'b', constraints: [{ attribute: 'rack', equals: 'r1' }] }),
     );
     expect(world.placed()).toEqual([]);
     expect(world.preempts()).toEqual([]);
@@ -109,7 +114,7 @@ describe('capacity', () => {
   test('no more goes than is needed, also where tasks are of several sizes', () => {
     const world = new World('capacity', { a: part(0.25), b: part(0.75) }, 1);
     world.runs('a', 'old', 1);
-    world.wait(requestOf('large', { cpus: 2, mem: 2048 }, { role: 'a' }));
+    world.enqueue(createRequest('large', { cpus: 2, mem: 2048 }, { role: 'a' }));
     expect(world.placed()).toEqual(['large']);
     world.runs('a', 'small', 1);
     world.waits('b', 'b', 1, { cpus: 2, mem: 2048 });
@@ -155,12 +160,15 @@ describe('capacity', () => {
     world.waits('b', 'b', 1);
     expect(world.chosen()).toHaveLength(1);
     expect(world.chosen()[0]!.attempts).toBe(0);
-    world.ledger.give(offer);
+    world.ledger.release(offer);
     expect(world.placed()).toEqual(['b1']);
   });
 
   test('a maximum is kept', () => {
-    const roles = { a: part(0.5), b: part(0.5, { maximum: { amounts: ofAmounts({ cpus: 1 }) } }) };
+    const roles = {
+      a: part(0.5),
+      b: part(0.5, { maximum: { amounts: fromAmounts({ cpus: 1 }) } }),
+    };
     const world = new World('capacity', roles, 1);
     world.runs('a', 'a', 4);
     world.waits('b', 'b', 2);
@@ -172,12 +180,12 @@ describe('capacity', () => {
   test('a framework that takes anything gets offers back, but no task ends for it', () => {
     const world = new World('capacity', halves, 1);
     world.runs('a', 'a', 3);
-    world.take('f', 'b');
+    world.addOfferConsumer('f', 'b');
     world.offer('a', 'n1', 1);
     expect(world.allocate(true)).toEqual([]);
     const gone = world.chosen();
     expect(gone.map(({ attempts }) => attempts)).toEqual([0]);
-    world.ledger.give(gone[0]!);
+    world.ledger.release(gone[0]!);
     expect(world.allocate(true)).toHaveLength(1);
     expect(world.chosen()).toEqual([]);
   });
@@ -197,7 +205,9 @@ describe('capacity', () => {
 });
 
 describe('drf', () => {
-  const guaranteed = { a: { ...DEFAULT_SETTINGS, guarantee: { amounts: ofAmounts({ cpus: 4 }) } } };
+  const guaranteed = {
+    a: { ...DEFAULT_SETTINGS, guarantee: { amounts: fromAmounts({ cpus: 4 }) } },
+  };
 
   test('takes back offers for a guarantee that was set, and no tasks', () => {
     const world = new World('drf', {}, 3);
@@ -205,11 +215,11 @@ describe('drf', () => {
     world.offer('b', 'n2', 4);
     world.runs('b', 'b', 4);
     world.roles.set('a', guaranteed.a);
-    world.take('f', 'a');
+    world.addOfferConsumer('f', 'a');
     expect(world.allocate(true)).toEqual([]);
     const gone = world.chosen();
     expect(gone).toHaveLength(1);
-    world.ledger.give(gone[0]!);
+    world.ledger.release(gone[0]!);
     expect(world.allocate(true)).toHaveLength(1);
     expect(world.chosen()).toEqual([]);
   });

@@ -1,372 +1,399 @@
 /**
- * Who has to give back, so that a request of a role that has less than its guarantee can run. Open offers go first, then
- * tasks of roles that have more than theirs: of the role of the lowest priority, and there of the one that is most over
- * its guarantee, and there what was asked for with the lowest priority, of the newest framework, the newest. No role is
- * taken below its guarantee, nothing is taken where the request could not run afterwards, and no more than it needs.
+ * Preemption: selects the allocations to revoke so that a request of a role below its guarantee can
+ * run. Outstanding offers are revoked first, then tasks of roles above their guarantee, ordered by
+ * lowest role priority, largest excess, lowest request priority, newest framework and newest task.
+ * No role is pushed below its guarantee, and only as much is revoked as lets the request run.
  *
- * Under DRF only offers are taken back, and only for guarantees that somebody has set, as Mesos does. Other policies know
- * no guarantees.
+ * Under DRF, as in Mesos, only offers are revoked, and only for explicit guarantees. `fcfs` and
+ * `lrf` have no guarantees.
  */
+
+import { resolveDefaults } from '../../../../protocol/resources/defaults.ts';
 import {
   add,
   dominantShare,
-  passes,
+  findExceeded,
   type Quantities,
-  quantitiesOf,
   subtract,
   type Tally,
+  toQuantities,
 } from '../../../../protocol/resources/quantities.ts';
-import { bookedOn } from '../../../../protocol/resources/unnamed.ts';
-import type { AgentBooks, Holding, Ledger } from '../ledger/ledger.ts';
-import { ALONE } from '../placement/gang.ts';
-import { partOf } from '../policies/capacity.ts';
-import { isLess, type PolicyName, type Rank, rounded } from '../policies/contract.ts';
-import { isPromisedMore } from '../policies/drf.ts';
+import type { Allocation, Ledger, ResourcePool } from '../ledger/ledger.ts';
+import { SINGLE_RANK } from '../placement/gang.ts';
+import type { PendingRequest } from '../placement/request.ts';
+import { computeFraction } from '../policies/capacity.ts';
+import { isLess, type PolicyName, type Rank, roundShare } from '../policies/contract.ts';
+import { isBelowGuarantee } from '../policies/drf.ts';
 import type { Role } from '../roles/role.ts';
 import type { Roles } from '../roles/roles.ts';
-import type { WaitingRequest } from './contract.ts';
 
-/** What waits for nothing but room. */
-export interface Claim {
+/** A demand that is blocked only by a lack of free resources. */
+export interface BlockedDemand {
   readonly role: Role;
-  /** Undefined: of a framework that takes anything. Only offers are taken back for it. */
-  readonly request: WaitingRequest | undefined;
-  /** So many of the role want the same, this one included. */
+  /** Undefined for an offer-based framework, for which only offers are revoked. */
+  readonly request: PendingRequest | undefined;
+  /** The number of equivalent requests, including this one. */
   readonly count: number;
-  /** Whether it could run there if there was room. */
-  readonly suits: (books: AgentBooks) => boolean;
+  /** Whether the request could run on the agent if enough were free. */
+  readonly isFeasible: (pool: ResourcePool) => boolean;
 }
 
-export interface Wanted {
+export interface PreemptionInput {
   readonly ledger: Ledger;
   readonly policy: PolicyName;
-  readonly claims: Iterable<Claim>;
-  /** Asked to end already: their room is as good as free. */
-  readonly ending?: Iterable<Holding>;
+  readonly demands: Iterable<BlockedDemand>;
+  /** Allocations of tasks that are already being killed. They count as free. */
+  readonly ending?: Iterable<Allocation>;
 }
 
-/** What guarantees mean to a policy. */
+/** A policy's interpretation of guarantees. */
 interface Guarantees {
-  /** Whether a role that held so much would have less than its guarantee. */
-  isBelow(role: Role, held: Quantities): boolean;
-  /** Whether it has one: without, nobody owes it anything. */
-  isPromised(role: Role): boolean;
-  /** Whoever has more loses first. */
-  useOf(role: Role, held: Quantities): number;
+  /** Whether the role would be below its guarantee with this allocation. */
+  isBelow(role: Role, allocated: Quantities): boolean;
+  /** Whether the role has a guarantee at all. */
+  hasGuarantee(role: Role): boolean;
+  /** The role with the higher usage is preempted first. */
+  getUsage(role: Role, allocated: Quantities): number;
   readonly onlyOffers: boolean;
 }
 
-const guaranteesOf: Readonly<Record<PolicyName, ((roles: Roles) => Guarantees) | undefined>> = {
-  fcfs: undefined,
-  lrf: undefined,
-  capacity: (roles) => {
-    const useOf = (role: Role, held: Quantities) => rounded(partOf(held, roles.guaranteeOf(role)));
-    return {
-      isBelow: (role, held) => useOf(role, held) < 1,
-      isPromised: () => true,
-      useOf,
-      onlyOffers: false,
-    };
-  },
-  drf: (roles) => ({
-    isBelow: (role, held) => isPromisedMore(roles, role, held),
-    isPromised: ({ settings }) => settings.guarantee !== undefined,
-    useOf: (_, held) => dominantShare(held, roles.whole),
-    onlyOffers: true,
-  }),
-};
+const guaranteesByPolicy: Readonly<Record<PolicyName, ((roles: Roles) => Guarantees) | undefined>> =
+  {
+    fcfs: undefined,
+    lrf: undefined,
+    capacity: (roles) => {
+      const getUsage = (role: Role, allocated: Quantities) =>
+        roundShare(computeFraction(allocated, roles.getGuarantee(role)));
+      return {
+        isBelow: (role, allocated) => getUsage(role, allocated) < 1,
+        hasGuarantee: () => true,
+        getUsage,
+        onlyOffers: false,
+      };
+    },
+    drf: (roles) => ({
+      isBelow: (role, allocated) => isBelowGuarantee(roles, role, allocated),
+      hasGuarantee: ({ settings }) => settings.guarantee !== undefined,
+      getUsage: (_, allocated) => dominantShare(allocated, roles.clusterTotal),
+      onlyOffers: true,
+    }),
+  };
 
-/** The holdings that are to end. Call again when they have ended and what waited has been placed: there may be more. */
-export function whoGivesBack({ ledger, policy, claims, ending = [] }: Wanted): readonly Holding[] {
-  const guarantees = guaranteesOf[policy]?.(ledger.roles);
+/**
+ * Returns the allocations to revoke. Call again once they are released and reallocated, since there
+ * may be more.
+ */
+export function selectVictims({
+  ledger,
+  policy,
+  demands,
+  ending = [],
+}: PreemptionInput): readonly Allocation[] {
+  const guarantees = guaranteesByPolicy[policy]?.(ledger.roles);
   if (guarantees === undefined) return [];
-  const plan = new Plan(ledger, guarantees);
-  for (const holding of ending) plan.endForGood(holding);
-  const found: Holding[] = [];
-  const waiting = [...claims]
-    .filter(({ role }) => plan.isOwed(role.path))
-    .map((claim) => ({ claim, left: claim.count }));
-  while (plan.looks < LOOKS_MAX) {
-    const next = firstOf(waiting, ({ claim, left }) =>
-      left > 0 && plan.isOwed(claim.role.path) ? plan.rankOf(claim) : undefined,
+  const plan = new PreemptionPlan(ledger, guarantees);
+  for (const allocation of ending) plan.confirmVictim(allocation);
+  const found: Allocation[] = [];
+  const waiting = [...demands]
+    .filter(({ role }) => plan.isStarved(role.path))
+    .map((demand) => ({ claim: demand, left: demand.count }));
+  while (plan.examined < EXAMINED_MAX) {
+    const next = findMin(waiting, ({ claim, left }) =>
+      left > 0 && plan.isStarved(claim.role.path) ? plan.rankDemand(claim) : undefined,
     );
     if (next === undefined) break;
-    const given = plan.serve(next.claim);
-    if (given === undefined) next.left = 0;
+    const victims = plan.serve(next.claim);
+    if (victims === undefined) next.left = 0;
     else {
       next.left -= 1;
-      found.push(...given);
+      found.push(...victims);
     }
   }
   return found;
 }
 
-/** One part that has room now, and what ends for it. */
-interface Served {
-  readonly given: readonly Holding[];
-  readonly books: AgentBooks;
+/** The planned placement of one rank, and its victims. */
+interface PlannedRank {
+  readonly victims: readonly Allocation[];
+  readonly pool: ResourcePool;
   readonly need: Quantities;
 }
 
-/** The books as they will be when all that was decided has happened. */
-class Plan {
-  /** Holdings that were looked at: what this has cost. */
-  looks = 0;
+/** A simulation of the ledger after all planned preemptions and placements. */
+class PreemptionPlan {
+  /** Number of allocations examined, which bounds the cost of one call. */
+  examined = 0;
   private readonly ledger: Ledger;
   private readonly guarantees: Guarantees;
-  private readonly ended = new Set<Holding>();
-  /** Only where something changes. */
-  private readonly held = new Map<Role, Tally>();
-  private readonly rooms = new Map<AgentBooks, Tally>();
-  /** Agents on which something ends for good, and may leave more room than was needed. */
-  private readonly changed = new Set<AgentBooks>();
+  private readonly ended = new Set<Allocation>();
+  /** Copy-on-write: only the roles and pools that the plan changes. */
+  private readonly allocated = new Map<Role, Tally>();
+  private readonly freeByPool = new Map<ResourcePool, Tally>();
+  /** Pools with confirmed victims, which may free more than was needed. */
+  private readonly changed = new Set<ResourcePool>();
 
   constructor(ledger: Ledger, guarantees: Guarantees) {
     this.ledger = ledger;
     this.guarantees = guarantees;
   }
 
-  /** Whether the role, or one that it lies in, has less than its guarantee, and all below that too. */
-  isOwed(path: readonly Role[]): boolean {
-    return path.some((_, index) => this.isOwedFrom(path.slice(index)));
+  /**
+   * Whether the role or an ancestor is below its guarantee, as are all roles with a guarantee
+   * between the two.
+   */
+  isStarved(path: readonly Role[]): boolean {
+    return path.some((_, index) => this.isStarvedFrom(path.slice(index)));
   }
 
-  rankOf({ role, request }: Claim): Rank {
+  rankDemand({ role, request }: BlockedDemand): Rank {
     const levels = role.path.flatMap((above) => [
       -above.settings.priority,
-      this.guarantees.useOf(above, this.heldBy(above)),
+      this.guarantees.getUsage(above, this.getAllocated(above)),
     ]);
     return [...levels, -(request?.priority ?? 0), request?.order ?? 0];
   }
 
-  /** Makes room for one of them, with all its parts. Undefined: that cannot be done. */
-  serve(claim: Claim): readonly Holding[] | undefined {
-    const { parts, perAgent } = claim.request?.gang ?? ALONE;
-    if (parts === 1) return this.servePart(claim)?.given;
-    const served: Served[] = [];
-    const countOn = (books: AgentBooks) => served.filter((one) => one.books === books).length;
-    const ofPart: Claim = {
-      ...claim,
-      suits: (books) => countOn(books) < perAgent && claim.suits(books),
+  /**
+   * Plans one request with all its ranks and returns the victims; undefined if it cannot be made to
+   * fit.
+   */
+  serve(demand: BlockedDemand): readonly Allocation[] | undefined {
+    const { parts, perAgent } = demand.request?.gang ?? SINGLE_RANK;
+    if (parts === 1) return this.serveRank(demand)?.victims;
+    const served: PlannedRank[] = [];
+    const countOn = (pool: ResourcePool) => served.filter((one) => one.pool === pool).length;
+    const ofPart: BlockedDemand = {
+      ...demand,
+      isFeasible: (pool) => countOn(pool) < perAgent && demand.isFeasible(pool),
     };
     while (served.length < parts) {
-      const one = this.servePart(ofPart);
+      const one = this.serveRank(ofPart);
       if (one === undefined) {
-        // Nothing ends for a gang that cannot start.
-        for (const { given, books, need } of served) {
-          this.place(books, claim.role, need, -1);
-          for (const holding of given) this.keep(holding);
+        // Roll back: nothing is preempted for a gang that cannot start.
+        for (const { victims, pool, need } of served) {
+          this.place(pool, demand.role, need, -1);
+          for (const allocation of victims) this.restore(allocation);
         }
         return undefined;
       }
       served.push(one);
     }
-    return served.flatMap(({ given }) => given);
+    return served.flatMap(({ victims }) => victims);
   }
 
-  private servePart(claim: Claim): Served | undefined {
-    const { role, request } = claim;
-    const needOn = ({ agent }: AgentBooks) =>
-      request && quantitiesOf(bookedOn(agent!.total, request));
-    for (const books of this.changed) {
-      const need = claim.suits(books) ? needOn(books) : undefined;
-      if (need === undefined || !this.fits(books, role, need)) continue;
-      this.place(books, role, need, 1);
-      return { given: [], books, need };
+  private serveRank(demand: BlockedDemand): PlannedRank | undefined {
+    const { role, request } = demand;
+    const needOn = ({ agent }: ResourcePool) =>
+      request && toQuantities(resolveDefaults(agent!.total, request));
+    for (const pool of this.changed) {
+      const need = demand.isFeasible(pool) ? needOn(pool) : undefined;
+      if (need === undefined || !this.fits(pool, role, need)) continue;
+      this.place(pool, role, need, 1);
+      return { victims: [], pool, need };
     }
-    const found: { books: AgentBooks; given: readonly Holding[]; rank: Rank }[] = [];
-    for (const books of this.ledger.all()) {
-      if (this.looks >= LOOKS_MAX || found.length === COMPARED_MAX) break;
-      if (!claim.suits(books)) continue;
-      const given = this.cheapest(books, role, needOn(books));
-      if (given !== undefined) found.push({ books, given, rank: this.costOf(given) });
+    const found: { pool: ResourcePool; victims: readonly Allocation[]; rank: Rank }[] = [];
+    for (const pool of this.ledger.all()) {
+      if (this.examined >= EXAMINED_MAX || found.length === COMPARED_MAX) break;
+      if (!demand.isFeasible(pool)) continue;
+      const victims = this.findVictims(pool, role, needOn(pool));
+      if (victims !== undefined) found.push({ pool, victims, rank: this.rankVictims(victims) });
     }
-    const best = firstOf(found, ({ rank }) => rank);
+    const best = findMin(found, ({ rank }) => rank);
     if (best === undefined) return undefined;
-    for (const holding of best.given) this.endForGood(holding);
-    const { books, given } = best;
-    const placed = needOn(books) ?? given[0]!.quantities;
-    this.place(books, role, placed, 1);
-    return { given, books, need: placed };
+    for (const allocation of best.victims) this.confirmVictim(allocation);
+    const { pool, victims } = best;
+    const placed = needOn(pool) ?? victims[0]!.quantities;
+    this.place(pool, role, placed, 1);
+    return { victims, pool, need: placed };
   }
 
-  endForGood(holding: Holding): void {
-    this.end(holding);
-    this.changed.add(holding.books);
+  confirmVictim(allocation: Allocation): void {
+    this.end(allocation);
+    this.changed.add(allocation.pool);
   }
 
-  private end(holding: Holding): void {
-    this.ended.add(holding);
-    this.move(holding, -1);
+  private end(allocation: Allocation): void {
+    this.ended.add(allocation);
+    this.move(allocation, -1);
   }
 
-  private keep(holding: Holding): void {
-    this.ended.delete(holding);
-    this.move(holding, 1);
+  private restore(allocation: Allocation): void {
+    this.ended.delete(allocation);
+    this.move(allocation, 1);
   }
 
-  /** What has to end on that agent, and nothing of it in vain. */
-  private cheapest(
-    books: AgentBooks,
+  /** Returns a minimal set of victims in the pool. */
+  private findVictims(
+    pool: ResourcePool,
     role: Role,
     need: Quantities | undefined,
-  ): readonly Holding[] | undefined {
-    this.looks += 1 + books.holdings.size;
+  ): readonly Allocation[] | undefined {
+    this.examined += 1 + pool.allocations.size;
     const { onlyOffers } = this.guarantees;
-    const candidates = [...books.holdings]
-      .filter((holding) => isOffer(holding) || (!onlyOffers && need !== undefined))
-      .filter((holding) => !this.ended.has(holding) && this.mayLose(holding, role))
-      .map((holding) => ({ holding, rank: this.preferenceOf(holding) }))
+    const candidates = [...pool.allocations]
+      .filter((allocation) => isOffer(allocation) || (!onlyOffers && need !== undefined))
+      .filter((allocation) => !this.ended.has(allocation) && this.isPreemptible(allocation, role))
+      .map((allocation) => ({ allocation, rank: this.rankVictim(allocation) }))
       .sort((a, b) => (isLess(a.rank, b.rank) ? -1 : 1));
-    if (need === undefined) return candidates.length === 0 ? undefined : [candidates[0]!.holding];
-    const holdings = candidates.map(({ holding }) => holding);
-    const found = this.cheapestOf(holdings, books, role, need);
+    if (need === undefined)
+      return candidates.length === 0 ? undefined : [candidates[0]!.allocation];
+    const allocations = candidates.map(({ allocation }) => allocation);
+    const found = this.findVictimsAmong(allocations, pool, role, need);
     if (found !== 'spared') return found;
-    // Small ones that go first may take all that a role can lose, where a large one would be enough.
-    const { whole } = this.ledger.roles;
-    const sizeOf = ({ quantities }: Holding) => dominantShare(quantities, whole);
-    holdings.sort((a, b) => sizeOf(b) - sizeOf(a));
-    for (; holdings.length > 0 && this.looks < LOOKS_MAX; holdings.shift()) {
-      this.looks += holdings.length;
-      const others = this.cheapestOf(holdings, books, role, need);
+    // Small victims can use up all that a role may lose, where one large victim would suffice.
+    // Retry, largest first.
+    const { clusterTotal } = this.ledger.roles;
+    const getShare = ({ quantities }: Allocation) => dominantShare(quantities, clusterTotal);
+    allocations.sort((a, b) => getShare(b) - getShare(a));
+    for (; allocations.length > 0 && this.examined < EXAMINED_MAX; allocations.shift()) {
+      this.examined += allocations.length;
+      const others = this.findVictimsAmong(allocations, pool, role, need);
       if (others !== 'spared') return others;
     }
     return undefined;
   }
 
-  /** `spared`: it is not enough, and some were spared for the sake of others that were chosen before them. */
-  private cheapestOf(
-    holdings: readonly Holding[],
-    books: AgentBooks,
+  /**
+   * Returns `spared` if the victims do not suffice and some candidates became protected because of
+   * earlier victims.
+   */
+  private findVictimsAmong(
+    allocations: readonly Allocation[],
+    pool: ResourcePool,
     role: Role,
     need: Quantities,
-  ): readonly Holding[] | 'spared' | undefined {
-    const chosen: Holding[] = [];
+  ): readonly Allocation[] | 'spared' | undefined {
+    const chosen: Allocation[] = [];
     let isSpared = false;
-    for (const holding of holdings) {
-      if (this.fits(books, role, need)) break;
-      if (!this.mayLose(holding, role)) {
+    for (const allocation of allocations) {
+      if (this.fits(pool, role, need)) break;
+      if (!this.isPreemptible(allocation, role)) {
         isSpared = true;
         continue;
       }
-      this.end(holding);
-      chosen.push(holding);
+      this.end(allocation);
+      chosen.push(allocation);
     }
-    const isEnough = this.fits(books, role, need);
-    const needed: Holding[] = [];
-    for (const holding of chosen.reverse()) {
-      this.keep(holding);
-      if (!isEnough || this.fits(books, role, need)) continue;
-      this.end(holding);
-      needed.push(holding);
+    const isEnough = this.fits(pool, role, need);
+    const needed: Allocation[] = [];
+    for (const allocation of chosen.reverse()) {
+      this.restore(allocation);
+      if (!isEnough || this.fits(pool, role, need)) continue;
+      this.end(allocation);
+      needed.push(allocation);
     }
-    for (const holding of needed) this.keep(holding);
+    for (const allocation of needed) this.restore(allocation);
     if (isEnough) return needed.reverse();
     return isSpared ? 'spared' : undefined;
   }
 
-  /** For somebody in that role: where their ways part, one has to have too much and the other too little. */
-  private mayLose({ account, quantities }: Holding, role: Role): boolean {
+  /**
+   * Whether the allocation may be revoked for `role`: below the two roles' common ancestor, `role`
+   * must be under its guarantee and the victim's role must not fall under its own.
+   */
+  private isPreemptible({ account, quantities }: Allocation, role: Role): boolean {
     const { path } = account.role;
     let common = 0;
     while (common < path.length && path[common] === role.path[common]) common++;
-    if (!this.isOwedFrom(role.path.slice(common))) return false;
+    if (!this.isStarvedFrom(role.path.slice(common))) return false;
     return path.slice(common).every((above) => {
-      const left = { ...this.heldBy(above) };
+      const left = { ...this.getAllocated(above) };
       subtract(left, quantities);
       return !this.guarantees.isBelow(above, left);
     });
   }
 
-  private isOwedFrom(path: readonly Role[]): boolean {
+  private isStarvedFrom(path: readonly Role[]): boolean {
     return (
       path.some((role) => this.isBelow(role)) &&
-      path.every((role) => this.isBelow(role) || !this.guarantees.isPromised(role))
+      path.every((role) => this.isBelow(role) || !this.guarantees.hasGuarantee(role))
     );
   }
 
   private isBelow(role: Role): boolean {
-    return this.guarantees.isBelow(role, this.heldBy(role));
+    return this.guarantees.isBelow(role, this.getAllocated(role));
   }
 
-  /** The least goes first. */
-  private preferenceOf(holding: Holding): Rank {
-    const { account, priority, order } = holding;
+  /** The lowest rank is preempted first. */
+  private rankVictim(allocation: Allocation): Rank {
+    const { account, priority, order } = allocation;
     const { role } = account;
-    const use = this.guarantees.useOf(role, this.heldBy(role));
-    const ofRole = [isOffer(holding) ? 0 : 1, role.settings.priority, -use];
+    const use = this.guarantees.getUsage(role, this.getAllocated(role));
+    const ofRole = [isOffer(allocation) ? 0 : 1, role.settings.priority, -use];
     return [...ofRole, priority, -account.order, -order];
   }
 
-  /** Few tasks, and those that would go first anyway. */
-  private costOf(given: readonly Holding[]): Rank {
-    const tasks = given.filter((holding) => !isOffer(holding));
+  /** Prefers fewer tasks, and then those that are first in the victim order. */
+  private rankVictims(victims: readonly Allocation[]): Rank {
+    const tasks = victims.filter((allocation) => !isOffer(allocation));
     const priority = Math.max(...tasks.map(({ account }) => account.role.settings.priority));
     return [
       priority,
       tasks.length,
-      given.length,
-      ...given.flatMap((one) => this.preferenceOf(one)),
+      victims.length,
+      ...victims.flatMap((one) => this.rankVictim(one)),
     ];
   }
 
-  private fits(books: AgentBooks, role: Role, need: Quantities): boolean {
-    const room = this.roomOn(books);
-    for (const name in room) if (room[name]! < (need[name] ?? 0)) return false;
-    for (const name in need) if (need[name]! > (room[name] ?? 0)) return false;
+  private fits(pool: ResourcePool, role: Role, need: Quantities): boolean {
+    const free = this.getFree(pool);
+    for (const name in free) if (free[name]! < (need[name] ?? 0)) return false;
+    for (const name in need) if (need[name]! > (free[name] ?? 0)) return false;
     return role.path.every((above) => {
-      const maximum = this.ledger.roles.maximumOf(above);
-      return maximum === undefined || passes(this.heldBy(above), need, maximum) === undefined;
+      const maximum = this.ledger.roles.getMaximum(above);
+      return (
+        maximum === undefined || findExceeded(this.getAllocated(above), need, maximum) === undefined
+      );
     });
   }
 
-  private place(books: AgentBooks, role: Role, need: Quantities, sign: 1 | -1): void {
+  private place(pool: ResourcePool, role: Role, need: Quantities, sign: 1 | -1): void {
     const [more, less] = sign === 1 ? [add, subtract] : [subtract, add];
-    less(this.roomOn(books), need);
-    for (const above of role.path) more(this.changing(above), need);
+    less(this.getFree(pool), need);
+    for (const above of role.path) more(this.getMutableAllocated(above), need);
   }
 
-  private move({ books, account, quantities }: Holding, sign: 1 | -1): void {
+  private move({ pool, account, quantities }: Allocation, sign: 1 | -1): void {
     const [more, less] = sign === 1 ? [add, subtract] : [subtract, add];
-    less(this.roomOn(books), quantities);
-    for (const role of account.role.path) more(this.changing(role), quantities);
+    less(this.getFree(pool), quantities);
+    for (const role of account.role.path) more(this.getMutableAllocated(role), quantities);
   }
 
-  private heldBy(role: Role): Quantities {
-    return this.held.get(role) ?? role.held.quantities;
+  private getAllocated(role: Role): Quantities {
+    return this.allocated.get(role) ?? role.allocated.quantities;
   }
 
-  private changing(role: Role): Tally {
-    let held = this.held.get(role);
-    if (held === undefined) {
-      held = { ...role.held.quantities };
-      this.held.set(role, held);
+  private getMutableAllocated(role: Role): Tally {
+    let allocated = this.allocated.get(role);
+    if (allocated === undefined) {
+      allocated = { ...role.allocated.quantities };
+      this.allocated.set(role, allocated);
     }
-    return held;
+    return allocated;
   }
 
-  /** Less than nothing where more is held than there is. */
-  private roomOn(books: AgentBooks): Tally {
-    let room = this.rooms.get(books);
-    if (room === undefined) {
-      room = books.agent === undefined ? {} : { ...quantitiesOf(books.agent.total) };
-      subtract(room, quantitiesOf(books.held));
-      this.rooms.set(books, room);
+  /** Negative if the pool is overcommitted. */
+  private getFree(pool: ResourcePool): Tally {
+    let free = this.freeByPool.get(pool);
+    if (free === undefined) {
+      free = pool.agent === undefined ? {} : { ...toQuantities(pool.agent.total) };
+      subtract(free, toQuantities(pool.allocated));
+      this.freeByPool.set(pool, free);
     }
-    return room;
+    return free;
   }
 }
 
-/** Agents on which room could be made, and which are compared. */
+/** Maximum number of feasible agents that are compared. */
 const COMPARED_MAX = 64;
-/** Holdings that one call looks at: a few milliseconds. */
-const LOOKS_MAX = 20_000;
+/** Maximum number of allocations that one call examines, which takes a few milliseconds. */
+const EXAMINED_MAX = 20_000;
 
-function isOffer({ attempts }: Holding): boolean {
+function isOffer({ attempts }: Allocation): boolean {
   return attempts === 0;
 }
 
-function firstOf<Item>(
+function findMin<Item>(
   items: Iterable<Item>,
   rankOf: (item: Item) => Rank | undefined,
 ): Item | undefined {

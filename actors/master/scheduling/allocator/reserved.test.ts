@@ -2,30 +2,30 @@
 import { expect, it } from 'vitest';
 import type { AgentId } from '../../../../protocol/core/ids.ts';
 import { NOTHING } from '../../../../protocol/resources/resources.ts';
-import { agentOf, requestOf, SmallMaster } from './testing/small-master.ts';
+import { createAgent, createRequest, SmallMaster } from './testing/small-master.ts';
 
 const a1 = 'a1' as AgentId;
 const two = { ...NOTHING, cpus: 2, mem: 1024 };
 
 function masterWithReserved(role: string): SmallMaster {
   const master = new SmallMaster('fcfs');
-  master.addAgent(agentOf('a1'));
+  master.addAgent(createAgent('a1'));
   master.ledger.reserve(a1, { role }, two);
   return master;
 }
 const placedOn = (master: SmallMaster) =>
   master
     .allocate(true)
-    .map(({ frameworkId, request, holding }) => [
+    .map(({ frameworkId, request, allocation }) => [
       request?.requestId ?? frameworkId,
-      holding.books.reservation?.role,
-      holding.resources.cpus,
+      allocation.pool.reservation?.role,
+      allocation.resources.cpus,
     ]);
 
 it('is offered to its role and to those below it, apart from what all may have', () => {
   const master = masterWithReserved('db');
-  master.take('other', 'web');
-  master.take('below', 'db/test');
+  master.addOfferConsumer('other', 'web');
+  master.addOfferConsumer('below', 'db/test');
   expect(placedOn(master)).toEqual([
     ['other', undefined, 2],
     ['below', 'db', 2],
@@ -34,8 +34,8 @@ it('is offered to its role and to those below it, apart from what all may have',
 
 it('runs requests of its role first, and no others', () => {
   const master = masterWithReserved('db');
-  const ofRole = (id: string, role: string) => requestOf(id, { cpus: 2 }, { role });
-  master.wait(
+  const ofRole = (id: string, role: string) => createRequest(id, { cpus: 2 }, { role });
+  master.enqueue(
     ofRole('web1', 'web'),
     ofRole('web2', 'web'),
     ofRole('db1', 'db'),
@@ -52,21 +52,21 @@ it('runs requests of its role first, and no others', () => {
   master.ledger.unreserve(a1, { role: 'db' }, two);
   expect(placedOn(master)).toEqual([['web2', undefined, 2]]);
   expect(master.ledger.takeUnbalanced()).toEqual([]);
-  expect(master.roles.whole.cpus).toBe(4000);
+  expect(master.roles.clusterTotal.cpus).toBe(4000);
   master.allocator.invariants();
 });
 
 it('stays reserved while the agent is away, or too small for it', () => {
   const master = masterWithReserved('db');
   master.ledger.close(a1);
-  master.ledger.open(agentOf('a1', { cpus: 1 }));
-  master.take('db', 'db');
+  master.ledger.open(createAgent('a1', { cpus: 1 }));
+  master.addOfferConsumer('db', 'db');
   expect(placedOn(master)).toEqual([['db', undefined, 1]]);
   master.ledger.close(a1);
-  master.ledger.open(agentOf('a1'));
+  master.ledger.open(createAgent('a1'));
   // What it took before is more than the rest has now, and some of what is reserved.
   expect(placedOn(master)).toEqual([]);
-  for (const holding of master.ledger.get(a1)!.holdings) master.ledger.give(holding);
+  for (const allocation of master.ledger.get(a1)!.allocations) master.ledger.release(allocation);
   expect(placedOn(master)).toEqual([
     ['db', 'db', 2],
     ['db', undefined, 2],

@@ -6,11 +6,11 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { AgentId, FrameworkId } from '../../../../protocol/core/ids.ts';
-import { amountsOf, ofAmounts } from '../../../../protocol/resources/quantities.ts';
+import { fromAmounts, toAmounts } from '../../../../protocol/resources/quantities.ts';
 import { countPorts, NOTHING, type Resources } from '../../../../protocol/resources/resources.ts';
 import { DEFAULT_SETTINGS } from '../roles/role.ts';
 import { Roles } from '../roles/roles.ts';
-import { type AgentBooks, type Holding, Ledger } from './ledger.ts';
+import { type Allocation, Ledger, type ResourcePool } from './ledger.ts';
 
 const agentIds = ['a', 'b'] as const;
 const frameworks = ['f', 'g'] as const;
@@ -19,7 +19,7 @@ const users = ['', 'u', 'v'] as const;
 const kinds = [undefined, 'web'] as const;
 
 interface Entry {
-  readonly holding: Holding;
+  readonly allocation: Allocation;
   readonly agent: string;
   readonly framework: string;
   readonly role: string;
@@ -45,7 +45,7 @@ const step = fc.record({
   user: fc.constantFrom(...users),
   taskKind: fc.constantFrom(...kinds),
 });
-type Step = typeof step extends fc.Arbitrary<infer Of> ? Of : never;
+type Step = typeof step extends fc.Arbitrary<infer Queue> ? Queue : never;
 
 class Histories {
   readonly roles = new Roles();
@@ -54,19 +54,19 @@ class Histories {
   private readonly totals = new Map<string, number>();
   private lastPort = 0;
   /** Books of which something is handed out, those of reservations too. */
-  private readonly opened = new Set<AgentBooks>();
+  private readonly opened = new Set<ResourcePool>();
 
   constructor() {
     // What its users hold is kept up from now on, and of other roles added up when somebody asks.
-    const userLimit = { factor: 1, partMin: 1, step: ofAmounts({ cpus: 1 }) };
+    const userLimit = { factor: 1, partMin: 1, step: fromAmounts({ cpus: 1 }) };
     this.roles.set('x', { ...DEFAULT_SETTINGS, userLimit });
     const nothing = () => undefined;
     this.ledger.listener = {
-      opened: (books) => this.opened.add(books),
-      closed: (books) => this.opened.delete(books),
-      located: nothing,
-      grew: nothing,
-      gave: nothing,
+      onOpened: (pool) => this.opened.add(pool),
+      onClosed: (pool) => this.opened.delete(pool),
+      onLocated: nothing,
+      onCapacityIncreased: nothing,
+      onReleased: nothing,
     };
   }
 
@@ -94,12 +94,12 @@ class Histories {
     expect(ledger.takeUnbalanced()).toEqual([]);
     for (const agent of agentIds) this.checkAgent(agent);
     for (const framework of frameworks)
-      expect(ledger.heldBy(framework as FrameworkId).cpus * 10).toBeCloseTo(
+      expect(ledger.sumByFramework(framework as FrameworkId).cpus * 10).toBeCloseTo(
         cpusOf(entries.filter((entry) => entry.framework === framework)),
       );
     for (const name of roleNames) this.checkRole(name);
     const whole = [...this.opened].reduce((sum, { agent }) => sum + agent!.total.cpus, 0);
-    expect(roles.whole.cpus).toBeCloseTo(whole * 1000);
+    expect(roles.clusterTotal.cpus).toBeCloseTo(whole * 1000);
   }
 
   // ── What happens ────────────────────────────────────────────────────────────────────────────────────────────
@@ -122,13 +122,13 @@ class Histories {
   private take({ agent, framework, role, user, taskKind, ...step }: Omit<Step, 'kind'>): void {
     const ports = Array.from({ length: step.which % 3 }, () => ++this.lastPort);
     const attempts = user === '' ? 0 : 1 + (step.which % 2);
-    const holder = { frameworkId: framework as FrameworkId, role, user, kind: taskKind };
+    const consumer = { frameworkId: framework as FrameworkId, role, user, kind: taskKind };
     // More than there is only while it is closed: what an agent or the tree reports is so.
     const free = this.totals.has(agent) ? this.ledger.get(agent as AgentId)!.free.cpus * 10 : 1000;
     const cpus = Math.min(step.tenths, Math.round(free));
     const resources = resourcesOf(cpus, ports);
-    const holding = this.ledger.take(agent as AgentId, holder, resources, attempts);
-    const entry = { holding, agent, framework, role, user, kind: taskKind };
+    const allocation = this.ledger.allocate(agent as AgentId, consumer, resources, attempts);
+    const entry = { allocation, agent, framework, role, user, kind: taskKind };
     this.entries.push({ ...entry, cpus, ports, attempts });
   }
 
@@ -141,23 +141,23 @@ class Histories {
   }
 
   private unreserve({ agent, role }: Omit<Step, 'kind'>): void {
-    const books = this.reservedFor(agent, role);
-    if (books !== undefined && books.free.cpus > 0)
-      this.ledger.unreserve(agent as AgentId, { role }, { ...books.free, ports: [] });
+    const pool = this.reservedFor(agent, role);
+    if (pool !== undefined && pool.free.cpus > 0)
+      this.ledger.unreserve(agent as AgentId, { role }, { ...pool.free, ports: [] });
   }
 
   private takeReserved({ agent, framework, role, tenths }: Omit<Step, 'kind'>): void {
-    const books = this.reservedFor(agent, role);
-    const cpus = Math.min(tenths, Math.round((books?.free.cpus ?? 0) * 10));
+    const pool = this.reservedFor(agent, role);
+    const cpus = Math.min(tenths, Math.round((pool?.free.cpus ?? 0) * 10));
     if (cpus === 0) return;
-    const holder = { frameworkId: framework as FrameworkId, role, user: 'u' };
+    const consumer = { frameworkId: framework as FrameworkId, role, user: 'u' };
     const resources = resourcesOf(cpus, []);
-    const holding = this.ledger.take(agent as AgentId, holder, resources, 1, { role });
-    const entry = { holding, agent, framework, role, user: 'u', kind: undefined };
+    const allocation = this.ledger.allocate(agent as AgentId, consumer, resources, 1, { role });
+    const entry = { allocation, agent, framework, role, user: 'u', kind: undefined };
     this.entries.push({ ...entry, cpus, ports: [], attempts: 1 });
   }
 
-  private reservedFor(agent: string, role: string): AgentBooks | undefined {
+  private reservedFor(agent: string, role: string): ResourcePool | undefined {
     return [...this.opened].find(
       ({ agentId, reservation }) => agentId === agent && reservation?.role === role,
     );
@@ -165,7 +165,7 @@ class Histories {
 
   private give(which: number): void {
     const [entry] = this.entries.splice(which, 1);
-    if (entry !== undefined) this.ledger.give(entry.holding);
+    if (entry !== undefined) this.ledger.release(entry.allocation);
   }
 
   private part(which: number, tenths: number): void {
@@ -173,20 +173,20 @@ class Histories {
     if (whole === undefined) return;
     const cpus = Math.min(tenths, whole.cpus);
     const ports = whole.ports.slice(0, 1);
-    const holding = this.ledger.part(whole.holding, resourcesOf(cpus, ports))!;
+    const allocation = this.ledger.split(whole.allocation, resourcesOf(cpus, ports))!;
     whole.cpus -= cpus;
     whole.ports = whole.ports.slice(1);
     // One more where there was none to be had.
     whole.attempts = Math.max(0, whole.attempts - 1);
-    this.entries.push({ ...whole, holding, cpus, ports, attempts: 1 });
+    this.entries.push({ ...whole, allocation, cpus, ports, attempts: 1 });
   }
 
   private join(which: number, second: number): void {
     const [into, other] = [this.entries[which], this.entries[second]];
     if (into === undefined || other === undefined || into === other) return;
     if (into.agent !== other.agent || into.framework !== other.framework) return;
-    if (into.role !== other.role || into.holding.books !== other.holding.books) return;
-    this.ledger.join(into.holding, other.holding);
+    if (into.role !== other.role || into.allocation.pool !== other.allocation.pool) return;
+    this.ledger.merge(into.allocation, other.allocation);
     into.cpus += other.cpus;
     into.ports = [...into.ports, ...other.ports];
     into.attempts += other.attempts;
@@ -198,26 +198,27 @@ class Histories {
   private checkAgent(agent: string): void {
     const own = this.entries.filter((entry) => entry.agent === agent);
     const total = this.totals.get(agent);
-    const parts = new Set(own.map(({ holding }) => holding.books));
-    for (const books of this.opened) if (books.agentId === agent) parts.add(books);
-    for (const books of parts) this.checkBooks(books);
+    const parts = new Set(own.map(({ allocation }) => allocation.pool));
+    for (const pool of this.opened) if (pool.agentId === agent) parts.add(pool);
+    for (const pool of parts) this.checkBooks(pool);
     // Whatever is reserved: all that is free, and what is held, are no more than there is.
-    const free = [...parts].reduce((sum, books) => sum + books.free.cpus * 10, 0);
-    const held = cpusOf(own);
-    expect(free).toBeCloseTo(total === undefined || total < held ? 0 : free);
-    if (total !== undefined && total >= held) expect(free + held).toBeLessThan(total + 0.001);
+    const free = [...parts].reduce((sum, pool) => sum + pool.free.cpus * 10, 0);
+    const allocated = cpusOf(own);
+    expect(free).toBeCloseTo(total === undefined || total < allocated ? 0 : free);
+    if (total !== undefined && total >= allocated)
+      expect(free + allocated).toBeLessThan(total + 0.001);
     if (total !== undefined && this.ledger.reservations.on(agent as AgentId).size === 0)
-      expect(free).toBeCloseTo(Math.max(0, total - held));
+      expect(free).toBeCloseTo(Math.max(0, total - allocated));
   }
 
-  private checkBooks(books: AgentBooks): void {
-    const own = this.entries.filter(({ holding }) => holding.books === books);
-    expect(books.held.cpus * 10).toBeCloseTo(cpusOf(own));
-    expect(countPorts(books.held.ports)).toBe(own.flatMap(({ ports }) => ports).length);
-    expect(books.attempts).toBe(attemptsOf(own));
-    expect(books.holdings.size).toBe(own.length);
+  private checkBooks(pool: ResourcePool): void {
+    const own = this.entries.filter(({ allocation }) => allocation.pool === pool);
+    expect(pool.allocated.cpus * 10).toBeCloseTo(cpusOf(own));
+    expect(countPorts(pool.allocated.ports)).toBe(own.flatMap(({ ports }) => ports).length);
+    expect(pool.attempts).toBe(attemptsOf(own));
+    expect(pool.allocations.size).toBe(own.length);
     const ofKind = own.filter((entry) => entry.kind === 'web' && entry.user !== '');
-    expect(this.ledger.ofKind('web')?.get(books) ?? 0).toBe(attemptsOf(ofKind));
+    expect(this.ledger.getSpread('web')?.get(pool) ?? 0).toBe(attemptsOf(ofKind));
   }
 
   private checkRole(name: string): void {
@@ -228,21 +229,21 @@ class Histories {
       expect(all).toEqual([]);
       return;
     }
-    expect(role.held.quantities.cpus).toBe(cpusOf(all) * 100);
+    expect(role.allocated.quantities.cpus).toBe(cpusOf(all) * 100);
     expect(role.own.quantities.cpus).toBe(cpusOf(own) * 100);
-    expect(role.held.quantities.ports).toBe(all.flatMap(({ ports }) => ports).length * 1000);
+    expect(role.allocated.quantities.ports).toBe(all.flatMap(({ ports }) => ports).length * 1000);
     expect(role.tasks).toBe(attemptsOf(all.filter(({ user }) => user !== '')));
-    const byUser = this.ledger.heldByUser(role);
+    const byUser = this.ledger.getTotalsByUser(role);
     for (const user of users) {
       const ofUser = all.filter((entry) => entry.user === user);
-      expect(amountsOf(byUser.get(user) ?? {}).cpus ?? 0).toBe(cpusOf(ofUser) / 10);
-      if (user !== '') expect(role.tasksOf.get(user) ?? 0).toBe(attemptsOf(ofUser));
+      expect(toAmounts(byUser.get(user) ?? {}).cpus ?? 0).toBe(cpusOf(ofUser) / 10);
+      if (user !== '') expect(role.tasksByUser.get(user) ?? 0).toBe(attemptsOf(ofUser));
     }
     for (const framework of frameworks) {
       const ofFramework = own.filter((entry) => entry.framework === framework);
       const account = role.accounts.get(framework as FrameworkId);
-      expect(account?.held.quantities.cpus ?? 0).toBe(cpusOf(ofFramework) * 100);
-      expect(account?.uses ?? 0).toBe(ofFramework.length);
+      expect(account?.allocated.quantities.cpus ?? 0).toBe(cpusOf(ofFramework) * 100);
+      expect(account?.refCount ?? 0).toBe(ofFramework.length);
     }
   }
 }

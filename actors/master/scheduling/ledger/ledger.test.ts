@@ -10,7 +10,7 @@ const some = (cpus: number, firstPort?: number): Resources => ({
   mem: cpus * 100,
   ports: firstPort === undefined ? [] : [[firstPort, firstPort]],
 });
-const holder = (framework: string, role: string, user = 'local') => ({
+const consumer = (framework: string, role: string, user = 'local') => ({
   frameworkId: framework as FrameworkId,
   role,
   user,
@@ -27,13 +27,17 @@ describe('the ledger', () => {
   test('a part of an offer is one attempt more, or one of those that the offer stands for', () => {
     const ledger = new Ledger(new Roles());
     ledger.open(agentOf(8));
-    const offer = ledger.take(agentId, holder('f', 'r', ''), some(4), 0);
-    const launch = ledger.part(offer, some(1))!;
-    expect(ledger.get(agentId)).toMatchObject({ attempts: 1, held: { cpus: 4 } });
-    ledger.give(offer);
-    expect(ledger.get(agentId)).toMatchObject({ attempts: 1, held: { cpus: 1 } });
-    ledger.give(launch);
-    expect(ledger.get(agentId)).toMatchObject({ attempts: 0, held: NOTHING, free: { cpus: 8 } });
+    const offer = ledger.allocate(agentId, consumer('f', 'r', ''), some(4), 0);
+    const launch = ledger.split(offer, some(1))!;
+    expect(ledger.get(agentId)).toMatchObject({ attempts: 1, allocated: { cpus: 4 } });
+    ledger.release(offer);
+    expect(ledger.get(agentId)).toMatchObject({ attempts: 1, allocated: { cpus: 1 } });
+    ledger.release(launch);
+    expect(ledger.get(agentId)).toMatchObject({
+      attempts: 0,
+      allocated: NOTHING,
+      free: { cpus: 8 },
+    });
     expect(ledger.takeUnbalanced()).toEqual([]);
   });
 
@@ -41,30 +45,30 @@ describe('the ledger', () => {
     const roles = new Roles();
     const ledger = new Ledger(roles);
     const [one, other] = ['u', 'v'].map((user) =>
-      ledger.take(agentId, holder('f', 'r', user), some(1), 1),
+      ledger.allocate(agentId, consumer('f', 'r', user), some(1), 1),
     );
-    ledger.join(one!, other!);
-    expect([...roles.find('r')!.tasksOf]).toEqual([['u', 2]]);
-    ledger.give(one!);
+    ledger.merge(one!, other!);
+    expect([...roles.find('r')!.tasksByUser]).toEqual([['u', 2]]);
+    ledger.release(one!);
     expect([...roles.all()]).toEqual([]);
     expect(ledger.takeUnbalanced()).toEqual([]);
   });
 
   test('what is given back twice is a fault of ours', () => {
     const ledger = new Ledger(new Roles());
-    const holding = ledger.take(agentId, holder('f', 'r'), some(1), 1);
-    ledger.give(holding);
-    expect(() => ledger.give(holding)).toThrow(/more than it gave/);
+    const allocation = ledger.allocate(agentId, consumer('f', 'r'), some(1), 1);
+    ledger.release(allocation);
+    expect(() => ledger.release(allocation)).toThrow(/more than it gave/);
   });
 
   test('books that do not balance are told, of that agent alone', () => {
     const ledger = new Ledger(new Roles());
     ledger.open(agentOf(8));
     ledger.open({ ...agentOf(8), agentId: 'b' as AgentId });
-    const [one] = [1, 2].map(() => ledger.take(agentId, holder('f', 'r'), some(1), 1));
+    const [one] = [1, 2].map(() => ledger.allocate(agentId, consumer('f', 'r'), some(1), 1));
     expect(ledger.takeUnbalanced()).toEqual([]);
-    ledger.give(one!);
-    ledger.giveTwice(one!);
+    ledger.release(one!);
+    ledger.releaseTwice(one!);
     expect(ledger.takeUnbalanced()).toEqual([agentId]);
   });
 
@@ -72,17 +76,18 @@ describe('the ledger', () => {
     const ledger = new Ledger(new Roles());
     ledger.open(agentOf(8));
     ledger.reserve(agentId, { role: 'r' }, some(6));
-    const holding = ledger.take(agentId, holder('f', 'r'), some(4), 1, { role: 'r' });
+    const allocation = ledger.allocate(agentId, consumer('f', 'r'), some(4), 1, { role: 'r' });
     ledger.open(agentOf(5));
     expect(ledger.get(agentId)?.free.cpus).toBe(1);
-    ledger.give(holding);
+    ledger.release(allocation);
     expect(ledger.get(agentId)?.free.cpus).toBe(5);
   });
 
   test('a port that two hold is told too', () => {
     const ledger = new Ledger(new Roles());
     ledger.open(agentOf(8));
-    for (const user of ['u', 'v']) ledger.take(agentId, holder('f', 'r', user), some(1, 7), 1);
+    for (const user of ['u', 'v'])
+      ledger.allocate(agentId, consumer('f', 'r', user), some(1, 7), 1);
     expect(ledger.takeUnbalanced()).toEqual([agentId]);
   });
 });

@@ -1,9 +1,10 @@
 /**
- * Who holds what: agent by agent, and by role, framework and user. The one place that changes it, and that knows what is
- * left. Nobody else keeps sums of it.
+ * The resource ledger: the single source of truth for what is allocated and what is free, by agent,
+ * role, framework and user.
  *
- * A holding is what an offer, a launched task or a stray attempt has of one agent. Those of an agent that is not there
- * stay until they end: their framework still answers for them.
+ * An allocation is the share of one agent that an offer, a launch or an orphaned attempt holds.
+ * Allocations on a disconnected agent remain until their tasks end, and still count against their
+ * framework.
  */
 import { assert } from '../../../../protocol/core/errors.ts';
 import type { AgentId, FrameworkId } from '../../../../protocol/core/ids.ts';
@@ -11,8 +12,8 @@ import {
   type Reservation,
   type Reserved,
   reservationKey,
-} from '../../../../protocol/resources/entries.ts';
-import { type Quantities, quantitiesOf } from '../../../../protocol/resources/quantities.ts';
+} from '../../../../protocol/resources/mesos-resources.ts';
+import { type Quantities, toQuantities } from '../../../../protocol/resources/quantities.ts';
 import {
   addResources,
   contains,
@@ -24,94 +25,108 @@ import {
 import type { Account, Role } from '../roles/role.ts';
 import type { Roles } from '../roles/roles.ts';
 import {
-  type AgentBooks,
+  type Allocation,
   attemptsPerAgentMax,
-  type Holder,
-  type Holding,
   isBalanced,
-  leftOf,
+  type MutableAllocation,
+  type MutablePool,
   type OpenAgent,
-  type OwnBooks,
-  type OwnHolding,
-} from './books.ts';
-import { Counts, type Spread } from './counts.ts';
+  type ResourceConsumer,
+  type ResourcePool,
+  subtractOrNothing,
+} from './allocation.ts';
 import { Reservations } from './reservations.ts';
+import { AllocationTotals, type Spread } from './totals.ts';
 
-export { type AgentBooks, attemptsPerAgentMax, type Holder, type Holding, type OpenAgent };
+export {
+  type Allocation,
+  attemptsPerAgentMax,
+  type OpenAgent,
+  type ResourceConsumer,
+  type ResourcePool,
+};
 
-/** Whoever hands out what is left wants to know where there is more of it. */
+/** Notifies the allocator of changes in free resources. */
 export interface LedgerListener {
-  /** Tasks run there, and it is elsewhere than was known. */
-  located(books: AgentBooks): void;
-  opened(books: AgentBooks): void;
-  closed(books: AgentBooks): void;
-  /** The agent has more room. */
-  grew(books: AgentBooks): void;
-  /** It is given back: its role and all above hold less. */
-  gave(holding: Holding): void;
+  /**
+   * The agent of a pool with allocations has reported its attributes, which spread constraints
+   * depend on.
+   */
+  onLocated(pool: ResourcePool): void;
+  onOpened(pool: ResourcePool): void;
+  onClosed(pool: ResourcePool): void;
+  /** The pool has more free resources. */
+  onCapacityIncreased(pool: ResourcePool): void;
+  /** The allocation was released, so its role and all ancestors hold less. */
+  onReleased(allocation: Allocation): void;
 }
 
 export class Ledger {
   readonly roles: Roles;
   readonly reservations = new Reservations();
   listener: LedgerListener | undefined;
-  /** By agent, and by agent and reservation. */
-  private readonly books = new Map<string, OwnBooks>();
-  private readonly counts = new Counts(() => this.holdings());
-  /** Changed since they were last checked. */
-  private readonly changed = new Set<OwnBooks>();
-  /** Of accounts and holdings. */
+  /** Keyed by agent id for unreserved resources, and by agent id and reservation otherwise. */
+  private readonly pools = new Map<string, MutablePool>();
+  private readonly totals = new AllocationTotals(() => this.allocations());
+  /** Pools that have changed since the last consistency check. */
+  private readonly changed = new Set<MutablePool>();
+  /** Sequence counter for accounts and allocations. */
   private lastOrder = 0;
-  /** By the last `take`: a new leader takes the very same thousands of times. */
-  private taken: Pick<Holding, 'resources' | 'quantities'> | undefined;
+  /**
+   * Cache of the last `allocate` call: recovery allocates the same resources object thousands of
+   * times.
+   */
+  private lastAllocated: Pick<Allocation, 'resources' | 'quantities'> | undefined;
 
   constructor(roles: Roles) {
     this.roles = roles;
   }
 
-  /** Of what is not reserved there. */
-  get(agentId: AgentId): AgentBooks | undefined {
-    return this.books.get(agentId);
+  /** Returns the agent's unreserved pool. */
+  get(agentId: AgentId): ResourcePool | undefined {
+    return this.pools.get(agentId);
   }
 
-  /** Without what is reserved. */
-  *openAgents(): Generator<AgentBooks> {
-    for (const books of this.all()) if (books.agent !== undefined) yield books;
+  /** Yields the open unreserved pools. */
+  *openAgents(): Generator<ResourcePool> {
+    for (const pools of this.all()) if (pools.agent !== undefined) yield pools;
   }
 
-  /** Without what is reserved. */
-  *all(): Generator<AgentBooks> {
-    for (const books of this.books.values()) if (books.reservation === undefined) yield books;
+  /** Yields all unreserved pools. */
+  *all(): Generator<ResourcePool> {
+    for (const pools of this.pools.values()) if (pools.reservation === undefined) yield pools;
   }
 
-  /** What is reserved, agent by agent and reservation by reservation. */
-  *allReserved(): Generator<AgentBooks> {
-    for (const books of this.books.values()) if (books.reservation !== undefined) yield books;
+  /** Yields one pool per agent and reservation. */
+  *allReserved(): Generator<ResourcePool> {
+    for (const pools of this.pools.values()) if (pools.reservation !== undefined) yield pools;
   }
 
-  /** What the agent has is handed out from now on. Again: it may have changed. */
+  /** Makes the agent's resources available for allocation. Call again when they have changed. */
   open(agent: OpenAgent): void {
     const { agentId } = agent;
     const total = this.reservations.withVolumes(agentId, agent.total);
     this.close(agentId);
     let rest = total;
-    const heldInAll = this.heldOn(agentId);
-    // Then what a task gives back is not free yet.
-    const isOverbooked = isNegative(subtractResources(total, heldInAll));
-    let free = leftOf(total, heldInAll);
+    const allocatedInAll = this.sumAllocatedOn(agentId);
+    // While the agent is overcommitted, released resources do not become free.
+    const isOverbooked = isNegative(subtractResources(total, allocatedInAll));
+    let free = subtractOrNothing(total, allocatedInAll);
     for (const { reservation, resources } of this.reservations.on(agentId).values()) {
-      const held = this.books.get(partKey(agentId, reservation))?.held ?? NOTHING;
-      const unused = leftOf(resources, held);
-      // The agent came back smaller: what is reserved stays so, and nobody gets it until there is enough again.
-      rest = leftOf(rest, contains(rest, resources) ? resources : held);
+      const allocated =
+        this.pools.get(getReservedPoolKey(agentId, reservation))?.allocated ?? NOTHING;
+      const unused = subtractOrNothing(resources, allocated);
+      // If the agent has returned with fewer resources, the reservation remains, but its pool stays
+      // closed until it fits again.
+      rest = subtractOrNothing(rest, contains(rest, resources) ? resources : allocated);
       if (isOverbooked || !contains(free, unused)) continue;
       free = subtractResources(free, unused);
-      this.openPart(agent, resources, reservation);
+      this.openPool(agent, resources, reservation);
     }
-    this.openPart(agent, rest, undefined);
+    this.openPool(agent, rest, undefined);
   }
 
-  /** Resources that nobody holds there are that role's from now on; those of `unreserve` are everybody's again. */
+  /** Reserves free resources for a role; `unreserve` reverses that. */
   reserve(agentId: AgentId, reservation: Reservation, resources: Resources): void {
     this.move(agentId, reservation, resources, 1);
   }
@@ -120,13 +135,16 @@ export class Ledger {
     this.move(agentId, reservation, resources, -1);
   }
 
-  /** All that is reserved there for the role is everybody's again. False: somebody holds some of it. */
+  /**
+   * Removes all of the role's reservations on the agent. Returns false, and changes nothing, if any
+   * is in use.
+   */
   unreserveAll(agentId: AgentId, role: string): boolean {
     const found = [...this.reservations.on(agentId).values()].filter(
       ({ reservation }) => reservation.role === role,
     );
     const isHeld = ({ reservation }: Reserved) =>
-      (this.books.get(partKey(agentId, reservation))?.holdings.size ?? 0) > 0;
+      (this.pools.get(getReservedPoolKey(agentId, reservation))?.allocations.size ?? 0) > 0;
     if (found.some(isHeld)) return false;
     this.rearrange(agentId, () => {
       for (const { reservation, resources } of found)
@@ -135,274 +153,299 @@ export class Ledger {
     return true;
   }
 
-  /** `change` changes what is reserved there, of what nobody holds. All books are opened again, since it is rare. */
+  /**
+   * Runs `change`, which modifies unallocated reservations of the agent. That is rare, so all its
+   * pools are simply reopened.
+   */
   rearrange(agentId: AgentId, change: () => void): void {
-    const books = this.books.get(agentId);
-    const whole = books?.agent && books.known;
+    const pools = this.pools.get(agentId);
+    const whole = pools?.agent && pools.lastKnown;
     this.close(agentId);
     change();
     if (whole !== undefined) this.open(whole);
   }
 
-  /** It is there, and gets nothing: others may not want to be near to what it runs. */
+  /**
+   * Records the attributes of an agent without opening it. Spread constraints need them for the
+   * tasks that run there.
+   */
   locate(agent: OpenAgent): void {
-    for (const books of this.partsOf(agent.agentId)) {
-      books.known = agent;
-      if (books.holdings.size > 0) this.listener?.located(books);
+    for (const pools of this.listPools(agent.agentId)) {
+      pools.lastKnown = agent;
+      if (pools.allocations.size > 0) this.listener?.onLocated(pools);
     }
   }
 
-  /** It gets nothing from now on; what it runs stays in the books. */
+  /** Stops allocating on the agent. Existing allocations remain. */
   close(agentId: AgentId): void {
-    for (const books of this.partsOf(agentId)) {
-      if (books.agent === undefined) continue;
-      this.roles.agentClosed(quantitiesOf(books.agent.total));
-      books.agent = undefined;
-      this.settle(books);
-      this.listener?.closed(books);
-      this.dropEmpty(books);
+    for (const pools of this.listPools(agentId)) {
+      if (pools.agent === undefined) continue;
+      this.roles.removeCapacity(toQuantities(pools.agent.total));
+      pools.agent = undefined;
+      this.updateFree(pools);
+      this.listener?.onClosed(pools);
+      this.dropEmpty(pools);
     }
   }
 
-  /** Of an agent with so much, whether it is open or not. */
-  leftOn(agentId: AgentId, total: Resources): Resources {
-    return leftOf(total, this.heldOn(agentId));
+  /** Returns what would be free on the agent if it had `total`, whether it is open or not. */
+  computeFree(agentId: AgentId, total: Resources): Resources {
+    return subtractOrNothing(total, this.sumAllocatedOn(agentId));
   }
 
-  private heldOn(agentId: AgentId): Resources {
-    return this.partsOf(agentId).reduce((sum, { held }) => addResources(sum, held), NOTHING);
+  private sumAllocatedOn(agentId: AgentId): Resources {
+    return this.listPools(agentId).reduce(
+      (sum, { allocated }) => addResources(sum, allocated),
+      NOTHING,
+    );
   }
 
-  /** What a framework holds, in all roles: launched tasks and offers. Costs what it is long. */
-  heldBy(frameworkId: FrameworkId): Resources {
+  /** Sums a framework's launches and offers in all roles. Scans all allocations. */
+  sumByFramework(frameworkId: FrameworkId): Resources {
     let sum = NOTHING;
-    for (const { account, resources } of this.holdings())
+    for (const { account, resources } of this.allocations())
       if (account.frameworkId === frameworkId) sum = addResources(sum, resources);
     return sum;
   }
 
-  /** Where tasks of this kind run, and how many; undefined: nowhere. */
-  ofKind(kind: string): Spread | undefined {
-    return this.counts.ofKind(kind);
+  /** Returns where tasks of this kind run; undefined if none does. */
+  getSpread(kind: string): Spread | undefined {
+    return this.totals.getSpread(kind);
   }
 
-  /** What each user holds of a role that limits them, with all below. */
-  heldByUser(role: Role): ReadonlyMap<string, Quantities> {
-    return this.counts.heldByUser(role);
+  /** Returns each user's total in a role and its subroles. */
+  getTotalsByUser(role: Role): ReadonlyMap<string, Quantities> {
+    return this.totals.getTotalsByUser(role);
   }
 
-  /** Nobody asks whether it is left: what an agent reports or the tree says is so. */
-  take(
+  /**
+   * Records an allocation without checking that it fits: agent reports and recovered launches are
+   * facts.
+   */
+  allocate(
     agentId: AgentId,
-    holder: Holder,
+    consumer: ResourceConsumer,
     resources: Resources,
     attempts: number,
     reservation?: Reservation,
-  ): Holding {
-    const account = this.enter(holder.frameworkId, holder.role);
-    const books = this.obtain(agentId, reservation);
-    if (this.taken?.resources !== resources)
-      this.taken = { resources, quantities: quantitiesOf(resources) };
-    const holding = this.takeFor(
+  ): Allocation {
+    const account = this.acquireAccount(consumer.frameworkId, consumer.role);
+    const pools = this.getOrCreatePool(agentId, reservation);
+    if (this.lastAllocated?.resources !== resources)
+      this.lastAllocated = { resources, quantities: toQuantities(resources) };
+    const allocation = this.allocateTo(
       account,
-      books,
-      holder,
+      pools,
+      consumer,
       resources,
       attempts,
-      this.taken.quantities,
+      this.lastAllocated.quantities,
     );
-    this.leave(account);
-    return holding;
+    this.releaseAccount(account);
+    return allocation;
   }
 
-  /** The same for who stands in line, and has his account at hand. `quantities`: of the resources, where they are known. */
-  takeFor(
+  /**
+   * Like `allocate`, for a caller that already has the account and the pool, and perhaps the
+   * quantities.
+   */
+  allocateTo(
     account: Account,
-    from: AgentBooks,
-    holder: Omit<Holder, 'frameworkId' | 'role'>,
+    from: ResourcePool,
+    consumer: Omit<ResourceConsumer, 'frameworkId' | 'role'>,
     resources: Resources,
     attempts: number,
-    quantities = quantitiesOf(resources),
-  ): Holding {
-    const books = from as OwnBooks;
+    quantities = toQuantities(resources),
+  ): Allocation {
+    const pools = from as MutablePool;
     const { role } = account;
-    account.uses += 1;
-    const holding: OwnHolding = {
-      books,
+    account.refCount += 1;
+    const allocation: MutableAllocation = {
+      pool: pools,
       account,
-      user: holder.user,
-      kind: holder.kind,
+      user: consumer.user,
+      kind: consumer.kind,
       resources,
       quantities,
       attempts,
-      priority: holder.priority ?? 0,
+      priority: consumer.priority ?? 0,
       order: ++this.lastOrder,
     };
-    books.holdings.add(holding);
-    books.held = addResources(books.held, resources);
-    books.attempts += attempts;
-    this.counts.count(holding, 1);
-    holding.account.held.times += 1;
-    for (const above of role.path) above.held.times += 1;
-    role.own.times += 1;
-    this.settle(books);
-    return holding;
+    pools.allocations.add(allocation);
+    pools.allocated = addResources(pools.allocated, resources);
+    pools.attempts += attempts;
+    this.totals.count(allocation, 1);
+    allocation.account.allocated.allocationCount += 1;
+    for (const above of role.path) above.allocated.allocationCount += 1;
+    role.own.allocationCount += 1;
+    this.updateFree(pools);
+    return allocation;
   }
 
-  /** It was given under a former leader, at this wall time: before all that this one gives. */
-  backdate(holding: Holding, atMs: number): void {
+  /**
+   * Orders an allocation that an earlier leader made at wall time `atMs` before all allocations of
+   * this leader.
+   */
+  backdate(allocation: Allocation, atMs: number): void {
     const order = atMs - Number.MAX_SAFE_INTEGER;
-    (holding as OwnHolding).order = order;
-    holding.account.order = Math.min(holding.account.order, order);
+    (allocation as MutableAllocation).order = order;
+    allocation.account.order = Math.min(allocation.account.order, order);
   }
 
-  give(holding: Holding): void {
-    const books = holding.books as OwnBooks;
-    assert(books.holdings.delete(holding), `agent ${books.agentId} got back more than it gave`);
-    books.held = subtractResources(books.held, holding.resources);
-    books.attempts -= holding.attempts;
-    this.counts.count(holding, -1);
-    this.settle(books);
-    if (books.agent !== undefined) this.listener?.grew(books);
-    this.listener?.gave(holding);
-    this.dropEmpty(books);
-    this.leave(holding.account);
-    this.openMissing(books.agentId);
+  release(allocation: Allocation): void {
+    const pools = allocation.pool as MutablePool;
+    assert(
+      pools.allocations.delete(allocation),
+      `allocation on agent ${pools.agentId} was released twice`,
+    );
+    pools.allocated = subtractResources(pools.allocated, allocation.resources);
+    pools.attempts -= allocation.attempts;
+    this.totals.count(allocation, -1);
+    this.updateFree(pools);
+    if (pools.agent !== undefined) this.listener?.onCapacityIncreased(pools);
+    this.listener?.onReleased(allocation);
+    this.dropEmpty(pools);
+    this.releaseAccount(allocation.account);
+    this.openMissing(pools.agentId);
   }
 
-  /** What is reserved on an agent that came back smaller may be there again. */
+  /** On an overcommitted agent, a closed reservation may fit again after a release. */
   private openMissing(agentId: AgentId): void {
     const reserved = this.reservations.on(agentId);
-    const whole = this.books.get(agentId);
+    const whole = this.pools.get(agentId);
     if (reserved.size === 0 || whole?.agent === undefined) return;
     for (const key of reserved.keys())
-      if (this.books.get(`${agentId} ${key}`)?.agent === undefined) {
-        this.open(whole.known!);
+      if (this.pools.get(`${agentId} ${key}`)?.agent === undefined) {
+        this.open(whole.lastKnown!);
         return;
       }
   }
 
-  /** A part of it returns to the agent; what attempts it stands for, it still does. */
-  giveSome(from: Holding, resources: Resources): void {
-    const whole = from as OwnHolding;
-    const books = from.books as OwnBooks;
-    assert(contains(whole.resources, resources), 'a part is no more than the whole');
-    this.counts.count({ ...whole, quantities: quantitiesOf(resources), attempts: 0 }, -1);
+  /** Releases part of an allocation. Its attempt count does not change. */
+  releasePart(from: Allocation, resources: Resources): void {
+    const whole = from as MutableAllocation;
+    const pools = from.pool as MutablePool;
+    assert(contains(whole.resources, resources), 'a part must not exceed its allocation');
+    this.totals.count({ ...whole, quantities: toQuantities(resources), attempts: 0 }, -1);
     whole.resources = subtractResources(whole.resources, resources);
-    whole.quantities = quantitiesOf(whole.resources);
-    books.held = subtractResources(books.held, resources);
-    this.settle(books);
-    if (books.agent !== undefined) this.listener?.grew(books);
+    whole.quantities = toQuantities(whole.resources);
+    pools.allocated = subtractResources(pools.allocated, resources);
+    this.updateFree(pools);
+    if (pools.agent !== undefined) this.listener?.onCapacityIncreased(pools);
   }
 
-  /** The planted bug `resource-freed-twice`: another holding of the same agent loses as much. */
-  giveTwice({ books, resources }: Holding): void {
-    const own = books as OwnBooks;
-    const more = subtractResources(own.held, { ...resources, ports: [] });
+  /**
+   * For the injected bug `resource-freed-twice`: subtracts the allocation from its pool a second
+   * time.
+   */
+  releaseTwice({ pool, resources }: Allocation): void {
+    const own = pool as MutablePool;
+    const more = subtractResources(own.allocated, { ...resources, ports: [] });
     if (isNegative(more)) return;
-    own.held = more;
-    this.settle(own);
-    if (books.agent !== undefined) this.listener?.grew(books);
+    own.allocated = more;
+    this.updateFree(own);
+    if (pool.agent !== undefined) this.listener?.onCapacityIncreased(pool);
   }
 
-  /** The planted bug `room-not-told`: whoever waits for room does not hear of it. */
-  giveInSilence(holding: Holding): void {
+  /** For an injected bug: releases the allocation without notifying the allocator. */
+  releaseSilently(allocation: Allocation): void {
     const { listener } = this;
     this.listener = undefined;
-    this.give(holding);
+    this.release(allocation);
     this.listener = listener;
   }
 
-  /** Of who stands in line: the account stays until `leave`. */
-  enter(frameworkId: FrameworkId, role: string): Account {
-    const account = this.roles.obtain(role).account(frameworkId);
-    if (account.uses === 0) account.order = ++this.lastOrder;
-    account.uses += 1;
+  /** Returns the framework's account in the role, which stays alive until `releaseAccount`. */
+  acquireAccount(frameworkId: FrameworkId, role: string): Account {
+    const account = this.roles.getOrCreate(role).account(frameworkId);
+    if (account.refCount === 0) account.order = ++this.lastOrder;
+    account.refCount += 1;
     return account;
   }
 
-  leave(account: Account): void {
-    account.uses -= 1;
-    if (account.uses > 0) return;
+  releaseAccount(account: Account): void {
+    account.refCount -= 1;
+    if (account.refCount > 0) return;
     account.role.accounts.delete(account.frameworkId);
     this.roles.drop(account.role);
   }
 
   /**
-   * A part of it goes its own way, for one attempt: one of those that the holding stands for, or a further one.
-   * Undefined when the agent has as many as it is given.
+   * Splits off an allocation for one attempt, which is one of those that the original counts or
+   * else an additional one. Returns undefined if the agent has reached its attempt limit.
    */
-  part(from: Holding, resources: Resources): Holding | undefined {
-    const whole = from as OwnHolding;
-    const books = from.books as OwnBooks;
+  split(from: Allocation, resources: Resources): Allocation | undefined {
+    const whole = from as MutableAllocation;
+    const pools = from.pool as MutablePool;
     const isNew = whole.attempts === 0;
-    if (isNew && books.attempts >= attemptsPerAgentMax) return undefined;
-    assert(contains(whole.resources, resources), 'a part is no more than the whole');
-    const holding: OwnHolding = {
-      books,
+    if (isNew && pools.attempts >= attemptsPerAgentMax) return undefined;
+    assert(contains(whole.resources, resources), 'a part must not exceed its allocation');
+    const allocation: MutableAllocation = {
+      pool: pools,
       account: whole.account,
       user: whole.user,
       kind: whole.kind,
       resources,
-      quantities: quantitiesOf(resources),
+      quantities: toQuantities(resources),
       attempts: 1,
       priority: whole.priority,
       order: ++this.lastOrder,
     };
     whole.resources = subtractResources(whole.resources, resources);
-    whole.quantities = quantitiesOf(whole.resources);
+    whole.quantities = toQuantities(whole.resources);
     if (isNew) {
-      books.attempts += 1;
-      this.counts.countTasks(holding, 1);
+      pools.attempts += 1;
+      this.totals.countTasks(allocation, 1);
     } else whole.attempts -= 1;
-    whole.account.uses += 1;
-    books.holdings.add(holding);
-    this.changed.add(books);
-    return holding;
+    whole.account.refCount += 1;
+    pools.allocations.add(allocation);
+    this.changed.add(pools);
+    return allocation;
   }
 
-  /** `other`, of the same agent and account, becomes a part of `into`. */
-  join(into: Holding, other: Holding): void {
-    const books = into.books as OwnBooks;
-    const whole = into as OwnHolding;
+  /** Merges `other` into `into`. Both must have the same pool and account. */
+  merge(into: Allocation, other: Allocation): void {
+    const pools = into.pool as MutablePool;
+    const whole = into as MutableAllocation;
     assert(
-      other.books === into.books && other.account === into.account && other !== into,
-      'what is joined belongs together',
+      other.pool === into.pool && other.account === into.account && other !== into,
+      'merged allocations must be distinct and have the same pool and account',
     );
-    this.counts.join(into, other);
+    this.totals.merge(into, other);
     whole.resources = addResources(into.resources, other.resources);
-    whole.quantities = quantitiesOf(whole.resources);
+    whole.quantities = toQuantities(whole.resources);
     whole.attempts += other.attempts;
-    books.holdings.delete(other);
-    this.changed.add(books);
-    this.leave(other.account);
+    pools.allocations.delete(other);
+    this.changed.add(pools);
+    this.releaseAccount(other.account);
   }
 
   /**
-   * Adds up again what agents hold that have changed since the last call, the slow way. Those whose books do not balance:
-   * a bug of ours, and nothing more may be given there.
+   * Recomputes the pools that have changed since the last call, and returns the agents whose sums
+   * do not match. A mismatch is a bug, and nothing more may be allocated on such an agent.
    */
   takeUnbalanced(): readonly AgentId[] {
     const wrong: AgentId[] = [];
-    for (const books of this.changed) if (!isBalanced(books)) wrong.push(books.agentId);
+    for (const pools of this.changed) if (!isBalanced(pools)) wrong.push(pools.agentId);
     this.changed.clear();
     return wrong;
   }
 
-  private *holdings(): Generator<Holding> {
-    for (const { holdings } of this.books.values()) yield* holdings;
+  private *allocations(): Generator<Allocation> {
+    for (const { allocations } of this.pools.values()) yield* allocations;
   }
 
-  private openPart(agent: OpenAgent, total: Resources, reservation: Reservation | undefined): void {
-    const books = this.obtain(agent.agentId, reservation);
-    // They may have been made for a task, which names a path of its own for a volume.
-    books.reservation = reservation;
-    books.known = agent;
-    if (books.holdings.size > 0) this.listener?.located(books);
-    books.agent = { ...agent, total };
-    this.settle(books);
-    this.roles.agentOpened(quantitiesOf(total));
-    this.listener?.opened(books);
+  private openPool(agent: OpenAgent, total: Resources, reservation: Reservation | undefined): void {
+    const pools = this.getOrCreatePool(agent.agentId, reservation);
+    // The pool may have been created for a recovered task, whose copy of a volume has the task's
+    // own path.
+    pools.reservation = reservation;
+    pools.lastKnown = agent;
+    if (pools.allocations.size > 0) this.listener?.onLocated(pools);
+    pools.agent = { ...agent, total };
+    this.updateFree(pools);
+    this.roles.addCapacity(toQuantities(total));
+    this.listener?.onOpened(pools);
   }
 
   private move(
@@ -411,52 +454,58 @@ export class Ledger {
     resources: Resources,
     sign: 1 | -1,
   ): void {
-    const books = this.books.get(agentId);
-    const from = sign === 1 ? books : this.books.get(partKey(agentId, reservation));
-    assert(from !== undefined && contains(from.free, resources), 'what moves is free');
+    const pools = this.pools.get(agentId);
+    const from = sign === 1 ? pools : this.pools.get(getReservedPoolKey(agentId, reservation));
+    assert(
+      from !== undefined && contains(from.free, resources),
+      'only free resources can be reserved or unreserved',
+    );
     this.rearrange(agentId, () => this.reservations.change(agentId, reservation, resources, sign));
   }
 
-  private partsOf(agentId: AgentId): readonly OwnBooks[] {
-    const parts = [this.books.get(agentId)];
+  private listPools(agentId: AgentId): readonly MutablePool[] {
+    const parts = [this.pools.get(agentId)];
     for (const { reservation } of this.reservations.on(agentId).values())
-      parts.push(this.books.get(partKey(agentId, reservation)));
-    return parts.filter((books) => books !== undefined);
+      parts.push(this.pools.get(getReservedPoolKey(agentId, reservation)));
+    return parts.filter((pools) => pools !== undefined);
   }
 
-  private obtain(agentId: AgentId, reservation?: Reservation): OwnBooks {
-    const key = reservation === undefined ? agentId : partKey(agentId, reservation);
-    let books = this.books.get(key);
-    if (books === undefined) {
-      books = {
+  private getOrCreatePool(agentId: AgentId, reservation?: Reservation): MutablePool {
+    const key = reservation === undefined ? agentId : getReservedPoolKey(agentId, reservation);
+    let pools = this.pools.get(key);
+    if (pools === undefined) {
+      pools = {
         agentId,
         reservation,
         agent: undefined,
-        known: undefined,
-        held: NOTHING,
+        lastKnown: undefined,
+        allocated: NOTHING,
         free: NOTHING,
         attempts: 0,
-        holdings: new Set(),
+        allocations: new Set(),
       };
-      this.books.set(key, books);
+      this.pools.set(key, pools);
     }
-    return books;
+    return pools;
   }
 
-  private settle(books: OwnBooks): void {
-    books.free = books.agent === undefined ? NOTHING : leftOf(books.agent.total, books.held);
-    // One that has not registered gets nothing, and is checked when it comes. A master that waits checks none.
-    if (books.known !== undefined) this.changed.add(books);
+  private updateFree(pools: MutablePool): void {
+    pools.free =
+      pools.agent === undefined ? NOTHING : subtractOrNothing(pools.agent.total, pools.allocated);
+    // A pool is checked only once its agent has registered, so a warm standby checks none.
+    if (pools.lastKnown !== undefined) this.changed.add(pools);
   }
 
-  private dropEmpty(books: OwnBooks): void {
-    if (books.agent !== undefined || books.holdings.size > 0) return;
-    const { agentId, reservation } = books;
-    this.books.delete(reservation === undefined ? agentId : partKey(agentId, reservation));
+  private dropEmpty(pools: MutablePool): void {
+    if (pools.agent !== undefined || pools.allocations.size > 0) return;
+    const { agentId, reservation } = pools;
+    this.pools.delete(
+      reservation === undefined ? agentId : getReservedPoolKey(agentId, reservation),
+    );
   }
 }
 
-/** No agent's id has a blank. */
-function partKey(agentId: AgentId, reservation: Reservation): string {
+/** Agent ids contain no spaces, so keys cannot collide. */
+function getReservedPoolKey(agentId: AgentId, reservation: Reservation): string {
   return `${agentId} ${reservationKey(reservation)}`;
 }

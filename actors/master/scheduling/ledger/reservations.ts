@@ -1,19 +1,17 @@
 /**
- * What is reserved on agents: for roles, and as volumes. It stays when the agent is away, and under the next leader. All of
- * one agent is one record, so disk becomes a volume, or ceases to be one, in one write.
+ * Persists dynamic reservations and volumes, which outlast an agent's absence and a failover. Each
+ * agent has one znode, so converting reserved disk to a volume and back is atomic.
  */
 import { z } from 'zod';
-import { LOCAL_USER } from '../../../../protocol/auth/owners.ts';
-import { DEFAULT_ROLE } from '../../../../protocol/cluster/role-names.ts';
 import type { AgentId } from '../../../../protocol/core/ids.ts';
 import {
   mesosResources,
-  partsOf,
   type Reservation,
   type Reserved,
   reservationKey,
+  splitByReservation,
   toMesos,
-} from '../../../../protocol/resources/entries.ts';
+} from '../../../../protocol/resources/mesos-resources.ts';
 import {
   addResources,
   isNothing,
@@ -21,20 +19,29 @@ import {
   type Resources,
   subtractResources,
 } from '../../../../protocol/resources/resources.ts';
+import { DEFAULT_ROLE } from '../../../../protocol/resources/role-names.ts';
 import type { AclEntry } from '../../../../protocol/znodes/operations.ts';
 import { treePaths } from '../../../../protocol/znodes/paths.ts';
+import type { WriteGroup } from '../../../client/system/bundled-framework.ts';
 import type { TreeReader } from '../../../client/tree-reader.ts';
 import type { Logger } from '../../../ports/actor.ts';
-import type { WriteGroup } from '../../../shared/scheduler/bundled.ts';
-import { TreeRecords } from '../../leadership/tree-records.ts';
+import { ZnodeRecords } from '../../persistence/znode-records.ts';
 
 const volume = z.object({
-  /** Of its directory. One that is made again under the same name has another, and so is empty. */
+  /**
+   * Names the volume's directory. A volume that is created again under the same name gets a new id,
+   * and so starts empty.
+   */
   id: z.string(),
-  /** Of those that people have made with its owner: protocol/auth/owned-names.ts. */
+  /**
+   * For a volume that a user has created, the name includes the owner
+   * (protocol/auth/owned-names.ts).
+   */
   name: z.string(),
-  owner: z.string().default(LOCAL_USER),
-  /** The default one for those that people have made: no framework can reserve for it. */
+  owner: z.string(),
+  /**
+   * The default role for volumes that users have created. No framework can reserve for that role.
+   */
   role: z.string(),
   sizeMiB: z.number(),
   agentId: z.custom<AgentId>(),
@@ -53,13 +60,13 @@ const record = z.object({
 export class Reservations {
   private readonly byAgent = new Map<AgentId, Map<string, Reserved>>();
   private readonly volumes = new Map<AgentId, readonly Volume[]>();
-  /** Those that people have made. */
+  /** Volumes that users have created. */
   private readonly byName = new Map<string, Volume>();
-  /** Ids of destroyed volumes, until their agent says that the directory is gone. */
+  /** Ids of destroyed volumes, until their agent confirms that the directory is removed. */
   readonly destroyed = new Map<AgentId, readonly string[]>();
-  private readonly records = new TreeRecords<AgentId>(treePaths.reservations);
+  private readonly records = new ZnodeRecords<AgentId>(treePaths.reservations);
 
-  /** By key. */
+  /** Returns the agent's reservations, by reservation key. */
   on(agentId: AgentId): ReadonlyMap<string, Reserved> {
     return this.byAgent.get(agentId) ?? NONE;
   }
@@ -72,7 +79,10 @@ export class Reservations {
     return this.volumes.get(agentId) ?? [];
   }
 
-  /** An agent offers the disk that is free at its start: a volume must not go missing because it was filled. */
+  /**
+   * Raises the agent's disk to at least its reservations. An agent reports the disk that is free at
+   * its start, and a volume must not disappear because it was filled.
+   */
   withVolumes(agentId: AgentId, total: Resources): Resources {
     if (!this.volumes.has(agentId)) return total;
     const all = [...this.on(agentId).values()].map(({ resources }) => resources);
@@ -83,11 +93,14 @@ export class Reservations {
     return [...this.volumes.values()].flat();
   }
 
-  namedVolume(name: string): Volume | undefined {
+  getNamedVolume(name: string): Volume | undefined {
     return this.byName.get(name);
   }
 
-  /** This, `addVolume` and `destroyVolume` only inside `Ledger.rearrange`, which moves the resources too. */
+  /**
+   * Call this, `addVolume` and `destroyVolume` only inside `Ledger.rearrange`, which updates the
+   * pools.
+   */
   change(agentId: AgentId, reservation: Reservation, resources: Resources, sign: 1 | -1): void {
     const key = reservationKey(reservation);
     const ofAgent = this.byAgent.get(agentId) ?? new Map<string, Reserved>();
@@ -96,10 +109,10 @@ export class Reservations {
     if (isNothing(after)) ofAgent.delete(key);
     else ofAgent.set(key, { reservation, resources: after });
     this.byAgent.set(agentId, ofAgent);
-    this.keep(agentId);
+    this.persist(agentId);
   }
 
-  /** A framework's is made of what is reserved for its role. */
+  /** A framework's volume is taken from the disk reserved for its role. */
   addVolume(added: Volume, reservation: Reservation): void {
     this.setVolumes(added.agentId, [...this.volumesOn(added.agentId), added]);
     this.moveDisk(added, reservation, 1);
@@ -116,27 +129,27 @@ export class Reservations {
     this.moveDisk(gone, reservation, -1);
   }
 
-  /** Its reservation is changed beside this. */
+  /** The caller changes the volume's reservation. */
   resizeVolume(resized: Volume, sizeMiB: number): void {
     const { agentId } = resized;
     const all = this.volumesOn(agentId).map((one) => (one === resized ? { ...one, sizeMiB } : one));
     this.setVolumes(agentId, all);
-    this.keep(agentId);
+    this.persist(agentId);
   }
 
-  directoryRemoved(agentId: AgentId, id: string): void {
+  onDirectoryRemoved(agentId: AgentId, id: string): void {
     const left = this.destroyed.get(agentId)?.filter((one) => one !== id);
     if (left === undefined) return;
     this.setDestroyed(agentId, left);
-    this.keep(agentId);
+    this.persist(agentId);
   }
 
-  /** The agent never comes back. */
+  /** Drops everything of an agent that is permanently gone. */
   forget(agentId: AgentId): void {
     this.setVolumes(agentId, []);
     this.byAgent.delete(agentId);
     this.destroyed.delete(agentId);
-    this.keep(agentId);
+    this.persist(agentId);
   }
 
   recover(reader: Pick<TreeReader, 'get' | 'children'>, log: Logger): void {
@@ -144,12 +157,15 @@ export class Reservations {
       reader,
       (agentId, data) => {
         const { resources, volumes, destroyed } = record.parse(data);
-        this.byAgent.set(agentId, new Map(partsOf(resources).reserved));
+        this.byAgent.set(agentId, new Map(splitByReservation(resources).reserved));
         this.setVolumes(agentId, volumes);
         this.setDestroyed(agentId, destroyed);
       },
       (agentId, error) =>
-        log.error('reservations on an agent are not readable', { agentId, error: String(error) }),
+        log.error('skipping unreadable reservations of an agent', {
+          agentId,
+          error: String(error),
+        }),
     );
   }
 
@@ -177,7 +193,7 @@ export class Reservations {
     else this.destroyed.delete(agentId);
   }
 
-  private keep(agentId: AgentId): void {
+  private persist(agentId: AgentId): void {
     const resources = [...this.on(agentId).values()].flatMap((one) =>
       toMesos(one.resources, one.reservation),
     );

@@ -1,39 +1,48 @@
-/** Finds room for all parts of a request at the same time. */
-import { EVERYWHERE } from '../../../../protocol/frameworks/constraints.ts';
+/** Gang placement: finds agents for all ranks of a request at once. */
+import { EVERYWHERE } from '../../../../protocol/resources/constraints.ts';
 import type { Gang } from '../../../../protocol/tasks/task-request.ts';
-import type { AgentBooks } from '../ledger/ledger.ts';
+import type { ResourcePool } from '../ledger/ledger.ts';
 import { type Constraints, countNear } from './constraints.ts';
 
-export const ALONE: Gang = { parts: 1, perAgent: 1 };
+export const SINGLE_RANK: Gang = { parts: 1, perAgent: 1 };
 
-export interface Seating {
+export interface GangPlacementInput {
   readonly gang: Gang;
-  /** Looked at in this order, until all parts have a place. */
-  readonly agents: Iterable<AgentBooks>;
-  /** How many parts have room there. */
-  readonly room: (books: AgentBooks) => number;
+  /** Tried in this order until all ranks are placed. */
+  readonly agents: Iterable<ResourcePool>;
+  /** Returns how many ranks fit in the pool. */
+  readonly countFitting: (pool: ResourcePool) => number;
   readonly constraints: Constraints;
-  /** Where others of the kind run, and how many, if that matters. */
-  readonly near: ReadonlyMap<AgentBooks, number> | undefined;
+  /** Where tasks of the same kind run, if a spread constraint applies. */
+  readonly near: ReadonlyMap<ResourcePool, number> | undefined;
 }
 
-/** The agent of each part, by rank: parts on one agent are neighbours. Fewer than there are parts: not all have room. */
-export function seatsOf({ gang, agents, room, constraints, near }: Seating): readonly AgentBooks[] {
-  const seats: AgentBooks[] = [];
-  const own = new Map<AgentBooks, number>();
-  for (const books of agents) {
-    let count = Math.min(gang.perAgent, gang.parts - seats.length, room(books));
+/**
+ * Returns the agent of each rank; ranks on one agent are consecutive. The result is shorter than
+ * the gang if not all ranks fit.
+ */
+export function placeGang({
+  gang,
+  agents,
+  countFitting,
+  constraints,
+  near,
+}: GangPlacementInput): readonly ResourcePool[] {
+  const ranks: ResourcePool[] = [];
+  const own = new Map<ResourcePool, number>();
+  for (const pool of agents) {
+    let count = Math.min(gang.perAgent, gang.parts - ranks.length, countFitting(pool));
     for (const rule of constraints.spread) {
-      const others = near === undefined ? 0 : countNear(books.agent!, near, rule);
-      // Of a task that is to be the only one of its name, all parts are that one.
-      const ours = rule.attribute === EVERYWHERE ? 0 : countNear(books.agent!, own, rule);
+      const others = near === undefined ? 0 : countNear(pool.agent!, near, rule);
+      // For a singleton task, all ranks together count as the one instance.
+      const ours = rule.attribute === EVERYWHERE ? 0 : countNear(pool.agent!, own, rule);
       const most = rule.attribute === EVERYWHERE && others === 0 ? gang.parts : rule.atMost;
       count = Math.min(count, most - others - ours);
     }
     if (count <= 0) continue;
-    own.set(books, count);
-    for (; count > 0; count--) seats.push(books);
-    if (seats.length === gang.parts) break;
+    own.set(pool, count);
+    for (; count > 0; count--) ranks.push(pool);
+    if (ranks.length === gang.parts) break;
   }
-  return seats;
+  return ranks;
 }

@@ -1,98 +1,100 @@
-/** Why a request cannot run on an agent: each reason in words, and by how much it is missed. */
+/** Explains why a request does not fit on an agent, and by how much. */
 
 import { canRunAs } from '../../../../protocol/auth/accounts.ts';
-import { EVERYWHERE } from '../../../../protocol/frameworks/constraints.ts';
+import { EVERYWHERE } from '../../../../protocol/resources/constraints.ts';
+import { resolveDefaults } from '../../../../protocol/resources/defaults.ts';
 import {
-  amountOf,
   countPorts,
-  ownNames,
+  getAmount,
+  listCustomNames,
   type Resources,
   scalarNames,
 } from '../../../../protocol/resources/resources.ts';
-import { bookedOn } from '../../../../protocol/resources/unnamed.ts';
-import type { WaitingRequest } from '../allocator/contract.ts';
-import { type AgentBooks, attemptsPerAgentMax, type Ledger } from '../ledger/ledger.ts';
-import { Constraints, whyBroken } from './constraints.ts';
+import { attemptsPerAgentMax, type Ledger, type ResourcePool } from '../ledger/ledger.ts';
+import { Constraints, explainViolation } from './constraints.ts';
+import type { PendingRequest } from './request.ts';
 
-export interface Lack {
-  /** What is lacking, without the agent's own numbers: many agents share it. */
+export interface Shortfall {
+  /** The cause without agent-specific numbers, so that agents can be counted by cause. */
   readonly reason: string;
-  readonly words: string;
-  /** As a part of what is wanted; 1 where there is no more or less. */
+  readonly description: string;
+  /** The missing fraction of the requested amount; 1 for causes without an amount. */
   readonly missing: number;
 }
 
-type Wants = Pick<
-  WaitingRequest,
+type Demands = Pick<
+  PendingRequest,
   'resources' | 'unnamed' | 'account' | 'constraints' | 'kind' | 'exclusive'
 >;
 
-/** With this the reason begins where others of its kind keep it away. */
+/** Prefix of the reason for a violated spread constraint. */
 export const TOO_NEAR = 'too near to others';
 
-/** And with this where the agent cannot become the account. */
+/** Prefix of the reason for an agent that cannot run tasks as the required account. */
 export const OTHER_ACCOUNT = 'not allowed: it runs neither as';
 
-/** For one request, agent after agent. */
-export function lacksOf(
-  wants: Wants,
-  ledger: Pick<Ledger, 'ofKind'>,
-): (books: AgentBooks) => readonly Lack[] {
-  const constraints = new Constraints(wants.constraints);
-  const near = wants.kind === undefined ? undefined : ledger.ofKind(wants.kind);
-  const names = [...scalarNames, 'ports', ...ownNames(wants.resources)];
-  return ({ agent, free, attempts, holdings }) => {
+/** Returns a function that lists the request's shortfalls on an agent. */
+export function createShortfallFinder(
+  demands: Demands,
+  ledger: Pick<Ledger, 'getSpread'>,
+): (pool: ResourcePool) => readonly Shortfall[] {
+  const constraints = new Constraints(demands.constraints);
+  const near = demands.kind === undefined ? undefined : ledger.getSpread(demands.kind);
+  const names = [...scalarNames, 'ports', ...listCustomNames(demands.resources)];
+  return ({ agent, free, attempts, allocations }) => {
     if (agent === undefined) return [];
-    const lacks: Lack[] = [];
-    const broken = constraints.broken(agent);
+    const shortfalls: Shortfall[] = [];
+    const broken = constraints.findViolated(agent);
     if (broken !== undefined) {
-      const words = `not allowed: ${whyBroken(broken, agent)}`;
-      lacks.push({ reason: words, words, missing: 1 });
+      const description = `not allowed: ${explainViolation(broken, agent)}`;
+      shortfalls.push({ reason: description, description, missing: 1 });
     }
-    if (!canRunAs(agent.account, wants.account)) {
-      const words = `${OTHER_ACCOUNT} ${wants.account} nor as root`;
-      lacks.push({ reason: words, words, missing: 1 });
+    if (!canRunAs(agent.account, demands.account)) {
+      const description = `${OTHER_ACCOUNT} ${demands.account} nor as root`;
+      shortfalls.push({ reason: description, description, missing: 1 });
     }
-    const crowded = near && constraints.crowded(agent, near);
+    const crowded = near && constraints.findViolatedSpread(agent, near);
     if (crowded !== undefined) {
       const where = crowded.attribute === EVERYWHERE ? 'at a time' : `on one ${crowded.attribute}`;
-      const words = `${TOO_NEAR}: ${crowded.atMost} of its name may run ${where}`;
-      lacks.push({ reason: words, words, missing: 1 });
+      const description = `${TOO_NEAR}: ${crowded.atMost} of its name may run ${where}`;
+      shortfalls.push({ reason: description, description, missing: 1 });
     }
-    const booked = bookedOn(agent.total, wants);
+    const booked = resolveDefaults(agent.total, demands);
     for (const name of names) {
-      const wanted = amountOf(booked, name);
-      const [total, left] = [countOf(agent.total, name), countOf(free, name)];
-      if (left >= wanted) continue;
-      // Memory that comes with the cpus is no reason of its own while those are lacking.
-      if (name === 'mem' && wants.unnamed?.mem && free.cpus < booked.cpus) continue;
-      const taken = agent.taken === undefined ? 0 : countOf(agent.taken, name);
+      const requested = getAmount(booked, name);
+      const [total, left] = [getAmountOrPorts(agent.total, name), getAmountOrPorts(free, name)];
+      if (left >= requested) continue;
+      // Default memory is proportional to the cpus, so it is not reported separately while cpus are
+      // short.
+      if (name === 'mem' && demands.unnamed?.mem && free.cpus < booked.cpus) continue;
+      const taken =
+        agent.externallyUsed === undefined ? 0 : getAmountOrPorts(agent.externallyUsed, name);
       const outside = taken === 0 ? '' : `, ${taken} taken by programs outside the cluster`;
-      const isTooSmall = total + taken < wanted;
-      lacks.push({
+      const isTooSmall = total + taken < requested;
+      shortfalls.push({
         reason: isTooSmall ? `too few ${name} in total` : `too few ${name} free`,
-        words: isTooSmall
-          ? `${name}: ${wanted} wanted, ${total + taken} in total`
-          : `${name}: ${wanted} wanted, ${left} available${outside}`,
-        missing: (wanted - (isTooSmall ? total : left)) / wanted,
+        description: isTooSmall
+          ? `${name}: ${requested} wanted, ${total + taken} in total`
+          : `${name}: ${requested} wanted, ${left} available${outside}`,
+        missing: (requested - (isTooSmall ? total : left)) / requested,
       });
     }
-    if (wants.exclusive === true && holdings.size > 0)
-      lacks.push({
+    if (demands.exclusive === true && allocations.size > 0)
+      shortfalls.push({
         reason: 'not empty',
-        words: 'not empty: the task wants it for itself',
+        description: 'not empty: the task wants it for itself',
         missing: 1,
       });
     if (attempts >= attemptsPerAgentMax)
-      lacks.push({
+      shortfalls.push({
         reason: 'too many attempts',
-        words: `attempts: it has ${attempts}, and is given ${attemptsPerAgentMax} at the most`,
+        description: `attempts: it has ${attempts}, and is given ${attemptsPerAgentMax} at the most`,
         missing: 1,
       });
-    return lacks;
+    return shortfalls;
   };
 }
 
-function countOf(resources: Resources, name: string): number {
-  return name === 'ports' ? countPorts(resources.ports) : amountOf(resources, name);
+function getAmountOrPorts(resources: Resources, name: string): number {
+  return name === 'ports' ? countPorts(resources.ports) : getAmount(resources, name);
 }

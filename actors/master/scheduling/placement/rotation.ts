@@ -1,6 +1,6 @@
 /**
- * A set whose members take turns. A `Set` keeps a gap for each member that has gone to its end, and whoever asks for its
- * first walks over all of these: thousands, where there are thousands of agents.
+ * An ordered set for round robin. A built-in `Set` leaves a hole for each member that is moved to
+ * the end, and reading its first member skips all holes, which is slow with thousands of agents.
  */
 
 interface Link<Item> {
@@ -22,7 +22,7 @@ export class Rotation<Item> {
     return this.head?.item;
   }
 
-  /** At the end; a member keeps its place. */
+  /** Appends the item. An existing member keeps its position. */
   add(item: Item): void {
     if (this.links.has(item)) return;
     const link = { item, previous: undefined, next: undefined };
@@ -30,7 +30,7 @@ export class Rotation<Item> {
     this.append(link);
   }
 
-  /** Also one that was no member. */
+  /** Adds the item if it is not a member. */
   moveToEnd(item: Item): void {
     const link = this.links.get(item);
     if (link === undefined) {
@@ -54,7 +54,7 @@ export class Rotation<Item> {
     this.tail = undefined;
   }
 
-  /** In turn. Meanwhile the one that it has just given may be deleted; nothing else may change. */
+  /** Iterates in order. During iteration, only the item that was just yielded may be deleted. */
   *[Symbol.iterator](): Generator<Item> {
     for (let link = this.head; link !== undefined; link = link.next) yield link.item;
   }

@@ -1,137 +1,143 @@
 /**
- * Finds agents for one kind of wish, again and again: each agent is looked at once, and once more whenever it has got
- * more room. So a thousand wishes that fit nowhere cost nothing while nothing changes.
+ * Incremental search for agents that satisfy a predicate. Each agent is examined once, and again
+ * only when it gains free resources. So requests that fit nowhere cost nothing while nothing
+ * changes.
  */
-import type { AgentBooks } from '../ledger/ledger.ts';
+import type { ResourcePool } from '../ledger/ledger.ts';
 import { Rotation } from './rotation.ts';
 
-/** What `takes` says can turn from false to true only by a growth that is told, or is followed by `anew`. */
-export interface Wish {
-  takes(books: AgentBooks): boolean;
-  /** The greater the better; without it, agents take turns. */
-  readonly rank?: ((books: AgentBooks) => number) | undefined;
+/**
+ * `accepts` may change from false to true only if `onCapacityIncreased` or `reset` is called
+ * afterwards.
+ */
+export interface PlacementPredicate {
+  accepts(pool: ResourcePool): boolean;
+  /** A higher score is better. Without it, agents are used round robin. */
+  readonly score?: ((pool: ResourcePool) => number) | undefined;
 }
 
-/** So many that fit are compared. */
+/** Maximum number of fitting agents that are scored. */
 const COMPARED_MAX = 64;
 
 export class Search {
-  private readonly wish: Wish;
-  private readonly places: Places;
-  /** How many of the places have been looked at. */
-  private seen = 0;
-  /** Of those, the ones that took it when they were looked at. The next in turn is the first. */
-  private readonly found = new Rotation<AgentBooks>();
+  private readonly predicate: PlacementPredicate;
+  private readonly candidates: Candidates;
+  /** Number of candidates examined so far. */
+  private scanned = 0;
+  /** The examined candidates that fitted at the time, in round-robin order. */
+  private readonly found = new Rotation<ResourcePool>();
 
-  constructor(places: Places, wish: Wish) {
-    this.places = places;
-    this.wish = wish;
+  constructor(candidates: Candidates, predicate: PlacementPredicate) {
+    this.candidates = candidates;
+    this.predicate = predicate;
   }
 
-  /** Whoever takes it now; undefined: nobody, until somebody has grown. */
-  next(): AgentBooks | undefined {
-    return this.wish.rank === undefined ? this.inTurn() : this.best(this.wish.rank);
+  /** Returns an agent that fits now; undefined until some agent gains free resources. */
+  next(): ResourcePool | undefined {
+    return this.predicate.score === undefined
+      ? this.nextRoundRobin()
+      : this.best(this.predicate.score);
   }
 
-  /** All that take it now, each looked at when it is asked for; the next in turn first, or the best by rank. */
-  *each(): Generator<AgentBooks> {
-    const { rank } = this.wish;
-    if (rank !== undefined) {
-      while (this.look() !== undefined);
-      const ranked = [...this.found].map((books) => ({ books, itsRank: rank(books) }));
+  /** Lazily yields all agents that fit now, in round-robin order or by descending score. */
+  *each(): Generator<ResourcePool> {
+    const { score } = this.predicate;
+    if (score !== undefined) {
+      while (this.scanNext() !== undefined);
+      const ranked = [...this.found].map((pool) => ({ pool, itsRank: score(pool) }));
       ranked.sort((a, b) => b.itsRank - a.itsRank);
-      for (const { books } of ranked) if (this.wish.takes(books)) yield books;
+      for (const { pool } of ranked) if (this.predicate.accepts(pool)) yield pool;
       return;
     }
-    // One that has grown may be among them before it was looked at.
+    // An agent that has gained resources may be in `found` before the scan reaches it.
     const known = new Set(this.found);
-    for (const books of known)
-      if (this.wish.takes(books)) yield books;
-      else this.found.delete(books);
-    for (let books = this.look(); books !== undefined; books = this.look())
-      if (!known.has(books)) yield books;
+    for (const pool of known)
+      if (this.predicate.accepts(pool)) yield pool;
+      else this.found.delete(pool);
+    for (let pool = this.scanNext(); pool !== undefined; pool = this.scanNext())
+      if (!known.has(pool)) yield pool;
   }
 
-  /** It had its turn. */
-  used(books: AgentBooks): void {
-    this.found.moveToEnd(books);
+  /** Moves the agent to the end of the round robin. */
+  markUsed(pool: ResourcePool): void {
+    this.found.moveToEnd(pool);
   }
 
-  /** Told by the places. True: it takes the wish. */
-  grew(books: AgentBooks): boolean {
-    if (!this.wish.takes(books)) return false;
-    this.found.add(books);
+  /** Returns whether the pool fits now. */
+  onCapacityIncreased(pool: ResourcePool): boolean {
+    if (!this.predicate.accepts(pool)) return false;
+    this.found.add(pool);
     return true;
   }
 
-  forget(books: AgentBooks): void {
-    this.found.delete(books);
+  forget(pool: ResourcePool): void {
+    this.found.delete(pool);
   }
 
-  /** All are looked at again. */
-  anew(): void {
-    this.seen = 0;
+  /** Restarts the search, so that all agents are examined again. */
+  reset(): void {
+    this.scanned = 0;
     this.found.clear();
   }
 
-  private inTurn(): AgentBooks | undefined {
-    const fresh = this.look();
+  private nextRoundRobin(): ResourcePool | undefined {
+    const fresh = this.scanNext();
     if (fresh !== undefined) return fresh;
-    for (let books = this.found.first; books !== undefined; books = this.found.first) {
-      if (this.wish.takes(books)) return books;
-      this.found.delete(books);
+    for (let pool = this.found.first; pool !== undefined; pool = this.found.first) {
+      if (this.predicate.accepts(pool)) return pool;
+      this.found.delete(pool);
     }
     return undefined;
   }
 
-  private best(rank: (books: AgentBooks) => number): AgentBooks | undefined {
-    while (this.found.size < COMPARED_MAX && this.look() !== undefined);
-    let best: AgentBooks | undefined;
+  private best(rank: (pool: ResourcePool) => number): ResourcePool | undefined {
+    while (this.found.size < COMPARED_MAX && this.scanNext() !== undefined);
+    let best: ResourcePool | undefined;
     let bestRank = 0;
     let compared = 0;
-    for (const books of this.found) {
-      if (!this.wish.takes(books)) {
-        this.found.delete(books);
+    for (const pool of this.found) {
+      if (!this.predicate.accepts(pool)) {
+        this.found.delete(pool);
         continue;
       }
-      const itsRank = rank(books);
-      if (best === undefined || itsRank > bestRank) [best, bestRank] = [books, itsRank];
+      const score = rank(pool);
+      if (best === undefined || score > bestRank) [best, bestRank] = [pool, score];
       if (++compared === COMPARED_MAX) break;
     }
     return best;
   }
 
-  /** The next one that was not looked at and takes it. */
-  private look(): AgentBooks | undefined {
-    const { all } = this.places;
-    const { wish } = this;
-    for (let index = this.seen; index < all.length; index++) {
-      const books = all[index];
-      if (books === undefined || !wish.takes(books)) continue;
-      this.seen = index + 1;
-      this.found.add(books);
-      return books;
+  /** Continues the scan, and returns the next agent that fits. */
+  private scanNext(): ResourcePool | undefined {
+    const { all } = this.candidates;
+    const { predicate } = this;
+    for (let index = this.scanned; index < all.length; index++) {
+      const pool = all[index];
+      if (pool === undefined || !predicate.accepts(pool)) continue;
+      this.scanned = index + 1;
+      this.found.add(pool);
+      return pool;
     }
-    this.seen = all.length;
+    this.scanned = all.length;
     return undefined;
   }
 }
 
-/** The agents that something can be given on. */
-export class Places {
-  /** In the order in which they came; undefined where one has gone. */
-  all: (AgentBooks | undefined)[] = [];
-  /** Grows when an agent comes or goes. */
+/** The open unreserved pools, which are the candidates for placement. */
+export class Candidates {
+  /** In order of arrival, with undefined in place of removed ones. */
+  all: (ResourcePool | undefined)[] = [];
+  /** Incremented when an agent is added or removed. */
   version = 0;
-  private readonly indexOf = new Map<AgentBooks, number>();
+  private readonly indexOf = new Map<ResourcePool, number>();
   private readonly searches = new Set<Search>();
 
   get size(): number {
     return this.indexOf.size;
   }
 
-  search(wish: Wish): Search {
-    const search = new Search(this, wish);
+  search(predicate: PlacementPredicate): Search {
+    const search = new Search(this, predicate);
     this.searches.add(search);
     return search;
   }
@@ -140,36 +146,36 @@ export class Places {
     this.searches.delete(search);
   }
 
-  add(books: AgentBooks): void {
-    this.indexOf.set(books, this.all.length);
-    this.all.push(books);
+  add(pool: ResourcePool): void {
+    this.indexOf.set(pool, this.all.length);
+    this.all.push(pool);
     this.version += 1;
   }
 
-  remove(books: AgentBooks): void {
-    const index = this.indexOf.get(books);
+  remove(pool: ResourcePool): void {
+    const index = this.indexOf.get(pool);
     if (index === undefined) return;
-    this.indexOf.delete(books);
+    this.indexOf.delete(pool);
     this.all[index] = undefined;
     this.version += 1;
-    for (const search of this.searches) search.forget(books);
-    if (this.all.length > 64 && this.all.length > 2 * this.size) this.close();
+    for (const search of this.searches) search.forget(pool);
+    if (this.all.length > 64 && this.all.length > 2 * this.size) this.compact();
   }
 
-  has(books: AgentBooks): boolean {
-    return this.indexOf.has(books);
+  has(pool: ResourcePool): boolean {
+    return this.indexOf.has(pool);
   }
 
-  *[Symbol.iterator](): Generator<AgentBooks> {
-    for (const books of this.all) if (books !== undefined) yield books;
+  *[Symbol.iterator](): Generator<ResourcePool> {
+    for (const pool of this.all) if (pool !== undefined) yield pool;
   }
 
-  /** Gaps would outgrow what is there. */
-  private close(): void {
+  /** Removes the holes once they outnumber the agents. */
+  private compact(): void {
     const left = [...this];
     this.all = left;
     this.indexOf.clear();
-    for (const [index, books] of left.entries()) this.indexOf.set(books, index);
-    for (const search of this.searches) search.anew();
+    for (const [index, pool] of left.entries()) this.indexOf.set(pool, index);
+    for (const search of this.searches) search.reset();
   }
 }

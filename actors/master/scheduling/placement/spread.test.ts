@@ -29,7 +29,9 @@ describe('a second instance does not come into the same rack', () => {
     expect(cluster.get(second).state).toBe('TASK_QUEUED');
     expect(cluster.ask('task.explain', { taskId: second })).toMatchObject({
       waitingFor: 'constraints',
-      agents: [{ agentId: 'a2', lacks: ['too near to others: 1 of its name may run on one rack'] }],
+      agents: [
+        { agentId: 'a2', shortfalls: ['too near to others: 1 of its name may run on one rack'] },
+      ],
     });
     cluster.agent('a3', master, {}, rack('r2'));
     cluster.run(1_000);

@@ -1,47 +1,59 @@
 /**
- * Capacity: the role that has the smallest part of its guarantee, level by level, as YARN's CapacityScheduler. Those that
- * have less than their guarantee go before the others, and in both groups a greater priority comes first. In a role the
- * greater priority of the request counts, then its submission.
+ * The capacity policy, like YARN's CapacityScheduler: at each level of the role tree, the role that
+ * uses the smallest fraction of its guarantee goes first. Roles below their guarantee precede the
+ * others, and within both sets a higher role priority wins. Within a role, requests are ordered by
+ * priority, then by submission.
  */
 import {
   dominantShare,
-  greatestPart,
+  maxRatio,
   type Quantities,
 } from '../../../../protocol/resources/quantities.ts';
-import type { Held, Role } from '../roles/role.ts';
+import type { AllocationTotal, Role } from '../roles/role.ts';
 import type { Roles } from '../roles/roles.ts';
-import { byPriority, type Policy, type PolicyDeps, rounded } from './contract.ts';
+import { byPriority, type Policy, type PolicyDeps, roundShare } from './contract.ts';
 
 export function capacity({ roles }: PolicyDeps): Policy {
-  /** 1: all of the guarantee. */
-  const useOf = (role: Role, held: Held) =>
-    held.measured(roles.version, () => rounded(partOf(held.quantities, comparedOf(roles, role))));
+  /** 1 means that the whole guarantee is in use. */
+  const getUsage = (role: Role, allocated: AllocationTotal) =>
+    allocated.getShare(roles.version, () =>
+      roundShare(computeFraction(allocated.quantities, getComparedGuarantee(roles, role))),
+    );
   return {
     name: 'capacity',
     isStrict: false,
-    looksAtShares: false,
-    rankRole: (role, held) => {
-      const use = useOf(role, held);
-      // Where the parts are equal the greater guarantee goes first.
-      return [use < 1 ? 0 : 1, -role.settings.priority, use, -roles.sizeOf(role), role.name];
+    dependsOnShares: false,
+    rankRole: (role, allocated) => {
+      const use = getUsage(role, allocated);
+      // On a tie, the larger guarantee goes first.
+      return [
+        use < 1 ? 0 : 1,
+        -role.settings.priority,
+        use,
+        -roles.getGuaranteeShare(role),
+        role.name,
+      ];
     },
-    rankLine: (_, { priority, order }) => [-priority, order],
+    rankQueue: (_, { priority, order }) => [-priority, order],
     isEarlier: byPriority,
-    served: () => undefined,
+    onServed: () => undefined,
   };
 }
 
-function comparedOf(roles: Roles, role: Role): Quantities {
-  const isTiny = roles.sizeOf(role) < dominantShare(roles.smallest, roles.whole);
-  return isTiny ? roles.smallest : roles.guaranteeOf(role);
+function getComparedGuarantee(roles: Roles, role: Role): Quantities {
+  const isTiny = roles.getGuaranteeShare(role) < dominantShare(roles.smallest, roles.clusterTotal);
+  return isTiny ? roles.smallest : roles.getGuarantee(role);
 }
 
-/** Of that resource of which the greatest part is there; more than all where something is held that was not promised. */
-export function partOf(some: Quantities, whole: Quantities): number {
-  return greatestPart(some, whole, partOfOne);
+/**
+ * Returns the largest fraction of `whole` over all resources; infinity if `some` has a resource
+ * that `whole` lacks.
+ */
+export function computeFraction(some: Quantities, whole: Quantities): number {
+  return maxRatio(some, whole, computeResourceFraction);
 }
 
-function partOfOne(held: number, promised: number): number {
-  if (held <= 0) return 0;
-  return promised > 0 ? held / promised : Number.POSITIVE_INFINITY;
+function computeResourceFraction(allocated: number, promised: number): number {
+  if (allocated <= 0) return 0;
+  return promised > 0 ? allocated / promised : Number.POSITIVE_INFINITY;
 }

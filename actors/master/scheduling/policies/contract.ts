@@ -1,55 +1,60 @@
 /**
- * A policy says who is next, and nothing else: where it runs is placement's business, who holds what the ledger's.
- * `testing/conformance.ts` is run for each.
+ * The interface of scheduling policies. A policy only decides who is served next: placement chooses
+ * the agent, and the ledger does the accounting. Every policy must pass testing/conformance.ts.
  */
 import { type PolicyName, policyNames } from '../../../../protocol/cluster/role-api.ts';
-import type { Account, Held, Role } from '../roles/role.ts';
+import type { Account, AllocationTotal, Role } from '../roles/role.ts';
 import type { Roles } from '../roles/roles.ts';
 
-/** A request, or a framework that takes anything, as one for an agent's free room. */
-export interface Turn {
-  /** Greater goes first, within a role. */
+/** A queued request, or the standing demand of an offer-based framework. */
+export interface Queued {
+  /** Within a role, a higher priority goes first. */
   readonly priority: number;
-  /** Smaller came earlier. */
+  /** Arrival order. */
   readonly order: number;
-  /** Part of the whole that it needs of its scarcest resource. */
+  /** The dominant share of the cluster that it needs. */
   readonly share: number;
 }
 
-/** Compared from the first number or text on; the least is served first. */
+/** A sort key, compared lexicographically. The lowest is served first. */
 export type Rank = readonly (number | string)[];
 
 export interface Policy {
   readonly name: PolicyName;
-  /** Nobody is served while the first waits. */
+  /** Disables backfill: nothing is placed while the first request waits. */
   readonly isStrict: boolean;
-  /** Two in one line may change their places when agents come or go. */
-  readonly looksAtShares: boolean;
-  /** What a role lacks of its guarantee is given to no other. */
+  /**
+   * The order within a queue depends on the cluster's size, so it changes when agents come or go.
+   */
+  readonly dependsOnShares: boolean;
+  /** The unused part of a role's guarantee is not allocated to other roles. */
   readonly keepsHeadroom?: true;
   /**
-   * Among its siblings in the tree of roles: of a role with all below it (`role.held`), or of what an inner role has for
-   * itself (`role.own`), which stands beside its children. Without it roles make no difference. Only what is held there
-   * may change it.
+   * Ranks a role among its siblings: either its whole subtree (`role.allocated`), or an inner
+   * role's own allocations (`role.own`), which compete with its children. The rank may change only
+   * when that total changes. Without this function, roles are ignored.
    */
-  readonly rankRole?: (role: Role, held: Held) => Rank;
-  /** Of what one framework wants next in one role: among those of that role, or among all. */
-  rankLine(account: Account, next: Turn): Rank;
-  /** Of two in the same line. */
-  isEarlier(a: Turn, b: Turn): boolean;
-  /** Told of each that was served. */
-  served(turn: Turn): void;
+  readonly rankRole?: (role: Role, allocated: AllocationTotal) => Rank;
+  /**
+   * Ranks a framework's queue by its next entry, among the queues of the role or, without
+   * `rankRole`, among all queues.
+   */
+  rankQueue(account: Account, next: Queued): Rank;
+  /** Orders two entries of one queue. */
+  isEarlier(a: Queued, b: Queued): boolean;
+  /** Called for each placed entry. */
+  onServed(entry: Queued): void;
 }
 
 export { type PolicyName, policyNames };
 
 export interface PolicyDeps {
   readonly roles: Roles;
-  /** Only first come, first served can be. */
+  /** Supported only by `fcfs`. */
   readonly isStrict: boolean;
 }
 
-export function byPriority(a: Turn, b: Turn): boolean {
+export function byPriority(a: Queued, b: Queued): boolean {
   return a.priority === b.priority ? a.order < b.order : a.priority > b.priority;
 }
 
@@ -62,25 +67,25 @@ export function isLess(a: Rank, b: Rank): boolean {
   return false;
 }
 
-/** Whether one of two lines is served before the other. */
+/** Whether queue `a` is served before queue `b`. */
 export function isBefore(
   policy: Policy,
-  [a, nextOfA]: readonly [Account, Turn],
-  [b, nextOfB]: readonly [Account, Turn],
+  [a, nextOfA]: readonly [Account, Queued],
+  [b, nextOfB]: readonly [Account, Queued],
 ): boolean {
-  return isLess(wholeRank(policy, a, nextOfA), wholeRank(policy, b, nextOfB));
+  return isLess(getFullRank(policy, a, nextOfA), getFullRank(policy, b, nextOfB));
 }
 
-function wholeRank(policy: Policy, account: Account, next: Turn): Rank {
+function getFullRank(policy: Policy, account: Account, next: Queued): Rank {
   const { role } = account;
-  const line = policy.rankLine(account, next);
+  const queue = policy.rankQueue(account, next);
   const { rankRole } = policy;
-  if (rankRole === undefined) return line;
-  const above = role.path.flatMap((one) => rankRole(one, one.held));
-  return [...above, ...rankRole(role, role.own), ...line];
+  if (rankRole === undefined) return queue;
+  const above = role.path.flatMap((one) => rankRole(one, one.allocated));
+  return [...above, ...rankRole(role, role.own), ...queue];
 }
 
-/** Sums of fractions in another order differ in the last bits, and are equal all the same. */
-export function rounded(part: number): number {
+/** Rounds away floating-point error, so that equal shares compare as equal. */
+export function roundShare(part: number): number {
   return Math.round(part * 1e12) / 1e12;
 }

@@ -1,47 +1,51 @@
 /**
- * Dominant resource fairness: whoever has the smallest part, by weight, of the resource of which he has most (Ghodsi et
- * al., NSDI 2011). Level by level in the tree of roles, then among the frameworks of a role, as Mesos' allocator does;
- * who has fewer offers so far goes first where parts are equal, and then the name decides.
+ * Dominant Resource Fairness (Ghodsi et al., NSDI 2011): the lowest weighted dominant share goes
+ * first. As in Mesos' allocator, it is applied at each level of the role tree and then among the
+ * frameworks of a role. Ties go to the one with fewer allocations so far, and then by name.
  */
 import { dominantShare, type Quantities } from '../../../../protocol/resources/quantities.ts';
-import type { Bound, Held, Role } from '../roles/role.ts';
+import type { AllocationTotal, Quota, Role } from '../roles/role.ts';
 import type { Roles } from '../roles/roles.ts';
-import { byPriority, type Policy, type PolicyDeps, rounded } from './contract.ts';
+import { byPriority, type Policy, type PolicyDeps, roundShare } from './contract.ts';
 
 export function drf({ roles }: PolicyDeps): Policy {
-  const shareOf = (held: Held, weight = 1) =>
-    held.measured(roles.version, () =>
-      rounded(dominantShare(held.quantities, roles.whole) / weight),
+  const getShare = (allocated: AllocationTotal, weight = 1) =>
+    allocated.getShare(roles.version, () =>
+      roundShare(dominantShare(allocated.quantities, roles.clusterTotal) / weight),
     );
   return {
     name: 'drf',
     isStrict: false,
-    looksAtShares: false,
+    dependsOnShares: false,
     keepsHeadroom: true,
-    rankRole: (role, held) => {
-      const isOwn = held === role.own;
-      const share = shareOf(held, isOwn ? 1 : role.settings.weight);
-      // Who has not what he was promised goes before all others.
-      const isFirst = !isOwn && isPromisedMore(roles, role, held.quantities);
-      return [isFirst ? 0 : 1, share, held.times, role.name];
+    rankRole: (role, allocated) => {
+      const isOwn = allocated === role.own;
+      const share = getShare(allocated, isOwn ? 1 : role.settings.weight);
+      // A role below its guarantee goes before all others.
+      const isFirst = !isOwn && isBelowGuarantee(roles, role, allocated.quantities);
+      return [isFirst ? 0 : 1, share, allocated.allocationCount, role.name];
     },
-    rankLine: ({ frameworkId, held }) => [shareOf(held), held.times, frameworkId],
+    rankQueue: ({ frameworkId, allocated }) => [
+      getShare(allocated),
+      allocated.allocationCount,
+      frameworkId,
+    ],
     isEarlier: byPriority,
-    served: () => undefined,
+    onServed: () => undefined,
   };
 }
 
-/** Whether a role with so much has less than the guarantee that somebody has set for it. */
-export function isPromisedMore(roles: Roles, role: Role, held: Quantities): boolean {
-  const promise = role.settings.guarantee;
-  if (promise === undefined) return false;
-  const guarantee = roles.guaranteeOf(role);
-  for (const name in namesIn(promise, guarantee))
-    if ((held[name] ?? 0) < guarantee[name]!) return true;
+/** Whether the role would be below its explicit guarantee with this allocation. */
+export function isBelowGuarantee(roles: Roles, role: Role, allocated: Quantities): boolean {
+  const configured = role.settings.guarantee;
+  if (configured === undefined) return false;
+  const guarantee = roles.getGuarantee(role);
+  for (const name in getGuaranteedResources(configured, guarantee))
+    if ((allocated[name] ?? 0) < guarantee[name]!) return true;
   return false;
 }
 
-/** A promise of memory says nothing of processors. */
-function namesIn(promise: Bound, guarantee: Quantities): Quantities {
-  return 'amounts' in promise ? promise.amounts : guarantee;
+/** A guarantee with amounts applies only to the resources that it names. */
+function getGuaranteedResources(configured: Quota, guarantee: Quantities): Quantities {
+  return 'amounts' in configured ? configured.amounts : guarantee;
 }

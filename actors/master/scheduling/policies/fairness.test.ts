@@ -6,7 +6,7 @@
  */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { agentOf, requestOf, SmallMaster } from '../allocator/testing/small-master.ts';
+import { createAgent, createRequest, SmallMaster } from '../allocator/testing/small-master.ts';
 
 /** Of a task, or of the pool: processors and memory. */
 type Amounts = readonly [cpus: number, mem: number];
@@ -15,11 +15,11 @@ type Amounts = readonly [cpus: number, mem: number];
 function sharedOut(pool: Amounts, demands: readonly Amounts[]): readonly number[] {
   const master = new SmallMaster('drf');
   const [cpus, mem] = pool;
-  master.addAgent(agentOf('pool', { cpus, mem }));
+  master.addAgent(createAgent('pool', { cpus, mem }));
   for (const [user, demand] of demands.entries())
     for (let number = 0; number <= tasksIn(pool, demand); number++)
-      master.wait(
-        requestOf(
+      master.enqueue(
+        createRequest(
           `${user}-${number}`,
           { cpus: demand[0], mem: demand[1] },
           { role: `user${user}` },

@@ -1,14 +1,17 @@
-/** First come, first served: in the order of submission; within a line a greater priority goes first. */
+/**
+ * First come, first served: queues are served in order of submission. Within a queue, a higher
+ * priority goes first.
+ */
 import { byPriority, type Policy, type PolicyDeps } from './contract.ts';
 
 export function fcfs({ isStrict }: PolicyDeps): Policy {
   return {
     name: 'fcfs',
     isStrict,
-    looksAtShares: false,
-    // Of frameworks that take anything several may have come at the same time: who has had less.
-    rankLine: ({ held }, { order }) => [order, held.times],
+    dependsOnShares: false,
+    // Offer-based frameworks can tie on order; then the one with fewer allocations goes first.
+    rankQueue: ({ allocated }, { order }) => [order, allocated.allocationCount],
     isEarlier: byPriority,
-    served: () => undefined,
+    onServed: () => undefined,
   };
 }

@@ -1,9 +1,9 @@
 /** Each policy's own order, and the suite that all have in common. */
 import { describe, expect, test } from 'vitest';
 import {
-  agentOf,
-  agentOfPlacement,
-  requestOf,
+  createAgent,
+  createRequest,
+  getPlacedAgent,
   SmallMaster,
 } from '../allocator/testing/small-master.ts';
 import { DEFAULT_SETTINGS } from '../roles/role.ts';
@@ -16,18 +16,18 @@ for (const name of ['fcfs', 'lrf', 'capacity', 'drf'] as const) conformsToPolicy
 function order(policy: PolicyName, prepare: (master: SmallMaster) => void): readonly string[] {
   const master = new SmallMaster(policy);
   prepare(master);
-  master.addAgent(agentOf('a', { cpus: 1000, mem: 1_000_000 }));
+  master.addAgent(createAgent('a', { cpus: 1000, mem: 1_000_000 }));
   return master.placed();
 }
 
 describe('fcfs', () => {
   test('goes by the order of submission across roles, and by priority within one', () => {
     const placed = order('fcfs', (master) =>
-      master.wait(
-        requestOf('x1', {}, { role: 'x' }),
-        requestOf('y1', {}, { role: 'y' }),
-        requestOf('y2', {}, { role: 'y', priority: 5 }),
-        requestOf('x2', {}, { role: 'x' }),
+      master.enqueue(
+        createRequest('x1', {}, { role: 'x' }),
+        createRequest('y1', {}, { role: 'y' }),
+        createRequest('y2', {}, { role: 'y', priority: 5 }),
+        createRequest('x2', {}, { role: 'x' }),
       ),
     );
     // y2 goes before y1 in its role, and its own submission came after x1's.
@@ -36,16 +36,16 @@ describe('fcfs', () => {
 
   test('keeps an agent for the first that waits for room; others use the rest', () => {
     const master = new SmallMaster('fcfs');
-    const used = master.addAgent(agentOf('a'), { cpus: 1 });
-    master.addAgent(agentOf('b'), { cpus: 2 });
-    master.wait(requestOf('big', { cpus: 4 }));
+    const used = master.addAgent(createAgent('a'), { cpus: 1 });
+    master.addAgent(createAgent('b'), { cpus: 2 });
+    master.enqueue(createRequest('big', { cpus: 4 }));
     expect(master.placed()).toEqual([]);
-    for (let index = 0; index < 4; index++) master.wait(requestOf(`s${index}`));
+    for (let index = 0; index < 4; index++) master.enqueue(createRequest(`s${index}`));
     // Agent a has more room and is kept: the small ones get b.
     const placements = master.allocate();
     expect(placements.map(({ request }) => request?.requestId)).toEqual(['s0', 's1']);
-    expect(placements.map(agentOfPlacement)).toEqual(['b', 'b']);
-    master.ledger.give(used);
+    expect(placements.map(getPlacedAgent)).toEqual(['b', 'b']);
+    master.ledger.release(used);
     expect(master.placed()).toEqual(['big']);
     master.end('s0', 's1');
     expect(master.placed()).toEqual(['s2', 's3']);
@@ -56,9 +56,9 @@ describe('fcfs', () => {
     const boundedTo = (cpus: number) =>
       master.roles.set('r', { ...DEFAULT_SETTINGS, maximum: { amounts: { cpus: cpus * 1000 } } });
     boundedTo(8);
-    master.addAgent(agentOf('a'), { cpus: 3 });
-    master.wait(requestOf('big', { cpus: 4 }, { role: 'r' }));
-    master.wait(requestOf('small', {}, { role: 'r' }));
+    master.addAgent(createAgent('a'), { cpus: 3 });
+    master.enqueue(createRequest('big', { cpus: 4 }, { role: 'r' }));
+    master.enqueue(createRequest('small', {}, { role: 'r' }));
     expect(master.placed()).toEqual([]);
     boundedTo(3);
     master.allocator.settingsChanged();
@@ -67,11 +67,14 @@ describe('fcfs', () => {
 
   test('strict: nobody passes the first, in no role', () => {
     const master = new SmallMaster('fcfs', true);
-    const used = master.addAgent(agentOf('a'), { cpus: 2 });
-    master.wait(requestOf('big', { cpus: 4 }), requestOf('small', {}, { role: 'other' }));
+    const used = master.addAgent(createAgent('a'), { cpus: 2 });
+    master.enqueue(
+      createRequest('big', { cpus: 4 }),
+      createRequest('small', {}, { role: 'other' }),
+    );
     expect(master.placed()).toEqual([]);
     expect(master.placed()).toEqual([]);
-    master.ledger.give(used);
+    master.ledger.release(used);
     expect(master.placed()).toEqual(['big']);
     master.end('big');
     expect(master.placed()).toEqual(['small']);
@@ -79,17 +82,17 @@ describe('fcfs', () => {
 
   test('agents take turns', () => {
     const master = new SmallMaster('fcfs');
-    for (const id of ['a', 'b', 'c']) master.addAgent(agentOf(id));
-    for (let index = 0; index < 6; index++) master.wait(requestOf(`t${index}`));
-    expect(master.allocate().map(agentOfPlacement)).toEqual(['a', 'b', 'c', 'a', 'b', 'c']);
+    for (const id of ['a', 'b', 'c']) master.addAgent(createAgent(id));
+    for (let index = 0; index < 6; index++) master.enqueue(createRequest(`t${index}`));
+    expect(master.allocate().map(getPlacedAgent)).toEqual(['a', 'b', 'c', 'a', 'b', 'c']);
   });
 
   test('a framework that takes anything has its turn among those who wait', () => {
     const master = new SmallMaster('fcfs');
-    master.wait(requestOf('t1', { cpus: 2 }));
-    master.take('f', 'default');
-    master.wait(requestOf('t2', { cpus: 2 }));
-    master.addAgent(agentOf('a'));
+    master.enqueue(createRequest('t1', { cpus: 2 }));
+    master.addOfferConsumer('f', 'default');
+    master.enqueue(createRequest('t2', { cpus: 2 }));
+    master.addAgent(createAgent('a'));
     expect(master.allocate().map(({ request }) => request?.requestId)).toEqual(['t1', undefined]);
   });
 });
@@ -97,10 +100,10 @@ describe('fcfs', () => {
 describe('lrf', () => {
   test('the smallest part of the cluster goes first, whatever resource is scarce to it', () => {
     const placed = order('lrf', (master) =>
-      master.wait(
-        requestOf('processors', { cpus: 100, mem: 0 }),
-        requestOf('memory', { cpus: 0, mem: 50_000 }),
-        requestOf('little', { cpus: 1, mem: 1 }, { role: 'other' }),
+      master.enqueue(
+        createRequest('processors', { cpus: 100, mem: 0 }),
+        createRequest('memory', { cpus: 0, mem: 50_000 }),
+        createRequest('little', { cpus: 1, mem: 1 }, { role: 'other' }),
       ),
     );
     expect(placed).toEqual(['little', 'memory', 'processors']);
@@ -108,9 +111,9 @@ describe('lrf', () => {
 
   test('who was passed by a hundred later ones goes before all', () => {
     const placed = order('lrf', (master) => {
-      for (let index = 0; index < 150; index++) master.wait(requestOf(`before${index}`));
-      master.wait(requestOf('big', { cpus: 2 }));
-      for (let index = 0; index < 150; index++) master.wait(requestOf(`after${index}`));
+      for (let index = 0; index < 150; index++) master.enqueue(createRequest(`before${index}`));
+      master.enqueue(createRequest('big', { cpus: 2 }));
+      for (let index = 0; index < 150; index++) master.enqueue(createRequest(`after${index}`));
     });
     expect(placed.indexOf('big')).toBe(250);
   });
@@ -121,10 +124,10 @@ describe('drf', () => {
   test('weights, level by level', () => {
     const master = new SmallMaster('drf');
     master.roles.set('x', { ...DEFAULT_SETTINGS, weight: 3 });
-    master.addAgent(agentOf('a', { cpus: 12 }));
+    master.addAgent(createAgent('a', { cpus: 12 }));
     for (let index = 0; index < 12; index++)
       for (const role of ['x/one', 'x/two', 'y'])
-        master.wait(requestOf(`${role}${index}`, { mem: 0 }, { role }));
+        master.enqueue(createRequest(`${role}${index}`, { mem: 0 }, { role }));
     const count = (role: string) => master.roles.find(role)?.tasks;
     expect(master.placed()).toHaveLength(12);
     expect(['x', 'x/one', 'x/two', 'y'].map(count)).toEqual([9, 5, 4, 3]);
@@ -132,16 +135,16 @@ describe('drf', () => {
 });
 
 describe('capacity', () => {
-  const part = (share: number) => ({ ...DEFAULT_SETTINGS, guarantee: { part: share } });
+  const part = (share: number) => ({ ...DEFAULT_SETTINGS, guarantee: { fraction: share } });
 
   test('who has the smallest part of his guarantee goes first', () => {
     const master = new SmallMaster('capacity');
     master.roles.set('a', part(0.25));
     master.roles.set('b', part(0.75));
-    master.addAgent(agentOf('n', { cpus: 8 }));
+    master.addAgent(createAgent('n', { cpus: 8 }));
     for (let index = 0; index < 8; index++)
       for (const role of ['a', 'b'])
-        master.wait(requestOf(`${role}${index}`, { mem: 0 }, { role }));
+        master.enqueue(createRequest(`${role}${index}`, { mem: 0 }, { role }));
     expect(master.placed()).toEqual(['b0', 'a0', 'b1', 'b2', 'b3', 'a1', 'b4', 'b5']);
   });
 
@@ -149,10 +152,10 @@ describe('capacity', () => {
     const master = new SmallMaster('capacity');
     master.roles.set('low', part(0.5));
     master.roles.set('high', { ...part(0.25), priority: 5 });
-    master.addAgent(agentOf('n', { cpus: 8 }));
+    master.addAgent(createAgent('n', { cpus: 8 }));
     for (let index = 0; index < 8; index++)
       for (const role of ['low', 'high'])
-        master.wait(requestOf(`${role}${index}`, { mem: 0 }, { role }));
+        master.enqueue(createRequest(`${role}${index}`, { mem: 0 }, { role }));
     expect(master.placed()).toEqual([
       ...['high0', 'high1', 'low0', 'low1', 'low2', 'low3'],
       ...['high2', 'high3'],

@@ -1,4 +1,4 @@
-/** The policies there are, by the names under which they are chosen. */
+/** The available scheduling policies, by name. */
 import { capacity } from './capacity.ts';
 import type { Policy, PolicyDeps, PolicyName } from './contract.ts';
 import { drf } from './drf.ts';

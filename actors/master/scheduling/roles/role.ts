@@ -1,9 +1,8 @@
 /**
- * A role: a queue in one tree of names. It knows its settings and what is held in it and below; the ledger keeps the
- * sums (ledger/ledger.ts).
+ * A role: a node in the tree of hierarchical queues, with its settings and allocation totals. The
+ * ledger updates the totals.
  */
 
-import type { Bound } from '../../../../protocol/cluster/role-bounds.ts';
 import type { FrameworkId } from '../../../../protocol/core/ids.ts';
 import {
   change,
@@ -11,35 +10,36 @@ import {
   isNothing,
   tally,
 } from '../../../../protocol/resources/quantities.ts';
+import type { Quota } from '../../../../protocol/resources/role-quota.ts';
 import type { UserLimit } from './user-limit.ts';
 
-export type { Bound };
+export type { Quota };
 
 export interface RoleSettings {
-  /** Of shares, beside its siblings. */
+  /** The role's fair share relative to its siblings. */
   readonly weight: number;
-  /** What it can have whenever it asks for it. */
-  readonly guarantee?: Bound;
-  /** What it never passes. */
-  readonly maximum?: Bound;
-  /** Greater goes first, among those that have their guarantee and among those that do not. */
+  /** Resources that the role can always get on demand. */
+  readonly guarantee?: Quota;
+  /** Resources that the role never exceeds. */
+  readonly maximum?: Quota;
+  /** A higher priority goes first, separately among roles below and above their guarantee. */
   readonly priority: number;
-  /** Tasks that run at one time, those of its children too. */
+  /** Maximum number of running tasks, including those of subroles. */
   readonly tasksMax?: number;
   readonly tasksPerUserMax?: number;
-  /** Without it a user may have all that the role has. */
+  /** Without it, one user may use the whole role. */
   readonly userLimit?: UserLimit;
 }
 
 export const DEFAULT_SETTINGS: RoleSettings = { weight: 1, priority: 0 };
 
-/** A sum of what is held, with the number by which a policy compares it: asked for more often than it changes. */
-export class Held {
+/** A total of allocations, with a cache for the share that a policy computes from it. */
+export class AllocationTotal {
   readonly quantities = tally();
-  /** How often something was given. */
-  times = 0;
-  private measure = 0;
-  /** Of the roles for which it was worked out; -1: it is to be worked out again. */
+  /** Number of allocations ever made. */
+  allocationCount = 0;
+  private cachedShare = 0;
+  /** The role tree version that the cached share is valid for; -1 if it is invalid. */
   private version = -1;
 
   change(by: FullQuantities, sign: 1 | -1): void {
@@ -47,47 +47,50 @@ export class Held {
     this.version = -1;
   }
 
-  /** `version` is another one when `workOut` would give something else for the same sum. */
-  measured(version: number, workOut: () => number): number {
+  /**
+   * Returns the cached share. `version` must change whenever `compute` would return something else
+   * for the same total.
+   */
+  getShare(version: number, compute: () => number): number {
     if (this.version !== version) {
-      this.measure = workOut();
+      this.cachedShare = compute();
       this.version = version;
     }
-    return this.measure;
+    return this.cachedShare;
   }
 }
 
-/** One framework in one role. */
+/** The allocations of one framework in one role. */
 export interface Account {
-  /** Greater than that of those who came before. */
+  /** Creation order. */
   order: number;
   readonly frameworkId: FrameworkId;
   readonly role: Role;
-  readonly held: Held;
-  /** Holdings, and places in line: without any the account goes. */
-  uses: number;
+  readonly allocated: AllocationTotal;
+  /** Reference count of allocations and queues. The account is deleted at zero. */
+  refCount: number;
 }
 
 export class Role {
-  /** Of the root ''. */
+  /** '' for the root. */
   readonly name: string;
   readonly parent: Role | undefined;
-  /** From the one below the root down to this. */
+  /** The ancestors below the root, top down, and the role itself. */
   readonly path: readonly Role[];
   readonly children = new Map<string, Role>();
   readonly accounts = new Map<FrameworkId, Account>();
   settings = DEFAULT_SETTINGS;
-  /** Whether somebody has set it: then it stays, also unused. */
-  isSet = false;
-  /** With all below. */
-  readonly held = new Held();
-  /** Of its own accounts alone, which stand beside the children. */
-  readonly own = new Held();
-  /** Started for task requests, with all below. */
+  /** Whether an operator has configured the role. If so, it is kept even when unused. */
+  isConfigured = false;
+  /** Includes subroles. */
+  readonly allocated = new AllocationTotal();
+  /** Only the role's own accounts, which compete with its children. */
+  readonly own = new AllocationTotal();
+  /** Number of tasks placed for requests, including those of subroles. */
   tasks = 0;
-  readonly tasksOf = new Map<string, number>();
-  /** By user, with all below: how many sorts of requests wait for them. */
-  readonly waitingOf = new Map<string, number>();
+  readonly tasksByUser = new Map<string, number>();
+  /** Number of pending request groups by user, including those of subroles. */
+  readonly pendingGroupsByUser = new Map<string, number>();
 
   constructor(name: string, parent: Role | undefined) {
     this.name = name;
@@ -98,7 +101,13 @@ export class Role {
   account(frameworkId: FrameworkId): Account {
     let account = this.accounts.get(frameworkId);
     if (account === undefined) {
-      account = { order: 0, frameworkId, role: this, held: new Held(), uses: 0 };
+      account = {
+        order: 0,
+        frameworkId,
+        role: this,
+        allocated: new AllocationTotal(),
+        refCount: 0,
+      };
       this.accounts.set(frameworkId, account);
     }
     return account;
@@ -112,20 +121,20 @@ export class Role {
 
   get isUsed(): boolean {
     return (
-      this.isSet ||
+      this.isConfigured ||
       this.children.size > 0 ||
       this.accounts.size > 0 ||
-      !isNothing(this.held.quantities)
+      !isNothing(this.allocated.quantities)
     );
   }
 
   countTasks(more: number, user: string): void {
     this.tasks += more;
-    count(this.tasksOf, user, more);
+    count(this.tasksByUser, user, more);
   }
 
-  countWaiting(user: string, more: 1 | -1): void {
-    count(this.waitingOf, user, more);
+  countPending(user: string, more: 1 | -1): void {
+    count(this.pendingGroupsByUser, user, more);
   }
 }
 

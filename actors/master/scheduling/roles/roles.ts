@@ -1,6 +1,5 @@
-/** The roles there are, and what their guarantees and maxima come to. */
+/** The role tree, and the effective guarantees and maxima of its roles. */
 
-import { DEFAULT_ROLE, roleProblem } from '../../../../protocol/cluster/role-names.ts';
 import {
   add,
   dominantShare,
@@ -9,57 +8,62 @@ import {
   type Tally,
   tally,
 } from '../../../../protocol/resources/quantities.ts';
-import { type Bound, DEFAULT_SETTINGS, Role, type RoleSettings } from './role.ts';
+import { DEFAULT_ROLE, validateRoleName } from '../../../../protocol/resources/role-names.ts';
+import { DEFAULT_SETTINGS, type Quota, Role, type RoleSettings } from './role.ts';
 
 export class Roles {
   readonly root = new Role('', undefined);
-  /** Grows with whatever shares and guarantees depend on, but for what is held. */
+  /**
+   * Incremented when anything other than allocations changes that shares and guarantees depend on.
+   */
   version = 0;
-  /** A role that is guaranteed less than this is compared with others as if it had so much: no task is smaller. */
+  /**
+   * The size of the smallest task. A smaller guarantee is rounded up to it when roles are compared.
+   */
   smallest: Quantities = {};
-  /** Those whose bounds come to something else when agents come or go. */
+  /** Roles whose effective quota depends on the cluster's size. */
   readonly relative = new Set<Role>();
   private readonly usable: Tally = tally();
-  /** What guarantees come to, for this version. */
+  /** Cache of effective guarantees for the current version. */
   private readonly guarantees = new Map<Role, Quantities>();
   private readonly sizes = new Map<Role, number>();
-  /** Of the children of a role together: each of them asks for it. */
-  private readonly promises = new Map<Role, { promised: Quantities; weights: number }>();
+  /** Cache of the summed guarantees and weights of each role's children. */
+  private readonly childGuarantees = new Map<Role, { guaranteed: Quantities; weights: number }>();
 
-  /** What the usable agents have together. */
-  get whole(): Quantities {
+  /** The total resources of all open agents. */
+  get clusterTotal(): Quantities {
     return this.usable;
   }
 
-  agentOpened(total: Quantities): void {
+  addCapacity(total: Quantities): void {
     add(this.usable, total);
-    this.changed();
+    this.invalidate();
   }
 
-  agentClosed(total: Quantities): void {
+  removeCapacity(total: Quantities): void {
     subtract(this.usable, total);
-    this.changed();
+    this.invalidate();
   }
 
-  changed(): void {
+  invalidate(): void {
     this.version += 1;
     this.guarantees.clear();
     this.sizes.clear();
-    this.promises.clear();
+    this.childGuarantees.clear();
   }
 
-  /** Made where it is not there. `*` is the default one, and so is what can be no role. */
-  obtain(name: string): Role {
+  /** Returns the role, creating it if needed. `*` and invalid names map to the default role. */
+  getOrCreate(name: string): Role {
     const known = this.root.children.get(name);
     if (known !== undefined) return known;
-    const legal = name === '*' || roleProblem(name) !== undefined ? DEFAULT_ROLE : name;
+    const legal = name === '*' || validateRoleName(name) !== undefined ? DEFAULT_ROLE : name;
     let role = this.root;
     for (const part of legal.split('/')) {
       let child = role.children.get(part);
       if (child === undefined) {
         child = new Role(role === this.root ? part : `${role.name}/${part}`, role);
         role.children.set(part, child);
-        this.changed();
+        this.invalidate();
       }
       role = child;
     }
@@ -73,33 +77,33 @@ export class Roles {
   }
 
   set(name: string, settings: RoleSettings): Role {
-    const role = this.obtain(name);
+    const role = this.getOrCreate(name);
     role.settings = settings;
-    role.isSet = true;
+    role.isConfigured = true;
     const { maximum, userLimit } = settings;
-    if (userLimit !== undefined || (maximum !== undefined && 'part' in maximum))
+    if (userLimit !== undefined || (maximum !== undefined && 'fraction' in maximum))
       this.relative.add(role);
     else this.relative.delete(role);
-    this.changed();
+    this.invalidate();
     return role;
   }
 
-  /** Back to what an unknown role has. */
+  /** Resets the role to the default settings. */
   unset(name: string): void {
     const role = this.find(name);
     if (role === undefined) return;
     role.settings = DEFAULT_SETTINGS;
-    role.isSet = false;
+    role.isConfigured = false;
     this.relative.delete(role);
-    this.changed();
+    this.invalidate();
     this.drop(role);
   }
 
-  /** Those that nobody uses or has set go. */
+  /** Deletes the role and its ancestors as far as they are unused and not configured. */
   drop(unused: Role): void {
     for (let role = unused; role.parent !== undefined && !role.isUsed; role = role.parent) {
       role.parent.children.delete(role.name.slice(role.name.lastIndexOf('/') + 1));
-      this.changed();
+      this.invalidate();
     }
   }
 
@@ -111,82 +115,91 @@ export class Roles {
   }
 
   /**
-   * What a role can have whenever it asks for it. Without a guarantee of its own it is a share, by weight, of what its
-   * siblings' guarantees leave. Guarantees that are more than there is shrink in proportion.
+   * Returns a role's effective guarantee. A role without an explicit one gets a weighted share of
+   * what its siblings' guarantees leave. Guarantees that exceed the parent's are scaled down
+   * proportionally.
    */
-  guaranteeOf(role: Role): Quantities {
+  getGuarantee(role: Role): Quantities {
     let guarantee = this.guarantees.get(role);
     if (guarantee === undefined) {
-      guarantee = this.workOutGuarantee(role);
+      guarantee = this.computeGuarantee(role);
       this.guarantees.set(role, guarantee);
     }
     return guarantee;
   }
 
-  /** Of its guarantee, as a part of the whole. */
-  sizeOf(role: Role): number {
+  /** Returns the role's guarantee as a dominant share of the cluster. */
+  getGuaranteeShare(role: Role): number {
     let size = this.sizes.get(role);
     if (size === undefined) {
-      size = dominantShare(this.guaranteeOf(role), this.whole);
+      size = dominantShare(this.getGuarantee(role), this.clusterTotal);
       this.sizes.set(role, size);
     }
     return size;
   }
 
-  private workOutGuarantee(role: Role): Quantities {
+  private computeGuarantee(role: Role): Quantities {
     const { parent } = role;
-    if (parent === undefined) return this.whole;
-    const whole = this.guaranteeOf(parent);
-    const { promised, weights } = this.promisesBelow(parent, whole);
+    if (parent === undefined) return this.clusterTotal;
+    const clusterTotal = this.getGuarantee(parent);
+    const { guaranteed, weights } = this.sumChildGuarantees(parent, clusterTotal);
     const guarantee: Tally = {};
     const { guarantee: own, weight } = role.settings;
-    for (const name in whole) {
-      const [there, given] = [whole[name]!, promised[name] ?? 0];
-      if (own === undefined) guarantee[name] = (Math.max(0, there - given) * weight) / weights;
-      else guarantee[name] = amountOf(own, whole, name) * (given > there ? there / given : 1);
+    for (const name in clusterTotal) {
+      const [available, guaranteedAmount] = [clusterTotal[name]!, guaranteed[name] ?? 0];
+      if (own === undefined)
+        guarantee[name] = (Math.max(0, available - guaranteedAmount) * weight) / weights;
+      else
+        guarantee[name] =
+          resolveAmount(own, clusterTotal, name) *
+          (guaranteedAmount > available ? available / guaranteedAmount : 1);
     }
     return guarantee;
   }
 
-  /** What the guarantees of the children come to, and the weights of those that have none. */
-  private promisesBelow(parent: Role, whole: Quantities) {
-    const known = this.promises.get(parent);
+  /** Sums the explicit guarantees of the children, and the weights of those without one. */
+  private sumChildGuarantees(parent: Role, clusterTotal: Quantities) {
+    const known = this.childGuarantees.get(parent);
     if (known !== undefined) return known;
-    const promised: Tally = {};
+    const guaranteed: Tally = {};
     let weights = 0;
     for (const { settings } of parent.children.values()) {
       if (settings.guarantee === undefined) weights += settings.weight;
       else
-        for (const name in whole)
-          promised[name] = (promised[name] ?? 0) + amountOf(settings.guarantee, whole, name);
+        for (const name in clusterTotal)
+          guaranteed[name] =
+            (guaranteed[name] ?? 0) + resolveAmount(settings.guarantee, clusterTotal, name);
     }
-    const found = { promised, weights };
-    this.promises.set(parent, found);
+    const found = { guaranteed: guaranteed, weights };
+    this.childGuarantees.set(parent, found);
     return found;
   }
 
-  /** Undefined: it has none. A part is one of the parent's maximum, not of its guarantee. */
-  maximumOf(role: Role): Quantities | undefined {
+  /**
+   * Returns the role's effective maximum, if it has one. A fraction refers to the parent's maximum,
+   * not to its guarantee.
+   */
+  getMaximum(role: Role): Quantities | undefined {
     const { maximum } = role.settings;
     if (maximum === undefined) return undefined;
     if ('amounts' in maximum) return maximum.amounts;
-    const above = role.parent === undefined ? undefined : this.reachOf(role.parent);
-    const whole = above ?? this.whole;
+    const above = role.parent === undefined ? undefined : this.getInheritedMaximum(role.parent);
+    const clusterTotal = above ?? this.clusterTotal;
     const bound: Tally = {};
-    for (const name in whole) bound[name] = amountOf(maximum, whole, name);
+    for (const name in clusterTotal) bound[name] = resolveAmount(maximum, clusterTotal, name);
     return bound;
   }
 
-  /** The nearest maximum that holds for a role. */
-  private reachOf(role: Role): Quantities | undefined {
+  /** Returns the maximum of the role or of its nearest ancestor that has one. */
+  private getInheritedMaximum(role: Role): Quantities | undefined {
     for (let at: Role | undefined = role; at !== undefined; at = at.parent) {
-      const maximum = this.maximumOf(at);
+      const maximum = this.getMaximum(at);
       if (maximum !== undefined) return maximum;
     }
     return undefined;
   }
 }
 
-function amountOf(bound: Bound, whole: Quantities, name: string): number {
-  return 'part' in bound ? bound.part * (whole[name] ?? 0) : (bound.amounts[name] ?? 0);
+function resolveAmount(bound: Quota, whole: Quantities, name: string): number {
+  return 'fraction' in bound ? bound.fraction * (whole[name] ?? 0) : (bound.amounts[name] ?? 0);
 }

@@ -1,37 +1,37 @@
 /** How a role is divided among its users. What YARN does in such cases is played in simulation/play/. */
 import { expect, test } from 'vitest';
-import { ofAmounts } from '../../../../protocol/resources/quantities.ts';
-import { agentOf, requestOf, SmallMaster } from '../allocator/testing/small-master.ts';
+import { fromAmounts } from '../../../../protocol/resources/quantities.ts';
+import { createAgent, createRequest, SmallMaster } from '../allocator/testing/small-master.ts';
 import { DEFAULT_SETTINGS } from './role.ts';
 
 const limitOf = (factor: number, partMin: number) => ({
   ...DEFAULT_SETTINGS,
-  guarantee: { part: 0.5 },
-  userLimit: { factor, partMin, step: ofAmounts({ cpus: 1, mem: 1024 }) },
+  guarantee: { fraction: 0.5 },
+  userLimit: { factor, partMin, step: fromAmounts({ cpus: 1, mem: 1024 }) },
 });
 
 /** Tasks of one cpu, each user's all at once, in a role that has half of 16 cpus. */
-function placed(factor: number, partMin: number, wanted: object) {
+function placed(factor: number, partMin: number, requested: object) {
   const master = new SmallMaster('capacity');
   master.roles.set('r', limitOf(factor, partMin));
-  for (const [user, count] of Object.entries(wanted))
+  for (const [user, count] of Object.entries(requested))
     for (let index = 0; index < count; index++)
-      master.wait(requestOf(`${user}${index}`, { mem: 1024 }, { role: 'r', user }));
-  master.addAgent(agentOf('n', { cpus: 16, mem: 16 * 1024 }));
+      master.enqueue(createRequest(`${user}${index}`, { mem: 1024 }, { role: 'r', user }));
+  master.addAgent(createAgent('n', { cpus: 16, mem: 16 * 1024 }));
   master.placed();
-  return { master, held: Object.fromEntries(master.roles.find('r')!.tasksOf) };
+  return { master, allocated: Object.fromEntries(master.roles.find('r')!.tasksByUser) };
 }
 
 test.each([
   // At the limit there is one more.
-  { factor: 1, partMin: 1, wanted: { u: 16 }, held: { u: 9 } },
-  { factor: 0.5, partMin: 1, wanted: { u: 16 }, held: { u: 5 } },
-  { factor: 0.5, partMin: 1, wanted: { u: 16, v: 16 }, held: { u: 5, v: 5 } },
-  { factor: 100, partMin: 1, wanted: { u: 16 }, held: { u: 16 } },
-  { factor: 100, partMin: 0.5, wanted: { u: 16, v: 16 }, held: { u: 9, v: 7 } },
-  { factor: 100, partMin: 0.5, wanted: { u: 16, v: 2 }, held: { u: 14, v: 2 } },
-])('factor $factor, at least $partMin: of $wanted run $held', ({ held, ...given }) => {
-  expect(placed(given.factor, given.partMin, given.wanted).held).toEqual(held);
+  { factor: 1, partMin: 1, requested: { u: 16 }, allocated: { u: 9 } },
+  { factor: 0.5, partMin: 1, requested: { u: 16 }, allocated: { u: 5 } },
+  { factor: 0.5, partMin: 1, requested: { u: 16, v: 16 }, allocated: { u: 5, v: 5 } },
+  { factor: 100, partMin: 1, requested: { u: 16 }, allocated: { u: 16 } },
+  { factor: 100, partMin: 0.5, requested: { u: 16, v: 16 }, allocated: { u: 9, v: 7 } },
+  { factor: 100, partMin: 0.5, requested: { u: 16, v: 2 }, allocated: { u: 14, v: 2 } },
+])('factor $factor, at least $partMin: of $wanted run $held', ({ allocated, ...given }) => {
+  expect(placed(given.factor, given.partMin, given.requested).allocated).toEqual(allocated);
 });
 
 test('whoever is over his limit goes on when his own tasks end', () => {

@@ -1,35 +1,40 @@
 /**
- * The commands of ZooKeeper's AdminServer: `GET /commands/NAME` answers with JSON. Every body has `command` and
- * `error`; what stands beside them is named as ZooKeeper names it.
+ * The commands of ZooKeeper's AdminServer. `GET /commands/NAME` returns JSON with `command`,
+ * `error`, and further fields named as in ZooKeeper.
  */
 
-import { configurationPairs, environmentPairs } from '../words/configuration.ts';
-import { briefConnectionBody, connectionBody } from '../words/connections.ts';
-import { fullVersion, monitorValues, summaryValues } from '../words/monitor.ts';
-import { type ConnectionReport, groupBy, NOT_SERVING, type ServerReport } from '../words/report.ts';
+import { configurationPairs, environmentPairs } from '../four-letter-words/configuration.ts';
+import { briefConnectionBody, connectionBody } from '../four-letter-words/connections.ts';
+import { fullVersion, monitorValues, summaryValues } from '../four-letter-words/monitor.ts';
+import { type ConnectionReport, groupBy, NOT_SERVING, type ServerReport } from '../stats/report.ts';
 import { leaderBody, observersBody, votingViewBody, zabStateBody } from './ensemble.ts';
 
-/** Numbers beyond those of JavaScript are bigints in it: `admin/http.ts` writes them as JSON has them. */
+/** May contain bigints, which `admin/http.ts` writes as plain JSON numbers. */
 export type AdminBody = Readonly<Record<string, unknown>>;
 
-/** What the gateway must do beside the answer. */
+/** The counters that the gateway resets after a command. */
 export type AdminReset = 'connections' | 'statistics';
 
-/** ZooKeeper's own counts up to 2; what is hashed here is not the same, and only members of one ensemble compare it. */
+/**
+ * ZooKeeper's current digest version. The hash itself differs, but only members of one ensemble
+ * compare it.
+ */
 const DIGEST_VERSION = 2;
 
 interface AdminCommand {
-  /** The first is its own name, the others stand for it. */
+  /** The primary name, followed by the aliases. */
   readonly names: readonly string[];
-  /** It answers without a quorum too. */
-  readonly isAlways?: boolean;
+  /** The command also works without a quorum. */
+  readonly worksWithoutQuorum?: boolean;
   readonly resets?: AdminReset;
-  /** It is not for this server to do: asked for it says so, with the status 503 that ZooKeeper has for that. */
-  readonly isRefused?: boolean;
+  /**
+   * The command is not supported, and returns status 503 as a disabled command does in ZooKeeper.
+   */
+  readonly isUnsupported?: boolean;
   readonly body: (report: ServerReport) => AdminBody;
 }
 
-const notServed = (why: string) => () => ({ error: why });
+const unsupported = (message: string) => () => ({ error: message });
 
 const commands: readonly AdminCommand[] = [
   {
@@ -38,7 +43,7 @@ const commands: readonly AdminCommand[] = [
       Object.fromEntries(
         configurationPairs(report)
           .filter(([key]) => key !== 'dataDirSize' && key !== 'dataLogSize')
-          .map(underscored),
+          .map(toSnakeCase),
       ),
   },
   { names: ['connection_stat_reset', 'crst'], resets: 'connections', body: () => ({}) },
@@ -69,7 +74,7 @@ const commands: readonly AdminCommand[] = [
   },
   {
     names: ['environment', 'env', 'envi'],
-    isAlways: true,
+    worksWithoutQuorum: true,
     body: (report) => Object.fromEntries(environmentPairs(report)),
   },
   {
@@ -109,19 +114,19 @@ const commands: readonly AdminCommand[] = [
   { names: ['observers', 'obsr'], body: observersBody },
   {
     names: ['restore', 'rest'],
-    isAlways: true,
-    isRefused: true,
-    body: notServed(
-      'restore is not served: the members agree about every change, and none takes another tree by itself',
+    worksWithoutQuorum: true,
+    isUnsupported: true,
+    body: unsupported(
+      'restore is not supported: all changes go through consensus, so one member cannot replace its tree',
     ),
   },
   { names: ['ruok'], body: () => ({}) },
   { names: ['server_stats', 'srvr'], body: statistics },
   {
     names: ['snapshot', 'snap'],
-    isAlways: true,
-    isRefused: true,
-    body: notServed('snapshot is not served: the members take their own, each at its time'),
+    worksWithoutQuorum: true,
+    isUnsupported: true,
+    body: unsupported('snapshot is not supported: each member takes its snapshots automatically'),
   },
   { names: ['stat_reset', 'srst'], resets: 'statistics', body: () => ({}) },
   {
@@ -133,7 +138,7 @@ const commands: readonly AdminCommand[] = [
   },
   {
     names: ['system_properties', 'sysp'],
-    isAlways: true,
+    worksWithoutQuorum: true,
     body: ({ environment }) =>
       Object.fromEntries([...environment].sort(([a], [b]) => (a < b ? -1 : 1))),
   },
@@ -170,30 +175,33 @@ const commands: readonly AdminCommand[] = [
       ),
     }),
   },
-  { names: ['zabstate'], isAlways: true, body: zabStateBody },
+  { names: ['zabstate'], worksWithoutQuorum: true, body: zabStateBody },
 ];
 
 const byName = new Map(commands.flatMap((command) => command.names.map((name) => [name, command])));
 
-/** For the page that lists them. */
+/** The commands listed on the index page. */
 export const adminCommandNames: readonly string[] = commands
-  .filter(({ isRefused }) => isRefused !== true)
+  .filter(({ isUnsupported }) => isUnsupported !== true)
   .map(({ names }) => names[0] as string);
 
-/** The status says that the command was read, as in ZooKeeper, or that it is none of this server's. */
+/**
+ * As in ZooKeeper, the status is 200 even if the command fails. Only unsupported commands get 503.
+ */
 export function adminStatus(name: string): 200 | 503 {
-  return byName.get(name)?.isRefused === true ? 503 : 200;
+  return byName.get(name)?.isUnsupported === true ? 503 : 200;
 }
 
-/** `error` says what came of it. */
-export function adminCommand(name: string, report: ServerReport): AdminBody {
+/** Runs a command. Failure is reported in the body's `error` field. */
+export function runAdminCommand(name: string, report: ServerReport): AdminBody {
   const command = byName.get(name);
   if (command === undefined) return { command: name, error: `Unknown command: ${name}` };
-  if (!report.isServing && command.isAlways !== true) return { command: name, error: NOT_SERVING };
+  if (!report.isServing && command.worksWithoutQuorum !== true)
+    return { command: name, error: NOT_SERVING };
   return { command: command.names[0] as string, error: null, ...command.body(report) };
 }
 
-/** What is to be counted from zero again after `name` was answered. */
+/** Returns the counters that the command resets, if any. */
 export function adminReset(name: string): AdminReset | undefined {
   return byName.get(name)?.resets;
 }
@@ -231,8 +239,8 @@ function statistics(report: ServerReport): Record<string, unknown> {
   };
 }
 
-/** `clientPort` is `client_port` here. */
-function underscored([key, value]: [string, number | string]): [string, number | string] {
+/** Converts a key such as `clientPort` to `client_port`. */
+function toSnakeCase([key, value]: [string, number | string]): [string, number | string] {
   return [key.replace(/[A-Z]/g, (upper) => `_${upper.toLowerCase()}`), value];
 }
 

@@ -1,6 +1,7 @@
-/** The admin commands about the members, as ZooKeeper's JSON has them. */
-import { memberText } from '../words/configuration.ts';
-import { hex, type MemberReport, type ServerReport } from '../words/report.ts';
+/** The admin commands that describe the ensemble, in ZooKeeper's JSON format. */
+
+import { memberText } from '../four-letter-words/configuration.ts';
+import { hex, type MemberReport, type ServerReport } from '../stats/report.ts';
 import type { AdminBody } from './commands.ts';
 
 export function leaderBody({ mode, leaderId, leaderAddress }: ServerReport): AdminBody {
@@ -12,7 +13,7 @@ export function leaderBody({ mode, leaderId, leaderAddress }: ServerReport): Adm
   };
 }
 
-/** They follow the leader, and so are its own. */
+/** Observers always follow the leader, so only the leader lists them. */
 export function observersBody({ members, mode }: ServerReport): AdminBody {
   const observers = members.filter(
     ({ role, isSynced }) => mode === 'leader' && role === 'observer' && isSynced,
@@ -58,7 +59,7 @@ export function zabStateBody(report: ServerReport): AdminBody {
   };
 }
 
-/** A server of ZooKeeper may have several addresses, and tells of each set of them; here there is one. */
+/** ZooKeeper's MultipleAddresses format. A coord has only one address. */
 function addresses(host: string, port: number): AdminBody {
   const address = addressText(host, port);
   return {

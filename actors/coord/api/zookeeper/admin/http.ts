@@ -1,60 +1,64 @@
 /**
- * What a member answers over HTTP: the admin commands below their URL (`/commands`), and `/metrics` for Prometheus.
- * As ZooKeeper's AdminServer and PrometheusMetricsProvider do, both only read; `crst` and `srst` begin counts again.
+ * A coord's HTTP endpoints: the admin commands (by default under `/commands`) and `/metrics` for
+ * Prometheus. As in ZooKeeper's AdminServer and PrometheusMetricsProvider they are read-only,
+ * except that `crst` and `srst` reset counters.
  */
-import type { HttpAnswer, HttpRequest } from '../../../../ports/actor.ts';
+import type { HttpRequest, HttpResponse } from '../../../../ports/actor.ts';
 import { PROMETHEUS_CONTENT_TYPE } from '../../../../shared/prometheus.ts';
-import type { ServerReport } from '../words/report.ts';
+import type { ServerReport } from '../stats/report.ts';
 import {
   type AdminReset,
-  adminCommand,
   adminCommandNames,
   adminReset,
   adminStatus,
+  runAdminCommand,
 } from './commands.ts';
-import { metricsText } from './prometheus.ts';
+import { formatMetrics } from './prometheus.ts';
 
-export interface HttpPages {
-  /** Where the commands are, without a slash at the end; undefined on a port that has none. */
+export interface HttpEndpoints {
+  /**
+   * Base path of the commands, without a trailing slash. Undefined on a port that serves only
+   * metrics.
+   */
   readonly commandUrl: string | undefined;
-  /** Where the metrics are. */
   readonly metricsUrl: string;
   readonly report: () => ServerReport;
-  readonly reset: (what: AdminReset) => void;
+  readonly reset: (counters: AdminReset) => void;
 }
 
 const HTML = 'text/html;charset=utf-8';
 const JSON_TYPE = 'application/json';
 const TEXT = 'text/plain;charset=utf-8';
 
-interface TextAnswer extends HttpAnswer {
+interface TextAnswer extends HttpResponse {
   readonly body: string;
 }
 
-/** Of a HEAD request whoever holds the socket leaves out the body. */
-export function answerHttp(
+/** The HTTP server drops the body for a HEAD request. */
+export function handleHttp(
   { method, path }: Pick<HttpRequest, 'method' | 'path'>,
-  pages: HttpPages,
+  endpoints: HttpEndpoints,
 ): TextAnswer {
-  const { commandUrl, metricsUrl, report } = pages;
-  const name = commandUrl === undefined ? undefined : below(path, commandUrl);
+  const { commandUrl, metricsUrl, report } = endpoints;
+  const name = commandUrl === undefined ? undefined : relativePath(path, commandUrl);
   if (name === undefined && path !== metricsUrl) return text(404, 'Not Found');
-  // Of what is refused, `restore` comes as a POST.
-  const isRefused = name !== undefined && adminStatus(name) !== 200;
-  if (method !== 'GET' && method !== 'HEAD' && !isRefused)
+  // `restore` is sent as a POST, and must get its 503 instead of a 405.
+  const isUnsupported = name !== undefined && adminStatus(name) !== 200;
+  if (method !== 'GET' && method !== 'HEAD' && !isUnsupported)
     return {
       ...text(405, `HTTP method ${method} is not supported by this URL`),
       headers: { allow: 'GET, HEAD' },
     };
   if (name === undefined) {
-    const body = metricsText(report());
+    const body = formatMetrics(report());
     return { status: 200, contentType: PROMETHEUS_CONTENT_TYPE, body };
   }
-  if (name === '') return { status: 200, contentType: HTML, body: links(commandUrl as string) };
-  const answer = adminCommand(name, report());
+  if (name === '')
+    return { status: 200, contentType: HTML, body: renderIndex(commandUrl as string) };
+  const answer = runAdminCommand(name, report());
   const reset = adminReset(name);
-  if (reset !== undefined && answer.error === null && method === 'GET') pages.reset(reset);
-  return { status: adminStatus(name), contentType: JSON_TYPE, body: jsonText(answer) };
+  if (reset !== undefined && answer.error === null && method === 'GET') endpoints.reset(reset);
+  return { status: adminStatus(name), contentType: JSON_TYPE, body: formatJson(answer) };
 }
 
 const text = (status: number, body: string): TextAnswer => ({
@@ -63,21 +67,23 @@ const text = (status: number, body: string): TextAnswer => ({
   body: `${body}\n`,
 });
 
-/** The rest of the path; undefined when it is another one. */
-function below(path: string, url: string): string | undefined {
+/** Returns the part of `path` below `url`, or undefined if it is not below it. */
+function relativePath(path: string, url: string): string | undefined {
   if (path === url) return '';
   return path.startsWith(`${url}/`) ? path.slice(url.length + 1) : undefined;
 }
 
-function links(url: string): string {
+function renderIndex(url: string): string {
   return [...adminCommandNames]
     .sort()
     .map((name) => `<a href="${url}/${name}">${name}</a>\n<br/>\n`)
     .join('');
 }
 
-/** Session ids and zxids are long numbers, of which a double would lose the end. */
-export function jsonText(body: unknown): string {
+/**
+ * Writes bigints as exact JSON numbers. Session ids and zxids have 64 bits and do not fit a double.
+ */
+export function formatJson(body: unknown): string {
   return JSON.stringify(
     body,
     (_key, value: unknown) => (typeof value === 'bigint' ? rawJson(String(value)) : value),
@@ -85,5 +91,5 @@ export function jsonText(body: unknown): string {
   );
 }
 
-/** Newer than the library that TypeScript knows. */
+/** `JSON.rawJSON` is missing from TypeScript's library types. */
 const { rawJSON: rawJson } = JSON as unknown as { readonly rawJSON: (text: string) => unknown };

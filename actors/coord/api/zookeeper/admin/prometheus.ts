@@ -1,22 +1,26 @@
 /**
- * What Prometheus is told: the values of `mntr` that are numbers, under the same names, and those that only make sense
- * where they are asked for again and again.
+ * The Prometheus metrics: the numeric values of `mntr` under the same names, plus the process
+ * metrics.
  */
-import { familyOf, type MetricFamily, prometheusText } from '../../../../shared/prometheus.ts';
-import { type MonitorValue, monitorValues } from '../words/monitor.ts';
-import type { ServerReport, SummaryReport } from '../words/report.ts';
+import {
+  formatPrometheus,
+  type MetricFamily,
+  toMetricFamily,
+} from '../../../../shared/prometheus.ts';
+import { type MonitorValue, monitorValues } from '../four-letter-words/monitor.ts';
+import type { ServerReport, SummaryReport } from '../stats/report.ts';
 
-export function metricsText(report: ServerReport): string {
-  const values = [...monitorValues(report), ...report.series].flatMap(single);
-  return prometheusText([...values, ...report.summaries.map(summary)]);
+export function formatMetrics(report: ServerReport): string {
+  const values = [...monitorValues(report), ...report.series].flatMap(toFamily);
+  return formatPrometheus([...values, ...report.summaries.map(toSummaryFamily)]);
 }
 
-function single({ name, value, kind }: MonitorValue): MetricFamily[] {
+function toFamily({ name, value, kind }: MonitorValue): MetricFamily[] {
   if (typeof value !== 'number' || kind === 'text') return [];
-  return [familyOf({ name: name.replace(/[^A-Za-z0-9_:]/g, '_'), value, kind })];
+  return [toMetricFamily({ name: name.replace(/[^A-Za-z0-9_:]/g, '_'), value, kind })];
 }
 
-function summary({ name, count, sum, quantiles }: SummaryReport): MetricFamily {
+function toSummaryFamily({ name, count, sum, quantiles }: SummaryReport): MetricFamily {
   return {
     name,
     kind: 'summary',

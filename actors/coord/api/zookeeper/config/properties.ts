@@ -1,30 +1,33 @@
-/** The syntax of Java's properties, in which a zoo.cfg is written. */
+/** Parses Java's properties format, the syntax of zoo.cfg. */
 
 export interface Property {
   readonly key: string;
   readonly value: string;
-  /** Of the file, from 1: where the property begins. */
+  /** The line on which the property starts, counted from 1. */
   readonly line: number;
 }
 
-/** In the order of the file; of a key that stands twice Java keeps the last, and so should whoever reads these. */
+/**
+ * Returns the properties in file order. For a duplicate key the caller should keep the last one, as
+ * Java does.
+ */
 export function parseProperties(text: string): readonly Property[] {
   return logicalLines(text).flatMap(({ content, line }) => {
     const match = /^((?:[^\\=:\s]|\\.)*)(?:\s*[=:]\s*|\s+|$)(.*)$/su.exec(content);
-    // Every line matches: key, separator and value may each be empty.
+    // The pattern always matches: key, separator and value may each be empty.
     const [, key = '', value = ''] = match ?? [];
-    return key === '' ? [] : [{ key: unescaped(key), value: unescaped(value).trim(), line }];
+    return key === '' ? [] : [{ key: unescapeText(key), value: unescapeText(value).trim(), line }];
   });
 }
 
-/** For others' eyes: the text as it is, without what its passwords and hashes of passwords are. */
-export function withoutSecrets(text: string): string {
+/** Replaces passwords and password hashes by `***`, so that the text can be shown. */
+export function redactSecrets(text: string): string {
   const secret =
     /^([ \t]*[^\s=:#!]*(?:password|superDigest)(?:[ \t]*[=:][ \t]*|[ \t]+))(?:[^\n]*\\\r?\n)*[^\r\n]*/gim;
   return text.replace(secret, '$1***');
 }
 
-/** Without comments and empty lines; a backslash at its end joins a line with the next. */
+/** Drops comments and blank lines, and joins each line that ends in a backslash with the next. */
 function logicalLines(text: string): { readonly content: string; readonly line: number }[] {
   const found: { content: string; line: number }[] = [];
   let open: { content: string; line: number } | undefined;
@@ -44,7 +47,7 @@ function logicalLines(text: string): { readonly content: string; readonly line: 
 
 const escapes: Readonly<Record<string, string>> = { t: '\t', n: '\n', r: '\r', f: '\f' };
 
-function unescaped(text: string): string {
+function unescapeText(text: string): string {
   return text.replace(/\\(?:u([0-9A-Fa-f]{4})|(.))/gs, (_, code?: string, letter?: string) =>
     code === undefined
       ? (escapes[letter as string] ?? (letter as string))

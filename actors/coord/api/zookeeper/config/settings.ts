@@ -1,12 +1,12 @@
 /**
- * What the gateway for ZooKeeper's clients can be told, as plain data. Each field says which of ZooKeeper's own keys
- * it has its value from (zoo-cfg.ts reads them). Where ZooKeeper takes 0 for "no bound", so does the field.
+ * Settings of the ZooKeeper gateway. Each field names the zoo.cfg key that sets it (see
+ * zoo-cfg.ts). As in ZooKeeper, a limit of 0 means unlimited.
  */
 import { limits } from '../../../../../protocol/core/limits.ts';
-import type { NameRules } from '../sasl/kerberos-name.ts';
-import { type FourLetterWord, fourLetterWords } from '../words/names.ts';
+import { type FourLetterWord, fourLetterWords } from '../four-letter-words/names.ts';
+import type { NameRules } from './kerberos-name.ts';
 
-/** Those of Java that make sense here, under the names of OpenSSL. */
+/** The supported subset of Java's digest algorithms, under their OpenSSL names. */
 export const digestAlgorithms = [
   'SHA1',
   'SHA256',
@@ -18,143 +18,197 @@ export const digestAlgorithms = [
 ] as const;
 
 export interface GatewaySettings {
-  /** `tickTime`: the unit of ZooKeeper's timers; here the session timeouts follow from it. */
+  /**
+   * `tickTime`: the unit of ZooKeeper's timers. Here it only sets the defaults of the session
+   * timeouts.
+   */
   readonly tickTimeMs: number;
-  /** `minSessionTimeout`: a client that asks for less is given this. ZooKeeper's default is 2 ticks. */
+  /**
+   * `minSessionTimeout`: the lower limit of the negotiated timeout. ZooKeeper's default is 2 ticks.
+   */
   readonly sessionTimeoutMinMs: number;
-  /** `maxSessionTimeout`: a client that asks for more is given this. ZooKeeper's default is 20 ticks. */
+  /**
+   * `maxSessionTimeout`: the upper limit of the negotiated timeout. ZooKeeper's default is 20
+   * ticks.
+   */
   readonly sessionTimeoutMaxMs: number;
 
-  /** `clientPort`; undefined leaves the choice to the process' own options. */
+  /** `clientPort`. If undefined, the command-line options decide. */
   readonly clientPort: number | undefined;
-  /** `clientPortAddress`, likewise. */
+  /** `clientPortAddress`. If undefined, the command-line options decide. */
   readonly clientPortAddress: string | undefined;
-  /** `clientPortListenBacklog`; undefined is the system's own. */
+  /** `clientPortListenBacklog`. If undefined, the system default applies. */
   readonly clientPortListenBacklog: number | undefined;
-  /** TLS for clients; undefined when no `secureClientPort` is given. */
+  /** TLS for clients. Undefined without `secureClientPort` or `client.portUnification`. */
   readonly secure: SecureClientSettings | undefined;
 
-  /** `maxClientCnxns`: connections from one address; 0 is no bound. */
+  /** `maxClientCnxns`: the limit on connections from one address. */
   readonly maxClientConnections: number;
-  /** `maxCnxns`: connections in all; 0 is no bound. */
+  /** `maxCnxns`: the limit on all connections. */
   readonly maxConnections: number;
-  /** `nio.sessionlessCnxnTimeout`: a connection that has begun no session by then is closed. */
+  /**
+   * `nio.sessionlessCnxnTimeout`: a connection that has not requested a session by then is closed.
+   */
   readonly sessionlessTimeoutMs: number;
-  /** `jute.maxbuffer`: a longer frame ends its connection. */
+  /** `jute.maxbuffer`: a longer frame closes its connection. */
   readonly maxFrameBytes: number;
-  /** `globalOutstandingLimit`: requests that this member has taken and not answered; above it nothing more is read. */
+  /**
+   * `globalOutstandingLimit`: the limit on unanswered requests, divided among the members. At its
+   * share a coord stops reading.
+   */
   readonly globalOutstandingLimit: number;
-  /** `request_throttle_max_requests`: likewise, at this member alone; 0 is no bound. */
+  /** `request_throttle_max_requests`: the same limit for this coord alone. */
   readonly requestThrottleMax: number;
-  /** `connection_throttle_tokens` and the rest; undefined lets in whoever comes. */
+  /** `connection_throttle_tokens` and related keys. Undefined disables throttling. */
   readonly connectionThrottle: ConnectionThrottleSettings | undefined;
 
   /** `4lw.commands.whitelist`. */
   readonly fourLetterWords: readonly FourLetterWord[];
-  /** `extendedTypesEnabled`: whether znodes with a time to live can be made. */
+  /** `extendedTypesEnabled`: allows TTL znodes. */
   readonly extendedTypesEnabled: boolean;
   /** `reconfigEnabled`. */
   readonly reconfigEnabled: boolean;
-  /** Whoever connects may change the members, whatever the ACL of `/zookeeper/config` says. */
+  /** Any client may change the membership, regardless of the ACL of `/zookeeper/config`. */
   readonly reconfigByAnyone: boolean;
-  /** While it says yes, that holds for NATS alone, whose permissions tell people apart. */
+  /**
+   * While this returns true, `reconfigByAnyone` applies only to NATS, which has its own per-user
+   * permissions.
+   */
   readonly isLocked?: () => boolean;
-  /** `readonlymode.enabled`: a member without a quorum serves reads to clients that asked for that. */
+  /**
+   * `readonlymode.enabled`: without a quorum, the coord serves reads to clients that accept
+   * read-only mode.
+   */
   readonly readOnlyModeEnabled: boolean;
-  /** `linearizableReads`, a key of ours: each read is confirmed by the leader before it is answered. */
+  /**
+   * `linearizableReads`, a mesozoo extension: every read waits for a read index from the leader.
+   */
   readonly linearizableReads: boolean;
-  /** `enforceQuota`: a hard quota refuses, where it would only be logged. */
+  /** `enforceQuota`: writes that exceed a hard quota are rejected instead of only logged. */
   readonly enforceQuota: boolean;
-  /** `skipACL`: no ACL is looked at. */
+  /** `skipACL`: disables all ACL checks. */
   readonly skipAcl: boolean;
   /** `DigestAuthenticationProvider.superDigest`, as `super:<hash>`. */
   readonly superDigest: string | undefined;
   /** `DigestAuthenticationProvider.enabled`. */
   readonly digestEnabled: boolean;
-  /** `X509AuthenticationProvider.superUser`: the subject of the certificate that passes every ACL. */
+  /** `X509AuthenticationProvider.superUser`: the certificate subject that bypasses all ACLs. */
   readonly x509SuperUser: string | undefined;
-  /** `DigestAuthenticationProvider.digestAlg`: of what stands in ACLs. */
+  /** `DigestAuthenticationProvider.digestAlg`: the hash algorithm of digest ids in ACLs. */
   readonly digestAlgorithm: (typeof digestAlgorithms)[number];
-  /** `ensembleAuthName`: a client that expects another one is sent away. Empty sends nobody away. */
+  /**
+   * `ensembleAuthName`: a client that expects another ensemble is disconnected. Empty disables the
+   * check.
+   */
   readonly ensembleNames: readonly string[];
-  /** SASL; undefined unless `java.security.auth.login.config` names the file that says how. */
+  /** SASL settings. Undefined unless `java.security.auth.login.config` names a JAAS file. */
   readonly sasl: SaslSettings | undefined;
   /**
-   * `enforce.auth.enabled` with `enforce.auth.schemes`, or `sessionRequireClientSASLAuth`: a session without one of
-   * them is closed at its first request. Empty enforces none.
+   * `enforce.auth.enabled` with `enforce.auth.schemes`, or `sessionRequireClientSASLAuth`: a client
+   * that has not authenticated with one of these schemes is disconnected at its first request.
+   * Empty enforces nothing.
    */
   readonly enforcedAuthSchemes: readonly string[];
 
-  /** `znode.container.checkIntervalMs`: how often empty containers and old TTL nodes are looked for. */
+  /**
+   * `znode.container.checkIntervalMs`: how often empty containers and expired TTL znodes are
+   * deleted.
+   */
   readonly containerCheckIntervalMs: number;
-  /** `znode.container.maxNeverUsedIntervalMs`: when a container goes that never had a child; undefined is never. */
+  /**
+   * `znode.container.maxNeverUsedIntervalMs`: when a container that never had a child is deleted.
+   * Undefined means never.
+   */
   readonly containerUnusedMs: number | undefined;
 
-  /** The HTTP server of the admin commands, which has `/metrics` as well; undefined when `admin.enableServer` is false. */
+  /**
+   * The admin HTTP server, which also serves `/metrics`. Undefined if `admin.enableServer` is
+   * false.
+   */
   readonly admin: HttpSettings | undefined;
-  /** A port of its own for `/metrics` (`metricsProvider.className`, `.httpPort`); undefined when there is none. */
+  /** An optional separate port for `/metrics` (`metricsProvider.className`, `.httpPort`). */
   readonly metrics: HttpSettings | undefined;
 }
 
 export interface SecureClientSettings {
-  /** `secureClientPort`; undefined where there is only `client.portUnification`. */
+  /** `secureClientPort`. Undefined if only `client.portUnification` is set. */
   readonly port: number | undefined;
-  /** `client.portUnification`: the client port takes both, with TLS and without. */
+  /** `client.portUnification`: the client port accepts both TLS and plaintext. */
   readonly isUnified: boolean;
-  /** `secureClientPortAddress`; undefined is where the port without TLS listens. */
+  /** `secureClientPortAddress`. Defaults to the address of the plaintext port. */
   readonly address: string | undefined;
   /** `ssl.keyStore.location` and `.password`: PEM or PKCS12. */
   readonly keyStore: StoreSettings;
-  /** `ssl.trustStore.location` and `.password`, likewise; undefined is what the runtime trusts by itself. */
+  /** `ssl.trustStore.location` and `.password`: PEM or PKCS12. Defaults to Node's trusted CAs. */
   readonly trustStore: StoreSettings | undefined;
-  /** `ssl.clientAuth`: whether a certificate of the client is asked for, and whether it may be missing. */
+  /** `ssl.clientAuth`: whether a client certificate is ignored, optional or required. */
   readonly clientAuth: 'none' | 'want' | 'need';
-  /** `ssl.enabledProtocols`; empty is the runtime's own choice. */
+  /** `ssl.enabledProtocols`. Empty means Node's defaults. */
   readonly protocols: readonly string[];
-  /** `ssl.ciphersuites`; empty is the runtime's own choice. */
+  /** `ssl.ciphersuites`. Empty means Node's defaults. */
   readonly cipherSuites: readonly string[];
-  /** `client.certReload`: the files are read again when they change. */
+  /** `client.certReload`: reloads the stores when their files change. */
   readonly reloadsFiles: boolean;
-  /** `ssl.crl` with `ssl.crl.location`: PEM; undefined asks nobody which certificates are revoked. */
+  /**
+   * `ssl.crl` with `ssl.crl.location`: a PEM file of certificate revocation lists. Undefined
+   * disables the check.
+   */
   readonly revocationsPath: string | undefined;
-  /** `ssl.clientHostnameVerification`: a certificate must name the address that its holder connects from. */
+  /**
+   * `ssl.clientHostnameVerification`: a client certificate must name the address that the client
+   * connects from.
+   */
   readonly verifiesClientAddress: boolean;
-  /** `ssl.handshakeDetectionTimeoutMillis`: where TLS is only offered, the first byte has come by then. */
+  /** `ssl.handshakeDetectionTimeoutMillis`: how long a unified port waits for the first byte. */
   readonly detectionTimeoutMs: number;
 }
 
 export interface SaslSettings {
-  /** `java.security.auth.login.config`: the JAAS file, with users for DIGEST-MD5 or a key for Kerberos. */
+  /**
+   * `java.security.auth.login.config`: the JAAS file, with users for DIGEST-MD5 or a keytab for
+   * Kerberos.
+   */
   readonly configPath: string;
-  /** `sasl.serverconfig`: the section of the file. */
+  /** `sasl.serverconfig`: the section of the JAAS file to use. */
   readonly section: string;
-  /** `SASLAuthenticationProvider.superPassword`, of the user `super`, goes before the file's. */
+  /**
+   * `SASLAuthenticationProvider.superPassword`: the password of the user `super`. Overrides the
+   * JAAS file.
+   */
   readonly superPassword: string | undefined;
-  /** `superUser`, `superUser.1` and so on: users who pass every ACL. */
+  /** `superUser`, `superUser.1` and so on: users who bypass all ACLs. */
   readonly superUsers: readonly string[];
-  /** `allowSaslFailedClients`: who proves nothing may stay, as nobody. */
+  /**
+   * `allowSaslFailedClients`: a client whose authentication fails stays connected, unauthenticated.
+   */
   readonly allowsFailed: boolean;
   readonly kerberos: KerberosSettings;
 }
 
 export interface KerberosSettings {
-  /** `java.security.krb5.conf`; undefined is that of the environment (KRB5_CONFIG) or of the machine. */
+  /** `java.security.krb5.conf`. Defaults to KRB5_CONFIG or the host's configuration. */
   readonly configPath: string | undefined;
-  /** `requireKerberosConfig`: such a file must name a default realm. */
+  /** `requireKerberosConfig`: the Kerberos configuration must name a default realm. */
   readonly needsDefaultRealm: boolean;
-  /** `security.auth_to_local`: what makes a short name of a principal. */
+  /** `security.auth_to_local`: the rules that map a principal to a short name. */
   readonly rules: NameRules;
-  /** `kerberos.removeHostFromPrincipal` and `kerberos.removeRealmFromPrincipal`: what does not come back to it. */
+  /**
+   * `kerberos.removeHostFromPrincipal` and `kerberos.removeRealmFromPrincipal`: do not append host
+   * or realm to the short name.
+   */
   readonly removesHost: boolean;
   readonly removesRealm: boolean;
 }
 
-/** `connection_throttle_…`: a bucket of tokens, of which each session that is opened takes some (throttle.ts). */
+/**
+ * `connection_throttle_…`: a token bucket for new and resumed sessions
+ * (connection/connection-throttle.ts).
+ */
 export interface ConnectionThrottleSettings {
   readonly tokensMax: number;
   readonly fillTimeMs: number;
   readonly fillCount: number;
-  /** undefined: nobody is sent away while there are tokens. */
+  /** If undefined, no connection is dropped while there are enough tokens. */
   readonly freezeMs: number | undefined;
   readonly dropIncrease: number;
   readonly dropDecrease: number;
@@ -166,25 +220,29 @@ export interface ConnectionThrottleSettings {
 export interface StoreSettings {
   readonly path: string;
   readonly password: string | undefined;
-  /** The file that holds the password, where it is not given itself (`ssl.keyStore.passwordPath`). */
+  /**
+   * `ssl.keyStore.passwordPath`: a file that contains the password, as an alternative to
+   * `password`.
+   */
   readonly passwordPath: string | undefined;
 }
 
 export interface HttpSettings {
   readonly port: number;
-  /** undefined is where the gateway listens. */
+  /** Defaults to the gateway's address. */
   readonly address: string | undefined;
   /** `admin.commandURL`, or `/metrics`. */
   readonly path: string;
 }
 
 /**
- * Without a zoo.cfg: a cluster on loopback, for whoever tries it, so everything is on and nothing is bounded that
- * memory does not bound. ZooKeeper's own defaults hold once a file is given (`zooKeeperSettings`).
+ * The defaults without a zoo.cfg, meant for a trial cluster on loopback: all features are on, and
+ * limits are off or high. With a zoo.cfg, ZooKeeper's defaults apply (`zooKeeperDefaults`).
  */
-export const generousSettings: GatewaySettings = {
+export const developmentDefaults: GatewaySettings = {
   tickTimeMs: 2_000,
-  // Two ticks would be 4 s; the coords take shorter ones, and tests of clients ask for them.
+  // ZooKeeper's two ticks would be 4 s. The coords support shorter timeouts, and client test suites
+  // request them.
   sessionTimeoutMinMs: limits.sessionTimeoutMinMs,
   sessionTimeoutMaxMs: 40_000,
   clientPort: undefined,
@@ -201,7 +259,8 @@ export const generousSettings: GatewaySettings = {
   fourLetterWords,
   extendedTypesEnabled: true,
   reconfigEnabled: true,
-  // Clients of loopback alone, and nobody has a super password here: otherwise nobody at all could.
+  // Clients are on loopback only, and without a super password no client could reconfigure
+  // otherwise.
   reconfigByAnyone: true,
   readOnlyModeEnabled: true,
   linearizableReads: false,
@@ -220,9 +279,9 @@ export const generousSettings: GatewaySettings = {
   metrics: undefined,
 };
 
-/** What a zoo.cfg begins from: the defaults of ZooKeeper's admin guide. */
-export const zooKeeperSettings: GatewaySettings = {
-  ...generousSettings,
+/** The defaults with a zoo.cfg, from ZooKeeper's admin guide. */
+export const zooKeeperDefaults: GatewaySettings = {
+  ...developmentDefaults,
   sessionTimeoutMinMs: 4_000,
   maxClientConnections: 60,
   globalOutstandingLimit: 1_000,
@@ -236,22 +295,25 @@ export const zooKeeperSettings: GatewaySettings = {
   admin: { port: 8080, address: undefined, path: '/commands' },
 };
 
-/** Ports that the process was told, which go before those of a file: members on one machine cannot share one. */
-export interface OwnPorts {
+/**
+ * Ports from the command line. They override those in zoo.cfg, because coords on one host cannot
+ * share a port.
+ */
+export interface PortOverrides {
   readonly admin: number | undefined;
   readonly metrics: number | undefined;
   readonly secure: number | undefined;
 }
 
-export function withPorts(settings: GatewaySettings, own: OwnPorts): GatewaySettings {
+export function withPorts(settings: GatewaySettings, overrides: PortOverrides): GatewaySettings {
   const { admin, metrics, secure } = settings;
   return {
     ...settings,
     admin:
-      own.admin === undefined
+      overrides.admin === undefined
         ? admin
-        : { address: undefined, path: '/commands', ...admin, port: own.admin },
-    metrics: metrics && { ...metrics, port: own.metrics ?? metrics.port },
-    secure: secure && { ...secure, port: own.secure ?? secure.port },
+        : { address: undefined, path: '/commands', ...admin, port: overrides.admin },
+    metrics: metrics && { ...metrics, port: overrides.metrics ?? metrics.port },
+    secure: secure && { ...secure, port: overrides.secure ?? secure.port },
   };
 }

@@ -1,32 +1,32 @@
 /**
- * The keys of ZooKeeper's admin guide that say nothing here, each with the reason: whoever brings a zoo.cfg is told
- * why such a line has no effect. Names are without the `zookeeper.` prefix of system properties.
+ * The keys in ZooKeeper's admin guide that have no effect here, each with the reason that is shown
+ * to the operator. Names omit the `zookeeper.` prefix of system properties.
  */
 
-const ownFiles = 'the coords keep their data where --data says, in files of their own';
-const ownSync = 'every write is synced at a majority before it is answered';
-const ownSnapshots = 'the coords take snapshots and cut their log by themselves';
-const ownQuorum = 'the quorum is Paxos over NATS and has no links or elections of this kind';
-const ownMembers = 'the members are those of --coords and of reconfig';
-const majority = 'a majority of equal members decides';
-const oneThread = 'a coord is one thread';
-const java = 'it is about the Java virtual machine or Java classes';
-const keytabAlone =
-  'the key of the server is read from its keytab, and there is no ticket to renew';
-const ownNames = 'an ACL of the scheme sasl means the user that it names, and no other';
-const natsGuards = 'the links between the coords are guarded by the users and TLS of NATS';
-const ownFlow = 'connections are slowed by what waits to be answered';
-const noAudit = 'there is no audit log of this kind: the log of each coord tells what happened';
-const ownCache = 'reads are answered from the tree in memory';
-const ownWatches = 'there is one kind of watch manager';
-const ofClients = 'it is an option of clients';
-const ownTls = 'TLS is that of the runtime, and certificates are verified by it';
+const ownFiles = 'coords store their data in the directory given by --data, in their own format';
+const ownSync = 'every write is synced to disk on a majority before it is acknowledged';
+const ownSnapshots = 'coords take snapshots and truncate their log automatically';
+const ownQuorum =
+  "the quorum runs Paxos over NATS and does not use ZooKeeper's peer connections or elections";
+const ownMembers = 'membership is set by --coords and reconfig';
+const majority = 'quorums are simple majorities of equally weighted members';
+const oneThread = 'a coord is single-threaded';
+const java = 'it configures the Java virtual machine or Java classes';
+const keytabOnly = 'the server key is read from its keytab, so there is no ticket to renew';
+const ownNames = 'a sasl ACL entry matches only the user that it names';
+const natsSecurity = 'traffic between coords is secured by NATS authentication and TLS';
+const ownFlow = 'connections are throttled by the number of outstanding requests';
+const noAudit = "ZooKeeper's audit log is not supported; see each coord's own log";
+const ownCache = 'reads are served directly from the in-memory tree';
+const ownWatches = 'there is only one watch manager implementation';
+const clientOption = 'it is a client option';
+const ownTls = 'TLS and certificate verification are provided by Node';
 const noReverseLookup =
-  'a certificate is compared with the address of the connection, and no name is looked up for it';
-const ownIdentity = 'the identity of a client with a certificate is the subject of it';
-const ownHttp = 'the pages have an HTTP server of the runtime’s own, without TLS';
-const noSnapshots = 'the pages have no snapshot and no restore: both are answered with 503';
-const alwaysOn = 'it is always so here';
+  "certificates are checked against the connection's address, without a reverse DNS lookup";
+const ownIdentity = "the identity of a TLS client is always its certificate's subject";
+const ownHttp = "the admin and metrics endpoints use Node's HTTP server, without TLS";
+const noSnapshots = 'the admin commands snapshot and restore are not supported and return 503';
+const alwaysOn = 'this is always enabled';
 
 const reasons: readonly (readonly [reason: string, keys: string])[] = [
   [
@@ -69,10 +69,10 @@ const reasons: readonly (readonly [reason: string, keys: string])[] = [
       'netty.server.earlyDropSecureConnectionHandshakes ' +
       'messageTracker.BufferSize messageTracker.Enabled controllerPort',
   ],
-  [keytabAlone, 'kinit jaasLoginRenew'],
+  [keytabOnly, 'kinit jaasLoginRenew'],
   [ownNames, 'letAnySaslUserDoX'],
   [
-    natsGuards,
+    natsSecurity,
     'sslQuorum portUnification sslQuorumReloadCertFiles quorum.auth.enableSasl quorum.auth.learnerRequireSasl ' +
       'quorum.auth.serverRequireSasl quorum.auth.learner.saslLoginContext quorum.auth.server.saslLoginContext ' +
       'quorum.auth.kerberos.servicePrincipal',
@@ -100,7 +100,7 @@ const reasons: readonly (readonly [reason: string, keys: string])[] = [
       'maxInProcessingDeadWatchers',
   ],
   [
-    ofClients,
+    clientOption,
     'disableAutoWatchReset request.timeout client.secure sasl.client sasl.clientconfig kerberos.canonicalizeHostNames',
   ],
   [
@@ -125,39 +125,42 @@ const reasons: readonly (readonly [reason: string, keys: string])[] = [
       'admin.restore.intervalInMS',
   ],
   [alwaysOn, 'digest.enabled closeSessionTxn.enabled enableEagerACLCheck'],
-  ['every session is known to all members', 'localSessionsEnabled localSessionsUpgradingEnabled'],
-  ['there are no znodes of such an old format', 'emulate353TTLNodes'],
+  ['all sessions are global', 'localSessionsEnabled localSessionsUpgradingEnabled'],
+  ['the TTL format of ZooKeeper 3.5.3 is not supported', 'emulate353TTLNodes'],
   [
-    'large requests are bounded as all others are, by jute.maxbuffer and by what waits',
+    'large requests have the same limits as others: jute.maxbuffer and the number of outstanding requests',
     'largeRequestThreshold largeRequestMaxBytes',
   ],
-  ['as many are deleted as need be, some hundred at a time', 'znode.container.maxPerMinute'],
-  ['addresses are those of the connection itself', 'IPAuthenticationProvider.usexforwardedfor'],
+  ['all stale containers are deleted, in batches of a few hundred', 'znode.container.maxPerMinute'],
+  [
+    'the client address is always taken from the connection',
+    'IPAuthenticationProvider.usexforwardedfor',
+  ],
 ];
 
-/** Whole families: what follows the prefix is a name of the user's own, or a setting of the same kind. */
+/** Key prefixes that are ignored whatever follows them. */
 const families: readonly (readonly [prefix: string, reason: string])[] = [
   ['authProvider.', java],
-  ['ssl.quorum.', natsGuards],
+  ['ssl.quorum.', natsSecurity],
   ['admin.ssl.', ownHttp],
   ['metricsProvider.ssl.', ownHttp],
   ['metricsProvider.keyStore.', ownHttp],
   ['metricsProvider.trustStore.', ownHttp],
-  ['quorum.auth.', natsGuards],
+  ['quorum.auth.', natsSecurity],
   ['X509AuthenticationProvider.', ownTls],
   ['group.', majority],
   ['weight.', majority],
 ];
 
-const reasonOf = new Map(
+const reasonByKey = new Map(
   reasons.flatMap(([reason, keys]) =>
     keys.split(' ').map((key): [string, string] => [key, reason]),
   ),
 );
 
-/** Why a key of ZooKeeper's has no effect here; undefined for those that it does not have. */
-export function whyUseless(key: string): string | undefined {
-  return reasonOf.get(key) ?? families.find(([prefix]) => key.startsWith(prefix))?.[1];
+/** Returns why a ZooKeeper key has no effect here, or undefined if ZooKeeper has no such key. */
+export function explainUnsupported(key: string): string | undefined {
+  return reasonByKey.get(key) ?? families.find(([prefix]) => key.startsWith(prefix))?.[1];
 }
 
-export const uselessKeys: readonly string[] = [...reasonOf.keys()];
+export const unsupportedKeys: readonly string[] = [...reasonByKey.keys()];

@@ -1,14 +1,14 @@
-/** What a zoo.cfg says about who clients are: the schemes that prove it, and what is asked of every session. */
+/** Parses the authentication settings in zoo.cfg. */
 import { MesozooError } from '../../../../../protocol/core/errors.ts';
-import { defaultRules, type NameRules, parseNameRules } from '../sasl/kerberos-name.ts';
+import { defaultRules, type NameRules, parseNameRules } from './kerberos-name.ts';
 import {
   digestAlgorithms,
   type GatewaySettings,
   type KerberosSettings,
   type SaslSettings,
-  zooKeeperSettings,
+  zooKeeperDefaults,
 } from './settings.ts';
-import type { Values } from './zoo-cfg-values.ts';
+import type { ZooCfgValues } from './zoo-cfg-values.ts';
 
 type Authentication = Pick<
   GatewaySettings,
@@ -21,12 +21,12 @@ type Authentication = Pick<
   | 'sasl'
 >;
 
-export function authenticationOf(
-  values: Values,
+export function parseAuthentication(
+  values: ZooCfgValues,
   saslSuperUsers: readonly string[],
 ): Authentication {
-  const base = zooKeeperSettings;
-  const sasl = saslOf(values, saslSuperUsers);
+  const base = zooKeeperDefaults;
+  const sasl = parseSasl(values, saslSuperUsers);
   return {
     superDigest: values.matching(
       'DigestAuthenticationProvider.superDigest',
@@ -34,46 +34,50 @@ export function authenticationOf(
       '"super:" and a hash',
     ),
     digestEnabled: values.flag('DigestAuthenticationProvider.enabled') ?? base.digestEnabled,
-    digestAlgorithm: digestAlgorithmOf(values),
+    digestAlgorithm: parseDigestAlgorithm(values),
     x509SuperUser: values.text('X509AuthenticationProvider.superUser'),
     ensembleNames: values.list('ensembleAuthName') ?? [],
-    enforcedAuthSchemes: enforcedSchemes(values, sasl),
+    enforcedAuthSchemes: parseEnforcedSchemes(values, sasl),
     sasl,
   };
 }
 
-/** Java's names, in which the dash is often left out. */
-function digestAlgorithmOf(values: Values): GatewaySettings['digestAlgorithm'] {
+/** Accepts Java's names, with or without the dash. */
+function parseDigestAlgorithm(values: ZooCfgValues): GatewaySettings['digestAlgorithm'] {
   const key = 'DigestAuthenticationProvider.digestAlg';
   const name = values.text(key);
-  if (name === undefined) return zooKeeperSettings.digestAlgorithm;
-  const plain = (text: string) => text.toLowerCase().replaceAll('-', '');
-  const found = digestAlgorithms.find((each) => plain(each) === plain(name));
-  if (found === undefined) throw values.bad(key, `expected one of ${digestAlgorithms.join(', ')}`);
+  if (name === undefined) return zooKeeperDefaults.digestAlgorithm;
+  const normalize = (text: string) => text.toLowerCase().replaceAll('-', '');
+  const found = digestAlgorithms.find((each) => normalize(each) === normalize(name));
+  if (found === undefined)
+    throw values.invalid(key, `expected one of ${digestAlgorithms.join(', ')}`);
   return found;
 }
 
 const knownSchemes = ['ip', 'digest', 'x509', 'sasl', 'ensemble'];
 
-function enforcedSchemes(values: Values, sasl: SaslSettings | undefined): readonly string[] {
+function parseEnforcedSchemes(
+  values: ZooCfgValues,
+  sasl: SaslSettings | undefined,
+): readonly string[] {
   const schemes = values.list('enforce.auth.schemes') ?? [];
   const unknown = schemes.find((scheme) => !knownSchemes.includes(scheme));
   if (unknown !== undefined)
-    throw values.bad('enforce.auth.schemes', `there is no scheme ${unknown} here`);
+    throw values.invalid('enforce.auth.schemes', `unknown scheme ${unknown}`);
   const key = 'sessionRequireClientSASLAuth';
   if (values.flag(key) === true) {
-    if (sasl === undefined) throw values.bad(key, needsJaas);
+    if (sasl === undefined) throw values.invalid(key, needsJaas);
     return ['sasl'];
   }
   if (values.flag('enforce.auth.enabled') !== true) return [];
   if (schemes.length === 0)
-    throw values.bad('enforce.auth.enabled', 'enforce.auth.schemes must name a scheme');
+    throw values.invalid('enforce.auth.enabled', 'enforce.auth.schemes must name a scheme');
   return schemes;
 }
 
 const needsJaas = 'java.security.auth.login.config must name a JAAS file';
 
-function saslOf(values: Values, superUsers: readonly string[]): SaslSettings | undefined {
+function parseSasl(values: ZooCfgValues, superUsers: readonly string[]): SaslSettings | undefined {
   const allowsFailed = values.flag('allowSaslFailedClients') ?? false;
   const configPath = values.text('java.security.auth.login.config');
   if (configPath === undefined) return undefined;
@@ -83,27 +87,27 @@ function saslOf(values: Values, superUsers: readonly string[]): SaslSettings | u
     superPassword: values.text('SASLAuthenticationProvider.superPassword'),
     superUsers,
     allowsFailed,
-    kerberos: kerberosOf(values),
+    kerberos: parseKerberos(values),
   };
 }
 
-function kerberosOf(values: Values): KerberosSettings {
+function parseKerberos(values: ZooCfgValues): KerberosSettings {
   return {
     configPath: values.text('java.security.krb5.conf'),
     needsDefaultRealm: values.flag('requireKerberosConfig') ?? false,
-    rules: nameRulesOf(values),
+    rules: parseAuthToLocal(values),
     removesHost: values.flag('kerberos.removeHostFromPrincipal') ?? false,
     removesRealm: values.flag('kerberos.removeRealmFromPrincipal') ?? false,
   };
 }
 
-function nameRulesOf(values: Values): NameRules {
+function parseAuthToLocal(values: ZooCfgValues): NameRules {
   const key = 'security.auth_to_local';
   const text = values.text(key);
   try {
     return text === undefined ? defaultRules : parseNameRules(text);
   } catch (error) {
-    if (error instanceof MesozooError) throw values.bad(key, error.message);
+    if (error instanceof MesozooError) throw values.invalid(key, error.message);
     throw error;
   }
 }

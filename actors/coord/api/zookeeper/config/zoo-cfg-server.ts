@@ -1,4 +1,4 @@
-/** `server.N=host:port:port[:role][;[address:]clientPort]` of a zoo.cfg. */
+/** A parsed `server.N=host:port:port[:role][;[address:]clientPort]` line of zoo.cfg. */
 import { MesozooError } from '../../../../../protocol/core/errors.ts';
 import type { Property } from './properties.ts';
 
@@ -13,8 +13,8 @@ export interface ZooCfgServer {
 }
 
 const host = String.raw`\[[0-9A-Fa-f:.]+\]|[^\s:;|[\]]+`;
-/** Further addresses of the same server follow a `|`. */
-const form = new RegExp(
+/** Additional addresses after a `|` are accepted and ignored. */
+const SERVER_LINE = new RegExp(
   `^(?<host>${host}):(?<quorum>\\d{1,5})(?::(?<election>\\d{1,5}))?(?:\\|[^;]*?)?(?::(?<role>participant|observer))?` +
     `(?:;(?:(?<address>${host}):)?(?<client>\\d{1,5}))?$`,
   'i',
@@ -22,7 +22,7 @@ const form = new RegExp(
 
 export function parseServer(id: number, property: Property): ZooCfgServer {
   const { host, quorum, election, role, address, client } =
-    form.exec(property.value.replace(/\s+/g, ''))?.groups ?? {};
+    SERVER_LINE.exec(property.value.replace(/\s+/g, ''))?.groups ?? {};
   if (host === undefined || id < 1 || id > 255)
     throw new MesozooError(
       'BAD_ARGUMENT',
@@ -31,13 +31,13 @@ export function parseServer(id: number, property: Property): ZooCfgServer {
     );
   return {
     id,
-    host: bare(host),
+    host: stripBrackets(host),
     quorumPort: Number(quorum),
     electionPort: election === undefined ? undefined : Number(election),
     role: role?.toLowerCase() === 'observer' ? 'observer' : 'participant',
-    clientAddress: address === undefined ? undefined : bare(address),
+    clientAddress: address === undefined ? undefined : stripBrackets(address),
     clientPort: client === undefined ? undefined : Number(client),
   };
 }
 
-const bare = (address: string) => address.replace(/^\[|\]$/g, '');
+const stripBrackets = (address: string) => address.replace(/^\[|\]$/g, '');

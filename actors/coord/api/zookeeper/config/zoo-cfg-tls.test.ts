@@ -25,7 +25,7 @@ describe('TLS in a zoo.cfg', () => {
     });
   });
 
-  it('has what else it asks for', () => {
+  it('supports the further options', () => {
     expect(
       secureOf(
         ...['ssl.clientAuth=WANT', 'zookeeper.client.certReload=true', 'ssl.crl=true'],
@@ -39,7 +39,7 @@ describe('TLS in a zoo.cfg', () => {
     });
   });
 
-  it('speaks the protocols of the list, or else the one that is named', () => {
+  it('uses the protocol list, or else the single protocol', () => {
     expect(secureOf('ssl.protocol=TLSv1.3').protocols).toEqual(['TLSv1.3']);
     expect(secureOf('ssl.protocol=TLS').protocols).toEqual([]);
     expect(secureOf('ssl.protocol=TLSv1.3', 'ssl.enabledProtocols=TLSv1.2').protocols).toEqual([
@@ -47,7 +47,7 @@ describe('TLS in a zoo.cfg', () => {
     ]);
   });
 
-  it('asks for the address of clients only where hosts are verified at all', () => {
+  it('verifies client addresses only if hostname verification is on', () => {
     const client = 'ssl.clientHostnameVerification=true';
     expect(secureOf(client).verifiesClientAddress).toBe(true);
     expect(secureOf(client, 'ssl.hostnameVerification=false').verifiesClientAddress).toBe(false);
@@ -60,11 +60,11 @@ describe('TLS in a zoo.cfg', () => {
     ['client.portUnification=true', 'line 1: client.portUnification: needs ssl.keyStore.location'],
     ['ssl.keyStore.type=JKS', 'line 1: ssl.keyStore.type: expected PEM or PKCS12 (keytool'],
     ['client.certReload=often', 'line 1: client.certReload: expected true or false'],
-    ['ssl.ocsp=true', 'line 1: ssl.ocsp: OCSP is not spoken here'],
-    ['ssl.crl=true', 'line 1: ssl.crl: revocations are not fetched from the network here'],
-    ['ssl.crl.location=/r.crl', 'line 1: ssl.crl.location: has effect with ssl.crl=true'],
+    ['ssl.ocsp=true', 'line 1: ssl.ocsp: OCSP is not supported'],
+    ['ssl.crl=true', 'line 1: ssl.crl: CRLs are not fetched from the network'],
+    ['ssl.crl.location=/r.crl', 'line 1: ssl.crl.location: requires ssl.crl=true'],
     ['ssl.handshakeDetectionTimeoutMillis=0', 'Millis: expected a whole number from 1'],
-  ])('is refused by key and line: %j', (text, message) => {
+  ])('is rejected with key and line: %j', (text, message) => {
     expect(() => parseZooCfg(text)).toThrow(
       expect.objectContaining({
         code: 'BAD_ARGUMENT',

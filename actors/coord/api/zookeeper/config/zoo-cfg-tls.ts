@@ -1,29 +1,29 @@
-/** What a zoo.cfg says about TLS for clients. */
+/** Parses the client TLS settings in zoo.cfg. */
 import type { SecureClientSettings, StoreSettings } from './settings.ts';
-import { PORT_MAX, type Values, WHOLE_MAX } from './zoo-cfg-values.ts';
+import { INT_MAX, PORT_MAX, type ZooCfgValues } from './zoo-cfg-values.ts';
 
-/** As ZooKeeper's. */
+/** ZooKeeper's default. */
 const DETECTION_TIMEOUT_MS = 5_000;
 
-export function secureOf(values: Values): SecureClientSettings | undefined {
+export function parseTls(values: ZooCfgValues): SecureClientSettings | undefined {
   const clientAuth = values.matching(
     'ssl.clientAuth',
     /^(none|want|need)$/i,
     'none, want or need',
   ) as SecureClientSettings['clientAuth'] | undefined;
-  const port = values.whole('secureClientPort', 0, PORT_MAX) || undefined;
+  const port = values.integer('secureClientPort', 0, PORT_MAX) || undefined;
   const isUnified = values.flag('client.portUnification') ?? false;
-  const keyStore = storeOf(values, 'keyStore');
+  const keyStore = parseStore(values, 'keyStore');
   const checks = {
-    revocationsPath: revocationsOf(values),
+    revocationsPath: parseCrlPath(values),
     verifiesClientAddress: verifiesClientAddress(values),
   };
   const detectionTimeoutMs =
-    values.whole('ssl.handshakeDetectionTimeoutMillis', 1, WHOLE_MAX) ?? DETECTION_TIMEOUT_MS;
+    values.integer('ssl.handshakeDetectionTimeoutMillis', 1, INT_MAX) ?? DETECTION_TIMEOUT_MS;
   const reloadsFiles = values.flag('client.certReload') ?? false;
   if (port === undefined && !isUnified) return undefined;
   if (keyStore === undefined)
-    throw values.bad(
+    throw values.invalid(
       port === undefined ? 'client.portUnification' : 'secureClientPort',
       'needs ssl.keyStore.location, a file with key and certificate',
     );
@@ -32,9 +32,9 @@ export function secureOf(values: Values): SecureClientSettings | undefined {
     isUnified,
     address: values.text('secureClientPortAddress'),
     keyStore,
-    trustStore: storeOf(values, 'trustStore'),
+    trustStore: parseStore(values, 'trustStore'),
     clientAuth: (clientAuth?.toLowerCase() as typeof clientAuth) ?? 'need',
-    protocols: protocolsOf(values),
+    protocols: parseProtocols(values),
     cipherSuites: values.list('ssl.ciphersuites') ?? [],
     reloadsFiles,
     detectionTimeoutMs,
@@ -42,7 +42,10 @@ export function secureOf(values: Values): SecureClientSettings | undefined {
   };
 }
 
-function storeOf(values: Values, store: 'keyStore' | 'trustStore'): StoreSettings | undefined {
+function parseStore(
+  values: ZooCfgValues,
+  store: 'keyStore' | 'trustStore',
+): StoreSettings | undefined {
   values.matching(
     `ssl.${store}.type`,
     /^(pem|pkcs12)$/i,
@@ -54,39 +57,43 @@ function storeOf(values: Values, store: 'keyStore' | 'trustStore'): StoreSetting
   return { path, password, passwordPath: values.text(`ssl.${store}.passwordPath`) };
 }
 
-/** As ZooKeeper: without a list the one protocol that is named is spoken. `TLS` is Java's name for all of them. */
-function protocolsOf(values: Values): readonly string[] {
+/**
+ * As in ZooKeeper, `ssl.protocol` applies if there is no list. `TLS` is Java's name for all
+ * versions.
+ */
+function parseProtocols(values: ZooCfgValues): readonly string[] {
   const one = values.text('ssl.protocol');
   const named = one === undefined || one.toUpperCase() === 'TLS' ? [] : [one];
   return values.list('ssl.enabledProtocols') ?? named;
 }
 
 /**
- * Java fetches revocations from where each certificate says, or asks its authority. Nobody here does: what is asked
- * for and cannot be had is refused, rather than believed to be checked.
+ * Java fetches CRLs from the certificate's distribution points, or uses OCSP. Neither is supported
+ * here, so these settings are rejected: ignoring them would let the operator believe that
+ * revocation is checked.
  */
-function revocationsOf(values: Values): string | undefined {
+function parseCrlPath(values: ZooCfgValues): string | undefined {
   if (values.flag('ssl.ocsp') === true)
-    throw values.bad(
+    throw values.invalid(
       'ssl.ocsp',
-      'OCSP is not spoken here: take the line out, and have ssl.crl=true with ssl.crl.location instead',
+      'OCSP is not supported; remove this line and use ssl.crl=true with ssl.crl.location',
     );
   const path = values.text('ssl.crl.location');
   if (values.flag('ssl.crl') !== true) {
-    if (path !== undefined) throw values.bad('ssl.crl.location', 'has effect with ssl.crl=true');
+    if (path !== undefined) throw values.invalid('ssl.crl.location', 'requires ssl.crl=true');
     return undefined;
   }
   if (path === undefined)
-    throw values.bad(
+    throw values.invalid(
       'ssl.crl',
-      'revocations are not fetched from the network here: ssl.crl.location, a key of ours, must name a PEM file ' +
-        'with a list of each authority in ssl.trustStore.location',
+      'CRLs are not fetched from the network; set ssl.crl.location (a mesozoo extension) to a PEM file ' +
+        'with a CRL for each CA in ssl.trustStore.location',
     );
   return path;
 }
 
-/** As ZooKeeper, which asks clients for it only where servers are asked as well. */
-function verifiesClientAddress(values: Values): boolean {
+/** As in ZooKeeper, client hostname verification also requires `ssl.hostnameVerification`. */
+function verifiesClientAddress(values: ZooCfgValues): boolean {
   const isVerified = values.flag('ssl.hostnameVerification') ?? true;
   return (values.flag('ssl.clientHostnameVerification') ?? false) && isVerified;
 }

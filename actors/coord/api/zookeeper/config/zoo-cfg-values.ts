@@ -1,8 +1,8 @@
-/** The keys of a zoo.cfg that are used here, and their values, each read as what it should be. */
+/** The supported zoo.cfg keys, and typed access to their values. */
 import { MesozooError } from '../../../../../protocol/core/errors.ts';
 import type { Property } from './properties.ts';
 
-export const usedKeys = [
+export const supportedKeys = [
   'tickTime',
   'minSessionTimeout',
   'maxSessionTimeout',
@@ -83,84 +83,93 @@ export const usedKeys = [
   'metricsProvider.httpPort',
   'metricsProvider.httpHost',
 ] as const;
-export type UsedKey = (typeof usedKeys)[number];
+export type SupportedKey = (typeof supportedKeys)[number];
 
-export const WHOLE_MAX = 2 ** 31 - 1;
+export const INT_MAX = 2 ** 31 - 1;
 export const PORT_MAX = 65_535;
 
-/** The values that are used here, each read as what it should be. */
-export class Values {
-  private readonly given: ReadonlyMap<UsedKey, Property>;
+/**
+ * Typed getters for zoo.cfg values. Each returns undefined for a missing key and throws for an
+ * invalid value.
+ */
+export class ZooCfgValues {
+  private readonly properties: ReadonlyMap<SupportedKey, Property>;
 
-  constructor(given: ReadonlyMap<UsedKey, Property>) {
-    this.given = given;
+  constructor(properties: ReadonlyMap<SupportedKey, Property>) {
+    this.properties = properties;
   }
 
-  text(key: UsedKey): string | undefined {
-    return this.given.get(key)?.value || undefined;
+  text(key: SupportedKey): string | undefined {
+    return this.properties.get(key)?.value || undefined;
   }
 
-  /** Java reads hexadecimal numbers where ZooKeeper asks for a system property. */
-  whole(key: UsedKey, least: number, most: number): number | undefined {
-    const text = this.given.get(key)?.value;
+  /** Accepts hexadecimal too, as Java does for system properties. */
+  integer(key: SupportedKey, min: number, max: number): number | undefined {
+    const text = this.properties.get(key)?.value;
     if (text === undefined) return undefined;
     const value = /^(-?\d{1,15}|0x[0-9a-f]{1,8})$/i.test(text) ? Number(text) : Number.NaN;
-    if (value >= least && value <= most) return value;
-    throw this.bad(key, `expected a whole number from ${least} to ${most}`);
+    if (value >= min && value <= max) return value;
+    throw this.invalid(key, `expected an integer from ${min} to ${max}`);
   }
 
-  /** A number that may have a fraction. */
-  amount(key: UsedKey, least: number, most: number): number | undefined {
-    const text = this.given.get(key)?.value;
+  /** A decimal number. */
+  decimal(key: SupportedKey, min: number, max: number): number | undefined {
+    const text = this.properties.get(key)?.value;
     if (text === undefined) return undefined;
     const value = /^\d+(\.\d+)?$/.test(text) ? Number(text) : Number.NaN;
-    if (value >= least && value <= most) return value;
-    throw this.bad(key, `expected a number from ${least} to ${most}`);
+    if (value >= min && value <= max) return value;
+    throw this.invalid(key, `expected a number from ${min} to ${max}`);
   }
 
-  /** -1 stands for the default. */
-  timeout(key: UsedKey): number | undefined {
-    const value = this.whole(key, -1, WHOLE_MAX);
+  /** -1 selects the default. */
+  timeout(key: SupportedKey): number | undefined {
+    const value = this.integer(key, -1, INT_MAX);
     return value === -1 ? undefined : value;
   }
 
-  flag(key: UsedKey): boolean | undefined {
-    const text = this.given.get(key)?.value.toLowerCase();
+  flag(key: SupportedKey): boolean | undefined {
+    const text = this.properties.get(key)?.value.toLowerCase();
     if (text === undefined) return undefined;
     if (text === 'true' || text === 'yes') return true;
     if (text === 'false' || text === 'no') return false;
-    throw this.bad(key, 'expected true or false');
+    throw this.invalid(key, 'expected true or false');
   }
 
-  list(key: UsedKey): readonly string[] | undefined {
-    return this.given
+  list(key: SupportedKey): readonly string[] | undefined {
+    return this.properties
       .get(key)
       ?.value.split(',')
       .map((word) => word.trim())
       .filter((word) => word !== '');
   }
 
-  matching(key: UsedKey, pattern: RegExp, expected: string): string | undefined {
-    const value = this.given.get(key)?.value;
+  matching(key: SupportedKey, pattern: RegExp, expected: string): string | undefined {
+    const value = this.properties.get(key)?.value;
     if (value === undefined || pattern.test(value)) return value;
-    throw this.bad(key, `expected ${expected}`);
+    throw this.invalid(key, `expected ${expected}`);
   }
 
-  /** Where `key` is given, or else the key that it follows from; line 0 is that of no file. */
-  placeOf(key: UsedKey, otherwise: UsedKey): { readonly key: string; readonly line: number } {
-    const [name, property] = this.given.has(key)
-      ? [key, this.given.get(key)]
-      : [otherwise, this.given.get(otherwise)];
+  /**
+   * Returns the location of `key`, or of the key `otherwise` if it is absent. The line is 0 if
+   * neither is in the file.
+   */
+  locate(
+    key: SupportedKey,
+    otherwise: SupportedKey,
+  ): { readonly key: string; readonly line: number } {
+    const [name, property] = this.properties.has(key)
+      ? [key, this.properties.get(key)]
+      : [otherwise, this.properties.get(otherwise)];
     return { key: name, line: property?.line ?? 0 };
   }
 
-  bad(key: UsedKey, why: string): MesozooError {
-    const property = this.given.get(key);
-    // A hash or password that is refused belongs into no log.
+  invalid(key: SupportedKey, reason: string): MesozooError {
+    const property = this.properties.get(key);
+    // Keep passwords and hashes out of the log, even invalid ones.
     const isSecret = /password|digest/i.test(key);
-    const shown =
+    const suffix =
       property === undefined || isSecret ? '' : ` (given: ${JSON.stringify(property.value)})`;
-    const place = property === undefined ? '' : `line ${property.line}: `;
-    return new MesozooError('BAD_ARGUMENT', `zoo.cfg: ${place}${key}: ${why}${shown}`);
+    const location = property === undefined ? '' : `line ${property.line}: `;
+    return new MesozooError('BAD_ARGUMENT', `zoo.cfg: ${location}${key}: ${reason}${suffix}`);
   }
 }

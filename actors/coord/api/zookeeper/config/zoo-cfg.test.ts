@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { limits } from '../../../../../protocol/core/limits.ts';
-import { defaultRules } from '../sasl/kerberos-name.ts';
-import { fourLetterWords } from '../words/names.ts';
-import { parseProperties, withoutSecrets } from './properties.ts';
-import { zooKeeperSettings } from './settings.ts';
+import { fourLetterWords } from '../four-letter-words/names.ts';
+import { defaultRules } from './kerberos-name.ts';
+import { parseProperties, redactSecrets } from './properties.ts';
+import { zooKeeperDefaults } from './settings.ts';
 import { parseZooCfg, zooCfgKeys } from './zoo-cfg.ts';
 
 describe('the syntax of properties', () => {
@@ -32,13 +32,13 @@ it.each([
   [' zookeeper.D.superDigest=super:\\\n   s3\nb=2', ' zookeeper.D.superDigest=***\nb=2'],
   ['ssl.keyStore.passwordPath=/p', 'ssl.keyStore.passwordPath=/p'],
   ['# password=', '# password='],
-])('secrets are left out of what others see: %j', (text, shown) => {
-  expect(withoutSecrets(text)).toBe(shown);
+])('secrets are redacted: %j', (text, shown) => {
+  expect(redactSecrets(text)).toBe(shown);
 });
 
 describe('a zoo.cfg', () => {
-  it('that is empty gives the defaults of ZooKeeper', () => {
-    expect(parseZooCfg('')).toEqual({ settings: zooKeeperSettings, ignored: [], servers: [] });
+  it('that is empty gives ZooKeeper’s defaults', () => {
+    expect(parseZooCfg('')).toEqual({ settings: zooKeeperDefaults, ignored: [], servers: [] });
   });
 
   it('is read, with and without the prefix of system properties', () => {
@@ -62,7 +62,7 @@ describe('a zoo.cfg', () => {
     `);
     expect(ignored).toEqual([]);
     expect(settings).toEqual({
-      ...zooKeeperSettings,
+      ...zooKeeperDefaults,
       tickTimeMs: 1500,
       sessionTimeoutMinMs: 3000,
       sessionTimeoutMaxMs: 30_000,
@@ -83,13 +83,13 @@ describe('a zoo.cfg', () => {
     });
   });
 
-  it('may allow all words; a read-only mode needs isro', () => {
+  it('may whitelist all words; read-only mode adds isro', () => {
     const words = (text: string) => parseZooCfg(text).settings.fourLetterWords;
     expect(words('4lw.commands.whitelist=*')).toEqual(fourLetterWords);
     expect(words('readonlymode.enabled=true')).toEqual(['isro', 'srvr']);
   });
 
-  it('serves its pages where it says, or where ZooKeeper does', () => {
+  it('configures the HTTP endpoints, with ZooKeeper’s defaults', () => {
     const pages = (text: string) => {
       const { admin, metrics } = parseZooCfg(text).settings;
       return [admin?.port, metrics?.port];
@@ -108,7 +108,7 @@ describe('a zoo.cfg', () => {
     });
   });
 
-  it('has its throttles, whose weights count when they are switched on', () => {
+  it('configures the throttles, whose weights apply only when enabled', () => {
     const throttle = (text: string) => parseZooCfg(text).settings.connectionThrottle;
     expect(throttle('connection_throttle_fill_time=9')).toBeUndefined();
     expect(throttle('connection_throttle_tokens=5\nconnection_throttle_fill_count=2')).toEqual({
@@ -128,7 +128,7 @@ describe('a zoo.cfg', () => {
     expect(parseZooCfg('request_throttle_max_requests=7').settings.requestThrottleMax).toBe(7);
   });
 
-  it('may ask every session for a proof, and say how proofs are made', () => {
+  it('may enforce authentication and configure its schemes', () => {
     const { settings } = parseZooCfg(
       `sessionRequireClientSASLAuth=true\njava.security.auth.login.config=/jaas.conf
        superUser=bob\nzookeeper.superUser.1=eve\nDigestAuthenticationProvider.digestAlg=SHA-256
@@ -147,7 +147,7 @@ describe('a zoo.cfg', () => {
     });
   });
 
-  it('may say how clients with Kerberos are named', () => {
+  it('may map Kerberos principals to names', () => {
     const kerberos = (text: string) =>
       parseZooCfg(`java.security.auth.login.config=/jaas.conf\n${text}`).settings.sasl?.kerberos;
     expect(kerberos('')).toEqual({
@@ -172,23 +172,23 @@ describe('a zoo.cfg', () => {
     });
   });
 
-  it('is told which keys have no effect, and why', () => {
+  it('reports which keys have no effect, and why', () => {
     const { ignored } = parseZooCfg(
       'dataDir=/d\ninitLimit=5\nclientPrt=1\nautopurge.purgeInterval=1\nssl.quorum.keyStore.location=/k\n' +
         'ssl.x509.clientCertIdType=SAN',
     );
     expect(ignored.map(({ key, line, kind }) => [key, line, kind])).toEqual([
-      ['dataDir', 1, 'useless'],
-      ['initLimit', 2, 'useless'],
+      ['dataDir', 1, 'unsupported'],
+      ['initLimit', 2, 'unsupported'],
       ['clientPrt', 3, 'unknown'],
-      ['autopurge.purgeInterval', 4, 'useless'],
-      ['ssl.quorum.keyStore.location', 5, 'useless'],
-      ['ssl.x509.clientCertIdType', 6, 'useless'],
+      ['autopurge.purgeInterval', 4, 'unsupported'],
+      ['ssl.quorum.keyStore.location', 5, 'unsupported'],
+      ['ssl.x509.clientCertIdType', 6, 'unsupported'],
     ]);
-    expect(ignored.every(({ why }) => why.length > 10)).toBe(true);
+    expect(ignored.every(({ reason }) => reason.length > 10)).toBe(true);
   });
 
-  it('may ask for timeouts that sessions cannot have: the nearest is taken, and said', () => {
+  it('has unsupported session timeouts clamped and reported', () => {
     const { settings, ignored } = parseZooCfg('tickTime=100\nmaxSessionTimeout=900000');
     expect(settings.sessionTimeoutMinMs).toBe(limits.sessionTimeoutMinMs);
     expect(settings.sessionTimeoutMaxMs).toBe(limits.sessionTimeoutMaxMs);
@@ -207,7 +207,7 @@ describe('a zoo.cfg', () => {
       [2, '::1', 'observer', 2182],
       [3, 'a', 'participant', undefined],
     ]);
-    expect(ignored).toMatchObject([{ key: 'observer in server.2', line: 1, kind: 'useless' }]);
+    expect(ignored).toMatchObject([{ key: 'observer in server.2', line: 1, kind: 'unsupported' }]);
   });
 
   it.each([
@@ -219,11 +219,11 @@ describe('a zoo.cfg', () => {
     ['server.999=a:1:2', 'line 1: server.999: expected'],
     ['enforce.auth.enabled=true', 'line 1: enforce.auth.enabled: enforce.auth.schemes'],
     ['jute.maxbuffer=', 'line 1: jute.maxbuffer'],
-    ['enforce.auth.schemes=kerberos', 'line 1: enforce.auth.schemes: there is no scheme kerberos'],
+    ['enforce.auth.schemes=kerberos', 'line 1: enforce.auth.schemes: unknown scheme kerberos'],
     ['sessionRequireClientSASLAuth=true', 'java.security.auth.login.config must name a JAAS file'],
     [
       'java.security.auth.login.config=/j\nsecurity.auth_to_local=RULE:[1:$2]',
-      'line 2: security.auth_to_local: $2 in [1:$2] names no part',
+      'line 2: security.auth_to_local: $2 in [1:$2] does not refer to a component',
     ],
     ['DigestAuthenticationProvider.digestAlg=ROT13', 'digestAlg: expected one of SHA1, SHA256'],
     [
@@ -243,7 +243,7 @@ describe('a zoo.cfg', () => {
     ['admin.commandURL=commands', 'line 1: admin.commandURL: expected a path'],
     ['metricsProvider.httpPort=many', 'line 1: metricsProvider.httpPort'],
     ['metricsProvider.className=Mine', 'line 1: metricsProvider.className: expected one of'],
-  ])('with a bad value is refused by key and line: %j', (text, message) => {
+  ])('with an invalid value is rejected with key and line: %j', (text, message) => {
     expect(() => parseZooCfg(text)).toThrow(
       expect.objectContaining({
         code: 'BAD_ARGUMENT',
@@ -252,13 +252,13 @@ describe('a zoo.cfg', () => {
     );
   });
 
-  it('shows no secret when it is refused', () => {
+  it('reveals no secret when it is rejected', () => {
     const text = 'DigestAuthenticationProvider.superDigest=admin:secret';
     expect(() => parseZooCfg(text)).toThrow(/superDigest/);
     expect(() => parseZooCfg(text)).not.toThrow(/secret/);
   });
 
-  it('knows no key twice', () => {
+  it('has no key that is listed twice', () => {
     expect(new Set(zooCfgKeys).size).toBe(zooCfgKeys.length);
   });
 });

@@ -1,61 +1,74 @@
-/** What a connection proves: by itself, and with `addauth`. */
+/** Authentication of a connection: by its address and certificate, and by `addauth`. */
 import { createHash } from 'node:crypto';
 import type { Identity } from '../../../../../protocol/znodes/operations.ts';
 import type { TcpConnection } from '../../../../ports/actor.ts';
-import { digestIdentity } from '../../nats/credentials.ts';
+import { digestIdentity, superIdentity } from '../../identities.ts';
 import type { GatewaySettings } from '../config/settings.ts';
-
-/** Passes every ACL. */
-export const superIdentity: Identity = { scheme: 'super', id: '' };
 
 type Origin = Pick<TcpConnection, 'remoteAddress' | 'subject'>;
 
-/** What a connection proves by itself: by its address, and by the certificate of the client. */
-export function identitiesOfConnection(from: Origin, settings: GatewaySettings): Identity[] {
-  const identities = [...ofCertificate(from, settings), { scheme: 'ip', id: from.remoteAddress }];
+/**
+ * Returns the identities that a connection has from the start: its address and its certificate's
+ * subject.
+ */
+export function connectionIdentities(origin: Origin, settings: GatewaySettings): Identity[] {
+  const identities = [
+    ...certificateIdentities(origin, settings),
+    { scheme: 'ip', id: origin.remoteAddress },
+  ];
   return settings.skipAcl ? [superIdentity, ...identities] : identities;
 }
 
-function ofCertificate({ subject }: Origin, { x509SuperUser }: GatewaySettings): Identity[] {
+function certificateIdentities(
+  { subject }: Origin,
+  { x509SuperUser }: GatewaySettings,
+): Identity[] {
   if (subject === undefined) return [];
   const identity = { scheme: 'x509', id: subject };
   return subject === x509SuperUser ? [superIdentity, identity] : [identity];
 }
 
-/** The client wants another ensemble: it is sent away without a word, and tries another address. */
+/**
+ * The client expects another ensemble. It is disconnected without a reply, so that it tries another
+ * address.
+ */
 export const WRONG_ENSEMBLE = 'wrong ensemble';
 
-/** What the proof adds; undefined when it proves nothing or the scheme is not known. */
+/**
+ * Returns the identities that the credentials add, or undefined if authentication fails or the
+ * scheme is unknown.
+ */
 export function authenticate(
   scheme: string,
-  proof: Buffer,
-  from: Origin,
+  credentials: Buffer,
+  origin: Origin,
   settings: GatewaySettings,
 ): Identity[] | typeof WRONG_ENSEMBLE | undefined {
   switch (scheme) {
     case 'ip':
       return [];
     case 'x509':
-      return from.subject === undefined ? undefined : ofCertificate(from, settings);
+      return origin.subject === undefined ? undefined : certificateIdentities(origin, settings);
     case 'digest': {
       if (!settings.digestEnabled) return undefined;
-      const identity = digestOf(proof.toString(), settings.digestAlgorithm);
+      const identity = hashCredentials(credentials.toString(), settings.digestAlgorithm);
       return identity.id === settings.superDigest ? [superIdentity, identity] : [identity];
     }
     case 'ensemble': {
       const names = settings.ensembleNames;
-      const isMeant = names.length === 0 || proof.length === 0 || names.includes(proof.toString());
-      return isMeant ? [] : WRONG_ENSEMBLE;
+      const isExpected =
+        names.length === 0 || credentials.length === 0 || names.includes(credentials.toString());
+      return isExpected ? [] : WRONG_ENSEMBLE;
     }
     default:
       return undefined;
   }
 }
 
-/** Of one connection: each goes with every write. */
+/** Limit per connection, because all its identities are logged with every write. */
 const IDENTITIES_MAX = 64;
 
-/** Each once, the newest first; undefined where there are too many. */
+/** Prepends the new identities without duplicates. Returns undefined if the limit is reached. */
 export function withIdentities(
   known: readonly Identity[],
   added: readonly Identity[],
@@ -66,8 +79,8 @@ export function withIdentities(
   return [...added.filter(isNew), ...known];
 }
 
-/** Whether such a connection may ask for anything. */
-export function isAuthEnough(
+/** Whether the identities satisfy `enforcedAuthSchemes`. */
+export function satisfiesEnforcedAuth(
   identities: readonly Identity[],
   { enforcedAuthSchemes }: GatewaySettings,
 ): boolean {
@@ -77,8 +90,8 @@ export function isAuthEnough(
   );
 }
 
-/** ZooKeeper takes a text without a colon for a user whose password is the name itself. */
-function digestOf(secret: string, algorithm: GatewaySettings['digestAlgorithm']): Identity {
+/** As in ZooKeeper, text without a colon is accepted and used as the user name. */
+function hashCredentials(secret: string, algorithm: GatewaySettings['digestAlgorithm']): Identity {
   if (algorithm === 'SHA1' && secret.indexOf(':') > 0) return digestIdentity(secret);
   const [user] = secret.split(':', 1);
   return {

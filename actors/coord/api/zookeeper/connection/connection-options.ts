@@ -1,9 +1,9 @@
-/** What a connection of a client is given, and whom it tells. */
+/** The dependencies and callbacks of a client connection. */
 
-import type { PlantedBugs } from '../../../../core/planted.ts';
+import type { InjectedBugs } from '../../../../core/injected-bugs.ts';
 import type { Clock, Logger, Random, TcpConnection } from '../../../../ports/actor.ts';
-import type { WatchTable } from '../../../znodes/contract.ts';
-import type { Quorum } from '../../nats/quorum.ts';
+import type { WatchTable } from '../../../znodes/model/contract.ts';
+import type { Quorum } from '../../quorum.ts';
 import type { GatewaySettings } from '../config/settings.ts';
 import type { SaslExchange } from '../sasl/exchange.ts';
 import type { ClientConnection } from './connection.ts';
@@ -16,27 +16,27 @@ export interface ConnectionOptions {
   readonly clock: Clock;
   readonly log: Logger;
   readonly watches: WatchTable;
-  /** What a four-letter word answers; undefined for what is none. */
-  readonly word: (word: string) => string | undefined;
+  /** Returns the response to a four-letter word, or undefined if the text is not one. */
+  readonly handleFourLetterWord: (answerFourLetterWord: string) => string | undefined;
   readonly beginSasl: () => SaslExchange;
-  /** Something waits to be flushed, or to be read on. */
-  readonly touched: (connection: ClientConnection) => void;
-  /** The session is this connection's from now on. */
-  readonly opened: (connection: ClientConnection) => void;
-  readonly closed: (connection: ClientConnection) => void;
-  /** When the turn's first write was answered: the replies leave together, and to ask the clock for each would cost. */
-  readonly answeredMs: () => number;
-  /** A request was answered after so long. */
-  readonly answered: (latencyMs: number, isWrite: boolean) => void;
-  /** Credentials were wrong. */
-  readonly authFailed: () => void;
-  /** A request has come. */
-  readonly heard: () => void;
-  /** Whether the member has room for another request. */
-  readonly hasRoom: () => boolean;
-  /** Whether one more session may begin, or go on, here. */
+  /** The connection has output to flush, or is paused and must be checked again. */
+  readonly onDirty: (connection: ClientConnection) => void;
+  /** The connection has established its session. */
+  readonly onSessionEstablished: (connection: ClientConnection) => void;
+  readonly onClosed: (connection: ClientConnection) => void;
+  /**
+   * The time of the turn's first write reply. It is cached, because reading the clock for each
+   * reply is expensive and all are sent together.
+   */
+  readonly turnTimeMs: () => number;
+  readonly onAnswered: (latencyMs: number, isWrite: boolean) => void;
+  readonly onAuthFailed: () => void;
+  readonly onRequest: () => void;
+  /** Whether the request throttler accepts another request. */
+  readonly hasCapacity: () => boolean;
+  /** Whether the connection throttle admits a new or resumed session. */
   readonly admits: (isRenewal: boolean) => boolean;
-  /** So many bytes leave together. */
-  readonly wrote: (bytes: number) => void;
-  readonly planted?: PlantedBugs | undefined;
+  /** Reports the size of one flush. */
+  readonly onFlush: (bytes: number) => void;
+  readonly injectedBugs?: InjectedBugs | undefined;
 }

@@ -1,7 +1,8 @@
 /**
- * ZooKeeper's BlueThrottle: a bucket of tokens that fills with time, and of which each session that is opened or
- * renewed takes some; whoever finds too few is sent away. With a freeze time, some are sent away by chance before the
- * bucket is empty: the more often it was found empty, the more of them, so that not always the same ones come late.
+ * ZooKeeper's BlueThrottle: a token bucket for new and resumed sessions. A client is rejected if
+ * there are too few tokens. If a freeze time is set, clients are also dropped at random before the
+ * bucket is empty (the BLUE algorithm). The drop probability rises each time the bucket is found
+ * empty, so that the same clients do not always lose.
  */
 import type { Clock, Random } from '../../../../ports/actor.ts';
 import type { ConnectionThrottleSettings } from '../config/settings.ts';
@@ -12,7 +13,7 @@ export class ConnectionThrottle {
   private readonly random: Random;
   private tokens: number;
   private filledMs: number;
-  private lookedMs: number;
+  private adjustedMs: number;
   private dropChance = 0;
 
   constructor(settings: ConnectionThrottleSettings, clock: Clock, random: Random) {
@@ -21,17 +22,17 @@ export class ConnectionThrottle {
     this.random = random;
     this.tokens = settings.tokensMax;
     this.filledMs = clock.monotonicMs();
-    this.lookedMs = this.filledMs;
+    this.adjustedMs = this.filledMs;
   }
 
-  /** Takes the tokens of one that may come in. */
+  /** Returns whether the client is admitted, and if so takes its tokens. */
   admits(isRenewal: boolean): boolean {
     const nowMs = this.clock.monotonicMs();
     this.fill(nowMs);
     if (this.isDropped(nowMs)) return false;
-    const need = isRenewal ? this.settings.renewWeight : this.settings.openWeight;
-    if (this.tokens < need) return false;
-    this.tokens -= need;
+    const weight = isRenewal ? this.settings.renewWeight : this.settings.openWeight;
+    if (this.tokens < weight) return false;
+    this.tokens -= weight;
     return true;
   }
 
@@ -47,12 +48,12 @@ export class ConnectionThrottle {
   private isDropped(nowMs: number): boolean {
     const { freezeMs, tokensMax, decreaseRatio, dropIncrease, dropDecrease } = this.settings;
     if (freezeMs === undefined) return false;
-    if (nowMs - this.lookedMs > freezeMs) {
+    if (nowMs - this.adjustedMs > freezeMs) {
       const taken = tokensMax - this.tokens;
       if (this.tokens === 0) this.dropChance = Math.min(1, this.dropChance + dropIncrease);
       else if (taken <= Math.round(tokensMax * decreaseRatio))
         this.dropChance = Math.max(0, this.dropChance - dropDecrease);
-      this.lookedMs = nowMs;
+      this.adjustedMs = nowMs;
     }
     return this.random.next() < this.dropChance;
   }

@@ -1,12 +1,22 @@
-/** What no recorded ZooKeeper can be asked, since it would stop, or since it answers now this and now that. */
+/**
+ * Cases that cannot be recorded from a real ZooKeeper, because it would crash or answer
+ * nondeterministically.
+ */
 
 import { describe, expect, it } from 'vitest';
 import { MesozooError } from '../../../../../protocol/core/errors.ts';
 import type { SessionId } from '../../../../../protocol/core/ids.ts';
-import { Span } from '../../../codec/span.ts';
-import { createBody, header, hello, readBody, request, setBody } from '../testing/frames.ts';
+import { ByteView } from '../../../codec/byte-view.ts';
+import {
+  connectRequest,
+  createBody,
+  header,
+  readBody,
+  request,
+  setBody,
+} from '../testing/frames.ts';
 import { GatewayWorld, type Peer } from '../testing/gateway-world.ts';
-import { Framing } from '../wire/framing.ts';
+import { FrameDecoder } from '../wire/framing.ts';
 import { JuteReader, type JuteWriter } from '../wire/jute.ts';
 import { opcodes } from '../wire/opcodes.ts';
 
@@ -15,38 +25,38 @@ const CREATE_SESSION = -10;
 
 function open(world: GatewayWorld): Peer {
   const peer = world.connect();
-  peer.send(hello());
+  peer.send(connectRequest());
   world.run();
   return peer;
 }
 
-/** As the welcome says. */
-function sessionOf(peer: Peer): { id: string; password: Buffer } {
-  const reader = new JuteReader(new Span(peer.frames()[0]!));
+/** Reads the session from the ConnectResponse. */
+function readSession(peer: Peer): { id: string; password: Buffer } {
+  const reader = new JuteReader(new ByteView(peer.frames()[0]!));
   reader.int();
   reader.int();
   return { id: reader.hex(), password: Buffer.from(reader.buffer()!) };
 }
 
-const repliesOf = (peer: Peer) => peer.frames().slice(1).map(header);
+const readReplies = (peer: Peer) => peer.frames().slice(1).map(header);
 
 describe('a request', () => {
   it.each([
     ['check outside of a multi', opcodes.check],
     ['createSession, which is between servers', CREATE_SESSION],
-  ])('%s is unknown and ends the connection alone', (_, type) => {
+  ])('%s is unknown and closes only its connection', (_, type) => {
     const world = new GatewayWorld();
     const [one, other] = [open(world), open(world)];
     one.send(request(1, type, readBody('/')));
     world.run();
-    expect(repliesOf(one)).toMatchObject([{ xid: 1, error: UNIMPLEMENTED }]);
+    expect(readReplies(one)).toMatchObject([{ xid: 1, error: UNIMPLEMENTED }]);
     expect(one.isClosed).toBe(true);
     other.send(request(1, opcodes.exists, readBody('/')));
     world.run();
-    expect(repliesOf(other)).toMatchObject([{ xid: 1, error: 0 }]);
+    expect(readReplies(other)).toMatchObject([{ xid: 1, error: 0 }]);
   });
 
-  it('that writes counts with the time until the turn that answers it', () => {
+  it('that writes has its latency measured until the turn of its reply', () => {
     const world = new GatewayWorld();
     const peer = open(world);
     for (const [xid, tookMs] of [3, 7].entries()) {
@@ -57,7 +67,7 @@ describe('a request', () => {
     expect(world.gateway.latencyMs.report()).toMatchObject({ min: 3, max: 7 });
   });
 
-  it('behind closeSession is not carried out', () => {
+  it('after closeSession is not executed', () => {
     const world = new GatewayWorld();
     const peer = open(world);
     peer.send(
@@ -67,24 +77,24 @@ describe('a request', () => {
       request(4, opcodes.exists, readBody('/')),
     );
     world.run();
-    expect(repliesOf(peer).map(({ xid }) => xid)).toEqual([1, 2]);
+    expect(readReplies(peer).map(({ xid }) => xid)).toEqual([1, 2]);
     expect(peer.isClosed).toBe(true);
     expect(world.state.exists('/before')).toBeDefined();
     expect(world.state.exists('/behind')).toBeUndefined();
   });
 
-  it('waits for what its client has seen at another member', () => {
+  it('waits until the coord has caught up with the client’s last zxid', () => {
     const world = new GatewayWorld();
     const writer = open(world);
     const seen = Number(world.state.zxid) + 1;
     const ahead = world.connect();
-    ahead.send(hello('', Buffer.alloc(16), seen));
+    ahead.send(connectRequest('', Buffer.alloc(16), seen));
     expect(ahead.isClosed).toBe(false);
     writer.send(request(1, opcodes.setData, setBody('/', 'seen')));
     world.run();
     expect(ahead.frames()).toHaveLength(1);
     const fromElsewhere = world.connect();
-    fromElsewhere.send(hello('', Buffer.alloc(16), seen + 1000));
+    fromElsewhere.send(connectRequest('', Buffer.alloc(16), seen + 1000));
     world.run();
     expect(fromElsewhere.isClosed).toBe(true);
     expect(fromElsewhere.frames()).toEqual([]);
@@ -93,23 +103,23 @@ describe('a request', () => {
   it('of a session that has moved meanwhile changes nothing', () => {
     const world = new GatewayWorld();
     const former = open(world);
-    const { id, password } = sessionOf(former);
+    const { id, password } = readSession(former);
     const next = world.connect();
-    next.send(hello(id, password));
+    next.send(connectRequest(id, password));
     former.send(request(1, opcodes.setData, setBody('/', 'too late')));
     world.run();
     expect(former.isClosed).toBe(true);
-    expect(repliesOf(former)).toEqual([]);
+    expect(readReplies(former)).toEqual([]);
     expect(world.state.exists('/')?.version).toBe(0);
     next.send(request(1, opcodes.setData, setBody('/', 'in time')));
     world.run();
-    expect(repliesOf(next)).toMatchObject([{ xid: 1, error: 0 }]);
+    expect(readReplies(next)).toMatchObject([{ xid: 1, error: 0 }]);
   });
 
   it('of a session that has expired meanwhile changes nothing', () => {
     const world = new GatewayWorld();
     const peer = open(world);
-    const id = sessionOf(peer).id as SessionId;
+    const id = readSession(peer).id as SessionId;
     world.expire(id);
     peer.send(request(1, opcodes.setData, setBody('/', 'too late')));
     world.run();
@@ -122,7 +132,7 @@ describe('a request', () => {
 describe('an event', () => {
   const NOTIFICATION_XID = -1;
 
-  it('tells the zxid of its change, and none where it is told after a reconnect', () => {
+  it('carries the zxid of its change, or none when it is sent after a reconnect', () => {
     const world = new GatewayWorld();
     const [writer, watcher] = [open(world), open(world)];
     watcher.send(request(1, opcodes.exists, readBody('/a', true)));
@@ -130,9 +140,9 @@ describe('an event', () => {
     writer.send(request(1, opcodes.create, createBody('/a', 'x')));
     writer.send(request(2, opcodes.setData, setBody('/a', 'y')));
     world.run();
-    const created = repliesOf(writer)[0]!.zxid;
+    const created = readReplies(writer)[0]!.zxid;
     expect(created).toBeGreaterThan(0);
-    expect(repliesOf(watcher)[1]).toEqual({ xid: NOTIFICATION_XID, zxid: created, error: 0 });
+    expect(readReplies(watcher)[1]).toEqual({ xid: NOTIFICATION_XID, zxid: created, error: 0 });
     const late = open(world);
     late.send(
       request(1, opcodes.setWatches, (out) => {
@@ -143,22 +153,22 @@ describe('an event', () => {
       }),
     );
     world.run();
-    expect(repliesOf(late)[0]).toEqual({ xid: NOTIFICATION_XID, zxid: -1, error: 0 });
+    expect(readReplies(late)[0]).toEqual({ xid: NOTIFICATION_XID, zxid: -1, error: 0 });
   });
 });
 
-describe('a number that is announced', () => {
-  it('of items costs nothing before they are there', () => {
+describe('a declared length', () => {
+  it('of a vector allocates nothing before the items arrive', () => {
     const bytes = Buffer.alloc(1000);
     bytes.writeInt32BE(2 ** 31 - 1);
     let asked = 0;
-    const reader = new JuteReader(new Span(bytes));
-    expect(() => reader.vector(() => ++asked)).toThrow(/ends too early/);
+    const reader = new JuteReader(new ByteView(bytes));
+    expect(() => reader.vector(() => ++asked)).toThrow(/is truncated/);
     expect(asked).toBe(0);
   });
 
-  it('of bytes keeps what has come, and no more', () => {
-    const framing = new Framing();
+  it('of a frame buffers only the bytes that have arrived', () => {
+    const framing = new FrameDecoder();
     const start = Buffer.from([0, 0x0f, 0xff, 0xff, 1, 2, 3]);
     framing.push(start);
     const before = process.memoryUsage().arrayBuffers;
@@ -166,15 +176,15 @@ describe('a number that is announced', () => {
     expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(0xffff);
   });
 
-  it.each([-2, -(2 ** 31), 8, 2 ** 31 - 1])('of %i bytes of a string is refused', (length) => {
+  it.each([-2, -(2 ** 31), 8, 2 ** 31 - 1])('of %i bytes for a string is rejected', (length) => {
     const bytes = Buffer.alloc(8);
     bytes.writeInt32BE(length);
-    expect(() => new JuteReader(new Span(bytes)).string()).toThrow(/length is none/);
-    expect(() => new JuteReader(new Span(bytes)).buffer()).toThrow(/length is none/);
+    expect(() => new JuteReader(new ByteView(bytes)).string()).toThrow(/invalid length/);
+    expect(() => new JuteReader(new ByteView(bytes)).buffer()).toThrow(/invalid length/);
   });
 });
 
-describe('a request for other members', () => {
+describe('a reconfig request', () => {
   const LINE = 'server.4=h:2888:3888;h:2181';
 
   /** Joining, leaving, new members, version. */
@@ -198,38 +208,38 @@ describe('a request for other members', () => {
     return { world, peer };
   }
 
-  it('holds back what comes behind it, and is answered with the configuration', () => {
+  it('blocks later requests, and is answered with the configuration', () => {
     const { world, peer } = asked();
     const [asking] = world.reconfigurations;
     expect(asking?.wanted).toMatchObject({ joining: LINE, leaving: null, version: -1 });
-    expect(repliesOf(peer)).toEqual([]);
+    expect(readReplies(peer)).toEqual([]);
     asking!.done(undefined);
     world.run();
-    expect(repliesOf(peer)).toMatchObject([
+    expect(readReplies(peer)).toMatchObject([
       { xid: 1, error: 0 },
       { xid: 2, error: 0 },
     ]);
   });
 
-  it('is refused with the number that ZooKeeper has for it', () => {
+  it('is rejected with ZooKeeper’s error code', () => {
     const { world, peer } = asked();
     world.reconfigurations[0]!.done(new MesozooError('NEW_CONFIG_NO_QUORUM', 'nobody'));
     world.run();
-    expect(repliesOf(peer)).toMatchObject([
+    expect(readReplies(peer)).toMatchObject([
       { xid: 1, error: -13 },
       { xid: 2, error: 0 },
     ]);
   });
 
-  it('of which nobody knows what became ends the connection', () => {
+  it('with an unknown outcome closes the connection', () => {
     const { world, peer } = asked();
     world.reconfigurations[0]!.done(new MesozooError('TIMEOUT', 'it may be'));
     world.run();
-    expect(repliesOf(peer)).toEqual([]);
+    expect(readReplies(peer)).toEqual([]);
     expect(peer.isClosed).toBe(true);
   });
 
-  it('is for super users alone where the settings are those of a zoo.cfg', () => {
+  it('needs a super user when the settings come from a zoo.cfg', () => {
     const identities = (reconfigByAnyone: boolean) => {
       const world = new GatewayWorld({ reconfigByAnyone });
       open(world).send(request(1, opcodes.reconfig, reconfigBody(LINE)));

@@ -1,23 +1,25 @@
 /**
- * One connection of a ZooKeeper client, and the session in it: its socket, how it begins and how it ends. Its requests
- * stand in a line of their own (request-line.ts).
+ * One TCP connection of a ZooKeeper client: framing, flow control, handshake and shutdown. Its
+ * requests are ordered by request-queue.ts.
  */
 import { MesozooError } from '../../../../../protocol/core/errors.ts';
 import type { SessionId } from '../../../../../protocol/core/ids.ts';
 import type { Identity } from '../../../../../protocol/znodes/operations.ts';
 import type { TcpHandlers } from '../../../../ports/actor.ts';
 import { ConnectionStatistics } from '../stats/connection-statistics.ts';
-import { Framing } from '../wire/framing.ts';
+import { FrameDecoder } from '../wire/framing.ts';
 import { type JuteReader, JuteWriter } from '../wire/jute.ts';
 import { SYNC_CONNECTED, specialXids } from '../wire/opcodes.ts';
 import type { ConnectionOptions } from './connection-options.ts';
-import { type Greeted, Greeting, NO_INCARNATION } from './greeting.ts';
-import { RequestLine } from './request-line.ts';
-import { SessionBelief } from './session-belief.ts';
+import { type EstablishedSession, Handshake, NO_INCARNATION } from './handshake.ts';
+import { RequestQueue } from './request-queue.ts';
+import { SessionLease } from './session-lease.ts';
 
-/** Requests without an answer: above it nothing more is read from this connection. */
-const WAITING_MAX = 4096;
-/** Unsent bytes above which nothing more is read, and above which the client is given up. */
+/** The connection stops reading at this many unanswered requests. */
+const OUTSTANDING_MAX = 4096;
+/**
+ * Backpressure limits on unsent bytes: the first pauses reading, the second aborts the connection.
+ */
 const UNSENT_PAUSE_BYTES = 4 * 1024 * 1024;
 const UNSENT_MAX_BYTES = 128 * 1024 * 1024;
 
@@ -27,26 +29,26 @@ export class ClientConnection implements TcpHandlers {
   session = '' as SessionId;
   incarnation = NO_INCARNATION;
   timeoutMs = 0;
-  /** Let in to read, by a member without a quorum. */
+  /** True for a read-only session on a coord without a quorum. */
   isReadOnly = false;
-  state: 'greeting' | 'opening' | 'open' | 'closing' | 'closed' = 'greeting';
+  state: 'handshaking' | 'opening' | 'open' | 'closing' | 'closed' = 'handshaking';
   isDirty = false;
   readonly acceptedMs: number;
   readonly statistics = new ConnectionStatistics();
-  /** When the bytes came that are read now. */
-  heardMs = 0;
-  private readonly framing = new Framing();
-  private readonly requests: RequestLine;
-  /** When the client asked for its session, or came back to it. */
-  private askedMs = 0;
-  private belief: SessionBelief | undefined;
+  /** When the bytes that are being processed arrived. */
+  receivedMs = 0;
+  private readonly framing = new FrameDecoder();
+  private readonly requests: RequestQueue;
+  /** When the ConnectRequest arrived. */
+  private connectRequestMs = 0;
+  private lease: SessionLease | undefined;
   private isPaused = false;
-  private isLeaving = false;
+  private isDraining = false;
 
   constructor(options: ConnectionOptions) {
     this.options = options;
     this.acceptedMs = options.clock.monotonicMs();
-    this.requests = new RequestLine(this);
+    this.requests = new RequestQueue(this);
   }
 
   get identities(): readonly Identity[] {
@@ -62,28 +64,28 @@ export class ClientConnection implements TcpHandlers {
   data(bytes: Uint8Array): void {
     if (this.state === 'closed') return;
     this.framing.push(bytes);
-    this.heardMs = this.options.clock.monotonicMs();
-    if (this.state === 'open') this.heardOf();
-    this.readOn();
+    this.receivedMs = this.options.clock.monotonicMs();
+    if (this.state === 'open') this.touchSession();
+    this.processInput();
   }
 
   drained(): void {
-    this.readOn();
+    this.processInput();
   }
 
   closed(): void {
     this.finish();
   }
 
-  /** Reads as much as there is room for. */
-  readOn(): void {
-    if (this.isLeaving) return;
-    while (this.state === 'greeting' || this.state === 'open') {
-      if (this.state === 'open' && !this.hasRoom()) {
+  /** Processes buffered frames until a limit is reached. */
+  processInput(): void {
+    if (this.isDraining) return;
+    while (this.state === 'handshaking' || this.state === 'open') {
+      if (this.state === 'open' && !this.hasCapacity()) {
         this.pause();
         return;
       }
-      if (this.state === 'greeting' && this.isWord()) return;
+      if (this.state === 'handshaking' && this.handleFourLetterWord()) return;
       const frame = this.framing.next(this.options.settings.maxFrameBytes);
       if (frame === undefined) break;
       if (frame === 'bad') {
@@ -91,7 +93,9 @@ export class ClientConnection implements TcpHandlers {
         this.close();
         return;
       }
-      this.guarded(() => (this.state === 'greeting' ? this.greet(frame) : this.receive(frame)));
+      this.closeOnError(() =>
+        this.state === 'handshaking' ? this.startHandshake(frame) : this.receive(frame),
+      );
     }
     if (this.isPaused) {
       this.isPaused = false;
@@ -101,31 +105,33 @@ export class ClientConnection implements TcpHandlers {
 
   flush(): void {
     this.isDirty = false;
-    this.requests.turnEnded();
+    this.requests.endTurn();
     const { tcp } = this.options;
     if (this.out.length > 0) {
-      this.options.wrote(this.out.length);
+      this.options.onFlush(this.out.length);
       tcp.write(this.out.take());
     }
     if (tcp.waitingBytes > UNSENT_MAX_BYTES) this.abort();
-    else if (this.isLeaving) this.closeOnceQuiet();
-    else if (this.isPaused) this.readOn();
+    else if (this.isDraining) this.closeIfDrained();
+    else if (this.isPaused) this.processInput();
   }
 
-  /** Nothing more is read; what was read is answered, and then it closes. */
-  leave(): void {
-    this.isLeaving = true;
+  /** Stops reading, answers the requests already read, and then closes. */
+  drain(): void {
+    this.isDraining = true;
     this.options.tcp.pause();
-    this.closeOnceQuiet();
+    this.closeIfDrained();
   }
 
-  /** One whose session begins or ends closes after the answer to that. */
-  private closeOnceQuiet(): void {
-    if (this.state === 'greeting' || (this.state === 'open' && this.outstanding === 0))
+  /**
+   * A connection that is opening or closing its session stays open until that has been answered.
+   */
+  private closeIfDrained(): void {
+    if (this.state === 'handshaking' || (this.state === 'open' && this.outstanding === 0))
       this.close();
   }
 
-  /** What was written still leaves. */
+  /** Flushes pending output and closes the connection. */
   close(): void {
     if (this.state === 'closed') return;
     this.flushLast();
@@ -146,40 +152,43 @@ export class ClientConnection implements TcpHandlers {
     if (this.state === 'closed') return;
     this.state = 'closed';
     this.requests.drop();
-    this.options.closed(this);
+    this.options.onClosed(this);
   }
 
-  /** Now and then: whether the session may soon be given away, for all that its client could be told here. */
-  isInDoubt(nowMs: number): boolean {
-    return this.state === 'open' && this.belief?.isOver(this.heardMs, nowMs) === true;
+  /**
+   * Called periodically. True if the session lease is running out, so that the connection must be
+   * closed.
+   */
+  isLeaseExpiring(nowMs: number): boolean {
+    return this.state === 'open' && this.lease?.isExpiring(this.receivedMs, nowMs) === true;
   }
 
-  private hasRoom(): boolean {
+  private hasCapacity(): boolean {
     return (
-      this.isKnownElsewhere() &&
-      this.outstanding < WAITING_MAX &&
+      this.leaseAllowsReply() &&
+      this.outstanding < OUTSTANDING_MAX &&
       this.options.tcp.waitingBytes + this.out.length < UNSENT_PAUSE_BYTES &&
-      this.options.quorum.hasRoom() &&
-      // Who waits for nothing may always ask.
-      (this.outstanding === 0 || this.options.hasRoom())
+      this.options.quorum.hasCapacity() &&
+      // A connection without outstanding requests may always send one.
+      (this.outstanding === 0 || this.options.hasCapacity())
     );
   }
 
-  private isKnownElsewhere(): boolean {
-    if (this.belief === undefined || this.belief.mayAnswer(this.heardMs)) return true;
-    // A report that nobody has answered for a while is forgotten.
-    this.heardOf();
+  private leaseAllowsReply(): boolean {
+    if (this.lease === undefined || this.lease.mayAnswer(this.receivedMs)) return true;
+    // Report the session again, because unacknowledged reports are dropped after a while.
+    this.touchSession();
     return false;
   }
 
   private pause(): void {
     if (!this.isPaused) this.options.tcp.pause();
     this.isPaused = true;
-    this.options.touched(this);
+    this.options.onDirty(this);
   }
 
-  /** Bytes that nobody can read end this connection, and nothing else. */
-  guarded(handle: () => void): void {
+  /** Runs `handle`. A MesozooError, typically from malformed input, closes only this connection. */
+  closeOnError(handle: () => void): void {
     try {
       handle();
     } catch (error) {
@@ -189,46 +198,52 @@ export class ClientConnection implements TcpHandlers {
     }
   }
 
-  // ── Beginning ───────────────────────────────────────────────────────────────────────────────────────────────
+  // ── Handshake ───────────────────────────────────────────────────────────────────────────────────────────────
 
-  private isWord(): boolean {
+  private handleFourLetterWord(): boolean {
     const first = this.framing.peek();
     if (first === undefined) return false;
-    const answer = this.options.word(first);
+    const answer = this.options.handleFourLetterWord(first);
     if (answer === undefined) return false;
     this.options.tcp.write(Buffer.from(answer));
     this.close();
     return true;
   }
 
-  private greet(frame: JuteReader): void {
+  private startHandshake(frame: JuteReader): void {
     const { options } = this;
-    this.askedMs = this.heardMs;
+    this.connectRequestMs = this.receivedMs;
     const { quorum, settings, random, log, admits, tcp } = options;
     this.state = 'opening';
-    const greeting = new Greeting({
+    const handshake = new Handshake({
       quorum,
       settings,
       random,
       log,
       admits,
       out: this.out,
-      isOver: () => this.state !== 'opening',
-      greeted: (greeted) => this.greeted(greeted),
-      written: (isWelcome) => {
-        this.touch();
-        if (isWelcome) this.readOn();
+      isAborted: () => this.state !== 'opening',
+      established: (established) => this.established(established),
+      onResponseWritten: (isAccepted) => {
+        this.markDirty();
+        if (isAccepted) this.processInput();
         else this.close();
       },
-      turnAway: (why) => {
-        log.info('client turned away', { address: tcp.remoteAddress, why });
+      reject: (reason) => {
+        log.info('client rejected', { address: tcp.remoteAddress, why: reason });
         this.close();
       },
     });
-    greeting.read(frame);
+    handshake.read(frame);
   }
 
-  private greeted({ session, incarnation, number, timeoutMs, isReadOnly }: Greeted): void {
+  private established({
+    session,
+    incarnation,
+    number,
+    timeoutMs,
+    isReadOnly,
+  }: EstablishedSession): void {
     this.session = session;
     this.incarnation = incarnation;
     this.requests.number = number;
@@ -236,34 +251,34 @@ export class ClientConnection implements TcpHandlers {
     this.isReadOnly = isReadOnly;
     this.state = 'open';
     this.statistics.establishedMs = this.options.clock.monotonicMs();
-    // A session for reading alone is nobody else's.
-    if (!isReadOnly) this.belief = this.believeIn(session);
-    this.options.opened(this);
-    this.heardOf();
+    // A read-only session is local to this coord and has no lease.
+    if (!isReadOnly) this.lease = this.createLease(session);
+    this.options.onSessionEstablished(this);
+    this.touchSession();
   }
 
-  private believeIn(session: SessionId): SessionBelief {
+  private createLease(session: SessionId): SessionLease {
     const { quorum } = this.options;
-    return new SessionBelief({
+    return new SessionLease({
       timeoutMs: this.timeoutMs,
-      beganMs: this.askedMs,
+      startedMs: this.connectRequestMs,
       reportIntervalMs: quorum.reportIntervalMs,
       confirmedMs: () => quorum.confirmedMs(session),
     });
   }
 
-  /** The leader hears of the session, unless it is this member's alone. */
-  private heardOf(): void {
+  /** Reports activity to the leader, unless the session is local and read-only. */
+  private touchSession(): void {
     if (!this.isReadOnly) this.options.quorum.touch(this.session);
   }
 
   private receive(frame: JuteReader): void {
     this.statistics.received += 1;
-    this.options.heard();
+    this.options.onRequest();
     this.requests.receive(frame);
   }
 
-  // ── The answers ─────────────────────────────────────────────────────────────────────────────────────────────
+  // ── Output ──────────────────────────────────────────────────────────────────────────────────────────────────
 
   notify(type: number, path: string, zxid: number): void {
     const { out } = this;
@@ -272,13 +287,13 @@ export class ClientConnection implements TcpHandlers {
     out.int(SYNC_CONNECTED);
     out.string(path);
     out.end();
-    this.touch();
+    this.markDirty();
   }
 
-  /** Something is to be flushed at the end of the turn. */
-  touch(): void {
+  /** Schedules a flush at the end of the turn. */
+  markDirty(): void {
     if (this.isDirty) return;
     this.isDirty = true;
-    this.options.touched(this);
+    this.options.onDirty(this);
   }
 }

@@ -1,4 +1,4 @@
-/** Who a connection has proven to be: by its address or certificate, by `auth` packets, and through SASL. */
+/** The identities of a connection, from its address, its certificate, `auth` packets and SASL. */
 import type { ErrorCode } from '../../../../../protocol/core/errors.ts';
 import type { Identity } from '../../../../../protocol/znodes/operations.ts';
 import type { Logger, TcpConnection } from '../../../../ports/actor.ts';
@@ -6,8 +6,8 @@ import type { GatewaySettings } from '../config/settings.ts';
 import type { SaslExchange } from '../sasl/exchange.ts';
 import {
   authenticate,
-  identitiesOfConnection,
-  isAuthEnough,
+  connectionIdentities,
+  satisfiesEnforcedAuth,
   WRONG_ENSEMBLE,
   withIdentities,
 } from './auth.ts';
@@ -28,37 +28,39 @@ export class Credentials {
 
   constructor(options: CredentialsOptions) {
     this.options = options;
-    this.identities = identitiesOfConnection(options.tcp, options.settings);
+    this.identities = connectionIdentities(options.tcp, options.settings);
   }
 
-  /** Whether such a session may ask for anything at all. */
-  get areEnough(): boolean {
-    return isAuthEnough(this.identities, this.options.settings);
+  /** Whether the connection has authenticated as `enforcedAuthSchemes` requires. */
+  get areSufficient(): boolean {
+    return satisfiesEnforcedAuth(this.identities, this.options.settings);
   }
 
-  /** `elsewhere`: the client looks for another ensemble. */
-  prove(scheme: string, proof: Buffer): 'proven' | 'refused' | 'elsewhere' {
+  /** Handles an `auth` packet. Returns `wrongEnsemble` if the client expects another ensemble. */
+  addAuth(scheme: string, credentials: Buffer): 'accepted' | 'rejected' | 'wrongEnsemble' {
     const { tcp, settings } = this.options;
-    const proven = authenticate(scheme, proof, tcp, settings);
-    if (proven === WRONG_ENSEMBLE) return 'elsewhere';
-    return proven !== undefined && this.add(proven) ? 'proven' : 'refused';
+    const identities = authenticate(scheme, credentials, tcp, settings);
+    if (identities === WRONG_ENSEMBLE) return 'wrongEnsemble';
+    return identities !== undefined && this.add(identities) ? 'accepted' : 'rejected';
   }
 
   answerSasl(bytes: Buffer): SaslOutcome {
     const { log, tcp, beginSasl } = this.options;
     this.sasl ??= beginSasl();
-    const { token, proven, refused, why } = this.sasl.answer(bytes);
-    if (why !== undefined) log.info('SASL refused', { address: tcp.remoteAddress, reason: why });
-    if (refused !== undefined || !this.add(proven)) return { refused: refused ?? 'AUTH_FAILED' };
+    const { token, identities, refused, reason: why } = this.sasl.answer(bytes);
+    if (why !== undefined)
+      log.info('SASL authentication failed', { address: tcp.remoteAddress, reason: why });
+    if (refused !== undefined || !this.add(identities))
+      return { refused: refused ?? 'AUTH_FAILED' };
     return { token };
   }
 
-  /** The connection is over. */
-  drop(): void {
+  /** Releases SASL resources when the connection closes. */
+  dispose(): void {
     this.sasl?.dispose();
   }
 
-  /** False where there are too many. */
+  /** Returns false if the connection has too many identities. */
   private add(added: readonly Identity[]): boolean {
     const identities = withIdentities(this.identities, added);
     if (identities === undefined) return false;

@@ -1,19 +1,20 @@
 /**
- * The server's side of DIGEST-MD5 (RFC 2831) as Java's has it, which ZooKeeper uses: a challenge with a nonce, the
- * client's response with a digest of its password, and a digest in return that only a server could make that knows
- * the password too. Authentication alone: nothing is encrypted afterwards.
+ * The server side of DIGEST-MD5 (RFC 2831), compatible with Java's implementation, which ZooKeeper
+ * uses. The server sends a nonce, the client responds with a digest of its password, and the server
+ * returns a digest that proves that it knows the password too. This is authentication only: later
+ * traffic is not encrypted.
  */
 import { createHash, timingSafeEqual } from 'node:crypto';
 import { parseDirectives, quoted } from './directives.ts';
 import { refused, type SaslMechanism, type SaslStep } from './mechanism.ts';
 
-/** ZooKeeper's servers and clients have agreed on these. */
+/** Fixed values shared by ZooKeeper's servers and clients. */
 export const SASL_PROTOCOL = 'zookeeper';
 export const SASL_REALM = 'zk-sasl-md5';
 
 export interface DigestMd5Options {
   readonly users: ReadonlyMap<string, string>;
-  /** New for each exchange, and not to be guessed. */
+  /** Must be unpredictable and unique to this exchange. */
   readonly nonce: string;
   readonly protocol: string;
   readonly realm: string;
@@ -36,9 +37,9 @@ export class DigestMd5Server implements SaslMechanism {
       return { kind: 'challenge', token: Buffer.from(this.challenge()) };
     }
     this.state = 'over';
-    if (state !== 'challenged') return refused('the exchange is not at this point');
+    if (state !== 'challenged') return refused('unexpected token at this stage of the exchange');
     if (token.length > RESPONSE_BYTES_MAX) return refused('the response is too long');
-    return this.judge(token);
+    return this.verify(token);
   }
 
   private challenge(): string {
@@ -46,10 +47,10 @@ export class DigestMd5Server implements SaslMechanism {
     return `realm=${quoted(realm)},nonce=${quoted(nonce)},charset=utf-8,algorithm=md5-sess`;
   }
 
-  private judge(token: Buffer): SaslStep {
+  private verify(token: Buffer): SaslStep {
     const isUtf8 = /(^|[\s,])charset=utf-8/i.test(token.toString('latin1'));
     const directives = parseDirectives(token.toString(isUtf8 ? 'utf8' : 'latin1'));
-    if (directives === undefined) return refused('the response cannot be read');
+    if (directives === undefined) return refused('the response is malformed');
     const { users, nonce, protocol, realm } = this.options;
     const user = directives.get('username') ?? '';
     const expected: readonly (readonly [name: string, value: string, otherwise?: string])[] = [
@@ -59,27 +60,28 @@ export class DigestMd5Server implements SaslMechanism {
       ['digest-uri', `${protocol}/${realm}`],
       ['realm', realm],
     ];
-    for (const [name, value, otherwise] of expected)
-      if ((directives.get(name) ?? otherwise) !== value) return refused(`its ${name} is another`);
+    for (const [name, value, fallback] of expected)
+      if ((directives.get(name) ?? fallback) !== value)
+        return refused(`the directive ${name} does not match`);
     const password = users.get(user);
-    if (password === undefined) return refused('there is no such user');
+    if (password === undefined) return refused('unknown user');
     const cnonce = directives.get('cnonce');
     const response = directives.get('response');
-    if (cnonce === undefined || response === undefined) return refused('a part is missing');
+    if (cnonce === undefined || response === undefined)
+      return refused('cnonce or response is missing');
     const authzid = directives.get('authzid');
-    const facts = { user, password, realm, nonce, cnonce, authzid, uri: `${protocol}/${realm}` };
-    if (!isEqual(response, digestMd5(facts, 'AUTHENTICATE')))
-      return refused('its digest is that of another password');
-    return { kind: 'proven', user, token: Buffer.from(`rspauth=${digestMd5(facts, '')}`) };
+    const inputs = { user, password, realm, nonce, cnonce, authzid, uri: `${protocol}/${realm}` };
+    if (!isEqual(response, digestMd5(inputs, 'AUTHENTICATE'))) return refused('wrong password');
+    return { kind: 'proven', user, token: Buffer.from(`rspauth=${digestMd5(inputs, '')}`) };
   }
 }
 
-function isEqual(given: string, expected: string): boolean {
-  const [a, b] = [Buffer.from(given), Buffer.from(expected)];
+function isEqual(actual: string, expected: string): boolean {
+  const [a, b] = [Buffer.from(actual), Buffer.from(expected)];
   return a.length === b.length && timingSafeEqual(a, b);
 }
 
-export interface DigestFacts {
+export interface DigestInputs {
   readonly user: string;
   readonly password: string;
   readonly realm: string;
@@ -89,11 +91,14 @@ export interface DigestFacts {
   readonly uri: string;
 }
 
-/** RFC 2831, section 2.1.2.1, of the first response (nc 1, qop auth): by `method` the client's, or with '' the server's. */
-export function digestMd5(facts: DigestFacts, method: 'AUTHENTICATE' | ''): string {
-  const { user, password, realm, nonce, cnonce, authzid, uri } = facts;
+/**
+ * Computes the digest of RFC 2831, section 2.1.2.1, for nc=1 and qop=auth. `method` is AUTHENTICATE
+ * for the client's response and '' for the server's rspauth.
+ */
+export function digestMd5(inputs: DigestInputs, method: 'AUTHENTICATE' | ''): string {
+  const { user, password, realm, nonce, cnonce, authzid, uri } = inputs;
   const secret = md5(
-    Buffer.concat([narrow(user), COLON, narrow(realm), COLON, narrow(password)]),
+    Buffer.concat([encodeText(user), COLON, encodeText(realm), COLON, encodeText(password)]),
   ).digest();
   const more = authzid === undefined ? '' : `:${authzid}`;
   const first = md5(Buffer.concat([secret, Buffer.from(`:${nonce}:${cnonce}${more}`)])).digest(
@@ -106,8 +111,10 @@ export function digestMd5(facts: DigestFacts, method: 'AUTHENTICATE' | ''): stri
 const COLON = Buffer.from(':');
 const md5 = (bytes: Buffer) => createHash('md5').update(bytes);
 
-/** What ISO 8859-1 can say is said in it, whatever the charset of the exchange. */
-function narrow(text: string): Buffer {
-  const isNarrow = [...text].every((letter) => letter.charCodeAt(0) <= 0xff && letter.length === 1);
-  return Buffer.from(text, isNarrow ? 'latin1' : 'utf8');
+/**
+ * RFC 2831 requires ISO 8859-1 for text that fits into it, regardless of the negotiated charset.
+ */
+function encodeText(text: string): Buffer {
+  const isLatin1 = [...text].every((letter) => letter.charCodeAt(0) <= 0xff && letter.length === 1);
+  return Buffer.from(text, isLatin1 ? 'latin1' : 'utf8');
 }

@@ -1,6 +1,6 @@
-/** The text of DIGEST-MD5's challenges and responses: `name=value` or `name="value"`, with commas between them. */
+/** The syntax of DIGEST-MD5 messages: comma-separated `name=value` or `name="value"` directives. */
 
-/** As RFC 2831 has it: a name that stands twice, or what is none of this, gives undefined. */
+/** Returns undefined for malformed text or a duplicate name, as RFC 2831 requires. */
 export function parseDirectives(text: string): ReadonlyMap<string, string> | undefined {
   const found = new Map<string, string>();
   const pattern = /[\s,]*([A-Za-z0-9-]+)\s*=\s*(?:"((?:[^"\\]|\\.)*)"|([^\s",]+))\s*(?=,|$)/suy;

@@ -1,33 +1,35 @@
-/** SASL in one connection: what the client's tokens are answered with, and what they prove. */
+/**
+ * The SASL exchange of one connection. Selects the mechanism and turns its outcome into identities.
+ */
 import type { ErrorCode } from '../../../../../protocol/core/errors.ts';
 import type { Identity } from '../../../../../protocol/znodes/operations.ts';
 import type { Gss, Random } from '../../../../ports/actor.ts';
+import { mapPrincipal } from '../config/kerberos-name.ts';
 import type { GatewaySettings } from '../config/settings.ts';
 import { DigestMd5Server, SASL_PROTOCOL, SASL_REALM } from './digest-md5.ts';
 import { GssapiServer } from './gssapi.ts';
-import { identityOfPrincipal } from './kerberos-name.ts';
 import type { SaslMechanism } from './mechanism.ts';
 
 export interface SaslOptions {
   readonly settings: GatewaySettings;
-  /** Names and passwords, for DIGEST-MD5; undefined where that is not offered. */
+  /** User names and passwords for DIGEST-MD5, if configured. */
   readonly users: ReadonlyMap<string, string> | undefined;
-  /** For Kerberos, which goes before passwords; undefined where that is not offered. */
+  /** Kerberos, if configured. It takes precedence over DIGEST-MD5. */
   readonly gss: Gss | undefined;
   readonly random: Random;
 }
 
 export interface SaslAnswer {
-  /** Null says that there is none. */
+  /** Null if there is no token to send. */
   readonly token: Buffer | null;
-  readonly proven: readonly Identity[];
-  /** The connection ends with it. */
+  readonly identities: readonly Identity[];
+  /** If set, the connection is closed with this error. */
   readonly refused?: ErrorCode;
-  readonly why?: string;
+  readonly reason?: string;
 }
 
 const NONCE_BYTES = 24;
-const NOTHING: SaslAnswer = { token: null, proven: [] };
+const NO_TOKEN: SaslAnswer = { token: null, identities: [] };
 
 export class SaslExchange {
   private readonly options: SaslOptions;
@@ -35,27 +37,30 @@ export class SaslExchange {
 
   constructor(options: SaslOptions) {
     this.options = options;
-    this.server = mechanismOf(options);
+    this.server = selectMechanism(options);
   }
 
-  /** The connection is over. */
+  /** Call it when the connection closes. */
   dispose(): void {
     this.server?.dispose?.();
   }
 
-  /** As ZooKeeper, a member that offers no mechanism has no token to give, and lets the client go on. */
+  /**
+   * Without a configured mechanism this returns no token and lets the client continue, as ZooKeeper
+   * does.
+   */
   answer(token: Buffer): SaslAnswer {
     const { settings } = this.options;
-    if (this.server === undefined) return NOTHING;
+    if (this.server === undefined) return NO_TOKEN;
     const step = this.server.evaluate(token);
     switch (step.kind) {
       case 'challenge':
-        return { token: step.token, proven: [] };
+        return { token: step.token, identities: [] };
       case 'proven': {
         const identity = { scheme: 'sasl', id: step.user };
         const isSuper = settings.sasl?.superUsers.includes(step.user) === true;
-        const proven = isSuper ? [{ scheme: 'super', id: '' }, identity] : [identity];
-        return { token: step.token, proven };
+        const identities = isSuper ? [{ scheme: 'super', id: '' }, identity] : [identity];
+        return { token: step.token, identities };
       }
       case 'refused': {
         const {
@@ -63,9 +68,9 @@ export class SaslExchange {
           sasl,
         } = settings;
         const isRequired = first === 'sasl' && others.length === 0;
-        if (sasl?.allowsFailed === true && !isRequired) return { ...NOTHING, why: step.why };
+        if (sasl?.allowsFailed === true && !isRequired) return { ...NO_TOKEN, reason: step.reason };
         const code = isRequired ? 'SESSION_REQUIRES_AUTH' : 'AUTH_FAILED';
-        return { ...NOTHING, refused: code, why: step.why };
+        return { ...NO_TOKEN, refused: code, reason: step.reason };
       }
       default:
         return step satisfies never;
@@ -73,12 +78,12 @@ export class SaslExchange {
   }
 }
 
-function mechanismOf({ users, gss, random, settings }: SaslOptions): SaslMechanism | undefined {
+function selectMechanism({ users, gss, random, settings }: SaslOptions): SaslMechanism | undefined {
   const { sasl } = settings;
   if (gss !== undefined && sasl !== undefined)
     return new GssapiServer({
       gss,
-      identityOf: (principal) => identityOfPrincipal(principal, sasl.kerberos, gss.defaultRealm),
+      toIdentity: (principal) => mapPrincipal(principal, sasl.kerberos, gss.defaultRealm),
     });
   if (users === undefined) return undefined;
   const nonce = Buffer.from(random.bytes(NONCE_BYTES)).toString('base64');

@@ -1,17 +1,17 @@
-/** The exchange of RFC 4752 with a Kerberos that is none: what it signs begins with "signed:". */
+/** The RFC 4752 exchange against a fake Kerberos, which signs by prefixing "signed:". */
 import { describe, expect, it } from 'vitest';
 import { MesozooError } from '../../../../../protocol/core/errors.ts';
 import type { Gss } from '../../../../ports/actor.ts';
+import { defaultRules } from '../config/kerberos-name.ts';
 import type { GatewaySettings } from '../config/settings.ts';
-import { header, hello, request } from '../testing/frames.ts';
+import { connectRequest, header, request } from '../testing/frames.ts';
 import { GatewayWorld } from '../testing/gateway-world.ts';
 import { opcodes } from '../wire/opcodes.ts';
 import { GssapiServer } from './gssapi.ts';
-import { defaultRules } from './kerberos-name.ts';
 
 const SEAL = 'signed:';
 
-/** Proves that the client is who the token says, at its `steps`th token. */
+/** Authenticates the principal named in the token, at the `steps`th token. */
 class FakeGss implements Gss {
   readonly defaultRealm = 'HERE';
   open = 0;
@@ -60,12 +60,12 @@ describe('GSSAPI', () => {
   const server = (gss: Gss) =>
     new GssapiServer({
       gss,
-      identityOf: (principal) => (principal === 'nobody' ? undefined : `known ${principal}`),
+      toIdentity: (principal) => (principal === 'nobody' ? undefined : `known ${principal}`),
     });
   const said = (one: GssapiServer, ...tokens: (string | Buffer)[]) =>
     tokens.map((token) => one.evaluate(Buffer.from(token)));
 
-  it('offers no protection, and knows the client as who it has proven to be', () => {
+  it('offers no security layer, and identifies the client by its principal', () => {
     const gss = new FakeGss();
     expect(said(server(gss), 'alice@HERE', choice)).toEqual([
       { kind: 'challenge', token: offer },
@@ -74,7 +74,7 @@ describe('GSSAPI', () => {
     expect(gss.open).toBe(0);
   });
 
-  it('answers a client that wants a proof as well, and then makes its offer', () => {
+  it('completes mutual authentication before it makes its offer', () => {
     const gss = new FakeGss(1, 'proof');
     expect(said(server(gss), 'alice@HERE', '', choice)).toMatchObject([
       { kind: 'challenge', token: Buffer.from('proof') },
@@ -83,7 +83,7 @@ describe('GSSAPI', () => {
     ]);
   });
 
-  it('takes some tokens, and not any number of them', () => {
+  it('limits the number of tokens', () => {
     const kinds = (steps: number) =>
       said(server(new FakeGss(steps)), '1', '2', '3', '4').map(({ kind }) => kind);
     expect(kinds(4)).toEqual(['challenge', 'challenge', 'challenge', 'challenge']);
@@ -96,10 +96,14 @@ describe('GSSAPI', () => {
     ['a choice of encryption', ['alice', signed(4, 0, 0, 0)], /not offered/],
     ['no choice', ['alice', signed(0, 0, 0, 0)], /not offered/],
     ['half a choice', ['alice', signed(1, 0)], /not offered/],
-    ['a principal without a name here', ['nobody', choice], /^nobody is no principal/],
+    [
+      'a principal without a name here',
+      ['nobody', choice],
+      /^nobody is not a user or host principal/,
+    ],
     ['one word more', ['alice', choice, 'alice'], 'the exchange is over'],
     ['one word more after a refusal', ['garbage', 'alice'], 'the exchange is over'],
-  ])('refuses %s, and keeps nothing', (_what, tokens, why) => {
+  ])('rejects %s, and releases the context', (_what, tokens, why) => {
     const gss = new FakeGss();
     expect(said(server(gss), ...tokens).at(-1)).toEqual({
       kind: 'refused',
@@ -129,7 +133,7 @@ describe('in a connection', () => {
     const gss = new FakeGss();
     const world = new GatewayWorld({ sasl, ...settings }, { gss });
     const peer = world.connect();
-    peer.send(hello());
+    peer.send(connectRequest());
     world.run();
     const asked = (...sent: Buffer[]) => {
       const before = peer.frames().length;
@@ -142,7 +146,7 @@ describe('in a connection', () => {
     return { gss, peer, asked, tokens, run: () => world.run() };
   }
 
-  it('the principal is an identity, by its name here, and a super user where it is named one', () => {
+  it('the mapped principal becomes an identity, and a super user if configured', () => {
     for (const [principal, shown] of [
       ['alice@HERE', 'alice'],
       ['alice@THERE', 'alice@THERE'],
@@ -157,7 +161,7 @@ describe('in a connection', () => {
     }
   });
 
-  it('who proves nothing is closed, or may stay where that is allowed', () => {
+  it('a client that fails is disconnected, unless failed clients are allowed', () => {
     const outcome = (settings: Partial<GatewaySettings>) => {
       const { tokens, peer } = open(settings);
       const [reply] = tokens('garbage');
@@ -168,7 +172,7 @@ describe('in a connection', () => {
     expect(outcome({ sasl: { ...sasl, allowsFailed: true } })).toEqual([0, false]);
   });
 
-  it('a client that leaves in the middle leaves nothing behind', () => {
+  it('a client that disconnects mid-exchange leaks nothing', () => {
     const { tokens, peer, gss, run } = open();
     tokens('alice@HERE');
     expect(gss.open).toBe(1);

@@ -1,6 +1,7 @@
 /**
- * The server's side of GSSAPI (RFC 4752), which is Kerberos: tokens go to and fro until the client has proven who it
- * is; then the server says which protection it offers for what follows (none), and the client what it chooses.
+ * The server side of the SASL mechanism GSSAPI (RFC 4752), that is, Kerberos. Tokens are exchanged
+ * until the client is authenticated. The server then offers its security layers (none), and the
+ * client chooses one.
  */
 import { MesozooError } from '../../../../../protocol/core/errors.ts';
 import type { Gss, GssContext } from '../../../../ports/actor.ts';
@@ -8,25 +9,28 @@ import { refused, type SaslMechanism, type SaslStep } from './mechanism.ts';
 
 export interface GssapiOptions {
   readonly gss: Gss;
-  /** How a principal is known here; undefined is by no name. */
-  readonly identityOf: (principal: string) => string | undefined;
+  /** Maps a principal to its identity, or to undefined if it is not acceptable. */
+  readonly toIdentity: (principal: string) => string | undefined;
 }
 
-const NO_PROTECTION = 1;
-/** In its first byte the protections, in the others how much may be sent at once with one: nothing, without any. */
-const OFFER = Uint8Array.of(NO_PROTECTION, 0, 0, 0);
-/** Kerberos needs one, and three with clients of a certain kind. */
+const NO_SECURITY_LAYER = 1;
+/**
+ * The first byte is the bit mask of security layers. The rest is the maximum message size, which is
+ * 0 without a layer.
+ */
+const OFFER = Uint8Array.of(NO_SECURITY_LAYER, 0, 0, 0);
+/** Kerberos needs one token, or three with some clients. */
 const TOKENS_MAX = 4;
 
 export class GssapiServer implements SaslMechanism {
-  private readonly identityOf: GssapiOptions['identityOf'];
+  private readonly toIdentity: GssapiOptions['toIdentity'];
   private readonly context: GssContext;
   private state: 'accepting' | 'accepted' | 'offered' | 'over' = 'accepting';
   private tokens = 0;
   private principal = '';
 
-  constructor({ gss, identityOf }: GssapiOptions) {
-    this.identityOf = identityOf;
+  constructor({ gss, toIdentity }: GssapiOptions) {
+    this.toIdentity = toIdentity;
     this.context = gss.accept();
   }
 
@@ -47,10 +51,10 @@ export class GssapiServer implements SaslMechanism {
         case 'accepting':
           return this.accept(token);
         case 'accepted':
-          // The client had nothing to say, and waits.
+          // The client has sent an empty token and is waiting for the offer.
           return this.offer();
         case 'offered':
-          return this.judge(Buffer.from(this.context.unwrap(token)));
+          return this.verifyChoice(Buffer.from(this.context.unwrap(token)));
         case 'over':
           return refused('the exchange is over');
         default:
@@ -67,7 +71,7 @@ export class GssapiServer implements SaslMechanism {
     this.tokens += 1;
     const { token: answer, principal } = this.context.step(token);
     if (principal === undefined)
-      return this.tokens < TOKENS_MAX ? challenge(answer) : refused('it takes too many tokens');
+      return this.tokens < TOKENS_MAX ? challenge(answer) : refused('too many tokens');
     this.principal = principal;
     this.state = 'accepted';
     return answer.length === 0 ? this.offer() : challenge(answer);
@@ -79,14 +83,14 @@ export class GssapiServer implements SaslMechanism {
   }
 
   /**
-   * Behind the choice stands whom the client wants to act as. As with ZooKeeper nobody acts as somebody else: it is
-   * known as who it has proven to be, whatever stands there.
+   * Checks the client's choice of security layer. The authorization id that follows it is ignored:
+   * as in ZooKeeper, a client always acts as its authenticated principal.
    */
-  private judge(choice: Buffer): SaslStep {
-    if (choice.length < OFFER.length || choice[0] !== NO_PROTECTION)
-      return refused('it has chosen a protection that was not offered');
-    const user = this.identityOf(this.principal);
-    if (user === undefined) return refused(`${this.principal} is no principal of a user or a host`);
+  private verifyChoice(choice: Buffer): SaslStep {
+    if (choice.length < OFFER.length || choice[0] !== NO_SECURITY_LAYER)
+      return refused('the client chose a security layer that was not offered');
+    const user = this.toIdentity(this.principal);
+    if (user === undefined) return refused(`${this.principal} is not a user or host principal`);
     return { kind: 'proven', user, token: null };
   }
 }

@@ -1,16 +1,16 @@
-/** What the mechanisms of SASL have in common, at the server's side and for one client. */
+/** The server side of a SASL mechanism, for one client. */
 
 export interface SaslMechanism {
   evaluate(token: Buffer): SaslStep;
-  /** Nothing more comes of this client. May be called again, and after its end. */
+  /** Releases resources. Idempotent, and safe after the exchange has ended. */
   dispose?(): void;
 }
 
 export type SaslStep =
   | { readonly kind: 'challenge'; readonly token: Buffer }
-  /** Null says that there is no last word to the client. */
+  /** `token` is null if there is no final token for the client. */
   | { readonly kind: 'proven'; readonly user: string; readonly token: Buffer | null }
-  /** `why` is for the log: the client is told nothing. */
-  | { readonly kind: 'refused'; readonly why: string };
+  /** `reason` is only logged, never sent to the client. */
+  | { readonly kind: 'refused'; readonly reason: string };
 
-export const refused = (why: string): SaslStep => ({ kind: 'refused', why });
+export const refused = (reason: string): SaslStep => ({ kind: 'refused', reason });

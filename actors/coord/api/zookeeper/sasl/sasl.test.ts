@@ -1,15 +1,15 @@
 import { describe, expect, it } from 'vitest';
+import { defaultRules } from '../config/kerberos-name.ts';
 import type { GatewaySettings } from '../config/settings.ts';
-import { header, hello, readBody, request } from '../testing/frames.ts';
+import { connectRequest, header, readBody, request } from '../testing/frames.ts';
 import { GatewayWorld, type Peer } from '../testing/gateway-world.ts';
 import { opcodes } from '../wire/opcodes.ts';
-import { type DigestFacts, DigestMd5Server, digestMd5 } from './digest-md5.ts';
+import { type DigestInputs, DigestMd5Server, digestMd5 } from './digest-md5.ts';
 import { parseDirectives, quoted } from './directives.ts';
-import { jaasLogin } from './jaas.ts';
-import { defaultRules } from './kerberos-name.ts';
+import { parseJaas } from './jaas.ts';
 
 /** RFC 2831, section 4. */
-const example: DigestFacts = {
+const example: DigestInputs = {
   user: 'chris',
   password: 'secret',
   realm: 'elwood.innosoft.com',
@@ -33,14 +33,14 @@ describe('directives', () => {
     expect(parsed && Object.fromEntries(parsed)).toEqual(expected);
   });
 
-  it('in quotes are read as they were', () => {
+  it('survive quoting', () => {
     const text = 'a "b" \\ c, d=e';
     expect(parseDirectives(`x=${quoted(text)}`)?.get('x')).toBe(text);
   });
 });
 
 describe('DIGEST-MD5', () => {
-  it('makes the digests of the example in the RFC', () => {
+  it('computes the digests of the example in the RFC', () => {
     expect(digestMd5(example, 'AUTHENTICATE')).toBe('d388dad90d4bbd760a152321f2143af7');
     expect(digestMd5(example, '')).toBe('ea40f60335c427b5527b84dbabcdfffd');
   });
@@ -77,7 +77,7 @@ describe('DIGEST-MD5', () => {
     return one;
   };
 
-  it('challenges as Java does, believes who knows the password, and proves itself', () => {
+  it('challenges as Java does, accepts the right password, and authenticates itself', () => {
     const one = server();
     const first = one.evaluate(Buffer.alloc(0));
     expect(first).toMatchObject({ kind: 'challenge' });
@@ -92,7 +92,7 @@ describe('DIGEST-MD5', () => {
     expect(one.evaluate(response())).toMatchObject({ kind: 'refused' });
   });
 
-  it('understands names in either charset, and an identity to act as', () => {
+  it('accepts names in either charset, and an authorization id', () => {
     for (const charset of ['utf-8', undefined]) {
       const facts = { ...example, user: 'jürgen', password: 'geheim', authzid: 'jürgen' };
       const digest = digestMd5(facts, 'AUTHENTICATE');
@@ -123,7 +123,7 @@ describe('DIGEST-MD5', () => {
     expect(challenged().evaluate(response(changes))).toMatchObject({ kind: 'refused' });
   });
 
-  it('refuses what comes before its challenge, and what is too long', () => {
+  it('rejects a response before the challenge, and one that is too long', () => {
     expect(server().evaluate(response())).toMatchObject({ kind: 'refused' });
     expect(challenged().evaluate(Buffer.alloc(5000, 0x20))).toMatchObject({ kind: 'refused' });
   });
@@ -131,7 +131,7 @@ describe('DIGEST-MD5', () => {
 
 describe('a JAAS file', () => {
   const users = (text: string) => {
-    const login = jaasLogin(text, 'Server');
+    const login = parseJaas(text, 'Server');
     return login.kind === 'passwords' ? [...login.users] : login;
   };
 
@@ -166,17 +166,17 @@ describe('a JAAS file', () => {
     ['Server { x.Krb5LoginModule required useKeyTab=true keyTab=k; };', /needs principal/],
     ['Server { x.Krb5LoginModule required useKeyTab=true keyTab=k principal="*"; };', /principal/],
     ['Server { x.Krb5LoginModule required useKeyTab=true keyTab=k principal=a@B; };', /principal/],
-  ])('is refused: %j', (text, message) => {
-    expect(() => jaasLogin(text, 'Server')).toThrow(message);
+  ])('is rejected: %j', (text, message) => {
+    expect(() => parseJaas(text, 'Server')).toThrow(message);
   });
 
   it.each([
     'keyTab="/etc/zoo.keytab" principal="zookeeper/host@EXAMPLE.COM"',
     'storeKey=true debug principal=zookeeper/host@EXAMPLE.COM keyTab = "/etc/zoo.keytab"',
-  ])('has the key of the server for Kerberos: %s', (options) => {
+  ])('names the server’s Kerberos key: %s', (options) => {
     const text = `Server { com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true
       ${options}; x.DigestLoginModule required user_bob="b" keyTab="other"; };`;
-    expect(jaasLogin(text, 'Server')).toEqual({
+    expect(parseJaas(text, 'Server')).toEqual({
       kind: 'kerberos',
       keytab: '/etc/zoo.keytab',
       principal: 'zookeeper/host@EXAMPLE.COM',
@@ -208,7 +208,7 @@ describe('in a connection', () => {
       offered === 'none' ? {} : { saslUsers: offered },
     );
     const peer = world.connect();
-    peer.send(hello());
+    peer.send(connectRequest());
     world.run();
     return { world, peer };
   }
@@ -220,7 +220,7 @@ describe('in a connection', () => {
     return peer.frames().slice(before);
   }
 
-  /** As a client would make it, of the challenge that it was sent. */
+  /** Builds a client's response to the challenge. */
   function answerTo(challenge: Buffer, password: string): Buffer {
     const directives = parseDirectives(challenge.subarray(20).toString());
     const [nonce, realm] = [directives?.get('nonce') ?? '', directives?.get('realm') ?? ''];
@@ -250,7 +250,7 @@ describe('in a connection', () => {
   const whoAmI = request(1, opcodes.whoAmI);
   const exists = request(2, opcodes.exists, readBody('/'));
 
-  it('the user is an identity, and a super user where it is named one', () => {
+  it('the user becomes an identity, and a super user if configured', () => {
     const one = open({});
     expect(proven(one).map(header)).toMatchObject([{ xid: 9, error: 0 }]);
     expect(asked(one, whoAmI).toString()).toContain('bob');
@@ -259,7 +259,7 @@ describe('in a connection', () => {
     expect(asked(two, whoAmI).toString()).toContain('super');
   });
 
-  it('who proves nothing is closed, or may stay where that is allowed', () => {
+  it('a client that fails is disconnected, unless failed clients are allowed', () => {
     const refusedWith = (settings: Partial<GatewaySettings>) => {
       const one = open(settings);
       const [reply] = proven(one, 'wrong');
@@ -273,7 +273,7 @@ describe('in a connection', () => {
     expect(refusedWith({ sasl: mild, enforcedAuthSchemes: ['sasl'] })).toEqual([-124, true]);
   });
 
-  it('a session that must prove itself may do so before it asks for anything', () => {
+  it('a session that must authenticate may do so before its first request', () => {
     const one = open({ enforcedAuthSchemes: ['sasl'] });
     proven(one);
     expect(asked(one, exists).map(header)).toMatchObject([{ error: 0 }]);
@@ -282,17 +282,17 @@ describe('in a connection', () => {
     ]);
   });
 
-  it('a member without users has no token to give', () => {
+  it('a coord without users returns no token', () => {
     const one = open({ sasl: undefined }, 'none');
     const [reply] = asked(one, token(Buffer.alloc(0)));
     expect([header(reply as Buffer).error, reply?.readInt32BE(16)]).toEqual([0, -1]);
     expect(one.peer.isClosed).toBe(false);
   });
 
-  it('each connection has a nonce of its own', () => {
+  it('each connection has its own nonce', () => {
     const one = open({});
     const other = { world: one.world, peer: one.world.connect() };
-    asked(other, hello());
+    asked(other, connectRequest());
     const [first] = asked(one, token(Buffer.alloc(0)));
     const [second] = asked(other, token(Buffer.alloc(0)));
     expect(first?.equals(second as Buffer)).toBe(false);

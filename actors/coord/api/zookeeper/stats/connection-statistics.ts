@@ -1,16 +1,16 @@
-/** What `cons` and the admin pages tell of one connection. */
-import { Tally } from './tally.ts';
+/** Per-connection statistics, shown by `cons` and the admin commands. */
+import { RunningStats } from './running-stats.ts';
 
 export class ConnectionStatistics {
   received = 0;
   sent = 0;
   establishedMs = 0;
-  readonly latencyMs = new Tally();
+  readonly latencyMs = new RunningStats();
   /** The last request that was answered. */
   readonly last = { type: 0, xid: 0, zxid: 0, atMs: 0 };
 
   /** Returns the latency in whole milliseconds. */
-  answered(
+  recordReply(
     request: { readonly type: number; readonly xid: number; readonly sinceMs: number },
     zxid: number,
     nowMs: number,

@@ -2,11 +2,11 @@ import { expect, it } from 'vitest';
 import type { Zxid } from '../../../../../protocol/core/ids.ts';
 import { DigestLog } from './digest-log.ts';
 
-/** Slots of so many operations each. */
+/** Builds a log from slots with the given number of operations each. */
 function logOf(slots: number, operations: number): DigestLog {
   const log = new DigestLog();
   for (let slot = 0; slot < slots; slot += 1)
-    log.applied(
+    log.record(
       (slot * operations) as Zxid,
       ((slot + 1) * operations) as Zxid,
       () => `${(slot + 1) * operations}`,
@@ -21,7 +21,7 @@ it('every 128th zxid is kept once, the newest 1024 of them', () => {
   expect(entries.at(-1)?.zxid).toBe(128n * 1025n);
 });
 
-it('of slots with many operations about every 128th is kept, by its last zxid', () => {
+it('with large slots, about every 128th slot is kept, under its last zxid', () => {
   expect(logOf(200, 100).entries.map(({ zxid }) => zxid)).toEqual([8200n, 16_400n]);
   expect(logOf(256, 2).entries.map(({ zxid }) => zxid)).toEqual([256n, 512n]);
   expect(logOf(3, 0).entries).toEqual([]);

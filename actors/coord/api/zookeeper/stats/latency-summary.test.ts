@@ -3,15 +3,15 @@ import { LatencySummary } from './latency-summary.ts';
 
 const valuesOf = (summary: LatencySummary) => summary.report().quantiles.map(({ value }) => value);
 
-describe('a summary of latencies', () => {
-  it('of none is zero', () => {
+describe('a latency summary', () => {
+  it('without samples is zero', () => {
     const report = new LatencySummary('readlatency').report();
     expect(report).toMatchObject({ name: 'readlatency', count: 0, sum: 0, min: 0, max: 0 });
     expect(report.quantiles.map(({ quantile }) => quantile)).toEqual([0.5, 0.95, 0.99, 0.999]);
     expect(report.quantiles.every(({ value }) => value === 0)).toBe(true);
   });
 
-  it('has quantiles that are at most a tenth too great, and never above the greatest', () => {
+  it('overestimates quantiles by at most 10 %, and never exceeds the maximum', () => {
     const summary = new LatencySummary('readlatency');
     for (let latencyMs = 1; latencyMs <= 1000; latencyMs++) summary.add(latencyMs);
     expect(summary.report()).toMatchObject({ count: 1000, sum: 500_500, min: 1, max: 1000 });
@@ -21,7 +21,7 @@ describe('a summary of latencies', () => {
     }
   });
 
-  it('takes what is too short and too long to be told apart', () => {
+  it('accepts latencies below and above the range of its buckets', () => {
     const summary = new LatencySummary('updatelatency');
     for (let times = 0; times < 99; times++) summary.add(0);
     summary.add(10_000_000);
@@ -29,15 +29,15 @@ describe('a summary of latencies', () => {
     expect(valuesOf(summary)[3]).toBeGreaterThan(90_000);
   });
 
-  it('forgets in its quantiles what is long ago, and goes on counting', () => {
+  it('drops old samples from its quantiles, but not from its count', () => {
     const summary = new LatencySummary('readlatency');
-    summary.timePasses(1_000_000);
+    summary.rotate(1_000_000);
     summary.add(50);
-    summary.timePasses(1_200_000);
-    summary.timePasses(1_300_000);
+    summary.rotate(1_200_000);
+    summary.rotate(1_300_000);
     expect(valuesOf(summary)[0]).toBe(50);
     summary.add(2);
-    summary.timePasses(1_600_000);
+    summary.rotate(1_600_000);
     expect(valuesOf(summary)[3]).toBeLessThan(3);
     expect(summary.report()).toMatchObject({ count: 2, sum: 52, max: 50 });
   });

@@ -1,4 +1,4 @@
-/** Frames as clients send them, for tests. */
+/** Builds and parses ZooKeeper frames, for tests. */
 import { JuteWriter } from '../wire/jute.ts';
 
 export function frame(write: (out: JuteWriter) => void): Buffer {
@@ -17,7 +17,7 @@ export function request(xid: number, type: number, write?: (out: JuteWriter) => 
   });
 }
 
-export function hello(
+export function connectRequest(
   session = '',
   password: Uint8Array = Buffer.alloc(16),
   seenZxid = 0,
@@ -34,8 +34,8 @@ export function hello(
   });
 }
 
-/** What the welcome of a client says. */
-export function welcome(reply: Buffer) {
+/** Parses a ConnectResponse. */
+export function parseConnectResponse(reply: Buffer) {
   return {
     timeoutMs: reply.readInt32BE(4),
     session: reply.toString('hex', 8, 16),
@@ -70,7 +70,7 @@ export function setBody(path: string, data: string, version = -1) {
   };
 }
 
-/** The header of a reply. */
+/** Parses a ReplyHeader. */
 export function header(reply: Buffer): { xid: number; zxid: number; error: number } {
   return {
     xid: reply.readInt32BE(0),

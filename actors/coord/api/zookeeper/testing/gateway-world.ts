@@ -1,19 +1,22 @@
-/** One gateway before a state machine that applies what was submitted when `run` is called: no quorum, no sockets. */
+/**
+ * Test fixture: a gateway on a local state machine, without quorum or sockets. `run` applies the
+ * submitted operations.
+ */
 import type { MemberId, SessionId, Slot } from '../../../../../protocol/core/ids.ts';
 import type { Operation } from '../../../../../protocol/znodes/operations.ts';
 import type { Clock, Logger, Tcp, TcpConnection, TcpHandlers } from '../../../../ports/actor.ts';
-import type { ReconfigDone, Wanted } from '../../../membership/membership.ts';
+import type { ReconfigArguments, ReconfigDone } from '../../../membership/membership.ts';
 import type { OperationDone } from '../../../replication/forwarding.ts';
 import { encodeEntry } from '../../../znodes/codec/entry-codec.ts';
 import { encodeOperation } from '../../../znodes/codec/operation-codec.ts';
-import { znodeStates } from '../../../znodes/znodes.ts';
-import type { Quorum } from '../../nats/quorum.ts';
-import { type GatewaySettings, generousSettings } from '../config/settings.ts';
+import { znodeStates } from '../../../znodes/state-machine.ts';
+import type { Quorum } from '../../quorum.ts';
+import { developmentDefaults, type GatewaySettings } from '../config/settings.ts';
 import { Gateway, type GatewayOptions } from '../gateway.ts';
 
 const member = 1 as MemberId;
 
-/** What a client sees of its connection. */
+/** The client's end of a connection. */
 export class Peer {
   readonly received: Uint8Array[] = [];
   isClosed = false;
@@ -24,7 +27,7 @@ export class Peer {
     for (const piece of bytes) if (!this.isClosed) this.handlers?.data(piece);
   }
 
-  /** Everything that came, frame by frame. */
+  /** Returns all received frames. */
   frames(): Buffer[] {
     const bytes = Buffer.concat(this.received);
     const frames: Buffer[] = [];
@@ -38,17 +41,18 @@ export class GatewayWorld {
   readonly state = znodeStates.empty({ members: [] });
   readonly gateway: Gateway;
   nowMs = 1_000_000;
-  hasRoom = true;
+  hasCapacity = true;
   isInContact = true;
-  /** When sessions were heard of, of which a majority knows. */
+  /** Per session, the latest activity that a majority has confirmed. */
   readonly confirmedMs = new Map<SessionId, number>();
   isCatchingUp = false;
   private accept: ((connection: TcpConnection) => TcpHandlers) | undefined;
   private submitted: { readonly bytes: Uint8Array; readonly tag: number; done: OperationDone }[] =
     [];
-  private confirmed: (() => void)[] = [];
-  /** Asked for, and to be answered by the test. */
-  readonly reconfigurations: { readonly wanted: Wanted; readonly done: ReconfigDone }[] = [];
+  private pendingReadIndexes: (() => void)[] = [];
+  /** Pending reconfig requests, which the test completes. */
+  readonly reconfigurations: { readonly wanted: ReconfigArguments; readonly done: ReconfigDone }[] =
+    [];
   private tag = 0;
   private seed = 1;
 
@@ -68,7 +72,7 @@ export class GatewayWorld {
       random: { next: () => 0.5, bytes: (count) => this.bytes(count) },
       log: silent,
       quorum: this.quorum(),
-      settings: { ...generousSettings, ...settings },
+      settings: { ...developmentDefaults, ...settings },
       ...sasl,
       host: '127.0.0.1',
       port: 2181,
@@ -82,14 +86,14 @@ export class GatewayWorld {
         openFilesMax: 1000,
         series: () => [],
       },
-      facts: () => ({
+      memberInfo: () => ({
         role: 'leading',
         leader: member,
         members: [member],
         observers: [],
         files: [],
         isCatchingUp: this.isCatchingUp,
-        presenceOf: () => ({ isConnected: true, isSynced: true }),
+        peerStatus: () => ({ isConnected: true, isSynced: true }),
         lastSnapshot: undefined,
         digests: [],
       }),
@@ -123,9 +127,12 @@ export class GatewayWorld {
     return peer;
   }
 
-  /** Applies everything in one entry, as a busy quorum does, until nothing is left. */
+  /**
+   * Applies all submitted operations in one entry, as a busy quorum does, and repeats until none
+   * are left.
+   */
   run(): void {
-    while (this.submitted.length > 0 || this.confirmed.length > 0) {
+    while (this.submitted.length > 0 || this.pendingReadIndexes.length > 0) {
       const operations = this.submitted;
       this.submitted = [];
       const waiting = new Map(operations.map((one) => [one.tag, one]));
@@ -134,29 +141,29 @@ export class GatewayWorld {
         operations.map(({ bytes }) => bytes),
       );
       this.state.applyEach((this.state.slot + 1) as Slot, entry, {
-        isAsked: (tag) => waiting.has(tag),
-        applied: (applied) => {
-          this.gateway.fire(applied);
-          if (applied.ended !== undefined) this.gateway.ended(applied.ended);
+        needsResult: (tag) => waiting.has(tag),
+        onApplied: (applied) => {
+          this.gateway.fireWatches(applied);
+          if (applied.ended !== undefined) this.gateway.handleSessionEnd(applied.ended);
           waiting.get(applied.tag)?.done(applied.result, applied.zxid);
         },
       });
-      this.confirm();
+      this.completeReadIndexes();
       this.gateway.flush();
     }
     this.gateway.flush();
   }
 
-  /** As the leader closes a session that nobody has heard of. */
+  /** Expires a session, as the leader would. */
   expire(session: SessionId): void {
     const { incarnation } = this.state.session(session)!;
     const body = { kind: 'closeSession', expired: true } as const;
     this.submit({ session, incarnation, number: 0, identities: [], body }, () => undefined);
   }
 
-  /** The leader has confirmed what was asked until now. */
-  confirm(): void {
-    for (const done of this.confirmed.splice(0)) done();
+  /** Completes all pending read index requests. */
+  completeReadIndexes(): void {
+    for (const done of this.pendingReadIndexes.splice(0)) done();
   }
 
   private quorum(): Quorum {
@@ -168,11 +175,11 @@ export class GatewayWorld {
       submitForMember: () => {
         throw new TypeError('the gateway writes in sessions only');
       },
-      confirm: (done) => this.confirmed.push(done),
+      readIndex: (done) => this.pendingReadIndexes.push(done),
       reconfigure: (wanted, done) => this.reconfigurations.push({ wanted, done }),
-      hasRoom: () => this.hasRoom,
+      hasCapacity: () => this.hasCapacity,
       touch: () => undefined,
-      pinged: (_, answer) => answer(false),
+      recordPing: (_, answer) => answer(false),
       confirmedMs: (session) => this.confirmedMs.get(session),
       isInContact: () => this.isInContact,
     };

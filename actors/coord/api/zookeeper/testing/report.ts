@@ -1,5 +1,8 @@
-/** A report as Debian's ZooKeeper 3.8.0 would have made it when the texts in the tests were recorded. */
-import type { ServerReport } from '../words/report.ts';
+/**
+ * A report with the values that Debian's ZooKeeper 3.8.0 had when the expected outputs in the tests
+ * were recorded.
+ */
+import type { ServerReport } from '../stats/report.ts';
 
 const member = {
   address: '127.0.0.1',

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { Framing } from './framing.ts';
+import { FrameDecoder } from './framing.ts';
 import { JuteReader, JuteWriter } from './jute.ts';
 
-test('frames can be read long after they came, however they were cut, and each up to its own end', () => {
+test('frames stay readable after later input, however it was chunked, and each ends at its own length', () => {
   fc.assert(
     fc.property(fc.array(fc.string()), fc.integer({ min: 1, max: 80 }), (texts, pieceBytes) => {
       const writer = new JuteWriter();
@@ -13,7 +13,7 @@ test('frames can be read long after they came, however they were cut, and each u
         writer.end();
       }
       const bytes = writer.take();
-      const framing = new Framing();
+      const framing = new FrameDecoder();
       const frames: JuteReader[] = [];
       for (let at = 0; at < bytes.length; at += pieceBytes) {
         framing.push(bytes.subarray(at, at + pieceBytes));
@@ -21,7 +21,7 @@ test('frames can be read long after they came, however they were cut, and each u
           frames.push(next);
       }
       expect(frames.map((frame) => frame.string())).toEqual(texts);
-      for (const frame of frames) expect(() => frame.bool()).toThrow('ends too early');
+      for (const frame of frames) expect(() => frame.bool()).toThrow('is truncated');
     }),
   );
 });

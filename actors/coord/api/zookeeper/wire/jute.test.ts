@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { MesozooError } from '../../../../../protocol/core/errors.ts';
 import type { AclEntry } from '../../../../../protocol/znodes/operations.ts';
-import { Span } from '../../../codec/span.ts';
+import { ByteView } from '../../../codec/byte-view.ts';
 import { JuteReader, JuteWriter } from './jute.ts';
 
 const open = { permissions: 31, scheme: 'world', id: 'anyone' };
@@ -20,13 +20,15 @@ test.each<[string, readonly AclEntry[]]>([
   ['one more entry', [open, { permissions: 1, scheme: 'ip', id: '10.0.0.1' }]],
   ['none', []],
 ])('an ACL is read as it was written, and no further: %s', (_name, acl) => {
-  const reader = new JuteReader(new Span(Buffer.concat([bytesOf(acl), Buffer.from([0, 0, 0, 7])])));
+  const reader = new JuteReader(
+    new ByteView(Buffer.concat([bytesOf(acl), Buffer.from([0, 0, 0, 7])])),
+  );
   expect(reader.acl()).toEqual(acl);
   expect(reader.int()).toBe(7);
 });
 
-test('the open ACL is refused where it is cut short', () => {
+test('a truncated open ACL is rejected', () => {
   const whole = bytesOf([open]);
   for (let length = 0; length < whole.length; length++)
-    expect(() => new JuteReader(new Span(whole), 0, length).acl()).toThrow(MesozooError);
+    expect(() => new JuteReader(new ByteView(whole), 0, length).acl()).toThrow(MesozooError);
 });

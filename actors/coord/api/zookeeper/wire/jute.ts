@@ -1,60 +1,66 @@
 /**
- * ZooKeeper's encoding ("jute"): big-endian integers, strings and buffers with a length before them (-1: null),
- * vectors with a count before them, records as their fields in order.
+ * Jute, ZooKeeper's serialization: big-endian integers, length-prefixed strings and buffers (-1 for
+ * null), count-prefixed vectors, and records as their fields in order.
  */
 import { MesozooError } from '../../../../../protocol/core/errors.ts';
 import type { AclEntry, Stat } from '../../../../../protocol/znodes/operations.ts';
-import { type KnownTexts, Span } from '../../../codec/span.ts';
-import { openAcl } from '../../../znodes/operations/acl.ts';
+import { ByteView, type StringInterner } from '../../../codec/byte-view.ts';
+import { openAcl } from '../../../znodes/model/acl.ts';
 
-/** Bounds of what a writer begins with: the least is cut from Node's pool. */
-const FIRST_BYTES_MIN = 512;
-const FIRST_BYTES_MAX = 64 * 1024;
+/**
+ * Limits on a writer's initial capacity. The minimum is small enough to come from Node's buffer
+ * pool.
+ */
+const INITIAL_BYTES_MIN = 512;
+const INITIAL_BYTES_MAX = 64 * 1024;
 const STAT_BYTES = 68;
-/** Instead of the length of a string, a buffer or a vector that is not there. */
+/** The length of a null string, buffer or vector. */
 const NULL_LENGTH = -1;
 const TWO_32 = 0x1_0000_0000;
 const NO_BYTES = Buffer.alloc(0);
-const NO_WORDS: DataView = new DataView(NO_BYTES.buffer, 0, 0);
+const EMPTY_DATA_VIEW: DataView = new DataView(NO_BYTES.buffer, 0, 0);
 
-/** Reads one frame. Throws MesozooError MARSHALLING_ERROR for what ends too early or has an impossible length. */
+/** Reads one frame. Throws MARSHALLING_ERROR if it is truncated or contains an invalid length. */
 export class JuteReader {
-  private readonly span: Span;
-  // With a number from the start: a field that was undefined once, V8 checks at each use.
+  private readonly source: ByteView;
+  // Initialized with numbers, because V8 adds a check to every use of a field that was once
+  // undefined.
   private position = 0;
   private readonly end: number = 0;
 
-  /** The frame stands in `span` from `start` to `end`, without its length. */
-  constructor(span: Span, start = 0, end = span.length) {
-    this.span = span;
+  /** The frame occupies `start` to `end`, excluding its length prefix. */
+  constructor(source: ByteView, start = 0, end = source.length) {
+    this.source = source;
     this.position = start;
     this.end = end;
   }
 
-  get left(): number {
+  get remaining(): number {
     return this.end - this.position;
   }
 
   int(): number {
-    return this.span.words.getInt32(this.advance(4));
+    return this.source.words.getInt32(this.advance(4));
   }
 
   bool(): boolean {
-    return this.span.words.getUint8(this.advance(1)) !== 0;
+    return this.source.words.getUint8(this.advance(1)) !== 0;
   }
 
-  /** Whole numbers within ±2^53; larger ones lose their last bits, which no bound here can tell. */
+  /**
+   * Exact within ±2^53. Larger values lose low bits, which does not affect any range check here.
+   */
   long(): number {
     const at = this.advance(8);
-    return this.span.words.getInt32(at) * TWO_32 + this.span.words.getUint32(at + 4);
+    return this.source.words.getInt32(at) * TWO_32 + this.source.words.getUint32(at + 4);
   }
 
-  /** A long as 16 hex digits. */
+  /** Reads a long as 16 hex digits. */
   hex(): string {
-    return this.span.text(this.advance(8), 8, 'hex');
+    return this.source.text(this.advance(8), 8, 'hex');
   }
 
-  /** Null is ''. */
+  /** Returns '' for null. */
   string(): string {
     return this.stringOrNull() ?? '';
   }
@@ -62,49 +68,52 @@ export class JuteReader {
   stringOrNull(): string | null {
     const length = this.int();
     if (length === NULL_LENGTH) return null;
-    if (length < 0) throw unreadable();
-    return this.span.text(this.advance(length), length);
+    if (length < 0) throw marshallingError();
+    return this.source.text(this.advance(length), length);
   }
 
-  /** A string that has to be there, as paths have to in most requests. */
-  text(): string {
-    this.refuseNull();
+  /** Reads a string that must not be null, such as the path of most requests. */
+  requiredString(): string {
+    this.rejectNull();
     return this.string();
   }
 
-  /** As `text`, of a znode that is likely to be among `paths`; `ifNull` where it need not be given. */
-  path(paths: KnownTexts, ifNull?: string): string {
+  /**
+   * Reads the path of a znode that probably exists, reusing its string from `paths`. A null path is
+   * an error unless `ifNull` is given.
+   */
+  path(paths: StringInterner, ifNull?: string): string {
     const length = this.int();
     if (length === NULL_LENGTH && ifNull !== undefined) return ifNull;
-    if (length < 0) throw unreadable();
-    return paths.textOf(this.span, this.advance(length), length);
+    if (length < 0) throw marshallingError();
+    return paths.intern(this.source, this.advance(length), length);
   }
 
-  /** A view. */
+  /** Returns a view into the frame, not a copy. */
   buffer(): Uint8Array | null {
     const length = this.int();
     if (length === NULL_LENGTH) return null;
-    if (length < 0) throw unreadable();
-    return this.span.view(this.advance(length), length);
+    if (length < 0) throw marshallingError();
+    return this.source.view(this.advance(length), length);
   }
 
-  /** A copy, to be kept; null is no bytes. */
-  ownBuffer(): Buffer {
+  /** Returns a copy that may be kept. Null becomes an empty buffer. */
+  copyBuffer(): Buffer {
     return Buffer.from(this.buffer() ?? NO_BYTES);
   }
 
-  /** Each item takes at least four bytes, so a count that lies is found before anything is allocated for it. */
+  /** Each item takes at least four bytes, so a bogus count is detected before any allocation. */
   vector<Item>(read: () => Item): Item[] {
     const count = this.int();
-    if (count > this.left / 4) throw unreadable();
+    if (count > this.remaining / 4) throw marshallingError();
     const items: Item[] = [];
     for (let index = 0; index < count; index++) items.push(read());
     return items;
   }
 
-  /** A vector that has to be there. */
+  /** Reads a vector of strings that must not be null. */
   strings(): string[] {
-    this.refuseNull();
+    this.rejectNull();
     return this.vector(() => this.string());
   }
 
@@ -113,58 +122,68 @@ export class JuteReader {
     return this.vector(() => {
       const permissions = this.int();
       const scheme = this.string();
-      // Nobody looks at the id of "auth", or of an entry that is refused for its scheme; ZooKeeper stumbles over others.
-      const id = scheme === 'auth' || scheme === '' ? this.string() : this.text();
+      // The id is unused for the scheme "auth" and for an empty scheme, which is rejected.
+      // ZooKeeper fails on any other null id.
+      const id = scheme === 'auth' || scheme === '' ? this.string() : this.requiredString();
       return { permissions, scheme, id };
     });
   }
 
-  /** So many bytes that were read are read again. */
+  /** Moves the position back by `count` bytes. */
   unread(count: number): void {
     this.position -= count;
   }
 
-  /** Passes over these bytes if they come next. */
-  private skipEqual(bytes: Span): boolean {
-    if (bytes.length > this.left || !this.span.hasAt(this.position, bytes)) return false;
+  /** Skips these bytes if they come next. */
+  private skipEqual(bytes: ByteView): boolean {
+    if (bytes.length > this.remaining || !this.source.matchesAt(this.position, bytes)) return false;
     this.position += bytes.length;
     return true;
   }
 
-  private refuseNull(): void {
-    if (this.int() === NULL_LENGTH) throw unreadable();
+  private rejectNull(): void {
+    if (this.int() === NULL_LENGTH) throw marshallingError();
     this.unread(4);
   }
 
   private advance(count: number): number {
     const at = this.position;
-    if (count > this.end - at) throw unreadable();
+    if (count > this.end - at) throw marshallingError();
     this.position = at + count;
     return at;
   }
 }
 
-function unreadable(): MesozooError {
-  return new MesozooError('MARSHALLING_ERROR', 'the request ends too early, or a length is none');
+function marshallingError(): MesozooError {
+  return new MesozooError(
+    'MARSHALLING_ERROR',
+    'the request is truncated or contains an invalid length',
+  );
 }
 
-/** Gathers frames for one connection; `take` gives them away. */
+/** Buffers the outgoing frames of one connection until `take`. */
 export class JuteWriter {
   private bytes: Buffer = NO_BYTES;
-  /** The same memory: a buffer's own methods check far more than is needed. */
-  private words = NO_WORDS;
+  /**
+   * A view of the same memory. DataView is faster than Buffer's methods, which validate their
+   * arguments.
+   */
+  private dataView = EMPTY_DATA_VIEW;
   length = 0;
   private frameStart = 0;
-  /** A little more than was taken lately: who asks for much at once does so again. */
-  private firstBytes = FIRST_BYTES_MIN;
+  /**
+   * Initial capacity of the next buffer: slightly more than recent flushes needed, because clients
+   * tend to keep their batch size.
+   */
+  private initialBytes = INITIAL_BYTES_MIN;
 
-  /** What was written since the last `take`. */
+  /** Returns everything written since the last `take`, and resets the writer. */
   take(): Buffer {
     const taken = this.bytes.subarray(0, this.length);
-    const likelyBytes = Math.max(this.length * 1.25, this.firstBytes * 0.875, FIRST_BYTES_MIN);
-    this.firstBytes = Math.ceil(Math.min(likelyBytes, FIRST_BYTES_MAX));
+    const likelyBytes = Math.max(this.length * 1.25, this.initialBytes * 0.875, INITIAL_BYTES_MIN);
+    this.initialBytes = Math.ceil(Math.min(likelyBytes, INITIAL_BYTES_MAX));
     this.bytes = NO_BYTES;
-    this.words = NO_WORDS;
+    this.dataView = EMPTY_DATA_VIEW;
     this.length = 0;
     return taken;
   }
@@ -175,48 +194,48 @@ export class JuteWriter {
   }
 
   end(): void {
-    this.words.setInt32(this.frameStart, this.length - this.frameStart - 4);
+    this.dataView.setInt32(this.frameStart, this.length - this.frameStart - 4);
   }
 
-  /** Forgets the frame that was begun. */
+  /** Discards the current frame. */
   drop(): void {
     this.length = this.frameStart;
   }
 
-  /** Begins a frame with a reply's header. */
+  /** Starts a frame with a ReplyHeader. */
   reply(xid: number, zxid: number, error: number): void {
     this.frameStart = this.length;
-    const at = this.room(20);
-    this.words.setInt32(at + 4, xid);
-    setLong(this.words, at + 8, zxid);
-    this.words.setInt32(at + 16, error);
+    const at = this.reserve(20);
+    this.dataView.setInt32(at + 4, xid);
+    setLong(this.dataView, at + 8, zxid);
+    this.dataView.setInt32(at + 16, error);
   }
 
   int(value: number): void {
-    const at = this.room(4);
-    this.words.setInt32(at, value);
+    const at = this.reserve(4);
+    this.dataView.setInt32(at, value);
   }
 
   bool(value: boolean): void {
-    const at = this.room(1);
+    const at = this.reserve(1);
     this.bytes[at] = value ? 1 : 0;
   }
 
   long(value: number): void {
-    const at = this.room(8);
-    setLong(this.words, at, value);
+    const at = this.reserve(8);
+    setLong(this.dataView, at, value);
   }
 
-  /** 16 hex digits as a long; '' is 0. */
+  /** Writes 16 hex digits as a long. '' is written as 0. */
   hex(digits: string): void {
-    this.setHex(this.room(8), digits);
+    this.setHex(this.reserve(8), digits);
   }
 
-  string(text: string): void {
+  string(requiredString: string): void {
     // At most three bytes for each UTF-16 unit.
-    const at = this.room(4 + text.length * 3);
-    const size = this.bytes.write(text, at + 4);
-    this.words.setInt32(at, size);
+    const at = this.reserve(4 + requiredString.length * 3);
+    const size = this.bytes.write(requiredString, at + 4);
+    this.dataView.setInt32(at, size);
     this.length = at + 4 + size;
   }
 
@@ -225,8 +244,8 @@ export class JuteWriter {
       this.int(NULL_LENGTH);
       return;
     }
-    const at = this.room(4 + bytes.length);
-    this.words.setInt32(at, bytes.length);
+    const at = this.reserve(4 + bytes.length);
+    this.dataView.setInt32(at, bytes.length);
     this.bytes.set(bytes, at + 4);
   }
 
@@ -237,7 +256,7 @@ export class JuteWriter {
 
   strings(texts: readonly string[]): void {
     this.int(texts.length);
-    for (const text of texts) this.string(text);
+    for (const requiredString of texts) this.string(requiredString);
   }
 
   acl(entries: readonly AclEntry[]): void {
@@ -249,27 +268,27 @@ export class JuteWriter {
   }
 
   stat(stat: Stat): void {
-    const at = this.room(STAT_BYTES);
-    const { words } = this;
-    setLong(words, at, stat.czxid);
-    setLong(words, at + 8, stat.mzxid);
-    setLong(words, at + 16, stat.ctimeMs);
-    setLong(words, at + 24, stat.mtimeMs);
-    words.setInt32(at + 32, stat.version);
-    words.setInt32(at + 36, stat.cversion);
-    words.setInt32(at + 40, stat.aversion);
+    const at = this.reserve(STAT_BYTES);
+    const { dataView } = this;
+    setLong(dataView, at, stat.czxid);
+    setLong(dataView, at + 8, stat.mzxid);
+    setLong(dataView, at + 16, stat.ctimeMs);
+    setLong(dataView, at + 24, stat.mtimeMs);
+    dataView.setInt32(at + 32, stat.version);
+    dataView.setInt32(at + 36, stat.cversion);
+    dataView.setInt32(at + 40, stat.aversion);
     this.setHex(at + 44, stat.ephemeralOwner);
-    words.setInt32(at + 52, stat.dataLength);
-    words.setInt32(at + 56, stat.numChildren);
-    setLong(words, at + 60, stat.pzxid);
+    dataView.setInt32(at + 52, stat.dataLength);
+    dataView.setInt32(at + 56, stat.numChildren);
+    setLong(dataView, at + 60, stat.pzxid);
   }
 
   private setHex(at: number, digits: string): void {
-    if (digits === '') setLong(this.words, at, 0);
+    if (digits === '') setLong(this.dataView, at, 0);
     else this.bytes.write(digits, at, 'hex');
   }
 
-  private room(count: number): number {
+  private reserve(count: number): number {
     const at = this.length;
     this.length = at + count;
     if (this.length > this.bytes.length) this.grow(at);
@@ -278,24 +297,27 @@ export class JuteWriter {
 
   private grow(keptBytes: number): void {
     const larger = Buffer.allocUnsafe(
-      Math.max(this.firstBytes, 2 * this.bytes.length, this.length),
+      Math.max(this.initialBytes, 2 * this.bytes.length, this.length),
     );
     if (keptBytes > 0) larger.set(this.bytes.subarray(0, keptBytes));
     this.bytes = larger;
-    this.words = new DataView(larger.buffer, larger.byteOffset, larger.length);
+    this.dataView = new DataView(larger.buffer, larger.byteOffset, larger.length);
   }
 }
 
-/** Nearly every create has it, and to make its two strings takes longer than to read all the rest. */
-const OPEN_ACL_BYTES = bytesOfAcl(openAcl.entries);
+/**
+ * Nearly every create uses the open ACL, and decoding its two strings would cost more than the rest
+ * of the request.
+ */
+const OPEN_ACL_BYTES = encodeAcl(openAcl.entries);
 
-function bytesOfAcl(entries: readonly AclEntry[]): Span {
+function encodeAcl(entries: readonly AclEntry[]): ByteView {
   const writer = new JuteWriter();
   writer.acl(entries);
-  return new Span(new Uint8Array(writer.take()));
+  return new ByteView(new Uint8Array(writer.take()));
 }
 
-function setLong(words: DataView, at: number, value: number): void {
-  words.setInt32(at, Math.floor(value / TWO_32));
-  words.setInt32(at + 4, value | 0);
+function setLong(dataView: DataView, at: number, value: number): void {
+  dataView.setInt32(at, Math.floor(value / TWO_32));
+  dataView.setInt32(at + 4, value | 0);
 }

@@ -1,4 +1,7 @@
-/** Numbers of ZooKeeper's protocol (org.apache.zookeeper.ZooDefs.OpCode, Watcher.Event, ClientCnxn). */
+/**
+ * Constants of ZooKeeper's protocol (org.apache.zookeeper.ZooDefs.OpCode, Watcher.Event,
+ * ClientCnxn).
+ */
 export const opcodes = {
   create: 1,
   delete: 2,
@@ -18,7 +21,7 @@ export const opcodes = {
   checkWatches: 17,
   removeWatches: 18,
   createContainer: 19,
-  /** Between servers alone. */
+  /** Only used between ZooKeeper servers. */
   deleteContainer: 20,
   createTtl: 21,
   multiRead: 22,
@@ -34,7 +37,10 @@ export const opcodes = {
   error: -1,
 } as const;
 
-/** Reads of znodes; of the others (a ping, credentials, watches) it does not matter how new the tree is. */
+/**
+ * Requests that read znodes. For the others (ping, authentication, watches) a stale tree does not
+ * matter.
+ */
 const treeReads: ReadonlySet<number> = new Set([
   opcodes.exists,
   opcodes.getData,
@@ -46,7 +52,7 @@ const treeReads: ReadonlySet<number> = new Set([
   opcodes.getAllChildrenNumber,
 ]);
 
-export function isOfTree(type: number): boolean {
+export function isTreeRead(type: number): boolean {
   return treeReads.has(type);
 }
 

@@ -1,8 +1,8 @@
-/** What changes nothing in the tree, answered from this member's own state. */
+/** Serves read-only requests from this coord's local state. */
 import { errorCatalogue, MesozooError } from '../../../../../protocol/core/errors.ts';
 import type { SessionId } from '../../../../../protocol/core/ids.ts';
 import type { Identity } from '../../../../../protocol/znodes/operations.ts';
-import type { WatchTable, ZnodeState } from '../../../znodes/contract.ts';
+import type { WatchTable, ZnodeState } from '../../../znodes/model/contract.ts';
 import type { JuteReader, JuteWriter } from './jute.ts';
 import { eventTypes, opcodes, specialXids } from './opcodes.ts';
 import { endMulti, errorNumber, multiHeader, writeFailure } from './replies.ts';
@@ -12,7 +12,7 @@ export interface ReadContext {
   readonly session: SessionId;
   readonly identities: readonly Identity[];
   readonly watches: WatchTable;
-  /** Sends a notification of an earlier change, before the reply that is being written. */
+  /** Sends an event for an earlier change, ahead of the current reply. */
   readonly notify: (type: number, path: string) => void;
 }
 
@@ -21,8 +21,9 @@ const ALL = Number.MAX_SAFE_INTEGER;
 type Read = (reader: JuteReader, out: JuteWriter, context: ReadContext) => void;
 
 /**
- * Each reads its request and writes the body of its reply. They throw MesozooError; what was written is dropped then.
- * Notifications of `setWatches` come before its reply, so it reads everything and looks before it writes.
+ * Handlers by opcode. Each parses its request and writes the reply body. If it throws a
+ * MesozooError, its output is discarded. `setWatches` runs before its reply is started, because its
+ * events must precede the reply.
  */
 const reads: Readonly<Record<number, Read>> = {
   [opcodes.getData]: (reader, out, context) => {
@@ -36,7 +37,8 @@ const reads: Readonly<Record<number, Read>> = {
   [opcodes.exists]: (reader, out, context) => {
     const path = reader.path(context.state.paths);
     const isWatched = reader.bool();
-    // The one read that ZooKeeper looks for this; others find no znode there.
+    // `exists` is the only read for which ZooKeeper rejects a null character. The others return
+    // NO_NODE.
     if (path.includes('\0')) throw new MesozooError('BAD_REQUEST');
     const stat = context.state.stat(path, context.identities);
     if (isWatched) context.watches.add(context.session, stat ? 'data' : 'exist', path);
@@ -52,27 +54,28 @@ const reads: Readonly<Record<number, Read>> = {
     out.stat(stat);
   },
   [opcodes.getAcl]: (reader, out, { state, identities }) => {
-    const { acl, stat } = state.acl(reader.text(), identities);
+    const { acl, stat } = state.acl(reader.requiredString(), identities);
     out.acl(acl);
     out.stat(stat);
   },
-  [opcodes.multiRead]: readMany,
+  [opcodes.multiRead]: multiRead,
   [opcodes.setWatches]: (reader, _out, context) => setWatches(reader, context, false),
   [opcodes.setWatches2]: (reader, _out, context) => setWatches(reader, context, true),
   [opcodes.addWatch]: (reader, out, context) => {
     const path = reader.string();
     const mode = reader.int();
     const kind = addModes[mode];
-    if (kind === undefined) throw new MesozooError('MARSHALLING_ERROR', `no mode: ${mode}`);
+    if (kind === undefined)
+      throw new MesozooError('MARSHALLING_ERROR', `invalid watch mode ${mode}`);
     context.watches.add(context.session, kind, path);
     out.int(0);
   },
   [opcodes.checkWatches]: (reader, _out, { watches, session }) => {
-    const { path, kind } = watcherOf(reader, reader.string());
+    const { path, kind } = readWatcher(reader, reader.string());
     if (!watches.has(session, kind, path)) throw noWatcher();
   },
   [opcodes.removeWatches]: (reader, _out, { watches, session }) => {
-    const { path, kind } = watcherOf(reader, reader.string());
+    const { path, kind } = readWatcher(reader, reader.string());
     if (!watches.remove(session, kind, path)) throw noWatcher();
   },
   [opcodes.getEphemerals]: (reader, out, { state, session }) => {
@@ -82,7 +85,7 @@ const reads: Readonly<Record<number, Read>> = {
     );
   },
   [opcodes.getAllChildrenNumber]: (reader, out, { state, identities }) => {
-    const path = reader.text();
+    const path = reader.requiredString();
     if (!state.mayRead(path, identities)) throw new MesozooError('NO_AUTH');
     out.int(state.descendantCount(path));
   },
@@ -100,7 +103,7 @@ export function isRead(type: number): boolean {
   return reads[type] !== undefined;
 }
 
-/** Writes the whole reply, whatever comes of it. */
+/** Writes the complete reply, for success or failure. */
 export function answerRead(
   request: { readonly xid: number; readonly type: number },
   reader: JuteReader,
@@ -110,7 +113,8 @@ export function answerRead(
   const { type } = request;
   const xid = type === opcodes.ping ? specialXids.ping : request.xid;
   const { zxid } = context.state;
-  // Notifications come first, and are frames of their own: only their requests are read before the reply begins.
+  // Events are separate frames and must come first, so `setWatches` runs before the reply is
+  // started.
   const isWatchSetting = type === opcodes.setWatches || type === opcodes.setWatches2;
   try {
     if (isWatchSetting) reads[type]!(reader, out, context);
@@ -125,7 +129,7 @@ export function answerRead(
   }
 }
 
-/** A path that can be none names no node to a reader (ZooKeeper looks into its map, and does not check). */
+/** For a read, an invalid path is NO_NODE: ZooKeeper looks it up without validating it. */
 function readErrorNumber({ code }: MesozooError): number {
   return errorNumber(code === 'BAD_PATH' ? 'NO_NODE' : code);
 }
@@ -134,26 +138,29 @@ function children(
   reader: JuteReader,
   { state, session, identities, watches }: ReadContext,
 ): ReturnType<ZnodeState['children']> {
-  const path = reader.text();
+  const path = reader.requiredString();
   const isWatched = reader.bool();
   const found = state.children(path, identities, undefined, ALL);
   if (isWatched) watches.add(session, 'child', path);
   return found;
 }
 
-/** Results one by one, each with its own error. */
-function readMany(reader: JuteReader, out: JuteWriter, context: ReadContext): void {
+/** Handles `multiRead`. Each read succeeds or fails on its own. */
+function multiRead(reader: JuteReader, out: JuteWriter, context: ReadContext): void {
   for (;;) {
     const type = reader.int();
     const done = reader.bool();
     reader.int();
     if (done) break;
     if (type !== opcodes.getData && type !== opcodes.getChildren)
-      throw new MesozooError('MARSHALLING_ERROR', `a multiRead has no read of type ${type}`);
+      throw new MesozooError(
+        'MARSHALLING_ERROR',
+        `operation type ${type} is not allowed in a multiRead`,
+      );
     const start = out.length;
     try {
       multiHeader(out, type, false, 0);
-      readOfMany(type, reader, out, context);
+      multiReadOne(type, reader, out, context);
     } catch (error) {
       if (!(error instanceof MesozooError) || error.code === 'MARSHALLING_ERROR') throw error;
       out.length = start;
@@ -163,9 +170,14 @@ function readMany(reader: JuteReader, out: JuteWriter, context: ReadContext): vo
   endMulti(out);
 }
 
-/** Sets no watch, whatever the request says: as in ZooKeeper, whose clients never ask for one here. */
-function readOfMany(type: number, reader: JuteReader, out: JuteWriter, context: ReadContext): void {
-  const path = reader.text();
+/** Ignores the watch flag, as ZooKeeper does. Its clients never set it here. */
+function multiReadOne(
+  type: number,
+  reader: JuteReader,
+  out: JuteWriter,
+  context: ReadContext,
+): void {
+  const path = reader.requiredString();
   reader.bool();
   if (type === opcodes.getData) {
     const { data, isNull, stat } = context.state.view(path, context.identities);
@@ -177,8 +189,9 @@ function readOfMany(type: number, reader: JuteReader, out: JuteWriter, context: 
 }
 
 /**
- * After a reconnect: what the client watches, as far as it has seen. What has changed since is told at once, unless the
- * client may not read it, and the rest is watched again (DataTree.setWatches).
+ * Re-registers a client's watches after a reconnect (ZooKeeper's DataTree.setWatches). A watch
+ * whose znode has changed since the client's last zxid fires immediately, provided that the client
+ * may read the znode.
  */
 function setWatches(reader: JuteReader, context: ReadContext, hasPersistent: boolean): void {
   const { state, session, identities, watches } = context;
@@ -220,7 +233,7 @@ const watcherTypes = {
   5: 'recursive',
 } as const;
 
-function watcherOf(
+function readWatcher(
   reader: JuteReader,
   path: string,
 ): {
@@ -229,7 +242,8 @@ function watcherOf(
 } {
   const type = reader.int();
   const kind = (watcherTypes as Record<number, (typeof watcherTypes)[1 | 2 | 3 | 4 | 5]>)[type];
-  if (kind === undefined) throw new MesozooError('MARSHALLING_ERROR', `no watcher: ${type}`);
+  if (kind === undefined)
+    throw new MesozooError('MARSHALLING_ERROR', `invalid watcher type ${type}`);
   return { path, kind };
 }
 

@@ -1,19 +1,19 @@
-/** The request for other members, as ZooKeeper's clients send it, and its answer: the configuration that came of it. */
+/** Parses ZooKeeper's `reconfig` request, and writes its reply, the new configuration. */
 import { errorCatalogue, type MesozooError } from '../../../../../protocol/core/errors.ts';
 import type { Identity } from '../../../../../protocol/znodes/operations.ts';
 import { CONFIG_PATH } from '../../../../../protocol/znodes/paths.ts';
-import type { Wanted } from '../../../membership/membership.ts';
-import type { ZnodeState } from '../../../znodes/contract.ts';
-import type { ReconfigRules } from '../../nats/reconfig.ts';
+import type { ReconfigArguments } from '../../../membership/membership.ts';
+import type { ZnodeState } from '../../../znodes/model/contract.ts';
+import type { ReconfigRules } from '../../client-api.ts';
+import { superIdentity } from '../../identities.ts';
 import type { GatewaySettings } from '../config/settings.ts';
-import { superIdentity } from '../connection/auth.ts';
 import type { JuteReader, JuteWriter } from './jute.ts';
 
-/** For the door of NATS, which knows no super users of its own: the same settings hold. */
+/** The same settings for the NATS API, which has no super users of its own. */
 export function reconfigRules(settings: GatewaySettings): ReconfigRules {
   return {
     isEnabled: settings.reconfigEnabled,
-    asWhom: (identities) => reconfigIdentities(identities, settings),
+    effectiveIdentities: (identities) => reconfigIdentities(identities, settings),
   };
 }
 
@@ -30,7 +30,7 @@ export function readReconfig(
   reader: JuteReader,
   identities: readonly Identity[],
   settings: GatewaySettings,
-): Wanted {
+): ReconfigArguments {
   const reconfigByAnyone = settings.reconfigByAnyone && settings.isLocked?.() !== true;
   return {
     joining: reader.stringOrNull(),
@@ -41,7 +41,7 @@ export function readReconfig(
   };
 }
 
-/** The data of the znode and its Stat, as this member has them. */
+/** Replies with the data and Stat of the config znode from the local state. */
 export function writeConfiguration(out: JuteWriter, xid: number, state: ZnodeState): void {
   const { data, stat } = state.get(CONFIG_PATH, [superIdentity]);
   out.reply(xid, state.zxid, 0);
@@ -50,7 +50,7 @@ export function writeConfiguration(out: JuteWriter, xid: number, state: ZnodeSta
   out.end();
 }
 
-/** Whether the client can be told; what is not known it learns by its connection's end. */
+/** Whether the outcome is known. An unknown outcome is signalled by closing the connection. */
 export function isDefinite(error: MesozooError): boolean {
   return errorCatalogue[error.code].definite;
 }

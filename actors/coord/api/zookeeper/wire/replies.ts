@@ -1,10 +1,10 @@
-/** Results of operations as ZooKeeper's clients read them. */
+/** Encodes the results of writes as ZooKeeper replies. */
 import { assert, type ErrorCode, errorCatalogue } from '../../../../../protocol/core/errors.ts';
 import type { OperationResult } from '../../../../../protocol/znodes/operations.ts';
 import type { JuteWriter } from './jute.ts';
 import { opcodes } from './opcodes.ts';
 
-/** KeeperException.Code.SystemError, for what ZooKeeper has no number for. */
+/** KeeperException.Code.SystemError, used for errors that ZooKeeper has no code for. */
 const SYSTEM_ERROR = -1;
 
 export function errorNumber(code: ErrorCode): number {
@@ -12,7 +12,7 @@ export function errorNumber(code: ErrorCode): number {
   return zookeeper;
 }
 
-/** `types`: of the operations of a multi. */
+/** `types` are the opcodes of the operations in a multi. */
 export function writeReply(
   out: JuteWriter,
   request: { readonly xid: number; readonly type: number; readonly types: readonly number[] },
@@ -46,11 +46,14 @@ function writeBody(out: JuteWriter, type: number, result: OperationResult): void
     case 'checked':
       return;
     default:
-      assert(false, `${result.kind} is no result of one write`);
+      assert(false, `${result.kind} is not the result of a single write`);
   }
 }
 
-/** The header of a reply to a multi says 0 even when it failed: each result says its own. */
+/**
+ * The header of a multi reply has error 0 even if the multi failed. Each result carries its own
+ * error.
+ */
 function writeMultiReply(
   out: JuteWriter,
   xid: number,
@@ -70,8 +73,8 @@ function writeMultiReply(
       const error = failure === undefined ? 0 : errorNumber(failure.code);
       writeFailure(out, error);
     } else {
-      assert(result.kind === 'multi', `${result.kind} is no result of a multi`);
-      multiHeader(out, shownType(type), false, 0);
+      assert(result.kind === 'multi', `${result.kind} is not the result of a multi`);
+      multiHeader(out, toResultType(type), false, 0);
       writeBody(out, type, result.results[index]!);
     }
   });
@@ -79,8 +82,8 @@ function writeMultiReply(
   out.end();
 }
 
-/** Clients know one type of result with a Stat. */
-function shownType(type: number): number {
+/** Clients know only `create2` as the result type of a create with a Stat. */
+function toResultType(type: number): number {
   const hasStat = type === opcodes.createContainer || type === opcodes.createTtl;
   return hasStat ? opcodes.create2 : type;
 }
@@ -91,7 +94,7 @@ export function multiHeader(out: JuteWriter, type: number, done: boolean, error:
   out.int(error);
 }
 
-/** ErrorResult, which says its error twice. */
+/** Writes an ErrorResult, which has its error code in both header and body. */
 export function writeFailure(out: JuteWriter, error: number): void {
   multiHeader(out, opcodes.error, false, error);
   out.int(error);

@@ -1,8 +1,9 @@
 /**
- * Writes as they stand in ZooKeeper's frames, turned into operations. Bytes are views of the frame.
+ * Parses ZooKeeper write requests into log operations. Data fields are views into the frame.
  *
- * Checked here is only what `apply` cannot know: the flags of a create, and the scheme `auth`, which stands for
- * whoever asks. Everything else is checked where the operation is carried out.
+ * Only what `apply` cannot know is handled here: the flags of a create, and the ACL scheme `auth`,
+ * which expands to the caller's identities. Everything else is validated when the operation is
+ * applied.
  */
 import { MesozooError } from '../../../../../protocol/core/errors.ts';
 import type {
@@ -12,8 +13,8 @@ import type {
   WriteOperation,
   ZnodeOperation,
 } from '../../../../../protocol/znodes/operations.ts';
-import type { KnownTexts } from '../../../codec/span.ts';
-import type { CreateInMaking } from '../../../znodes/codec/operation-codec.ts';
+import type { StringInterner } from '../../../codec/byte-view.ts';
+import type { MutableCreate } from '../../../znodes/codec/operation-codec.ts';
 import { multiFailure } from '../../../znodes/codec/result-codec.ts';
 import type { GatewaySettings } from '../config/settings.ts';
 import type { JuteReader } from './jute.ts';
@@ -22,15 +23,20 @@ import { createFlags, opcodes } from './opcodes.ts';
 export interface Caller {
   readonly identities: readonly Identity[];
   readonly settings: GatewaySettings;
-  /** Those that there are. */
-  readonly paths: KnownTexts;
+  /** The paths of existing znodes, whose strings can be reused. */
+  readonly paths: StringInterner;
 }
 
-/** Also the types of the operations of a multi, in order: their results are told apart by it. */
-export interface ReadWrite {
+/**
+ * A parsed write. `types` are the opcodes of a multi's operations, needed to encode their results.
+ */
+export interface ParsedWrite {
   readonly operation: WriteOperation;
   readonly types: readonly number[];
-  /** An operation of the multi is refused before anybody looks at the tree; what is before it may fail there first. */
+  /**
+   * The first operation of a multi that was rejected during parsing. An earlier operation may still
+   * fail first when it is applied.
+   */
   readonly refused?: Refused;
 }
 
@@ -39,8 +45,10 @@ interface Refused {
   readonly error: MesozooError;
 }
 
-/** Stands for the operation that was refused, and ends the multi that has come so far: no znode has such a path. */
-const neverHolds: ZnodeOperation = { kind: 'check', path: '', version: -1 };
+/**
+ * Replaces a rejected operation and makes the multi fail there, because no znode has an empty path.
+ */
+const failingCheck: ZnodeOperation = { kind: 'check', path: '', version: -1 };
 
 const single: readonly number[] = [];
 
@@ -60,18 +68,18 @@ export function isWrite(type: number): boolean {
   }
 }
 
-function isOfMulti(type: number): boolean {
+function isAllowedInMulti(type: number): boolean {
   if (type === opcodes.check) return true;
   return isWrite(type) && type !== opcodes.multi && type !== opcodes.setAcl;
 }
 
 /** Throws MARSHALLING_ERROR, BAD_REQUEST, INVALID_ACL, UNIMPLEMENTED. */
-export function readWrite(type: number, reader: JuteReader, caller: Caller): ReadWrite {
+export function parseWrite(type: number, reader: JuteReader, caller: Caller): ParsedWrite {
   if (type === opcodes.multi) return readMulti(reader, caller);
   return { operation: readOne(type, reader, caller), types: single };
 }
 
-function readMulti(reader: JuteReader, caller: Caller): ReadWrite {
+function readMulti(reader: JuteReader, caller: Caller): ParsedWrite {
   const operations: ZnodeOperation[] = [];
   const types: number[] = [];
   let refused: Refused | undefined;
@@ -80,8 +88,11 @@ function readMulti(reader: JuteReader, caller: Caller): ReadWrite {
     const done = reader.bool();
     reader.int();
     if (done) break;
-    if (!isOfMulti(type))
-      throw new MesozooError('MARSHALLING_ERROR', `a multi has no operation of type ${type}`);
+    if (!isAllowedInMulti(type))
+      throw new MesozooError(
+        'MARSHALLING_ERROR',
+        `operation type ${type} is not allowed in a multi`,
+      );
     types.push(type);
     try {
       const operation = readOne(type, reader, caller);
@@ -93,14 +104,17 @@ function readMulti(reader: JuteReader, caller: Caller): ReadWrite {
   }
   if (refused === undefined) return { operation: { kind: 'multi', operations }, types };
   return {
-    operation: { kind: 'multi', operations: [...operations, neverHolds] },
+    operation: { kind: 'multi', operations: [...operations, failingCheck] },
     types,
     refused,
   };
 }
 
-/** What is told of a multi that was cut off at the operation that was refused. */
-export function wholeResult(
+/**
+ * Expands the result of a multi that was cut off at a rejected operation into a result for all its
+ * operations.
+ */
+export function expandMultiResult(
   result: OperationResult,
   types: readonly number[],
   refused: Refused | undefined,
@@ -112,7 +126,9 @@ export function wholeResult(
   return multiFailure(error, failed, types.length);
 }
 
-/** Reads the whole operation before it refuses it. */
+/**
+ * Consumes the whole operation even if it rejects it, so that the rest of a multi can be parsed.
+ */
 function readOne(type: number, reader: JuteReader, caller: Caller): ZnodeOperation {
   switch (type) {
     case opcodes.create:
@@ -121,7 +137,7 @@ function readOne(type: number, reader: JuteReader, caller: Caller): ZnodeOperati
     case opcodes.createTtl:
       return readCreate(type, reader, caller);
     case opcodes.delete:
-      return { kind: 'delete', path: reader.text(), version: reader.int() };
+      return { kind: 'delete', path: reader.requiredString(), version: reader.int() };
     case opcodes.setData: {
       const path = reader.path(caller.paths, '');
       const data = reader.buffer();
@@ -136,39 +152,39 @@ function readOne(type: number, reader: JuteReader, caller: Caller): ZnodeOperati
       const path = reader.string();
       const entries = reader.acl();
       const aversion = reader.int();
-      return { kind: 'setAcl', path, acl: withoutAuth(entries, caller.identities), aversion };
+      return { kind: 'setAcl', path, acl: expandAuthScheme(entries, caller.identities), aversion };
     }
     default:
-      throw new MesozooError('UNIMPLEMENTED', `there is no write of type ${type}`);
+      throw new MesozooError('UNIMPLEMENTED', `unknown write type ${type}`);
   }
 }
 
 function readCreate(type: number, reader: JuteReader, caller: Caller): ZnodeOperation {
-  const path = reader.text();
+  const path = reader.requiredString();
   const data = reader.buffer();
   const entries = reader.acl();
   const flags = reader.int();
   const ttlMs = type === opcodes.createTtl ? reader.long() : undefined;
-  // As ZooKeeper: whatever else the flags say.
+  // As in ZooKeeper, `createContainer` creates a container whatever the flags are.
   const isContainer = type === opcodes.createContainer || flags === createFlags.container;
   if (
     type === opcodes.createTtl &&
     flags !== createFlags.ttl &&
     flags !== createFlags.sequentialTtl
   )
-    throw new MesozooError('BAD_REQUEST', 'a time to live is for the flags 5 and 6');
+    throw new MesozooError('BAD_REQUEST', 'a TTL requires the create flags 5 or 6');
   const isTtl = flags === createFlags.ttl || flags === createFlags.sequentialTtl;
   if (flags < createFlags.persistent || flags > createFlags.sequentialTtl)
-    throw new MesozooError('BAD_REQUEST', `there is no kind of znode with the flags ${flags}`);
+    throw new MesozooError('BAD_REQUEST', `invalid create flags ${flags}`);
   if (isTtl && !caller.settings.extendedTypesEnabled)
     throw new MesozooError('UNIMPLEMENTED', 'extendedTypesEnabled is false');
   if (isTtl && (ttlMs === undefined || ttlMs < 1 || ttlMs > TTL_MS_MAX))
-    throw new MesozooError('BAD_REQUEST', `a time to live is 1 to ${TTL_MS_MAX} ms`);
-  const create: CreateInMaking = {
+    throw new MesozooError('BAD_REQUEST', `a TTL must be between 1 and ${TTL_MS_MAX} ms`);
+  const create: MutableCreate = {
     kind: 'create',
     path,
     data,
-    acl: withoutAuth(entries, caller.identities),
+    acl: expandAuthScheme(entries, caller.identities),
     ephemeral:
       !isContainer &&
       (flags === createFlags.ephemeral || flags === createFlags.ephemeralSequential),
@@ -183,20 +199,23 @@ function readCreate(type: number, reader: JuteReader, caller: Caller): ZnodeOper
   return create;
 }
 
-/** As EphemeralType.TTL bounds it. */
+/** The limit of ZooKeeper's EphemeralType.TTL. */
 const TTL_MS_MAX = 0xff_ffff_ffff;
 
-/** The scheme `auth` stands for everything that the caller has proven; an address is not a proof. */
-function withoutAuth(
+/**
+ * Expands the scheme `auth` to the caller's authenticated identities. An IP address does not count
+ * as authenticated.
+ */
+function expandAuthScheme(
   entries: readonly AclEntry[],
   identities: readonly Identity[],
 ): readonly AclEntry[] {
   if (!entries.some(({ scheme }) => scheme === 'auth')) return entries;
   return entries.flatMap((entry) => {
     if (entry.scheme !== 'auth') return [entry];
-    const proven = identities.filter(({ scheme }) => scheme !== 'ip' && scheme !== 'super');
-    if (proven.length === 0)
+    const authenticated = identities.filter(({ scheme }) => scheme !== 'ip' && scheme !== 'super');
+    if (authenticated.length === 0)
       throw new MesozooError('INVALID_ACL', 'the scheme auth needs an authenticated connection');
-    return proven.map(({ scheme, id }) => ({ permissions: entry.permissions, scheme, id }));
+    return authenticated.map(({ scheme, id }) => ({ permissions: entry.permissions, scheme, id }));
   });
 }

@@ -4,7 +4,7 @@ import { WAITING_MAX } from '../../../../core/time-slicer.ts';
 import { ResponseSlicer } from './response-slicer.ts';
 
 /** Each step takes a millisecond. A result is the time at which its computation began. */
-function sliced() {
+function createSlicer() {
   let nowMs = 0;
   const due: (() => void)[] = [];
   const slicer = new ResponseSlicer({
@@ -34,10 +34,10 @@ function sliced() {
 }
 
 test('concurrent requests share a response, but never one that began before the request', () => {
-  const { ask, turn, due, results } = sliced();
+  const { ask: request, turn, due, results } = createSlicer();
   for (let round = 0; round < 3; round++) {
-    ask('state');
-    ask('state');
+    request('state');
+    request('state');
     turn();
   }
   while (due.length > 0) turn();
@@ -45,16 +45,16 @@ test('concurrent requests share a response, but never one that began before the 
 });
 
 test('a short response does not wait for a long one', () => {
-  const { ask, turn, results } = sliced();
-  ask('state');
-  ask('roles', 1);
+  const { ask: request, turn, results } = createSlicer();
+  request('state');
+  request('roles', 1);
   turn();
   turn();
   expect(results()).toHaveLength(1);
 });
 
 test('too many different requests are rejected', () => {
-  const { ask, results } = sliced();
-  for (let count = 0; count <= WAITING_MAX; count++) ask(`${count}`);
+  const { ask: request, results } = createSlicer();
+  for (let count = 0; count <= WAITING_MAX; count++) request(`${count}`);
   expect(results()).toMatchObject([{ status: 503 }]);
 });

@@ -96,7 +96,7 @@ export function toLegacyFramework(entry: FrameworkSnapshot): Long {
     })),
     executors: entry.executors.values().map(toLegacyExecutor),
     labels: info.labels?.labels,
-    offer_constraints: framework.wishes?.constraints ?? {},
+    offer_constraints: framework.offerConstraints?.constraints ?? {},
   });
 }
 

@@ -23,7 +23,7 @@ export function* state(context: CallerContext): Steps<Long> {
   const { agents, awaited, unreachable, frameworks, completed } = snapshot;
   const { id, pid, port, hostname } = masterInfoView(options);
   const { maintenance } = leadership.kernel.operators;
-  const active = agents.filter((agent) => isActive(agent, maintenance.drainOf(agent.id)));
+  const active = agents.filter((agent) => isActive(agent, maintenance.getDrain(agent.id)));
   return new Long({
     ...versionInfo,
     start_time: startedAtMs / 1000,
@@ -93,7 +93,7 @@ class Summaries {
 
   of(id: string, othersName: string) {
     const { states, others = [] } = this.byId.get(id) ?? {};
-    const counts = SUMMED_STATES.map((name) => [name, states?.of(name) ?? 0]);
+    const counts = SUMMED_STATES.map((name) => [name, states?.count(name) ?? 0]);
     return Object.fromEntries([...counts, [othersName, [...others]]]);
   }
 }

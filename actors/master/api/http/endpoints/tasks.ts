@@ -4,7 +4,7 @@
  */
 import { Long, type Steps } from '../../../../../protocol/mesos/codec/long-messages.ts';
 import { oldTask } from '../../../../../protocol/mesos/codec/old-forms.ts';
-import type { ShownTask } from '../../../model/task-snapshot.ts';
+import type { TaskSnapshot } from '../../../model/task-snapshot.ts';
 import type { CallerContext } from '../core/context.ts';
 import { Snapshot } from '../views/snapshot.ts';
 import { taskView } from '../views/tasks.ts';
@@ -15,7 +15,7 @@ const TASKS_PER_STEP = 1024;
 
 export function* tasks({ leadership, caller }: CallerContext, query: Query): Steps<Long> {
   const { framework_id, task_id } = query;
-  const found: ShownTask[] = [];
+  const found: TaskSnapshot[] = [];
   let seen = 0;
   for (const entry of (yield* Snapshot.take(leadership.kernel, caller)).allFrameworks()) {
     if (framework_id !== undefined && entry.framework.id !== framework_id) continue;
@@ -38,12 +38,12 @@ function parseCount(text = ''): number | undefined {
 }
 
 /** Ties are broken by task id, so that pages do not overlap. */
-function byAge({ launch: a }: ShownTask, { launch: b }: ShownTask): number {
+function byAge({ launch: a }: TaskSnapshot, { launch: b }: TaskSnapshot): number {
   return a.stagedAtMs - b.stagedAtMs || (a.info.task_id.value < b.info.task_id.value ? -1 : 1);
 }
 
 /** Uses merge sort, because it can yield between steps. */
-function* oldestFirst(all: ShownTask[]): Steps<ShownTask[]> {
+function* oldestFirst(all: TaskSnapshot[]): Steps<TaskSnapshot[]> {
   yield;
   if (all.length <= TASKS_PER_STEP) return all.sort(byAge);
   const left = yield* oldestFirst(all.slice(0, all.length >> 1));

@@ -18,33 +18,33 @@ interface AgentCall {
 export function drainAgent(kernel: Kernel, call: Mesos<'master.Call.DrainAgent'>) {
   const { max_grace_period: grace, mark_gone: thenGone } = call;
   const agentId = requireKnownAgent(kernel, call);
-  if (kernel.schedule.unavailabilityOf(agentId) !== undefined)
+  if (kernel.schedule.getUnavailability(agentId) !== undefined)
     reject(`Agent ${agentId} is part of a maintenance schedule`);
   const seconds = grace === undefined ? -1 : (grace.seconds ?? 0) + (grace.nanos ?? 0) / 1e9;
   const graceSecondsMax = seconds < 0 ? undefined : seconds;
-  kernel.agentKeeper.drain({ agentId, withinSeconds: 0, graceSecondsMax, thenGone });
+  kernel.agentController.drain({ agentId, withinSeconds: 0, graceSecondsMax, thenGone });
   return emptyResponse(200);
 }
 
 /** Deactivation is our drain without a deadline. */
 export function deactivateAgent(kernel: Kernel, call: AgentCall) {
   const agentId = requireKnownAgent(kernel, call);
-  if (!kernel.operators.maintenance.drainOf(agentId)) kernel.agentKeeper.drain({ agentId });
+  if (!kernel.operators.maintenance.getDrain(agentId)) kernel.agentController.drain({ agentId });
   return emptyResponse(200);
 }
 
-export function reactivateAgent({ operators, agentKeeper }: Kernel, call: AgentCall) {
+export function reactivateAgent({ operators, agentController }: Kernel, call: AgentCall) {
   const agentId = call.agent_id.value as AgentId;
-  if (!operators.maintenance.drainOf(agentId)) reject('Agent is not deactivated');
-  agentKeeper.undrain({ agentId });
+  if (!operators.maintenance.getDrain(agentId)) reject('Agent is not deactivated');
+  agentController.undrain({ agentId });
   return emptyResponse(200);
 }
 
-export function markAgentGone({ agents, operators, agentKeeper }: Kernel, call: AgentCall) {
+export function markAgentGone({ agents, operators, agentController }: Kernel, call: AgentCall) {
   const agentId = call.agent_id.value as AgentId;
   if (!agents.get(agentId) && !operators.maintenance.get(agentId))
     return textResponse(404, `Agent '${agentId}' not found`);
-  agentKeeper.gone({ agentId });
+  agentController.markGone({ agentId });
   return emptyResponse(200);
 }
 
@@ -61,6 +61,6 @@ export function tearDown({ frameworks }: Kernel, id: string, caller: Caller) {
 
 function requireKnownAgent({ agents, operators }: Kernel, call: AgentCall): AgentId {
   const agentId = call.agent_id.value as AgentId;
-  if (!agents.get(agentId) && !operators.maintenance.drainOf(agentId)) reject('Unknown agent');
+  if (!agents.get(agentId) && !operators.maintenance.getDrain(agentId)) reject('Unknown agent');
   return agentId;
 }

@@ -19,8 +19,8 @@ import {
 } from '../../../../shared/http/record-stream.ts';
 import type { Kernel } from '../../../kernel/kernel.ts';
 import type { Launch } from '../../../model/launch.ts';
-import { shownOf } from '../../../model/task-snapshot.ts';
-import type { News } from '../../../state/event-bus.ts';
+import { snapshotTask } from '../../../model/task-snapshot.ts';
+import type { ClusterEvent } from '../../../state/event-bus.ts';
 import type { ResponseSlicer } from '../core/response-slicer.ts';
 import { agentView, toTimeInfo } from '../views/agents.ts';
 import { frameworkInfoView, frameworkView } from '../views/frameworks.ts';
@@ -114,7 +114,7 @@ export class OperatorEvents {
 
   private scheduleHeartbeat(subscriber: Subscriber): void {
     subscriber.heartbeat = this.kernel.clock.after(HEARTBEAT_SECONDS * 1000, () => {
-      if (this.kernel.leader.isHeard()) subscriber.stream?.send({ type: 'HEARTBEAT' });
+      if (this.kernel.leader.isReachable()) subscriber.stream?.send({ type: 'HEARTBEAT' });
       this.scheduleHeartbeat(subscriber);
     });
   }
@@ -128,15 +128,15 @@ export class OperatorEvents {
 
   /** Listens only while there are subscribers, so that events cost nothing otherwise. */
   private listen(): void {
-    const { chronicle } = this.kernel;
+    const { eventBus } = this.kernel;
     const hasListeners = this.subscribers.length + this.pendingInitials.size > 0;
-    chronicle.listener = hasListeners ? (change) => this.broadcast(change) : undefined;
-    chronicle.counts.set('subscribers', this.subscribers.length);
+    eventBus.listener = hasListeners ? (change) => this.broadcast(change) : undefined;
+    eventBus.counts.set('subscribers', this.subscribers.length);
   }
 
-  private broadcast(change: News): void {
+  private broadcast(change: ClusterEvent): void {
     const { kernel } = this;
-    for (const one of this.subscribers) if (!kernel.people.has(one.caller.name)) this.drop(one);
+    for (const one of this.subscribers) if (!kernel.users.has(one.caller.name)) this.drop(one);
     const encoded = new Map<string, Uint8Array | undefined>();
     const getRecord = ({ caller, mediaType }: Subscriber | InitialRecords) => {
       const isOpen = !('launch' in change) || mayInspect(caller, change.launch);
@@ -163,12 +163,12 @@ export class OperatorEvents {
 /** `isOpen`: whether the subscriber may see the task's details. */
 function toMesosEvent(
   kernel: Kernel,
-  change: News,
+  change: ClusterEvent,
   isOpen: boolean,
 ): Mesos<'master.Event'> | undefined {
   const { type } = change;
   const toVisibleTask = (launch: Launch) =>
-    isOpen ? shownOf(launch) : redactTask(shownOf(launch));
+    isOpen ? snapshotTask(launch) : redactTask(snapshotTask(launch));
   switch (type) {
     case 'TASK_ADDED':
       return { type, task_added: { task: taskView(toVisibleTask(change.launch)) } };
@@ -187,8 +187,8 @@ function toMesosEvent(
       return { type, framework_removed: { framework_info: frameworkInfoView(change.framework) } };
     case 'AGENT_ADDED': {
       const usage = new Usage();
-      for (const { holdings } of change.agent.attempts.values())
-        for (const holding of holdings) usage.used.add(holding);
+      for (const { allocations } of change.agent.attempts.values())
+        for (const allocation of allocations) usage.used.add(allocation);
       const agent = agentView(kernel, change.agent as RegisteredAgent, usage);
       const agent_info = { ...agent.agent_info, checkpoint: undefined };
       return { type, agent_added: { agent: { ...agent, agent_info } } };

@@ -7,8 +7,8 @@ import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
 import { emptyResponse } from '../../../../shared/http/responses.ts';
 import type { Kernel } from '../../../kernel/kernel.ts';
 import {
+  getMachineKey,
   type Machine,
-  machineKey,
   type ScheduledMachine,
 } from '../../../state/maintenance-schedule.ts';
 import { toTimeInfo } from '../views/agents.ts';
@@ -48,7 +48,7 @@ export function updateSchedule(
     return { machine_ids, unavailability };
   });
   for (const { id, isDown } of schedule.all())
-    if (isDown && !seen.has(machineKey(id)))
+    if (isDown && !seen.has(getMachineKey(id)))
       reject(`${formatMachine(id)} is deactivated and cannot be removed from the schedule`);
   maintenanceController.update(windows);
   return emptyResponse(200);
@@ -86,9 +86,9 @@ function checkMachines(ids: readonly Machine[], seen: Set<string>): void {
   for (const id of ids) {
     if (!id.hostname && !id.ip) reject("Both 'hostname' and 'ip' for a machine are empty");
     if (id.ip && !z.regexes.ipv4.test(id.ip)) reject(`Failed to parse IPv4: ${id.ip}`);
-    if (seen.has(machineKey(id)))
+    if (seen.has(getMachineKey(id)))
       reject(`${formatMachine(id)} appears more than once in the schedule`);
-    seen.add(machineKey(id));
+    seen.add(getMachineKey(id));
   }
 }
 

@@ -22,14 +22,14 @@ import {
 import type { HttpResponse } from '../../../../ports/actor.ts';
 import { emptyResponse, textResponse } from '../../../../shared/http/responses.ts';
 import type { Kernel } from '../../../kernel/kernel.ts';
-import type { Reserving } from '../../../model/calls.ts';
+import type { ReservationOperation } from '../../../model/calls.ts';
 import {
   type Conversion,
   isVolume,
   type ResourcePart,
   toMesosEntries,
 } from '../../../operators/reservation-manager.ts';
-import { keyOf } from '../../../scheduling/ledger/by-reservation.ts';
+import { getPoolKey } from '../../../scheduling/ledger/by-reservation.ts';
 import { validateReservationOperation } from '../validation/reservations.ts';
 import { validateResources, validateResourceUsage } from '../validation/resources.ts';
 import { formatAgentPid } from '../views/agents.ts';
@@ -88,11 +88,11 @@ export function createVolumes(
 export function destroyVolumes(kernel: Kernel, call: Mesos<'master.Call.DestroyVolumes'>) {
   return convert(kernel, 'DESTROY', call, ({ id, attempts }) => {
     const from = read(call.volumes, 'DESTROY');
-    const keys = from.map(keyOf);
+    const keys = from.map(getPoolKey);
     if (!keys.every((key) => kernel.ledger.reservations.on(id).has(key)))
       reject('Persistent volumes not found');
-    for (const { holdings } of attempts.values())
-      if (holdings.some(({ books }) => keys.includes(keyOf(books))))
+    for (const { allocations } of attempts.values())
+      if (allocations.some(({ pool }) => keys.includes(getPoolKey(pool))))
         reject('Persistent volumes in use');
     return { from, to: from.map(plainDisk) };
   });
@@ -102,7 +102,7 @@ export function growVolume(kernel: Kernel, call: Mesos<'master.Call.GrowVolume'>
   return convert(kernel, 'GROW_VOLUME', call, () => {
     const [volume, [addition]] = [readVolume(call.volume), read([call.addition])];
     if (!addition) reject("The size of 'GrowVolume.addition' field must be greater than zero");
-    if (call.addition.name !== 'disk' || keyOf(addition) !== keyOf(plainDisk(volume)))
+    if (call.addition.name !== 'disk' || getPoolKey(addition) !== getPoolKey(plainDisk(volume)))
       reject("Incompatible resources in 'GrowVolume.volume' and 'GrowVolume.addition' fields");
     const grown = resized(volume, addResources(volume.resources, addition.resources));
     return { from: [volume, addition], to: [grown] };
@@ -127,7 +127,7 @@ export function shrinkVolume(kernel: Kernel, call: Mesos<'master.Call.ShrinkVolu
 }
 
 function convert(
-  { agents, reservationKeeper }: Kernel,
+  { agents, reservationManager }: Kernel,
   type: Mesos<'Offer.Operation.Type'>,
   call: { readonly agent_id?: Mesos<'AgentID'> },
   buildConversion: (agent: RegisteredAgent) => Conversion,
@@ -139,7 +139,7 @@ function convert(
     ? ''
     : ` on agent ${agent.id} at ${formatAgentPid(agent)} (${agent.info.hostname})`;
   const shortage = withErrorPrefix(`Invalid ${type} operation${where}`, () =>
-    reservationKeeper.convert(agent, buildConversion(agent)),
+    reservationManager.convert(agent, buildConversion(agent)),
   );
   if (shortage === undefined) return emptyResponse(202);
   const { free, wanted } = shortage;
@@ -149,7 +149,7 @@ function convert(
 /** Validates and converts resources. With `type`, also applies the rules of that operation. */
 function read(
   resources: Entries = [],
-  type?: Reserving['type'],
+  type?: ReservationOperation['type'],
   principal?: string,
 ): readonly ResourcePart[] {
   const error = validateResources(resources) ?? validateResourceUsage(resources);

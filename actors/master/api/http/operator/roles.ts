@@ -165,8 +165,9 @@ function describeExcess({ roles }: Kernel, quotas: readonly Quota[]): string | u
   for (const { role, guarantee } of quotas) all.set(role, guarantee);
   const sum: Record<string, number> = {};
   for (const guarantee of all.values()) add(sum, fromAmounts(guarantee));
-  if (Object.keys(sum).every((name) => sum[name]! <= (roles.whole[name] ?? 0))) return undefined;
-  const capacity = toAmounts({ ...roles.whole, ports: 0 });
+  if (Object.keys(sum).every((name) => sum[name]! <= (roles.clusterTotal[name] ?? 0)))
+    return undefined;
+  const capacity = toAmounts({ ...roles.clusterTotal, ports: 0 });
   return `quota guarantees '${formatAmounts(toAmounts(sum))}' exceed cluster capacity '${formatAmounts(capacity)}'`;
 }
 

@@ -66,10 +66,10 @@ function subscribe(
     return;
   }
   const { caller } = context;
-  const { frameworks, budgets, audit } = context.leadership.kernel;
+  const { frameworks, rateLimiter, audit } = context.leadership.kernel;
   const stream = new SchedulerStream(context, reply, mediaType);
   try {
-    budgets.admit({ type: 'SUBSCRIBE' }, undefined);
+    rateLimiter.admit({ type: 'SUBSCRIBE' }, undefined);
     const description = readDescription(subscription, request.principal);
     const { framework_info: info } = description;
     const known = info.id && frameworks.get(info.id.value as FrameworkId);
@@ -147,7 +147,7 @@ function executeCall(context: CallerContext, call: Call, request: RoutedRequest)
   stream.acknowledgements.flush();
   try {
     const internal = translateCall(kernel, framework, call, request.principal);
-    if (internal !== undefined) kernel.calls.change(framework, internal);
+    if (internal !== undefined) kernel.calls.apply(framework, internal);
   } catch (error) {
     if (!(error instanceof MesozooError)) throw error;
     return textResponse(error.code === 'NOT_ALLOWED' ? 403 : 400, error.message);

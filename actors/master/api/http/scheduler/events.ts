@@ -16,8 +16,8 @@ import {
 } from '../../../../../protocol/mesos/resource-forms.ts';
 import { statusInForm } from '../../../../../protocol/mesos/status-form.ts';
 import { splitByReservation, toMesos } from '../../../../../protocol/resources/mesos-resources.ts';
-import { understands } from '../../../launches/status-sender.ts';
-import type { Cause, NamedAgent, OfferProblem } from '../../../model/causes.ts';
+import { supportsState } from '../../../launches/status-sender.ts';
+import type { Cause, NamedAgent, OfferError } from '../../../model/causes.ts';
 import type { Framework } from '../../../model/framework.ts';
 import type { LeaderContext } from '../core/context.ts';
 import { masterInfoView } from '../views/master-info.ts';
@@ -94,7 +94,7 @@ function taskStatus(
   if (cause.kind === 'latest') {
     // A reconciliation reply must not overtake unacknowledged updates.
     const latest = cause.unacknowledged ?? internal.state;
-    const state = understands(framework, latest) ? latest : 'TASK_RUNNING';
+    const state = supportsState(framework, latest) ? latest : 'TASK_RUNNING';
     const launch = framework.launches.get(internal.task_id.value);
     const executor_id = launch?.membership && internal.executor_id;
     // A custom executor runs its tasks' checks itself.
@@ -172,11 +172,11 @@ function operationText(cause: Cause): string | undefined {
   }
 }
 
-function isOfferError(cause: Cause): cause is OfferProblem {
+function isOfferError(cause: Cause): cause is OfferError {
   return cause.kind === 'noOffers' || 'offerId' in cause;
 }
 
-function offersText(error: OfferProblem): string {
+function offersText(error: OfferError): string {
   switch (error.kind) {
     case 'noOffers':
       return 'No offers specified';
@@ -185,10 +185,10 @@ function offersText(error: OfferProblem): string {
     case 'offerVoid':
       return `Offer ${error.offerId.slice(0, 255)} is no longer valid`;
     case 'twoAgents':
-      return `Aggregated offers must belong to one single agent. Offer ${error.offerId} uses agent ${error.its} and agent ${error.first}`;
+      return `Aggregated offers must belong to one single agent. Offer ${error.offerId} uses agent ${error.actual} and agent ${error.first}`;
     case 'twoRoles':
       // The unbalanced quotes are copied from Mesos.
-      return `Aggregated offers must be allocated to the same role. Offer ${error.offerId} uses role '${mesosRole(error.its)} but another is using role '${mesosRole(error.first)}`;
+      return `Aggregated offers must be allocated to the same role. Offer ${error.offerId} uses role '${mesosRole(error.actual)} but another is using role '${mesosRole(error.first)}`;
   }
 }
 

@@ -7,9 +7,9 @@ import { limits } from '../../../../../protocol/core/limits.ts';
 import { toValidationError } from '../../../../../protocol/core/validation.ts';
 import { type Operation, operation } from '../../../../../protocol/frameworks/operation-api.ts';
 import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
-import { entriesOf } from '../../../frameworks/calls/reserve.ts';
+import { getOperationResources } from '../../../frameworks/calls/reserve.ts';
 import type { Kernel } from '../../../kernel/kernel.ts';
-import type { Acceptance, Malformed, Reserving } from '../../../model/calls.ts';
+import type { Acceptance, MalformedOperation, ReservationOperation } from '../../../model/calls.ts';
 import type { Framework } from '../../../model/framework.ts';
 import { validateReservationOperation } from '../validation/reservations.ts';
 import { validateResources, validateResourceUsage } from '../validation/resources.ts';
@@ -46,7 +46,7 @@ export function translateAccept(
   const role = offers.get(framework, offer_ids[0]?.value ?? '')?.role;
   const launcher = { frameworkId: framework.id, principal: framework.info.principal, role };
   const internal = operations.flatMap((one) => translate(one, launcher));
-  return { offer_ids, operations: internal, filters, dropsMisfits: true };
+  return { offer_ids, operations: internal, filters, dropsInvalid: true };
 }
 
 function listTasks({ type, launch, launch_group }: MesosOperation): readonly Task[] {
@@ -54,7 +54,10 @@ function listTasks({ type, launch, launch_group }: MesosOperation): readonly Tas
   return (type === 'LAUNCH_GROUP' && launch_group?.task_group.tasks) || [];
 }
 
-function translate(input: MesosOperation, launcher: Launcher): readonly (Operation | Malformed)[] {
+function translate(
+  input: MesosOperation,
+  launcher: Launcher,
+): readonly (Operation | MalformedOperation)[] {
   const { type, id } = input;
   if (type !== 'LAUNCH' && type !== 'LAUNCH_GROUP') return [translateOther(input, launcher)];
   const tasks = listTasks(input).map(withTypeOfHealthCheck);
@@ -62,7 +65,7 @@ function translate(input: MesosOperation, launcher: Launcher): readonly (Operati
   const executor = type === 'LAUNCH_GROUP' ? input.launch_group!.executor : undefined;
   const resourceOwners = [executor, ...tasks.flatMap((task) => [task, task.executor])];
   const error =
-    validateResources(resourceOwners.flatMap((holder) => holder?.resources ?? [])) ??
+    validateResources(resourceOwners.flatMap((consumer) => consumer?.resources ?? [])) ??
     (id && `The \`id\` field cannot be set on ${type} operations`) ??
     (executor && validateTaskGroup(tasks, executor, launcher));
   if (error !== undefined) return [{ ...malformed(error, tasks), isGroup: type !== 'LAUNCH' }];
@@ -78,7 +81,7 @@ function translate(input: MesosOperation, launcher: Launcher): readonly (Operati
   });
 }
 
-function translateOther(input: MesosOperation, launcher: Launcher): Operation | Malformed {
+function translateOther(input: MesosOperation, launcher: Launcher): Operation | MalformedOperation {
   const { type = 'UNKNOWN', id, reserve, unreserve, create, destroy } = input;
   const reject = (error: string) => ({ ...malformed(error, []), id });
   if (type === 'UNKNOWN') return reject('Unknown operation');
@@ -92,17 +95,17 @@ function translateOther(input: MesosOperation, launcher: Launcher): Operation | 
   if (usageError !== undefined) return reject(`Invalid resources: ${usageError}`);
   const parsed = operation.safeParse(input);
   if (!parsed.success) return reject(toValidationError(parsed.error, input).message);
-  const internal = parsed.data as Reserving;
+  const internal = parsed.data as ReservationOperation;
   const ruleError = validateReservationOperation(
     internal.type,
-    entriesOf(internal).entries,
+    getOperationResources(internal).entries,
     launcher,
   );
   return ruleError === undefined ? internal : reject(ruleError);
 }
 
 /** Truncates the message, which may quote the call and is sent once per task. */
-function malformed(error: string, tasks: readonly Task[]): Malformed {
+function malformed(error: string, tasks: readonly Task[]): MalformedOperation {
   return { type: 'MALFORMED', message: error.slice(0, limits.mesosExcerptLength), tasks };
 }
 

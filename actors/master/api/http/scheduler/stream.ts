@@ -31,7 +31,7 @@ const CALLS_WAITING_MAX = 1000;
 
 export class SchedulerStream implements EventStream {
   readonly id: string;
-  readonly isPatient = true;
+  readonly usesMesosTiming = true;
   readonly acknowledgements: AcknowledgementBatcher;
   framework!: Framework;
   private readonly context: LeaderContext;
@@ -51,7 +51,7 @@ export class SchedulerStream implements EventStream {
     this.mediaType = mediaType;
     this.acknowledgements = new AcknowledgementBatcher(this.kernel.clock, (acknowledge) => {
       if (!this.kernel.leader.ended)
-        this.kernel.calls.change(this.framework, { type: 'ACKNOWLEDGE', acknowledge });
+        this.kernel.calls.apply(this.framework, { type: 'ACKNOWLEDGE', acknowledge });
     });
     const hex = Buffer.from(this.kernel.random.bytes(15)).toString('hex');
     this.id = hex.replace(/^(.{8})(.{4})(.{3})(.{3})/, '$1-$2-4$3-a$4-');
@@ -74,7 +74,7 @@ export class SchedulerStream implements EventStream {
    */
   runThrottled(bytes: number, execute: () => void): boolean {
     const { waiting, kernel, framework } = this;
-    if (waiting.length === 0 && kernel.budgets.take(framework)) {
+    if (waiting.length === 0 && kernel.rateLimiter.tryAcquire(framework)) {
       execute();
       return true;
     }
@@ -89,12 +89,12 @@ export class SchedulerStream implements EventStream {
     this.kernel.writes.afterwards(() => this.send(translated));
   }
 
-  heard(): void {
+  markAlive(): void {
     // The HTTP connection already shows whether the framework is alive.
   }
 
   /** HTTP never duplicates a call. */
-  isRepeat(): boolean {
+  isDuplicate(): boolean {
     return false;
   }
 
@@ -102,9 +102,10 @@ export class SchedulerStream implements EventStream {
     const { waiting, kernel, framework } = this;
     // A master that may have been deposed stops its heartbeats, so that frameworks move to the next
     // leader.
-    if (!kernel.leader.isHeard()) return true;
+    if (!kernel.leader.isReachable()) return true;
     if (kernel.clock.monotonicMs() >= this.heartbeatDueMs) this.send({ type: 'HEARTBEAT' });
-    while (waiting.length > 0 && kernel.budgets.take(framework)) waiting.shift()!.execute();
+    while (waiting.length > 0 && kernel.rateLimiter.tryAcquire(framework))
+      waiting.shift()!.execute();
     return true;
   }
 

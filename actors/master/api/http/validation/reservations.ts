@@ -7,7 +7,7 @@ import {
   getReservation,
   type MesosResource,
 } from '../../../../../protocol/resources/mesos-resources.ts';
-import type { Reserving } from '../../../model/calls.ts';
+import type { ReservationOperation } from '../../../model/calls.ts';
 
 interface ReservingFramework {
   /** New reservations and volumes must carry this principal. */
@@ -20,7 +20,7 @@ interface ReservingFramework {
  * Returns an error message, or undefined. The kernel performs the checks that depend on the agent.
  */
 export function validateReservationOperation(
-  type: Reserving['type'],
+  type: ReservationOperation['type'],
   entries: readonly MesosResource[],
   caller: ReservingFramework,
 ): string | undefined {

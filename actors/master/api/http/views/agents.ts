@@ -15,11 +15,11 @@ export const DEFAULT_AGENT_PORT = 5051;
 const capabilities = AGENT_CAPABILITIES.map((type) => ({ type }));
 
 export function agentView(
-  { operators, reservationKeeper }: Kernel,
+  { operators, reservationManager }: Kernel,
   agent: RegisteredAgent,
   { used, offered }: Usage,
 ): Mesos<'master.Response.GetAgents.Agent'> {
-  const drain = operators.maintenance.drainOf(agent.id);
+  const drain = operators.maintenance.getDrain(agent.id);
   return {
     agent_info: agentInfoView(agent),
     active: isActive(agent, drain),
@@ -27,8 +27,8 @@ export function agentView(
     version: MESOS_VERSION,
     pid: formatAgentPid(agent),
     registered_time: toTimeInfo(agent.registeredAtMs),
-    reregistered_time: agent.registration > 1 ? toTimeInfo(agent.registeredAtMs) : undefined,
-    total_resources: toBothFormats(reservationKeeper.getTotalResources(agent)),
+    reregistered_time: agent.registrationCount > 1 ? toTimeInfo(agent.registeredAtMs) : undefined,
+    total_resources: toBothFormats(reservationManager.getTotalResources(agent)),
     allocated_resources: used.entries(),
     offered_resources: offered.entries(portsFirst),
     capabilities,

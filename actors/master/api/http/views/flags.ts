@@ -9,11 +9,13 @@ import type { MasterContext } from '../core/context.ts';
 
 export function flagsView({ options, servingLeadership }: MasterContext): Record<string, string> {
   const timing = { ...defaultTiming, ...options.timing };
-  const { least } = { ...defaultOffers, ...options.offers };
+  const { minAllocatable } = { ...defaultOffers, ...options.offers };
   const policy =
     servingLeadership()?.kernel.operators.policy.current.policy ?? options.policy ?? 'fcfs';
   const hasPasswords = options.http?.credentials !== undefined;
-  const pairs = least.map((amounts) => Object.entries(amounts).map((pair) => pair.join(':')));
+  const pairs = minAllocatable.map((amounts) =>
+    Object.entries(amounts).map((pair) => pair.join(':')),
+  );
   const flags = {
     agent_ping_timeout: formatDuration(timing.pingIntervalMs),
     agent_reregister_timeout: formatDuration(timing.agentReregisterTimeoutMs),

@@ -2,7 +2,7 @@
 
 import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
 import { MESOS_VERSION } from '../../../../shared/http/version.ts';
-import { ipNumber } from '../../../config/master-info.ts';
+import { ipToNumber } from '../../../config/master-info.ts';
 import type { MasterOptions } from '../../../config/options.ts';
 
 export function masterInfoView({
@@ -13,7 +13,7 @@ export function masterInfoView({
 }: Pick<MasterOptions, 'masterId' | 'hostname' | 'ip' | 'port'>): Mesos<'MasterInfo'> {
   return {
     id: masterId,
-    ip: ipNumber(ip),
+    ip: ipToNumber(ip),
     port,
     pid: `master@${ip}:${port}`,
     hostname,

@@ -15,7 +15,7 @@ import type { Kernel } from '../../../kernel/kernel.ts';
 import { ALL, computeUsage, type Kind, usageKey } from '../../../metrics/usage.ts';
 import { Activity, Counter } from '../../../model/activity.ts';
 import type { Framework } from '../../../model/framework.ts';
-import { Chronicle } from '../../../state/event-bus.ts';
+import { EventBus } from '../../../state/event-bus.ts';
 import type { MasterContext } from '../core/context.ts';
 import { isActive } from './agents.ts';
 import { getQuota } from './roles.ts';
@@ -42,17 +42,17 @@ export function* metricsView({
   servingLeadership,
 }: MasterContext): Steps<Metrics> {
   const kernel = servingLeadership()?.kernel;
-  const snapshot = kernel && (yield* Snapshot.take(kernel, kernel.people.onBehalfOf(LOCAL_USER)));
-  const chronicle = kernel?.chronicle ?? new Chronicle();
+  const snapshot = kernel && (yield* Snapshot.take(kernel, kernel.users.onBehalfOf(LOCAL_USER)));
+  const eventBus = kernel?.eventBus ?? new EventBus();
   const [sum, active] = [new Activity(), new Counter()];
   const parts: Metrics[] = [];
-  sum.addCountsOf(chronicle.former);
+  sum.addCounts(eventBus.deletedFrameworks);
   for (const { framework, tasks, unreachable } of snapshot?.allFrameworks() ?? []) {
     yield;
     const states = new Counter();
     for (const { state } of tasks.concat(unreachable)) states.add(state);
     for (const [state, count] of states) active.add(state, count);
-    sum.addCountsOf(framework.activity);
+    sum.addCounts(framework.activity);
     parts.push(frameworkMetrics(framework, states));
   }
   return (function* (): Metrics {
@@ -61,17 +61,19 @@ export function* metricsView({
     yield* withPrefix('master/', {
       elected: kernel === undefined ? 0 : 1,
       uptime_secs: (ports.clock.wallMs() - startedAtMs) / 1000,
-      ...memberMetrics(snapshot, chronicle),
-      ...messageMetrics(sum, chronicle),
+      ...memberMetrics(snapshot, eventBus),
+      ...messageMetrics(sum, eventBus),
     });
-    for (const suffix of ACTIVE) yield [`master/tasks_${suffix}`, active.of(toTaskState(suffix))];
-    for (const suffix of ENDED) yield [`master/tasks_${suffix}`, sum.ends.of(toTaskState(suffix))];
+    for (const suffix of ACTIVE)
+      yield [`master/tasks_${suffix}`, active.count(toTaskState(suffix))];
+    for (const suffix of ENDED)
+      yield [`master/tasks_${suffix}`, sum.terminalStates.count(toTaskState(suffix))];
     for (const [cause, count] of sum.causes)
       yield [`master/${cause.toLowerCase().replaceAll('_agent', '_slave')}`, count];
     for (const part of parts) yield* part;
-    yield* durationMetrics('allocator/mesos/allocation_run_ms', chronicle.allocations);
+    yield* durationMetrics('allocator/mesos/allocation_run_ms', eventBus.allocationTimes);
     yield* durationMetrics('registrar/state_store_ms', kernel?.writes.durations);
-    yield ['registrar/state_fetch_ms', chronicle.recoveryMs];
+    yield ['registrar/state_fetch_ms', eventBus.recoveryMs];
     yield ['registrar/log/recovered', kernel === undefined ? 0 : 1];
     yield ['registrar/queued_operations', kernel?.writes.backlog() ?? 0];
     yield* withPrefix('', systemMetrics(ports.ownProcess));
@@ -104,14 +106,14 @@ function* durationMetrics(name: string, durations: Durations | undefined): Metri
 function* resourceMetrics(kernel: Kernel | undefined): Metrics {
   yield ['allocator/event_queue_dispatches', 0];
   yield* withPrefix('allocator/mesos/', {
-    allocation_runs: kernel?.chronicle.allocations.count ?? 0,
+    allocation_runs: kernel?.eventBus.allocationTimes.count ?? 0,
     event_queue_dispatches: 0,
   });
   const use = kernel && computeUsage(kernel).get(ALL);
   for (const name of scalarNames) {
     const of = (kind: Kind) => use?.[usageKey(kind, name)] ?? 0;
-    const [total, used] = [inUnits(of('total')), inUnits(of('held'))];
-    const offered_or_allocated = inUnits(of('held') + of('offered'));
+    const [total, used] = [inUnits(of('total')), inUnits(of('allocated'))];
+    const offered_or_allocated = inUnits(of('allocated') + of('offered'));
     if (name !== 'gpus')
       yield* withPrefix(`allocator/mesos/resources/${name}/`, { total, offered_or_allocated });
     yield* withPrefix(`master/${name}_`, { total, used, percent: total && used / total });
@@ -121,9 +123,9 @@ function* resourceMetrics(kernel: Kernel | undefined): Metrics {
 
 function* roleMetrics({ roles }: Kernel): Metrics {
   for (const role of [...roles.all()]) {
-    const [name, held] = [mesosRole(role.name), role.held.quantities];
+    const [name, held] = [mesosRole(role.name), role.allocated.quantities];
     const { guarantee, limit } = getQuota(roles, role);
-    const share = dominantShare(held, roles.whole) / role.settings.weight;
+    const share = dominantShare(held, roles.clusterTotal) / role.settings.weight;
     if (role.accounts.size > 0) yield [`allocator/mesos/roles/${name}/shares/dominant`, share];
     const prefix = `allocator/mesos/quota/roles/${name}/resources`;
     for (const [resource, amount] of Object.entries(guarantee)) {
@@ -135,35 +137,38 @@ function* roleMetrics({ roles }: Kernel): Metrics {
   }
 }
 
-function memberMetrics(snapshot: Snapshot | undefined, { counts }: Chronicle) {
+function memberMetrics(snapshot: Snapshot | undefined, { counts }: EventBus) {
   const { agents = [], unreachable = [], frameworks = [], kernel } = snapshot ?? {};
   const active = agents.filter((one) =>
-    isActive(one, kernel?.operators.maintenance.drainOf(one.id)),
+    isActive(one, kernel?.operators.maintenance.getDrain(one.id)),
   );
   const disconnected = agents.filter((one) => one.chart.context.isRestarting);
   const connected = frameworks.filter(({ framework }) => framework.lifecycle.matches('subscribed'));
-  const [unreachableCount, left] = [counts.of('agents unreachable'), counts.of('agents left')];
+  const [unreachableCount, left] = [
+    counts.count('agents unreachable'),
+    counts.count('agents left'),
+  ];
   return {
     frameworks_active: connected.length,
     frameworks_connected: connected.length,
     frameworks_disconnected: frameworks.length - connected.length,
     frameworks_inactive: frameworks.length - connected.length,
     outstanding_offers: kernel?.offers.size ?? 0,
-    operator_event_stream_subscribers: counts.of('subscribers'),
-    http_cache_hits: counts.of('answers shared'),
+    operator_event_stream_subscribers: counts.count('subscribers'),
+    http_cache_hits: counts.count('answers shared'),
     slaves_active: active.length,
     slaves_inactive: agents.length - active.length,
     slaves_connected: agents.length - disconnected.length,
     slaves_disconnected: disconnected.length,
     slaves_unreachable: unreachable.length,
-    slave_registrations: counts.of('agents registered'),
-    slave_reregistrations: counts.of('agents returned'),
-    slave_removals: unreachableCount + left + counts.of('agents removed'),
+    slave_registrations: counts.count('agents registered'),
+    slave_reregistrations: counts.count('agents returned'),
+    slave_removals: unreachableCount + left + counts.count('agents removed'),
     'slave_removals/reason_unhealthy': unreachableCount,
     'slave_removals/reason_unregistered': left,
     slave_unreachable_scheduled: unreachableCount,
     slave_unreachable_completed: unreachableCount,
-    recovery_slave_removals: counts.of('agents awaited in vain'),
+    recovery_slave_removals: counts.count('agents awaited in vain'),
     // These events never occur here.
     'slave_removals/reason_registered': 0,
     slave_unreachable_canceled: 0,
@@ -175,45 +180,49 @@ function memberMetrics(snapshot: Snapshot | undefined, { counts }: Chronicle) {
 
 function messageMetrics(
   { calls, validCalls, events }: Activity,
-  { counts, agentMessages }: Chronicle,
+  { counts, agentMessages }: EventBus,
 ) {
   const split = (name: string, all: number, valid: number) => ({
     [`valid_${name}`]: valid,
     [`invalid_${name}`]: Math.max(0, all - valid),
   });
   const splitCalls = (name: string, type: string) =>
-    split(name, calls.of(type), validCalls.of(type));
+    split(name, calls.count(type), validCalls.count(type));
   return {
-    dropped_messages: counts.of('messages dropped'),
-    messages_decline_offers: calls.of('DECLINE'),
-    messages_executor_to_framework: agentMessages.of('message'),
-    messages_exited_executor: counts.of('executors ended'),
-    messages_framework_to_executor: calls.of('MESSAGE'),
-    messages_kill_task: calls.of('KILL'),
-    messages_launch_tasks: calls.of('ACCEPT'),
-    messages_operation_status_update_acknowledgement: calls.of('ACKNOWLEDGE_OPERATION_STATUS'),
-    messages_reconcile_operations: calls.of('RECONCILE_OPERATIONS'),
-    messages_reconcile_tasks: calls.of('RECONCILE'),
-    messages_register_framework: counts.of('frameworks registered'),
-    messages_register_slave: counts.of('agents registered'),
-    messages_reregister_framework: counts.of('frameworks returned'),
-    messages_reregister_slave: counts.of('agents returned'),
-    messages_resource_request: calls.of('REQUEST'),
-    messages_revive_offers: calls.of('REVIVE'),
-    messages_status_update: agentMessages.of('status'),
-    messages_status_update_acknowledgement: calls.of('ACKNOWLEDGE'),
-    messages_suppress_offers: calls.of('SUPPRESS'),
-    messages_unregister_framework: calls.of('TEARDOWN'),
-    messages_unregister_slave: agentMessages.of('leaving'),
+    dropped_messages: counts.count('messages dropped'),
+    messages_decline_offers: calls.count('DECLINE'),
+    messages_executor_to_framework: agentMessages.count('message'),
+    messages_exited_executor: counts.count('executors ended'),
+    messages_framework_to_executor: calls.count('MESSAGE'),
+    messages_kill_task: calls.count('KILL'),
+    messages_launch_tasks: calls.count('ACCEPT'),
+    messages_operation_status_update_acknowledgement: calls.count('ACKNOWLEDGE_OPERATION_STATUS'),
+    messages_reconcile_operations: calls.count('RECONCILE_OPERATIONS'),
+    messages_reconcile_tasks: calls.count('RECONCILE'),
+    messages_register_framework: counts.count('frameworks registered'),
+    messages_register_slave: counts.count('agents registered'),
+    messages_reregister_framework: counts.count('frameworks returned'),
+    messages_reregister_slave: counts.count('agents returned'),
+    messages_resource_request: calls.count('REQUEST'),
+    messages_revive_offers: calls.count('REVIVE'),
+    messages_status_update: agentMessages.count('status'),
+    messages_status_update_acknowledgement: calls.count('ACKNOWLEDGE'),
+    messages_suppress_offers: calls.count('SUPPRESS'),
+    messages_unregister_framework: calls.count('TEARDOWN'),
+    messages_unregister_slave: agentMessages.count('leaving'),
     ...split(
       'status_updates',
-      agentMessages.of('status'),
-      agentMessages.of('status') - counts.of('updates of unknown tasks'),
+      agentMessages.count('status'),
+      agentMessages.count('status') - counts.count('updates of unknown tasks'),
     ),
     ...splitCalls('status_update_acknowledgements', 'ACKNOWLEDGE'),
     ...splitCalls('operation_status_update_acknowledgements', 'ACKNOWLEDGE_OPERATION_STATUS'),
     ...splitCalls('framework_to_executor_messages', 'MESSAGE'),
-    ...split('executor_to_framework_messages', agentMessages.of('message'), events.of('MESSAGE')),
+    ...split(
+      'executor_to_framework_messages',
+      agentMessages.count('message'),
+      events.count('MESSAGE'),
+    ),
     // These messages and queues do not exist here: each input is handled as it is read.
     messages_authenticate: 0,
     messages_deactivate_framework: 0,
@@ -239,16 +248,19 @@ function* frameworkMetrics(framework: Framework, active: Counter): Metrics {
     yield [`${prefix}/${kind}`, activity[kind].sum];
     for (const type in shapeOf(message).byName.get('type')!.values)
       if (type !== 'UNKNOWN')
-        yield [`${prefix}/${kind}/${type.toLowerCase()}`, activity[kind].of(type)];
+        yield [`${prefix}/${kind}/${type.toLowerCase()}`, activity[kind].count(type)];
   }
   for (const suffix of ['sent', 'accepted', 'declined'])
-    yield [`${prefix}/offers/${suffix}`, activity.offers.of(suffix)];
-  yield [`${prefix}/offers/rescinded`, activity.events.of('RESCIND')];
+    yield [`${prefix}/offers/${suffix}`, activity.offers.count(suffix)];
+  yield [`${prefix}/offers/rescinded`, activity.events.count('RESCIND')];
   for (const role of framework.roles)
     yield [`${prefix}/roles/${mesosRole(role)}/suppressed`, Number(suppressed.has(role))];
   yield [`${prefix}/subscribed`, Number(framework.lifecycle.matches('subscribed'))];
   for (const suffix of [...ACTIVE, 'unknown'])
-    yield [`${prefix}/tasks/active/task_${suffix}`, active.of(toTaskState(suffix))];
+    yield [`${prefix}/tasks/active/task_${suffix}`, active.count(toTaskState(suffix))];
   for (const suffix of ENDED)
-    yield [`${prefix}/tasks/terminal/task_${suffix}`, activity.ends.of(toTaskState(suffix))];
+    yield [
+      `${prefix}/tasks/terminal/task_${suffix}`,
+      activity.terminalStates.count(toTaskState(suffix)),
+    ];
 }

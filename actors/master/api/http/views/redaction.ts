@@ -3,23 +3,23 @@
  * remain visible.
  */
 import { type Caller, mayManage } from '../../../../shared/auth/caller.ts';
-import { type Launch, ownerOf } from '../../../model/launch.ts';
-import type { ShownTask } from '../../../model/task-snapshot.ts';
+import { getLaunchOwner, type Launch } from '../../../model/launch.ts';
+import type { TaskSnapshot } from '../../../model/task-snapshot.ts';
 
 /** Callers with the same key see the same data, and may share a response. */
 export function getViewKey(caller: Caller): string {
   return caller.may('manage') ? '' : caller.name;
 }
 
-export function mayInspect(caller: Caller, launch: ShownTask['launch']): boolean {
-  return mayManage(caller, ownerOf(launch), launch.role);
+export function mayInspect(caller: Caller, launch: TaskSnapshot['launch']): boolean {
+  return mayManage(caller, getLaunchOwner(launch), launch.role);
 }
 
-export function redactTaskFor(caller: Caller, task: ShownTask): ShownTask {
+export function redactTaskFor(caller: Caller, task: TaskSnapshot): TaskSnapshot {
   return mayInspect(caller, task.launch) ? task : redactTask(task);
 }
 
-export function redactTask({ launch, state, history }: ShownTask): ShownTask {
+export function redactTask({ launch, state, history }: TaskSnapshot): TaskSnapshot {
   const { name, task_id, resources, limits, kill_policy, command } = launch.info;
   return {
     state,

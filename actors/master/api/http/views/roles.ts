@@ -79,7 +79,7 @@ export function roleMessage({ name, weight, frameworks, resources }: RoleView): 
  */
 export function weightsView({ roles }: Kernel): Mesos<'WeightInfo'>[] {
   return [...roles.all()]
-    .filter((role) => role.isSet && (role.settings.weight !== 1 || role.hasDefaults))
+    .filter((role) => role.isConfigured && (role.settings.weight !== 1 || role.hasDefaults))
     .map(({ name, settings }) => ({ role: mesosRole(name), weight: settings.weight }))
     .reverse();
 }
@@ -106,8 +106,11 @@ export function hasQuota(role: Role | undefined): boolean {
 
 export function getQuota(roles: Roles, role: Role | undefined) {
   const bound = role?.settings.guarantee;
-  const guarantee = bound && ('amounts' in bound ? bound.amounts : roles.guaranteeOf(role));
-  return { guarantee: toAmounts(guarantee ?? {}), limit: withZeros(role && roles.maximumOf(role)) };
+  const guarantee = bound && ('amounts' in bound ? bound.amounts : roles.getGuarantee(role));
+  return {
+    guarantee: toAmounts(guarantee ?? {}),
+    limit: withZeros(role && roles.getMaximum(role)),
+  };
 }
 
 export function sortAmounts(amounts: Amounts): [name: string, amount: number][] {

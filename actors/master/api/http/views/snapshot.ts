@@ -13,8 +13,8 @@ import type { Kernel } from '../../../kernel/kernel.ts';
 import type { Agent } from '../../../model/agent.ts';
 import type { Framework } from '../../../model/framework.ts';
 import type { Launch } from '../../../model/launch.ts';
-import { type ShownTask, shownOf } from '../../../model/task-snapshot.ts';
-import type { Holding } from '../../../scheduling/ledger/ledger.ts';
+import { snapshotTask, type TaskSnapshot } from '../../../model/task-snapshot.ts';
+import type { Allocation } from '../../../scheduling/ledger/ledger.ts';
 import { redactExecutorFor, redactTaskFor } from './redaction.ts';
 import { Usage } from './usage.ts';
 
@@ -24,9 +24,9 @@ export type RegisteredAgent = Agent & { readonly info: AgentInfo };
 
 export class FrameworkSnapshot {
   readonly framework: Framework;
-  readonly tasks: ShownTask[] = [];
-  readonly unreachable: ShownTask[] = [];
-  readonly completed: readonly ShownTask[];
+  readonly tasks: TaskSnapshot[] = [];
+  readonly unreachable: TaskSnapshot[] = [];
+  readonly completed: readonly TaskSnapshot[];
   readonly executors: Launch[] = [];
   /** `offers` and `usage` are filled by `Snapshot.withUsage`. */
   readonly offers: OfferMessage[] = [];
@@ -47,18 +47,18 @@ export class FrameworkSnapshot {
     this.launches = launches;
   }
 
-  *classifyLaunches(changed: ReadonlyMap<Launch, ShownTask>): Steps<void> {
+  *classifyLaunches(changed: ReadonlyMap<Launch, TaskSnapshot>): Steps<void> {
     let count = 0;
     for (const launch of this.launches) {
       if (++count % LAUNCHES_PER_STEP === 0) yield;
-      const task = redactTaskFor(this.caller, changed.get(launch) ?? shownOf(launch));
+      const task = redactTaskFor(this.caller, changed.get(launch) ?? snapshotTask(launch));
       const isReached = task.state !== 'TASK_UNREACHABLE';
       if (launch.executor === undefined) (isReached ? this.tasks : this.unreachable).push(task);
       else if (isReached) this.executors.push(redactExecutorFor(this.caller, launch));
     }
   }
 
-  allTasks(): readonly ShownTask[] {
+  allTasks(): readonly TaskSnapshot[] {
     return this.completed.concat(this.unreachable, this.tasks);
   }
 }
@@ -75,13 +75,13 @@ export class Snapshot {
 
   /** Captures the state at the first step, redacted for `caller`. */
   static *take(kernel: Kernel, caller: Caller): Steps<Snapshot> {
-    const [snapshot, changed] = [new Snapshot(kernel, caller), new Map<Launch, ShownTask>()];
-    kernel.chronicle.moments.add(changed);
+    const [snapshot, changed] = [new Snapshot(kernel, caller), new Map<Launch, TaskSnapshot>()];
+    kernel.eventBus.openSnapshots.add(changed);
     for (const entry of snapshot.frameworks) {
       yield;
       yield* entry.classifyLaunches(changed);
     }
-    kernel.chronicle.moments.delete(changed);
+    kernel.eventBus.openSnapshots.delete(changed);
     return snapshot;
   }
 
@@ -111,20 +111,20 @@ export class Snapshot {
 
   private *sumUsage(): Steps<this> {
     for (const { framework, launches, usage, offers } of this.allFrameworks()) {
-      const add = (kind: keyof Usage, some: Iterable<Holding>) => {
-        for (const holding of some) {
-          usage[kind].add(holding);
-          this.usageOn(holding.books.agentId)[kind].add(holding);
+      const add = (kind: keyof Usage, some: Iterable<Allocation>) => {
+        for (const allocation of some) {
+          usage[kind].add(allocation);
+          this.usageOn(allocation.pool.agentId)[kind].add(allocation);
         }
       };
       for (const offer of [...framework.offers]) {
         if (!framework.offers.has(offer)) continue;
-        offers.push(this.kernel.offers.messageOf(offer));
-        add('offered', offer.holdings);
+        offers.push(this.kernel.offers.toMessage(offer));
+        add('offered', offer.allocations);
         yield;
       }
-      for (const { chart, holdings } of launches) {
-        if (chart.value !== 'unreachable') add('used', holdings);
+      for (const { chart, allocations } of launches) {
+        if (chart.value !== 'unreachable') add('used', allocations);
         yield;
       }
     }

@@ -55,7 +55,7 @@ export function frameworksView({ kernel, frameworks, completed }: Snapshot): Lon
       offers: offers[0] && offers.values().map((offer) => formatOffer(kernel, offer, framework)),
       allocated_resources: usage.used.entries(),
       offered_resources: usage.offered.entries(portsFirst),
-      offer_constraints: framework.wishes?.constraints ?? {},
+      offer_constraints: framework.offerConstraints?.constraints ?? {},
     });
   return new Long({
     frameworks: frameworks.values().map(view),

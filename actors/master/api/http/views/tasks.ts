@@ -6,14 +6,14 @@ import { resourcesInForm } from '../../../../../protocol/mesos/resource-forms.ts
 import { executorSettings, taskSettings } from '../../../../../protocol/mesos/shown-settings.ts';
 import { statusInForm } from '../../../../../protocol/mesos/status-form.ts';
 import { buildContainerStatus } from '../../../../shared/scheduler/container-status.ts';
-import { type Launch, ownerOf } from '../../../model/launch.ts';
-import type { ShownTask } from '../../../model/task-snapshot.ts';
+import { getLaunchOwner, type Launch } from '../../../model/launch.ts';
+import type { TaskSnapshot } from '../../../model/task-snapshot.ts';
 
-export function taskView(task: ShownTask): Mesos<'Task'> {
+export function taskView(task: TaskSnapshot): Mesos<'Task'> {
   const { info, framework, membership, agentId, role } = task.launch;
   const statuses = statusViews(task);
   const lastUpdate = statuses.findLast(({ uuid }) => uuid !== undefined);
-  const owner = ownerOf(task.launch);
+  const owner = getLaunchOwner(task.launch);
   return {
     ...taskSettings(info, framework.isBundled),
     // Mesos has no other field for the task's owner.
@@ -33,7 +33,7 @@ export function taskView(task: ShownTask): Mesos<'Task'> {
  * Fields that are neither persisted nor sent to the bundled framework are reconstructed from the
  * launch.
  */
-export function statusViews({ launch, history }: ShownTask): Mesos<'TaskStatus'>[] {
+export function statusViews({ launch, history }: TaskSnapshot): Mesos<'TaskStatus'>[] {
   const { info, framework, membership, checks } = launch;
   const isAware = framework.hasCapability('PARTITION_AWARE');
   let container: ReturnType<typeof buildContainerStatus> | undefined;

@@ -8,8 +8,8 @@ import {
 } from '../../../../../protocol/resources/mesos-resources.ts';
 import { add, type Tally, tally, toAmounts } from '../../../../../protocol/resources/quantities.ts';
 import { NOTHING, orderedPorts } from '../../../../../protocol/resources/resources.ts';
-import { keyOf } from '../../../scheduling/ledger/by-reservation.ts';
-import type { Holding } from '../../../scheduling/ledger/ledger.ts';
+import { getPoolKey } from '../../../scheduling/ledger/by-reservation.ts';
+import type { Allocation } from '../../../scheduling/ledger/ledger.ts';
 
 interface Part {
   readonly role: string;
@@ -25,9 +25,9 @@ interface Part {
 class Sum {
   private readonly parts = new Map<string, Part>();
 
-  add({ account, books, quantities, resources }: Holding): void {
-    const [role, { reservation }] = [account.role.name, books];
-    const key = reservation === undefined ? role : `${role} ${keyOf(books)}`;
+  add({ account, pool, quantities, resources }: Allocation): void {
+    const [role, { reservation }] = [account.role.name, pool];
+    const key = reservation === undefined ? role : `${role} ${getPoolKey(pool)}`;
     let part = this.parts.get(key);
     if (part === undefined) {
       part = { role, reservation, quantities: tally(), ports: new Map() };

@@ -1,20 +1,20 @@
-/** Ledger, roles and allocator without a master around them, and what tests say of them. */
+/** Test fixture: ledger, roles and allocator without the rest of a master. */
 import type { AgentId, FrameworkId, RequestId } from '../../../../../protocol/core/ids.ts';
 import {
   NOTHING,
   type Resources,
   type StandardResources,
 } from '../../../../../protocol/resources/resources.ts';
-import { type Holding, Ledger, type OpenAgent } from '../../ledger/ledger.ts';
+import { type Allocation, Ledger, type OpenAgent } from '../../ledger/ledger.ts';
+import type { OfferConsumer, PendingRequest, Placement } from '../../placement/request.ts';
 import type { PolicyName } from '../../policies/contract.ts';
 import { policies } from '../../policies/policies.ts';
 import { Roles } from '../../roles/roles.ts';
 import { Allocator } from '../allocator.ts';
-import type { Placement, Taker, WaitingRequest } from '../contract.ts';
 
 export const frameworkId = 'tasks' as FrameworkId;
 
-export function agentOf(
+export function createAgent(
   id: string,
   total: Partial<StandardResources> = {},
   attributes: Record<string, string> = {},
@@ -28,11 +28,11 @@ export function agentOf(
 }
 
 let orders = 0;
-export function requestOf(
+export function createRequest(
   id: string,
-  resources: Partial<WaitingRequest['resources']> = {},
-  more: Partial<WaitingRequest> = {},
-): WaitingRequest {
+  resources: Partial<PendingRequest['resources']> = {},
+  more: Partial<PendingRequest> = {},
+): PendingRequest {
   return {
     requestId: id as RequestId,
     frameworkId,
@@ -50,8 +50,8 @@ export class SmallMaster {
   readonly roles = new Roles();
   readonly ledger = new Ledger(this.roles);
   readonly allocator: Allocator;
-  /** By the request that it was given for. */
-  readonly held = new Map<string, Holding>();
+  /** Allocations by request id. */
+  readonly allocated = new Map<string, Allocation>();
 
   constructor(policy: PolicyName, isStrict = false) {
     this.allocator = new Allocator(this.ledger, this.policy(policy, isStrict));
@@ -62,55 +62,68 @@ export class SmallMaster {
     return policies[name]({ roles: this.roles, isStrict });
   }
 
-  /** `used` is held by somebody of whom nothing else is known. */
-  addAgent(agent: OpenAgent, used: Partial<StandardResources> = {}, attempts = 0): Holding {
-    const holder = { frameworkId: 'other' as FrameworkId, role: 'other', user: '' };
-    const holding = this.ledger.take(agent.agentId, holder, { ...NOTHING, ...used }, attempts);
+  /** `used` is allocated to an unrelated framework. */
+  addAgent(agent: OpenAgent, used: Partial<StandardResources> = {}, attempts = 0): Allocation {
+    const consumer = { frameworkId: 'other' as FrameworkId, role: 'other', user: '' };
+    const allocation = this.ledger.allocate(
+      agent.agentId,
+      consumer,
+      { ...NOTHING, ...used },
+      attempts,
+    );
     this.ledger.open(agent);
-    return holding;
+    return allocation;
   }
 
-  wait(...requests: readonly WaitingRequest[]): void {
-    for (const request of requests) this.allocator.requestWaits(request);
+  enqueue(...requests: readonly PendingRequest[]): void {
+    for (const request of requests) this.allocator.enqueue(request);
   }
 
-  take(framework: string, role: string, taker: Partial<Taker> = {}): void {
+  addOfferConsumer(
+    framework: string,
+    role: string,
+    offerConsumer: Partial<OfferConsumer> = {},
+  ): void {
     const id = framework as FrameworkId;
-    this.allocator.addTaker(id, role, { refuses: () => false, isFull: () => false, ...taker });
+    this.allocator.addOfferConsumer(id, role, {
+      excludes: () => false,
+      isFull: () => false,
+      ...offerConsumer,
+    });
     this.allocator.activateFramework(id);
   }
 
-  /** Calls until nothing more is placed. */
-  allocate(takersToo = false): readonly Placement[] {
+  /** Runs the allocator until it places nothing more. */
+  allocate(includeOfferQueues = false): readonly Placement[] {
     const all: Placement[] = [];
     for (;;) {
-      const { placements, more } = this.allocator.allocate({ placedMax: 1000, takersToo });
+      const { placements, more } = this.allocator.allocate({ placedMax: 1000, includeOfferQueues });
       all.push(...placements);
       if (!more) break;
     }
-    for (const { request, holding } of all)
-      if (request !== undefined) this.held.set(request.requestId, holding);
+    for (const { request, allocation } of all)
+      if (request !== undefined) this.allocated.set(request.requestId, allocation);
     return all;
   }
 
-  /** Ids of the requests that were placed, in order. */
+  /** Allocates and returns the ids of the placed requests, in order. */
   placed(): readonly string[] {
     return this.allocate().map(({ request }) => request!.requestId);
   }
 
   end(...ids: readonly string[]): void {
     for (const id of ids) {
-      this.ledger.give(this.held.get(id)!);
-      this.held.delete(id);
+      this.ledger.release(this.allocated.get(id)!);
+      this.allocated.delete(id);
     }
   }
 
   free(agent: string): Resources | undefined {
-    const books = this.ledger.get(agent as AgentId);
-    return books?.agent === undefined ? undefined : books.free;
+    const pool = this.ledger.get(agent as AgentId);
+    return pool?.agent === undefined ? undefined : pool.free;
   }
 }
 
-export function agentOfPlacement({ holding }: Placement): string {
-  return holding.books.agentId;
+export function getPlacedAgent({ allocation }: Placement): string {
+  return allocation.pool.agentId;
 }

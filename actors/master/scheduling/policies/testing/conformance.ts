@@ -1,4 +1,4 @@
-/** What every policy must leave to everybody, whatever its order: the suite that is run for each of them. */
+/** The conformance suite: guarantees that every scheduling policy must give, whatever its order. */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { AgentId, RequestId } from '../../../../../protocol/core/ids.ts';
@@ -10,16 +10,16 @@ import {
   NOTHING,
   scalarNames,
 } from '../../../../../protocol/resources/resources.ts';
-import type { WaitingRequest } from '../../allocator/contract.ts';
 import {
-  agentOf,
-  agentOfPlacement,
+  createAgent,
+  createRequest,
   frameworkId,
-  requestOf,
+  getPlacedAgent,
   SmallMaster,
 } from '../../allocator/testing/small-master.ts';
-import { attemptsPerAgentMax, type Holding, type OpenAgent } from '../../ledger/ledger.ts';
+import { type Allocation, attemptsPerAgentMax, type OpenAgent } from '../../ledger/ledger.ts';
 import { Constraints } from '../../placement/constraints.ts';
+import type { PendingRequest } from '../../placement/request.ts';
 import type { PolicyName } from '../contract.ts';
 
 export function conformsToPolicy(name: PolicyName, isStrict = false): void {
@@ -28,128 +28,129 @@ export function conformsToPolicy(name: PolicyName, isStrict = false): void {
   describe(`${name}${isStrict ? ', strict,' : ''} conforms`, () => {
     test('a task is placed once, on an agent that has room, and holds its resources from then on', () => {
       const master = started();
-      master.addAgent(agentOf('a'));
-      master.wait(requestOf('t', { cpus: 3, ports: 2 }));
+      master.addAgent(createAgent('a'));
+      master.enqueue(createRequest('t', { cpus: 3, ports: 2 }));
       const [placement, ...others] = master.allocate();
       expect(others).toEqual([]);
       expect(placement?.request?.requestId).toBe('t');
       const resources = { cpus: 3, mem: 32, disk: 0, gpus: 0, ports: [[31000, 31001]] };
-      expect(placement?.holding.resources).toEqual(resources);
-      expect(master.allocator.waiting('t' as RequestId)).toBeUndefined();
+      expect(placement?.allocation.resources).toEqual(resources);
+      expect(master.allocator.getPending('t' as RequestId)).toBeUndefined();
       expect(master.free('a')).toMatchObject({ cpus: 1, ports: [[31002, 31009]] });
       expect(master.allocate()).toEqual([]);
     });
 
-    test('what comes back is given again', () => {
+    test('released resources are allocated again', () => {
       const master = started();
-      master.addAgent(agentOf('a'));
-      master.wait(requestOf('t1', { cpus: 4 }), requestOf('t2', { cpus: 4 }));
+      master.addAgent(createAgent('a'));
+      master.enqueue(createRequest('t1', { cpus: 4 }), createRequest('t2', { cpus: 4 }));
       expect(master.placed()).toEqual(['t1']);
       master.end('t1');
       expect(master.placed()).toEqual(['t2']);
     });
 
-    test('an agent that is closed gets nothing, and has what it had when it opens again', () => {
+    test('a closed agent gets no tasks, and keeps its allocations when it reopens', () => {
       const master = started();
-      master.addAgent(agentOf('a'));
-      master.wait(requestOf('t1', { cpus: 3 }));
+      master.addAgent(createAgent('a'));
+      master.enqueue(createRequest('t1', { cpus: 3 }));
       expect(master.placed()).toEqual(['t1']);
       master.ledger.close('a' as AgentId);
       master.ledger.close('a' as AgentId);
-      master.wait(requestOf('t2', { cpus: 2 }));
+      master.enqueue(createRequest('t2', { cpus: 2 }));
       expect(master.placed()).toEqual([]);
-      master.ledger.open(agentOf('a'));
+      master.ledger.open(createAgent('a'));
       expect(master.placed()).toEqual([]);
       expect(master.free('a')?.cpus).toBe(1);
       master.end('t1');
       expect(master.placed()).toEqual(['t2']);
     });
 
-    test('one that came back smaller gets nothing until it fits again', () => {
+    test('an agent that returns with fewer resources gets no tasks while it is overcommitted', () => {
       const master = started();
-      const used = master.addAgent(agentOf('a', { cpus: 2 }), { cpus: 3 });
-      master.wait(requestOf('t', { cpus: 0 }));
+      const used = master.addAgent(createAgent('a', { cpus: 2 }), { cpus: 3 });
+      master.enqueue(createRequest('t', { cpus: 0 }));
       expect(master.placed()).toEqual([]);
       expect(master.free('a')).toEqual(NOTHING);
-      master.ledger.give(used);
+      master.ledger.release(used);
       expect(master.placed()).toEqual(['t']);
     });
 
     test('an agent is not given more attempts than it can report, however small they are', () => {
       const master = started();
-      master.addAgent(agentOf('a'), {}, attemptsPerAgentMax - 1);
+      master.addAgent(createAgent('a'), {}, attemptsPerAgentMax - 1);
       const none = { cpus: 0, mem: 0 };
-      master.wait(requestOf('t1', none), requestOf('t2', none));
+      master.enqueue(createRequest('t1', none), createRequest('t2', none));
       expect(master.placed()).toEqual(['t1']);
       master.end('t1');
       expect(master.placed()).toEqual(['t2']);
     });
 
-    test('a task that has left is not placed', () => {
+    test('a dequeued request is not placed', () => {
       const master = started();
-      master.wait(requestOf('t'));
-      expect(master.allocator.requestLeaves('t' as RequestId)).toBe(true);
-      expect(master.allocator.requestLeaves('t' as RequestId)).toBe(false);
-      master.addAgent(agentOf('a'));
+      master.enqueue(createRequest('t'));
+      expect(master.allocator.dequeue('t' as RequestId)).toBe(true);
+      expect(master.allocator.dequeue('t' as RequestId)).toBe(false);
+      master.addAgent(createAgent('a'));
       expect(master.placed()).toEqual([]);
-      expect(master.allocator.waitingCount).toBe(0);
+      expect(master.allocator.pendingCount).toBe(0);
     });
 
-    test('a task that no agent could ever take holds up nobody, until such an agent comes', () => {
+    test('a task that fits no agent blocks no other, and is placed when a large enough agent arrives', () => {
       const master = started();
-      master.addAgent(agentOf('a'));
-      master.wait(requestOf('big', { cpus: 100 }), requestOf('small'));
+      master.addAgent(createAgent('a'));
+      master.enqueue(createRequest('big', { cpus: 100 }), createRequest('small'));
       expect(master.placed()).toEqual(['small']);
-      expect(master.allocator.waiting('big' as RequestId)).toBeDefined();
+      expect(master.allocator.getPending('big' as RequestId)).toBeDefined();
       expect(master.allocator.isContended()).toBe(false);
-      master.addAgent(agentOf('b', { cpus: 128 }));
-      expect(master.allocate().map(agentOfPlacement)).toEqual(['b']);
+      master.addAgent(createAgent('b', { cpus: 128 }));
+      expect(master.allocate().map(getPlacedAgent)).toEqual(['b']);
     });
 
-    test('a large task does not wait for ever while small ones come and go', () => {
+    test('a large task is not starved by a stream of small ones', () => {
       const master = started();
-      for (const id of ['a', 'b']) master.addAgent(agentOf(id));
-      for (let index = 0; index < 8; index++) master.wait(requestOf(`s${index}`));
+      for (const id of ['a', 'b']) master.addAgent(createAgent(id));
+      for (let index = 0; index < 8; index++) master.enqueue(createRequest(`s${index}`));
       expect(master.placed()).toHaveLength(8);
-      master.wait(requestOf('big', { cpus: 4 }));
+      master.enqueue(createRequest('big', { cpus: 4 }));
       for (let index = 8; index < 200; index++) {
-        master.wait(requestOf(`s${index}`));
-        const oldest = [...master.held.keys()].find((id) => id !== 'big');
+        master.enqueue(createRequest(`s${index}`));
+        const oldest = [...master.allocated.keys()].find((id) => id !== 'big');
         if (oldest !== undefined) master.end(oldest);
         if (master.placed().includes('big')) return;
       }
-      throw new Error('it has not run');
+      throw new Error('the large task was never placed');
     });
 
-    test('a framework that is not active gets nothing', () => {
+    test('an inactive framework is allocated nothing', () => {
       const master = started();
-      master.addAgent(agentOf('a'));
+      master.addAgent(createAgent('a'));
       master.allocator.deactivateFramework(frameworkId);
-      master.wait(requestOf('t'));
+      master.enqueue(createRequest('t'));
       expect(master.placed()).toEqual([]);
       master.allocator.activateFramework(frameworkId);
       expect(master.placed()).toEqual(['t']);
     });
 
-    test('a bounded call says that there is more', () => {
+    test('a call that reaches its placement limit reports that there is more', () => {
       const master = started();
-      master.addAgent(agentOf('a'));
-      for (let index = 0; index < 10; index++) master.wait(requestOf(`t${index}`, { cpus: 0.1 }));
-      const first = master.allocator.allocate({ placedMax: 4, takersToo: false });
+      master.addAgent(createAgent('a'));
+      for (let index = 0; index < 10; index++)
+        master.enqueue(createRequest(`t${index}`, { cpus: 0.1 }));
+      const first = master.allocator.allocate({ placedMax: 4, includeOfferQueues: false });
       expect([first.placements.length, first.more]).toEqual([4, true]);
       expect(master.placed()).toHaveLength(6);
     });
 
-    test('a role never passes its maximum, nor do its children together; others go on', () => {
+    test('a role and its children together never exceed its maximum; other roles are not blocked', () => {
       const master = started();
       master.roles.set('team', {
         weight: 1,
         priority: 0,
         maximum: { amounts: { cpus: 2000 } },
       });
-      master.addAgent(agentOf('a'));
+      master.addAgent(createAgent('a'));
       for (const role of ['team/a', 'team/b', 'team', 'other'])
-        master.wait(requestOf(role, {}, { role }));
+        master.enqueue(createRequest(role, {}, { role }));
       const placed = master.placed();
       expect(placed).toContain('other');
       expect(placed).toHaveLength(3);
@@ -157,42 +158,45 @@ export function conformsToPolicy(name: PolicyName, isStrict = false): void {
       expect(master.placed()).toHaveLength(1);
     });
 
-    test('a role, and each user in it, has a bound on tasks that run at one time', () => {
+    test('limits on running tasks apply per role and per user', () => {
       const master = started();
       const settings = { weight: 1, priority: 0, tasksMax: 3, tasksPerUserMax: 2 };
       master.roles.set('r', settings);
-      master.addAgent(agentOf('a'));
-      const of = (id: string, user: string) => requestOf(id, { cpus: 0.1 }, { role: 'r', user });
-      master.wait(of('u1', 'u'), of('u2', 'u'), of('u3', 'u'), of('v1', 'v'), of('v2', 'v'));
+      master.addAgent(createAgent('a'));
+      const of = (id: string, user: string) =>
+        createRequest(id, { cpus: 0.1 }, { role: 'r', user });
+      master.enqueue(of('u1', 'u'), of('u2', 'u'), of('u3', 'u'), of('v1', 'v'), of('v2', 'v'));
       expect(master.placed()).toEqual(['u1', 'u2', 'v1']);
       master.end('u1');
       expect(master.placed()).toHaveLength(1);
     });
 
-    test('another policy takes over what waits', () => {
+    test('pending requests survive a change of policy', () => {
       const master = started();
-      for (const id of ['t1', 't2', 't3']) master.wait(requestOf(id));
+      for (const id of ['t1', 't2', 't3']) master.enqueue(createRequest(id));
       for (const other of ['lrf', 'drf', 'capacity', 'fcfs', name] as const)
         master.allocator.usePolicy(master.policy(other));
-      master.addAgent(agentOf('a'));
+      master.addAgent(createAgent('a'));
       expect(master.placed()).toHaveLength(3);
     });
 
-    test('many queues with many tasks: a call ends, and all get their turn', () => {
+    test('with many queues and tasks, allocation terminates and places all of them', () => {
       const master = started();
       const [queues, tasks] = [1_000, 20_000];
-      master.addAgent(agentOf('full', { cpus: 10 }), { cpus: 10 }, 1);
+      master.addAgent(createAgent('full', { cpus: 10 }), { cpus: 10 }, 1);
       for (let index = 0; index < tasks; index++)
-        master.wait(requestOf(`t${index}`, { cpus: 5, mem: 0 }, { role: `q${index % queues}` }));
+        master.enqueue(
+          createRequest(`t${index}`, { cpus: 5, mem: 0 }, { role: `q${index % queues}` }),
+        );
       expect(master.placed()).toEqual([]);
       const width = Math.ceil(tasks / attemptsPerAgentMax) + 1;
       for (let index = 0; index < width; index++)
-        master.addAgent(agentOf(`a${index}`, { cpus: 1_000_000 }));
+        master.addAgent(createAgent(`a${index}`, { cpus: 1_000_000 }));
       expect(new Set(master.placed()).size).toBe(tasks);
-      expect(master.allocator.waitingCount).toBe(0);
+      expect(master.allocator.pendingCount).toBe(0);
     });
 
-    test('whatever happens: no resource is given twice, and in the end nothing waits that fits', () => {
+    test('in random histories no resource is allocated twice, and no request that fits stays pending', () => {
       fc.assert(
         fc.property(fc.array(step, { maxLength: 60, size: 'max' }), (steps) => {
           const world = new NaiveWorld(started());
@@ -213,12 +217,12 @@ const step = fc.record({
   b: fc.nat(7),
 });
 
-/** Keeps its own naive account of who holds what, and compares. */
+/** A naive reference model of the allocations, which is compared with the ledger. */
 class NaiveWorld {
   private readonly master: SmallMaster;
   private readonly agents = new Map<AgentId, OpenAgent>();
-  private readonly waiting = new Map<RequestId, WaitingRequest>();
-  private held: { readonly agentId: AgentId; readonly holding: Holding }[] = [];
+  private readonly waiting = new Map<RequestId, PendingRequest>();
+  private allocated: { readonly agentId: AgentId; readonly allocation: Allocation }[] = [];
   private tasks = 0;
 
   constructor(master: SmallMaster) {
@@ -234,10 +238,14 @@ class NaiveWorld {
     this.allocate();
   }
 
-  /** Attempts end one after another: what fits any agent at all must get its turn. */
+  /** Ends attempts one by one. Every request that fits some agent must eventually be placed. */
   everythingEnds(): void {
     this.addAgent(9, 7);
-    for (let round = 0; round < 500 && (this.waiting.size > 0 || this.held.length > 0); round++) {
+    for (
+      let round = 0;
+      round < 500 && (this.waiting.size > 0 || this.allocated.length > 0);
+      round++
+    ) {
       this.end(0);
       this.allocate();
     }
@@ -249,7 +257,7 @@ class NaiveWorld {
   }
 
   private addAgent(a: number, b: number): void {
-    const agent = agentOf(`a${a}`, { cpus: b, ports: [[1, 1 + b]] }, { rack: `r${b % 2}` });
+    const agent = createAgent(`a${a}`, { cpus: b, ports: [[1, 1 + b]] }, { rack: `r${b % 2}` });
     this.removeAgent(a);
     this.agents.set(agent.agentId, agent);
     this.master.ledger.open(agent);
@@ -259,13 +267,13 @@ class NaiveWorld {
     const id = `a${a}` as AgentId;
     this.agents.delete(id);
     this.master.ledger.close(id);
-    for (const { agentId, holding } of this.held)
-      if (agentId === id) this.master.ledger.give(holding);
-    this.held = this.held.filter(({ agentId }) => agentId !== id);
+    for (const { agentId, allocation } of this.allocated)
+      if (agentId === id) this.master.ledger.release(allocation);
+    this.allocated = this.allocated.filter(({ agentId }) => agentId !== id);
   }
 
   private addTask(a: number, b: number): void {
-    const request = requestOf(
+    const request = createRequest(
       `t${this.tasks++}`,
       { cpus: a, ports: b % 3 },
       {
@@ -276,60 +284,67 @@ class NaiveWorld {
       },
     );
     this.waiting.set(request.requestId, request);
-    this.master.wait(request);
+    this.master.enqueue(request);
   }
 
   private kill(b: number): void {
     const id = [...this.waiting.keys()][b];
     if (id === undefined) return;
     this.waiting.delete(id);
-    expect(this.master.allocator.requestLeaves(id)).toBe(true);
+    expect(this.master.allocator.dequeue(id)).toBe(true);
   }
 
   private end(b: number): void {
-    const [ended] = this.held.splice(b, 1);
-    if (ended !== undefined) this.master.ledger.give(ended.holding);
+    const [ended] = this.allocated.splice(b, 1);
+    if (ended !== undefined) this.master.ledger.release(ended.allocation);
   }
 
   private allocate(): void {
-    for (const { request, holding } of this.master.allocate()) {
+    for (const { request, allocation } of this.master.allocate()) {
       const waited = this.waiting.get(request!.requestId);
-      const { agentId } = holding.books;
+      const { agentId } = allocation.pool;
       const agent = this.agents.get(agentId);
       expect(waited).toBeDefined();
       expect(agent).toBeDefined();
       this.waiting.delete(request!.requestId);
-      this.held.push({ agentId, holding });
-      for (const name of scalarNames) expect(holding.resources[name]).toBe(waited!.resources[name]);
-      expect(countPorts(holding.resources.ports)).toBe(waited!.resources.ports);
+      this.allocated.push({ agentId, allocation });
+      for (const name of scalarNames)
+        expect(allocation.resources[name]).toBe(waited!.resources[name]);
+      expect(countPorts(allocation.resources.ports)).toBe(waited!.resources.ports);
       expect(new Constraints(waited!.constraints).allow(agent!)).toBe(true);
     }
     for (const agent of this.agents.values()) this.checkAgent(agent);
     this.checkNothingIdle();
     this.master.allocator.invariants();
     expect(this.master.ledger.takeUnbalanced()).toEqual([]);
-    expect(this.master.allocator.waitingCount).toBe(this.waiting.size);
+    expect(this.master.allocator.pendingCount).toBe(this.waiting.size);
   }
 
-  /** Room that somebody who waits could use is there on the agent alone that is kept for the first. */
+  /**
+   * Only agents under the backfill reservation may have free resources that a pending request could
+   * use.
+   */
   private checkNothingIdle(): void {
-    const kept = new Set([...this.master.allocator.keptAgents].map(({ agentId }) => agentId));
+    const kept = new Set([...this.master.allocator.backfillAgents].map(({ agentId }) => agentId));
     for (const agent of this.agents.values()) {
       if (kept.has(agent.agentId)) continue;
       const free = this.master.free(agent.agentId)!;
       for (const { requestId, resources, constraints } of this.waiting.values())
         if (fits(free, resources) && new Constraints(constraints).allow(agent))
-          throw new Error(`${requestId} waits, and ${agent.agentId} has room for it`);
+          throw new Error(`${requestId} is pending although it fits on ${agent.agentId}`);
     }
   }
 
   private checkAgent({ agentId, total }: OpenAgent): void {
-    const own = this.held.filter((one) => one.agentId === agentId);
-    const sum = own.reduce((all, { holding }) => addResources(all, holding.resources), NOTHING);
+    const own = this.allocated.filter((one) => one.agentId === agentId);
+    const sum = own.reduce(
+      (all, { allocation }) => addResources(all, allocation.resources),
+      NOTHING,
+    );
     expect(contains(total, sum)).toBe(true);
-    // Ports that overlap would be merged, and fewer in the sum.
-    const ports = own.reduce((count, one) => count + countPorts(one.holding.resources.ports), 0);
+    // Overlapping ports would merge, and the sum would have fewer.
+    const ports = own.reduce((count, one) => count + countPorts(one.allocation.resources.ports), 0);
     expect(countPorts(sum.ports)).toBe(ports);
-    expect(this.master.ledger.get(agentId)?.held).toEqual(sum);
+    expect(this.master.ledger.get(agentId)?.allocated).toEqual(sum);
   }
 }

@@ -1,0 +1,434 @@
+/**
+ * The attempt manager: admits attempts within the agent's resources, checkpoints each before it
+ * starts, and creates a status update for every change. Each attempt's statechart owns its state.
+ * The chart's actions are implemented here and, if they involve the process, in attempt-runner.ts.
+ */
+
+import { attemptMachine } from '../../../machines/agent/attempt.ts';
+import type { AttemptReport, MasterMessages } from '../../../protocol/agents/messages.ts';
+import { assert } from '../../../protocol/core/errors.ts';
+import type { AttemptId } from '../../../protocol/core/ids.ts';
+import { limits } from '../../../protocol/core/limits.ts';
+import { fromMesos } from '../../../protocol/resources/mesos-resources.ts';
+import {
+  addResources,
+  contains,
+  NOTHING,
+  type Resources,
+  subtractResources,
+} from '../../../protocol/resources/resources.ts';
+import { isFinal } from '../../../protocol/tasks/task-states.ts';
+import { Lifecycle } from '../../core/lifecycle.ts';
+import type { Clock, Logger } from '../../ports/actor.ts';
+import type { Inspection } from '../../ports/inspection.ts';
+import type { Processes } from '../../ports/processes.ts';
+import type { TaskFiles } from '../../ports/task-files.ts';
+import type { Seal } from '../../shared/auth/seal.ts';
+import type { Journal } from '../checkpoint/journal.ts';
+import { type JournalRecord, type Replayed, toRecords } from '../checkpoint/records.ts';
+import type { Executors } from '../executors/contract.ts';
+import { parseCustomTask } from '../executors/custom/translation.ts';
+import { parseTask } from '../launch/launch-spec.ts';
+import { type Attempt, getAllocation, getKillGraceMs, isLive } from '../model/attempt.ts';
+import type { AttemptLookup } from '../model/attempt-control.ts';
+import {
+  alreadyEnded,
+  formatResources,
+  getNeverStartedStatus,
+  insufficientResources,
+  invalidTask,
+  killedBeforeLaunch,
+  rejectedAtShutdown,
+  secretsLost,
+} from '../model/launch-rejections.ts';
+import type { Uptime } from '../model/run-time.ts';
+import type { Status } from '../model/status.ts';
+import type { AssignedTask } from '../model/task.ts';
+import type { StatusUpdateManager } from '../status-updates/status-update-manager.ts';
+import type { AttemptHooks } from './attempt-hooks.ts';
+import { AttemptRunner } from './attempt-runner.ts';
+import { buildAttemptReports, recoverAttempts, toCheckpoint } from './recovery.ts';
+import { Tombstones } from './tombstones.ts';
+
+/**
+ * Further launches wait in the queue, where they can still be cancelled: one that an executor has
+ * accepted will start.
+ */
+const LAUNCHING_MAX = 8;
+
+export interface AttemptManagerDeps {
+  readonly total: Resources;
+  readonly clock: Clock;
+  readonly uptime?: (() => Uptime) | undefined;
+  readonly log: Logger;
+  readonly journal: Journal;
+  readonly updates: StatusUpdateManager;
+  readonly executors: Executors;
+  readonly files?: TaskFiles | undefined;
+  readonly seal: Seal;
+  readonly processes: Pick<Processes, 'probe'>;
+  readonly inspection?: Inspection | undefined;
+  createHooks(attempts: AttemptManager): AttemptHooks;
+  /** Adds the account and GPUs to the task, or returns the status that rejects it. */
+  assignResources(task: AssignedTask, message: MasterMessages['launch']): AssignedTask | Status;
+  /** False while the agent may have missed an `abandon` message: see `Registration.mayLaunch`. */
+  mayLaunch(): boolean;
+  /** The allocation or the set of live attempts may have changed. */
+  onChanged(): void;
+  /** The attempt's terminal update has been created. */
+  onEnded(attempt: Attempt, status: Status): void;
+  /** The attempt has been removed. Its sandbox is kept for a while. */
+  onRemoved(attempt: Attempt): void;
+}
+
+export class AttemptManager implements AttemptLookup {
+  private readonly deps: AttemptManagerDeps;
+  private readonly attempts = new Map<AttemptId, Attempt>();
+  readonly runner: AttemptRunner;
+  readonly hooks: AttemptHooks;
+  private readonly tombstones: Tombstones;
+  /**
+   * Checkpointed but not started before a restart or a pause of the agent. They wait for `resume`.
+   */
+  private readonly waitingForResume = new Set<AttemptId>();
+  /** Checkpointed attempts that are waiting to be launched. */
+  private readonly launchQueue: Attempt[] = [];
+  private readonly machine: typeof attemptMachine;
+  /** The resources of all live attempts. Only this class changes it. */
+  allocated: Resources = NOTHING;
+  /** Counted since the process started. */
+  launchesRejected = 0;
+  private leaving = false;
+
+  constructor(deps: AttemptManagerDeps) {
+    this.deps = deps;
+    this.hooks = deps.createHooks(this);
+    this.runner = new AttemptRunner(deps, this.hooks);
+    this.tombstones = new Tombstones(deps.journal);
+    const withAttempt = (effect: (attempt: Attempt) => void) => {
+      return ({ context }: { context: { attemptId: string } }) =>
+        effect(this.attempts.get(context.attemptId as AttemptId)!);
+    };
+    this.machine = attemptMachine.provide({
+      actions: {
+        launch: withAttempt((attempt) => this.runner.launch(attempt)),
+        reportStarting: withAttempt((attempt) => this.report(attempt, { state: 'TASK_STARTING' })),
+        reportRunning: withAttempt((attempt) =>
+          this.report(attempt, this.runner.getRunningStatus(attempt)),
+        ),
+        reportKilling: withAttempt((attempt) => this.report(attempt, { state: 'TASK_KILLING' })),
+        reportEnd: withAttempt((attempt) => this.reportEnd(attempt)),
+        terminate: withAttempt((attempt) => this.runner.signal(attempt, 'SIGTERM')),
+        forceKill: withAttempt((attempt) => this.runner.signal(attempt, 'SIGKILL')),
+        forget: withAttempt((attempt) => this.forget(attempt)),
+      },
+    });
+  }
+
+  // ── Master messages ───────────────────────────────────────────────────────────────────────────────────────
+
+  launch(message: MasterMessages['launch']): void {
+    const { attemptId, info, executor, origin } = message;
+    if (this.attempts.has(attemptId)) {
+      this.deps.updates.resend(attemptId);
+      return;
+    }
+    if (this.tombstones.has(attemptId)) {
+      this.deps.log.info('ignoring duplicate launch of a completed attempt', { attemptId });
+      return;
+    }
+    if (this.isFull(attemptId)) return;
+    const parsed = message.membership?.isCustom
+      ? parseCustomTask(info)
+      : parseTask(info, this.deps.seal);
+    if ('error' in parsed) {
+      this.launchesRejected += 1;
+      this.reject(attemptId, invalidTask(parsed.error));
+      return;
+    }
+    const decorated = this.hooks.decorate(
+      { attemptId, info: parsed, executor, ...(origin && { origin }) },
+      message,
+    );
+    const task =
+      this.checkLaunch(decorated.info) ??
+      this.hooks.checkLaunch(message) ??
+      this.deps.assignResources(decorated, message);
+    if ('state' in task) {
+      this.launchesRejected += 1;
+      this.reject(attemptId, task);
+      return;
+    }
+    const attempt = this.admit(attemptId, task);
+    this.allocate(attempt);
+    const record = { kind: 'launch', task } as const;
+    if (this.runner.isInstant(task.executor)) {
+      this.deps.journal.add(record);
+      this.runner.begin(attempt);
+    } else this.deps.journal.add(record, () => this.enqueueLaunch(attempt));
+  }
+
+  /** Queues a checkpointed attempt for its launch. */
+  enqueueLaunch(attempt: Attempt): void {
+    this.launchQueue.push(attempt);
+    this.launchQueued();
+  }
+
+  kill(attemptId: AttemptId, graceMs: number): void {
+    const attempt = this.attempts.get(attemptId);
+    if (attempt !== undefined) {
+      if (isLive(attempt)) this.runner.stop(attempt, 'requested', graceMs);
+      else this.deps.updates.resend(attemptId);
+      return;
+    }
+    if (this.isFull(attemptId)) return;
+    // A master that kills an unknown attempt is waiting for a terminal update, so create one.
+    this.reject(attemptId, this.tombstones.has(attemptId) ? alreadyEnded : killedBeforeLaunch);
+  }
+
+  /** Kills an attempt that the master has given up, without further status updates. */
+  abandon(attemptId: AttemptId): void {
+    const attempt = this.attempts.get(attemptId);
+    if (attempt === undefined) {
+      this.tombstones.add(attemptId);
+      return;
+    }
+    this.deps.updates.forget(attemptId);
+    this.runner.abandon(attempt);
+  }
+
+  onAcknowledged(attemptId: AttemptId): void {
+    this.attempts.get(attemptId)?.lifecycle.send({ type: 'ACKNOWLEDGED' });
+  }
+
+  // ── Recovery and shutdown ─────────────────────────────────────────────────────────────────────────
+
+  /**
+   * Recovers the attempts of the previous agent process. Those that had not started wait for
+   * `resume`.
+   */
+  recover(replayed: Replayed): void {
+    this.tombstones.restore(replayed.forgotten);
+    recoverAttempts(replayed.attempts.values(), {
+      updates: this.deps.updates,
+      runner: this.runner,
+      admit: (attemptId, task, state) => this.admit(attemptId, task, state),
+      allocate: (attempt) => this.allocate(attempt),
+      report: (attempt, status) => this.report(attempt, status),
+      deferLaunch: (attemptId) => this.waitingForResume.add(attemptId),
+    });
+    this.hooks.volumes.recovered();
+  }
+
+  /**
+   * Launches the attempts that were deferred by a restart or a pause. Called only after
+   * registration, when the master has listed the attempts that it abandoned in the meantime.
+   */
+  resume(): void {
+    if (this.leaving) return;
+    for (const attemptId of this.waitingForResume) {
+      this.deps.log.info('resuming deferred launch', { attemptId });
+      const attempt = this.attempts.get(attemptId);
+      if (attempt !== undefined) this.runner.begin(attempt);
+    }
+    this.waitingForResume.clear();
+  }
+
+  /** Rejects all further launches, because the agent is shutting down. */
+  stopAdmitting(): void {
+    this.leaving = true;
+  }
+
+  /** Must be called before the journal's commit. */
+  endTurn(): void {
+    this.hooks.groups.endTurn();
+    this.launchQueued();
+    this.tombstones.endTurn();
+  }
+
+  // ── Queries ───────────────────────────────────────────────────────────────────────────────────────────────
+
+  get available(): Resources {
+    return subtractResources(this.deps.total, this.allocated);
+  }
+
+  countByState(): ReadonlyMap<string, number> {
+    const counts = new Map<string, number>();
+    for (const attemptId of this.attempts.keys()) {
+      const state = this.deps.updates.last(attemptId)?.state ?? 'TASK_STAGING';
+      counts.set(state, (counts.get(state) ?? 0) + 1);
+    }
+    return counts;
+  }
+
+  get size(): number {
+    return this.attempts.size;
+  }
+
+  ids(): Iterable<AttemptId> {
+    return this.attempts.keys();
+  }
+
+  get(attemptId: AttemptId): Attempt | undefined {
+    return this.attempts.get(attemptId);
+  }
+
+  hasTombstone(attemptId: AttemptId): boolean {
+    return this.tombstones.has(attemptId);
+  }
+
+  has(attemptId: AttemptId): boolean {
+    return this.attempts.has(attemptId);
+  }
+
+  /** Returns the attempt if its process has started and not ended. */
+  running(attemptId: AttemptId): Attempt | undefined {
+    const attempt = this.attempts.get(attemptId);
+    return attempt?.started !== undefined && isLive(attempt) ? attempt : undefined;
+  }
+
+  isLive(attemptId: AttemptId): boolean {
+    const attempt = this.attempts.get(attemptId);
+    return attempt !== undefined && isLive(attempt);
+  }
+
+  *live(): Iterable<Attempt> {
+    for (const attempt of this.attempts.values()) if (isLive(attempt)) yield attempt;
+  }
+
+  reports(): AttemptReport[] {
+    return buildAttemptReports(this.attempts.values(), this.deps.updates);
+  }
+
+  *records(): Iterable<JournalRecord> {
+    yield this.tombstones.record();
+    for (const attempt of this.attempts.values())
+      yield* toRecords(toCheckpoint(attempt, this.deps.updates));
+  }
+
+  /** Throws InvariantError if the running total of allocated resources is wrong. */
+  invariants(): void {
+    const counted = [...this.attempts.values()].map(getAllocation).reduce(addResources, NOTHING);
+    assert(
+      contains(this.allocated, counted) && contains(counted, this.allocated),
+      `resource accounting mismatch: total is ${formatResources(this.allocated)}, but the attempts sum to ${formatResources(counted)}`,
+    );
+  }
+
+  // ── Statechart actions ──────────────────────────────────────────────────────────────────────────────────
+
+  private reportEnd(attempt: Attempt): void {
+    const { attemptId, task, resources } = attempt;
+    attempt.deadline?.cancel();
+    this.allocated = subtractResources(this.allocated, resources);
+    const status = attempt.end ?? getNeverStartedStatus(attempt);
+    if (task?.executor === 'process')
+      this.deps.log.info('attempt ended', { attemptId, state: status.state });
+    // Hooks first, so that an executor's tasks end before the executor does.
+    this.hooks.ended(attempt, status);
+    this.report(attempt, status);
+    this.deps.onEnded(attempt, status);
+    this.deps.onChanged();
+  }
+
+  private forget(attempt: Attempt): void {
+    const { attemptId } = attempt;
+    this.attempts.delete(attemptId);
+    this.deps.updates.forget(attemptId);
+    this.tombstones.add(attemptId);
+    if (attempt.task?.info.command?.inputs) this.deps.files?.dropInputs(attemptId);
+    this.hooks.volumes.onRemoved(attempt);
+    this.deps.onRemoved(attempt);
+    this.deps.onChanged();
+  }
+
+  // ── Internals ────────────────────────────────────────────────────────────────────────────────────────────────
+
+  /**
+   * Even a rejection adds an attempt to the next registration, so the message is dropped. The
+   * master retries it.
+   */
+  private isFull(attemptId: AttemptId): boolean {
+    if (this.attempts.size < limits.attemptsPerAgent) return false;
+    const { size } = this.attempts;
+    this.deps.log.warn('attempt limit reached: message dropped', { attemptId, size });
+    return true;
+  }
+
+  private checkLaunch(info: AssignedTask['info']): Status | undefined {
+    if (this.leaving) return rejectedAtShutdown;
+    if (info.command?.secrets_id && !info.command.secrets) return secretsLost;
+    const requested = fromMesos(info.resources);
+    if (!contains(this.available, requested))
+      return insufficientResources(
+        `the agent has insufficient resources: available ${formatResources(this.available)}, requested ${formatResources(requested)}`,
+      );
+    return undefined;
+  }
+
+  /**
+   * Rechecks `mayLaunch` for each attempt, because the agent may have been paused while it was
+   * queued.
+   */
+  private launchQueued(): void {
+    while (this.launchQueue.length > 0 && this.runner.launching() < LAUNCHING_MAX) {
+      const attempt = this.launchQueue.shift()!;
+      if (this.deps.mayLaunch()) this.runner.begin(attempt);
+      else this.waitingForResume.add(attempt.attemptId);
+    }
+  }
+
+  /**
+   * Ends an attempt without starting it: it does not fit, is invalid, or was killed before its
+   * launch arrived.
+   */
+  private reject(attemptId: AttemptId, status: Status): void {
+    this.deps.log.warn('launch rejected', { attemptId, message: status.message });
+    const attempt = this.admit(attemptId, undefined);
+    attempt.end = status;
+    this.deps.journal.add({ kind: 'refused', attemptId });
+    attempt.lifecycle.send({ type: 'REFUSED' });
+  }
+
+  private admit(
+    attemptId: AttemptId,
+    task: AssignedTask | undefined,
+    state?: 'running' | 'ended',
+  ): Attempt {
+    const input = { attemptId, graceMs: getKillGraceMs({ task }) };
+    const attempt: Attempt = {
+      attemptId,
+      task,
+      resources: task === undefined ? NOTHING : fromMesos(task.info.resources),
+      lifecycle: new Lifecycle(this.machine, {
+        id: `attempt.${attemptId}`,
+        clock: this.deps.clock,
+        inspection: this.deps.inspection,
+        input,
+        ...(state !== undefined && {
+          snapshot: this.machine.resolveState({
+            value: state,
+            context: { ...input, abandoned: false },
+          }),
+        }),
+      }),
+    };
+    this.attempts.set(attemptId, attempt);
+    this.hooks.admitted(attempt);
+    return attempt;
+  }
+
+  private report(attempt: Attempt, status: Status): void {
+    const { attemptId } = attempt;
+    // Only a custom executor reports the non-terminal states of its tasks.
+    if (attempt.task?.executor === 'custom' && !isFinal(status.state)) return;
+    if (attempt.stopping?.cause === 'abandoned') return;
+    if (this.deps.updates.last(attemptId)?.state === status.state) return;
+    this.deps.updates.create(attemptId, attempt.checks?.withResults(status) ?? status);
+  }
+
+  private allocate({ resources }: Attempt): void {
+    this.allocated = addResources(this.allocated, resources);
+    this.deps.onChanged();
+  }
+}

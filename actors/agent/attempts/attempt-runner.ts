@@ -1,0 +1,344 @@
+/**
+ * Drives attempts through their executors: launches and watches them, finds them again during agent
+ * recovery, and kills them on request or at their deadline. The results are sent as events to each
+ * attempt's statechart.
+ */
+
+import type { TerminalSize } from '../../../protocol/agents/attachment.ts';
+import { assert } from '../../../protocol/core/errors.ts';
+import type { SignalTarget, TaskSignal } from '../../../protocol/tasks/spec/signals.ts';
+import type { Clock, TcpEnds } from '../../ports/actor.ts';
+import {
+  type ExecHandlers,
+  type ExecProcess,
+  type ExecSpec,
+  NULL_PIPE,
+  type ProbeTarget,
+} from '../../ports/exec.ts';
+import type { ProcessEnd, ProcessUsage } from '../../ports/processes.ts';
+import type { TaskFiles } from '../../ports/task-files.ts';
+import type { Journal } from '../checkpoint/journal.ts';
+import { type ChecksDeps, startChecks } from '../checks/attempt-checks.ts';
+import type {
+  Executor,
+  Executors,
+  Launched,
+  ProcessBackedExecutor,
+} from '../executors/contract.ts';
+import { getTimeoutMs } from '../launch/launch-spec.ts';
+import { type Attempt, getKillGraceMs, isLive, toTerminalStatus } from '../model/attempt.ts';
+import type { AttemptControl } from '../model/attempt-control.ts';
+import { getNeverStartedStatus } from '../model/launch-rejections.ts';
+import { elapsedMs, getMoment, type Moment, type Uptime, withTimes } from '../model/run-time.ts';
+import type { Status, StopCause, Stopping, Verdict } from '../model/status.ts';
+import type { AssignedTask } from '../model/task.ts';
+import { fetchInputs, storeResults } from './attempt-files.ts';
+import type { AttemptHooks } from './attempt-hooks.ts';
+
+/** Node's timers support at most 2^31 ms. */
+const DEADLINE_STEP_MS = 2 ** 30;
+/**
+ * The retry interval at a deadline if no process is visible, for example because it has only just
+ * started.
+ */
+const DEADLINE_RETRY_MS = 100;
+/**
+ * A slower launch is fetching files or blocked on a directory, and no longer counts as imminent.
+ */
+const LAUNCH_EXPECTED_MS = 400;
+const REASON_MESSAGE_MAX = 1024;
+
+export interface AttemptRunnerDeps extends Omit<ChecksDeps, 'runner'> {
+  readonly clock: Clock;
+  readonly uptime?: (() => Uptime) | undefined;
+  readonly journal: Journal;
+  readonly executors: Executors;
+  readonly files?: TaskFiles | undefined;
+}
+
+export class AttemptRunner implements AttemptControl {
+  private readonly launchedAtMs = new Map<Attempt, number>();
+  private readonly deps: AttemptRunnerDeps;
+  private readonly hooks: AttemptHooks;
+  private readonly executors: Readonly<Record<AssignedTask['executor'], Executor>>;
+
+  constructor(deps: AttemptRunnerDeps, hooks: AttemptHooks) {
+    this.hooks = hooks;
+    this.executors = { ...deps.executors, custom: hooks.custom.executor };
+    this.deps = deps;
+  }
+
+  /** Returns the number of launches that are expected to complete shortly. */
+  launching(): number {
+    const oldestMs = this.deps.clock.monotonicMs() - LAUNCH_EXPECTED_MS;
+    for (const [attempt, atMs] of this.launchedAtMs)
+      if (atMs <= oldestMs) this.launchedAtMs.delete(attempt);
+    return this.launchedAtMs.size;
+  }
+
+  /** Whether the executor finishes synchronously and leaves nothing to recover. */
+  isInstant(executor: AssignedTask['executor']): boolean {
+    return this.executors[executor].instant;
+  }
+
+  getUsage(attempt: Attempt): ProcessUsage | undefined {
+    if (attempt.started === undefined) return undefined;
+    return this.getProcessExecutor(attempt).usage(attempt.started.handle);
+  }
+
+  /** Forwards a user's signal to a running attempt. */
+  forwardSignal(attempt: Attempt, signal: TaskSignal, to?: SignalTarget): void {
+    this.getProcessExecutor(attempt).signal(attempt.started!.handle, signal, to);
+  }
+
+  isPeerOf(attempt: Attempt, connection: TcpEnds): boolean {
+    if (attempt.started === undefined) return false;
+    return this.getProcessExecutor(attempt).isPeerOf?.(attempt.started.handle, connection) === true;
+  }
+
+  setCpuWeight(attempt: Attempt, cpus: number): void {
+    if (attempt.started !== undefined)
+      this.getProcessExecutor(attempt).setCpuWeight?.(attempt.started.handle, cpus);
+  }
+
+  resize(attempt: Attempt, size: TerminalSize): void {
+    this.getProcessExecutor(attempt).resize(attempt.started!.handle, size);
+  }
+
+  execInTask(attempt: Attempt, spec: ExecSpec, handlers: ExecHandlers): ExecProcess {
+    const { task, started } = attempt;
+    const command = this.getProcessExecutor(attempt).execInTask?.(
+      task!,
+      started!.handle,
+      spec,
+      handlers,
+    );
+    if (command !== undefined) return command;
+    const failure = 'its executor does not support exec';
+    this.deps.clock.after(0, () => handlers.ended({ failure }));
+    return { ...NULL_PIPE, resize: () => undefined, signal: () => undefined };
+  }
+
+  /**
+   * Translates an address as the attempt sees it into one that the agent can reach. Undefined while
+   * unknown.
+   */
+  resolveAddress(attempt: Attempt, own: ProbeTarget): ProbeTarget | undefined {
+    const executor = this.getProcessExecutor(attempt);
+    return executor.resolveAddress ? executor.resolveAddress(attempt.started!.handle, own) : own;
+  }
+
+  getRunningStatus(attempt: Attempt): Status {
+    return { state: 'TASK_RUNNING', ...this.getLocation(attempt) };
+  }
+
+  /** Returns the attempt's pid and container, if it has them. */
+  getLocation(attempt: Attempt): Pick<Status, 'pid' | 'container'> {
+    if (attempt.started === undefined) return {};
+    const executor = this.getProcessExecutor(attempt);
+    const pid = executor.getPid?.(attempt.started.handle);
+    const container = executor.getContainerStatus?.(attempt.started.handle);
+    return { ...(pid !== undefined && { pid }), ...(container && { container }) };
+  }
+
+  // ── Launching ─────────────────────────────────────────────────────────────────────────────────────────────
+
+  /** Starts a checkpointed or instant attempt. Does nothing if it has been killed meanwhile. */
+  begin(attempt: Attempt): void {
+    const executor = this.getExecutor(attempt);
+    if (!executor.instant) {
+      if (!this.hooks.groups.defersLaunch(attempt))
+        attempt.lifecycle.offer({ type: 'CHECKPOINTED' });
+      return;
+    }
+    if (!attempt.lifecycle.matches('checkpointing')) return;
+    attempt.end = toTerminalStatus(executor.run(attempt.task!), undefined);
+    attempt.lifecycle.send({ type: 'EXITED' });
+  }
+
+  launch(attempt: Attempt): void {
+    this.launchedAtMs.set(attempt, this.deps.clock.monotonicMs());
+    const onLaunched = (result: Launched) => this.onLaunched(attempt, result);
+    fetchInputs(
+      this.deps.files,
+      attempt,
+      (inputs) => {
+        const start = () =>
+          this.getProcessExecutor(attempt).launch(attempt.task!, onLaunched, inputs);
+        this.hooks.volumes.prepare(attempt, start, onLaunched);
+      },
+      onLaunched,
+    );
+  }
+
+  /**
+   * Looks for a process that was launched just before a crash, when its start was not yet
+   * checkpointed.
+   */
+  findStarted({ attemptId, executor: name }: AssignedTask): Attempt['started'] {
+    const executor = this.executors[name];
+    const handle = executor.instant ? undefined : executor.find(attemptId);
+    if (handle === undefined) return undefined;
+    const started = { handle, ...this.now() };
+    this.deps.journal.add({ kind: 'started', attemptId, ...started });
+    return started;
+  }
+
+  /** Watches a running attempt until it exits or reaches its deadline. */
+  watch(attempt: Attempt): void {
+    const { started, task, attemptId } = attempt;
+    if (started === undefined || task === undefined) return;
+    this.deps.files?.rotation.started(attemptId);
+    attempt.checks = startChecks(attempt, this.deps, this);
+    this.getProcessExecutor(attempt).watch(attemptId, started.handle, (end, reported) =>
+      this.onExited(attempt, end, reported),
+    );
+    this.hooks.custom.watched(attempt);
+    const timeoutMs = getTimeoutMs(task.info);
+    if (timeoutMs === undefined) return;
+    const leftMs = timeoutMs - this.getAgeMs(attempt);
+    this.armDeadline(attempt, this.deps.clock.monotonicMs() + leftMs);
+  }
+
+  /** Returns the time since the attempt started, unaffected by changes of the wall clock. */
+  getAgeMs({ started }: Attempt): number {
+    return elapsedMs(started!, this.now());
+  }
+
+  private now(): Moment {
+    return getMoment(this.deps.clock, this.deps.uptime);
+  }
+
+  private onLaunched(attempt: Attempt, result: Launched): void {
+    this.launchedAtMs.delete(attempt);
+    if ('failure' in result) {
+      attempt.end =
+        attempt.stopping === undefined
+          ? {
+              state: 'TASK_FAILED',
+              reason: result.reason ?? 'REASON_LAUNCH_FAILED',
+              message: result.failure.slice(0, REASON_MESSAGE_MAX),
+            }
+          : getNeverStartedStatus(attempt);
+      attempt.lifecycle.send({ type: 'LAUNCH_FAILED' });
+      return;
+    }
+    const { attemptId } = attempt;
+    attempt.started = { handle: result, ...this.now() };
+    this.deps.journal.add({ kind: 'started', attemptId, ...attempt.started });
+    this.watch(attempt);
+    attempt.lifecycle.send({ type: 'STARTED' });
+  }
+
+  private onExited(attempt: Attempt, end: ProcessEnd, reported?: Status): void {
+    attempt.checks?.stop();
+    const written = this.deps.files?.rotation.ended(attempt.attemptId);
+    const statusNow = () => reported ?? toTerminalStatus(end, attempt.stopping, attempt.memMiBMax);
+    storeResults(this.deps.files, attempt, statusNow, (status) => {
+      const counted = status.used ? { ...status, used: { ...status.used, ...written } } : status;
+      attempt.end = withTimes(counted, end, attempt.started!, this.now());
+      attempt.lifecycle.send({ type: 'EXITED' });
+    });
+  }
+
+  // ── Stopping ───────────────────────────────────────────────────────────────────────────
+
+  /** Stops the attempt. If it is stopped more than once, the first cause is reported. */
+  stop(
+    attempt: Attempt,
+    cause: Exclude<StopCause, 'abandoned'>,
+    graceMs: number,
+    verdict?: Verdict,
+  ): void {
+    if (attempt.stopping === undefined)
+      this.checkpointStopping(attempt, { cause, graceMs, ...(verdict && { verdict }) });
+    // The chart ignores this if the attempt is already being killed with a grace period at least as
+    // short.
+    attempt.lifecycle.offer({ type: 'KILL_REQUESTED', graceMs });
+  }
+
+  /** Kills the attempt and suppresses its terminal update, overriding any earlier stop cause. */
+  abandon(attempt: Attempt): void {
+    if (attempt.stopping?.cause === 'abandoned') return;
+    const graceMs = getKillGraceMs(attempt);
+    this.checkpointStopping(attempt, { cause: 'abandoned', graceMs });
+    attempt.lifecycle.send({ type: 'ABANDONED', graceMs });
+  }
+
+  /**
+   * Signals only after the stop reason is checkpointed. Otherwise a recovered agent would mistake
+   * the exit for the task's own.
+   */
+  signal(attempt: Attempt, signal: 'SIGTERM' | 'SIGKILL'): void {
+    if (attempt.started === undefined || attempt.stopping?.saved !== true) return;
+    if (signal === 'SIGTERM' && this.hooks.custom.shutDown(attempt)) return;
+    this.getProcessExecutor(attempt).signal(attempt.started.handle, signal);
+  }
+
+  private checkpointStopping(attempt: Attempt, reason: Stopping): void {
+    const stopping = { ...reason, saved: false };
+    attempt.stopping = stopping;
+    attempt.transfer?.cancel();
+    attempt.checks?.stop();
+    const { attemptId } = attempt;
+    if (attempt.lifecycle.matches('launching'))
+      this.getProcessExecutor(attempt).abandon?.(attemptId);
+    this.deps.journal.add({ kind: 'stopping', attemptId, ...reason }, () => {
+      stopping.saved = true;
+      if (attempt.stopping === stopping) this.onStoppingSaved(attempt);
+    });
+  }
+
+  private onStoppingSaved(attempt: Attempt): void {
+    if (attempt.lifecycle.matches('terminating')) this.signal(attempt, 'SIGTERM');
+    else if (attempt.lifecycle.matches('killing')) this.signal(attempt, 'SIGKILL');
+  }
+
+  /**
+   * An agent that restarts between the warning signal and the deadline sends the warning again (at
+   * least once).
+   */
+  private armDeadline(attempt: Attempt, atMs: number): void {
+    const awaitEnd = () => this.at(attempt, atMs, () => this.deadlineReached(attempt));
+    const warning = attempt.task!.info.completion_warning;
+    if (warning === undefined) awaitEnd();
+    else
+      this.at(attempt, atMs - warning.before.nanoseconds / 1e6, () => {
+        awaitEnd();
+        this.forwardSignal(attempt, warning.signal, warning.to);
+      });
+  }
+
+  private at(attempt: Attempt, atMs: number, due: () => void): void {
+    const delayMs = Math.max(0, atMs - this.deps.clock.monotonicMs());
+    attempt.deadline = this.deps.clock.after(Math.min(delayMs, DEADLINE_STEP_MS), () => {
+      if (delayMs > DEADLINE_STEP_MS) this.at(attempt, atMs, due);
+      else if (isLive(attempt)) due();
+    });
+  }
+
+  /**
+   * An agent that was paused (SIGSTOP, a suspended host) runs its timers before it learns which
+   * processes exited meanwhile. An attempt without processes is therefore assumed to have ended in
+   * time, and its exit is awaited.
+   */
+  private deadlineReached(attempt: Attempt): void {
+    if (this.getUsage(attempt) !== undefined)
+      this.stop(attempt, 'timedOut', getKillGraceMs(attempt));
+    else
+      attempt.deadline = this.deps.clock.after(DEADLINE_RETRY_MS, () => {
+        if (isLive(attempt)) this.deadlineReached(attempt);
+      });
+  }
+
+  private getExecutor({ task, attemptId }: Attempt): Executor {
+    assert(task !== undefined, `the launch of ${attemptId} was rejected`);
+    return this.executors[task.executor];
+  }
+
+  private getProcessExecutor(attempt: Attempt): ProcessBackedExecutor {
+    const executor = this.getExecutor(attempt);
+    assert(!executor.instant, `${attempt.attemptId} has no process`);
+    return executor;
+  }
+}

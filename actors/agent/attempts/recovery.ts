@@ -1,0 +1,106 @@
+/**
+ * Agent recovery, as in Mesos: tasks outlive the agent process. A restarted agent replays its
+ * checkpoint, reattaches to the processes that still run, and reports its attempts to the master
+ * when it registers.
+ */
+import type { AttemptReport } from '../../../protocol/agents/messages.ts';
+import type { AttemptId } from '../../../protocol/core/ids.ts';
+import { type CheckpointedAttempt, hasEnded, pickStopping } from '../checkpoint/records.ts';
+import type { Attempt } from '../model/attempt.ts';
+import { lostBeforeReport } from '../model/launch-rejections.ts';
+import type { Status } from '../model/status.ts';
+import type { AssignedTask } from '../model/task.ts';
+import type { StatusUpdateManager } from '../status-updates/status-update-manager.ts';
+import type { AttemptRunner } from './attempt-runner.ts';
+
+export interface RecoveryDeps {
+  readonly updates: StatusUpdateManager;
+  readonly runner: AttemptRunner;
+  /** Creates the attempt with its statechart in `state`, by default the initial one. */
+  admit(attemptId: AttemptId, task: AssignedTask | undefined, state?: 'running' | 'ended'): Attempt;
+  /** Counts the attempt's resources as allocated. */
+  allocate(attempt: Attempt): void;
+  /** Creates a status update. */
+  report(attempt: Attempt, status: Status): void;
+  /** Holds the launch until the agent has registered, because the master may have abandoned it. */
+  deferLaunch(attemptId: AttemptId): void;
+}
+
+export function recoverAttempts(
+  checkpoints: Iterable<CheckpointedAttempt>,
+  deps: RecoveryDeps,
+): void {
+  // Custom executors are recovered before their tasks, which may precede them in the journal.
+  const rank = ({ task }: CheckpointedAttempt) => (task?.program === undefined ? 1 : 0);
+  for (const checkpoint of [...checkpoints].sort((a, b) => rank(a) - rank(b))) {
+    const { attemptId, task, updates, lastUpdate } = checkpoint;
+    deps.updates.restore(attemptId, updates, lastUpdate);
+    if (task === undefined || hasEnded(checkpoint)) recoverEnded(checkpoint, deps);
+    else recoverLive(checkpoint, task, deps);
+  }
+}
+
+function recoverEnded(checkpoint: CheckpointedAttempt, deps: RecoveryDeps): void {
+  const { attemptId, task, stopping } = checkpoint;
+  const attempt = deps.admit(attemptId, task, 'ended');
+  attempt.stopping = stopping && { ...stopping, saved: true };
+  // The agent may have crashed before it created the terminal update, or after the acknowledgement.
+  if (!hasEnded(checkpoint)) deps.report(attempt, lostBeforeReport);
+  else if (checkpoint.updates.length === 0) attempt.lifecycle.send({ type: 'ACKNOWLEDGED' });
+  if (stopping?.cause === 'abandoned')
+    attempt.lifecycle.offer({ type: 'ABANDONED', graceMs: stopping.graceMs });
+}
+
+function recoverLive(
+  checkpoint: CheckpointedAttempt,
+  task: AssignedTask,
+  deps: RecoveryDeps,
+): void {
+  const { attemptId, stopping, lastUpdate } = checkpoint;
+  const started = checkpoint.started ?? deps.runner.findStarted(task);
+  const attempt = deps.admit(attemptId, task, started === undefined ? undefined : 'running');
+  attempt.stopping = stopping && { ...stopping, saved: true };
+  attempt.started = started;
+  attempt.allowed = checkpoint.allowed;
+  deps.allocate(attempt);
+  if (started !== undefined) {
+    deps.runner.watch(attempt);
+    if (lastUpdate === undefined || lastUpdate.state === 'TASK_STARTING')
+      deps.report(attempt, deps.runner.getRunningStatus(attempt));
+  } else if (stopping === undefined) {
+    deps.deferLaunch(attemptId);
+  }
+  if (stopping === undefined) return;
+  const { cause, graceMs } = stopping;
+  attempt.lifecycle.send({ type: cause === 'abandoned' ? 'ABANDONED' : 'KILL_REQUESTED', graceMs });
+}
+
+/** Returns the state of an attempt that recovery needs, for a compacted journal. */
+export function toCheckpoint(attempt: Attempt, updates: StatusUpdateManager): CheckpointedAttempt {
+  const { attemptId, task, started, stopping, allowed } = attempt;
+  const lastUpdate = updates.last(attemptId);
+  return {
+    attemptId,
+    task,
+    started,
+    allowed,
+    stopping: stopping && pickStopping(stopping),
+    updates: updates.pending(attemptId),
+    ...(lastUpdate !== undefined && { lastUpdate }),
+  };
+}
+
+/** Lists the attempts for a `register` message, except those that the master has abandoned. */
+export function buildAttemptReports(
+  attempts: Iterable<Attempt>,
+  updates: StatusUpdateManager,
+): AttemptReport[] {
+  return [...attempts]
+    .filter(({ stopping }) => stopping?.cause !== 'abandoned')
+    .map(({ attemptId, resources }) => ({
+      attemptId,
+      state: updates.last(attemptId)?.state ?? 'TASK_STAGING',
+      resources,
+      unacknowledged: updates.unacknowledged(attemptId),
+    }));
+}

@@ -1,0 +1,114 @@
+/**
+ * Task groups: tasks that start together and fail together. Each is its own attempt with its own
+ * executor. Members wait for each other and for their custom executor, and one that ends
+ * unsuccessfully kills the others.
+ *
+ * All state is derived from the attempts, so groups need no recovery of their own.
+ */
+import type { AttemptId } from '../../../protocol/core/ids.ts';
+import type { CustomExecutors } from '../executors/custom/custom-executors.ts';
+import { type Attempt, getKillGraceMs, isLive } from '../model/attempt.ts';
+import type { Verdict } from '../model/status.ts';
+import type { StatusUpdateManager } from '../status-updates/status-update-manager.ts';
+import type { AttemptManager } from './attempt-manager.ts';
+
+export interface TaskGroupsDeps {
+  readonly attempts: AttemptManager;
+  readonly updates: StatusUpdateManager;
+  readonly custom: CustomExecutors;
+}
+
+export class TaskGroups {
+  private readonly deps: TaskGroupsDeps;
+  private readonly members = new Set<Attempt>();
+  /** Checkpointed members whose launch is held back. */
+  private readonly waiting = new WeakSet<Attempt>();
+  private readonly released = new WeakSet<Attempt>();
+  private hasChanged = false;
+
+  constructor(deps: TaskGroupsDeps) {
+    this.deps = deps;
+  }
+
+  admitted(attempt: Attempt): void {
+    if (attempt.task?.membership !== undefined) this.members.add(attempt);
+  }
+
+  /** Called when an attempt is admitted or ends, or an executor subscribes. */
+  changed(): void {
+    this.hasChanged = true;
+  }
+
+  /**
+   * Returns true if the launch must wait for the group. The attempt is queued again when the others
+   * are ready.
+   */
+  defersLaunch(attempt: Attempt): boolean {
+    if (!this.members.has(attempt) || this.released.has(attempt)) return false;
+    this.waiting.add(attempt);
+    this.changed();
+    return true;
+  }
+
+  /**
+   * Must run before the journal's commit, so that one member's failure and the kill of the others
+   * are checkpointed together.
+   */
+  endTurn(): void {
+    while (this.hasChanged) {
+      this.hasChanged = false;
+      for (const attempt of this.members) this.reconcile(attempt);
+    }
+  }
+
+  private reconcile(attempt: Attempt): void {
+    const { attempts } = this.deps;
+    if (!isLive(attempt) || attempt.stopping !== undefined) {
+      this.members.delete(attempt);
+      return;
+    }
+    const verdict = this.findKillReason(attempt);
+    if (verdict !== undefined)
+      attempts.runner.stop(attempt, 'failed', getKillGraceMs(attempt), verdict);
+    else if (this.waiting.has(attempt) && !this.released.has(attempt) && this.mayStart(attempt)) {
+      this.released.add(attempt);
+      attempts.enqueueLaunch(attempt);
+    }
+  }
+
+  private mayStart({ task }: Attempt): boolean {
+    const { attempts, custom } = this.deps;
+    const { executor, isCustom, group = [] } = task!.membership!;
+    const isReady = (attemptId: AttemptId) => {
+      const other = attempts.get(attemptId);
+      if (other === undefined) return attempts.hasTombstone(attemptId);
+      return this.waiting.has(other) || !other.lifecycle.matches('checkpointing');
+    };
+    return (!isCustom || custom.isSubscribed(executor)) && group.every(isReady);
+  }
+
+  private findKillReason({ attemptId, task, started }: Attempt): Verdict | undefined {
+    const { attempts, updates, custom } = this.deps;
+    const { executor, isCustom, group = [] } = task!.membership!;
+    if (isCustom) {
+      const end = custom.getOrphanedTaskStatus(executor);
+      // Once an executor has received a group, it handles the group's failures itself.
+      if (end !== undefined || custom.wasDelivered(executor, attemptId)) return end;
+    }
+    for (const otherId of group) {
+      const { state, message } = updates.last(otherId) ?? {};
+      if (state !== 'TASK_FAILED' && state !== 'TASK_KILLED' && state !== 'TASK_LOST') continue;
+      const other = attempts.get(otherId);
+      // That member was itself killed because of the group. Report the original cause.
+      if (other?.stopping?.verdict?.message?.startsWith(BROKEN)) return other.stopping.verdict;
+      return {
+        state: 'TASK_KILLED',
+        reason: started && !isCustom ? 'REASON_TASK_KILLED' : 'REASON_TASK_KILLED_DURING_LAUNCH',
+        message: `${BROKEN} ${other?.task?.info.task_id.value ?? 'another task'}: ${message ?? state}`,
+      };
+    }
+    return undefined;
+  }
+}
+
+const BROKEN = 'Its group has ended with';

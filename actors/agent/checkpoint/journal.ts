@@ -1,0 +1,127 @@
+/**
+ * The checkpoint journal: an append-only file of attempt records. The records of one turn are
+ * written with one sync (group commit), and the file is compacted when most of it is obsolete. A
+ * caller that needs durability passes a callback.
+ */
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { Logger, Storage, StorageFailure } from '../../ports/actor.ts';
+import { frame, readFrames } from './frames.ts';
+import {
+  decodeRecord,
+  encodeRecord,
+  type JournalRecord,
+  type Replayed,
+  replay,
+} from './records.ts';
+
+const FILE = 'attempts.journal';
+
+export interface JournalOptions {
+  /**
+   * The journal is compacted when it exceeds both this and four times its size after the last
+   * compaction.
+   */
+  readonly compactBytes: number;
+}
+
+export class Journal {
+  private readonly storage: Storage;
+  private readonly log: Logger;
+  private readonly options: JournalOptions;
+  private waiting: Uint8Array[] = [];
+  private callbacks: (() => void)[] = [];
+  /**
+   * A callback is waiting. Records without one are written only along with it, or by
+   * `commit(true)`.
+   */
+  private urgent = false;
+  private bytes = 0;
+  private compactAtBytes = 0;
+
+  constructor(storage: Storage, log: Logger, options: JournalOptions) {
+    this.storage = storage;
+    this.log = log;
+    this.options = options;
+  }
+
+  /**
+   * Replays the journal; must be called first. Truncates a torn tail and rewrites the rest: if the
+   * previous process died of a failed sync, the content may exist only in the page cache, and a
+   * status that is reported to a master must survive a host crash. Throws DISK_FAILED.
+   */
+  recover(): Replayed {
+    const file = this.storage.list().find((entry) => entry.name === FILE);
+    this.compactAtBytes = this.options.compactBytes;
+    if (file === undefined) return replay([]);
+    const content = this.storage.read(FILE);
+    const frames = readFrames(content);
+    if (frames.corruptBytes > 0)
+      this.log.error('journal is corrupt: attempts may be missing', {
+        file: FILE,
+        damagedBytes: frames.corruptBytes,
+        records: frames.payloads.length,
+      });
+    if (frames.end < content.length)
+      this.log.warn('truncated torn tail of the journal', { bytes: content.length - frames.end });
+    // Rewrite from offset 0: the file does not record how far it was synced, and compaction keeps
+    // it short.
+    this.storage.truncate(FILE, frames.end, 0);
+    this.bytes = frames.end;
+    return replay(frames.payloads.map(decodeRecord));
+  }
+
+  /** Buffers a record for the next `commit`. `saved` is called when it is durable. */
+  add(record: JournalRecord, saved?: () => void): void {
+    const bytes = frame(encodeRecord(record));
+    this.waiting.push(bytes);
+    this.bytes += bytes.length;
+    if (saved !== undefined) this.whenSaved(saved);
+  }
+
+  /** Calls `saved` when all records added before the next `commit` are durable. */
+  whenSaved(saved: () => void): void {
+    this.urgent = true;
+    this.callbacks.push(saved);
+  }
+
+  /** Called once per turn. With `all`, writes even if no callback is waiting. */
+  commit(all = false): void {
+    if (!this.urgent && (!all || this.waiting.length === 0)) return;
+    const { waiting, callbacks } = this;
+    this.waiting = [];
+    this.callbacks = [];
+    this.urgent = false;
+    this.storage.append(FILE, waiting, (failure) => {
+      throwOnFailure(failure);
+      for (const saved of callbacks) saved();
+    });
+  }
+
+  get wantsCompaction(): boolean {
+    return this.bytes > this.compactAtBytes;
+  }
+
+  /**
+   * Rewrites the journal. `live` must describe the complete current state, including buffered
+   * records.
+   */
+  compact(live: Iterable<JournalRecord>): void {
+    this.commit(true);
+    const pieces = [...live].map((record) => frame(encodeRecord(record)));
+    const bytes = pieces.reduce((sum, piece) => sum + piece.length, 0);
+    const content = new Uint8Array(bytes);
+    let offset = 0;
+    for (const piece of pieces) {
+      content.set(piece, offset);
+      offset += piece.length;
+    }
+    this.bytes = bytes;
+    this.compactAtBytes = Math.max(this.options.compactBytes, 4 * bytes);
+    this.storage.replace(FILE, content, throwOnFailure);
+  }
+}
+
+/** A failed write is fatal: the process exits, and recovers its tasks once the disk works again. */
+export function throwOnFailure(failure: StorageFailure | undefined): void {
+  if (failure !== undefined) throw new MesozooError(failure.code, failure.message);
+}

@@ -1,0 +1,191 @@
+/**
+ * Runs the health check and the readiness check of one attempt. Results are reported in status
+ * updates, and an attempt that stays unhealthy is killed. Every update carries all results, so
+ * recovery needs only the last one.
+ */
+
+import { type HealthContext, healthMachine } from '../../../machines/agent/health.ts';
+import {
+  type CheckResults,
+  HEALTH_REASON,
+  hasPassed,
+  READINESS_REASON,
+} from '../../../protocol/tasks/check-results.ts';
+import type { HealthCheckInfo } from '../../../protocol/tasks/spec/health.ts';
+import { Lifecycle } from '../../core/lifecycle.ts';
+import type { Timer } from '../../ports/actor.ts';
+import type { Inspection } from '../../ports/inspection.ts';
+import { type Attempt, getKillGraceMs } from '../model/attempt.ts';
+import type { AttemptControl } from '../model/attempt-control.ts';
+import type { Status } from '../model/status.ts';
+import type { StatusUpdateManager } from '../status-updates/status-update-manager.ts';
+import {
+  type Check,
+  type CheckResult,
+  Prober,
+  type ProberDeps,
+  toTimerMs,
+  withoutResult,
+} from './prober.ts';
+
+/**
+ * Each update costs a quorum write, so a flapping task is rate limited: this burst, then one per
+ * `UPDATE_COST_MS`.
+ */
+const UPDATES_AT_ONCE = 10;
+const UPDATE_COST_MS = 5000;
+/** Keeps updates from filling the journal while no master acknowledges them. */
+const UNACKNOWLEDGED_MAX = 4;
+const REPORT_RETRY_MS = 1000;
+
+export interface ChecksDeps extends ProberDeps {
+  readonly runner: ProberDeps['runner'] & Pick<AttemptControl, 'stop' | 'getAgeMs'>;
+  readonly updates: Pick<StatusUpdateManager, 'create' | 'last' | 'pending'>;
+  readonly inspection?: Inspection | undefined;
+}
+
+/** Returns undefined if the attempt has no checks or is being stopped. */
+export function startChecks(
+  attempt: Attempt,
+  deps: Omit<ChecksDeps, 'runner'>,
+  runner: AttemptControl,
+): AttemptChecks | undefined {
+  const { health_check, check } = attempt.task!.info;
+  if ((health_check ?? check) === undefined || attempt.stopping !== undefined) return undefined;
+  return new AttemptChecks({ ...deps, runner }, attempt);
+}
+
+export class AttemptChecks {
+  private readonly deps: ChecksDeps;
+  private readonly attempt: Attempt;
+  private readonly probers: Prober[] = [];
+  private readonly health: Lifecycle<typeof healthMachine> | undefined;
+  private readiness: CheckResults['readiness'];
+  private readonly messages: { health?: string; readiness?: string } = {};
+  /** The rate limiter's state: the monotonic time at which the updates so far are paid off. */
+  private paidAtMs = Number.NEGATIVE_INFINITY;
+  private reportTimer: Timer | undefined;
+
+  /** Starts the checks of an attempt that has just started or been recovered. */
+  constructor(deps: ChecksDeps, attempt: Attempt) {
+    this.deps = deps;
+    this.attempt = attempt;
+    const { health_check: health, check } = attempt.task!.info;
+    const reported = deps.updates.last(attempt.attemptId)?.checks;
+    if (health !== undefined) {
+      this.health = this.createChart(health, reported?.failures);
+      this.probe(health, (result) => this.onHealthResult(result));
+    }
+    if (check !== undefined) {
+      this.readiness = reported?.readiness ?? withoutResult(check.type);
+      this.probe({ ...check, command: check.command?.command }, (result) =>
+        this.onReadinessResult(result),
+      );
+    }
+  }
+
+  withResults(status: Status): Status {
+    return { ...status, checks: this.results };
+  }
+
+  private get results(): CheckResults {
+    const { readiness } = this;
+    const failures = (this.health?.snapshot().context as HealthContext | undefined)?.failures;
+    return { ...(failures !== undefined && { failures }), ...(readiness && { readiness }) };
+  }
+
+  stop(): void {
+    for (const prober of this.probers) prober.stop();
+    this.reportTimer?.cancel();
+    this.health?.offer({ type: 'STOPPED' });
+  }
+
+  private createChart(check: HealthCheckInfo, failures: number | undefined) {
+    const graceMs = this.getRemainingMs(check.grace_period_seconds);
+    const input = { graceMs, failuresMax: check.consecutive_failures, failures };
+    const value = failures === 0 ? 'healthy' : 'unhealthy';
+    return new Lifecycle(healthMachine, {
+      id: `health.${this.attempt.attemptId}`,
+      clock: this.deps.clock,
+      inspection: this.deps.inspection,
+      input,
+      ...(failures !== undefined && {
+        snapshot: healthMachine.resolveState({ value, context: input }),
+      }),
+    });
+  }
+
+  private probe(check: Check, found: (result: CheckResult) => void): void {
+    const { deps, attempt } = this;
+    const prober = new Prober(deps, attempt, check, (result) => {
+      deps.log.debug('check made', { attemptId: attempt.attemptId, found: result.description });
+      // Ignore a failure if the task has just exited: its own exit status will be reported.
+      if (hasPassed(result.status) || deps.runner.getUsage(attempt) !== undefined) found(result);
+    });
+    this.probers.push(prober);
+    prober.startAfter(this.getRemainingMs(check.delay_seconds));
+  }
+
+  /** Returns the remainder of a period that began when the attempt started. */
+  private getRemainingMs(seconds: number): number {
+    const ageMs = Math.max(0, this.deps.runner.getAgeMs(this.attempt));
+    return toTimerMs(seconds - ageMs / 1000);
+  }
+
+  private onHealthResult({ status, description }: CheckResult): void {
+    const { attempt, deps } = this;
+    this.health!.offer({ type: hasPassed(status) ? 'PASSED' : 'FAILED' });
+    const { failures } = this.results;
+    const times = failures === 1 ? 'once' : `${failures} times in a row`;
+    const message = `The health check has failed ${times}: ${description}`;
+    this.messages.health = failures ? message : undefined;
+    this.report();
+    if (!this.health!.matches('failed')) return;
+    deps.log.info('killing unhealthy attempt', { attemptId: attempt.attemptId, failures });
+    const advice = 'If the task is only slow, raise --health-grace or --health-timeout';
+    const verdict = {
+      state: 'TASK_KILLED',
+      reason: HEALTH_REASON,
+      message: `${message}. ${advice}`,
+    } as const;
+    deps.runner.stop(attempt, 'failed', getKillGraceMs(attempt), verdict);
+  }
+
+  private onReadinessResult({ status, description }: CheckResult): void {
+    this.readiness = status;
+    this.messages.readiness = hasPassed(status)
+      ? undefined
+      : `The readiness check fails: ${description}`;
+    this.report();
+  }
+
+  /** Reports the results if they have changed: immediately, or as soon as the limits allow. */
+  private report(): void {
+    const { updates, clock } = this.deps;
+    const { attemptId } = this.attempt;
+    const checks = this.results;
+    const reported = updates.last(attemptId)?.checks ?? {};
+    const isHealthNew = checks.failures !== reported.failures;
+    const isReadinessNew = JSON.stringify(checks.readiness) !== JSON.stringify(reported.readiness);
+    this.reportTimer?.cancel();
+    if (!isHealthNew && !isReadinessNew) return;
+    // A mere increase of the failure count gets half the burst, which leaves capacity for a real
+    // change.
+    const isSmall = !isReadinessNew && Boolean(checks.failures && reported.failures);
+    const nowMs = clock.monotonicMs();
+    const paidAtMs = Math.max(this.paidAtMs, nowMs) + UPDATE_COST_MS;
+    const isTooSoon = paidAtMs - nowMs > (UPDATES_AT_ONCE * UPDATE_COST_MS) / (isSmall ? 2 : 1);
+    if (isTooSoon || updates.pending(attemptId).length >= UNACKNOWLEDGED_MAX) {
+      this.reportTimer = clock.after(REPORT_RETRY_MS, () => this.report());
+      return;
+    }
+    this.paidAtMs = paidAtMs;
+    const message = this.messages.health ?? this.messages.readiness;
+    updates.create(attemptId, {
+      state: 'TASK_RUNNING',
+      reason: isHealthNew ? HEALTH_REASON : READINESS_REASON,
+      ...(message !== undefined && { message }),
+      checks,
+    });
+  }
+}

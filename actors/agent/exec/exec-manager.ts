@@ -1,0 +1,147 @@
+/**
+ * Runs users' commands inside attempts (`mz.task.exec`), after the master has authorized them. The
+ * output is either buffered and returned at the exit, or streamed to a client (streamed-exec.ts).
+ */
+
+import type { AgentMessages, MasterMessages } from '../../../protocol/agents/messages.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import { limits } from '../../../protocol/core/limits.ts';
+import type { Random } from '../../ports/actor.ts';
+import type { ExecHandlers, ExecProcess, ExecSpec } from '../../ports/exec.ts';
+import type { Attempt } from '../model/attempt.ts';
+import { type ExecSessions, toSessionUser } from './exec-sessions.ts';
+import { StreamedExec, type StreamedExecDeps } from './streamed-exec.ts';
+
+const TOKEN_BYTES = 16;
+/** For deduplication. A duplicate message follows its original closely. */
+const REQUESTS_REMEMBERED = 1024;
+const TOO_MANY = `its agent already runs ${limits.execsPerAgent} exec commands: end some of them`;
+
+type ExecMessage = MasterMessages['exec'];
+type Reply = (reply: Omit<AgentMessages['executed'], 'type' | 'agentId' | 'requestId'>) => void;
+
+export class ExecManager {
+  private readonly deps: StreamedExecDeps & {
+    readonly random: Random;
+    readonly execSessions: ExecSessions;
+  };
+  private readonly open = new Set<{ destroy(): void }>();
+  private readonly seen: string[] = [];
+
+  constructor(deps: ExecManager['deps']) {
+    this.deps = deps;
+  }
+
+  /** Runs the command at most once, even if the message is repeated. */
+  run(message: ExecMessage, reply: Reply): void {
+    const { attempts } = this.deps;
+    const { attemptId, epoch, requestId, buffered } = message;
+    const key = `${epoch} ${requestId}`;
+    if (this.seen.includes(key)) return;
+    if (this.seen.push(key) > REQUESTS_REMEMBERED) this.seen.shift();
+    const attempt = attempts.running(attemptId);
+    if (attempt === undefined) reply({});
+    else if (this.open.size >= limits.execsPerAgent) reply({ failure: TOO_MANY });
+    else if (buffered === undefined) this.stream(attempt, message, reply);
+    else this.runBuffered(attempt, message, buffered, reply);
+  }
+
+  /**
+   * Starts a command in a running attempt, for the NATS or the HTTP API. Throws TOO_MANY_REQUESTS.
+   */
+  start(attempt: Attempt, spec: ExecSpec, handlers: ExecHandlers): ExecProcess {
+    const { attempts, log } = this.deps;
+    if (this.open.size >= limits.execsPerAgent)
+      throw new MesozooError('TOO_MANY_REQUESTS', TOO_MANY);
+    log.info('exec started', { attemptId: attempt.attemptId, program: spec.argv[0] });
+    const command = attempts.runner.execInTask(attempt, spec, {
+      ...handlers,
+      ended: (end) => {
+        this.open.delete(command);
+        handlers.ended(end);
+      },
+    });
+    this.open.add(command);
+    return command;
+  }
+
+  stop(): void {
+    for (const exec of this.open) exec.destroy();
+  }
+
+  private beginSession(
+    attempt: Attempt,
+    message: ExecMessage,
+    revoke: (failure: string) => void,
+  ): () => void {
+    return this.deps.execSessions.begin(
+      toSessionUser(message.user, attempt.task?.owner),
+      (reason) => revoke(`${reason}, which ends the command`),
+    );
+  }
+
+  private stream(attempt: Attempt, message: ExecMessage, reply: Reply): void {
+    const { attemptId, argv, env, terminal } = message;
+    this.deps.log.info('exec started', { attemptId, program: argv[0] });
+    const token = Buffer.from(this.deps.random.bytes(TOKEN_BYTES)).toString('hex');
+    const exec: StreamedExec = new StreamedExec(this.deps, {
+      attemptId,
+      token,
+      spec: { argv, env, terminal },
+      over: () => {
+        this.open.delete(exec);
+        endSession();
+      },
+    });
+    const endSession = this.beginSession(attempt, message, (failure) => exec.destroy(failure));
+    this.open.add(exec);
+    reply({ token });
+  }
+
+  private runBuffered(
+    attempt: Attempt,
+    message: ExecMessage,
+    { stdin, timeoutMs }: NonNullable<ExecMessage['buffered']>,
+    reply: Reply,
+  ): void {
+    const { clock } = this.deps;
+    const { argv, env } = message;
+    const kept = { stdout: Buffer.alloc(0), stderr: Buffer.alloc(0) };
+    const flags = { truncated: false, timedOut: false };
+    const timer = clock.after(timeoutMs, () => {
+      flags.timedOut = true;
+      command.destroy();
+    });
+    let revocation: string | undefined;
+    const endSession = this.beginSession(attempt, message, (failure) => {
+      revocation = failure;
+      command.destroy();
+    });
+    const command = this.start(
+      attempt,
+      { argv, env },
+      {
+        output: (stream, bytes) => {
+          const freeBytes = limits.execOutputBytes - kept[stream].length;
+          if (bytes.length > freeBytes) flags.truncated = true;
+          if (freeBytes > 0)
+            kept[stream] = Buffer.concat([kept[stream], bytes.subarray(0, freeBytes)]);
+        },
+        drained: () => undefined,
+        ended: (end) => {
+          timer.cancel();
+          endSession();
+          const failure = revocation ?? ('failure' in end ? end.failure : undefined);
+          const texts = { stdout: kept.stdout.toString(), stderr: kept.stderr.toString() };
+          reply(
+            'failure' in end || failure !== undefined
+              ? { failure }
+              : { result: { ...end, ...texts, ...flags } },
+          );
+        },
+      },
+    );
+    if (stdin !== '') command.write(Buffer.from(stdin));
+    command.end();
+  }
+}

@@ -1,0 +1,49 @@
+/**
+ * Translates a container's `volumes` and its Docker `volume` parameters into mounts and Docker
+ * volumes.
+ */
+import type {
+  ContainerInfo,
+  ContainerVolume,
+} from '../../../protocol/tasks/spec/container-info.ts';
+import { getParameterValues } from '../../../protocol/tasks/spec/docker-parameters.ts';
+import type { EngineVolume, Mount } from '../../ports/containers.ts';
+
+/** With `makesHostPaths`, missing host paths are created, as Mesos does for the type DOCKER. */
+export function translateVolumes({ volumes = [], docker }: ContainerInfo, makesHostPaths = false) {
+  const all = [
+    ...volumes.map((volume) => translateVolume(volume, makesHostPaths)),
+    ...getParameterValues(docker?.parameters, 'volume').map((text) => {
+      const [name, target, mode] = text.split(':');
+      return toMountOrVolume({ name: name!, target: target!, readOnly: mode === 'ro' });
+    }),
+  ];
+  return {
+    mounts: all.filter((one) => 'source' in one),
+    engineVolumes: all.filter((one) => 'name' in one),
+  };
+}
+
+function translateVolume(volume: ContainerVolume, isMade: boolean): Mount | EngineVolume {
+  const { container_path: target, mode, host_path, source } = volume;
+  const readOnly = mode === 'RO';
+  if (source?.type === 'DOCKER_VOLUME') {
+    const { name, driver, driver_options } = source.docker_volume;
+    const options = driver_options?.parameter.map(({ key, value }) => [key, value]) ?? [];
+    return toMountOrVolume({
+      name,
+      driver,
+      options: Object.fromEntries(options),
+      target,
+      readOnly,
+    });
+  }
+  const named = source?.type === 'HOST_PATH' ? source.host_path : source?.sandbox_path;
+  return { source: named?.path ?? host_path!, target, readOnly, ...(isMade && { isMade }) };
+}
+
+/** As in `docker run -v`, a name with a slash is a path. */
+function toMountOrVolume(volume: EngineVolume): Mount | EngineVolume {
+  const { name, target, readOnly } = volume;
+  return /^\.|\//.test(name) ? { source: name, target, readOnly, isMade: true } : volume;
+}

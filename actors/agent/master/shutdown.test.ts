@@ -1,0 +1,91 @@
+/** Tests attempts across an agent shutdown, a host reboot and a change of the wall clock. */
+import { expect, it } from 'vitest';
+import type { AgentOptions } from '../model/options.ts';
+import { AgentWorld, launchMessage } from '../testing/world.ts';
+
+const HOUR_MS = 3_600_000;
+
+function running(options: Partial<AgentOptions> = {}) {
+  const machine = { bootId: 'first' };
+  const uptime = () => ({ ...machine, ms: world.clock.nowMs });
+  const world: AgentWorld = AgentWorld.registered({ uptime, ...options });
+  world.launch('a.1', { timeoutMs: 60_000 });
+  const last = () =>
+    [
+      ...world.updates('a.1'),
+      ...world.messages('register').flatMap(({ attempts }) => attempts[0]?.unacknowledged ?? []),
+    ].sort((a, b) => b.number - a.number)[0];
+  return { world, machine, last };
+}
+
+it('a shutdown leaves running attempts alone, and releases those that have not begun', () => {
+  const { world } = running();
+  world.sendFromMaster(launchMessage('b.1'));
+  const stopped = world.stop();
+  world.run(100);
+  expect(stopped.done).toBe(true);
+  expect(world.agent.shutdownReport).toEqual({ ended: 0, running: 1 });
+  expect(world.sent.at(-1)?.message).toMatchObject({ type: 'leaving', restarts: true });
+  expect(world.updates('b.1')).toMatchObject([{ reason: 'REASON_AGENT_DRAINING' }]);
+  world.restart();
+  expect(world.states('a.1')).toEqual(['TASK_RUNNING']);
+});
+
+it('a shutdown that requeues reports its tasks as lost with their host', () => {
+  const { world, last } = running({ tasksAtStop: () => 'requeue' });
+  world.stop();
+  world.run(100);
+  expect(last()).toMatchObject({ state: 'TASK_LOST', reason: 'REASON_AGENT_RESTARTED' });
+  expect(world.sent.at(-1)?.message).toMatchObject({ type: 'leaving', restarts: false });
+});
+
+it.each([HOUR_MS, -HOUR_MS])('a timeout holds when the clock jumps by %i ms', (jumpMs) => {
+  const { world, last } = running();
+  world.clock.wallOffsetMs += jumpMs;
+  world.restart();
+  world.run(58_000);
+  expect(last()?.state).toBe('TASK_RUNNING');
+  world.run(3_000);
+  expect(last()?.reason).toBe('REASON_MAX_COMPLETION_TIME_REACHED');
+  expect(last()?.used?.wallSeconds).toBeCloseTo(60, 0);
+});
+
+it.each([
+  [0, 0],
+  [HOUR_MS, 0],
+  [0, HOUR_MS],
+  [-HOUR_MS, 0],
+  [0, -HOUR_MS],
+])(
+  'an exit while the agent was down gets the right time (clock jumps by %i before, %i after)',
+  (before, after) => {
+    const { world, last } = running();
+    const { clock } = world;
+    world.crash();
+    clock.advance(10_000);
+    clock.wallOffsetMs += before;
+    const atMs = clock.wallMs();
+    world.processes.end('a.1', { kind: 'exited', exitCode: 7, atMs });
+    clock.wallOffsetMs += after;
+    clock.advance(100_000);
+    world.restart();
+    expect(last()).toMatchObject({
+      reason: 'REASON_COMMAND_EXITED',
+      exitCode: 7,
+      atMs: atMs + after,
+    });
+    if (before !== after) expect(last()?.used?.wallSeconds).toBeCloseTo(10, 0);
+  },
+);
+
+it.each([
+  ['first', 'REASON_EXIT_UNKNOWN'],
+  ['second', 'REASON_AGENT_RESTARTED'],
+])('what is gone in the %s boot is lost with %s', (bootId, reason) => {
+  const { world, machine, last } = running();
+  world.crash();
+  world.processes.end('a.1', { kind: 'vanished' });
+  machine.bootId = bootId;
+  world.restart();
+  expect(last()).toMatchObject({ state: 'TASK_LOST', reason });
+});

@@ -1,0 +1,107 @@
+/**
+ * Graceful shutdown of an agent: stops or keeps its attempts, and waits a limited time for them and
+ * for the master's acknowledgements.
+ */
+
+import type { Clock, Logger } from '../../ports/actor.ts';
+import type { AttemptManager } from '../attempts/attempt-manager.ts';
+import { getKillGraceMs } from '../model/attempt.ts';
+import type { AgentTiming, TasksAtStop } from '../model/options.ts';
+import type { Verdict } from '../model/status.ts';
+import type { StatusUpdateManager } from '../status-updates/status-update-manager.ts';
+import type { Registration } from './registration.ts';
+
+/** The numbers of attempts that the shutdown ended, and left running. */
+export interface ShutdownReport {
+  readonly ended: number;
+  readonly running: number;
+}
+
+const requeued: Verdict = {
+  state: 'TASK_LOST',
+  reason: 'REASON_AGENT_RESTARTED',
+  message: 'The agent was stopped, and its tasks cannot keep running without it',
+};
+
+export interface ShutdownDeps {
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly timing: AgentTiming;
+  readonly attempts: AttemptManager;
+  readonly updates: StatusUpdateManager;
+  readonly registration: Registration;
+}
+
+export class Shutdown {
+  private readonly deps: ShutdownDeps;
+  private readonly tasks: TasksAtStop;
+  /** Undefined once the shutdown is complete. */
+  private waiting: (() => void)[] | undefined = [];
+  private awaitsAcknowledgement = false;
+  private ended = 0;
+
+  constructor(deps: ShutdownDeps, tasks: TasksAtStop) {
+    this.deps = deps;
+    this.tasks = tasks;
+  }
+
+  get report(): ShutdownReport {
+    return { ended: this.ended, running: [...this.deps.attempts.live()].length };
+  }
+
+  /** Whether the master should expect the agent back. */
+  get restarts(): boolean {
+    return this.tasks === 'keep' && this.report.running > 0;
+  }
+
+  begin(): void {
+    const { attempts, timing, clock } = this.deps;
+    attempts.stopAdmitting();
+    const live = [...attempts.live()];
+    if (this.tasks !== 'keep') this.ended = live.filter(({ started }) => started).length;
+    for (const attempt of live) {
+      // An attempt that has not begun to launch is always released, so that it can run elsewhere.
+      if (this.tasks === 'keep' && !attempt.lifecycle.matches('checkpointing')) continue;
+      const graceMs = Math.min(timing.stopGraceMaxMs, getKillGraceMs(attempt));
+      const isRequeued = this.tasks === 'requeue' && !attempt.lifecycle.matches('checkpointing');
+      attempts.runner.stop(attempt, 'agentShutdown', graceMs, isRequeued ? requeued : undefined);
+    }
+    const forceMs = timing.stopGraceMaxMs + 2 * timing.stopAcknowledgeMs;
+    clock.after(forceMs, () => this.finish('timed out waiting for attempts'));
+  }
+
+  endTurn(): void {
+    const { attempts, updates, clock, timing } = this.deps;
+    for (const { lifecycle } of attempts.live())
+      if (this.tasks !== 'keep' || !lifecycle.matches('running')) return;
+    if (updates.openCount === 0) this.finish('all updates are acknowledged');
+    else if (!this.awaitsAcknowledgement) {
+      this.awaitsAcknowledgement = true;
+      clock.after(timing.stopAcknowledgeMs, () =>
+        this.finish('unacknowledged updates are left for the next start'),
+      );
+    }
+  }
+
+  whenComplete(done: () => void): void {
+    if (this.waiting === undefined) done();
+    else this.waiting.push(done);
+  }
+
+  complete(): void {
+    const { waiting = [] } = this;
+    this.waiting = undefined;
+    for (const done of waiting) done();
+  }
+
+  private finish(reason: string): void {
+    const { registration, log, updates } = this.deps;
+    if (!registration.lifecycle.matches('leaving')) return;
+    log.info('agent shutting down', {
+      why: reason,
+      tasks: this.report,
+      unacknowledged: updates.openCount,
+    });
+    registration.lifecycle.send({ type: 'DRAINED' });
+  }
+}

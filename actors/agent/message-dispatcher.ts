@@ -1,0 +1,121 @@
+/**
+ * Decodes the messages from masters, applies fencing by epoch, and dispatches each message to its
+ * handler.
+ */
+
+import {
+  type AgentMessageBody,
+  type MasterMessage,
+  type MasterMessages,
+  readMasterMessage,
+} from '../../protocol/agents/messages.ts';
+import type { Handlers } from '../../protocol/core/checks.ts';
+import type { MesozooError } from '../../protocol/core/errors.ts';
+import type { MasterId } from '../../protocol/core/ids.ts';
+import type { InjectedBugs } from '../core/injected-bugs.ts';
+import type { Delivery, Logger } from '../ports/actor.ts';
+import type { Processes } from '../ports/processes.ts';
+import type { AttemptManager } from './attempts/attempt-manager.ts';
+import type { AttachManager } from './exec/attach-manager.ts';
+import type { ExecManager } from './exec/exec-manager.ts';
+import type { OutputStreamer } from './exec/output-streamer.ts';
+import type { Registration } from './master/registration.ts';
+import type { DeviceAllocator } from './resources/device-allocator.ts';
+import type { StatusUpdateManager } from './status-updates/status-update-manager.ts';
+
+/** For deduplication. A duplicate message follows its original closely. */
+const SIGNALS_REMEMBERED = 256;
+
+export interface MessageDispatcherDeps {
+  readonly log: Logger;
+  readonly injectedBugs: InjectedBugs;
+  readonly registration: Registration;
+  readonly attempts: AttemptManager;
+  readonly devices: DeviceAllocator;
+  readonly updates: StatusUpdateManager;
+  readonly output: OutputStreamer;
+  readonly attachments: AttachManager;
+  readonly execs: ExecManager;
+  readonly processes: Processes;
+  readonly send: (to: MasterId, message: AgentMessageBody) => void;
+}
+
+export class MessageDispatcher {
+  private readonly deps: MessageDispatcherDeps;
+  private readonly handlers: Handlers<MasterMessages>;
+  /** Counts rejected messages by type. */
+  readonly rejected = new Map<MasterMessage['type'], number>();
+
+  constructor(deps: MessageDispatcherDeps) {
+    this.deps = deps;
+    this.handlers = createHandlers(deps);
+  }
+
+  receive({ payload }: Delivery): void {
+    const { log, registration, injectedBugs } = this.deps;
+    let message: MasterMessage;
+    try {
+      message = readMasterMessage(payload);
+    } catch (error) {
+      const { code, message: reason } = error as MesozooError;
+      log.warn('ignoring invalid message from master', { code, reason });
+      return;
+    }
+    if (registration.lifecycle.isDone()) return;
+    if (registration.passesEpochFence(message, injectedBugs.has('stale-epoch-accepted')))
+      (this.handlers[message.type] as (message: MasterMessage) => void)(message);
+    else {
+      this.rejected.set(message.type, (this.rejected.get(message.type) ?? 0) + 1);
+      log.debug('message from master rejected', {
+        messageType: message.type,
+        epoch: message.epoch,
+      });
+    }
+  }
+}
+
+function createHandlers(deps: MessageDispatcherDeps): Handlers<MasterMessages> {
+  const { registration, attempts, updates, output, attachments, processes, send } = deps;
+  const signalsSent: string[] = [];
+  return {
+    registered: (message) => registration.registered(message),
+    registerAgain: () => registration.registerAgain(),
+    ping: (message) => registration.ping(message),
+    launch: (message) => deps.devices.launch(message),
+    kill: ({ attemptId, graceMs }) => attempts.kill(attemptId, graceMs),
+    abandon: ({ attemptId }) => attempts.abandon(attemptId),
+    message: ({ attemptId, data }) => attempts.hooks.custom.messageTo(attemptId, data),
+    removeVolume: ({ masterId, volumeId }) =>
+      attempts.hooks.volumes.remove(volumeId, () =>
+        send(masterId, { type: 'volumeRemoved', volumeId }),
+      ),
+    acknowledge: ({ attemptId, number }) => updates.acknowledge(attemptId, number),
+    readOutput: ({ masterId, requestId, attemptId, stream, offset, length }) => {
+      const read = output.read(attemptId, stream, offset, length);
+      send(masterId, { type: 'outputRead', requestId, ...read });
+    },
+    follow: ({ masterId, requestId, attemptId, taskId, leaseMs, listeners }) => {
+      const following = output.follow(attemptId, taskId, leaseMs, listeners);
+      send(masterId, { type: 'following', requestId, ...following });
+    },
+    attach: ({ masterId, requestId, attemptId, user }) =>
+      send(masterId, { type: 'attached', requestId, ...attachments.attach(attemptId, user) }),
+    exec: (message) =>
+      deps.execs.run(message, (reply) =>
+        send(message.masterId, { type: 'executed', requestId: message.requestId, ...reply }),
+      ),
+    signal: ({ masterId, epoch, requestId, attemptId, signal, to }) => {
+      const attempt = attempts.running(attemptId);
+      const key = `${epoch} ${requestId}`;
+      if (attempt !== undefined && !signalsSent.includes(key)) {
+        if (signalsSent.push(key) > SIGNALS_REMEMBERED) signalsSent.shift();
+        attempts.runner.forwardSignal(attempt, signal, to);
+      }
+      send(masterId, { type: 'signalled', requestId, found: attempt !== undefined });
+    },
+    probeDirectory: ({ masterId, requestId, path, markerFile, account }) =>
+      processes.probeDirectory({ path, markerFile, account }, (result) =>
+        send(masterId, { type: 'directoryProbed', requestId, ...result }),
+      ),
+  };
+}

@@ -1,0 +1,162 @@
+/** The in-memory record of one attempt. Its statechart (`lifecycle`) alone holds its state. */
+
+import type { attemptMachine } from '../../../machines/agent/attempt.ts';
+import type { AttemptId } from '../../../protocol/core/ids.ts';
+import { NOTHING, type Resources } from '../../../protocol/resources/resources.ts';
+import { getTaskGraceMs } from '../../../protocol/tasks/spec/task-info.ts';
+import { formatExitCode } from '../../../protocol/tasks/text/format-result.ts';
+import type { Lifecycle } from '../../core/lifecycle.ts';
+import type { ProcessEnd } from '../../ports/processes.ts';
+import type { Moment } from './run-time.ts';
+import type { Status, Stopping } from './status.ts';
+import type { AssignedTask } from './task.ts';
+
+const MIB = 1024 * 1024;
+
+/**
+ * An executor's identifier for a started attempt, opaque to all other code. Plain data for the
+ * journal, without a field named `failure`.
+ */
+export type Handle = object;
+
+export type StartRecord = { readonly handle: Handle } & Moment;
+
+/**
+ * The peak allocation of a custom executor together with its tasks, in MiB. It never shrinks,
+ * because programs seldom release memory.
+ */
+export interface Allowance {
+  readonly mem: number;
+  readonly disk: number;
+}
+
+/** The health and readiness checks of a running attempt. */
+export interface RunningChecks {
+  /** Returns `status` with the current check results. */
+  withResults(status: Status): Status;
+  stop(): void;
+}
+
+export interface Attempt {
+  readonly attemptId: AttemptId;
+  /**
+   * Undefined if the launch was rejected. The attempt then exists only to deliver its terminal
+   * update.
+   */
+  readonly task: AssignedTask | undefined;
+  /** The task's resources, allocated while the attempt is live. */
+  readonly resources: Resources;
+  readonly lifecycle: Lifecycle<typeof attemptMachine>;
+  /** Set for a custom executor once it has had a task. */
+  allowed?: Allowance | undefined;
+  started?: StartRecord | undefined;
+  /** `saved` is true once the stop reason is checkpointed. */
+  stopping?: Stopping & { readonly saved: boolean };
+  /** The terminal status. Set before the statechart receives the event that ends the attempt. */
+  end?: Status;
+  /** A file transfer in progress, before the start or after the exit. */
+  transfer?: { cancel(): void } | undefined;
+  /** Set at the start if the task has checks. */
+  checks?: RunningChecks;
+  deadline?: { cancel(): void };
+  /** The peak sampled memory. Undefined if the attempt ended before the first sample. */
+  memMiBMax?: number;
+}
+
+export function isLive(attempt: Attempt): boolean {
+  return !attempt.lifecycle.matches('ended') && !attempt.lifecycle.isDone();
+}
+
+/** An attempt keeps its full allocation until its last process has exited. */
+export function getAllocation(attempt: Attempt): Resources {
+  return isLive(attempt) ? attempt.resources : NOTHING;
+}
+
+/**
+ * The task's grace period between SIGTERM and SIGKILL, used unless a kill message specifies one.
+ */
+export function getKillGraceMs({ task }: Pick<Attempt, 'task'>): number {
+  return task === undefined ? 0 : getTaskGraceMs(task.info);
+}
+
+/** Maps a process exit to a Mesos task status. */
+export function toTerminalStatus(
+  end: ProcessEnd,
+  stopping: Stopping | undefined,
+  memMiBSeen = 0,
+): Status {
+  const { cpuSeconds, memBytesMax = 0, limitation } = end.kind === 'vanished' ? {} : end;
+  // The kernel reports the peak of the largest process. The peak of all processes together is known
+  // only from samples.
+  const memMiB = Math.max(memMiBSeen, Math.round((memBytesMax / MIB) * 10) / 10);
+  const details = {
+    ...(end.kind === 'exited' && { exitCode: end.exitCode }),
+    ...(end.kind === 'exited' && end.notExecuted && { notExecuted: true }),
+    ...(end.kind === 'signalled' && { signal: end.signal }),
+    ...(cpuSeconds !== undefined && {
+      used: { cpuSeconds, ...(memMiB > 0 && { memMiB }) },
+    }),
+  };
+  if (stopping?.verdict !== undefined) return { ...stopping.verdict, ...details };
+  if (stopping?.cause === 'timedOut')
+    return {
+      state: 'TASK_FAILED',
+      reason: 'REASON_MAX_COMPLETION_TIME_REACHED',
+      message: 'Command ran longer than its timeout',
+      ...details,
+    };
+  if (stopping !== undefined)
+    return {
+      state: 'TASK_KILLED',
+      reason: 'REASON_TASK_KILLED',
+      message:
+        stopping.cause === 'agentShutdown' ? 'The agent was stopped' : `Command ${formatExit(end)}`,
+      ...details,
+    };
+  if (limitation !== undefined && details.exitCode !== 0)
+    return { state: 'TASK_FAILED', ...limitation, ...details };
+  switch (end.kind) {
+    case 'exited':
+      if (end.exitCode === 0)
+        return {
+          state: 'TASK_FINISHED',
+          ...(limitation && { message: limitation.message }),
+          ...details,
+        };
+      return {
+        state: 'TASK_FAILED',
+        reason: 'REASON_COMMAND_EXITED',
+        message: `Command ${formatExit(end)}`,
+        ...details,
+      };
+    case 'signalled':
+      return {
+        state: 'TASK_FAILED',
+        reason: 'REASON_COMMAND_SIGNALLED',
+        message: `Command ${formatExit(end)}`,
+        ...details,
+      };
+    case 'vanished':
+      return {
+        state: 'TASK_LOST',
+        reason: 'REASON_EXIT_UNKNOWN',
+        message: `Command ${formatExit(end)}`,
+      };
+    default:
+      return end satisfies never;
+  }
+}
+
+function formatExit(end: ProcessEnd): string {
+  switch (end.kind) {
+    case 'exited':
+      return `exited with status ${formatExitCode(end.exitCode)}`;
+    case 'signalled':
+      return `terminated with signal ${end.signal}`;
+    case 'vanished':
+      if (end.reason !== undefined) return `is gone: ${end.reason}`;
+      return 'is gone and left no exit status: the host was rebooted, or its wrapper process was killed';
+    default:
+      return end satisfies never;
+  }
+}

@@ -1,0 +1,78 @@
+/** The terminal statuses of attempts that never ran. */
+import { type Resources, scalarNames } from '../../../protocol/resources/resources.ts';
+import type { Attempt } from './attempt.ts';
+import type { Status } from './status.ts';
+
+/** The launch message was lost or is still in flight. If it arrives later, it must not run. */
+export const killedBeforeLaunch: Status = {
+  state: 'TASK_KILLED',
+  reason: 'REASON_TASK_KILLED_DURING_LAUNCH',
+  message: 'Killed before it was launched',
+};
+
+const killedDuringLaunch: Status = {
+  state: 'TASK_KILLED',
+  reason: 'REASON_TASK_KILLED_DURING_LAUNCH',
+  message: 'Killed before it was started',
+};
+
+/** The attempt has not started and never will, so the master may run the task elsewhere. */
+export const rejectedAtShutdown: Status = {
+  state: 'TASK_LOST',
+  reason: 'REASON_AGENT_DRAINING',
+  message: 'It never ran: the agent is stopping',
+};
+
+/**
+ * The reply to a kill of an attempt that has a tombstone. The master already knows how it ended, or
+ * has abandoned it.
+ */
+export const alreadyEnded: Status = {
+  state: 'TASK_KILLED',
+  reason: 'REASON_TASK_KILLED',
+  message: 'The attempt had already ended when the kill arrived',
+};
+
+export const lostBeforeReport: Status = {
+  state: 'TASK_LOST',
+  reason: 'REASON_AGENT_RESTARTED',
+  message: 'The agent was restarted after it had rejected the launch',
+};
+
+/** The master may run the task elsewhere. */
+export function insufficientResources(reason: string): Status {
+  return {
+    state: 'TASK_LOST',
+    reason: 'REASON_INSUFFICIENT_RESOURCES',
+    message: `It never ran: ${reason}`,
+  };
+}
+
+/** The leader could not find the task's secrets on any master. */
+export const secretsLost: Status = {
+  state: 'TASK_FAILED',
+  reason: 'REASON_TASK_INVALID',
+  message:
+    'It never ran: no running master has its secrets. Start the master that accepted the task and retry, or submit it again',
+};
+
+/** The task fails, because no other agent of this version could run it either. */
+export function invalidTask(error: string): Status {
+  return {
+    state: 'TASK_FAILED',
+    reason: 'REASON_TASK_INVALID',
+    message: `It never ran: the agent does not understand ${error}`,
+  };
+}
+
+/** Returns the status of an attempt that was stopped before it started. */
+export function getNeverStartedStatus({ stopping }: Pick<Attempt, 'stopping'>): Status {
+  if (stopping?.verdict !== undefined) return stopping.verdict;
+  return stopping?.cause === 'agentShutdown' ? rejectedAtShutdown : killedDuringLaunch;
+}
+
+export function formatResources(resources: Resources): string {
+  const scalars = scalarNames.map((name) => `${name} ${resources[name]}`);
+  const ports = resources.ports.map(([first, last]) => `${first}-${last}`);
+  return [...scalars, ...(ports.length > 0 ? [`ports ${ports.join(' ')}`] : [])].join(', ');
+}

@@ -1,0 +1,102 @@
+/** The options and timing parameters of an agent. */
+
+import type { Account } from '../../../protocol/auth/accounts.ts';
+import type { Resources } from '../../../protocol/resources/resources.ts';
+import type { InjectedBugs } from '../../core/injected-bugs.ts';
+import type { HttpSettings } from '../../shared/http/server.ts';
+import type { SingleMetric } from '../../shared/prometheus.ts';
+import type { HostGpus } from './gpus.ts';
+import type { Uptime } from './run-time.ts';
+
+/**
+ * What happens to tasks when the agent shuts down. `keep`: they keep running, and the next agent
+ * process recovers them. `requeue`: they are killed and rescheduled. `end`: they are killed.
+ */
+export type TasksAtStop = 'keep' | 'requeue' | 'end';
+
+export interface AgentOptions {
+  readonly cluster: string;
+  readonly hostname: string;
+  /** The address at which other hosts reach the agent and its tasks. */
+  readonly ip?: string;
+  /** The readable prefix of a new agent's id. */
+  readonly name?: string;
+  /** The account that the agent runs as. */
+  readonly account?: Account;
+  /** Undefined on a host without GPUs. */
+  readonly gpus?: HostGpus | undefined;
+  readonly total: Resources;
+  readonly attributes: Readonly<Record<string, string>>;
+  readonly version: string;
+  /**
+   * The name of the agent's joined host. If set, the agent acts only for that host and has no
+   * session.
+   */
+  readonly machine?: string;
+  /**
+   * The system's `user:password` for the digest scheme, which protects the agent's znode and
+   * unseals payloads. With `machine` it is that host's secret.
+   */
+  readonly digest: string;
+  /** An absolute path, for display only. */
+  readonly dataDirectory?: string;
+  readonly timing?: Partial<AgentTiming>;
+  /** If absent, HTTP is disabled. */
+  readonly http?: HttpSettings;
+  /** Returns the Prometheus metrics of the process. */
+  readonly series?: () => readonly SingleMetric[];
+  /** If absent, run times are measured with the wall clock. */
+  readonly uptime?: () => Uptime;
+  /** Called at shutdown. Defaults to `keep`. */
+  readonly tasksAtStop?: () => TasksAtStop;
+  /** The agent was started only to kill the tasks of a previous run, and launches nothing. */
+  readonly onlyCleansUp?: boolean;
+  readonly injectedBugs?: InjectedBugs;
+}
+
+export interface AgentTiming {
+  readonly sessionTimeoutMs: number;
+  /** The range of the exponential backoff between registration attempts, before jitter. */
+  readonly registrationBackoffMinMs: number;
+  readonly registrationBackoffMaxMs: number;
+  /** How long status updates linger to be batched with others. */
+  readonly updateLingerMs: number;
+  readonly updateRetryMinMs: number;
+  readonly updateRetryMaxMs: number;
+  /** The agent's znode is rewritten at most once in this time. */
+  readonly znodeIntervalMs: number;
+  readonly usageIntervalMs: number;
+  /** How long a custom executor may take to subscribe, after its start or a disconnect. */
+  readonly executorRegistrationTimeoutMs: number;
+  /** The poll interval for followed output. */
+  readonly followIntervalMs: number;
+  /** Sandboxes of ended attempts are removed when they exceed this age, count or total size. */
+  readonly sandboxRetentionMs: number;
+  readonly sandboxesKept: number;
+  readonly sandboxBytesMax: number;
+  /** At shutdown: caps the grace period between SIGTERM and SIGKILL. */
+  readonly stopGraceMaxMs: number;
+  /** At shutdown: how long to wait for the last updates to be acknowledged. */
+  readonly stopAcknowledgeMs: number;
+  /** The journal is compacted when it exceeds this size. */
+  readonly journalCompactBytes: number;
+}
+
+export const defaultAgentTiming: AgentTiming = {
+  sessionTimeoutMs: 6_000,
+  registrationBackoffMinMs: 100,
+  registrationBackoffMaxMs: 5_000,
+  updateLingerMs: 20,
+  updateRetryMinMs: 1_000,
+  updateRetryMaxMs: 30_000,
+  znodeIntervalMs: 1_000,
+  usageIntervalMs: 1_000,
+  executorRegistrationTimeoutMs: 60_000,
+  followIntervalMs: 100,
+  sandboxRetentionMs: 7 * 24 * 3_600_000,
+  sandboxesKept: 100_000,
+  sandboxBytesMax: 1024 ** 3,
+  stopGraceMaxMs: 3_000,
+  stopAcknowledgeMs: 1_500,
+  journalCompactBytes: 4 * 1024 * 1024,
+};

@@ -1,0 +1,20 @@
+/** The status of an attempt, and the reasons for which the agent stops one. */
+import type { StatusUpdate } from '../../../protocol/agents/messages.ts';
+
+/** A status update before the status update manager has numbered it. */
+export type Status = Omit<StatusUpdate, 'attemptId' | 'number' | 'atMs'> & {
+  readonly atMs?: number;
+};
+
+/** Why an attempt is being stopped. Determines its terminal update; `abandoned` sends none. */
+export type StopCause = 'requested' | 'agentShutdown' | 'timedOut' | 'failed' | 'abandoned';
+
+/** The terminal status of an attempt that the agent stops, however its command then exits. */
+export type Verdict = Pick<StatusUpdate, 'state' | 'reason' | 'message'>;
+
+export interface Stopping {
+  readonly cause: StopCause;
+  readonly graceMs: number;
+  /** Set for the cause `failed`, and when an agent that shuts down requeues its tasks. */
+  readonly verdict?: Verdict;
+}

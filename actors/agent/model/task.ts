@@ -1,0 +1,38 @@
+/** A task as the master assigned it to this agent, with the volumes and GPUs that the agent added. */
+import type { ExecutorName, Membership, Origin } from '../../../protocol/agents/messages.ts';
+import type { AttemptId } from '../../../protocol/core/ids.ts';
+import type { ExecutorProgram } from '../../../protocol/frameworks/executor-api.ts';
+import type { TaskInfo } from '../../../protocol/tasks/spec/task-info.ts';
+import type { AssignedGpus } from './gpus.ts';
+
+/** Checkpointed in the journal until the attempt's terminal update is acknowledged. */
+export interface AssignedTask {
+  readonly attemptId: AttemptId;
+  readonly info: TaskInfo;
+  /** Absent for the user `local`. */
+  readonly owner?: string;
+  readonly executor: ExecutorName | 'custom';
+  readonly volumes?: readonly AssignedVolume[];
+  readonly origin?: Origin;
+  /** The `MESOS_*` variables of a framework's task. The task's own variables override them. */
+  readonly mesosVariables?: Readonly<Record<string, string>>;
+  readonly membership?: Membership;
+  /** Set if this attempt is the process of a custom executor. */
+  readonly program?: ExecutorProgram;
+  /** The full TaskInfo for the task's custom executor; `info` then has only what the agent needs. */
+  readonly forExecutor?: TaskInfo;
+  /** Chosen by the agent. Undefined on a host without GPUs. */
+  readonly gpus?: AssignedGpus;
+}
+
+export interface AssignedVolume {
+  readonly id: string;
+  readonly name: string;
+  /** The path on the host. */
+  readonly directory: string;
+  /** The path that the task sees: relative to its sandbox, or absolute. */
+  readonly path: string;
+  /** Undefined for a directory that the tasks of a default executor share. */
+  readonly sizeMiB?: number;
+  readonly isReadOnly?: boolean;
+}

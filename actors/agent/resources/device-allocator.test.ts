@@ -1,0 +1,82 @@
+import { expect, it } from 'vitest';
+import { NOTHING } from '../../../protocol/resources/resources.ts';
+import { AgentWorld, launchMessage, total } from '../testing/world.ts';
+
+const all = [0, 1].map((index) => ({ id: `GPU-${index}`, index, deviceNode: `nvidia${index}` }));
+const oneGpu = { resources: { ...NOTHING, gpus: 1 } };
+
+function started() {
+  const gpus = { all, own: all, sharedNodes: ['nvidiactl'] };
+  const world = AgentWorld.registered({ gpus, total: { ...total, gpus: 2 } });
+  const visible = () => world.processes.launches.map(({ env }) => env.CUDA_VISIBLE_DEVICES);
+  const takenAfter = (ms: number) => {
+    world.run(ms);
+    world.sendFromMaster({ type: 'ping' });
+    return world.messages('pong').at(-1)?.externallyUsed;
+  };
+  return { world, visible, takenAfter };
+}
+
+it('a GPU belongs to one attempt until it ends, even across a restart; other attempts see none', () => {
+  const { world, visible } = started();
+  world.launch('a.1', oneGpu);
+  world.restart();
+  world.launch('b.1', oneGpu);
+  const environment = { variables: [{ name: 'CUDA_VISIBLE_DEVICES', value: '0' }] };
+  world.launch('none.1', { info: { command: { value: 'true', environment } } });
+  world.processes.end('a.1', { kind: 'exited', exitCode: 0 });
+  world.run(10);
+  world.launch('c.1', oneGpu);
+  expect(visible()).toEqual(['GPU-0', 'GPU-1', '', 'GPU-0']);
+  expect(world.processes.launches.slice(1, 3).map(({ devices }) => devices)).toEqual([
+    { given: ['nvidia1', 'nvidiactl'], closed: ['nvidia0'] },
+    { given: [], closed: ['nvidia0', 'nvidia1'] },
+  ]);
+});
+
+it('an externally used GPU is skipped, named in the rejection with its process, and offered again when free', () => {
+  const { world, visible, takenAfter } = started();
+  world.busyGpus.set('GPU-0', 4711);
+  world.launch('a.1', oneGpu);
+  world.busyGpus.set('GPU-1', 1);
+  world.launch('b.1', oneGpu);
+  expect(visible()).toEqual(['GPU-1']);
+  expect(world.updates('b.1')).toMatchObject([
+    { state: 'TASK_LOST', message: expect.stringContaining('(GPU-0 by process 4711)') },
+  ]);
+  expect(takenAfter(12_000)).toMatchObject({ gpus: 1 });
+  world.busyGpus.delete('GPU-0');
+  expect(takenAfter(6_000)).toBeUndefined();
+});
+
+it('an attempt that is killed during the GPU probe never starts', () => {
+  const { world, visible } = started();
+  world.sendFromMaster(launchMessage('a.1', oneGpu));
+  world.kill('a.1', 0);
+  world.run(100);
+  expect(visible()).toEqual([]);
+  expect(world.states('a.1')).toEqual(['TASK_KILLED']);
+});
+
+it('ports of other programs are reported as externally used, those of attempts are not', () => {
+  const { world, takenAfter } = started();
+  world.launch('a.1', { resources: { ...NOTHING, ports: [[31000, 31000]] } });
+  for (const port of [22, 31002, 31000, 31001]) world.listening.add(port);
+  world.launch('b.1', { resources: { ...NOTHING, ports: [[31001, 31001]] } });
+  expect(world.updates('b.1')).toMatchObject([{ reason: 'REASON_INSUFFICIENT_RESOURCES' }]);
+  expect(takenAfter(0)?.ports).toEqual([[31001, 31002]]);
+  world.listening.clear();
+  expect(takenAfter(6_000)).toBeUndefined();
+});
+
+it('a new leader learns the externally used resources without a ping', () => {
+  const { world } = started();
+  world.listening.add(31001);
+  world.launch('a.1', { resources: { ...NOTHING, ports: [[31001, 31001]] } });
+  world.tree.lead('m2', 11);
+  world.run(1000);
+  expect(world.messages('pong').at(-1)).toMatchObject({
+    epoch: 11,
+    externallyUsed: { ports: [[31001, 31001]] },
+  });
+});

@@ -1,0 +1,61 @@
+import { expect, test } from 'vitest';
+import { AgentWorld, launchMessage } from '../testing/world.ts';
+
+const id = 'v-0123456789abcdef';
+
+function started(failure?: string) {
+  const world = new AgentWorld();
+  const bytes = new Map([
+    [id, 0],
+    ['shared.left', 0],
+  ]);
+  world.morePorts = {
+    volumes: {
+      getPath: (one) => `/volumes/${one}`,
+      list: () => [...bytes.keys()],
+      create: (_ids, _account, done) => done(failure),
+      measure: (_, done) => done(new Map(bytes)),
+      remove: (one, done) => done(void bytes.delete(one)),
+    },
+  };
+  world.tree.lead('m1', 10);
+  world.restart();
+  const runWithVolume = (attemptId: string) => {
+    world.sendFromMaster({
+      ...launchMessage(attemptId),
+      volumes: [{ id, name: 'v', path: 'v', sizeMiB: 1 }],
+    });
+    world.run(12_000);
+    return world.updates(attemptId).at(-1);
+  };
+  return { world, bytes, runWithVolume };
+}
+
+test('a task that grows a volume beyond its size is killed; a cleanup task is not', () => {
+  const { world, bytes, runWithVolume } = started();
+  runWithVolume('a.1');
+  bytes.set(id, 2 ** 21);
+  world.run(4_000);
+  bytes.set(id, 2 ** 22);
+  expect(world.states('a.1').at(-1)).toBe('TASK_FAILED');
+  expect(runWithVolume('b.1')?.state).toBe('TASK_RUNNING');
+});
+
+test('a directory that cannot be created fails the launch', () => {
+  expect(started('ENOSPC').runWithVolume('a.1')).toMatchObject({
+    state: 'TASK_FAILED',
+    message: expect.stringContaining('ENOSPC'),
+  });
+});
+
+test('a restart removes unused shared directories; a volume is removed on request once no attempt uses it', () => {
+  const { world, bytes, runWithVolume } = started();
+  runWithVolume('a.1');
+  world.restart();
+  world.sendFromMaster({ type: 'removeVolume', volumeId: id });
+  expect([...bytes.keys()]).toEqual([id]);
+  world.kill('a.1', 0);
+  world.run(50);
+  world.sendFromMaster({ type: 'removeVolume', volumeId: id });
+  expect([bytes.size, world.messages('volumeRemoved').length]).toEqual([0, 1]);
+});

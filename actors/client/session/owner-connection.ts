@@ -1,0 +1,389 @@
+/**
+ * The client's connection to the session owner, the coord that the session is attached to. Opens
+ * the session, pings the owner, and attaches the session to another coord when the owner fails.
+ * Only the quorum can declare a session expired, so the client keeps trying until it does.
+ */
+import type { SessionState } from '../../../machines/quorum/session.ts';
+import { pack } from '../../../protocol/core/codec.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { MemberId, SessionId } from '../../../protocol/core/ids.ts';
+import { limits } from '../../../protocol/core/limits.ts';
+import type { Subjects } from '../../../protocol/nats/subjects.ts';
+import type { SessionReplies } from '../../../protocol/znodes/znode-api.ts';
+import { msUntilAlignedTick } from '../../core/timer-coalescing.ts';
+import type { Logger, Ports } from '../../ports/actor.ts';
+import type { ClientTiming, CoordClientOptions } from '../contract.ts';
+import type { Outcome, RequestMultiplexer } from '../request-multiplexer.ts';
+import { parseOpenReply } from './decode.ts';
+import { backoffMs, isSessionGone, isTransient } from './request-queue.ts';
+import { computeTiming } from './timing.ts';
+
+/** The session's credentials and its current owner. */
+export interface Attachment {
+  readonly session: SessionId;
+  readonly password: string;
+  readonly incarnation: number;
+  /** Subject prefix for requests to the owner. Undefined while the session is not attached. */
+  readonly ownerSubject: string | undefined;
+  readonly member: MemberId;
+}
+
+export interface OwnerConnectionDeps {
+  readonly ports: Ports;
+  readonly options: CoordClientOptions;
+  readonly subjects: Subjects;
+  readonly log: Logger;
+  /** Undefined while the session is closed. */
+  readonly requests: () => RequestMultiplexer | undefined;
+  /** The subject to which the owner publishes the session's events. */
+  readonly eventsTo: () => string;
+  readonly state: () => SessionState;
+  /** False unless the session is connected, and after the close was sent: the owner then drops the session. */
+  readonly canSuspend: () => boolean;
+  /**
+   * Send time of the oldest request that the current owner has not answered, or now if there is
+   * none.
+   */
+  readonly oldestSentAtMs: () => number;
+  /**
+   * Called on every attach. `lastWriteNumber` is the number of the session's last applied write.
+   */
+  readonly onAttached: (lastWriteNumber: number) => void;
+  /** Called when the owner is lost, before the search for a new one starts. */
+  readonly onLost: () => void;
+  /** Called when the quorum reports that the session has expired. */
+  readonly onExpired: () => void;
+  /** Called when an event that the owner has published did not arrive. */
+  readonly onEventMissed: () => void;
+  /** Called when a ping was sent or answered, which changes `idleUntilMs`. */
+  readonly onPing: () => void;
+}
+
+/**
+ * Timers fire slightly early or late. A ping due within this time is sent without setting another
+ * timer.
+ */
+const TIMER_SLACK_MS = 2;
+
+export class OwnerConnection {
+  attachment: Attachment | undefined;
+  /** When a majority last confirmed the session, on this client's monotonic clock. */
+  confirmedMs = Number.NEGATIVE_INFINITY;
+  /** The zxid in the last ping reply. */
+  zxid = 0;
+  timeoutMs: number;
+  timing: ClientTiming;
+  /** Why the last attempt to open or attach failed. Reported by callers that stop waiting. */
+  lastError: MesozooError | undefined;
+  private readonly deps: OwnerConnectionDeps;
+  private lastReplyAtMs = 0;
+  private pingSentAtMs = 0;
+  private pingAtMs = 0;
+  /** Send time of the first ping since the owner last replied. */
+  private unansweredPingAtMs: number | undefined;
+  private attachAttempts = 0;
+  private attachAtMs = 0;
+  /** Number of the last event received in this attachment. */
+  private eventsSeen = 0;
+
+  constructor(deps: OwnerConnectionDeps) {
+    this.deps = deps;
+    const { timeoutMs, timing } = deps.options;
+    this.timeoutMs = timeoutMs;
+    this.timing = computeTiming(timeoutMs, undefined, timing);
+  }
+
+  get session(): SessionId | undefined {
+    return this.attachment?.session;
+  }
+
+  /**
+   * The time of the next ping, before which no tick is needed. Undefined while a reply is
+   * outstanding.
+   */
+  get idleUntilMs(): number | undefined {
+    const isWaiting = this.deps.state() !== 'connected' || this.unansweredPingAtMs !== undefined;
+    return isWaiting ? undefined : this.pingAtMs;
+  }
+
+  /**
+   * Returns the subject for a request in the session, or undefined while the session is not
+   * attached.
+   */
+  subject(name: Parameters<Subjects['atSessionOwner']>[1]): string | undefined {
+    const ownerSubject = this.attachment?.ownerSubject;
+    return ownerSubject === undefined
+      ? undefined
+      : this.deps.subjects.atSessionOwner(ownerSubject, name);
+  }
+
+  startAttaching(): void {
+    this.attachAttempts = 0;
+    this.tryToAttach();
+  }
+
+  handleConnectionChange(connected: boolean): void {
+    if (this.deps.requests() === undefined) return;
+    // Events published during a disconnect are lost. Attaching again triggers the check for missed
+    // events.
+    if (!connected) this.handleOwnerLost('disconnected');
+    else if (this.isAttaching()) this.startAttaching();
+  }
+
+  private renewLease(atMs: number): void {
+    this.confirmedMs = Math.max(this.confirmedMs, atMs);
+  }
+
+  /**
+   * Records that the owner is alive. This does not renew the lease, because the owner may be
+   * partitioned.
+   */
+  recordReply(): void {
+    this.lastReplyAtMs = this.nowMs();
+    this.unansweredPingAtMs = undefined;
+  }
+
+  /** Abandons the current owner and starts attaching to another. */
+  handleOwnerLost(reason: string): void {
+    if (!this.deps.canSuspend() || this.attachment === undefined) return;
+    this.deps.log.info('session suspended', { session: this.attachment.session, why: reason });
+    this.attachment = { ...this.attachment, ownerSubject: undefined };
+    this.deps.onLost();
+    this.startAttaching();
+  }
+
+  /** Forgets the session after it has ended. */
+  forget(): void {
+    this.attachment = undefined;
+  }
+
+  /**
+   * Checks `events` in a reply, the number of the last event that the owner has published, for
+   * missed events.
+   */
+  checkEventCount(events: unknown): void {
+    if (typeof events !== 'number' || events === this.eventsSeen) return;
+    const missed = events > this.eventsSeen;
+    this.eventsSeen = events;
+    if (missed) this.deps.onEventMissed();
+  }
+
+  /** Records the number of a received event. Returns true if an earlier event was missed. */
+  recordEvent(number: number | undefined): boolean {
+    if (number === undefined) return false;
+    const missed = number > this.eventsSeen + 1;
+    this.eventsSeen = Math.max(this.eventsSeen, number);
+    return missed;
+  }
+
+  ping(): void {
+    const { attachment } = this;
+    const requests = this.deps.requests();
+    if (attachment?.ownerSubject === undefined || requests === undefined) return;
+    const sentAtMs = this.nowMs();
+    this.pingSentAtMs = sentAtMs;
+    this.pingAtMs = sentAtMs + this.timing.pingIntervalMs;
+    this.unansweredPingAtMs ??= sentAtMs;
+    requests.request(
+      this.deps.subjects.atSessionOwner(attachment.ownerSubject, 'ping'),
+      pack({ sessionId: attachment.session }),
+      limits.requestDeadlineMs,
+      (outcome) => {
+        if (this.attachment === attachment) this.receivePong(outcome, sentAtMs);
+      },
+    );
+    this.deps.onPing();
+  }
+
+  tick(): void {
+    const nowMs = this.nowMs();
+    if (this.deps.state() === 'connected') {
+      const unansweredMs = nowMs - (this.unansweredPingAtMs ?? nowMs);
+      if (unansweredMs > this.timing.silenceMs) this.handleOwnerLost('silent');
+      else if (nowMs - this.deps.oldestSentAtMs() > this.timing.stuckMs)
+        this.handleOwnerLost('stuck');
+      else if (this.shouldPing(nowMs)) this.ping();
+    }
+    if (this.isAttaching() && nowMs >= this.attachAtMs) this.tryToAttach();
+  }
+
+  private isAttaching(): boolean {
+    const state = this.deps.state();
+    return state === 'connecting' || state === 'suspended';
+  }
+
+  /**
+   * Sends a request to open or attach the session. Earlier attempts stay valid: the quorum may
+   * apply any of them, and the last one applied wins.
+   */
+  private tryToAttach(): void {
+    const { ports, options, subjects } = this.deps;
+    const requests = this.deps.requests();
+    if (requests === undefined || !ports.transport.isConnected()) {
+      this.attachAtMs = this.nowMs() + this.timing.attachRetryMs;
+      return;
+    }
+    this.attachAttempts += 1;
+    const jitter = 0.75 + ports.random.next() / 2;
+    this.attachAtMs = this.nowMs() + this.attachDelayMs() * jitter;
+    const { attachment } = this;
+    const sentAtMs = this.nowMs();
+    const request = {
+      timeoutMs: options.timeoutMs,
+      eventsTo: this.deps.eventsTo(),
+      numbered: true,
+      ...(options.digest !== undefined && {
+        auth: [{ scheme: 'digest', auth: options.digest }],
+      }),
+      ...(attachment !== undefined && {
+        sessionId: attachment.session,
+        password: attachment.password,
+      }),
+    };
+    requests.request(subjects.session('open'), pack(request), limits.requestDeadlineMs, (outcome) =>
+      this.receiveOpen(outcome, attachment?.session, sentAtMs),
+    );
+  }
+
+  /**
+   * NATS may route an attempt to a coord that has lost power but is not yet disconnected. While the
+   * session may still be alive, the delay is capped so that several attempts fit in before it
+   * expires.
+   */
+  private attachDelayMs(): number {
+    const { attachRetryMs } = this.timing;
+    const delayMs = backoffMs(attachRetryMs, this.attachAttempts);
+    const mayLive = this.nowMs() - this.confirmedMs < 2 * this.timeoutMs;
+    return mayLive ? Math.min(delayMs, Math.max(attachRetryMs, this.timeoutMs / 8)) : delayMs;
+  }
+
+  private receiveOpen(received: Outcome, session: SessionId | undefined, sentAtMs: number): void {
+    const opened = received.kind === 'reply' ? parseOpenReply(received.value) : undefined;
+    if (opened !== undefined) {
+      this.receiveOpened(opened, session, sentAtMs);
+      return;
+    }
+    const outcome = received.kind === 'reply' ? undecodableReply() : received;
+    if (!this.isAttaching() || session !== this.session) return;
+    if (outcome.kind === 'error' && isSessionGone(outcome.error) && session !== undefined) {
+      this.deps.onExpired();
+      return;
+    }
+    this.lastError = toError(outcome);
+    if (outcome.kind === 'error' && !isTransient(outcome.error))
+      this.deps.log.error('quorum rejected the session request', { error: outcome.error });
+    // Retry sooner after an error reply than after a timeout, but not immediately.
+    if (outcome.kind !== 'timeout')
+      this.attachAtMs = Math.min(this.attachAtMs, this.nowMs() + this.timing.attachRetryMs);
+  }
+
+  private receiveOpened(
+    opened: SessionReplies['open'],
+    requestedSession: SessionId | undefined,
+    sentAtMs: number,
+  ): void {
+    const { attachment } = this;
+    if (
+      requestedSession === undefined &&
+      (attachment !== undefined || this.deps.state() !== 'connecting')
+    ) {
+      this.closeOrphan(opened);
+      return;
+    }
+    if (requestedSession !== attachment?.session) return;
+    if (attachment !== undefined && opened.incarnation <= attachment.incarnation) return;
+    this.attachment = {
+      session: opened.sessionId as SessionId,
+      password: opened.password,
+      incarnation: opened.incarnation,
+      ownerSubject: opened.ownerSubject,
+      member: opened.member as MemberId,
+    };
+    this.timeoutMs = opened.timeoutMs;
+    this.timing = computeTiming(
+      opened.timeoutMs,
+      opened.reportIntervalMs,
+      this.deps.options.timing,
+    );
+    this.eventsSeen = opened.events ?? 0;
+    this.lastError = undefined;
+    // A majority committed the attach after `sentAtMs`, so the lease starts there.
+    this.recordReply();
+    this.renewLease(sentAtMs);
+    this.pingSentAtMs = this.nowMs();
+    this.pingAtMs = this.pingSentAtMs + this.timing.pingIntervalMs;
+    this.deps.log.info('session attached', {
+      session: opened.sessionId,
+      member: opened.member,
+      incarnation: opened.incarnation,
+    });
+    this.deps.onAttached(opened.number);
+  }
+
+  /**
+   * Two attempts to open can both succeed. Closes the extra session instead of leaving it to
+   * expire.
+   */
+  private closeOrphan(opened: SessionReplies['open']): void {
+    if (opened.sessionId === this.session) return;
+    const { ports, subjects } = this.deps;
+    const { sessionId, password } = opened;
+    ports.transport.publish(subjects.session('close'), pack({ sessionId, password }));
+  }
+
+  private receivePong(outcome: Outcome, sentAtMs: number): void {
+    if (outcome.kind === 'noResponder') this.handleOwnerLost('no responder');
+    else if (outcome.kind === 'error') {
+      // UNAVAILABLE means that the owner is alive but partitioned from the quorum. Another coord
+      // may not be.
+      if (isSessionGone(outcome.error) || isTransient(outcome.error))
+        this.handleOwnerLost(outcome.error.code);
+      else this.recordReply();
+    } else if (outcome.kind === 'reply') {
+      this.recordReply();
+      const { confirmedAgoMs, events, zxid } = outcome.value;
+      if (typeof zxid === 'number') this.zxid = zxid;
+      if (typeof confirmedAgoMs === 'number') this.renewLease(sentAtMs - confirmedAgoMs);
+      if (confirmedAgoMs === 0 && sentAtMs === this.pingSentAtMs) this.scheduleIdlePing();
+      this.checkEventCount(events);
+      this.deps.onPing();
+    }
+  }
+
+  /**
+   * Aligns the next ping with the coalesced timers, at most one interval after the last ping was
+   * sent.
+   */
+  private scheduleIdlePing(): void {
+    const { idlePingIntervalMs } = this.timing;
+    const beatMs = this.nowMs() + msUntilAlignedTick(this.deps.ports.clock, idlePingIntervalMs);
+    this.pingAtMs = Math.min(beatMs, this.pingSentAtMs + idlePingIntervalMs + TIMER_SLACK_MS);
+  }
+
+  private shouldPing(nowMs: number): boolean {
+    const sincePingMs = nowMs - this.pingSentAtMs;
+    if (nowMs >= this.pingAtMs - TIMER_SLACK_MS) return true;
+    const { probeAfterMs } = this.timing;
+    return (
+      nowMs - this.deps.oldestSentAtMs() >= probeAfterMs &&
+      nowMs - this.lastReplyAtMs >= probeAfterMs &&
+      sincePingMs >= probeAfterMs
+    );
+  }
+
+  private nowMs(): number {
+    return this.deps.ports.clock.monotonicMs();
+  }
+}
+
+function toError(outcome: Exclude<Outcome, { kind: 'reply' }>): MesozooError {
+  if (outcome.kind === 'error') return outcome.error;
+  if (outcome.kind === 'noResponder')
+    return new MesozooError('UNAVAILABLE', 'no coord is accepting sessions');
+  return new MesozooError('TIMEOUT', 'no coord responded');
+}
+
+function undecodableReply(): Exclude<Outcome, { kind: 'reply' }> {
+  const error = new MesozooError('INTERNAL', 'the reply to the session request cannot be decoded');
+  return { kind: 'error', error };
+}

@@ -1,0 +1,209 @@
+/**
+ * The read queue of a session. A read is sent once all earlier writes are answered, which gives
+ * read-your-writes consistency. Unanswered reads are resent, also to a new owner, until their
+ * deadline.
+ */
+
+import Denque from 'denque';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import { limits } from '../../../protocol/core/limits.ts';
+import type { ZnodeRequestName } from '../../../protocol/znodes/znode-api.ts';
+import type { Call, Outcome } from '../request-multiplexer.ts';
+import type { NodeEvent } from '../watches/watch-table.ts';
+import {
+  backoffMs,
+  isSessionGone,
+  isTransient,
+  type QueueSession,
+  READS_IN_FLIGHT_MAX,
+  RETRY_MIN_MS,
+  type Settle,
+} from './request-queue.ts';
+
+interface Read {
+  readonly name: ZnodeRequestName;
+  readonly request: object & { readonly path?: string };
+  readonly settle: (result: Parameters<Settle>[0], overtakenBy: readonly NodeEvent[]) => void;
+  /** The read waits until all writes up to this number are answered. */
+  readonly after: number;
+  readonly deadlineAtMs: number;
+  payload: Uint8Array | undefined;
+  call: Call | undefined;
+  sentAtMs: number;
+  retryAtMs: number;
+  attempts: number;
+  lastError: MesozooError | undefined;
+  /** Events for the read's path that arrived while it was in flight. */
+  overtakenBy: NodeEvent[];
+}
+
+export class ReadQueue {
+  private readonly session: QueueSession;
+  private readonly writesAnsweredUpTo: () => number;
+  private readonly waiting = new Denque<Read>();
+  /** Sent before the reads in `waiting`. */
+  private readonly urgent = new Denque<Read>();
+  private readonly inFlight = new Set<Read>();
+
+  constructor(session: QueueSession, writesAnsweredUpTo: () => number) {
+    this.session = session;
+    this.writesAnsweredUpTo = writesAnsweredUpTo;
+  }
+
+  get length(): number {
+    return this.urgent.length + this.waiting.length + this.inFlight.size;
+  }
+
+  get oldestSentAtMs(): number | undefined {
+    const [oldest] = this.inFlight;
+    return oldest?.sentAtMs;
+  }
+
+  /**
+   * Without `deadlineMs`, the read waits as long as the session lives. An urgent read does not wait
+   * for writes.
+   */
+  add(
+    name: ZnodeRequestName,
+    request: Read['request'],
+    settle: Read['settle'],
+    options: { after: number; deadlineMs?: number; urgent?: boolean },
+  ): void {
+    const queue = options.urgent === true ? this.urgent : this.waiting;
+    queue.push({
+      name,
+      request,
+      settle,
+      after: options.after,
+      deadlineAtMs:
+        options.deadlineMs === undefined
+          ? Number.POSITIVE_INFINITY
+          : this.session.nowMs() + options.deadlineMs,
+      payload: undefined,
+      call: undefined,
+      sentAtMs: 0,
+      retryAtMs: 0,
+      attempts: 0,
+      lastError: undefined,
+      overtakenBy: [],
+    });
+    this.pump();
+  }
+
+  pump(): void {
+    for (;;) {
+      const queue = this.urgent.length > 0 ? this.urgent : this.waiting;
+      const next = queue.peekFront();
+      if (next === undefined || this.inFlight.size >= READS_IN_FLIGHT_MAX) return;
+      if (queue === this.waiting && next.after > this.writesAnsweredUpTo()) return;
+      if (this.session.subject(next.name) === undefined) return;
+      queue.shift();
+      this.inFlight.add(next);
+      this.send(next);
+    }
+  }
+
+  handleAttached(): void {
+    for (const read of this.inFlight) {
+      read.attempts = 0;
+      this.send(read);
+    }
+    this.pump();
+  }
+
+  handleDetached(): void {
+    for (const read of this.inFlight) {
+      read.call?.end();
+      read.call = undefined;
+    }
+  }
+
+  tick(): void {
+    const nowMs = this.session.nowMs();
+    const expired: Read[] = [];
+    // One full rotation of the queue drops the expired reads and keeps the order of the others.
+    for (let count = this.waiting.length; count > 0; count--) {
+      const read = this.waiting.shift()!;
+      if (read.deadlineAtMs <= nowMs) expired.push(read);
+      else this.waiting.push(read);
+    }
+    for (const read of this.inFlight) {
+      if (read.deadlineAtMs <= nowMs) expired.push(read);
+      else if (read.retryAtMs <= nowMs) this.send(read);
+    }
+    for (const read of expired) {
+      const error =
+        read.lastError ??
+        new MesozooError('TIMEOUT', `no reply within ${limits.requestDeadlineMs} ms`);
+      this.finish(read, { ok: false, error });
+    }
+  }
+
+  /**
+   * Attaches the event to in-flight reads of its path, because their replies may be older than the
+   * event.
+   */
+  recordEvent(event: NodeEvent): void {
+    for (const read of this.inFlight)
+      if (read.request.path === event.path) read.overtakenBy.push(event);
+  }
+
+  fail(error: () => MesozooError): void {
+    const all = [...this.inFlight, ...this.urgent.toArray(), ...this.waiting.toArray()];
+    this.urgent.clear();
+    this.waiting.clear();
+    this.inFlight.clear();
+    for (const read of all) {
+      read.call?.end();
+      read.settle({ ok: false, error: error() }, []);
+    }
+  }
+
+  private send(read: Read): void {
+    const subject = this.session.subject(read.name);
+    if (subject === undefined) return;
+    const nowMs = this.session.nowMs();
+    read.payload ??= this.session.encode(read.name, read.request);
+    if (read.call === undefined) {
+      read.sentAtMs = nowMs;
+      read.call = this.session.requests.open((outcome) => this.receive(read, outcome), {
+        expectMore: true,
+      });
+    }
+    read.attempts += 1;
+    read.retryAtMs = nowMs + backoffMs(this.session.resendMs, read.attempts);
+    read.call.send(subject, read.payload);
+  }
+
+  private receive(read: Read, outcome: Outcome): void {
+    if (outcome.kind === 'noResponder') {
+      this.session.onOwnerLost('no responder');
+      return;
+    }
+    if (outcome.kind === 'reply') {
+      this.session.onReply(outcome.value);
+      this.finish(read, { ok: true, value: outcome.value });
+      return;
+    }
+    if (outcome.kind === 'timeout') return; // the queue enforces its own deadlines
+    const { error } = outcome;
+    if (isSessionGone(error)) {
+      this.session.onOwnerLost(error.code);
+      return;
+    }
+    this.session.onReply();
+    if (isTransient(error)) {
+      read.lastError = error;
+      read.retryAtMs = this.session.nowMs() + backoffMs(RETRY_MIN_MS, read.attempts);
+      return;
+    }
+    this.finish(read, { ok: false, error });
+  }
+
+  private finish(read: Read, result: Parameters<Settle>[0]): void {
+    read.call?.end();
+    this.inFlight.delete(read);
+    read.settle(result, read.overtakenBy);
+    this.pump();
+  }
+}

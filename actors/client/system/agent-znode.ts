@@ -1,0 +1,69 @@
+/**
+ * Maintains an agent's ephemeral znode, for clients that watch the agents. Tasks do not depend on
+ * it, so the quorum may be unavailable for any time. The leading master maintains the znode of an
+ * agent on a joined host.
+ */
+import type { AgentId } from '../../../protocol/core/ids.ts';
+import { treePaths } from '../../../protocol/znodes/paths.ts';
+import type { Timer } from '../../ports/actor.ts';
+import type { RecipeDeps } from '../recipes/common.ts';
+import { Presence } from '../recipes/presence.ts';
+import { systemAcl } from '../system-acl.ts';
+
+export interface AgentZnodeOptions {
+  readonly agentId: AgentId;
+  /** `user:password` */
+  readonly digest: string;
+  readonly intervalMs: number;
+  /** Returns the current content of the znode. */
+  readonly describe: () => Readonly<Record<string, unknown>>;
+}
+
+export class AgentZnode {
+  private readonly deps: RecipeDeps;
+  private readonly options: AgentZnodeOptions;
+  private presence: Presence | undefined;
+  private lastWritten = '';
+  private timer: Timer | undefined;
+
+  constructor(deps: RecipeDeps, options: AgentZnodeOptions) {
+    this.deps = deps;
+    this.options = options;
+  }
+
+  start(): void {
+    const { agentId, digest } = this.options;
+    this.lastWritten = this.text();
+    this.presence = new Presence(this.deps, treePaths.agent(agentId), this.lastWritten, {
+      acl: systemAcl(digest),
+      // A znode of another session was left by a previous process of this agent.
+      takesOver: true,
+    });
+  }
+
+  /** Schedules a write within `intervalMs`, which is skipped if the content is unchanged. */
+  changed(): void {
+    if (this.presence === undefined) return;
+    this.timer ??= this.deps.clock.after(this.options.intervalMs, () => {
+      this.timer = undefined;
+      this.write();
+    });
+  }
+
+  stop(): void {
+    this.timer?.cancel();
+    this.presence?.stop();
+    this.presence = undefined;
+  }
+
+  private write(): void {
+    const text = this.text();
+    if (text === this.lastWritten) return;
+    this.lastWritten = text;
+    this.presence?.set(text);
+  }
+
+  private text(): string {
+    return JSON.stringify(this.options.describe());
+  }
+}

@@ -1,0 +1,201 @@
+/**
+ * The interface between the master and a bundled framework: one that runs in the leading master's
+ * process, for one leadership.
+ *
+ * It gets resources through a SchedulerLink like any other framework. But its writes go into the
+ * same multi as the master's, and its endpoints are served and withdrawn with the leadership.
+ */
+
+import type { z } from 'zod';
+import type { Metrics } from '../../../protocol/cluster/cluster-api.ts';
+import type { MesozooError } from '../../../protocol/core/errors.ts';
+import type { AgentId, Epoch, FrameworkId } from '../../../protocol/core/ids.ts';
+import type { FrameworkInfo } from '../../../protocol/frameworks/framework-api.ts';
+import type { Resources } from '../../../protocol/resources/resources.ts';
+import type { NamedVolumes } from '../../../protocol/resources/volumes.ts';
+import type { TaskState } from '../../../protocol/tasks/task-states.ts';
+import type { AclEntry } from '../../../protocol/znodes/operations.ts';
+import type { multiOperation } from '../../../protocol/znodes/znode-api.ts';
+import type { InjectedBugs } from '../../core/injected-bugs.ts';
+import type { Ports } from '../../ports/actor.ts';
+import type { Caller } from '../../shared/auth/caller.ts';
+import type { Seal } from '../../shared/auth/seal.ts';
+import type { BundledEndpoint, EndpointHandlers } from '../../shared/scheduler/handlers.ts';
+import type { SchedulerLink } from '../../shared/scheduler/scheduler-link.ts';
+import type { Sums, TimeWindow } from '../../shared/sliding-window.ts';
+import type { CoordClient } from '../contract.ts';
+import type { TreeCache, TreeReader } from '../tree-reader.ts';
+
+/**
+ * The prefix of the reason why an agent is excluded for a task that starts in its submitter's
+ * directory.
+ */
+export const MISSING_DIRECTORY = 'it does not have the directory';
+
+export type Write = z.input<typeof multiOperation>;
+/** Writes that must be committed atomically. */
+export type WriteGroup = readonly Write[];
+
+/** Concatenates lazily: each group is built only when it is consumed. */
+export function* concatWriteGroups(all: readonly Iterable<WriteGroup>[]): Generator<WriteGroup> {
+  for (const groups of all) yield* groups;
+}
+
+/**
+ * A directory that agents probe with the permissions of `account`, or by default with their own.
+ */
+export interface Directory {
+  readonly path: string;
+  readonly account?: string | undefined;
+}
+
+/** `queried` is the number of agents queried. `error` says why one of them could not probe. */
+export type DirectoryFound = (agents: readonly AgentId[], queried: number, error?: string) => void;
+
+/** Finds the agents that share one particular directory, not merely a path of the same name. */
+export interface DirectorySearch {
+  /**
+   * `marker` is a marker file in the directory or, if none can be created, its fingerprint (see
+   * protocol/tasks/spec/task-info.ts). `found` is called once, asynchronously, possibly with no
+   * agents; never if the leadership ends first.
+   */
+  find(directory: Directory, marker: string, found: DirectoryFound): void;
+  /**
+   * Finds more agents that share the directory with the `known` ones. `found` is called at most
+   * once, asynchronously.
+   */
+  findMore(
+    directory: Directory,
+    known: readonly AgentId[],
+    found: (agents: readonly AgentId[]) => void,
+  ): void;
+}
+
+/** Stores the secrets of tasks on the masters' disks. */
+export interface SecretStorage {
+  /**
+   * Calls `done`, now or later, when all running masters have stored the set: with its id, or with
+   * DISK_FULL or DISK_FAILED. It is not called if the leadership ends first. Throws
+   * TOO_MANY_REQUESTS.
+   */
+  store(
+    owner: string,
+    variables: Readonly<Record<string, string>>,
+    done: (result: string | MesozooError) => void,
+  ): void;
+  /** Call once after recovery. Starts the garbage collection of sets that are no longer in use. */
+  watchUse(inUse: SecretsInUse): void;
+}
+
+export interface SecretsInUse {
+  /** With `endedToo`, includes the sets of completed tasks that still have znodes. */
+  ids(which: { readonly endedToo: boolean }): ReadonlySet<string>;
+  /** How long a task can be rerun after its znodes were removed. */
+  readonly keptMs: number;
+}
+
+export interface BundledDeps {
+  /** The framework shares the master's transport. */
+  readonly ports: Ports;
+  readonly cluster: string;
+  readonly epoch: Epoch;
+  readonly link: SchedulerLink;
+  /** For reading the state that a previous leader wrote. */
+  readonly client: CoordClient;
+  /** The part of that state which the master preloaded as a standby. */
+  readonly memory: TreeCache;
+  /** The ACL of system znodes. */
+  readonly acl: AclEntry[];
+  /** The ACL of the znodes that hold task commands. */
+  readonly privateAcl: () => AclEntry[];
+  /** Returns a caller with the user's current permissions. A removed user has none. */
+  readonly getCaller: (owner: string) => Caller;
+  /** Returns the Unix account of the user's tasks. Undefined only if `local` is root. */
+  readonly getAccount: (owner: string) => string | undefined;
+  /** Returns a value that changes whenever the user's password does. */
+  readonly getCredentialVersion: (name: string) => string | undefined;
+  /** Runs `effect` once all earlier changes are committed; never if the leadership ends first. */
+  readonly afterCommit: (effect: () => void) => void;
+  /** Returns the number of pending effects, for admission control. */
+  readonly backlog: () => number;
+  /** Encrypts data that only agents may read. */
+  readonly seal: Seal;
+  readonly secrets: SecretStorage;
+  readonly directories: DirectorySearch;
+  /** Throws NO_VOLUME, or BAD_REQUEST if the volumes are not all on one agent. */
+  readonly checkVolumes: (named: NamedVolumes, owner: string) => void;
+  readonly injectedBugs: InjectedBugs;
+}
+
+export type TaskMetrics = Pick<
+  Metrics,
+  'taskSchedulingDelay' | 'taskSuccessRate' | 'counters' | 'queues'
+>;
+
+/** Sums of task outcomes, from which ratios are computed. */
+export type Outcomes = {
+  readonly ended: number;
+  readonly finished: number;
+  /** Neither finished nor killed. */
+  readonly failed: number;
+  /** Summed over the tasks that ran before they ended. */
+  readonly runSeconds: number;
+  readonly sinceSubmissionSeconds: number;
+  readonly started: number;
+  /** From submission to start. */
+  readonly delaySeconds: number;
+};
+
+/** Resources that a task held between two wall times. */
+export interface PastAllocation {
+  readonly role: string;
+  readonly resources: Resources;
+  readonly fromMs: number;
+  readonly toMs: number;
+}
+
+export interface BundledFramework {
+  readonly id: FrameworkId;
+  readonly info: FrameworkInfo;
+  readonly handlers: EndpointHandlers<BundledEndpoint>;
+  /**
+   * Loads the state that the previous leader left. Calls `ready` once, when the framework can be
+   * subscribed.
+   */
+  recover(ready: () => void): void;
+  /** Called periodically. */
+  tick(): void;
+  /**
+   * The last chance in a turn to make scheduler calls. No state changes between this and
+   * `takeChanges`.
+   */
+  beforeWrites(): void;
+  /** Returns this turn's writes. They are committed before the master's own. */
+  takeChanges(): Iterable<WriteGroup>;
+  metrics(): TaskMetrics;
+  /**
+   * Returns `Outcomes` per role (including subroles), and the total under `''`: within the window,
+   * or of all known tasks.
+   */
+  outcomes(span?: TimeWindow): Sums;
+  /** Returns the total outcomes of each minute of the last hour, oldest first. */
+  outcomesByMinute(): readonly Partial<Outcomes>[];
+  /** After `recover`: the allocations of completed tasks that still have znodes. */
+  pastAllocations(): Iterable<PastAllocation>;
+  /** Returns warnings for operators, each with cause and remedy. */
+  warnings(): readonly string[];
+  /** Returns the id of a live task that uses this volume of `owner`. */
+  taskWithVolume(name: string, owner: string): string | undefined;
+  /** Whether any task is pending or running. */
+  hasLiveTasks(): boolean;
+  countByState(): Readonly<Record<TaskState, number>>;
+  end(): void;
+}
+
+/** Creates a bundled framework for each leadership. Every master has one, leading or not. */
+export interface BundledFrameworkFactory {
+  readonly id: FrameworkId;
+  create(deps: BundledDeps): BundledFramework;
+  /** Called on a standby: reads ahead the records that `recover` will need. */
+  preload(reader: TreeReader): void;
+}

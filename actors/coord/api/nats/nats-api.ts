@@ -1,0 +1,362 @@
+/**
+ * The quorum's NATS API: validates, executes and answers znode and session requests.
+ *
+ * Requests without a session reach any coord through a queue group. Requests in a session go to the
+ * session owner's own subject, which changes each time that coord starts.
+ */
+import {
+  decode,
+  detectFormat,
+  type PayloadFormat,
+  toJsonData,
+} from '../../../../protocol/core/codec.ts';
+import { assert, MesozooError } from '../../../../protocol/core/errors.ts';
+import type { SessionId } from '../../../../protocol/core/ids.ts';
+import { limits } from '../../../../protocol/core/limits.ts';
+import type { Subjects } from '../../../../protocol/nats/subjects.ts';
+import { type ZnodeRequestName, znodeRequests } from '../../../../protocol/znodes/znode-api.ts';
+import type { Delivery, Logger, Ports, Subscription } from '../../../ports/actor.ts';
+import type { Applied } from '../../znodes/model/contract.ts';
+import type { ClientApi, Readiness, ReconfigRules, SessionEnd } from '../client-api.ts';
+import { ANONYMOUS, toIdentities } from '../identities.ts';
+import type { Quorum } from '../quorum.ts';
+import { type PendingRequest, PendingRequestTable } from './pending-request.ts';
+import { QueueSubscription } from './queue-subscription.ts';
+import { type ReadBody, type ReadContext, read } from './reads.ts';
+import { reconfigure } from './reconfig.ts';
+import { SessionRequestHandler } from './session-requests.ts';
+import { SessionTable } from './session-table.ts';
+import { type AnyZnodeBody, isWrite, parseZnodeRequest, type ZnodeBody } from './validation.ts';
+import { hasEphemeral, toOperation, toReply } from './writes.ts';
+
+export interface NatsApiOptions {
+  readonly ports: Ports;
+  readonly quorum: Quorum;
+  readonly subjects: Subjects;
+  /** A random id, new at each start of the process. */
+  readonly run: string;
+  readonly reconfig: ReconfigRules;
+  readonly withdrawAfterMs: number;
+}
+
+/** Allows for the maximum number of pending writes, plus as many reads. */
+const PENDING_MAX = 2 * limits.operationsWaiting;
+
+export class NatsApi implements ClientApi {
+  private readonly ports: Ports;
+  private readonly log: Logger;
+  private readonly quorum: Quorum;
+  private readonly subjects: Subjects;
+  private readonly run: string;
+  private readonly reconfig: ReconfigRules;
+  private readonly pending: PendingRequestTable;
+  private readonly sessions: SessionTable;
+  private readonly sessionRequests: SessionRequestHandler;
+  private readonly queueSubscription: QueueSubscription;
+  private ownerSubscription: Subscription | undefined;
+
+  constructor(options: NatsApiOptions) {
+    const { ports, quorum, subjects, run, reconfig, withdrawAfterMs } = options;
+    this.ports = ports;
+    this.log = ports.log;
+    this.quorum = quorum;
+    this.subjects = subjects;
+    this.run = run;
+    this.reconfig = reconfig;
+    this.pending = new PendingRequestTable(ports.transport);
+    this.sessions = new SessionTable(ports.transport);
+    this.sessionRequests = new SessionRequestHandler({
+      quorum,
+      ports,
+      ownerSubject: (token) => subjects.sessionOwner(quorum.member, run, token),
+      sessions: this.sessions,
+    });
+    this.queueSubscription = new QueueSubscription({
+      ports,
+      subjects,
+      withdrawAfterMs,
+      onZnodeRequest: (name, delivery) =>
+        this.receive(name, delivery, (request, value) =>
+          this.handleZnodeRequest(name, request, value, undefined),
+        ),
+      onSessionRequest: (name, delivery) =>
+        this.receive(name, delivery, (request, value, form) =>
+          this.sessionRequests[name](request, value, form),
+        ),
+    });
+  }
+
+  start(): void {
+    const all = this.subjects.atMember(this.quorum.member, this.run);
+    const prefixLength = all.length - '>'.length;
+    this.ownerSubscription = this.ports.transport.subscribe(all, (delivery) => {
+      const [token, ...name] = delivery.subject.slice(prefixLength).split('.');
+      this.receiveAsOwner(token ?? '', name.join('.'), delivery);
+    });
+  }
+
+  get isSubscribed(): boolean {
+    return this.queueSubscription.isSubscribed;
+  }
+
+  get sessionCount(): number {
+    return this.sessions.size;
+  }
+
+  get isDrained(): boolean {
+    return this.pending.size === 0 && this.queueSubscription.isDrained;
+  }
+
+  /**
+   * Tells sessions to move to another coord, where their clients resend unanswered requests.
+   * Requests without a session are still answered here.
+   */
+  drain(): void {
+    this.queueSubscription.end();
+    this.sessions.drain(
+      new MesozooError('SESSION_MOVED', 'the coord is shutting down; attach to another coord'),
+    );
+  }
+
+  stop(): void {
+    this.ownerSubscription?.unsubscribe();
+    this.pending.failAll(new MesozooError('CONNECTION_LOST', 'the coord is shutting down'));
+  }
+
+  sweep(readiness: Readiness): void {
+    const nowMs = this.ports.clock.monotonicMs();
+    this.queueSubscription.sweep(readiness);
+    this.pending.sweep(nowMs);
+    for (const session of this.sessions.all()) session.sweep(nowMs);
+  }
+
+  fireWatches({ events, zxid }: Applied): void {
+    for (let at = 0; at < events.length; at++) this.sessions.fire(events[at]!, zxid);
+  }
+
+  handleSessionEnd(end: SessionEnd): void {
+    const view = this.quorum.state().session(end.session);
+    this.sessions.handleSessionEnd(end, view?.owner === this.quorum.member);
+  }
+
+  flush(): void {
+    // Replies are published immediately, and the NATS connection batches them.
+  }
+
+  /** Makes the clients attach again, so that they re-register their watches. */
+  handleSnapshotInstalled(): void {
+    this.sessions.moveAll(
+      new MesozooError('SESSION_MOVED', 'the coord has installed a snapshot; attach again'),
+    );
+  }
+
+  private receiveAsOwner(token: string, name: string, delivery: Delivery): void {
+    this.receive(name, delivery, (request, value) => {
+      if (name === 'ping') this.sessionRequests.pingOwner(request, value, token);
+      else if (Object.hasOwn(znodeRequests, name)) {
+        this.handleZnodeRequest(name as ZnodeRequestName, request, value, token);
+      } else {
+        throw new MesozooError('BAD_REQUEST', `unknown request ${JSON.stringify(name)}`);
+      }
+    });
+  }
+
+  private receive(
+    name: string,
+    delivery: Delivery,
+    handle: (request: PendingRequest, value: Record<string, unknown>, form: PayloadFormat) => void,
+  ): void {
+    const nowMs = this.ports.clock.monotonicMs();
+    let request: PendingRequest | undefined;
+    try {
+      const { form, value } = decode(delivery.payload);
+      request = this.pending.create(name, delivery, form, nowMs);
+      if (this.pending.size >= PENDING_MAX) {
+        throw new MesozooError(
+          'TOO_MANY_REQUESTS',
+          `this coord already has ${PENDING_MAX} pending requests; retry later`,
+        );
+      }
+      handle(request, value, form);
+      this.pending.track(request);
+    } catch (error) {
+      if (!(error instanceof MesozooError)) throw error;
+      this.log.debug('request rejected', { name, code: error.code, reason: error.message });
+      (request ?? this.pending.create(name, delivery, detectFormat(delivery.payload), nowMs)).fail(
+        error,
+      );
+    }
+  }
+
+  private handleZnodeRequest(
+    name: ZnodeRequestName,
+    request: PendingRequest,
+    value: Record<string, unknown>,
+    /** The token in the owner's subject. Undefined for a request through the queue group. */
+    token: string | undefined,
+  ): void {
+    const body = parseZnodeRequest(name, value) as AnyZnodeBody;
+    if (body.sessionId !== undefined) {
+      this.handleInSession(name, request, body, token);
+    } else if (token !== undefined) {
+      throw new MesozooError('BAD_REQUEST', 'the field "sessionId" is missing');
+    } else {
+      this.handleWithoutSession(name, request, body);
+    }
+  }
+
+  // ── In a session ────────────────────────────────────────────────────────────────────────────────────────────
+
+  private handleInSession(
+    name: ZnodeRequestName,
+    request: PendingRequest,
+    body: AnyZnodeBody,
+    token: string | undefined,
+  ): void {
+    const id = body.sessionId as SessionId;
+    if (body.auth !== undefined) {
+      throw new MesozooError(
+        'BAD_REQUEST',
+        'the field "auth" is not allowed in a session; pass it when opening the session',
+      );
+    }
+    const session = this.sessions.findWithToken(id, token);
+    if (session === undefined) {
+      this.sessionRequests.rejectNotOwned(request, id);
+      return;
+    }
+    this.quorum.touch(id);
+    if (session.options.events !== undefined) request.events = () => session.eventNumber;
+    const nowMs = this.ports.clock.monotonicMs();
+    if (isWrite(name)) {
+      const earlier = session.findInFlight(body.number);
+      if (earlier !== undefined) {
+        request.mergeInto(earlier);
+        return;
+      }
+      session.add(
+        {
+          request,
+          write: { operation: toOperation(name, body), number: body.number },
+          onApplied: (result, zxid) => replyToWrite(request, toReply(result, zxid)),
+        },
+        nowMs,
+      );
+      return;
+    }
+    if (wantsWatch(body) && session.options.events === undefined) {
+      throw new MesozooError(
+        'BAD_REQUEST',
+        'a watch needs a session that was opened with eventsTo',
+      );
+    }
+    session.add(
+      {
+        request,
+        linearizable: isLinearizable(name, body),
+        read: () =>
+          this.executeRead(name, request, body, {
+            state: this.quorum.state(),
+            identities: session.options.identities,
+            watcher: { session: id, watches: this.sessions.watches },
+          }),
+      },
+      nowMs,
+    );
+  }
+
+  // ── Without a session ───────────────────────────────────────────────────────────────────────────────────────
+
+  private handleWithoutSession(
+    name: ZnodeRequestName,
+    request: PendingRequest,
+    body: AnyZnodeBody,
+  ): void {
+    if (body.number !== undefined) {
+      throw new MesozooError('BAD_REQUEST', 'the field "number" is only allowed in a session');
+    }
+    const identities = body.auth === undefined ? ANONYMOUS : toIdentities(body.auth);
+    if (isWrite(name)) {
+      const operation = toOperation(name, body);
+      if (hasEphemeral(operation)) {
+        throw new MesozooError('BAD_REQUEST', 'an ephemeral znode needs a session; pass sessionId');
+      }
+      this.quorum.submitForMember(operation, identities, (result, zxid) =>
+        replyToWrite(request, toReply(result, zxid)),
+      );
+      request.isSubmitted = true;
+      return;
+    }
+    const execute = () =>
+      this.executeRead(name, request, body, {
+        state: this.quorum.state(),
+        identities,
+        watcher: undefined,
+      });
+    if (isLinearizable(name, body)) this.quorum.readIndex(execute);
+    else execute();
+  }
+
+  /** Also handles `reconfig`, which waits for the session's earlier writes as a read does. */
+  private executeRead(
+    name: ZnodeRequestName,
+    request: PendingRequest,
+    body: AnyZnodeBody,
+    reader: ReadContext,
+  ): void {
+    if (request.isAnswered) return;
+    try {
+      if (name === 'reconfig') {
+        const change = body as ZnodeBody<'reconfig'>;
+        reconfigure(request, change, reader.identities, this.reconfig, this.quorum);
+      } else replyToRead(request, read(name, body, reader));
+    } catch (error) {
+      if (!(error instanceof MesozooError)) throw error;
+      request.fail(error);
+    }
+  }
+}
+
+function replyToWrite(request: PendingRequest, answer: ReturnType<typeof toReply>): void {
+  if ('body' in answer) request.answer(answer.body);
+  else {
+    request.failWith(
+      answer.error,
+      answer.failures === undefined ? {} : { failures: answer.failures },
+    );
+  }
+}
+
+function replyToRead(request: PendingRequest, body: ReadBody): void {
+  if ('data' in body) {
+    const { data, ...rest } = body;
+    assert(data instanceof Uint8Array, 'znode data must be bytes');
+    request.answerData(data, rest);
+  } else if ('values' in body) {
+    const { values, zxid } = body;
+    request.answerPerEncoding((form) => ({
+      found: values.map((data) => encodeData(form, data)),
+      zxid,
+    }));
+  } else {
+    request.answer(body);
+  }
+}
+
+function encodeData(form: PayloadFormat, data: Uint8Array | undefined) {
+  if (data === undefined) return null;
+  if (form === 'msgpack') return data;
+  const written = toJsonData(data);
+  return 'data' in written ? written.data : written;
+}
+
+function wantsWatch(body: AnyZnodeBody): boolean {
+  return 'watch' in body && body.watch;
+}
+
+function isLinearizable(name: ZnodeRequestName, body: AnyZnodeBody): boolean {
+  // The leader validates a reconfig against its own state, so no read index is needed.
+  if (name === 'reconfig') return false;
+  const { linearizable } = body as Partial<ZnodeBody<'get'>>;
+  return name === 'sync' || (linearizable ?? body.sessionId === undefined);
+}

@@ -1,0 +1,202 @@
+/**
+ * Tracks requests from arrival to reply, and enforces their deadlines.
+ *
+ * Each request is answered exactly once, in the encoding it arrived in. At its deadline it fails
+ * with TIMEOUT if it was submitted to the quorum and may still be applied, and with UNAVAILABLE if
+ * it was not.
+ */
+import { decodeUtf8, encode, type PayloadFormat } from '../../../../protocol/core/codec.ts';
+import { type ErrorBody, MesozooError } from '../../../../protocol/core/errors.ts';
+import { limits } from '../../../../protocol/core/limits.ts';
+import { isInbox } from '../../../../protocol/nats/subjects.ts';
+import type { Delivery, Transport } from '../../../ports/actor.ts';
+
+/** Space reserved in a message for the subject and headers. */
+const HEADROOM_BYTES = 4096;
+
+export class PendingRequest {
+  readonly name: string;
+  readonly deadlineAtMs: number;
+  /** Whether the write has been submitted to the quorum. */
+  isSubmitted = false;
+  isAnswered = false;
+  /**
+   * Returns the number of events published to the session. The reply includes it, so that the
+   * client can detect a lost event.
+   */
+  events: (() => number) | undefined;
+  /** The counter of pending requests that includes this one. */
+  counter: { open: number } | undefined;
+  private readonly transport: Transport;
+  private readonly callers: { readonly reply: string; readonly form: PayloadFormat }[] = [];
+
+  constructor(transport: Transport, name: string, deadlineAtMs: number) {
+    this.transport = transport;
+    this.name = name;
+    this.deadlineAtMs = deadlineAtMs;
+  }
+
+  /** Adds a recipient of the reply. Reply subjects other than inboxes are ignored. */
+  addCaller(reply: string | undefined, form: PayloadFormat): void {
+    if (reply !== undefined && isInbox(reply)) this.callers.push({ reply, form });
+  }
+
+  /** Hands this request's callers to `other`, of which it is a duplicate. */
+  mergeInto(other: PendingRequest): void {
+    other.callers.push(...this.callers.splice(0));
+    this.end();
+  }
+
+  answer(body: object): void {
+    this.answerPerEncoding(() => body);
+  }
+
+  /** Replies with a body that depends on the caller's encoding. */
+  answerPerEncoding(build: (form: PayloadFormat) => object): void {
+    this.settle((reply, form) =>
+      this.publish(reply, form, encode(this.withEvents(build(form)), form)),
+    );
+  }
+
+  answerData(data: Uint8Array, body: object): void {
+    const rest = this.withEvents(body);
+    this.settle((reply, form) => {
+      const isPacked = form === 'msgpack';
+      const payload = isPacked ? encode({ data, ...rest }, form) : this.jsonWithData(data, rest);
+      this.publish(reply, form, payload);
+    });
+  }
+
+  fail(error: MesozooError): void {
+    this.failWith(error.toBody());
+  }
+
+  failWith(error: ErrorBody, extra: object = {}): void {
+    const body = this.withEvents({ error, ...extra });
+    this.settle((reply, form) => this.transport.publish(reply, encode(body, form), { error }));
+  }
+
+  expire(): void {
+    this.fail(
+      this.isSubmitted
+        ? new MesozooError('TIMEOUT')
+        : new MesozooError(
+            'UNAVAILABLE',
+            'the quorum did not respond in time; nothing was changed',
+          ),
+    );
+  }
+
+  private withEvents(body: object): object {
+    return this.events === undefined ? body : { ...body, events: this.events() };
+  }
+
+  private settle(send: (reply: string, form: PayloadFormat) => void): void {
+    if (this.isAnswered) return;
+    this.end();
+    for (const { reply, form } of this.callers) send(reply, form);
+  }
+
+  private end(): void {
+    this.isAnswered = true;
+    if (this.counter !== undefined) this.counter.open -= 1;
+    this.counter = undefined;
+  }
+
+  private publish(reply: string, form: PayloadFormat, payload: Uint8Array): void {
+    if (payload.length <= this.bytesMax) {
+      this.transport.publish(reply, payload);
+      return;
+    }
+    const size = `its reply of ${payload.length} bytes does not fit into a message`;
+    const error = (
+      this.isSubmitted
+        ? new MesozooError('REPLY_EXPIRED', `the request was applied, but ${size}`)
+        : new MesozooError('PAYLOAD_TOO_LARGE', `the request changed nothing, and ${size}`)
+    ).toBody();
+    this.transport.publish(reply, encode(this.withEvents({ error }), form), { error });
+  }
+
+  /**
+   * Encodes data as text if possible. Uses base64 for binary data, and for text whose JSON escapes
+   * would not fit into a message.
+   */
+  private jsonWithData(data: Uint8Array, rest: object): Uint8Array {
+    const text = decodeUtf8(data);
+    if (text !== undefined) {
+      const payload = encode({ data: text, ...rest }, 'json');
+      if (payload.length <= this.bytesMax) return payload;
+    }
+    return encode({ dataBase64: Buffer.from(data).toString('base64'), ...rest }, 'json');
+  }
+
+  private get bytesMax(): number {
+    return this.transport.maxPayloadBytes - HEADROOM_BYTES;
+  }
+}
+
+/** The queue is compacted when it holds more answered requests than this. */
+const ANSWERED_SLACK = 4096;
+
+/**
+ * Requests that could not be answered immediately, oldest first. All have the same timeout, so they
+ * also expire in this order.
+ */
+export class PendingRequestTable {
+  private readonly transport: Transport;
+  private queue: PendingRequest[] = [];
+  private head = 0;
+  private readonly count = { open: 0 };
+
+  constructor(transport: Transport) {
+    this.transport = transport;
+  }
+
+  get size(): number {
+    return this.count.open;
+  }
+
+  create(name: string, delivery: Delivery, form: PayloadFormat, nowMs: number): PendingRequest {
+    const request = new PendingRequest(this.transport, name, nowMs + limits.requestDeadlineMs);
+    request.addCaller(delivery.reply, form);
+    return request;
+  }
+
+  /** Starts enforcing the request's deadline, unless it has been answered already. */
+  track(request: PendingRequest): void {
+    if (request.isAnswered) return;
+    request.counter = this.count;
+    this.count.open += 1;
+    this.queue.push(request);
+    // One slow request at the head can keep many answered ones in the queue.
+    if (this.queue.length > 2 * this.count.open + ANSWERED_SLACK) {
+      this.queue = this.queue.slice(this.head).filter(({ isAnswered }) => !isAnswered);
+      this.head = 0;
+    }
+  }
+
+  /** Fails overdue requests and drops answered ones. Returns whether any request expired. */
+  sweep(nowMs: number): boolean {
+    let expired = false;
+    while (this.head < this.queue.length) {
+      const request = this.queue[this.head]!;
+      if (!request.isAnswered) {
+        if (request.deadlineAtMs > nowMs) break;
+        request.expire();
+        expired = true;
+      }
+      this.head += 1;
+    }
+    if (this.head > 1024 && this.head * 2 > this.queue.length) {
+      this.queue = this.queue.slice(this.head);
+      this.head = 0;
+    }
+    return expired;
+  }
+
+  failAll(error: MesozooError): void {
+    for (const request of this.queue) request.fail(error);
+    this.queue = [];
+    this.head = 0;
+  }
+}

@@ -1,0 +1,50 @@
+/**
+ * Restores the state from a snapshot file one chunk at a time, so that the caller can do other work
+ * in between.
+ */
+import type { Slot } from '../../../protocol/core/ids.ts';
+import type { InjectedBugs } from '../../core/injected-bugs.ts';
+import type { Storage } from '../../ports/actor.ts';
+import type { ZnodeState, ZnodeStateFactory } from '../znodes/model/contract.ts';
+import { type SnapshotHead, snapshotChunks, snapshotDamaged } from './snapshots.ts';
+
+export interface RestoreDeps {
+  readonly storage: Storage;
+  readonly znodes: ZnodeStateFactory;
+  readonly injectedBugs?: InjectedBugs | undefined;
+}
+
+export interface RestoredState {
+  readonly head: SnapshotHead;
+  readonly state: ZnodeState;
+}
+
+/**
+ * Reads the file once. Throws LOG_DAMAGED, at the latest in the last step, unless it is a complete
+ * and valid snapshot at `slot`.
+ */
+export function* restoreInSteps(
+  { storage, znodes, injectedBugs }: RestoreDeps,
+  name: string,
+  slot: Slot,
+): Generator<void, RestoredState> {
+  const restorer = znodes.beginRestore(injectedBugs);
+  const chunks = snapshotChunks(storage, name, slot);
+  let next = chunks.next();
+  for (; next.done !== true; next = chunks.next()) {
+    restorer.addChunk(next.value);
+    yield;
+  }
+  const state = restorer.finish();
+  if (state.slot !== slot) throw snapshotDamaged(name, `its state is at slot ${state.slot}`);
+  return { head: next.value, state };
+}
+
+/** Restores without yielding; used at startup. */
+export function restoreAtOnce(deps: RestoreDeps, name: string, slot: Slot): RestoredState {
+  const steps = restoreInSteps(deps, name, slot);
+  for (;;) {
+    const step = steps.next();
+    if (step.done === true) return step.value;
+  }
+}

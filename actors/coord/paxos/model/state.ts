@@ -1,0 +1,207 @@
+/**
+ * The whole state of the Paxos core as plain data (maps, arrays, numbers and shared immutable
+ * values), so that it can be copied and compared. The role is not here: the coordinator's
+ * statechart owns it.
+ */
+import {
+  type Ballot,
+  type DiskId,
+  type MemberId,
+  NO_BALLOT,
+  type Slot,
+} from '../../../../protocol/core/ids.ts';
+import type { Configuration } from '../../../../protocol/znodes/operations.ts';
+import type {
+  CoordinatorLifecycle,
+  Decided,
+  LogRecord,
+  Outgoing,
+  PaxosOptions,
+  Recovered,
+  Value,
+} from './contract.ts';
+import { emptyLog, type LogView, putEntry } from './log-view.ts';
+import type { QuorumMessage, ReportedEntry } from './messages.ts';
+
+/** The chunks of one member's promise received so far. */
+export interface PromiseProgress {
+  readonly disk: DiskId;
+  /**
+   * Slot ranges reported completely, sorted and disjoint. The range of the last chunk ends at
+   * Infinity.
+   */
+  ranges: { readonly after: number; readonly upTo: number }[];
+  readonly entries: Map<Slot, ReportedEntry>;
+}
+
+/** This member's own ballot, from its prepare to the end of its leadership. */
+export interface Candidacy {
+  readonly ballot: Ballot;
+  readonly promises: Map<MemberId, PromiseProgress>;
+  /** Whether this member's own promise is saved. The prepare is not sent before that. */
+  prepared: boolean;
+  sentMs: number;
+}
+
+export interface Proposal {
+  readonly slot: Slot;
+  readonly value: Value;
+  readonly votes: Map<MemberId, DiskId>;
+  sentMs: number;
+}
+
+export interface Leadership {
+  nextSlot: Slot;
+  /**
+   * Slots up to here may have been chosen under earlier ballots, and are re-proposed before any new
+   * value.
+   */
+  recoverUpTo: Slot;
+  /** Slot of the last proposed configuration. Nothing beyond it is proposed until it is decided. */
+  barrier: Slot;
+  readonly inFlight: Map<Slot, Proposal>;
+  readonly lastContactMs: Map<MemberId, number>;
+  /**
+   * The last heartbeat round sent. `acknowledged` has the last round that each member acknowledged.
+   */
+  round: number;
+  heartbeatSentMs: number;
+  readonly acknowledged: Map<MemberId, number>;
+  readonly confirmations: {
+    readonly id: number;
+    round: number;
+    slot: Slot;
+    readonly isUrgent: boolean;
+  }[];
+  commitIndexSent: Slot;
+}
+
+export interface DeferredMessage {
+  /** The message is sent when this token is saved. */
+  readonly token: number;
+  readonly to: MemberId | 'all';
+  readonly message: QuorumMessage;
+  readonly bulk: boolean;
+}
+
+export interface PaxosState {
+  nowMs: number;
+  // ── acceptor ──
+  promised: Ballot;
+  /**
+   * Whether this disk votes: true as recovered or after admission, false while observing or
+   * removed.
+   */
+  mayVote: boolean;
+  readonly log: LogView;
+  // ── learner ──
+  decidedUpTo: Slot;
+  configuration: Configuration;
+  /** The slot in which `configuration` was decided; 0 for the bootstrap's. */
+  configurationSlot: Slot;
+  leaderCommit: { readonly ballot: Ballot; readonly upTo: Slot };
+  /** Votes under `leaderBallot` for slots that are not yet decided here. */
+  readonly votes: Map<Slot, Map<MemberId, DiskId>>;
+  /** This disk may vote once this token is saved. */
+  admissionToken: number | undefined;
+  admissionRequestedMs: number;
+  // ── election ──
+  leader: MemberId | undefined;
+  leaderBallot: Ballot;
+  leaderContactMs: number;
+  greatestBallot: Ballot;
+  electionDeadlineMs: number;
+  /** End of the election backoff after a leadership transfer. */
+  backoffUntilMs: number;
+  preVoteRound: number;
+  preVoteSentMs: number;
+  readonly preVotes: Map<MemberId, DiskId>;
+  // ── proposer ──
+  candidacy: Candidacy | undefined;
+  leadership: Leadership | undefined;
+  // ── catch-up ──
+  /** The highest commit index received from each peer. */
+  readonly peerCommitIndexes: Map<MemberId, Slot>;
+  fetching: { readonly from: MemberId; sentMs: number } | undefined;
+  snapshotWantedMs: number;
+  // ── output ──
+  records: LogRecord[];
+  nextToken: number;
+  savedToken: number;
+  /** The last token that messages may have to wait for. `decided` records alone need no sync. */
+  syncToken: number;
+  decidedRecorded: Slot;
+  deferred: DeferredMessage[];
+  accepted: { ballot: Ballot; slots: Slot[] } | undefined;
+  messages: Outgoing[];
+  decided: Decided[];
+  confirmed: { readonly id: number; readonly slot: Slot }[];
+  unconfirmed: number[];
+  snapshotWanted: { readonly from: MemberId } | undefined;
+}
+
+/** The argument of every function of the core. */
+export interface Context {
+  readonly options: PaxosOptions;
+  readonly me: MemberId;
+  readonly disk: DiskId;
+  readonly state: PaxosState;
+  readonly lifecycle: CoordinatorLifecycle;
+  /** Delivers a message to this member itself: its own vote, once that is durable. */
+  readonly deliver: (message: QuorumMessage) => void;
+}
+
+export function recoveredState(options: PaxosOptions): PaxosState {
+  const { recovered, nowMs } = options;
+  const decidedUpTo = Math.max(recovered.decidedUpTo, recovered.snapshotSlot) as Slot;
+  let promised = recovered.promised;
+  const log = emptyLog(recovered.snapshotSlot);
+  for (const { slot, ballot, value } of recovered.accepted) {
+    if (slot <= recovered.snapshotSlot) continue;
+    putEntry(log, { slot, ballot, value, decided: slot <= decidedUpTo });
+    if (ballot > promised) promised = ballot;
+  }
+  return {
+    nowMs,
+    promised,
+    mayVote: recoveredMayVote(recovered, options),
+    log,
+    decidedUpTo: recovered.snapshotSlot,
+    configuration: recovered.configuration,
+    configurationSlot: recovered.snapshotSlot,
+    leaderCommit: { ballot: NO_BALLOT, upTo: 0 as Slot },
+    votes: new Map(),
+    admissionToken: undefined,
+    admissionRequestedMs: Number.NEGATIVE_INFINITY,
+    leader: undefined,
+    leaderBallot: NO_BALLOT,
+    leaderContactMs: Number.NEGATIVE_INFINITY,
+    greatestBallot: promised,
+    electionDeadlineMs: nowMs,
+    backoffUntilMs: Number.NEGATIVE_INFINITY,
+    preVoteRound: 0,
+    preVoteSentMs: nowMs,
+    preVotes: new Map(),
+    candidacy: undefined,
+    leadership: undefined,
+    peerCommitIndexes: new Map(),
+    fetching: undefined,
+    snapshotWantedMs: Number.NEGATIVE_INFINITY,
+    records: [],
+    nextToken: 1,
+    savedToken: 0,
+    syncToken: 0,
+    decidedRecorded: decidedUpTo,
+    deferred: [],
+    accepted: undefined,
+    messages: [],
+    decided: [],
+    confirmed: [],
+    unconfirmed: [],
+    snapshotWanted: undefined,
+  };
+}
+
+function recoveredMayVote(recovered: Recovered, options: PaxosOptions): boolean {
+  return recovered.mayVote || options.injectedBugs?.has('wiped-disk-votes') === true;
+}

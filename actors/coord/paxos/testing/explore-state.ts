@@ -1,0 +1,117 @@
+/** One member's state in the model checker (explore.ts), and the reductions that merge equivalent states. */
+import type { Ballot, Slot } from '../../../../protocol/core/ids.ts';
+import type { CoordinatorRole } from '../lifecycle.ts';
+import type { LogRecord, Value } from '../model/contract.ts';
+import type { QuorumMessage } from '../model/messages.ts';
+import type { PaxosState } from '../model/state.ts';
+
+/** One member and its disk between two inputs. Immutable. */
+export interface MemberState {
+  readonly state: PaxosState;
+  readonly role: CoordinatorRole;
+  readonly disk: Durable;
+  /** Written, not yet synced. */
+  readonly unsynced: readonly (readonly LogRecord[])[];
+  /** Values of the decided slots, as text, from slot 1. */
+  readonly decided: readonly string[];
+}
+
+export interface Durable {
+  readonly promised: Ballot;
+  readonly accepted: ReadonlyMap<Slot, { readonly ballot: Ballot; readonly value: Value }>;
+  readonly decidedUpTo: Slot;
+}
+
+export function mayMatter(
+  message: QuorumMessage,
+  sender: MemberState,
+  receiver: MemberState,
+  mayCrash: boolean,
+): boolean {
+  const decidedUpTo = (local: MemberState) => (mayCrash ? local.disk : local.state).decidedUpTo;
+  /** A refusal would depose the sender; a commit index would decide a slot. */
+  const mayDepose = (ballot: Ballot) => sender.state.candidacy?.ballot === ballot;
+  const mayDecide = (ballot: Ballot, upTo: Slot) =>
+    upTo > decidedUpTo(receiver) && ballot >= receiver.disk.promised;
+  switch (message.type) {
+    case 'prepare':
+      return receiver.disk.promised > message.ballot
+        ? mayDepose(message.ballot)
+        : receiver.disk.promised < message.ballot;
+    case 'promise':
+      return receiver.role === 'preparing' && receiver.state.candidacy?.ballot === message.ballot;
+    case 'refused':
+      return receiver.state.candidacy?.ballot === message.refused;
+    case 'accept': {
+      if (receiver.disk.promised > message.ballot) return mayDepose(message.ballot);
+      const held = receiver.disk.accepted.get(message.slot);
+      const isNew = message.slot > decidedUpTo(receiver) && (held?.ballot ?? 0) < message.ballot;
+      return isNew || mayDecide(message.ballot, message.decidedUpTo);
+    }
+    case 'accepted':
+      return (
+        receiver.state.candidacy?.ballot === message.ballot &&
+        message.slots.some((slot) => receiver.state.leadership?.inFlight.has(slot))
+      );
+    case 'commit':
+      return (
+        mayDecide(message.ballot, message.decidedUpTo) ||
+        (receiver.disk.promised > message.ballot && mayDepose(message.ballot))
+      );
+    case 'fetch':
+      return decidedUpTo(sender) <= message.after;
+    case 'fetched':
+      return message.entries.some(({ slot }) => slot > decidedUpTo(receiver));
+    default:
+      return true;
+  }
+}
+
+export function applyRecords(disk: Durable, records: readonly LogRecord[]): Durable {
+  let { promised, decidedUpTo } = disk;
+  const accepted = new Map(disk.accepted);
+  for (const record of records) {
+    if (record.kind === 'promise') promised = record.ballot;
+    else if (record.kind === 'decided') decidedUpTo = record.slot;
+    else accepted.set(record.slot, { ballot: record.ballot, value: record.value });
+  }
+  return { promised, accepted, decidedUpTo };
+}
+
+/** Tokens only order saves. Counting them from the last saved one makes equivalent states equal. */
+export function rebaseTokens(state: PaxosState): void {
+  const base = state.savedToken;
+  state.nextToken -= base;
+  state.syncToken = Math.max(0, state.syncToken - base);
+  const held = state.deferred.map((one) => ({ ...one, token: one.token - base }));
+  // Duplicates of a deferred message add nothing.
+  state.deferred = [...new Map(held.map((one) => [canonical(one), one])).values()];
+  state.savedToken = 0;
+}
+
+/** Fetch state does not affect safety, and a timeout could reset it at any moment. */
+export function clearFetchState(state: PaxosState): void {
+  state.peerCommitIndexes.clear();
+  state.fetching = undefined;
+}
+
+/** Deep copy. Byte arrays are immutable here, and are shared. */
+export function deepCopy<Item>(item: Item): Item {
+  if (typeof item !== 'object' || item === null || item instanceof Uint8Array) return item;
+  if (item instanceof Map) {
+    return new Map([...item].map(([key, value]) => [key, deepCopy(value)])) as Item;
+  }
+  if (Array.isArray(item)) return item.map(deepCopy) as Item;
+  return Object.fromEntries(
+    Object.entries(item).map(([key, value]) => [key, deepCopy(value)]),
+  ) as Item;
+}
+
+/** Serializes equal content to equal text, whatever the insertion order of maps. */
+export function canonical(item: unknown): string {
+  return JSON.stringify(item, (_, value) => {
+    if (value instanceof Map) return [...value].sort(([a], [b]) => Number(a) - Number(b));
+    if (value instanceof Uint8Array) return new TextDecoder().decode(value);
+    return value;
+  });
+}

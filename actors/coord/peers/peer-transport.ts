@@ -1,0 +1,58 @@
+/** Peer transport: encodes messages and publishes them on the other members' subjects. */
+import type { MemberId } from '../../../protocol/core/ids.ts';
+import type { Subjects } from '../../../protocol/nats/subjects.ts';
+import type { Transport } from '../../ports/actor.ts';
+import {
+  encodePeerMessage,
+  type PeerMessage,
+  type SnapshotPiece,
+  type SnapshotRead,
+} from './peer-messages.ts';
+
+/**
+ * Must exceed the socket buffers of both ends: 9 MB were measured on Linux loopback (limits of 4
+ * and 32 MB).
+ */
+const PADDING_MESSAGES = 16;
+const PADDING_BYTES = 1024 * 1024;
+
+export class PeerTransport {
+  private readonly transport: Transport;
+  private readonly bulk: Transport;
+  private readonly subjects: Subjects;
+
+  constructor(
+    ports: { readonly transport: Transport; readonly bulk: Transport },
+    subjects: Subjects,
+  ) {
+    this.transport = ports.transport;
+    this.bulk = ports.bulk;
+    this.subjects = subjects;
+  }
+
+  /** If `reply` is given and the receiver is not subscribed, NATS sends "no responders" there. */
+  send(to: MemberId | 'all', message: PeerMessage, reply?: string): void {
+    const subject = to === 'all' ? this.subjects.quorumAll() : this.subjects.quorumMember(to);
+    const bytes = encodePeerMessage(message);
+    this.transport.publish(subject, bytes, reply === undefined ? {} : { reply });
+  }
+
+  /** Sends over the bulk connection. */
+  sendBulk(to: MemberId, message: SnapshotRead | SnapshotPiece): void {
+    this.bulk.publish(this.subjects.quorumBulk(to), encodePeerMessage(message));
+  }
+
+  /**
+   * Evicts a stalled member from the NATS queue group, where it would keep receiving a share of the
+   * requests (decision 22). nats-server tolerates unanswered pings for minutes, but quickly
+   * disconnects a slow consumer whose socket buffers are full (`write_deadline` in
+   * infra/nats.conf), so this fills them with padding. It uses the bulk connection in order not to
+   * delay heartbeats.
+   */
+  evictStalledMember(to: MemberId, from: MemberId): void {
+    const bytes = new Uint8Array(PADDING_BYTES);
+    const message = encodePeerMessage({ type: 'padding', from, bytes });
+    for (let piece = 0; piece < PADDING_MESSAGES; piece++)
+      this.bulk.publish(this.subjects.quorumMember(to), message);
+  }
+}

@@ -1,0 +1,231 @@
+/**
+ * Snapshot manager: decides when to take a snapshot, compacts the log, fetches a snapshot when this
+ * member lags too far, and serves snapshots to peers.
+ */
+import type { MemberId, Slot, Zxid } from '../../../protocol/core/ids.ts';
+import type { InjectedBugs } from '../../core/injected-bugs.ts';
+import type { Clock, Logger, Storage } from '../../ports/actor.ts';
+import type { CoordLimits } from '../config/limits.ts';
+import type { CoordTiming } from '../config/timing.ts';
+import type { CoordLog } from '../log/log.ts';
+import { restoreInSteps } from '../log/restore.ts';
+import { pruneSnapshots, SnapshotWriter } from '../log/snapshots.ts';
+import type { Paxos } from '../paxos/model/contract.ts';
+import type { SnapshotPiece, SnapshotRead } from '../peers/peer-messages.ts';
+import type { ZnodeState, ZnodeStateFactory } from '../znodes/model/contract.ts';
+import { readPieces, SnapshotFetch } from './snapshot-transfer.ts';
+
+export interface SnapshotManagerDeps {
+  readonly storage: Storage;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly member: MemberId;
+  readonly log: CoordLog;
+  readonly paxos: Paxos;
+  readonly znodes: ZnodeStateFactory;
+  readonly injectedBugs: InjectedBugs | undefined;
+  readonly limits: CoordLimits;
+  readonly timing: CoordTiming;
+  /** Slot of the snapshot that was restored at startup; 0 for none. */
+  readonly snapshotSlot: Slot;
+  readonly snapshotBytes: number;
+  readonly messageBytesMax: number;
+  readonly send: (to: MemberId, message: SnapshotRead | SnapshotPiece) => void;
+  /** Called with the state of a fetched snapshot once it is on disk. */
+  readonly install: (state: ZnodeState) => void;
+}
+
+/** Log kept for lagging members: as many bytes as the snapshot has, within these limits. */
+const KEPT_BYTES_MIN = 8 * 1024 * 1024;
+const KEPT_BYTES_MAX = 64 * 1024 * 1024;
+
+/**
+ * Writing a snapshot takes much of a member's time, so under load the thresholds are multiplied by
+ * this factor.
+ */
+const BUSY_FACTOR = 4;
+/** While clients write, the snapshot pauses this many times as long as it worked (decision 58). */
+const PAUSE_TO_WORK_RATIO = 3;
+/** Longer chunks are attributed to a stalled disk or host, not to work. */
+const WORK_MS_MAX = 50;
+/** This many bytes of log count as one operation. */
+const OPERATION_BYTES = 1024;
+/** Below this write rate the member is not considered under load. */
+const QUIET_BYTES_PER_SECOND = 1024 * 1024;
+
+/** A complete snapshot on disk. */
+export interface SavedSnapshot {
+  readonly zxid: Zxid;
+  readonly savedAtMs: number;
+}
+
+export class SnapshotManager {
+  /** Undefined if no snapshot was saved since this member started. */
+  lastSaved: SavedSnapshot | undefined;
+  private readonly deps: SnapshotManagerDeps;
+  private writer: SnapshotWriter | undefined;
+  private fetch: SnapshotFetch | undefined;
+  private lastSlot: Slot;
+  private lastBytes: number;
+  /** Zxid of the last snapshot, or initially of the state at startup. */
+  private lastZxid: Zxid | undefined;
+  private logBytesAtLastSnapshot = 0;
+  /** Whether the write rate of the last second or so was low. */
+  private isQuiet = true;
+  private measuredAtMs: number;
+  private measuredBytes: number;
+
+  constructor(deps: SnapshotManagerDeps) {
+    this.deps = deps;
+    this.measuredAtMs = deps.clock.monotonicMs();
+    this.measuredBytes = deps.log.bytesAppended;
+    this.lastSlot = deps.snapshotSlot;
+    this.lastBytes = deps.snapshotBytes;
+  }
+
+  /**
+   * Whether this member lags so far that it is fetching a snapshot. Its tree is stale meanwhile.
+   */
+  get isFetching(): boolean {
+    return this.fetch !== undefined;
+  }
+
+  /** Called after entries were applied, and periodically. */
+  snapshotIfDue(state: ZnodeState): void {
+    this.measureWriteRate();
+    if (this.writer !== undefined || this.fetch !== undefined || state.slot === this.lastSlot)
+      return;
+    if (this.isDue(state, this.isQuiet ? 1 : BUSY_FACTOR)) this.startSnapshot(state);
+  }
+
+  /** `factor` multiplies the thresholds. */
+  private isDue(state: ZnodeState, factor: number): boolean {
+    const { limits, log } = this.deps;
+    this.lastZxid ??= state.zxid;
+    const bytes = log.bytesAppended - this.logBytesAtLastSnapshot;
+    // A multi has one zxid, however many operations it contains.
+    const operations = Math.max(state.zxid - this.lastZxid, bytes / OPERATION_BYTES);
+    // A restart loads the snapshot and replays the log, and loading a znode costs more than
+    // replaying an operation.
+    const operationsThreshold = Math.max(limits.snapshotOperations, state.nodeCount / 2);
+    // Large values replay quickly, but fill the disk.
+    const bytesThreshold = Math.max(limits.snapshotLogBytes, this.lastBytes / 2);
+    return (
+      operations >= factor * operationsThreshold ||
+      bytes >= factor * bytesThreshold ||
+      state.slot - this.lastSlot >= limits.snapshotSlots
+    );
+  }
+
+  private measureWriteRate(): void {
+    const { clock, log } = this.deps;
+    const seconds = (clock.monotonicMs() - this.measuredAtMs) / 1000;
+    const bytes = log.bytesAppended - this.measuredBytes;
+    if (seconds < 1) {
+      // Detect a burst before its first second is over.
+      if (bytes >= QUIET_BYTES_PER_SECOND) this.isQuiet = false;
+      return;
+    }
+    this.isQuiet = bytes < seconds * QUIET_BYTES_PER_SECOND;
+    this.measuredAtMs += seconds * 1000;
+    this.measuredBytes += bytes;
+  }
+
+  private startSnapshot(state: ZnodeState): void {
+    const { storage, clock, log, paxos, logger } = this.deps;
+    this.logBytesAtLastSnapshot = log.bytesAppended;
+    this.lastSlot = state.slot;
+    const { zxid } = state;
+    this.lastZxid = zxid;
+    this.writer = new SnapshotWriter({
+      storage,
+      clock,
+      reader: state.snapshot(this.deps.limits.snapshotChunkBytes),
+      promised: paxos.status().promised,
+      clusterId: log.identity.clusterId,
+      pauseMs: this.createThrottle(state),
+      done: (slot, bytes) => {
+        this.writer = undefined;
+        this.lastBytes = bytes;
+        this.lastSaved = { zxid, savedAtMs: clock.wallMs() };
+        logger.info('snapshot saved', { slot, bytes });
+        this.compactLog(slot);
+      },
+    });
+    this.writer.start();
+  }
+
+  /**
+   * Returns the pause between chunks. It is long while clients write, unless the next snapshot is
+   * already due.
+   */
+  private createThrottle(state: ZnodeState): (workMs: number) => number {
+    const { timing } = this.deps;
+    let { slot } = state;
+    return (workMs) => {
+      const yields = state.slot > slot && !this.isDue(state, BUSY_FACTOR);
+      slot = state.slot;
+      const pauseMs = yields ? PAUSE_TO_WORK_RATIO * Math.min(workMs, WORK_MS_MAX) : 0;
+      return Math.max(timing.snapshotPauseMs, pauseMs);
+    };
+  }
+
+  private compactLog(slot: Slot): void {
+    const { storage, log, paxos } = this.deps;
+    const bytesMax = Math.min(Math.max(this.lastBytes, KEPT_BYTES_MIN), KEPT_BYTES_MAX);
+    const compactedUpTo = paxos.compactUpTo(slot, bytesMax);
+    log.compactUpTo(Math.min(pruneSnapshots(storage), compactedUpTo) as Slot);
+  }
+
+  /** Fetches a snapshot, because `from` has compacted the entries that this member lacks. */
+  startFetch(from: MemberId, above: Slot): void {
+    if (this.fetch !== undefined) return;
+    const { storage, clock, logger, member, send, timing } = this.deps;
+    this.fetch = new SnapshotFetch({
+      storage,
+      clock,
+      log: logger,
+      member,
+      from,
+      above,
+      send,
+      timeoutMs: timing.transferTimeoutMs,
+      restore: (name, slot) => restoreInSteps(this.deps, name, slot),
+      done: (installFetched) => {
+        this.fetch = undefined;
+        if (installFetched !== undefined) this.installFetched(installFetched.state);
+      },
+    });
+    this.fetch.start();
+  }
+
+  private installFetched(state: ZnodeState): void {
+    const { storage, clock, log, paxos, logger } = this.deps;
+    const { slot, zxid } = state;
+    if (slot <= paxos.status().decidedUpTo) return;
+    this.writer?.cancel();
+    this.writer = undefined;
+    log.onSnapshotInstalled(slot);
+    this.lastSlot = slot;
+    this.lastZxid = zxid;
+    this.logBytesAtLastSnapshot = log.bytesAppended;
+    this.lastSaved = { zxid, savedAtMs: clock.wallMs() };
+    logger.info('snapshot installed', { slot });
+    this.deps.install(state);
+    pruneSnapshots(storage);
+  }
+
+  receivePiece(piece: SnapshotPiece): void {
+    this.fetch?.onPiece(piece);
+  }
+
+  serve(read: SnapshotRead): void {
+    const { storage, member, messageBytesMax, send } = this.deps;
+    for (const piece of readPieces(storage, member, read, messageBytesMax)) send(read.from, piece);
+  }
+
+  stop(): void {
+    this.writer?.cancel();
+    this.fetch?.cancel();
+  }
+}

@@ -1,0 +1,172 @@
+/**
+ * Periodic work of a member: deadlines, resends, session reports and expiry, system znodes,
+ * snapshots, and the readiness of the client APIs.
+ */
+import type { MemberId } from '../../../protocol/core/ids.ts';
+import { treePaths } from '../../../protocol/znodes/paths.ts';
+import type { Ports } from '../../ports/actor.ts';
+import type { Readiness } from '../api/client-api.ts';
+import { ANONYMOUS, digestIdentity } from '../api/identities.ts';
+import type { CoordTiming } from '../config/timing.ts';
+import type { PaxosStatus } from '../paxos/model/contract.ts';
+import type { PeerMessage } from '../peers/peer-messages.ts';
+import { encodeOperation } from '../znodes/codec/operation-codec.ts';
+import type { ZnodeState } from '../znodes/model/contract.ts';
+import type { Components } from './components.ts';
+import { planSystemTree } from './system-tree.ts';
+
+export interface HousekeeperDeps {
+  readonly ports: Ports;
+  readonly member: MemberId;
+  readonly systemDigest: string;
+  readonly timing: CoordTiming;
+  readonly components: Components;
+  readonly tree: () => ZnodeState;
+  /** Also delivers to this member itself. */
+  readonly send: (to: MemberId, message: PeerMessage) => void;
+  /** Asks the peers for the id of the cluster that this member has joined. */
+  readonly requestClusterId: () => void;
+}
+
+/** Most stale nodes removed in one check; the next check continues. */
+const STALE_PER_CHECK = 2000;
+/** Stale nodes per multi. This many fit even with the longest paths. */
+const STALE_PER_WRITE = 100;
+
+export class Housekeeper {
+  private readonly deps: HousekeeperDeps;
+  private isCreatingSystemTree = false;
+  /** The last zxid at which all system znodes were found to exist. */
+  private systemTreeCheckedZxid: number | undefined;
+  private staleCheckedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(deps: HousekeeperDeps) {
+    this.deps = deps;
+  }
+
+  /** `isCurrent`: all decided slots are applied, and no snapshot is being fetched. */
+  run(nowMs: number, isCurrent: boolean): void {
+    const { components, send, requestClusterId } = this.deps;
+    const status = components.paxos.status();
+    const { leader, role } = status;
+    components.log.flushLazily();
+    components.readIndex.resend(nowMs);
+    components.membership.housekeep(nowMs, components.quiescence.isQuiescent);
+    const mayWrite = leader !== undefined && role !== 'catchingUp' && !components.outbox.isFull();
+    if (mayWrite) components.memberSession.ensureOpen();
+    if (leader !== undefined) {
+      const probe = components.outbox.probe();
+      if (probe !== undefined) send(leader, probe);
+    }
+    this.reportSessions();
+    if (role === 'leading') {
+      this.expireSessions(nowMs);
+      if (mayWrite) {
+        this.createSystemTree();
+        this.removeStale(nowMs);
+      }
+    }
+    if (components.log.identity.clusterId === '') requestClusterId();
+    const readiness = this.readiness(status, isCurrent);
+    for (const api of components.clientApis) api.sweep(readiness);
+    components.snapshots.snapshotIfDue(this.deps.tree());
+  }
+
+  reportSessions(): void {
+    const { member, components, send } = this.deps;
+    const { leader, leaderBallot } = components.paxos.status();
+    if (leader === undefined) return;
+    for (const report of components.reports.takeReports(leaderBallot))
+      send(leader, { type: 'sessionReport', from: member, ...report });
+  }
+
+  /** Whether this member has nothing to do before the next round of quiescence. */
+  canQuiesce(nowMs: number, isCurrent: boolean): boolean {
+    const { components, timing } = this.deps;
+    const status = components.paxos.status();
+    return (
+      this.readiness(status, isCurrent) === 'ready' &&
+      status.storedUpTo >= status.acceptedUpTo &&
+      components.outbox.size + components.inbox.size === 0 &&
+      nowMs - components.reports.unansweredSinceMs < timing.resendMs &&
+      !(status.role === 'leading' && this.isAnyOverdueSoon(nowMs))
+    );
+  }
+
+  /** At the leader: whether a session is about to expire, or a member has missed a round. */
+  private isAnyOverdueSoon(nowMs: number): boolean {
+    const { components, tree, timing } = this.deps;
+    return (
+      components.expiry.isAnyDueBy(tree(), nowMs + timing.quiescentIntervalMs) ||
+      components.membership.isAnyQuietSince(nowMs - timing.quiescentIntervalMs - timing.resendMs)
+    );
+  }
+
+  /** At the leader: proposes to close the sessions that have timed out. */
+  expireSessions(nowMs: number): void {
+    const { components, ports, tree } = this.deps;
+    for (const { id, incarnation } of components.expiry.collectExpired(tree(), nowMs)) {
+      ports.log.info('session expired', { session: id });
+      components.inbox.push(
+        encodeOperation({
+          session: id,
+          incarnation,
+          number: 0,
+          tag: components.outbox.takeTag(),
+          identities: [],
+          body: { kind: 'closeSession', expired: true },
+        }),
+      );
+    }
+  }
+
+  private createSystemTree(): void {
+    const { components, ports, tree, systemDigest } = this.deps;
+    if (this.isCreatingSystemTree || !components.memberSession.isOpen) return;
+    // Looking up hundreds of paths would cost more than everything else that an idle leader does.
+    if (tree().zxid === this.systemTreeCheckedZxid) return;
+    const operations = planSystemTree(tree(), systemDigest);
+    if (operations.length === 0) {
+      this.systemTreeCheckedZxid = tree().zxid;
+      return;
+    }
+    this.isCreatingSystemTree = true;
+    const identities = [digestIdentity(systemDigest)];
+    components.memberSession.write({ kind: 'multi', operations }, identities, (result) => {
+      this.isCreatingSystemTree = false;
+      if (result.kind === 'error')
+        ports.log.warn('failed to create system znodes', { error: result.error });
+      else ports.log.info('system znodes created', { nodes: operations.length });
+    });
+  }
+
+  /**
+   * Deletes empty containers and expired TTL nodes. Each is checked again when the write is
+   * applied.
+   */
+  private removeStale(nowMs: number): void {
+    const { components, ports, tree, timing } = this.deps;
+    if (nowMs - this.staleCheckedMs < timing.containerCheckIntervalMs) return;
+    if (!components.memberSession.isOpen) return;
+    this.staleCheckedMs = nowMs;
+    const { containerUnusedMs: unusedMs } = timing;
+    const paths = tree().findStale(ports.clock.wallMs(), STALE_PER_CHECK, unusedMs);
+    for (let start = 0; start < paths.length; start += STALE_PER_WRITE) {
+      const batch = paths.slice(start, start + STALE_PER_WRITE);
+      const operations = batch.map((path) => ({ kind: 'removeStale', path, unusedMs }) as const);
+      components.memberSession.write({ kind: 'multi', operations }, ANONYMOUS, (result) => {
+        if (result.kind === 'error')
+          ports.log.warn('failed to remove stale znodes', { error: result.error });
+      });
+    }
+  }
+
+  private readiness({ role, leader, isFetching }: PaxosStatus, isCurrent: boolean): Readiness {
+    const { components, tree } = this.deps;
+    const hasLeader =
+      leader !== undefined && (role === 'leading' || role === 'following' || role === 'observing');
+    if (!hasLeader || !isCurrent || !components.memberSession.isOpen) return 'unavailable';
+    const isUpToDate = !isFetching && tree().exists(treePaths.root) !== undefined;
+    return isUpToDate ? 'ready' : 'lagging';
+  }
+}

@@ -1,0 +1,61 @@
+/** The reply to `mz.quorum.state`. */
+import { decode, detectFormat, encode } from '../../../protocol/core/codec.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { MemberId, Slot } from '../../../protocol/core/ids.ts';
+import { isInbox } from '../../../protocol/nats/subjects.ts';
+import type { Delivery, Transport } from '../../ports/actor.ts';
+import type { PaxosStatus } from '../paxos/model/contract.ts';
+import type { ZnodeState } from '../znodes/model/contract.ts';
+import type { Components } from './components.ts';
+
+export interface MemberState {
+  readonly id: MemberId;
+  readonly role: PaxosStatus['role'];
+  readonly slot: Slot;
+  readonly isOffered: boolean;
+}
+
+export function describeMember(
+  id: MemberId,
+  components: Components,
+  state: ZnodeState,
+): MemberState & Record<string, unknown> {
+  const { paxos, log, nats, outbox } = components;
+  const status = paxos.status();
+  return {
+    id,
+    clusterId: log.identity.clusterId,
+    role: status.role,
+    ballot: status.leaderBallot,
+    promised: status.promised,
+    leader: status.leader ?? null,
+    decidedUpTo: status.decidedUpTo,
+    slot: state.slot,
+    zxid: state.zxid,
+    digest: state.digest(),
+    nodes: state.nodeCount,
+    sessionsHeld: nats.sessionCount,
+    operationsWaiting: outbox.size,
+    isOffered: nats.isSubscribed,
+    disk: log.identity.disk,
+    members: status.configuration.members.map((member) => member.id),
+    observers: (status.configuration.observers ?? []).map((observer) => observer.id),
+  };
+}
+
+/** Replies in the request's encoding. Ignores requests whose reply subject is not an inbox. */
+export function replyWithState(
+  transport: Transport,
+  { reply, payload }: Delivery,
+  describe: () => MemberState,
+): void {
+  if (reply === undefined || !isInbox(reply)) return;
+  try {
+    const { form } = decode(payload);
+    transport.publish(reply, encode(describe(), form));
+  } catch (error) {
+    if (!(error instanceof MesozooError)) throw error;
+    const body = error.toBody();
+    transport.publish(reply, encode({ error: body }, detectFormat(payload)), { error: body });
+  }
+}

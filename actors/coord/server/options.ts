@@ -1,0 +1,55 @@
+/** Ports and options of a coord. Timeouts and limits are in ../config/. */
+import type { MemberId, Slot } from '../../../protocol/core/ids.ts';
+import type { InjectedBugs } from '../../core/injected-bugs.ts';
+import type { Gss, Http, Ports, Storage, Tcp, Transport } from '../../ports/actor.ts';
+import type { GatewaySettings } from '../api/zookeeper/config/settings.ts';
+import type { ProcessInfo } from '../api/zookeeper/stats/server-info.ts';
+import type { CoordLimits } from '../config/limits.ts';
+import type { CoordTiming } from '../config/timing.ts';
+import type { Bootstrap } from '../log/identity.ts';
+import type { Applied } from '../znodes/model/contract.ts';
+
+export type CoordPorts = Ports & {
+  readonly storage: Storage;
+  /** A second NATS connection for large messages, so that they do not delay heartbeats. */
+  readonly bulk: Transport;
+  /** Absent if the ZooKeeper port is disabled. */
+  readonly tcp?: Tcp;
+  /** Absent if the admin and metrics endpoints are disabled. */
+  readonly http?: Http;
+  /** Absent if Kerberos authentication is disabled. */
+  readonly gss?: Gss | undefined;
+};
+
+export interface CoordOptions {
+  /** Name of the cluster: the first token of every subject. */
+  readonly cluster: string;
+  readonly member: MemberId;
+  /** Creates the cluster if the storage is empty; ignored if it already holds this cluster. */
+  readonly bootstrap?: Bootstrap;
+  /** The `user:password` in the ACL of the system znodes. */
+  readonly systemDigest: string;
+  /** The ZooKeeper API. */
+  readonly zookeeper?: {
+    readonly host: string;
+    readonly port: number;
+    readonly settings: GatewaySettings;
+    readonly process: ProcessInfo;
+    /** SASL user names and passwords, if any. */
+    readonly saslUsers?: ReadonlyMap<string, string> | undefined;
+  };
+  readonly timing?: Partial<CoordTiming>;
+  readonly limits?: Partial<CoordLimits>;
+  readonly injectedBugs?: InjectedBugs;
+  /** Notified of every slot that this member applies, including slots replayed after a restart. */
+  readonly observe?: { readonly applied: (slot: AppliedSlot) => void };
+}
+
+export interface AppliedSlot {
+  readonly slot: Slot;
+  /** An entry's bytes; a noop or a configuration as text. */
+  readonly value: Uint8Array | string;
+  readonly applied: readonly Applied[];
+  /** Digest of the tree after the slot. */
+  readonly digest: string;
+}

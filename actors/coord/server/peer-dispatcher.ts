@@ -1,0 +1,196 @@
+/** Decodes messages from peers and dispatches each to the component that handles it. */
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { MemberId } from '../../../protocol/core/ids.ts';
+import { decodeQuorumMessage, type QuorumMessage } from '../paxos/model/messages.ts';
+import {
+  decodePeerMessage,
+  type Forward,
+  isPeerMessage,
+  type PeerMessage,
+  type Resend,
+  type SessionReportMessage,
+} from '../peers/peer-messages.ts';
+import type { PeerTransport } from '../peers/peer-transport.ts';
+import type { Components } from './components.ts';
+import type { LeaderTracker } from './leader-tracker.ts';
+import type { CoordPorts } from './options.ts';
+
+/** Messages that an idle quorum exchanges. Any other message ends quiescence. */
+const ALLOWED_WHILE_QUIESCENT: ReadonlySet<PeerMessage['type']> = new Set([
+  ...(['quiesce', 'probe', 'announcement', 'sessionReport', 'sessionReportConfirmed'] as const),
+  ...(['latencyProbe', 'latencyReply'] as const),
+]);
+
+export interface PeerDispatcherDeps {
+  readonly ports: Pick<CoordPorts, 'clock' | 'log'>;
+  readonly member: MemberId;
+  readonly peers: PeerTransport;
+  readonly leaderTracker: LeaderTracker;
+}
+
+export class PeerDispatcher {
+  private readonly components: Components;
+  private readonly ports: PeerDispatcherDeps['ports'];
+  private readonly member: MemberId;
+  private readonly peers: PeerTransport;
+  private readonly leaderTracker: LeaderTracker;
+
+  constructor(components: Components, { ports, member, peers, leaderTracker }: PeerDispatcherDeps) {
+    this.components = components;
+    this.ports = ports;
+    this.member = member;
+    this.peers = peers;
+    this.leaderTracker = leaderTracker;
+  }
+
+  /** Also delivers to this member itself. */
+  sendTo(to: MemberId, message: PeerMessage): void {
+    if (to === this.member) this.dispatch(message);
+    else this.peers.send(to, message);
+  }
+
+  /** Forwards this member's unsent operations to the leader. */
+  forward(): void {
+    if (!this.components.outbox.hasUnsent()) return;
+    const { leader, leaderBallot } = this.components.paxos.status();
+    if (leader === undefined || leaderBallot !== this.leaderTracker.streamBallot) return;
+    for (const forward of this.components.outbox.takeForwards()) this.sendTo(leader, forward);
+  }
+
+  /** A malformed message is logged and dropped. */
+  receive(payload: Uint8Array): void {
+    try {
+      if (isPeerMessage(payload)) this.receivePeerMessage(decodePeerMessage(payload));
+      else this.receiveQuorumMessage(decodeQuorumMessage(payload));
+    } catch (error) {
+      if (!(error instanceof MesozooError && error.code === 'BAD_REQUEST')) throw error;
+      this.ports.log.warn('dropped malformed peer message', { reason: error.message });
+    }
+  }
+
+  private receiveQuorumMessage(message: QuorumMessage): void {
+    const { quiescence, paxos, membership } = this.components;
+    if (message.from === this.member) return;
+    if (message.type === 'heartbeat') quiescence.onHeartbeat();
+    else if (message.type !== 'heartbeatAcknowledged') quiescence.unquiesce();
+    else if (quiescence.isQuiescent)
+      membership.onRoundAcknowledged(message.from, quiescence.housekeepingDelayMs);
+    paxos.receive(message);
+  }
+
+  private receivePeerMessage(message: PeerMessage): void {
+    if (message.from === this.member) return;
+    if (!ALLOWED_WHILE_QUIESCENT.has(message.type)) this.components.quiescence.unquiesce();
+    this.dispatch(message);
+  }
+
+  private dispatch(message: PeerMessage): void {
+    const { components } = this;
+    switch (message.type) {
+      case 'forward':
+        this.receiveForward(message);
+        return;
+      case 'resend':
+        this.receiveResend(message);
+        return;
+      case 'sessionReport':
+        this.receiveSessionReport(message);
+        return;
+      case 'sessionReportConfirmed':
+        components.reports.onConfirmed(message.id, message.doubtful);
+        components.pings.replyIfConfirmed();
+        return;
+      case 'readIndex':
+        components.readIndex.onRequest(message.from, message.id);
+        return;
+      case 'readIndexReply':
+        components.readIndex.onReply(message.id, message.slot);
+        return;
+      case 'snapshotRead':
+        components.snapshots.serve(message);
+        return;
+      case 'snapshotPiece':
+        components.snapshots.receivePiece(message);
+        return;
+      case 'probe':
+        components.quiescence.onProbe();
+        return;
+      case 'quiesce':
+        components.quiescence.onQuiesce(message);
+        if (components.quiescence.isQuiescent)
+          components.membership.onQuiescenceContinued(components.quiescence.housekeepingDelayMs);
+        return;
+      case 'padding':
+        return;
+      case 'leaving':
+        components.paxos.onLeaderResigned(message.ballot);
+        return;
+      case 'latencyProbe':
+      case 'latencyReply':
+      case 'leaderSlow':
+        components.leadershipTransfer.receive(message);
+        return;
+      case 'clusterIdRequest':
+        this.sendClusterId(message.from);
+        return;
+      case 'digestReport':
+        components.digestCheck.onReport(message);
+        return;
+      case 'clusterIdReply':
+        if (components.log.identity.clusterId === '')
+          components.log.setClusterId(message.clusterId);
+        return;
+      case 'announcement':
+        components.membership.onAnnouncement(message, components.quiescence.housekeepingDelayMs);
+        return;
+      case 'reconfigRequest':
+        components.membership.onReconfigRequest(message);
+        return;
+      case 'reconfigRejected':
+        components.membership.onReconfigRejected(message);
+        return;
+      default:
+        message satisfies never;
+    }
+  }
+
+  private receiveSessionReport({ from, id, agoMs, sessions }: SessionReportMessage): void {
+    if (!this.leaderTracker.isLeading) return;
+    const lastSeenMs = this.ports.clock.monotonicMs() - agoMs;
+    const doubtful = sessions.filter(
+      (session) => !this.components.expiry.touch(session, lastSeenMs),
+    );
+    this.components.readIndex.whenConfirmed(
+      () => this.sendTo(from, { type: 'sessionReportConfirmed', from: this.member, id, doubtful }),
+      'withNextHeartbeat',
+    );
+    this.components.quiescence.onSessionReport();
+  }
+
+  private receiveForward(forward: Forward): void {
+    const { role, leaderBallot } = this.components.paxos.status();
+    if (role !== 'leading' || forward.ballot !== leaderBallot) return;
+    // The core may have been elected in this turn, before the leader tracker noticed.
+    this.leaderTracker.refresh();
+    const receivedUpTo = this.components.inbox.receive(forward);
+    if (receivedUpTo === undefined) return;
+    this.sendTo(forward.from, {
+      type: 'resend',
+      from: this.member,
+      stream: forward.stream,
+      receivedUpTo,
+    });
+  }
+
+  private receiveResend(resend: Resend): void {
+    const { leader } = this.components.paxos.status();
+    if (leader === undefined) return;
+    for (const forward of this.components.outbox.resend(resend)) this.sendTo(leader, forward);
+  }
+
+  private sendClusterId(to: MemberId): void {
+    const { clusterId } = this.components.log.identity;
+    if (clusterId !== '')
+      this.peers.send(to, { type: 'clusterIdReply', from: this.member, clusterId });
+  }
+}

@@ -1,0 +1,286 @@
+/** Wiring: constructs the components of a coord and connects them. */
+
+import type { Subjects } from '../../../protocol/nats/subjects.ts';
+import type { Operation } from '../../../protocol/znodes/operations.ts';
+import { expiryGraceMs, urgentReportAfterMs } from '../../core/session-margins.ts';
+import { NatsApi } from '../api/nats/nats-api.ts';
+import type { Quorum } from '../api/quorum.ts';
+import { developmentDefaults } from '../api/zookeeper/config/settings.ts';
+import { Gateway } from '../api/zookeeper/gateway.ts';
+import { DigestLog } from '../api/zookeeper/stats/digest-log.ts';
+import { reconfigRules } from '../api/zookeeper/wire/reconfig.ts';
+import type { CoordLimits } from '../config/limits.ts';
+import type { CoordTiming } from '../config/timing.ts';
+import { CoordLog } from '../log/log.ts';
+import type { OpenedData } from '../log/open.ts';
+import { MembershipManager } from '../membership/membership.ts';
+import { createPaxos } from '../paxos/core.ts';
+import { runCoordinatorChart } from '../paxos/lifecycle.ts';
+import { DigestChecker } from '../peers/digest-check.ts';
+import { LeaderProbe } from '../peers/leader-probe.ts';
+import { LeadershipTransfer } from '../peers/leadership-transfer.ts';
+import type { PeerTransport } from '../peers/peer-transport.ts';
+import {
+  computeMessageBytesMax,
+  Inbox,
+  type OperationDone,
+  Outbox,
+} from '../replication/forwarding.ts';
+import { GroupCommit } from '../replication/group-commit.ts';
+import { ReadIndex } from '../replication/read-index.ts';
+import { SnapshotManager } from '../replication/snapshot-manager.ts';
+import { SessionExpiry } from '../sessions/expiry.ts';
+import { MemberSession } from '../sessions/member-session.ts';
+import { PendingPings } from '../sessions/pending-pings.ts';
+import { SessionReporter } from '../sessions/session-reporter.ts';
+import { Quiescence, type QuiescenceHooks } from '../timing/quiescence.ts';
+import { type PeriodicWork, Ticker } from '../timing/ticker.ts';
+import { DIGEST_FORMAT } from '../znodes/digest.ts';
+import type { ZnodeState } from '../znodes/model/contract.ts';
+import { znodeStates } from '../znodes/state-machine.ts';
+import type { Components } from './components.ts';
+import type { CoordOptions, CoordPorts } from './options.ts';
+import { formatOwnAddress } from './own-address.ts';
+
+export interface WiringDeps {
+  readonly ports: CoordPorts;
+  readonly options: CoordOptions;
+  readonly data: OpenedData;
+  readonly timing: CoordTiming;
+  readonly coordLimits: CoordLimits;
+  readonly peers: PeerTransport;
+  readonly subjects: Subjects;
+  readonly nowMs: number;
+  /** Returns the current tree. Do not keep it: installing a snapshot replaces it. */
+  tree(): ZnodeState;
+  /** Throws TOO_MANY_REQUESTS, PAYLOAD_TOO_LARGE. */
+  submit(operation: Omit<Operation, 'tag'>, done: OperationDone): void;
+  install(state: ZnodeState): void;
+  readonly work: PeriodicWork;
+  readonly hooks: QuiescenceHooks;
+}
+
+export function wireComponents(deps: WiringDeps): Components {
+  const { ports, options, data, timing, coordLimits, peers, subjects, nowMs } = deps;
+  const { tree, submit, install } = deps;
+  const { storage, random, clock, log: logger } = ports;
+  const { injectedBugs, member, zookeeper } = options;
+  const messageBytesMax = computeMessageBytesMax(ports.transport.maxPayloadBytes);
+  const chart = runCoordinatorChart(member, clock, ports.inspection);
+  const paxos = createPaxos({
+    member,
+    recovered: data.recovered,
+    timing,
+    lifecycle: chart,
+    random: () => random.next(),
+    nowMs,
+    messageBytesMax,
+    slotsInFlightMax: coordLimits.slotsInFlight,
+    keptSlotsMax: coordLimits.keptSlots,
+    valuesOnDisk: { memoryBytesMax: coordLimits.memoryBytes, read: (slot) => log.read(slot) },
+    ...(injectedBugs !== undefined && { injectedBugs }),
+  });
+  const log: CoordLog = new CoordLog({
+    storage,
+    identity: data.identity,
+    segments: data.segments,
+    index: data.index,
+    promised: data.recovered.promised,
+    decidedUpTo: data.recovered.decidedUpTo,
+    segmentBytes: coordLimits.segmentBytes,
+    preallocateBytes: coordLimits.preallocateBytes,
+    saved: (token) => paxos.saved(token),
+  });
+  const snapshots = new SnapshotManager({
+    storage,
+    clock,
+    logger,
+    member,
+    log,
+    paxos,
+    znodes: znodeStates,
+    injectedBugs,
+    limits: coordLimits,
+    timing,
+    snapshotSlot: data.recovered.snapshotSlot,
+    snapshotBytes: data.snapshotBytes,
+    messageBytesMax,
+    send: (to, message) => peers.sendBulk(to, message),
+    install,
+  });
+  const runId = Buffer.from(random.bytes(6)).toString('hex');
+  const readIndex = new ReadIndex({
+    paxos: () => paxos,
+    sendRequest: (leader, id) => peers.send(leader, { type: 'readIndex', from: member, id }),
+    sendReply: (to, id, slot) => peers.send(to, { type: 'readIndexReply', from: member, id, slot }),
+    firstId: Math.floor(random.next() * 2 ** 48),
+    resendMs: timing.resendMs,
+  });
+  const reports = new SessionReporter({
+    clock,
+    resendMs: timing.resendMs,
+    firstId: Math.floor(random.next() * 2 ** 48),
+    urgentReportAfterMs: (id) =>
+      urgentReportAfterMs(
+        tree().session(id)?.timeoutMs ?? Number.POSITIVE_INFINITY,
+        timing.housekeepingMs,
+      ),
+  });
+  const memberSession = new MemberSession(member, submit, logger);
+  const membership = new MembershipManager({
+    member,
+    disk: data.identity.disk,
+    runId,
+    clock,
+    log: logger,
+    paxos,
+    address: zookeeper === undefined ? '' : formatOwnAddress(zookeeper),
+    tree,
+    send: (to, message) => peers.send(to, message),
+    evictStalledMember: (silent) => peers.evictStalledMember(silent, member),
+  });
+  const leaderProbe = new LeaderProbe({
+    transport: ports.transport,
+    heartbeatMs: timing.heartbeatMs,
+    probe: (leader, reply) => peers.send(leader, { type: 'probe', from: member }, reply),
+    onLeaderGone: (ballot) => paxos.onLeaderGone(ballot),
+  });
+  const { work, hooks } = deps;
+  const ticker = new Ticker({ clock, timing, paxos, work }, nowMs);
+  const { inspection } = ports;
+  const quiescence = new Quiescence(
+    {
+      member,
+      clock,
+      inspection,
+      timing,
+      paxos,
+      ticker,
+      peers,
+      readIndex,
+      reports,
+      leaderProbe,
+      hooks,
+    },
+    nowMs,
+  );
+  const pings = new PendingPings(reports);
+  const quorum: Quorum = {
+    member,
+    reportIntervalMs: timing.housekeepingMs,
+    state: tree,
+    submit,
+    submitForMember: (body, identities, done) => memberSession.write(body, identities, done),
+    readIndex: (done) => {
+      quiescence.unquiesce();
+      readIndex.request(done);
+    },
+    reconfigure: (request, done) => {
+      quiescence.unquiesce();
+      membership.requestReconfig(request, done);
+    },
+    hasCapacity: () => !outbox.isFull(),
+    touch: (session) => {
+      quiescence.unquiesce();
+      reports.touch(session);
+    },
+    recordPing: (session, answer) => {
+      if (quiescence.isQuiescent && pings.isFull) quiescence.unquiesce();
+      if (quiescence.wasRecentlyQuiescent && !pings.isFull)
+        pings.add(session, () => answer(quiescence.isQuiescent));
+      else {
+        reports.touch(session);
+        answer(false);
+      }
+    },
+    confirmedMs: (session) =>
+      injectedBugs?.has('session-confirmed-without-majority')
+        ? clock.monotonicMs()
+        : reports.confirmedMs(session),
+    isInContact: () =>
+      ticker.withoutLeaderMs < timing.leaderContactTimeoutMs &&
+      reports.isAnswered() &&
+      !snapshots.isFetching,
+  };
+  const digests = new DigestLog();
+  const { tcp, http, gss } = ports;
+  const gateway =
+    tcp === undefined || zookeeper === undefined
+      ? undefined
+      : new Gateway({
+          ...zookeeper,
+          tcp,
+          http,
+          gss,
+          clock,
+          random,
+          log: logger,
+          quorum,
+          injectedBugs,
+          memberInfo: () => {
+            const { role, leader, configuration } = paxos.status();
+            const members = configuration.members.map(({ id }) => id);
+            const observers = (configuration.observers ?? []).map(({ id }) => id);
+            return {
+              role,
+              leader,
+              members,
+              observers,
+              files: storage.list(),
+              isCatchingUp: leader !== undefined && !memberSession.isOpen,
+              peerStatus: (id) => membership.getPresence(id),
+              lastSnapshot: snapshots.lastSaved,
+              digests: digests.entries,
+            };
+          },
+        });
+  const nats = new NatsApi({
+    ports,
+    quorum,
+    subjects,
+    run: runId,
+    withdrawAfterMs: timing.withdrawAfterMs,
+    reconfig: reconfigRules(zookeeper?.settings ?? developmentDefaults),
+  });
+  const firstTag = Math.floor(random.next() * 2 ** 32);
+  const outbox = new Outbox(member, runId, firstTag, messageBytesMax);
+  const inbox = new Inbox(injectedBugs, messageBytesMax);
+  return {
+    chart,
+    paxos,
+    log,
+    snapshots,
+    outbox,
+    digests,
+    nats,
+    clientApis: gateway === undefined ? [nats] : [nats, gateway],
+    inbox,
+    groupCommit: new GroupCommit({ paxos, inbox, clock, coordLimits, timing }),
+    readIndex,
+    reports,
+    digestCheck: new DigestChecker({
+      member,
+      log: logger,
+      format: DIGEST_FORMAT,
+      members: () => tree().configuration.members.map(({ id }) => id),
+    }),
+    expiry: new SessionExpiry(
+      timing.housekeepingMs * 2 + timing.electionTimeoutMs,
+      expiryGraceMs(timing.housekeepingMs, timing.heartbeatMs),
+    ),
+    memberSession,
+    membership,
+    leaderProbe,
+    ticker,
+    quiescence,
+    pings,
+    leadershipTransfer: new LeadershipTransfer({
+      member,
+      paxos,
+      clock,
+      random,
+      log: logger,
+      peers,
+    }),
+  };
+}

@@ -1,0 +1,164 @@
+/** Decodes, validates and dispatches the messages that agents send to the leading master. */
+
+import { parseJoinedHost } from '../../../protocol/agents/agent-ids.ts';
+import {
+  type AgentMessage,
+  type AgentMessages,
+  readAgentMessage,
+} from '../../../protocol/agents/messages.ts';
+import type { Handlers } from '../../../protocol/core/checks.ts';
+import type { MesozooError } from '../../../protocol/core/errors.ts';
+import type { Epoch } from '../../../protocol/core/ids.ts';
+import type { Delivery, Logger } from '../../ports/actor.ts';
+import type { AuditLog } from '../auth/audit-log.ts';
+import type { UserStore } from '../auth/user-store.ts';
+import type { ExecutorManager } from '../launches/executors.ts';
+import type { StatusUpdateHandler } from '../launches/status-updates.ts';
+import type { Agent } from '../model/agent.ts';
+import { isConnected } from '../model/agent.ts';
+import type { Directories } from '../relay/directories.ts';
+import type { JoinedHostProxy } from '../relay/joined-hosts.ts';
+import type { OutputRelay } from '../relay/relay.ts';
+import type { AgentMessenger } from '../state/agent-messenger.ts';
+import type { AgentRegistry } from '../state/agent-registry.ts';
+import type { EventBus } from '../state/event-bus.ts';
+import type { MaintenanceStore } from '../state/maintenance.ts';
+import type { MaintenanceSchedule } from '../state/maintenance-schedule.ts';
+import type { VolumeManager } from '../volumes/volume-manager.ts';
+import type { LivenessMonitor } from './liveness.ts';
+import type { RegistrationHandler } from './registration.ts';
+import { validateJoinedAgentMessage } from './validation.ts';
+
+export interface AgentInboxDeps {
+  readonly log: Logger;
+  readonly epoch: Epoch;
+  readonly agents: AgentRegistry;
+  readonly maintenance: MaintenanceStore;
+  readonly messenger: AgentMessenger;
+  readonly joinedHosts: JoinedHostProxy;
+  readonly users: Pick<UserStore, 'has'>;
+  readonly audit: AuditLog;
+  readonly liveness: LivenessMonitor;
+  readonly registration: RegistrationHandler;
+  readonly updates: StatusUpdateHandler;
+  readonly relay: OutputRelay;
+  readonly directories: Directories;
+  readonly executors: ExecutorManager;
+  readonly volumes: VolumeManager;
+  readonly schedule: MaintenanceSchedule;
+  readonly eventBus: EventBus;
+}
+
+/** Handlers for messages of a connected agent. */
+type RegisteredHandlers = Handlers<Omit<AgentMessages, 'register'>, [agent: Agent]>;
+
+export class AgentInbox {
+  private readonly deps: AgentInboxDeps;
+  private readonly handlers: RegisteredHandlers;
+
+  constructor(deps: AgentInboxDeps) {
+    this.deps = deps;
+    this.handlers = createHandlers(deps);
+  }
+
+  /**
+   * `host` is the joined host in the subject, which NATS has authenticated. The payload is
+   * untrusted.
+   */
+  receive({ payload }: Delivery, host?: string): void {
+    let message: AgentMessage;
+    try {
+      message = readAgentMessage(payload);
+    } catch (error) {
+      const { message: problem } = error as MesozooError;
+      this.deps.log.warn('malformed agent message', { problem, bytes: payload.length });
+      return;
+    }
+    const { eventBus, maintenance, schedule, agents, log } = this.deps;
+    const error =
+      parseJoinedHost(message.agentId) === host
+        ? host && validateJoinedAgentMessage(message, host, agents)
+        : 'the message names an agent of another host';
+    if (error !== undefined) {
+      eventBus.counts.add('messages dropped');
+      log.warn('agent message rejected', {
+        machine: host,
+        agentId: message.agentId,
+        problem: error,
+      });
+      return;
+    }
+    eventBus.agentMessages.add(message.type);
+    const place = message.type === 'register' ? message.info : undefined;
+    if (maintenance.isGone(message.agentId) || schedule.isAgentDown(message.agentId, place))
+      this.handleFromGone(message);
+    else if (message.type === 'register') this.register(message);
+    else this.handleFromKnown(message);
+  }
+
+  private register({ agentId, epoch, info, attempts }: AgentMessages['register']): void {
+    // A registration for another epoch is ignored; the agent retries.
+    if (epoch === this.deps.epoch) this.deps.registration.register(agentId, info, attempts);
+  }
+
+  /**
+   * A gone agent still gets replies, so that it drops its finished attempts and kills the others.
+   */
+  private handleFromGone(message: AgentMessage): void {
+    const { registration, updates, epoch } = this.deps;
+    const { agentId } = message;
+    if (message.type === 'status') updates.receive(agentId, message.update);
+    else if (message.type === 'register' && message.epoch === epoch)
+      registration.reject(agentId, message.attempts);
+  }
+
+  private handleFromKnown(message: Exclude<AgentMessage, { type: 'register' }>): void {
+    const { agents, messenger, liveness } = this.deps;
+    const agent = agents.get(message.agentId);
+    if (agent === undefined || !isConnected(agent)) {
+      this.deps.eventBus.counts.add('messages dropped');
+      if (message.type !== 'leaving') messenger.send(message.agentId, { type: 'registerAgain' });
+      return;
+    }
+    liveness.markAlive(agent);
+    const handler = this.handlers[message.type] as (message: AgentMessage, agent: Agent) => void;
+    handler(message, agent);
+  }
+}
+
+function createHandlers(deps: AgentInboxDeps): RegisteredHandlers {
+  const { log, epoch: ours, agents, liveness, registration, updates, relay, directories } = deps;
+  return {
+    epochAccepted: ({ agentId, epoch }) => {
+      if (epoch === ours) registration.onEpochAccepted(agentId);
+    },
+    pong: ({ externallyUsed }, agent) => liveness.updateExternalUse(agent, externallyUsed),
+    status: ({ agentId, update }) => updates.receive(agentId, update),
+    usage: (message, agent) => agents.recordUsage(agent, message),
+    refused: ({ agentId, messageType, epoch }) =>
+      log.warn('agent rejected a message from a stale epoch', {
+        agentId,
+        messageType,
+        agentEpoch: epoch,
+      }),
+    draining: ({ epoch }, agent) => {
+      if (epoch === ours) liveness.onStopping(agent);
+    },
+    message: (message) => deps.executors.forwardToFramework(message),
+    volumeRemoved: ({ agentId, volumeId }) => deps.volumes.onDirectoryRemoved(agentId, volumeId),
+    auditEvent: ({ agentId, principal, from, action, attemptId }, agent) => {
+      // The event is only the agent's claim, so the audit entry names the agent.
+      if (!deps.users.has(principal) || !agent.attempts.has(attemptId)) return;
+      const deed = { action: `agent.${action}`, target: attemptId, isFrequent: true };
+      deps.audit.record({ name: principal, from: `${from} at ${agentId}` }, deed);
+    },
+    presence: (message, agent) => deps.joinedHosts.updatePresence(agent, message),
+    leaving: ({ restarts }, agent) => liveness.onLeaving(agent, restarts),
+    outputRead: (message) => relay.answered(message),
+    following: (message) => relay.answered(message),
+    attached: (message) => relay.answered(message),
+    executed: (message) => relay.answered(message),
+    signalled: (message) => relay.answered(message),
+    directoryProbed: (message) => directories.answered(message),
+  };
+}

@@ -1,0 +1,131 @@
+/** Options and timing parameters of a master, with their defaults. */
+
+import type { ExecutorName } from '../../../protocol/agents/messages.ts';
+import type { MasterId } from '../../../protocol/core/ids.ts';
+import type { BundledFrameworkFactory } from '../../client/system/bundled-framework.ts';
+import type { InjectedBugs } from '../../core/injected-bugs.ts';
+import type { HttpSettings } from '../../shared/http/server.ts';
+import type { SingleMetric } from '../../shared/prometheus.ts';
+import {
+  defaultMinAllocatable,
+  type MinAllocatable,
+} from '../scheduling/allocator/min-allocatable.ts';
+import type { PolicyName } from '../scheduling/policies/contract.ts';
+
+export interface MasterOptions {
+  readonly cluster: string;
+  readonly masterId: MasterId;
+  readonly hostname: string;
+  readonly ip: string;
+  readonly port: number;
+  readonly version: string;
+  /** The system's `user:password` for the `digest` ACL scheme, which protects the system znodes. */
+  readonly digest: string;
+  /** The Unix account of the user `local`; undefined for root. */
+  readonly ownerAccount?: string | undefined;
+  /**
+   * The executor with which agents run attempts. `noop` finishes at once and is used to benchmark
+   * the scheduler.
+   */
+  readonly executor?: ExecutorName;
+  /** The initial scheduling policy. Operators can change it with `mz.policy.set`. */
+  readonly policy?: PolicyName;
+  /**
+   * For this long after its start, the master joins the election only if another candidate exists.
+   */
+  readonly electionDelayMs?: number;
+  readonly timing?: Partial<MasterTiming>;
+  /** Settings of the HTTP server on `port`. Without them the master serves no HTTP. */
+  readonly http?: Omit<HttpSettings, 'port'> | undefined;
+  /**
+   * Whether NATS currently requires credentials, which means that users other than `local` can
+   * reach the znodes.
+   */
+  readonly requiresCredentials?: (() => boolean) | undefined;
+  /** Process metrics for Prometheus. */
+  readonly series?: () => readonly SingleMetric[];
+  readonly offers?: Partial<OfferSettings>;
+  /**
+   * Frameworks that run in the leader's process. The first one runs the tasks submitted over NATS.
+   */
+  readonly bundled: readonly BundledFrameworkFactory[];
+  readonly injectedBugs?: InjectedBugs;
+}
+
+/** How resources are offered to frameworks. */
+export interface OfferSettings {
+  /** An unanswered offer is rescinded after this time. */
+  readonly timeoutMs: number;
+  /** The offer timeout while a pending request is short of resources. */
+  readonly contendedTimeoutMs: number;
+  /** Default duration of the filter on declined resources. */
+  readonly refuseSeconds: number;
+  /** Upper limit of a framework's `refuse_seconds`. */
+  readonly refuseSecondsMax: number;
+  readonly minAllocatable: MinAllocatable;
+}
+
+const YEAR_SECONDS = 31_536_000;
+
+/**
+ * Mesos' defaults, except for the timeouts: in Mesos an offer never expires by default, so a
+ * forgotten offer blocks its resources.
+ */
+export const defaultOffers: OfferSettings = {
+  // Mesos frameworks may take long to answer.
+  timeoutMs: 30_000,
+  contendedTimeoutMs: 2_000,
+  refuseSeconds: 5,
+  refuseSecondsMax: YEAR_SECONDS,
+  minAllocatable: defaultMinAllocatable,
+};
+
+export interface MasterTiming {
+  /**
+   * A crashed leader is replaced after this time. It is the shortest timeout that lets an idle
+   * master ping on the slow coalesced timer.
+   */
+  readonly sessionTimeoutMs: number;
+  /** Interval of all periodic work: pings, deadlines, retries and retransmissions. */
+  readonly tickMs: number;
+  readonly pingIntervalMs: number;
+  /** An agent that sends nothing for this long becomes unreachable. */
+  readonly pingTimeoutMs: number;
+  /** An agent that stays unreachable for this long is removed, and its attempts are lost. */
+  readonly agentRemoveTimeoutMs: number;
+  /** The removal timeout for an agent that was stopped and left its attempts running. */
+  readonly agentRestartTimeoutMs: number;
+  /** After a mass failure, which may be a network partition, one agent is removed per interval. */
+  readonly removalIntervalMs: number;
+  /** How long a new leader waits for the agents of recovered launches to reregister. */
+  readonly agentReregisterTimeoutMs: number;
+  /** An unanswered launch or kill message is resent after this time. */
+  readonly resendMs: number;
+  /** Timeout of a request that is relayed to an agent, such as reading output. */
+  readonly relayTimeoutMs: number;
+  /** How long the master collects the coords' status replies. */
+  readonly coordStatusWaitMs: number;
+  /** How long a stopping leader waits for requests in flight. */
+  readonly shutdownTimeoutMs: number;
+  /** How often a warm standby reads the changed znodes. */
+  readonly standbyScanMs: number;
+}
+
+/** An idle leader runs only every n-th tick. */
+export const IDLE_TICKS = 4;
+
+export const defaultTiming: MasterTiming = {
+  sessionTimeoutMs: 2_400,
+  tickMs: 250,
+  pingIntervalMs: 1_000,
+  pingTimeoutMs: 10_000,
+  agentRemoveTimeoutMs: 30_000,
+  agentRestartTimeoutMs: 600_000,
+  removalIntervalMs: 20_000,
+  agentReregisterTimeoutMs: 20_000,
+  resendMs: 3_000,
+  relayTimeoutMs: 5_000,
+  coordStatusWaitMs: 250,
+  shutdownTimeoutMs: 1_000,
+  standbyScanMs: 20_000,
+};

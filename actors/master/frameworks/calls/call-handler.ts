@@ -1,0 +1,392 @@
+/** Dispatches the calls of subscribed frameworks. */
+
+import { LOCAL_USER } from '../../../../protocol/auth/owners.ts';
+import { MesozooError } from '../../../../protocol/core/errors.ts';
+import type { RequestId } from '../../../../protocol/core/ids.ts';
+import { limits } from '../../../../protocol/core/limits.ts';
+import type {
+  FrameworkCall,
+  ResourcesRequest,
+} from '../../../../protocol/frameworks/framework-api.ts';
+import { fromMesos } from '../../../../protocol/resources/mesos-resources.ts';
+import { DEFAULT_ROLE, normalizeRole } from '../../../../protocol/resources/role-names.ts';
+import { getPolicyGraceMs } from '../../../../protocol/tasks/spec/task-info.ts';
+import type { Clock } from '../../../ports/actor.ts';
+import { requirePermission } from '../../../shared/auth/caller.ts';
+import type { Respond } from '../../../shared/scheduler/handlers.ts';
+import type { UserStore } from '../../auth/user-store.ts';
+import type { ExecutorManager } from '../../launches/executors.ts';
+import type { LaunchLifecycle } from '../../launches/lifecycle.ts';
+import type { StatusSender } from '../../launches/status-sender.ts';
+import type { ChangingCall } from '../../model/calls.ts';
+import type { Framework } from '../../model/framework.ts';
+import { qualifyRequestId } from '../../model/framework.ts';
+import { getKillGraceMs } from '../../model/launch.ts';
+import type { InverseOfferManager } from '../../offers/inverse-offers.ts';
+import type { OfferBackoff } from '../../offers/offer-backoff.ts';
+import type { OfferTimeouts } from '../../offers/offer-timeouts.ts';
+import type { OutputRelay } from '../../relay/relay.ts';
+import type { Allocator } from '../../scheduling/allocator/allocator.ts';
+import type { PendingRequest } from '../../scheduling/placement/request.ts';
+import type { AgentRegistry } from '../../state/agent-registry.ts';
+import type { LeaderStatus } from '../../state/leader-status.ts';
+import type { VolumeManager } from '../../volumes/volume-manager.ts';
+import type { FrameworkManager } from '../framework-manager.ts';
+import type { OperationStatusSender } from '../operation-statuses.ts';
+import type { AcceptHandler } from './accept.ts';
+import type { Explainer } from './explain.ts';
+import type { RateLimiter } from './rate-limiter.ts';
+import type { Reconciler } from './reconcile.ts';
+import { listOperationTasks } from './reserve.ts';
+
+export interface CallHandlerDeps {
+  readonly clock: Clock;
+  readonly allocator: Allocator;
+  readonly frameworks: FrameworkManager;
+  readonly acceptHandler: AcceptHandler;
+  readonly inverseOffers: InverseOfferManager;
+  readonly offerTimeouts: OfferTimeouts;
+  readonly operations: OperationStatusSender;
+  readonly reconciler: Reconciler;
+  readonly launchLifecycle: LaunchLifecycle;
+  readonly statuses: StatusSender;
+  readonly relay: OutputRelay;
+  readonly explain: Explainer;
+  readonly offerBackoff: OfferBackoff;
+  readonly executors: ExecutorManager;
+  readonly volumes: VolumeManager;
+  readonly rateLimiter: RateLimiter;
+  readonly agents: AgentRegistry;
+  readonly leader: LeaderStatus;
+  readonly users: UserStore;
+}
+
+type CallOf<Type extends ChangingCall['type']> = Extract<ChangingCall, { type: Type }>;
+
+export class CallHandler {
+  private readonly deps: CallHandlerDeps;
+  /**
+   * The order of the last request. Requests of external frameworks are queued behind all earlier
+   * ones.
+   */
+  private lastOrder = 0;
+
+  constructor(deps: CallHandlerDeps) {
+    this.deps = deps;
+  }
+
+  /** Responds exactly once, or throws MesozooError if the call is rejected. */
+  handle(
+    framework: Framework,
+    call: FrameworkCall,
+    respond: Respond,
+    refuse: (error: MesozooError) => void,
+  ): void {
+    const { relay, explain, offerBackoff } = this.deps;
+    switch (call.type) {
+      case 'READ_OUTPUT':
+        relay.output(framework, call.read_output, respond, refuse);
+        return;
+      case 'FOLLOW_OUTPUT':
+        relay.follow(framework, call.follow_output, respond, refuse);
+        return;
+      case 'ATTACH':
+        relay.attach(framework, call.attach, respond, refuse);
+        return;
+      case 'EXEC':
+        relay.exec(framework, call.exec, respond, refuse);
+        return;
+      case 'SIGNAL':
+        relay.signal(framework, call.signal, respond, refuse);
+        return;
+      case 'EXPLAIN':
+        respond(
+          call.explain.request === undefined
+            ? {
+                ...explain.explain(framework, call.explain),
+                ...(call.explain.request_id !== undefined && offerBackoff.explain(framework)),
+              }
+            : explain.dryRun(this.createDryRunRequest(framework, call.explain.request)),
+        );
+        return;
+      case 'SUBSCRIBE':
+        throw new MesozooError('BAD_REQUEST', 'the framework is already subscribed');
+      default:
+        // A duplicate is only acknowledged. The reply to the original waits for the same commit and
+        // is sent first.
+        if (framework.stream?.isDuplicate(call.sequence) !== true) this.apply(framework, call);
+        respond({});
+    }
+  }
+
+  /** Throws MesozooError if the call is rejected. */
+  apply(framework: Framework, call: ChangingCall): void {
+    const { acceptHandler, reconciler, frameworks, offerBackoff, offerTimeouts, rateLimiter } =
+      this.deps;
+    if (!framework.isBundled) rateLimiter.charge(framework, countItems(framework, call));
+    framework.activity.recordCall(call);
+    if (call.type === 'ACCEPT' || call.type === 'DECLINE') offerTimeouts.onOfferAnswered(framework);
+    switch (call.type) {
+      case 'ACCEPT':
+        acceptHandler.accept(framework, call.accept);
+        break;
+      case 'DECLINE':
+        acceptHandler.decline(
+          framework,
+          call.decline.offer_ids.map(({ value }) => value),
+          call.decline.filters?.refuse_seconds,
+        );
+        break;
+      case 'ACCEPT_INVERSE_OFFERS':
+        this.deps.inverseOffers.handleAnswer(framework, call.accept_inverse_offers, 'ACCEPT');
+        break;
+      case 'DECLINE_INVERSE_OFFERS':
+        this.deps.inverseOffers.handleAnswer(framework, call.decline_inverse_offers, 'DECLINE');
+        break;
+      case 'REVIVE': {
+        const revived = resolveRoles(framework, 'revive', call.revive?.roles);
+        offerBackoff.onOffersRequested(framework);
+        framework.filters.clear(revived);
+        const left = [...framework.suppressed].filter((role) => !revived.includes(role));
+        frameworks.suppress(framework, left);
+        this.deps.allocator.resetOfferSearch(framework.id);
+        break;
+      }
+      case 'SUPPRESS': {
+        const more = resolveRoles(framework, 'suppress', call.suppress?.roles);
+        frameworks.suppress(framework, [...framework.suppressed, ...more]);
+        break;
+      }
+      case 'UPDATE_FRAMEWORK':
+        frameworks.update(framework, call.update_framework);
+        break;
+      case 'KILL':
+        this.kill(framework, call);
+        break;
+      case 'SHUTDOWN':
+        this.deps.executors.shutDown(framework, call.shutdown);
+        break;
+      case 'MESSAGE':
+        this.deps.executors.forwardToExecutor(framework, call.message);
+        break;
+      case 'ACKNOWLEDGE':
+        this.acknowledge(framework, call);
+        break;
+      case 'RECONCILE':
+        reconciler.reconcileTasks(framework, call.reconcile.tasks);
+        break;
+      case 'ACKNOWLEDGE_OPERATION_STATUS':
+        this.deps.operations.acknowledge(framework, call.acknowledge_operation_status);
+        break;
+      case 'RECONCILE_OPERATIONS':
+        reconciler.reconcileOperations(framework, call.reconcile_operations.operations);
+        break;
+      case 'REQUEST':
+        this.request(framework, call);
+        offerBackoff.onOffersRequested(framework);
+        break;
+      case 'TEARDOWN':
+        this.deps.frameworks.tearDown(framework);
+        break;
+      default:
+        call satisfies never;
+    }
+  }
+
+  private kill(framework: Framework, { kill }: CallOf<'KILL'>): void {
+    const { clock, launchLifecycle } = this.deps;
+    const launch = framework.launches.get(kill.task_id.value);
+    if (launch === undefined || launch.chart.region !== 'active') {
+      this.deps.reconciler.reconcileTask(framework, kill);
+      return;
+    }
+    // The framework's own kill takes precedence over a drain or preemption as the reported reason.
+    launch.evictionReason = undefined;
+    const graceMs = getPolicyGraceMs(kill.kill_policy);
+    if (graceMs !== undefined) {
+      if (!launch.chart.context.killRequested) launch.killGraceMs = graceMs;
+      else if (graceMs < getKillGraceMs(launch)) launchLifecycle.shortenKill(launch, graceMs);
+    }
+    if (launchLifecycle.accepts(launch, 'KILL_REQUESTED') && !launch.chart.context.killRequested)
+      launchLifecycle.send(launch, 'KILL_REQUESTED', {
+        atMs: clock.wallMs(),
+        reason: 'REASON_TASK_KILLED',
+      });
+  }
+
+  private acknowledge(framework: Framework, { acknowledge }: CallOf<'ACKNOWLEDGE'>): void {
+    const launch = framework.launches.get(acknowledge.task_id.value);
+    // A duplicate acknowledgement is ignored.
+    if (launch === undefined || !this.deps.statuses.acknowledge(launch, acknowledge.uuid)) return;
+    this.deps.launchLifecycle.onAcknowledged(launch);
+  }
+
+  private request(framework: Framework, { request }: CallOf<'REQUEST'>): void {
+    const { allocator } = this.deps;
+    const { requests = [], withdraw = [] } = request;
+    if (!framework.isBundled && requests.some(({ gang }) => gang !== undefined))
+      throw new MesozooError(
+        'BAD_REQUEST',
+        'gang: only supported for submitted tasks (mz.task.submit); a framework should hold offers until it has enough',
+      );
+    const owner = this.deps.users.onBehalfOf(framework.owner);
+    for (const requested of requests)
+      if (requested.id !== undefined) requirePermission(owner, 'submit', getRequestRole(requested));
+    const newRequests = requests.filter(
+      ({ id }) => id !== undefined && !framework.requests.has(qualifyRequestId(framework, id)),
+    );
+    if (!framework.isBundled) this.checkRequestLimits(framework, newRequests.length);
+    for (const id of withdraw) {
+      const requestId = qualifyRequestId(framework, id);
+      if (framework.requests.delete(requestId)) allocator.dequeue(requestId);
+    }
+    for (const requested of requests) {
+      // A request without an id is a hint, which the allocator ignores.
+      if (requested.id === undefined) continue;
+      const requestId = qualifyRequestId(framework, requested.id);
+      // A repeated request replaces the earlier one.
+      if (framework.requests.has(requestId)) allocator.dequeue(requestId);
+      const order = framework.isBundled ? (requested.order ?? 0) : this.lastOrder + 1;
+      this.lastOrder = Math.max(this.lastOrder, order);
+      const waiting = toPendingRequest(
+        this.deps,
+        framework,
+        requestId,
+        this.pinToVolumes(framework, requested),
+        order,
+      );
+      framework.requests.set(requestId, waiting);
+      allocator.enqueue(waiting);
+    }
+  }
+
+  /**
+   * Limits the pending requests of external frameworks; submitted tasks have their own limit.
+   * Throws TOO_MANY_REQUESTS.
+   */
+  private checkRequestLimits(framework: Framework, newRequests: number): void {
+    if (newRequests === 0) return;
+    if (framework.requests.size + newRequests > limits.requestsPerFramework)
+      throw new MesozooError(
+        'TOO_MANY_REQUESTS',
+        `a framework may have at most ${limits.requestsPerFramework} pending requests`,
+      );
+    if (this.deps.allocator.pendingCount + newRequests > limits.requestsWaiting)
+      throw new MesozooError(
+        'TOO_MANY_REQUESTS',
+        `all frameworks together may have at most ${limits.requestsWaiting} pending requests: retry later`,
+      );
+  }
+
+  private pinToVolumes(framework: Framework, requested: ResourcesRequest): ResourcesRequest {
+    if (requested.volumes === undefined) return requested;
+    const more = this.deps.volumes.buildConstraints(
+      requested.volumes,
+      framework.isBundled ? getRequestUser(framework, requested) : framework.owner,
+    );
+    return { ...requested, constraints: [...requested.constraints, ...more] };
+  }
+
+  private createDryRunRequest(framework: Framework, requested: ResourcesRequest): PendingRequest {
+    // This id cannot collide: ids of submitted tasks contain no space, and other request ids
+    // contain a slash.
+    return toPendingRequest(
+      this.deps,
+      framework,
+      'not made' as RequestId,
+      this.pinToVolumes(framework, requested),
+      this.lastOrder + 1,
+    );
+  }
+}
+
+function toPendingRequest(
+  deps: CallHandlerDeps,
+  framework: Framework,
+  requestId: RequestId,
+  requested: ResourcesRequest,
+  order: number,
+): PendingRequest {
+  const { constraints = [], agent_id: agentId, resources = [], port_count: ports = 0 } = requested;
+  const onAgent = agentId && { attribute: 'agentId', equals: agentId.value };
+  const user = getRequestUser(framework, requested);
+  const owner = framework.isBundled ? user : framework.owner;
+  return {
+    requestId,
+    frameworkId: framework.id,
+    role: getRequestRole(requested),
+    user,
+    priority: requested.priority ?? 0,
+    order,
+    resources: { ...fromMesos(resources), ports },
+    constraints: onAgent === undefined ? constraints : [...constraints, onAgent],
+    unnamed: requested.unnamed,
+    account: resolveAccount(deps, requested.account ?? (framework.info.user || undefined), owner),
+    // Qualified by owner, so that a user cannot block another's tasks by using the same name.
+    kind: requested.kind && (owner === LOCAL_USER ? requested.kind : `${owner}/${requested.kind}`),
+    placement: requested.placement,
+    exclusive: requested.exclusive,
+    gang: requested.gang,
+  };
+}
+
+function getRequestRole({ role, queue }: ResourcesRequest): string {
+  return role ?? queue ?? DEFAULT_ROLE;
+}
+
+/** Only the cluster's own frameworks may make requests on behalf of other users. */
+function getRequestUser({ owner }: Framework, { user = LOCAL_USER }: ResourcesRequest): string {
+  return owner === LOCAL_USER ? user : owner;
+}
+
+/** Counts the tasks or requests in a call, for rate limiting. */
+function countItems(framework: Framework, call: ChangingCall): number {
+  switch (call.type) {
+    case 'ACCEPT':
+      return call.accept.operations.reduce(
+        (sum, operation) => sum + (listOperationTasks(operation).length || 1),
+        0,
+      );
+    case 'RECONCILE':
+      return call.reconcile.tasks.length || framework.launches.size;
+    case 'RECONCILE_OPERATIONS':
+      return call.reconcile_operations.operations.length || framework.operations.size;
+    case 'REQUEST':
+      return call.request.requests.length + call.request.withdraw.length;
+    default:
+      return 1;
+  }
+}
+
+/**
+ * An empty list means all roles, as in Mesos. Throws BAD_REQUEST for a role that the framework does
+ * not have.
+ */
+function resolveRoles(
+  framework: Framework,
+  call: 'revive' | 'suppress',
+  named: readonly string[] = [],
+): readonly string[] {
+  const { roles } = framework;
+  if (named.length === 0) return roles;
+  const foreign = named.find((name) => !roles.includes(normalizeRole(name)));
+  if (foreign !== undefined)
+    throw new MesozooError(
+      'BAD_REQUEST',
+      `the field "${call}.roles" is not valid: the framework is not in the role ${JSON.stringify(foreign)}, but in ${roles.join(', ') || 'none'}`,
+    );
+  return named.map(normalizeRole);
+}
+
+/**
+ * Returns the Unix account that an agent must be able to run the task as; undefined if any agent will do. A request for an
+ * account that no agent supports goes to any agent, which rejects it and reports the reason.
+ */
+function resolveAccount(
+  { users, agents, leader }: CallHandlerDeps,
+  requested: string | undefined,
+  owner: string,
+): string | undefined {
+  if (requested === undefined) return users.getAccount(owner);
+  return leader.isSettled() && agents.noneRunsAs(requested) ? undefined : requested;
+}

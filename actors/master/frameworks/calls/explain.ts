@@ -1,0 +1,250 @@
+/** Handles EXPLAIN: reports why a request is pending, or why a launched task makes no progress. */
+
+import { MesozooError } from '../../../../protocol/core/errors.ts';
+import type { RequestId } from '../../../../protocol/core/ids.ts';
+import type { CallReplies, FrameworkCall } from '../../../../protocol/frameworks/framework-api.ts';
+import { MISSING_DIRECTORY } from '../../../client/system/bundled-framework.ts';
+import type { Framework } from '../../model/framework.ts';
+import { qualifyRequestId } from '../../model/framework.ts';
+import type { Allocator } from '../../scheduling/allocator/allocator.ts';
+import type { QuotaViolation } from '../../scheduling/allocator/quota.ts';
+import type { Ledger, ResourcePool } from '../../scheduling/ledger/ledger.ts';
+import { SINGLE_RANK } from '../../scheduling/placement/gang.ts';
+import {
+  createShortfallFinder,
+  OTHER_ACCOUNT,
+  type Shortfall,
+  TOO_NEAR,
+} from '../../scheduling/placement/reasons.ts';
+import type { PendingRequest } from '../../scheduling/placement/request.ts';
+import type { AgentRegistry } from '../../state/agent-registry.ts';
+import type { LeaderStatus } from '../../state/leader-status.ts';
+
+type ExplainCall = Extract<FrameworkCall, { type: 'EXPLAIN' }>['explain'];
+type Explanation = CallReplies['EXPLAIN'];
+
+export interface ExplainerDeps {
+  readonly agents: AgentRegistry;
+  readonly allocator: Allocator;
+  readonly ledger: Ledger;
+  readonly leader: LeaderStatus;
+}
+
+/** Only the closest matches are listed, so that the reply fits in one message. */
+const AGENTS_LISTED = 20;
+const HOSTS_LISTED = 5;
+const HELD_FOR_BACKFILL = 'kept for one that goes first';
+const DIRECTORY_HINT = ' that has the directory in which it was submitted (--no-cwd does without)';
+const CAPACITY_REMEDY = 'the end of tasks that run, asking for less, or more agents';
+
+export class Explainer {
+  private readonly deps: ExplainerDeps;
+
+  constructor(deps: ExplainerDeps) {
+    this.deps = deps;
+  }
+
+  /** Throws NO_REQUEST, NO_TASK. */
+  explain(
+    framework: Framework,
+    { request_id, task_id, skip_queue_position }: ExplainCall,
+  ): Explanation {
+    if (request_id !== undefined) {
+      const requestId = qualifyRequestId(framework, request_id);
+      const request = this.deps.allocator.getPending(requestId);
+      if (request === undefined)
+        throw new MesozooError('NO_REQUEST', `no request ${request_id} waits for resources`);
+      return skip_queue_position
+        ? this.explainCause(requestId, request)
+        : this.explainRequest(requestId, request);
+    }
+    if (task_id !== undefined) return this.explainTask(framework, task_id.value);
+    throw new MesozooError('BAD_REQUEST', 'give either request_id or task_id');
+  }
+
+  /** Dry run: explains the request as if it were pending, and leaves no trace of it. */
+  dryRun(request: PendingRequest): Explanation {
+    const { allocator } = this.deps;
+    allocator.enqueue(request);
+    const { requestId } = request;
+    const { explanation, room } = allocator.withBackfillBefore(requestId, () => ({
+      explanation: this.explainRequest(requestId, request),
+      room: allocator.findPlacement(requestId),
+    }));
+    allocator.dequeue(requestId);
+    const mayPass = !allocator.isStrict || explanation.ahead === 0;
+    if (explanation.waitingFor !== 'turn' || room === undefined || !mayPass) return explanation;
+    const { agentId, hostname } = room[0]!.agent!;
+    const hosts = [...new Set(room.map(({ agent }) => agent!.hostname))];
+    const others = hosts.length > HOSTS_LISTED ? ` and ${hosts.length - HOSTS_LISTED} more` : '';
+    const agent = room.length === 1 ? ` (agent ${agentId})` : '';
+    return {
+      why: `it would run now, on ${hosts.slice(0, HOSTS_LISTED).join(', ')}${others}${agent}`,
+      would_run_on: { agentId, hostname },
+    };
+  }
+
+  private explainTask(framework: Framework, taskId: string): Explanation {
+    const launch = framework.launches.get(taskId);
+    if (launch === undefined) throw new MesozooError('NO_TASK', `there is no task ${taskId}`);
+    const { agentId, chart } = launch;
+    if (chart.region === 'active' && this.deps.agents.get(agentId)?.chart.state === 'awaited')
+      return {
+        why: `the leader has changed, and agent ${agentId} has not registered again yet`,
+        waitingFor: 'agent',
+      };
+    return {};
+  }
+
+  private explainRequest(id: RequestId, request: PendingRequest): Explanation {
+    const { count, first } = this.deps.allocator.getQueuePosition(id);
+    return {
+      ...this.explainCause(id, request, count),
+      ahead: count,
+      ...(count > 0 && { before: first.map(({ requestId, role }) => ({ id: requestId, role })) }),
+    };
+  }
+
+  private explainCause(id: RequestId, request: PendingRequest, ahead?: number): Explanation {
+    const bound = this.deps.allocator.explainQuota(id);
+    return bound === undefined ? this.explainCapacity(id, request, ahead) : explainQuota(bound);
+  }
+
+  /** Returns the request's shortfalls on each open agent. */
+  private evaluateAgents(id: RequestId, request: PendingRequest): readonly EvaluatedAgent[] {
+    const { allocator, ledger } = this.deps;
+    const { backfillRequestId, backfillAgents } = allocator;
+    const kept: Shortfall = {
+      reason: HELD_FOR_BACKFILL,
+      description: `kept for ${backfillRequestId}`,
+      missing: 0,
+    };
+    const findShortfalls = createShortfallFinder(request, ledger);
+    return Array.from(ledger.openAgents(), (pool) => {
+      const lacks = findShortfalls(pool);
+      const isKept = lacks.length === 0 && backfillRequestId !== id && backfillAgents.has(pool);
+      return { pool, lacks: isKept ? [kept] : lacks };
+    });
+  }
+
+  private explainCapacity(id: RequestId, request: PendingRequest, ahead?: number): Explanation {
+    const { allocator, agents } = this.deps;
+    const place = (sign: string) => (ahead === undefined ? '' : `${sign} ${ahead} ahead of it`);
+    const evaluated = this.evaluateAgents(id, request);
+    const agentsDrained = agents.countDrained();
+    if (evaluated.length === 0)
+      return {
+        why: agentsDrained > 0 ? 'all agents are drained or away' : 'no agent is registered',
+        waitingFor: 'agents',
+        remedy: agentsDrained > 0 ? 'undrain an agent, or start one' : 'start an agent',
+      };
+    const { parts } = request.gang ?? SINGLE_RANK;
+    const possible = request.gang === undefined ? parts : allocator.countPossible(id);
+    const never = possible < parts && this.deps.leader.isSettled() && agents.areAllActive();
+    const common = {
+      ...summarize(evaluated),
+      ...(agentsDrained > 0 && { agentsDrained }),
+      ...(never && { never }),
+    };
+    const isShort = (test: (lack: Shortfall) => boolean) =>
+      evaluated.every((one) => one.lacks.some(test));
+    if (isShort(({ reason }) => reason.startsWith(OTHER_ACCOUNT)))
+      return {
+        why: `no agent can run tasks as the account ${request.account}`,
+        waitingFor: 'agents',
+        remedy: `an agent that runs as ${request.account}, or as root`,
+        ...common,
+      };
+    if (isShort(({ reason }) => reason.startsWith('not allowed')))
+      return {
+        why: `its constraints hold for no agent${evaluated.some(lacksOnlyDirectory) ? DIRECTORY_HINT : ''}`,
+        waitingFor: 'constraints',
+        remedy: 'other constraints, or an agent for which they hold',
+        ...common,
+      };
+    if (isShort(({ reason }) => reason.startsWith('not allowed') || reason.startsWith(TOO_NEAR)))
+      return {
+        why: 'others of its name run on all agents that its constraints allow, or too near to them',
+        remedy: 'the end of one of them, or an agent elsewhere',
+        waitingFor: 'constraints',
+        ...common,
+      };
+    if (isShort(({ reason }) => /^not allowed| in total$/.test(reason)))
+      return {
+        why: 'it asks for more than any agent has: it waits until an agent that is large enough comes',
+        remedy: 'ask for less, or start a larger agent',
+        waitingFor: 'resources',
+        ...common,
+      };
+    const fitting = evaluated.filter((one) => one.lacks.length === 0).length;
+    if (request.gang !== undefined && allocator.findPlacement(id) === undefined) {
+      const why = never
+        ? `the agents that there are could run ${possible} parts of this size at the same time, not ${parts}`
+        : `its ${parts} parts must start at the same time, and ${fitting} of ${evaluated.length} agents have room for one${place(';')}`;
+      const remedy = possible < parts ? 'fewer or smaller parts, or more agents' : CAPACITY_REMEDY;
+      return { why, remedy, waitingFor: 'resources', ...common };
+    }
+    if (fitting > 0 || evaluated.some(({ lacks }) => lacks[0]?.reason === HELD_FOR_BACKFILL))
+      return {
+        why: `others go first${place(':')}`,
+        waitingFor: 'turn',
+        remedy: `the start of those before it, or ${allocator.isStrict ? 'a policy that is not strict' : 'room on another agent'}`,
+        ...common,
+      };
+    const nearest = common.agents[0];
+    return {
+      why: `no agent has enough room at the moment${place(';')}; the nearest is ${nearest?.hostname} (${nearest?.lacks.join(', ')})`,
+      remedy: CAPACITY_REMEDY,
+      waitingFor: 'resources',
+      ...common,
+    };
+  }
+}
+
+function explainQuota({ role, description, setting, isTooLarge }: QuotaViolation): Explanation {
+  const otherwise = isTooLarge ? 'another role: waiting does not help' : 'the end of its tasks';
+  return {
+    why: `role ${role} has ${description}`,
+    waitingFor: 'bound',
+    remedy:
+      setting === 'guarantee'
+        ? `a smaller "guarantee" of role ${role}, more room, or the policy capacity, which lends it`
+        : `a greater "${setting}" of role ${role}, or ${otherwise}`,
+  };
+}
+
+interface EvaluatedAgent {
+  readonly pool: ResourcePool;
+  readonly lacks: readonly Shortfall[];
+}
+
+/** Lists the closest agents, and counts the agents that each reason rules out. */
+function summarize(evaluated: readonly EvaluatedAgent[]) {
+  const counts = new Map<string, number>();
+  for (const { lacks } of evaluated)
+    for (const { reason } of lacks) counts.set(reason, (counts.get(reason) ?? 0) + 1);
+  const distance = ({ lacks }: EvaluatedAgent) =>
+    lacks.reduce((sum, { missing }) => sum + missing, 0);
+  const nearest = evaluated
+    .map((one) => ({ one, far: distance(one) }))
+    .sort((a, b) => a.far - b.far)
+    .slice(0, AGENTS_LISTED);
+  return {
+    agents: nearest.map(({ one: { pool, lacks } }) => ({
+      agentId: pool.agentId,
+      hostname: pool.agent!.hostname,
+      lacks: lacks.map(({ description }) => description),
+    })),
+    ruledOut: [...counts]
+      .sort((a, b) => b[1] - a[1])
+      .slice(0, AGENTS_LISTED)
+      .map(([reason, agents]) => ({ reason, agents })),
+    agentsSeen: evaluated.length,
+  };
+}
+
+/** Typical of a new host that shares no file system with the submitter. */
+function lacksOnlyDirectory({ lacks }: { readonly lacks: readonly Shortfall[] }): boolean {
+  const refusals = lacks.filter(({ reason }) => reason.startsWith('not allowed'));
+  return refusals.length > 0 && refusals.every(({ reason }) => reason.includes(MISSING_DIRECTORY));
+}

@@ -1,0 +1,433 @@
+/**
+ * Manages framework subscription, failover, disconnection and teardown. A framework's znode is
+ * committed before it receives SUBSCRIBED.
+ */
+
+import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
+import type { FrameworkView } from '../../../protocol/cluster/cluster-api.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { FrameworkId } from '../../../protocol/core/ids.ts';
+import { limits } from '../../../protocol/core/limits.ts';
+import type {
+  FrameworkEvent,
+  FrameworkInfo,
+  MasterInfo,
+} from '../../../protocol/frameworks/framework-api.ts';
+import type { FrameworkDescription } from '../../../protocol/frameworks/framework-info.ts';
+import { normalizeRole } from '../../../protocol/resources/role-names.ts';
+import { Lifecycle } from '../../core/lifecycle.ts';
+import type { Clock, Logger, Random } from '../../ports/actor.ts';
+import type { Inspection } from '../../ports/inspection.ts';
+import type { Caller } from '../../shared/auth/caller.ts';
+import type { PermissionListener, UserStore } from '../auth/user-store.ts';
+import type { LaunchLifecycle } from '../launches/lifecycle.ts';
+import type { StatusSender } from '../launches/status-sender.ts';
+import { type EventStream, HEARTBEAT_SECONDS } from '../model/event-stream.ts';
+import {
+  Framework,
+  type FrameworkNode,
+  validateInfoSize,
+  validateInfoUpdate,
+} from '../model/framework.ts';
+import { OfferConstraintMatcher } from '../model/offer-constraints.ts';
+import { Filters } from '../model/offer-filters.ts';
+import type { OfferManager } from '../offers/offer-manager.ts';
+import type { WriteBatcher } from '../persistence/write-batcher.ts';
+import type { Allocator } from '../scheduling/allocator/allocator.ts';
+import type { Ledger } from '../scheduling/ledger/ledger.ts';
+import type { EventBus } from '../state/event-bus.ts';
+import type { FrameworkStore } from '../state/framework-store.ts';
+import type { LeaderStatus } from '../state/leader-status.ts';
+import { CHART_PREFIX, createFrameworkChart, syncOfferQueues } from './chart.ts';
+import type { OperationStatusSender } from './operation-statuses.ts';
+import { PausableClock } from './pausable-clock.ts';
+import { checkOwner, checkRoles, findRevocationReason } from './permissions.ts';
+import { Subscriptions } from './subscriptions.ts';
+
+export interface FrameworkManagerDeps {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Logger;
+  readonly inspection?: Inspection | undefined;
+  readonly allocator: Allocator;
+  readonly ledger: Ledger;
+  readonly offers: OfferManager;
+  readonly eventBus: EventBus;
+  readonly users: Pick<UserStore, 'onBehalfOf'>;
+  readonly masterInfo: MasterInfo;
+  readonly frameworkStore: FrameworkStore;
+  readonly writes: WriteBatcher;
+  readonly leader: LeaderStatus;
+  readonly launchLifecycle: LaunchLifecycle;
+  readonly statuses: StatusSender;
+  readonly operations: OperationStatusSender;
+}
+
+/** Limit on retained completed frameworks. A script may create one on every run. */
+export const TORN_DOWN_MAX = 100;
+/** Slots kept free for new frameworks by evicting disconnected ones that have no tasks. */
+const FREE_SLOTS = 50;
+const STEP_MAX_MS = 2_000;
+
+export class FrameworkManager implements PermissionListener {
+  readonly subscriptions = new Subscriptions();
+  private readonly deps: FrameworkManagerDeps;
+  private readonly store: FrameworkStore;
+
+  /**
+   * Frameworks whose teardown is deferred to `settle`, because a chart action cannot read the
+   * chart's new state.
+   */
+  private readonly tearingDown: Framework[] = [];
+  /** Disconnected frameworks without tasks that are being evicted. */
+  private readonly evicting = new Set<Framework>();
+  private readonly pausableClock: PausableClock;
+  private readonly chart: ReturnType<typeof createFrameworkChart>;
+  private tickedAtMs: number;
+
+  constructor(deps: FrameworkManagerDeps) {
+    this.deps = deps;
+    this.store = deps.frameworkStore;
+    this.chart = createFrameworkChart(deps, {
+      find: (id) => this.store.get(id)!,
+      record: (framework) => this.store.markDirty(framework),
+      forget: (framework) => this.tearingDown.push(framework),
+    });
+    this.pausableClock = new PausableClock(deps.clock);
+    this.tickedAtMs = deps.clock.monotonicMs();
+  }
+
+  get(id: FrameworkId): Framework | undefined {
+    return this.store.get(id);
+  }
+
+  all(): Iterable<Framework> {
+    return this.store.all();
+  }
+
+  /**
+   * Returns the framework that makes a call over NATS. Throws NO_FRAMEWORK, NOT_ALLOWED,
+   * NOT_SUBSCRIBED.
+   */
+  authorizeCall(id: string, streamId: string, caller: Caller): Framework {
+    const framework = this.getOrThrow(id);
+    checkOwner(caller, framework);
+    // Bundled frameworks and those subscribed over HTTP may not call over NATS.
+    if (
+      framework.isBundled ||
+      framework.stream?.id !== streamId ||
+      framework.stream.usesMesosTiming
+    )
+      throw new MesozooError('NOT_SUBSCRIBED');
+    framework.stream.markAlive();
+    return framework;
+  }
+
+  /** Restores a framework from its znode. */
+  recover(id: FrameworkId, node: FrameworkNode, isBundled: boolean): Framework {
+    const framework = this.create(
+      id,
+      node.owner ?? LOCAL_USER,
+      node.info,
+      isBundled,
+      node.subscribedAtMs,
+    );
+    framework.registeredAtMs = node.registeredAtMs ?? node.subscribedAtMs;
+    framework.tornDownAtMs = node.tornDownAtMs;
+    this.store.markRecovered(framework, node);
+    for (const status of node.operations ?? [])
+      framework.operations.set(status.operation_id.value, status);
+    if (!node.tornDown || isBundled) return framework;
+    framework.lifecycle.send({ type: 'TORN_DOWN' });
+    // It has no launches left to kill.
+    if (node.isCompleted) this.tearingDown.pop();
+    return framework;
+  }
+
+  /** Call after recovery: starts the reregistration timeout of external frameworks. */
+  begin(): void {
+    for (const framework of this.store.all())
+      if (!framework.isBundled && !framework.isTornDown)
+        framework.lifecycle.send({ type: 'RECOVERED' });
+  }
+
+  /**
+   * Subscribes a framework. An unknown id creates a new one, as in Mesos. `onSubscribed` is called
+   * after the commit, before SUBSCRIBED is delivered; `onSuperseded` is called instead if another
+   * subscription has replaced this one by then. Throws NO_FRAMEWORK for a torn-down framework,
+   * NOT_ALLOWED and TOO_MANY_REQUESTS.
+   */
+  subscribe(
+    { framework_info: info, suppressed_roles = [], offer_constraints }: FrameworkDescription,
+    caller: Caller,
+    stream: (framework: Framework) => EventStream,
+    bundledAs: FrameworkId | undefined,
+    onSubscribed: (framework: Framework) => void,
+    onSuperseded: (error: MesozooError) => void,
+  ): void {
+    checkRoles(caller, info);
+    const framework =
+      bundledAs !== undefined
+        ? (this.store.get(bundledAs) ?? this.create(bundledAs, caller.name, info, true, 0))
+        : info.id === undefined
+          ? this.createWithNewId(caller.name, info)
+          : this.getOrCreate(info.id.value as FrameworkId, caller.name, info);
+    if (framework.isBundled !== (bundledAs !== undefined))
+      throw new MesozooError(
+        'NO_FRAMEWORK',
+        `the framework id ${framework.id} is reserved for the cluster`,
+      );
+    checkOwner(caller, framework);
+    // As in Mesos, a resubscription cannot change the user, checkpointing or the principal.
+    const { user, checkpoint, principal = info.principal } = framework.info;
+    const changed = { ...info, user, checkpoint, principal, id: { value: framework.id } };
+    const error = validateInfoSize(changed);
+    if (error !== undefined) {
+      if (framework.lifecycle.matches('registering')) {
+        framework.lifecycle.stop();
+        this.store.discard(framework);
+      }
+      throw error;
+    }
+    this.endStream(framework, 'Framework failed over');
+    framework.info = changed;
+    framework.subscribedAtMs = this.deps.clock.wallMs();
+    framework.filters.clear();
+    framework.suppressed = new Set(suppressed_roles.map(normalizeRole));
+    framework.offerConstraints = new OfferConstraintMatcher(info, offer_constraints);
+    const current = stream(framework);
+    framework.stream = current;
+    framework.lifecycle.send({
+      type: 'SUBSCRIBE_RECEIVED',
+      failoverTimeoutMs: framework.info.failover_timeout * 1000,
+    });
+    this.deps.log.info('framework subscribes', { frameworkId: framework.id, name: info.name });
+    this.deps.writes.afterwards(() => {
+      if (framework.stream !== current) {
+        onSuperseded(new MesozooError('FAILED_OVER'));
+        return;
+      }
+      onSubscribed(framework);
+      framework.lifecycle.send({ type: 'SUBSCRIBED' });
+      this.suppress(framework, framework.suppressed);
+      framework.send(this.subscribedEvent(framework));
+      this.deps.eventBus.onFrameworkSubscribed(framework);
+      this.deps.statuses.resendAll(framework.launches.values());
+      this.deps.operations.resendAll(framework);
+    });
+  }
+
+  /**
+   * Handles UPDATE_FRAMEWORK. Throws BAD_REQUEST for an immutable field, NOT_ALLOWED,
+   * PAYLOAD_TOO_LARGE.
+   */
+  update(framework: Framework, description: FrameworkDescription): void {
+    const { framework_info: info, suppressed_roles = [], offer_constraints } = description;
+    validateInfoUpdate(framework, info);
+    checkRoles(this.deps.users.onBehalfOf(framework.owner), info);
+    framework.info = { ...info, id: { value: framework.id } };
+    const failoverTimeoutMs = info.failover_timeout * 1000;
+    framework.lifecycle.send({ type: 'UPDATED', failoverTimeoutMs });
+    const { roles } = framework;
+    for (const offer of [...framework.offers])
+      if (offer.requests.length === 0 && !roles.includes(offer.role))
+        this.deps.offers.rescind(offer);
+    const suppressed = suppressed_roles.map(normalizeRole);
+    framework.filters.clear([...framework.suppressed].filter((role) => !suppressed.includes(role)));
+    framework.offerConstraints = new OfferConstraintMatcher(info, offer_constraints);
+    this.suppress(framework, suppressed);
+    this.deps.eventBus.onFrameworkUpdated(framework);
+    this.deps.allocator.resetOfferSearch(framework.id);
+  }
+
+  /** Suppresses offers in exactly these roles. */
+  suppress(framework: Framework, roles: Iterable<string>): void {
+    const suppressed = new Set(roles);
+    framework.suppressed = suppressed;
+    const wantsNone = suppressed.size > 0 && framework.roles.every((role) => suppressed.has(role));
+    framework.lifecycle.offer({ type: wantsNone ? 'SUPPRESSED' : 'REVIVED' });
+    syncOfferQueues(this.deps, framework);
+  }
+
+  /** The reason, if any, is sent to the framework as an ERROR event. */
+  disconnect(framework: Framework, reason?: string): void {
+    this.deps.log.warn('framework is disconnected', { frameworkId: framework.id, why: reason });
+    this.endStream(framework, reason);
+    framework.lifecycle.offer({ type: 'DISCONNECTED' });
+    this.deps.eventBus.onFrameworkUpdated(framework);
+  }
+
+  /** Disconnects each framework whose owner has lost a permission that it needs. */
+  onPermissionsChanged(): void {
+    for (const framework of [...this.store.all()]) {
+      if (framework.stream === undefined) continue;
+      const reason = findRevocationReason(this.deps.users.onBehalfOf(framework.owner), framework);
+      if (reason !== undefined) this.disconnect(framework, reason);
+    }
+  }
+
+  tearDown(framework: Framework): void {
+    this.endStream(framework);
+    framework.lifecycle.send({ type: 'TORN_DOWN' });
+  }
+
+  /** Call before a turn's commit: kills the launches of frameworks that were torn down. */
+  settle(): void {
+    for (let over = this.tearingDown.shift(); over !== undefined; over = this.tearingDown.shift()) {
+      this.deps.log.info('framework is torn down', { frameworkId: over.id });
+      this.store.markDirty(over);
+      this.deps.eventBus.onFrameworkTornDown(over, this.deps.clock.wallMs());
+      this.deps.launchLifecycle.killAll(over);
+    }
+  }
+
+  listViews(): FrameworkView[] {
+    return [...this.store.all()].map((framework) => ({
+      frameworkId: framework.id,
+      name: framework.info.name,
+      owner: framework.owner,
+      state: framework.lifecycle.state(),
+      tasks: framework.launches.size,
+      offers: framework.offers.size,
+      allocated: this.deps.ledger.sumByFramework(framework.id),
+    }));
+  }
+
+  tick(): void {
+    const nowMs = this.deps.clock.monotonicMs();
+    // A longer gap means that this process was paused.
+    const sinceMs = Math.min(nowMs - this.tickedAtMs, STEP_MAX_MS);
+    this.tickedAtMs = nowMs;
+    if (this.deps.leader.isReachable()) this.pausableClock.advance(sinceMs);
+    this.evictDisconnected();
+    this.dropOldest();
+    for (const framework of this.store.all())
+      if (framework.offerRoles.size > 0 && framework.filters.pollExpired())
+        this.deps.allocator.resetOfferSearch(framework.id);
+    for (const framework of [...this.store.all()])
+      if (framework.lifecycle.matches('subscribed') && !framework.stream!.tick())
+        this.disconnect(framework);
+  }
+
+  /** Call when the leadership ends. */
+  end(): void {
+    for (const framework of this.store.all()) {
+      framework.stream?.end();
+      framework.lifecycle.stop();
+    }
+  }
+
+  /**
+   * Near the framework limit, evicts the oldest disconnected frameworks without tasks. They can
+   * subscribe again later.
+   */
+  private evictDisconnected(): void {
+    const missing = this.store.size - this.evicting.size - (limits.frameworks - FREE_SLOTS);
+    if (missing <= 0) return;
+    const disconnected = [...this.store.all()].filter(
+      ({ lifecycle, isEmpty }) => lifecycle.matches('disconnected') && isEmpty,
+    );
+    disconnected.sort((a, b) => a.subscribedAtMs - b.subscribedAtMs);
+    for (const framework of disconnected.slice(0, missing)) {
+      this.evicting.add(framework);
+      this.tearDown(framework);
+    }
+  }
+
+  /**
+   * Deletes the oldest completed frameworks. A deleted id may subscribe again, as a new framework.
+   */
+  private dropOldest(): void {
+    const over = [...this.store.all()].filter((each) => this.store.isCompleted(each));
+    over.sort((a, b) => a.subscribedAtMs - b.subscribedAtMs);
+    const oldest = over.slice(0, Math.max(0, over.length - TORN_DOWN_MAX));
+    for (const framework of new Set([
+      ...oldest,
+      ...over.filter((each) => this.evicting.has(each)),
+    ])) {
+      this.evicting.delete(framework);
+      this.store.drop(framework);
+
+      this.deps.eventBus.deletedFrameworks.addCounts(framework.activity);
+    }
+  }
+
+  /** Throws NO_FRAMEWORK. */
+  private getOrThrow(id: string): Framework {
+    const framework = this.store.get(id as FrameworkId);
+    if (framework !== undefined && this.evicting.has(framework))
+      throw new MesozooError('TOO_MANY_REQUESTS', `framework ${id} is being evicted: retry`);
+    if (framework === undefined || framework.isTornDown)
+      throw new MesozooError(
+        'NO_FRAMEWORK',
+        framework === undefined
+          ? `there is no framework ${id}: subscribe without an id to get one`
+          : `the framework ${id} was torn down: subscribe without an id to get a new one`,
+      );
+    return framework;
+  }
+
+  private getOrCreate(id: FrameworkId, owner: string, info: FrameworkInfo): Framework {
+    if (this.store.has(id)) return this.getOrThrow(id);
+    this.checkFrameworkLimit();
+    return this.create(id, owner, info, false, this.deps.clock.wallMs());
+  }
+
+  private checkFrameworkLimit(): void {
+    if (this.store.size >= limits.frameworks)
+      throw new MesozooError(
+        'TOO_MANY_REQUESTS',
+        `the limit of ${limits.frameworks} frameworks is reached: tear down unused ones`,
+      );
+  }
+
+  private createWithNewId(owner: string, info: FrameworkInfo): Framework {
+    this.checkFrameworkLimit();
+    const { clock, random } = this.deps;
+    const name = info.name.replace(/[^A-Za-z0-9_-]/g, '-').slice(0, 60);
+    for (;;) {
+      const suffix = Math.floor(random.next() * 2 ** 40).toString(36);
+      const time = Math.floor(clock.wallMs()).toString(36);
+      const id = `${/^[A-Za-z0-9]/.test(name) ? '' : 'f'}${name}-${time}${suffix}` as FrameworkId;
+      if (!this.store.has(id)) return this.create(id, owner, info, false, clock.wallMs());
+    }
+  }
+
+  private create(
+    id: FrameworkId,
+    owner: string,
+    info: FrameworkInfo,
+    isBundled: boolean,
+    subscribedAtMs: number,
+  ): Framework {
+    const { clock, inspection } = this.deps;
+    const framework = new Framework(id, owner, info, isBundled, subscribedAtMs, new Filters(clock));
+    const input = { failoverTimeoutMs: info.failover_timeout * 1000 };
+    const options = { id: CHART_PREFIX + id, clock: this.pausableClock, inspection, input };
+    framework.lifecycle = new Lifecycle(this.chart, options);
+    this.store.add(framework);
+    return framework;
+  }
+
+  private endStream(framework: Framework, message?: string): void {
+    const { stream } = framework;
+    if (stream === undefined) return;
+    framework.stream = undefined;
+    if (message === undefined) stream.end();
+    else {
+      stream.deliver({ type: 'ERROR', error: { message } });
+      this.deps.writes.afterwards(() => stream.end());
+    }
+  }
+
+  private subscribedEvent(framework: Framework): FrameworkEvent {
+    return {
+      type: 'SUBSCRIBED',
+      subscribed: {
+        framework_id: { value: framework.id },
+        heartbeat_interval_seconds: HEARTBEAT_SECONDS,
+        master_info: this.deps.masterInfo,
+      },
+    };
+  }
+}

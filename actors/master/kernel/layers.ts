@@ -1,0 +1,260 @@
+/**
+ * Constructs the components of a leadership, layer by layer from the bottom. Each function receives the layers below it,
+ * so a component can only call downwards. The two upward calls go through interfaces: LedgerListener (the allocator) and
+ * PermissionListener (the framework manager).
+ */
+
+import type { Epoch } from '../../../protocol/core/ids.ts';
+import { createSubjects } from '../../../protocol/nats/subjects.ts';
+import type { CoordClient } from '../../client/contract.ts';
+import type { AcquiredLock } from '../../client/recipes/contender.ts';
+import { NO_INJECTED_BUGS } from '../../core/injected-bugs.ts';
+import type { Ports } from '../../ports/actor.ts';
+import { Seal } from '../../shared/auth/seal.ts';
+import { AgentInbox } from '../agents/inbox.ts';
+import { LivenessMonitor } from '../agents/liveness.ts';
+import { RegistrationHandler } from '../agents/registration.ts';
+import { AuditLog } from '../auth/audit-log.ts';
+import type { SecretReplica } from '../auth/secrets/replica.ts';
+import { SecretManager } from '../auth/secrets/secret-manager.ts';
+import { UserStore } from '../auth/user-store.ts';
+import {
+  defaultOffers,
+  defaultTiming,
+  type MasterOptions,
+  type MasterTiming,
+  type OfferSettings,
+} from '../config/options.ts';
+import { AcceptHandler } from '../frameworks/calls/accept.ts';
+import { CallHandler } from '../frameworks/calls/call-handler.ts';
+import { Explainer } from '../frameworks/calls/explain.ts';
+import { LaunchHandler } from '../frameworks/calls/launch.ts';
+import { RateLimiter } from '../frameworks/calls/rate-limiter.ts';
+import { Reconciler } from '../frameworks/calls/reconcile.ts';
+import { FrameworkManager } from '../frameworks/framework-manager.ts';
+import { OperationStatusSender } from '../frameworks/operation-statuses.ts';
+import { LaunchDispatcher } from '../launches/dispatcher.ts';
+import { ExecutorManager } from '../launches/executors.ts';
+import { LaunchLifecycle } from '../launches/lifecycle.ts';
+import { Preemptor } from '../launches/preemptor.ts';
+import { StatusSender } from '../launches/status-sender.ts';
+import { StatusUpdateHandler } from '../launches/status-updates.ts';
+import { ClusterMetrics } from '../metrics/metrics.ts';
+import { InverseOfferManager } from '../offers/inverse-offers.ts';
+import { OfferBackoff } from '../offers/offer-backoff.ts';
+import { OfferManager } from '../offers/offer-manager.ts';
+import { OfferTimeouts } from '../offers/offer-timeouts.ts';
+import { OptimisticOffers } from '../offers/optimistic-offers.ts';
+import { AgentController } from '../operators/agent-controller.ts';
+import { MaintenanceController } from '../operators/maintenance-controller.ts';
+import { Operators } from '../operators/operators.ts';
+import { ReservationManager } from '../operators/reservation-manager.ts';
+import { WriteBatcher } from '../persistence/write-batcher.ts';
+import { CoordStates } from '../relay/coords.ts';
+import { Directories } from '../relay/directories.ts';
+import { JoinedHostProxy } from '../relay/joined-hosts.ts';
+import { OutputRelay } from '../relay/relay.ts';
+import { Allocator } from '../scheduling/allocator/allocator.ts';
+import type { Ledger } from '../scheduling/ledger/ledger.ts';
+import { policies } from '../scheduling/policies/policies.ts';
+import { AgentMessenger } from '../state/agent-messenger.ts';
+import { AgentRegistry } from '../state/agent-registry.ts';
+import { EventBus } from '../state/event-bus.ts';
+import { FrameworkStore } from '../state/framework-store.ts';
+import type { LaunchStore } from '../state/launch-store.ts';
+import { type LeaderLease, LeaderStatus } from '../state/leader-status.ts';
+import { MaintenanceStore } from '../state/maintenance.ts';
+import { MaintenanceSchedule } from '../state/maintenance-schedule.ts';
+import { VolumeManager } from '../volumes/volume-manager.ts';
+
+/** The master, as its leadership sees it. */
+export interface LeadershipOwner extends LeaderLease {
+  /** The state is recovered, and requests can be served. */
+  onRecovered(): void;
+  /** The leadership cannot continue, for example because a write has failed. */
+  onLeadershipLost(reason: string): void;
+}
+
+export interface KernelDeps {
+  readonly master: LeadershipOwner;
+  readonly ports: Ports;
+  readonly options: MasterOptions;
+  readonly client: CoordClient;
+  readonly candidate: AcquiredLock;
+  readonly secrets: SecretReplica;
+  /** Filled by the warm standby and by recovery. */
+  readonly recoveredLaunches: { readonly ledger: Ledger; readonly launches: LaunchStore };
+}
+
+/** Layer 1: ports and configuration, persistence, and users. */
+export function createBaseLayer(deps: KernelDeps) {
+  const { master, ports, options, client, candidate } = deps;
+  const { clock, random, transport } = ports;
+  const { cluster, digest, ownerAccount: localAccount } = options;
+  const epoch = candidate.token as number as Epoch;
+  const log = ports.log.child({ epoch });
+  const timing: MasterTiming = { ...defaultTiming, ...options.timing };
+  const settings: OfferSettings = { ...defaultOffers, ...options.offers };
+  const seal = new Seal(digest);
+  return {
+    clock,
+    random,
+    transport,
+    inspection: ports.inspection,
+    log,
+    client,
+    options,
+    cluster,
+    epoch,
+    timing,
+    settings,
+    subjects: createSubjects(cluster),
+    injectedBugs: options.injectedBugs ?? NO_INJECTED_BUGS,
+    leader: new LeaderStatus(clock, transport, master),
+    writes: new WriteBatcher(
+      client,
+      candidate.path,
+      (error) =>
+        master.onLeadershipLost(`write to the quorum failed: ${error.code}: ${error.message}`),
+      () => clock.monotonicMs(),
+    ),
+    users: new UserStore({ clock, random, log, digest, localAccount }),
+    audit: new AuditLog(clock, log),
+    seal,
+    secrets: new SecretManager({ clock, random, client, log, seal, copy: deps.secrets }),
+  };
+}
+
+/** Layer 2: the ledger and the allocator, and the stores of agents, frameworks and launches. */
+export function addStateLayer(
+  below: ReturnType<typeof createBaseLayer>,
+  { ledger, launches }: KernelDeps['recoveredLaunches'],
+) {
+  const { clock, log, transport, subjects, options, epoch, seal, settings } = below;
+  const { roles } = ledger;
+  const policy = policies[options.policy ?? 'fcfs']({ roles, isStrict: false });
+  const allocator = new Allocator(ledger, policy, settings.minAllocatable);
+  const maintenance = new MaintenanceStore(log);
+  const agents = new AgentRegistry(clock, ledger, maintenance);
+  const messenger = new AgentMessenger(transport, subjects, options.masterId, epoch, seal);
+  return {
+    ...below,
+    ledger,
+    roles,
+    allocator,
+    maintenance,
+    agents,
+    messenger,
+    launches,
+    frameworkStore: new FrameworkStore(),
+    schedule: new MaintenanceSchedule({ clock, log, agents, messenger }),
+    eventBus: new EventBus(),
+  };
+}
+
+/** Layer 3: offers and volumes. */
+export function addOfferLayer(below: ReturnType<typeof addStateLayer>) {
+  const offers = new OfferManager(below);
+  const offerBackoff = new OfferBackoff(below);
+  const optimisticOffers = new OptimisticOffers({ ...below, offers });
+  return {
+    ...below,
+    offers,
+    offerBackoff,
+    optimisticOffers,
+    offerTimeouts: new OfferTimeouts({ ...below, offers, offerBackoff, optimisticOffers }),
+    inverseOffers: new InverseOfferManager({ ...below, offers }, below.settings),
+    volumes: new VolumeManager(below),
+  };
+}
+
+/** Layer 4: launches, from the message to the agent to the status for the framework. */
+export function addLaunchLayer(below: ReturnType<typeof addOfferLayer>) {
+  const { clock, launches, eventBus, injectedBugs, options } = below;
+  const dispatcher = new LaunchDispatcher({ ...below, executor: options.executor ?? 'process' });
+  const statuses = new StatusSender(clock, launches, eventBus, injectedBugs);
+  const launchLifecycle = new LaunchLifecycle({ ...below, dispatcher, statuses });
+  return {
+    ...below,
+    dispatcher,
+    statuses,
+    launchLifecycle,
+    updates: new StatusUpdateHandler({ ...below, launchLifecycle }),
+    executors: new ExecutorManager({ ...below, launchLifecycle }),
+    preemptor: new Preemptor({ ...below, launchLifecycle }),
+  };
+}
+
+/** Layer 5: requests that are relayed to agents and coords, and the agents' registration and liveness. */
+export function addAgentLayer(below: ReturnType<typeof addLaunchLayer>) {
+  const { timing, users, writes, leader, epoch } = below;
+  const joinedHosts = new JoinedHostProxy(below);
+  const relay = new OutputRelay({
+    ...below,
+    joinedHosts,
+    timeoutMs: timing.relayTimeoutMs,
+    getCredentialVersion: (name) => users.getCredentialVersion(name),
+    afterwards: (effect) => writes.afterwards(effect),
+  });
+  const directories = new Directories({ ...below, isSettled: () => leader.isSettled() });
+  const liveness = new LivenessMonitor(below);
+  const registration = new RegistrationHandler(below);
+  return {
+    ...below,
+    joinedHosts,
+    relay,
+    directories,
+    liveness,
+    coords: new CoordStates({ ...below, gatherMs: timing.coordStatusWaitMs }, String(epoch)),
+    inbox: new AgentInbox({ ...below, joinedHosts, relay, directories, liveness, registration }),
+  };
+}
+
+/** Layer 6: framework subscriptions and calls. */
+export function addFrameworkLayer(below: ReturnType<typeof addAgentLayer>) {
+  const { clock, frameworkStore, users } = below;
+  const { masterId: id, hostname, port, version } = below.options;
+  const operations = new OperationStatusSender(clock, frameworkStore);
+  const frameworks = new FrameworkManager({
+    ...below,
+    operations,
+    masterInfo: { id, hostname, port, version },
+  });
+  users.listener = frameworks;
+  const rateLimiter = new RateLimiter(clock, frameworkStore);
+  const calls = new CallHandler({
+    ...below,
+    frameworks,
+    operations,
+    rateLimiter,
+    acceptHandler: new AcceptHandler({
+      ...below,
+      operations,
+      launchHandler: new LaunchHandler(below),
+    }),
+    reconciler: new Reconciler(below),
+    explain: new Explainer(below),
+  });
+  return { ...below, operations, frameworks, rateLimiter, calls };
+}
+
+/** Layer 7: operator actions and metrics. */
+export function addOperatorLayer(below: ReturnType<typeof addFrameworkLayer>) {
+  const { allocator, writes, leader, timing } = below;
+  const agentController = new AgentController({
+    ...below,
+    afterwards: (effect) => writes.afterwards(effect),
+    isLeaderNew: () => leader.servingForMs < timing.pingTimeoutMs,
+  });
+  return {
+    ...below,
+    operators: new Operators({
+      ...below,
+      policy: { policy: allocator.policyName, strict: allocator.isStrict },
+    }),
+    agentController,
+    maintenanceController: new MaintenanceController({ ...below, agentController }),
+    reservationManager: new ReservationManager(below),
+    clusterMetrics: new ClusterMetrics(below),
+  };
+}

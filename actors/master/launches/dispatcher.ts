@@ -1,0 +1,143 @@
+/**
+ * Sends launch and kill messages to agents. A message leaves only after the change that causes it is committed, and is
+ * resent until the agent reports on the attempt.
+ */
+import type { ExecutorName, MasterMessageBody } from '../../../protocol/agents/messages.ts';
+import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
+import type { AgentId } from '../../../protocol/core/ids.ts';
+import { DEFAULT_ROLE } from '../../../protocol/resources/role-names.ts';
+import type { Clock } from '../../ports/actor.ts';
+import type { SecretManager } from '../auth/secrets/secret-manager.ts';
+import type { UserStore } from '../auth/user-store.ts';
+import type { MasterTiming } from '../config/options.ts';
+import type { Agent } from '../model/agent.ts';
+import { getKillGraceMs, getLaunchOwner, type Launch } from '../model/launch.ts';
+import type { WriteBatcher } from '../persistence/write-batcher.ts';
+import type { AgentMessenger } from '../state/agent-messenger.ts';
+import type { AgentRegistry } from '../state/agent-registry.ts';
+import type { LaunchStore } from '../state/launch-store.ts';
+import type { LeaderStatus } from '../state/leader-status.ts';
+import type { VolumeManager } from '../volumes/volume-manager.ts';
+
+export interface LaunchDispatcherDeps {
+  readonly clock: Clock;
+  readonly timing: MasterTiming;
+  readonly leader: LeaderStatus;
+  readonly writes: WriteBatcher;
+  readonly agents: AgentRegistry;
+  readonly launches: LaunchStore;
+  readonly messenger: AgentMessenger;
+  readonly volumes: VolumeManager;
+  readonly users: UserStore;
+  readonly secrets: SecretManager;
+  readonly executor: ExecutorName;
+}
+
+type LaunchFields = Partial<Extract<MasterMessageBody, { type: 'launch' }>>;
+
+export class LaunchDispatcher {
+  private readonly deps: LaunchDispatcherDeps;
+
+  constructor(deps: LaunchDispatcherDeps) {
+    this.deps = deps;
+  }
+
+  /** Sends a new launch to its agent once the launch's znode is committed. */
+  launch(launch: Launch): void {
+    this.deps.writes.afterwards(() => {
+      if (!launch.chart.isActive) return;
+      launch.isCommitted = true;
+      this.sendLaunch(launch);
+    });
+  }
+
+  /** Sends a kill once the kill request is committed. */
+  kill(launch: Launch): void {
+    this.deps.writes.afterwards(() => {
+      if (launch.chart.value === 'killing') this.sendKill(launch);
+    });
+  }
+
+  /** Call only after the launch is committed. A launch that was killed meanwhile is not sent. */
+  private sendLaunch(launch: Launch): void {
+    if (launch.chart.value === 'killing' || launch.executor?.type === 'DEFAULT') return;
+    const { agentId, attemptId } = launch;
+    if (!this.canSendTo(agentId)) return;
+    launch.dispatchedAtMs = this.deps.clock.monotonicMs();
+    const { messenger, executor, secrets } = this.deps;
+    const info = secrets.withValues(launch.info);
+    // The secrets are not available yet; the launch is retried like a lost message.
+    if (info === undefined) return;
+    const owner = getLaunchOwner(launch);
+    const ownerAccount = this.deps.users.getAccount(owner);
+    const frameworkAccount = launch.framework.info.user;
+    messenger.send(agentId, {
+      type: 'launch',
+      attemptId,
+      info,
+      executor,
+      ...(owner !== LOCAL_USER && { owner }),
+      ...(ownerAccount && { ownerAccount }),
+      ...(frameworkAccount && { frameworkAccount }),
+      ...this.buildMessageFields(launch),
+    });
+  }
+
+  private sendKill(launch: Launch): void {
+    const { agentId, attemptId } = launch;
+    if (!this.canSendTo(agentId) || launch.executor?.type === 'DEFAULT') return;
+    launch.dispatchedAtMs = this.deps.clock.monotonicMs();
+    this.deps.messenger.send(agentId, { type: 'kill', attemptId, graceMs: getKillGraceMs(launch) });
+  }
+
+  /**
+   * Resends the agent's unanswered launch and kill messages that are due; with `atOnce`, all of
+   * them.
+   */
+  resend(agent: Agent, atOnce = false): void {
+    const { clock, timing } = this.deps;
+    const before = clock.monotonicMs() - timing.resendMs;
+    for (const launch of agent.attempts.values()) {
+      if (!launch.isCommitted) continue;
+      if (!atOnce && (launch.dispatchedAtMs ?? before) > before) continue;
+      if (launch.chart.value === 'killing') this.sendKill(launch);
+      else if (launch.updateNumber === 0) this.sendLaunch(launch);
+    }
+  }
+
+  private canSendTo(agentId: AgentId): boolean {
+    return this.deps.agents.isActive(agentId) && this.deps.leader.isReachable();
+  }
+
+  /** Returns the fields of a launch message other than the TaskInfo. */
+  private buildMessageFields(launch: Launch): LaunchFields | undefined {
+    const { framework, role, membership } = launch;
+    const fields = this.buildExecutorFields(launch);
+    if (framework.isBundled)
+      return role === DEFAULT_ROLE ? fields : { ...fields, origin: { role } };
+    const above =
+      membership?.isCustom === false ? this.deps.launches.get(membership.executor) : undefined;
+    // These go into every launch message, so the large fields are omitted.
+    const executor = above?.executor && {
+      ...above.executor,
+      data: undefined,
+      container: undefined,
+    };
+    const described = { ...framework.info, id: { value: framework.id }, labels: undefined };
+    return { ...fields, origin: { role, framework: described, executor } };
+  }
+
+  private buildExecutorFields(launch: Launch): LaunchFields | undefined {
+    const { membership, executor, framework } = launch;
+    const volumes = this.deps.volumes.listForLaunch(launch);
+    if (executor !== undefined) {
+      const framework_info = { ...framework.info, id: { value: framework.id } };
+      return { volumes, program: { executor_info: executor, framework_info } };
+    }
+    if (membership === undefined) return volumes.length > 0 ? { volumes } : undefined;
+    // A default executor has no sandbox, so its volumes are given to each of its tasks.
+    const shared = membership.isCustom ? undefined : this.deps.launches.get(membership.executor);
+    if (shared !== undefined) volumes.push(...this.deps.volumes.listForLaunch(shared));
+    return { volumes, membership };
+  }
+}

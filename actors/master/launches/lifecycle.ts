@@ -1,0 +1,182 @@
+/**
+ * Runs the launch lifecycle: sends an event to a launch's chart, executes the resulting actions,
+ * and queues a status update for the framework. Nothing leaves the master before it is committed
+ * (persistence/write-batcher.ts).
+ */
+
+import { launchMachine } from '../../../machines/scheduling/launch.ts';
+import type { StatusUpdate } from '../../../protocol/agents/messages.ts';
+import { assert } from '../../../protocol/core/errors.ts';
+import type { TaskStatus } from '../../../protocol/frameworks/framework-api.ts';
+import type { TaskReason } from '../../../protocol/tasks/task-states.ts';
+import type { InjectedBugs } from '../../core/injected-bugs.ts';
+import { InspectedCollection } from '../../core/inspected-collection.ts';
+import type { Clock } from '../../ports/actor.ts';
+import type { Inspection } from '../../ports/inspection.ts';
+import type { Framework } from '../model/framework.ts';
+import type { Launch } from '../model/launch.ts';
+import { type LaunchAction, type LaunchEventType, launchChart } from '../model/launch-chart.ts';
+import type { Ledger } from '../scheduling/ledger/ledger.ts';
+import type { AgentRegistry } from '../state/agent-registry.ts';
+import type { EventBus } from '../state/event-bus.ts';
+import type { FrameworkStore } from '../state/framework-store.ts';
+import type { LaunchStore } from '../state/launch-store.ts';
+import type { LaunchDispatcher } from './dispatcher.ts';
+import type { StatusSender } from './status-sender.ts';
+
+/** The time, reason and other details of a transition. */
+export interface TransitionDetails {
+  readonly atMs: number;
+  readonly source?: TaskStatus['source'];
+  readonly reason?: TaskReason;
+  readonly message?: string;
+  readonly exitCode?: number;
+  readonly notExecuted?: boolean;
+  readonly details?: StatusUpdate['details'];
+  readonly used?: StatusUpdate['used'];
+  readonly signal?: string;
+}
+
+export interface LaunchLifecycleDeps {
+  readonly clock: Clock;
+  readonly launches: LaunchStore;
+  readonly ledger: Ledger;
+  readonly agents: AgentRegistry;
+  readonly statuses: StatusSender;
+  readonly injectedBugs: InjectedBugs;
+  readonly inspection?: Inspection | undefined;
+  readonly dispatcher: LaunchDispatcher;
+  readonly eventBus: EventBus;
+  readonly frameworkStore: FrameworkStore;
+}
+
+export class LaunchLifecycle {
+  private readonly deps: LaunchLifecycleDeps;
+  private inspected: InspectedCollection<Launch> | undefined;
+
+  constructor(deps: LaunchLifecycleDeps) {
+    this.deps = deps;
+  }
+
+  /** Call after recovery: shows the launches in the inspector. */
+  startInspection(): void {
+    const { inspection, launches } = this.deps;
+    if (inspection === undefined) return;
+    const inspected = new InspectedCollection<Launch>(inspection, {
+      kind: 'launch',
+      machine: launchMachine,
+      store: launches,
+      describe: ({ attemptId, chart, sinceMs, stagedAtMs }) => ({
+        id: attemptId,
+        snapshot: chart.snapshot,
+        sinceMs: sinceMs ?? stagedAtMs,
+      }),
+    });
+    this.inspected = inspected;
+    launches.onAdded = (launch) => inspected.added(launch);
+  }
+
+  /** Call when the leadership ends. */
+  end(): void {
+    this.inspected?.unregister();
+  }
+
+  accepts(launch: Launch, event: LaunchEventType): boolean {
+    return launchChart.canHandle(launch.chart, event);
+  }
+
+  /** Throws InvariantError if the launch's state does not accept the event. */
+  send(launch: Launch, event: LaunchEventType, details: TransitionDetails): void {
+    const before = launch.chart;
+    const { next, actions } = launchChart.advance(before, event);
+    launch.chart = next;
+    if (next.value !== before.value) launch.sinceMs = details.atMs;
+    this.inspected?.changed(launch, event);
+    for (const action of actions) this.runAction(action, launch);
+    if (next.isFinal) return;
+    this.deps.launches.markDirty(launch);
+    if (launch.executor !== undefined && next.region === 'ended')
+      this.deps.statuses.sendExecutorExit(launch, details);
+    if (launch.framework.isTornDown || launch.executor !== undefined) this.onAcknowledged(launch);
+    else if (next.state !== before.state) this.deps.statuses.add(launch, details);
+    if (this.deps.injectedBugs.has('launch-forgotten-before-acknowledgement'))
+      this.forgetAtOnce(launch);
+  }
+
+  /** Sends a status without a state change, for new check results or executor data. */
+  sendStatus(launch: Launch, details: TransitionDetails): void {
+    this.deps.launches.markDirty(launch);
+    this.deps.statuses.add(launch, details);
+  }
+
+  /** Shortens the grace period of a kill that is in progress. */
+  shortenKill(launch: Launch, graceMs: number): void {
+    launch.killGraceMs = graceMs;
+    this.deps.launches.markDirty(launch);
+    this.deps.dispatcher.kill(launch);
+  }
+
+  /**
+   * Call when the framework has acknowledged a status. Forgets the launch if that was its terminal
+   * status.
+   */
+  onAcknowledged(launch: Launch): void {
+    this.deps.launches.markDirty(launch);
+    if (launch.chart.region === 'ended' && launch.pending.length === 0)
+      this.send(launch, 'END_ACKNOWLEDGED', { atMs: this.deps.clock.wallMs() });
+  }
+
+  /** Kills all launches of a torn-down framework. Their status updates need no acknowledgement. */
+  killAll(framework: Framework): void {
+    const { clock } = this.deps;
+    const executors = [...framework.executors.values()].flatMap((some) => [...some.values()]);
+    for (const launch of [...framework.launches.values(), ...executors]) {
+      launch.pending.length = 0;
+      if (this.accepts(launch, 'KILL_REQUESTED') && !launch.chart.context.killRequested)
+        this.send(launch, 'KILL_REQUESTED', {
+          atMs: clock.wallMs(),
+          reason: 'REASON_FRAMEWORK_REMOVED',
+        });
+      else this.onAcknowledged(launch);
+    }
+  }
+
+  private forgetAtOnce(launch: Launch): void {
+    if (launch.chart.region === 'ended' && !launch.framework.isBundled)
+      this.send(launch, 'END_ACKNOWLEDGED', { atMs: this.deps.clock.wallMs() });
+  }
+
+  private runAction(action: LaunchAction, launch: Launch): void {
+    switch (action) {
+      case 'sendKill':
+        this.deps.dispatcher.kill(launch);
+        return;
+      case 'freeResources':
+        this.freeResources(launch);
+        return;
+      case 'forget':
+        launch.framework.endedLaunches -= 1;
+        this.deps.launches.remove(launch);
+        this.deps.eventBus.onLaunchForgotten(launch);
+        // A torn-down framework is complete when its last launch is gone.
+        if (launch.framework.isTornDown) this.deps.frameworkStore.markDirty(launch.framework);
+        return;
+      default:
+        action satisfies never;
+    }
+  }
+
+  private freeResources(launch: Launch): void {
+    const { ledger, agents, injectedBugs } = this.deps;
+    const { agentId, attemptId, allocations, framework } = launch;
+    framework.endedLaunches += 1;
+    agents.unassign(agentId, attemptId);
+    assert(allocations.length > 0, `attempt ${attemptId} must hold resources until it ends`);
+    launch.allocations = [];
+    for (const allocation of allocations) {
+      if (injectedBugs.has('capacity-not-notified')) ledger.releaseSilently(allocation);
+      else ledger.release(allocation);
+      if (injectedBugs.has('resource-freed-twice')) ledger.releaseTwice(allocation);
+    }
+  }
+}

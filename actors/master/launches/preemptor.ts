@@ -1,0 +1,69 @@
+/**
+ * Carries out preemption: rescinds the offers and kills the tasks that
+ * scheduling/allocator/preemption.ts selects as victims.
+ */
+import type { Clock, Logger } from '../../ports/actor.ts';
+import type { Launch } from '../model/launch.ts';
+import type { OfferManager } from '../offers/offer-manager.ts';
+import type { Allocator } from '../scheduling/allocator/allocator.ts';
+import { selectVictims } from '../scheduling/allocator/preemption.ts';
+import type { Allocation, Ledger } from '../scheduling/ledger/ledger.ts';
+import type { LaunchStore } from '../state/launch-store.ts';
+import type { LaunchLifecycle } from './lifecycle.ts';
+
+export interface PreemptorDeps {
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly allocator: Allocator;
+  readonly ledger: Ledger;
+  readonly offers: OfferManager;
+  readonly launches: LaunchStore;
+  readonly launchLifecycle: LaunchLifecycle;
+}
+
+export class Preemptor {
+  private readonly deps: PreemptorDeps;
+
+  constructor(deps: PreemptorDeps) {
+    this.deps = deps;
+  }
+
+  /** Call periodically, after everything that fits has been placed. */
+  preempt(): void {
+    const { allocator, ledger, offers } = this.deps;
+    const policy = allocator.policyName;
+    // The other policies have no guarantees.
+    if (policy !== 'capacity' && policy !== 'drf') return;
+    const claims = [...allocator.listBlockedDemands()];
+    if (claims.length === 0) return;
+    const mapLaunchesByAllocation = this.mapLaunchesByAllocation();
+    const ending: Allocation[] = [];
+    for (const [allocation, launch] of mapLaunchesByAllocation)
+      if (launch.chart.context.killRequested) ending.push(allocation);
+    for (const allocation of selectVictims({ ledger, policy, demands: claims, ending })) {
+      const launch = mapLaunchesByAllocation.get(allocation);
+      if (launch !== undefined) this.evict(launch);
+      else offers.rescindAllocation(allocation);
+    }
+  }
+
+  private mapLaunchesByAllocation(): ReadonlyMap<Allocation, Launch> {
+    const mapLaunchesByAllocation = new Map<Allocation, Launch>();
+    for (const launch of this.deps.launches.all())
+      for (const allocation of launch.allocations) mapLaunchesByAllocation.set(allocation, launch);
+    return mapLaunchesByAllocation;
+  }
+
+  private evict(launch: Launch): void {
+    const { clock, launchLifecycle, log } = this.deps;
+    if (!launchLifecycle.accepts(launch, 'KILL_REQUESTED')) return;
+    const { attemptId, role } = launch;
+    log.info('task is preempted', { attemptId, role });
+    launch.evictionReason = 'REASON_CONTAINER_PREEMPTED';
+    launchLifecycle.send(launch, 'KILL_REQUESTED', {
+      atMs: clock.wallMs(),
+      reason: 'REASON_CONTAINER_PREEMPTED',
+      message: 'preempted for a role that is below its guarantee',
+    });
+  }
+}

@@ -1,0 +1,183 @@
+/**
+ * Processes status updates from agents. An update is committed and then acknowledged; a duplicate
+ * is only acknowledged.
+ *
+ * Updates are identified by attempt and number. An update for an attempt that is no longer active
+ * is acknowledged too, so that the agent drops it; if the attempt still runs, the agent is told to
+ * abandon it.
+ */
+
+import type { AttemptState, StatusUpdate } from '../../../protocol/agents/messages.ts';
+import { assert } from '../../../protocol/core/errors.ts';
+import type { AgentId, AttemptId } from '../../../protocol/core/ids.ts';
+import { isFinal, refusalReasons } from '../../../protocol/tasks/task-states.ts';
+import type { InjectedBugs } from '../../core/injected-bugs.ts';
+import type { Launch } from '../model/launch.ts';
+import type { LaunchEventType } from '../model/launch-chart.ts';
+import type { WriteBatcher } from '../persistence/write-batcher.ts';
+import type { AgentMessenger } from '../state/agent-messenger.ts';
+import type { AgentRegistry } from '../state/agent-registry.ts';
+import type { EventBus } from '../state/event-bus.ts';
+import type { LaunchStore } from '../state/launch-store.ts';
+import type { LaunchLifecycle } from './lifecycle.ts';
+
+/**
+ * Undefined means no transition: an agent may start a kill on its own, at the task's time limit.
+ */
+const eventByState: Readonly<Record<AttemptState, LaunchEventType | undefined>> = {
+  TASK_STARTING: 'ATTEMPT_STARTING',
+  TASK_RUNNING: 'ATTEMPT_RUNNING',
+  TASK_KILLING: undefined,
+  TASK_FINISHED: 'ATTEMPT_FINISHED',
+  TASK_FAILED: 'ATTEMPT_FAILED',
+  TASK_KILLED: 'ATTEMPT_KILLED',
+  TASK_LOST: 'ATTEMPT_LOST',
+};
+
+/**
+ * Whether the update is the agent's rejection of a launch, which is always the attempt's first
+ * update.
+ */
+export function isLaunchRejection({ number, state, reason }: StatusUpdate): boolean {
+  return (
+    number === 1 && state === 'TASK_LOST' && reason !== undefined && refusalReasons.includes(reason)
+  );
+}
+
+/** Keeps the launch's record within the znode size limit. */
+const MESSAGE_CHARACTERS = 2048;
+
+function withShortMessage(update: StatusUpdate): StatusUpdate {
+  const { message } = update;
+  if (message === undefined || message.length <= MESSAGE_CHARACTERS) return update;
+  return { ...update, message: `${message.slice(0, MESSAGE_CHARACTERS - 1)}…` };
+}
+
+/** Adds the eviction reason, which the agent does not know. */
+function withEvictionReason(
+  { evictionReason, agentId }: Launch,
+  update: StatusUpdate,
+): StatusUpdate {
+  if (evictionReason === undefined || update.state !== 'TASK_KILLED') return update;
+  const message =
+    evictionReason === 'REASON_AGENT_DRAINING'
+      ? `the agent ${agentId} is drained`
+      : 'preempted for a role that was below its guarantee';
+  return { ...update, reason: evictionReason, message };
+}
+
+/** As in Mesos, a preempted task of an external framework is reported as lost, not as killed. */
+function chooseEvent({ evictionReason, framework }: Launch, { state, details }: StatusUpdate) {
+  // Also as in Mesos, the task stays in staging while its files and image are fetched; see
+  // `synthesizeStarting`.
+  if (state === 'TASK_STARTING' && details === undefined && !framework.isBundled) return undefined;
+  const isLost = evictionReason === 'REASON_CONTAINER_PREEMPTED' && !framework.isBundled;
+  return isLost && state === 'TASK_KILLED' ? 'ATTEMPT_LOST' : eventByState[state];
+}
+
+export class StatusUpdateHandler {
+  /**
+   * Acknowledgements of this turn. They are cumulative: one covers all of an attempt's updates up
+   * to its number.
+   */
+  private acknowledgements = new Map<
+    string,
+    { agentId: AgentId; attemptId: AttemptId; number: number }
+  >();
+  private readonly deps: {
+    readonly launches: LaunchStore;
+    readonly agents: AgentRegistry;
+    readonly launchLifecycle: LaunchLifecycle;
+    readonly eventBus: EventBus;
+    readonly messenger: AgentMessenger;
+    readonly writes: WriteBatcher;
+    readonly injectedBugs: InjectedBugs;
+  };
+
+  constructor(deps: StatusUpdateHandler['deps']) {
+    this.deps = deps;
+  }
+
+  receive(agentId: AgentId, update: StatusUpdate): void {
+    const launch = this.deps.agents.get(agentId)?.attempts.get(update.attemptId);
+    if (launch === undefined) {
+      this.deps.eventBus.counts.add('updates of unknown tasks');
+      this.acknowledge(agentId, update);
+      if (isFinal(update.state)) this.deps.agents.releaseOrphan(agentId, update.attemptId);
+      else this.abandon(agentId, update);
+      return;
+    }
+    if (update.number > launch.updateNumber) this.apply(launch, update);
+    this.acknowledge(agentId, update);
+  }
+
+  private apply(launch: Launch, received: StatusUpdate): void {
+    const update = withShortMessage(received);
+    launch.updateNumber = update.number;
+    const event = chooseEvent(launch, update);
+    launch.agentIp ??= this.deps.agents.get(launch.agentId)?.info?.ip;
+    launch.pid ??= update.pid;
+    this.synthesizeStarting(launch, update);
+    if (update.container !== undefined) launch.container = update.container;
+    if (update.checks !== undefined) launch.checks = update.checks;
+    if (
+      (update.checks ?? update.details) &&
+      update.state === 'TASK_RUNNING' &&
+      launch.chart.state === update.state
+    )
+      this.deps.launchLifecycle.sendStatus(launch, { ...update, source: 'SOURCE_EXECUTOR' });
+    else if (event !== undefined && this.deps.launchLifecycle.accepts(launch, event))
+      this.deps.launchLifecycle.send(launch, event, {
+        ...withEvictionReason(launch, update),
+        source: 'SOURCE_EXECUTOR',
+      });
+    else {
+      // For example, a task that is being killed stays in that state when its attempt reports that
+      // it has started.
+      assert(
+        !isFinal(update.state),
+        `attempt ${launch.attemptId} cannot accept ${update.state} in its current state`,
+      );
+      this.deps.launches.markDirty(launch);
+    }
+  }
+
+  /**
+   * Frameworks expect TASK_STARTING with the agent's address before TASK_RUNNING of every command;
+   * proxies take their routes from it. The master synthesizes it, which saves the agent an update.
+   * A custom executor sends its own.
+   */
+  private synthesizeStarting(launch: Launch, { pid, details, atMs }: StatusUpdate): void {
+    if (pid === undefined || details !== undefined || launch.framework.isBundled) return;
+    // Clients order statuses by timestamp.
+    const transition = { atMs: atMs - 1, source: 'SOURCE_EXECUTOR' } as const;
+    if (launch.chart.value === 'staging')
+      this.deps.launchLifecycle.send(launch, 'ATTEMPT_STARTING', transition);
+  }
+
+  /** Call at the end of a turn: acknowledges the turn's updates once they are committed. */
+  acknowledgeReceived(): void {
+    if (this.acknowledgements.size === 0) return;
+    const { acknowledgements } = this;
+    this.acknowledgements = new Map();
+    this.deps.writes.afterwards(() => {
+      for (const { agentId, attemptId, number } of acknowledgements.values())
+        this.deps.messenger.send(agentId, { type: 'acknowledge', attemptId, number });
+    });
+  }
+
+  private acknowledge(agentId: AgentId, { attemptId, number }: StatusUpdate): void {
+    if (this.deps.injectedBugs.has('update-forgotten-before-acknowledgement'))
+      this.deps.messenger.send(agentId, { type: 'acknowledge', attemptId, number });
+    // The key includes the agent, because another agent may name the same attempt.
+    const key = `${agentId} ${attemptId}`;
+    const before = this.acknowledgements.get(key)?.number ?? 0;
+    this.acknowledgements.set(key, { agentId, attemptId, number: Math.max(before, number) });
+  }
+
+  private abandon(agentId: AgentId, { attemptId }: StatusUpdate): void {
+    this.deps.writes.afterwards(() =>
+      this.deps.messenger.send(agentId, { type: 'abandon', attemptId }),
+    );
+  }
+}

@@ -1,0 +1,119 @@
+/**
+ * Loads the launches of earlier leaders into the ledger and the launch store with which a
+ * leadership starts. A warm standby preloads the launches that are stable across two scans
+ * (decision 54). When it is elected, it unloads those that are gone and loads the rest.
+ */
+import type { AgentId, AttemptId, FrameworkId } from '../../../protocol/core/ids.ts';
+import type { Steps } from '../../../protocol/mesos/codec/long-messages.ts';
+import { forEachInSteps } from '../../core/time-slicer.ts';
+import type { Framework } from '../model/framework.ts';
+import { attachFramework, type DecodedLaunch, type Launch } from '../model/launch.ts';
+import { allocateRecovered } from '../scheduling/ledger/by-reservation.ts';
+import { Ledger } from '../scheduling/ledger/ledger.ts';
+import { Roles } from '../scheduling/roles/roles.ts';
+import { LaunchStore } from '../state/launch-store.ts';
+
+/**
+ * The part of a framework that the launch store needs. It stands in for the framework until a
+ * leader has recovered that.
+ */
+type Launcher = Pick<Framework, 'id' | 'launches' | 'executors'>;
+type RecoveredLaunch = Launch & Pick<DecodedLaunch, 'lastScan' | 'isLoaded'>;
+
+export class RecoveredLaunches {
+  readonly ledger = new Ledger(new Roles());
+  readonly launches = new LaunchStore();
+  /** Active launches, by agent. */
+  readonly byAgent = new Map<AgentId, Map<AttemptId, Launch>>();
+  private readonly launchers = new Map<FrameworkId, Launcher>();
+  /** Number of the current scan, starting at 1. */
+  private scanNumber = 0;
+  /**
+   * Launches of this scan that are not loaded yet: those that the previous scan also found, and the
+   * new ones.
+   */
+  private confirmed: RecoveredLaunch[] = [];
+  private fresh: RecoveredLaunch[] = [];
+
+  /** Whether most launches of the last scan still await confirmation by the next. */
+  get isMostlyFresh(): boolean {
+    return this.fresh.length > this.launches.size;
+  }
+
+  /** Starts a scan. The caller then reports every launch znode to `addFound`. */
+  beginScan(): void {
+    this.scanNumber += 1;
+    this.confirmed = [];
+    this.fresh = [];
+  }
+
+  getLauncher(id: FrameworkId): Launcher {
+    const launcher = this.launchers.get(id) ?? { id, launches: new Map(), executors: new Map() };
+    this.launchers.set(id, launcher);
+    return launcher;
+  }
+
+  /** An unchanged launch is reported as the same object as in the previous scan. */
+  addFound(addFound: DecodedLaunch, launcher: Launcher): void {
+    const launch = attachFramework(addFound, launcher as Framework) as RecoveredLaunch;
+    if (!launch.isLoaded) (launch.lastScan === 0 ? this.fresh : this.confirmed).push(launch);
+    launch.lastScan = this.scanNumber;
+  }
+
+  /**
+   * Loads after a scan that ran concurrently with a leader's writes. Such a scan is no snapshot: it
+   * may contain a launch and also a later one that reuses its port or id. Launches found by two
+   * scans all existed at one moment between the two.
+   */
+  loadConfirmed(): Steps<void> {
+    return this.load(this.confirmed.splice(0));
+  }
+
+  /** Loads after the new leader's own scan, during which there is no other writer. */
+  loadAll(): Steps<void> {
+    return this.load(this.confirmed.splice(0).concat(this.fresh.splice(0)));
+  }
+
+  /** May be abandoned after any step. */
+  private *load(more: RecoveredLaunch[]): Steps<void> {
+    yield* forEachInSteps([...this.launches.all()] as RecoveredLaunch[], (launch) => {
+      if (launch.lastScan !== this.scanNumber) this.unload(launch);
+    });
+    yield* forEachInSteps(
+      more.sort((a, b) => a.stagedAtMs - b.stagedAtMs),
+      (launch) => this.loadOne(launch),
+    );
+    for (const [id, { launches, executors }] of this.launchers)
+      if (launches.size + executors.size === 0) this.launchers.delete(id);
+  }
+
+  private loadOne(launch: RecoveredLaunch): void {
+    const { agentId, attemptId, framework, role, user, kind, priority } = launch;
+    launch.isLoaded = true;
+    this.launches.addRecovered(launch);
+    if (!launch.chart.isActive) return;
+    const ofAgent = this.byAgent.get(agentId) ?? new Map();
+    if (ofAgent.size === 0) this.byAgent.set(agentId, ofAgent);
+    ofAgent.set(attemptId, launch);
+    const consumer = { frameworkId: framework.id, role, user, kind, priority };
+    const { info, resources } = launch;
+    launch.allocations = allocateRecovered(
+      this.ledger,
+      agentId,
+      consumer,
+      info.resources,
+      resources,
+    );
+    for (const allocation of launch.allocations)
+      this.ledger.backdate(allocation, launch.stagedAtMs);
+  }
+
+  private unload(launch: RecoveredLaunch): void {
+    launch.isLoaded = false;
+    this.launches.forget(launch);
+    for (const allocation of launch.allocations) this.ledger.release(allocation);
+    const ofAgent = this.byAgent.get(launch.agentId);
+    if (ofAgent?.delete(launch.attemptId) && ofAgent.size === 0)
+      this.byAgent.delete(launch.agentId);
+  }
+}

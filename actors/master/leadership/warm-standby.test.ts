@@ -1,0 +1,107 @@
+/** A master that waits reads ahead: as a new leader it reads less, and knows the same. */
+import { expect, test } from 'vitest';
+import type { TaskId } from '../../../protocol/core/ids.ts';
+import { treePaths } from '../../../protocol/znodes/paths.ts';
+import { defaultTiming } from '../config/options.ts';
+import { type RunningMaster, SmallCluster } from '../testing/small-cluster.ts';
+
+/** It has read at least once in this time. */
+const READ_MS = defaultTiming.standbyScanMs + 2_000;
+
+/** Three tasks run, and the second master has read them. */
+function waitingMaster() {
+  const cluster = new SmallCluster();
+  const first = cluster.master('m1');
+  cluster.lead(first);
+  const second = cluster.master('m2');
+  const agent = cluster.agent('a1', first, { cpus: 16 });
+  const start = (name: string) => {
+    const id = cluster.submit({ name });
+    cluster.run(50);
+    agent.run(cluster.attempt(id));
+    cluster.run(50);
+    return id;
+  };
+  const tasks = { stays: start('stays'), ends: start('ends'), killed: start('killed') };
+  cluster.run(READ_MS);
+  const takeOver = () => {
+    first.kill();
+    cluster.expireSessions(first);
+    cluster.lead(second);
+    cluster.follow(second);
+    cluster.run(1_000);
+  };
+  return { cluster, second, agent, tasks, start, takeOver };
+}
+
+/** From now on. */
+function requestsAt({ coord }: SmallCluster): { name: string; paths: string[] }[] {
+  const requests: { name: string; paths: string[] }[] = [];
+  const { refuse } = coord;
+  coord.refuse = (name, request, member) => {
+    requests.push({ name, paths: (request.paths as string[] | undefined) ?? [] });
+    return refuse(name, request, member);
+  };
+  return requests;
+}
+
+function recordsOf({ actor }: RunningMaster): number | undefined {
+  const families = actor.metricFamilies();
+  return families.find(({ name }) => name.endsWith('_read_ahead'))?.samples[0]?.value;
+}
+
+test('the new leader reads only what has changed since, and knows all as it is now', () => {
+  const { cluster, second, agent, tasks, start, takeOver } = waitingMaster();
+  expect(recordsOf(second)).toBe(6);
+  agent.finish(cluster.attempt(tasks.ends));
+  cluster.ask('task.kill', { taskId: tasks.killed });
+  const late = start('late');
+  const requests = requestsAt(cluster);
+  takeOver();
+
+  const read = requests.flatMap(({ paths }) => paths).join(' ');
+  expect(read).not.toContain(tasks.stays);
+  for (const id of [tasks.ends, tasks.killed, late]) expect(read).toContain(id);
+  expect(cluster.get(tasks.stays).state).toBe('TASK_RUNNING');
+  expect(cluster.get(tasks.ends).state).toBe('TASK_FINISHED');
+  expect(cluster.get(tasks.killed).state).toMatch(/TASK_KILL/);
+  expect(cluster.get(late).state).toBe('TASK_RUNNING');
+  expect(recordsOf(second)).toBe(0);
+
+  agent.finish(cluster.attempt(tasks.stays));
+  cluster.run(100);
+  expect(cluster.get(tasks.stays).state).toBe('TASK_FINISHED');
+  expect(cluster.crashes).toEqual([]);
+});
+
+test('what has left the tree is forgotten', () => {
+  const { cluster, second, agent, tasks, takeOver } = waitingMaster();
+  const id = tasks.ends as TaskId;
+  agent.finish(cluster.attempt(id));
+  cluster.run(READ_MS);
+  expect(recordsOf(second)).toBe(5);
+  for (const path of [treePaths.taskState(id), treePaths.task(id)])
+    cluster.coord.write('delete', { path });
+  takeOver();
+  expect(cluster.refusal('task.get', { taskId: id }).code).toBe('NO_TASK');
+});
+
+test('where nothing is written, nothing is asked', () => {
+  const { cluster } = waitingMaster();
+  cluster.run(3 * READ_MS);
+  const requests = requestsAt(cluster);
+  cluster.run(3 * READ_MS);
+  expect(requests.filter(({ name }) => name === 'children')).toEqual([]);
+});
+
+test('a coord of an earlier version does not say what has changed: all is read', () => {
+  const { cluster, agent, tasks, takeOver } = waitingMaster();
+  agent.finish(cluster.attempt(tasks.ends));
+  cluster.run(100);
+  const { refuse } = cluster.coord;
+  cluster.coord.refuse = (name, request, member) =>
+    'changedSince' in request ? 'UNKNOWN_FIELD' : refuse(name, request, member);
+  takeOver();
+  expect(cluster.get(tasks.stays).state).toBe('TASK_RUNNING');
+  expect(cluster.get(tasks.ends).state).toBe('TASK_FINISHED');
+});

@@ -1,0 +1,87 @@
+/**
+ * Warm standby: a master that is not the leader periodically reads tasks and launches and preloads
+ * the launches, so that after a failover it reads only what has changed (decision 54). This is only
+ * an optimization; correctness does not depend on its progress.
+ */
+import type { FrameworkId } from '../../../protocol/core/ids.ts';
+import { treePaths } from '../../../protocol/znodes/paths.ts';
+import type { SessionClient } from '../../client/session/session-client.ts';
+import { type TreeCache, TreeReader } from '../../client/tree-reader.ts';
+import { TimeSlicer } from '../../core/time-slicer.ts';
+import { msUntilAlignedTick } from '../../core/timer-coalescing.ts';
+import type { Ports, Timer } from '../../ports/actor.ts';
+import { defaultTiming, type MasterOptions } from '../config/options.ts';
+import { RecoveredLaunches } from './recovered-launches.ts';
+import { readLaunches } from './recovery.ts';
+
+export class WarmStandby {
+  /** Number of tasks and launches that the last scan found. */
+  records = 0;
+  private readonly ports: Ports;
+  private readonly client: SessionClient;
+  private readonly options: MasterOptions;
+  private memory: TreeCache = new Map();
+  private recoveredLaunches = new RecoveredLaunches();
+  private readonly work: TimeSlicer;
+  private reader: TreeReader | undefined;
+  private timer: Timer | undefined;
+  /** The last known zxid at the start of the previous scan. */
+  private zxid = 0;
+
+  constructor(ports: Ports, client: SessionClient, options: MasterOptions) {
+    this.ports = ports;
+    this.client = client;
+    this.options = options;
+    this.work = new TimeSlicer(ports.clock);
+    this.scheduleScan();
+  }
+
+  /** Stops scanning and hands the preloaded state to the caller. */
+  stop(): { readonly memory: TreeCache; readonly recoveredLaunches: RecoveredLaunches } {
+    const { memory, recoveredLaunches } = this;
+    this.timer?.cancel();
+    this.reader?.cancel();
+    this.work.end();
+    this.memory = new Map();
+    this.recoveredLaunches = new RecoveredLaunches();
+    this.reader = undefined;
+    this.records = 0;
+    return { memory, recoveredLaunches };
+  }
+
+  private scheduleScan(): void {
+    const { clock } = this.ports;
+    const periodMs = this.options.timing?.standbyScanMs ?? defaultTiming.standbyScanMs;
+    // Ping replies carry the last zxid. A read request would wake the quorum of an idle cluster
+    // from quiescence.
+    this.timer = clock.after(msUntilAlignedTick(clock, periodMs), () =>
+      this.client.pingedZxid === this.zxid ? this.scheduleScan() : this.scan(),
+    );
+  }
+
+  private scan(isRepeated = false): void {
+    const { client, memory, recoveredLaunches } = this;
+    const { clock, log } = this.ports;
+    const { bundled } = this.options;
+    const reader = new TreeReader({ client, clock, log, cache: memory });
+    this.reader = reader;
+    this.zxid = client.pingedZxid;
+    recoveredLaunches.beginScan();
+    const begin = () => {
+      reader.children(treePaths.frameworks, (id) => {
+        const launcher = recoveredLaunches.getLauncher(id as FrameworkId);
+        readLaunches(reader, launcher.id, (found) => recoveredLaunches.addFound(found, launcher));
+      });
+      for (const maker of bundled) maker.preload(reader);
+    };
+    const onLoaded = () => {
+      if (recoveredLaunches.isMostlyFresh && !isRepeated) return this.scan(true);
+      this.records = [...memory.values()].reduce((sum, { entries }) => sum + entries.length, 0);
+      this.scheduleScan();
+    };
+    reader.start(treePaths.root, begin, () => {
+      reader.evictUnlisted();
+      this.work.begin('launches', recoveredLaunches.loadConfirmed(), onLoaded);
+    });
+  }
+}

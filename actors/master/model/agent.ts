@@ -1,0 +1,75 @@
+/** The leading master's record of an agent. Its state is owned by the chart machines/scheduling/agent-status.ts. */
+import type { EventFromLogic } from 'xstate';
+import {
+  type AgentStatusContext,
+  agentStatusMachine,
+} from '../../../machines/scheduling/agent-status.ts';
+import type { AgentInfo } from '../../../protocol/agents/messages.ts';
+import type { AgentId, AttemptId } from '../../../protocol/core/ids.ts';
+import type { Resources } from '../../../protocol/resources/resources.ts';
+import { type ChartSnapshot, SharedChart } from '../../core/shared-chart.ts';
+import type { Allocation } from '../scheduling/ledger/ledger.ts';
+import type { Launch } from './launch.ts';
+import type { MeasuredUsage } from './measured-usage.ts';
+
+const agentStates = ['awaited', 'registering', 'active', 'unreachable'] as const;
+/** The state that the APIs report. Draining and stopping agents count as `active`: they still receive messages. */
+export type AgentState = (typeof agentStates)[number] | 'removed';
+type AgentPhase = AgentState | 'draining' | 'stopping' | 'left' | 'gone';
+export type AgentEventType = EventFromLogic<typeof agentStatusMachine>['type'];
+
+const agentActions = ['saveRestart', 'clearRestart', 'unregister'] as const;
+
+export const agentChart = new SharedChart<
+  AgentPhase,
+  AgentStatusContext,
+  AgentState,
+  AgentEventType,
+  (typeof agentActions)[number]
+>(
+  agentStatusMachine,
+  agentActions,
+  (snapshot) => agentStates.find((name) => snapshot.hasTag(name as never)) ?? 'removed',
+);
+
+export interface Agent {
+  readonly id: AgentId;
+  /** Changed only by the agent registry's `send`. */
+  chart: ChartSnapshot<AgentPhase, AgentStatusContext, AgentState>;
+  /** Wall time at which the chart entered its state. */
+  sinceMs: number;
+  info?: AgentInfo;
+  /** GPUs and ports that are in use by programs outside the cluster. */
+  externallyUsed?: Resources | undefined;
+  registeredAtMs: number;
+  /** How often the agent has registered with this leader. */
+  registrationCount: number;
+  /** Monotonic time at which it was last asked to register again. */
+  reportRequestedAtMs: number;
+  /** Monotonic time of its last message. */
+  lastSeenAtMs: number;
+  pingedAtMs: number;
+  /** Monotonic time at which a disconnected agent is removed. */
+  removeAtMs: number;
+  /** Monotonic time at which it announced its shutdown. Valid while the chart's `isStopping` is set. */
+  stopAnnouncedAtMs: number;
+  used: { cpus: number; mem: number };
+  /** Measured usage, in total and by role. */
+  recordUsage: MeasuredUsage;
+  /** The attempts that hold resources on the agent. */
+  attempts: Map<AttemptId, Launch>;
+  /**
+   * Attempts in the agent's last report that belong to no launch. The agent is told to abandon them; their resources stay
+   * allocated until they have exited.
+   */
+  readonly orphans: Map<AttemptId, Allocation>;
+  /** Consecutive requests for a new report, for exponential backoff. */
+  reportRequests: number;
+  /** Started attempts that were missing from its last report. */
+  missing: ReadonlySet<AttemptId>;
+}
+
+/** Whether the agent is registered, or completing its registration, and answers pings. */
+export function isConnected({ chart }: Agent): boolean {
+  return chart.region === 'connected';
+}

@@ -1,0 +1,265 @@
+/**
+ * The leading master's record of a launched task, and its znode format. The znode exists until the
+ * framework acknowledges the terminal status.
+ */
+
+import { createHash } from 'node:crypto';
+import type { AgentMessages, Membership, StatusUpdate } from '../../../protocol/agents/messages.ts';
+import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
+import type { AgentId, AttemptId, TaskId } from '../../../protocol/core/ids.ts';
+import type { ExecutorInfo } from '../../../protocol/frameworks/executor-api.ts';
+import type { TaskInfo, TaskStatus } from '../../../protocol/frameworks/framework-api.ts';
+import type { Resources } from '../../../protocol/resources/resources.ts';
+import type { CheckResults } from '../../../protocol/tasks/check-results.ts';
+import { getTaskGraceMs } from '../../../protocol/tasks/spec/task-info.ts';
+import type { AclEntry } from '../../../protocol/znodes/operations.ts';
+import { treePaths } from '../../../protocol/znodes/paths.ts';
+import type { WriteGroup } from '../../client/system/bundled-framework.ts';
+import { internString, internSubtrees } from '../../shared/interning.ts';
+import type { Allocation } from '../scheduling/ledger/ledger.ts';
+import type { Framework } from './framework.ts';
+import { type LaunchChart, type LaunchPhase, launchChart } from './launch-chart.ts';
+import type { PastStatus } from './task-snapshot.ts';
+
+/**
+ * Why the master evicts a task. An evicted submitted task is queued again at its old position, and
+ * the attempt does not count.
+ */
+export type EvictionReason = 'REASON_AGENT_DRAINING' | 'REASON_CONTAINER_PREEMPTED';
+
+export interface Launch {
+  readonly framework: Framework;
+  /** The id that agents use. Unlike a task id, it is never reused. */
+  readonly attemptId: AttemptId;
+  readonly info: TaskInfo;
+  readonly agentId: AgentId;
+  readonly resources: Resources;
+  /**
+   * Set if this launch is an executor instead of a task. Its framework is notified only of its
+   * exit.
+   */
+  readonly executor?: ExecutorInfo | undefined;
+  readonly membership?: Membership | undefined;
+  /** The role that the resources are allocated to. */
+  readonly role: string;
+  /** The submitting user; '' for a task launched on an unsolicited offer. */
+  readonly user: string;
+  readonly kind?: string | undefined;
+  /** The request's priority. Lower priorities are preempted first. */
+  readonly priority?: number | undefined;
+  readonly stagedAtMs: number;
+  chart: LaunchChart;
+  /** The number of the last status update that was applied. */
+  updateNumber: number;
+  /** Health and readiness, from that update. */
+  checks?: CheckResults | undefined;
+  container?: StatusUpdate['container'];
+  pid?: number | undefined;
+  agentIp?: string | undefined;
+  /** The grace period of the requested kill. */
+  killGraceMs?: number;
+  /** Set if the master, not the framework, has killed the task. */
+  evictionReason?: EvictionReason | undefined;
+  /** Number of statuses so far, from which the next uuid is derived. */
+  statusCount: number;
+  /** Unacknowledged statuses, oldest first. */
+  readonly pending: TaskStatus[];
+  /** The latest status of each state, in order. The array is replaced, never mutated. */
+  history?: readonly PastStatus[] | undefined;
+
+  // The remaining fields are not persisted.
+  /** Empty once the launch has ended. */
+  allocations: readonly Allocation[];
+  /** The usage that the agent last reported. */
+  measured?: AgentMessages['usage']['attempts'][number];
+  /** Wall time of the last state change under this leader. */
+  sinceMs?: number;
+  /** Whether the znode is committed. Nothing is sent to the agent before that. */
+  isCommitted: boolean;
+  /** Monotonic time of the last launch or kill message. */
+  dispatchedAtMs?: number;
+  /** Monotonic time at which the oldest pending status was last sent. */
+  statusSentAtMs?: number;
+  /** The delay until that status is resent. */
+  repeatMs?: number;
+}
+
+/** Data of `/mesozoo/frameworks/<framework>/tasks/<attempt>`. */
+export interface LaunchNode {
+  readonly info: TaskInfo;
+  readonly agentId: AgentId;
+  readonly resources: Resources;
+  readonly executor?: ExecutorInfo | undefined;
+  readonly membership?: Membership | undefined;
+  readonly role: string;
+  readonly user: string;
+  readonly kind?: string | undefined;
+  readonly priority?: number | undefined;
+  readonly stagedAtMs: number;
+  readonly chart: { readonly value: LaunchPhase; readonly killRequested: boolean };
+  readonly updateNumber: number;
+  readonly checks?: CheckResults | undefined;
+  readonly container?: StatusUpdate['container'];
+  readonly pid?: number | undefined;
+  readonly agentIp?: string | undefined;
+  readonly killGraceMs?: number;
+  readonly evictionReason?: EvictionReason | undefined;
+  readonly statuses: number;
+  readonly pending: readonly TaskStatus[];
+  readonly history?: readonly (readonly [PastStatus['state'], seconds: number])[] | undefined;
+}
+
+const textEncoder = new TextEncoder();
+const textDecoder = new TextDecoder();
+
+export function encodeLaunch(launch: Launch): Uint8Array {
+  const { info, agentId, resources, role, user, kind, priority, stagedAtMs, chart } = launch;
+  const node: LaunchNode = {
+    info,
+    agentId,
+    resources,
+    role,
+    user,
+    kind,
+    priority,
+    stagedAtMs,
+    chart: { value: chart.value, killRequested: chart.context.killRequested },
+    executor: launch.executor,
+    membership: launch.membership,
+    updateNumber: launch.updateNumber,
+    checks: launch.checks,
+    container: launch.container,
+    pid: launch.pid,
+    agentIp: launch.agentIp,
+    killGraceMs: launch.killGraceMs,
+    evictionReason: launch.evictionReason,
+    statuses: launch.statusCount,
+    pending: launch.pending,
+    history: launch.history?.map(({ state, timestamp }) => [state, timestamp]),
+  };
+  return textEncoder.encode(JSON.stringify(node));
+}
+
+/**
+ * A decoded launch that is not yet attached to a framework. A warm standby reads launches long
+ * before it leads.
+ */
+export interface DecodedLaunch extends Omit<Launch, 'framework'> {
+  readonly framework: unknown;
+  /**
+   * These two fields belong to leadership/recovered-launches.ts. The last scan that found the
+   * launch; 0 if none has.
+   */
+  lastScan: number;
+  isLoaded: boolean;
+}
+
+/**
+ * Throws SyntaxError for malformed data, and InvariantError for a state that the chart does not
+ * have.
+ */
+export function decodeLaunch(
+  attemptId: AttemptId,
+  data: Uint8Array,
+  before?: DecodedLaunch,
+): DecodedLaunch {
+  const node = JSON.parse(textDecoder.decode(data)) as LaunchNode;
+  const { value, killRequested } = node.chart;
+  Object.assign(node.info.task_id, { value: internString(node.info.task_id.value) });
+  // Copied field by field: a spread followed by more fields is slow in V8, and recovery decodes
+  // very many launches.
+  return {
+    info: internSubtrees(node.info, before?.info),
+    agentId: internString(node.agentId),
+    resources: internSubtrees(node.resources, before?.resources),
+    executor: node.executor,
+    membership: node.membership,
+    kind: node.kind,
+    priority: node.priority,
+    stagedAtMs: node.stagedAtMs,
+    updateNumber: node.updateNumber,
+    checks: node.checks,
+    container: node.container,
+    pid: node.pid,
+    agentIp: node.agentIp,
+    killGraceMs: node.killGraceMs,
+    evictionReason: node.evictionReason,
+    statusCount: node.statuses,
+    role: node.role,
+    user: node.user,
+    framework: undefined,
+    attemptId,
+    chart: launchChart.restore({ value, context: { killRequested } }),
+    pending: [...node.pending],
+    history: node.history?.map(([state, timestamp]) => ({ state, timestamp })),
+    allocations: [],
+    isCommitted: true,
+    lastScan: 0,
+    isLoaded: false,
+  };
+}
+
+/** Mutates the object, because copying 100,000 launches would slow down failover. */
+export function attachFramework(found: DecodedLaunch, framework: Framework): Launch {
+  return Object.assign(found, { framework });
+}
+
+export function buildCreateWrite(launch: Launch, acl: AclEntry[]): WriteGroup {
+  return [{ op: 'create', path: getLaunchPath(launch), data: encodeLaunch(launch), acl }];
+}
+
+export function buildUpdateWrite(launch: Launch): WriteGroup {
+  return [{ op: 'set', path: getLaunchPath(launch), data: encodeLaunch(launch) }];
+}
+
+export function buildDeleteWrite(launch: Launch): WriteGroup {
+  return [{ op: 'delete', path: getLaunchPath(launch) }];
+}
+
+function getLaunchPath({ framework, attemptId }: Launch): string {
+  return treePaths.launch(framework.id, attemptId);
+}
+
+export function getLaunchOwner({ framework, user }: Pick<Launch, 'framework' | 'user'>): string {
+  return framework.isBundled ? user : framework.owner;
+}
+
+/** Returns the first part of an attempt id, which for the bundled framework is the task id. */
+export function getTaskId(attemptId: AttemptId): TaskId {
+  return attemptId.slice(0, attemptId.indexOf('.')) as TaskId;
+}
+
+/** Bundled frameworks use attempt ids as task ids, and guarantee that they are unique. */
+const attemptForm = /^[A-Za-z0-9][A-Za-z0-9_-]{0,127}\.[A-Za-z0-9]{1,16}\.[A-Za-z0-9]{1,16}$/;
+
+/** Returns undefined if a bundled framework's task id is not a valid attempt id. */
+export function createAttemptId(
+  framework: Pick<Framework, 'id' | 'owner' | 'isBundled'>,
+  taskId: string,
+  atMs: number,
+  count: number,
+): AttemptId | undefined {
+  if (framework.isBundled) return attemptForm.test(taskId) ? (taskId as AttemptId) : undefined;
+  const time = Math.floor(atMs).toString(36);
+  return `${getAttemptIdPrefix(framework, taskId)}.${time}${count.toString(36)}.1` as AttemptId;
+}
+
+/**
+ * Returns the prefix that the ids of all attempts of an external framework's task share, by which
+ * agents find the task's output. It cannot collide with submitted tasks, whose ids end in fewer
+ * digits. It depends on the owner, because a deleted framework's id may be reused by another user.
+ */
+export function getAttemptIdPrefix(
+  { id, owner }: Pick<Framework, 'id' | 'owner'>,
+  taskId: string,
+): string {
+  const qualifiedId = owner === LOCAL_USER ? id : `${owner}/${id}`;
+  const hash = createHash('sha256').update(`${qualifiedId}/${taskId}`).digest('hex').slice(0, 20);
+  const plain = id.slice(0, 100).replace(/^[^A-Za-z0-9]|[^\w-]/g, 'x');
+  return `${plain}-${hash}`;
+}
+
+/** Returns the time between SIGTERM and SIGKILL. */
+export function getKillGraceMs({ killGraceMs, info }: Launch): number {
+  return killGraceMs ?? getTaskGraceMs(info);
+}

@@ -1,0 +1,51 @@
+/** An outstanding resource offer. */
+import type { AgentId } from '../../../protocol/core/ids.ts';
+import { type MesosResource, toMesos } from '../../../protocol/resources/mesos-resources.ts';
+import { addResources, NOTHING, type Resources } from '../../../protocol/resources/resources.ts';
+import { toFilterResources } from '../scheduling/ledger/by-reservation.ts';
+import type { Allocation } from '../scheduling/ledger/ledger.ts';
+import type { PendingRequest } from '../scheduling/placement/request.ts';
+import type { Framework } from './framework.ts';
+
+export interface Offer {
+  readonly id: string;
+  readonly framework: Framework;
+  readonly agentId: AgentId;
+  readonly role: string;
+  /**
+   * The unused allocations. For a bundled framework there is one per request; otherwise one per
+   * pool.
+   */
+  readonly allocations: Set<Allocation>;
+  /** The allocation for each of `requests`, in the same order. */
+  readonly requestAllocations: readonly Allocation[];
+  /** The requests that the offer satisfies. They are queued again if it is rescinded. */
+  readonly requests: readonly PendingRequest[];
+  readonly madeAtMs: number;
+  /** The unreserved resources as they were offered. */
+  readonly unreserved: Resources;
+  /** The offer was optimistic at some time, so it may hold less than `unreserved`. */
+  wasOptimistic: boolean;
+}
+
+export function findUnreserved(allocations: Iterable<Allocation>): Allocation | undefined {
+  for (const allocation of allocations)
+    if (allocation.pool.reservation === undefined) return allocation;
+  return undefined;
+}
+
+/** Returns the offer's remaining resources, in the form that offer filters compare. */
+export function getFilterResources({ allocations }: Offer): Resources {
+  let sum = NOTHING;
+  for (const { resources, pool } of allocations)
+    sum = addResources(sum, toFilterResources(resources, pool.reservation));
+  return sum;
+}
+
+export function listRemainingResources({ allocations }: Offer): readonly MesosResource[] {
+  return [...allocations].flatMap(toMesosResources);
+}
+
+export function toMesosResources({ resources, pool }: Allocation): readonly MesosResource[] {
+  return toMesos(resources, pool.reservation);
+}

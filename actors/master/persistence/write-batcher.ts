@@ -1,0 +1,181 @@
+/**
+ * Group commit for the leading master: the changes of each turn become one multi (or several, if
+ * they exceed the limits). Multis are sent in order and pipelined.
+ *
+ * Each multi includes a check of the candidate znode. This fences the leader: nothing is written
+ * after its session has ended. External effects (replies, events, agent messages) are registered
+ * with `afterwards` and run once all earlier changes are committed. A failed or uncertain write
+ * ends the leadership: `onFailure` is called once, and no further effect runs.
+ */
+
+import type { MesozooError } from '../../../protocol/core/errors.ts';
+import { limits } from '../../../protocol/core/limits.ts';
+import type { CoordClient } from '../../client/contract.ts';
+import type { Write, WriteGroup } from '../../client/system/bundled-framework.ts';
+import { Durations } from '../../shared/durations.ts';
+
+interface InFlightMulti {
+  readonly effects: (() => void)[];
+  isCommitted: boolean;
+}
+
+interface Batch {
+  readonly multis: Iterator<Write[]>;
+  readonly effects: (() => void)[];
+}
+
+/**
+ * Pipeline depth: one multi is being committed while the other is in transit. Further changes
+ * accumulate into fewer, larger multis. In `npm run bench -- --only tasks` on a busy host, a depth
+ * of eight gave no more throughput and a higher median latency.
+ */
+const IN_FLIGHT_MAX = 2;
+/**
+ * A batch with fewer effects waits for the multi in flight, because a small multi costs the quorum
+ * almost as much as a full one.
+ */
+const PIPELINING_EFFECTS_MIN = 200;
+/** Estimated size of an operation's framing and ACL, in addition to its path and data. */
+const OPERATION_OVERHEAD_BYTES = 256;
+
+export class WriteBatcher {
+  private readonly client: CoordClient;
+  private readonly candidate: string;
+  private readonly onFailure: (error: MesozooError) => void;
+  /** Multis in flight, in the order of sending. */
+  private readonly inFlight: InFlightMulti[] = [];
+  /** Batches whose multis have not all been sent. */
+  private readonly batches: Batch[] = [];
+  /** Effects of the batch that is being collected. */
+  private pendingEffects: (() => void)[] = [];
+  private ended = false;
+  /** Committed multis and operations. */
+  readonly counts = { multis: 0, operations: 0 };
+  /** Commit latencies. */
+  readonly durations = new Durations();
+  private readonly nowMs: () => number;
+
+  constructor(
+    client: CoordClient,
+    candidate: string,
+    onFailure: (error: MesozooError) => void,
+    nowMs = () => 0,
+  ) {
+    this.nowMs = nowMs;
+    this.client = client;
+    this.candidate = candidate;
+    this.onFailure = onFailure;
+  }
+
+  /**
+   * Runs the effect once all earlier changes are committed; never, if the leadership ends first.
+   */
+  afterwards(effect: () => void): void {
+    this.pendingEffects.push(effect);
+  }
+
+  /** Whether a batch can be sent now. If not, changes continue to accumulate. */
+  canSend(): boolean {
+    const inFlightMax = this.pendingEffects.length < PIPELINING_EFFECTS_MIN ? 1 : IN_FLIGHT_MAX;
+    return this.batches.length === 0 && this.inFlight.length < inFlightMax;
+  }
+
+  /** Returns the number of waiting effects, which is used for backpressure on requests. */
+  backlog(): number {
+    let count = this.pendingEffects.length;
+    for (const batch of this.batches) count += batch.effects.length;
+    for (const multi of this.inFlight) count += multi.effects.length;
+    return count;
+  }
+
+  /**
+   * Sends a turn's changes. The effects collected so far run after the last group is committed.
+   * Groups are serialized lazily, so a znode may include later changes whose own effects run later.
+   */
+  send(groups: Iterable<WriteGroup>): void {
+    this.batches.push({ multis: splitIntoMultis(groups), effects: this.pendingEffects });
+    this.pendingEffects = [];
+    this.sendPending();
+  }
+
+  end(): void {
+    this.ended = true;
+    this.pendingEffects = [];
+    this.batches.length = 0;
+    this.inFlight.length = 0;
+  }
+
+  private sendPending(): void {
+    while (this.batches.length > 0 && this.inFlight.length < IN_FLIGHT_MAX) {
+      const { multis, effects } = this.batches[0]!;
+      const next = multis.next();
+      if (!next.done) {
+        this.sendMulti(next.value);
+        continue;
+      }
+      this.batches.shift();
+      const last = this.inFlight.at(-1);
+      if (last === undefined) run(effects);
+      else for (const effect of effects) last.effects.push(effect);
+    }
+  }
+
+  private sendMulti(operations: readonly Write[]): void {
+    const multi: InFlightMulti = { effects: [], isCommitted: false };
+    this.inFlight.push(multi);
+    const check: Write = { op: 'check', path: this.candidate, version: -1 };
+    const sentMs = this.nowMs();
+    this.client.request('multi', { operations: [check, ...operations] }, (answer) => {
+      if (this.ended) return;
+      if (!answer.ok) {
+        this.end();
+        this.onFailure(answer.error);
+        return;
+      }
+      multi.isCommitted = true;
+      this.durations.add(this.nowMs() - sentMs);
+      this.counts.multis += 1;
+      this.counts.operations += operations.length;
+      this.runCommittedEffects();
+    });
+  }
+
+  /** Runs effects in the order of the writes, even if replies arrive out of order. */
+  private runCommittedEffects(): void {
+    while (this.inFlight[0]?.isCommitted === true) {
+      run(this.inFlight.shift()!.effects);
+      if (this.ended) return;
+    }
+    this.sendPending();
+  }
+}
+
+function run(effects: readonly (() => void)[]): void {
+  for (const effect of effects) effect();
+}
+
+/**
+ * Splits writes into multis within the size limits, never inside a group. Leaves room for the
+ * fencing check.
+ */
+export function* splitIntoMultis(groups: Iterable<WriteGroup>): Generator<Write[]> {
+  let operations: Write[] = [];
+  let bytes = 0;
+  for (const group of groups) {
+    const size = group.reduce((sum, write) => sum + estimateSize(write), 0);
+    const tooMany = operations.length + group.length > limits.multiOperations - 1;
+    if (operations.length > 0 && (tooMany || bytes + size > limits.multiBytes)) {
+      yield operations;
+      operations = [];
+      bytes = 0;
+    }
+    operations.push(...group);
+    bytes += size;
+  }
+  if (operations.length > 0) yield operations;
+}
+
+function estimateSize(write: Write): number {
+  const data = 'data' in write ? (write.data?.length ?? 0) : 0;
+  return write.path.length + data + OPERATION_OVERHEAD_BYTES;
+}

@@ -1,0 +1,150 @@
+/**
+ * Acts on behalf of the agents of joined hosts, which are trusted only with their own tasks
+ * (decision 50): announces the leader to them, maintains their znodes, and republishes the output
+ * that was requested from them.
+ */
+import { parseJoinedHost } from '../../../protocol/agents/agent-ids.ts';
+import type { AgentMessages } from '../../../protocol/agents/messages.ts';
+import { pack } from '../../../protocol/core/codec.ts';
+import type { AgentId, AttemptId, Epoch, TaskId } from '../../../protocol/core/ids.ts';
+import { isInbox, parseInboxHost, type Subjects } from '../../../protocol/nats/subjects.ts';
+import type { RecipeDeps } from '../../client/recipes/common.ts';
+import { AgentZnode } from '../../client/system/agent-znode.ts';
+import type { Delivery, Subscription, Transport } from '../../ports/actor.ts';
+import type { MasterOptions } from '../config/options.ts';
+import type { Agent } from '../model/agent.ts';
+import type { AgentRegistry } from '../state/agent-registry.ts';
+import type { LaunchStore } from '../state/launch-store.ts';
+
+export interface JoinedHostProxyDeps extends RecipeDeps {
+  readonly transport: Transport;
+  readonly options: Pick<MasterOptions, 'cluster' | 'masterId' | 'hostname' | 'digest'>;
+  readonly subjects: Subjects;
+  readonly epoch: Epoch;
+  readonly agents: AgentRegistry;
+  readonly launches: LaunchStore;
+}
+
+/**
+ * The master's time per registration. Agents spread their registrations, since late replies would
+ * cause retries.
+ */
+const REGISTRATION_MS = 0.15;
+const ZNODE_INTERVAL_MS = 1_000;
+/**
+ * The agent's lease starts later than the master's, and its last output may still be in transit.
+ */
+const LEASE_SLACK_MS = 5_000;
+/** `<cluster>.agent.of.<machine>.…` */
+const MACHINE_TOKEN = 3;
+
+export class JoinedHostProxy {
+  private readonly deps: JoinedHostProxyDeps;
+  private subscriptions: readonly Subscription[] = [];
+  private readonly znodes = new Map<
+    Agent,
+    { znode: AgentZnode; presence: AgentMessages['presence'] }
+  >();
+  /** Monotonic lease expiry, by the subject on which the host sends the output. */
+  private readonly outputs = new Map<string, number>();
+
+  constructor(deps: JoinedHostProxyDeps) {
+    this.deps = deps;
+  }
+
+  /**
+   * `receive` gets the agents' messages to this master, with the host that NATS has authenticated.
+   */
+  begin(receive: (delivery: Delivery, host: string) => void): void {
+    const { transport, subjects, options, epoch } = this.deps;
+    const { masterId, hostname } = options;
+    const leading = { type: 'leading', masterId, epoch, hostname };
+    const listen = (pattern: string, handler: typeof receive) =>
+      transport.subscribe(pattern, (delivery) =>
+        handler(delivery, delivery.subject.split('.')[MACHINE_TOKEN]!),
+      );
+    this.subscriptions = [
+      listen(subjects.toMaster(masterId, '*'), receive),
+      listen(subjects.relayFromHost('*', '>'), (delivery, host) => this.republish(delivery, host)),
+      listen(subjects.seekLeader('*'), ({ reply = '' }, host) => {
+        if (isInbox(reply) && parseInboxHost(reply) === host)
+          transport.publish(reply, pack(leading));
+      }),
+    ];
+    const spreadMs = Math.round(this.deps.agents.size * REGISTRATION_MS);
+    transport.publish(subjects.leaderAnnouncement(), pack({ ...leading, spreadMs }));
+  }
+
+  /** For `leaseMs`, republishes the agent's output of `topic` on the subjects of the user `to`. */
+  allowOutput(agentId: AgentId, to: Subjects, topic: TaskId, leaseMs: number): void {
+    const { subjects, clock } = this.deps;
+    const host = parseJoinedHost(agentId);
+    if (host === undefined) return;
+    for (const stream of ['stdout', 'stderr'] as const)
+      this.outputs.set(
+        subjects.relayFromHost(host, to.taskLogs(topic, stream)),
+        clock.monotonicMs() + leaseMs + LEASE_SLACK_MS,
+      );
+  }
+
+  updatePresence(agent: Agent, presence: AgentMessages['presence']): void {
+    const existing = this.znodes.get(agent);
+    if (existing !== undefined) {
+      existing.presence = presence;
+      existing.znode.changed();
+      return;
+    }
+    if (parseJoinedHost(agent.id) === undefined) return;
+    const znode = new AgentZnode(this.deps, {
+      agentId: agent.id,
+      digest: this.deps.options.digest,
+      intervalMs: ZNODE_INTERVAL_MS,
+      describe: () => {
+        const { hostname, attributes, total } = agent.info!;
+        const { state, available } = this.znodes.get(agent)!.presence;
+        return { hostname, state, attributes, total, available };
+      },
+    });
+    this.znodes.set(agent, { znode, presence });
+    znode.start();
+  }
+
+  tick(): void {
+    const { agents, clock } = this.deps;
+    for (const [agent, { znode }] of this.znodes) {
+      if (agents.get(agent.id) === agent && agent.chart.state !== 'unreachable') continue;
+      znode.stop();
+      this.znodes.delete(agent);
+    }
+    for (const [subject, untilMs] of this.outputs)
+      if (untilMs < clock.monotonicMs()) this.outputs.delete(subject);
+  }
+
+  end(): void {
+    for (const subscription of this.subscriptions) subscription.unsubscribe();
+    for (const { znode } of this.znodes.values()) znode.stop();
+    this.znodes.clear();
+  }
+
+  private republish({ subject, payload }: Delivery, host: string): void {
+    const { transport, subjects } = this.deps;
+    const target = subject.slice(subjects.relayFromHost(host, '').length);
+    if (this.outputs.has(subject) || this.isOwnInspection(target, host))
+      transport.publish(target, payload);
+  }
+
+  /**
+   * Whether the subject inspects the host's agent or an attempt on it. Unknown attempts pass,
+   * because the master forgets an attempt before the agent's last event.
+   */
+  private isOwnInspection(subject: string, host: string): boolean {
+    const { subjects, launches } = this.deps;
+    const [, , kind = '', ...rest] = subject.split('.');
+    const id = rest.join('.');
+    if (id === '' || subject !== subjects.inspect(kind, id)) return false;
+    if (kind === 'agent') return parseJoinedHost(id) === host;
+    const agentId = launches.get(id as AttemptId)?.agentId;
+    const isElsewhere = agentId !== undefined && parseJoinedHost(agentId) !== host;
+    return (kind === 'attempt' || kind === 'health') && !isElsewhere;
+  }
+}

@@ -1,0 +1,44 @@
+/** Who may pass a request that waits for room. */
+import { describe, expect, test } from 'vitest';
+import type { RequestId } from '../../../../protocol/core/ids.ts';
+import { createAgent, createRequest, SmallMaster } from './testing/small-master.ts';
+
+function withLargeOnes(isStrict: boolean) {
+  const master = new SmallMaster('fcfs', isStrict);
+  for (const id of ['a', 'b']) master.addAgent(createAgent(id), { cpus: 2 });
+  master.enqueue(createRequest('first', { cpus: 4 }), createRequest('second', { cpus: 4 }));
+  expect(master.placed()).toEqual([]);
+  return master;
+}
+
+describe.each([
+  [
+    'a request',
+    (master: SmallMaster) =>
+      master.enqueue(createRequest('x', { cpus: 2 }), createRequest('y', { cpus: 2 })),
+  ],
+  [
+    'a framework that takes anything',
+    (master: SmallMaster) => master.addOfferConsumer('f', 'default'),
+  ],
+])('%s', (_, come) => {
+  test('gets only the agent that the first does not need', () => {
+    const master = withLargeOnes(false);
+    come(master);
+    expect(master.allocate(true)).toHaveLength(1);
+  });
+
+  test('does not pass one that waited before the policy became strict', () => {
+    const master = withLargeOnes(false);
+    master.allocator.usePolicy(master.policy('fcfs', true));
+    come(master);
+    expect(master.allocate(true)).toHaveLength(0);
+  });
+
+  test('does not pass the second of a strict line when the first has left', () => {
+    const master = withLargeOnes(true);
+    master.allocator.dequeue('first' as RequestId);
+    come(master);
+    expect(master.allocate(true)).toHaveLength(0);
+  });
+});

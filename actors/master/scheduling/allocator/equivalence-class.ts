@@ -1,0 +1,349 @@
+/**
+ * An equivalence class, as in Borg: requests with identical demands share one search for agents.
+ */
+
+import { canRunAs } from '../../../../protocol/auth/accounts.ts';
+import { resolveDefaults } from '../../../../protocol/resources/defaults.ts';
+import {
+  countFitting,
+  dominantShare,
+  type FullQuantities,
+  type Quantities,
+  times,
+  toQuantities,
+} from '../../../../protocol/resources/quantities.ts';
+import {
+  fits,
+  listCustomNames,
+  type ResourceRequest,
+  type Resources,
+  subtractResources,
+  takeRequested,
+} from '../../../../protocol/resources/resources.ts';
+import type { Gang } from '../../../../protocol/tasks/task-request.ts';
+import { attemptsPerAgentMax, type Ledger, type ResourcePool } from '../ledger/ledger.ts';
+import { Constraints } from '../placement/constraints.ts';
+import { placeGang, SINGLE_RANK } from '../placement/gang.ts';
+import type { PendingRequest } from '../placement/request.ts';
+import type { Candidates, PlacementPredicate, Search } from '../placement/search.ts';
+import type { RequestGroup } from './request-queue.ts';
+
+/** One agent per rank. */
+type RankPlacement = readonly ResourcePool[];
+type Demands = Pick<
+  PendingRequest,
+  'resources' | 'unnamed' | 'account' | 'constraints' | 'placement' | 'kind' | 'gang' | 'exclusive'
+>;
+
+/** The resources of one rank on agents of one size. */
+interface RankResources {
+  readonly resources: ResourceRequest;
+  readonly quantities: FullQuantities;
+  /** Cached allocation, which is always the same if no ports are requested. */
+  taken?: Resources;
+}
+
+export function getClassKey(demands: Demands): string {
+  const { resources, unnamed, constraints, placement, kind, gang, exclusive } = demands;
+  const { cpus, mem, disk, gpus, ports } = resources;
+  const others = listCustomNames(resources).map((name) => [name, resources[name]]);
+  const isPlain =
+    others.length === 0 && constraints.length === 0 && gang === undefined && exclusive !== true;
+  const rest = isPlain ? '' : JSON.stringify([others, constraints, kind, gang, exclusive]);
+  const size = `${cpus}${unnamed?.cpus ? '?' : ''} ${mem}${unnamed?.mem ? '?' : ''}`;
+  return `${size} ${disk} ${gpus} ${ports} ${placement ?? ''}${rest} ${demands.account ?? ''}`;
+}
+
+export class EquivalenceClass implements PlacementPredicate {
+  readonly key: string;
+  readonly isExclusive: boolean;
+  readonly gang: Gang;
+  readonly search: Search;
+  readonly groups = new Set<RequestGroup>();
+  /** No agent fits at the moment. */
+  isExhausted = false;
+  readonly score: PlacementPredicate['score'];
+  private readonly demands: Demands;
+  private readonly candidates: Candidates;
+  private readonly requested: Quantities;
+  private largest: { readonly version: number; readonly quantities: Quantities } | undefined;
+  private readonly part: RankResources;
+  /**
+   * For requests with default amounts, which depend on the agent: by the agent's memory, then by
+   * its cpus.
+   */
+  private readonly partsBySize = new Map<number, Map<number, RankResources>>();
+  private cachedShare = 0;
+  private shareVersion = -1;
+  private possible = false;
+  private possibleVersion = -1;
+  /** Cached result of `lacksOnlyCapacity`, with the versions that it was computed for. */
+  private capacityCache:
+    | { readonly near: object; readonly changes: number; readonly version: number; answer: boolean }
+    | undefined;
+  private readonly constraints: Constraints;
+  private readonly ledger: Ledger;
+  private readonly isHeldForBackfill: (pool: ResourcePool) => boolean;
+
+  constructor(
+    demands: Demands,
+    candidates: Candidates,
+    ledger: Ledger,
+    isHeldForBackfill: (pool: ResourcePool) => boolean,
+  ) {
+    this.key = getClassKey(demands);
+    this.candidates = candidates;
+    this.ledger = ledger;
+    this.demands = demands;
+    this.gang = demands.gang ?? SINGLE_RANK;
+    this.part = toRankResources(demands.resources);
+    this.isExclusive = demands.exclusive === true;
+    this.requested = times(this.part.quantities, this.gang.parts);
+    this.constraints = new Constraints(demands.constraints);
+    // A request for no resources, such as a notification task, cannot delay the holder of the
+    // backfill reservation.
+    const asksNothing =
+      !this.isExclusive &&
+      this.gang === SINGLE_RANK &&
+      Object.values(demands.resources).every((amount) => amount === 0);
+    this.isHeldForBackfill = asksNothing ? () => false : isHeldForBackfill;
+    this.score = createScorer(demands.placement);
+    this.search = candidates.search(this);
+  }
+
+  /**
+   * The total of all ranks. If it depends on the agent, this is the upper bound, so that quotas are
+   * never exceeded.
+   */
+  get quantities(): Quantities {
+    if (!this.isExclusive && this.demands.unnamed === undefined) return this.requested;
+    const { version } = this.candidates;
+    if (this.largest?.version !== version) {
+      const most = { ...this.demands.resources, cpus: 0, mem: 0 };
+      let partsOnEach = this.isExclusive ? this.gang.perAgent : 1;
+      for (const pool of this.candidates) {
+        if (!this.fitsIfEmpty(pool)) continue;
+        const got = this.isExclusive ? pool.agent!.total : this.getRankResources(pool).resources;
+        most.cpus = Math.max(most.cpus, got.cpus);
+        most.mem = Math.max(most.mem, got.mem);
+        partsOnEach = Math.min(partsOnEach, this.countIfEmpty(pool));
+      }
+      const agents = Math.ceil(this.gang.parts / (this.kind === undefined ? partsOnEach : 1));
+      const { cpus = 0, mem = 0 } = times(toQuantities(most), agents);
+      this.largest = { version, quantities: { ...this.requested, cpus, mem } };
+    }
+    return this.largest.quantities;
+  }
+
+  /** The dominant share of the cluster that one request needs. */
+  get share(): number {
+    const { clusterTotal, version } = this.ledger.roles;
+    if (this.shareVersion !== version) {
+      this.shareVersion = version;
+      this.cachedShare = dominantShare(this.quantities, clusterTotal);
+    }
+    return this.cachedShare;
+  }
+
+  /** Whether the request would fit if all agents were empty. */
+  get isPossible(): boolean {
+    if (this.possibleVersion !== this.candidates.version) {
+      this.possibleVersion = this.candidates.version;
+      this.possible = this.placeIfEmpty(this.gang.parts).length === this.gang.parts;
+    }
+    return this.possible;
+  }
+
+  /** Whether only a lack of free resources blocks the request. */
+  get lacksOnlyCapacity(): boolean {
+    const near = this.near;
+    if (near === undefined || !this.isPossible) return this.isPossible;
+    const { version } = this.candidates;
+    const { capacityCache } = this;
+    if (
+      capacityCache?.near !== near ||
+      capacityCache.changes !== near.changes ||
+      capacityCache.version !== version
+    ) {
+      const answer = this.placeWhenFree(this.candidates) !== undefined;
+      this.capacityCache = { near, changes: near.changes, version, answer };
+    }
+    return this.capacityCache!.answer;
+  }
+
+  /**
+   * Returns one agent per rank. Undefined if the request does not fit until some agent gains free
+   * resources.
+   */
+  findPlacement(): RankPlacement | undefined {
+    if (this.gang !== SINGLE_RANK) return this.placeNow(this.search.each());
+    const pool = this.search.next();
+    return pool && [pool];
+  }
+
+  /** Like `findPlacement`, but tries the agents of the request's backfill reservation first. */
+  findPlacementWith(reserved: Iterable<ResourcePool>): RankPlacement | undefined {
+    const fitting = [...reserved].filter((pool) => this.fitsOn(pool));
+    return this.placeNow(this.gang === SINGLE_RANK ? fitting : chain(fitting, this.search.each()));
+  }
+
+  /**
+   * Returns where the request would be placed on these agents, in their order, once their current
+   * tasks have ended.
+   */
+  placeWhenFree(agents: Iterable<ResourcePool>): RankPlacement | undefined {
+    const { near } = this;
+    return this.ifComplete(
+      this.placeRanks(agents, this.gang, (pool) => this.countIfEmpty(pool), near),
+    );
+  }
+
+  /** Returns how many ranks could run at once if all agents were empty. */
+  countPossible(): number {
+    return this.placeIfEmpty(Number.POSITIVE_INFINITY).length;
+  }
+
+  private placeIfEmpty(parts: number): RankPlacement {
+    const capacity = (pool: ResourcePool) => this.countIfEmpty(pool);
+    return this.placeRanks(this.candidates, { ...this.gang, parts }, capacity, undefined);
+  }
+
+  private placeNow(agents: Iterable<ResourcePool>): RankPlacement | undefined {
+    const capacity = (pool: ResourcePool) =>
+      Math.min(this.countFitting(pool, pool.free), attemptsPerAgentMax - pool.attempts);
+    return this.ifComplete(this.placeRanks(agents, this.gang, capacity, this.near));
+  }
+
+  private placeRanks(
+    agents: Iterable<ResourcePool>,
+    gang: Gang,
+    capacity: (pool: ResourcePool) => number,
+    near: ReadonlyMap<ResourcePool, number> | undefined,
+  ): RankPlacement {
+    return placeGang({ gang, agents, countFitting: capacity, near, constraints: this.constraints });
+  }
+
+  private ifComplete(placeRanks: RankPlacement): RankPlacement | undefined {
+    return placeRanks.length === this.gang.parts ? placeRanks : undefined;
+  }
+
+  getRankResources({ agent }: ResourcePool): RankResources {
+    if (this.demands.unnamed === undefined || agent === undefined) return this.part;
+    const { cpus, mem } = agent.total;
+    const byCpus = this.partsBySize.get(mem) ?? new Map<number, RankResources>();
+    const known = byCpus.get(cpus);
+    if (known !== undefined) return known;
+    const part = toRankResources(resolveDefaults(agent.total, this.demands));
+    this.partsBySize.set(mem, byCpus.set(cpus, part));
+    return part;
+  }
+
+  /** Returns the concrete resources of one rank in a pool where it fits. */
+  pickResources(pool: ResourcePool): Resources {
+    const part = this.getRankResources(pool);
+    const taken = part.taken ?? takeRequested(pool.free, part.resources)!;
+    if (part.resources.ports === 0) part.taken = taken;
+    return taken;
+  }
+
+  /**
+   * For an exclusive request: all free cpus and memory, except for what `further` more ranks need
+   * in this pool.
+   */
+  pickAllResources(pool: ResourcePool, further: number): Resources {
+    const taken = this.pickResources(pool);
+    let left = pool.free;
+    for (let part = 0; part < further; part++)
+      left = subtractResources(left, { ...taken, ports: [] });
+    return { ...taken, cpus: left.cpus, mem: left.mem };
+  }
+
+  private countIfEmpty(pool: ResourcePool): number {
+    return this.fitsIfEmpty(pool) ? this.countFitting(pool, pool.agent!.total) : 0;
+  }
+
+  private countFitting(pool: ResourcePool, capacity: Resources): number {
+    return this.gang === SINGLE_RANK
+      ? 1
+      : countFitting(toQuantities(capacity), this.getRankResources(pool).quantities);
+  }
+
+  accepts(pool: ResourcePool): boolean {
+    return !this.isHeldForBackfill(pool) && this.fitsOn(pool);
+  }
+
+  fitsOn(pool: ResourcePool): boolean {
+    if (this.isExclusive && pool.allocations.size > 0) return false;
+    return this.hasCapacity(pool) && this.isFeasible(pool);
+  }
+
+  hasCapacity(pool: ResourcePool): boolean {
+    return fits(pool.free, this.getRankResources(pool).resources);
+  }
+
+  /** Whether the request could run in the pool if enough were free. */
+  isFeasible(pool: ResourcePool): boolean {
+    const { agent, attempts } = pool;
+    return (
+      agent !== undefined &&
+      attempts < attemptsPerAgentMax &&
+      canRunAs(agent.account, this.demands.account) &&
+      this.constraints.allow(agent) &&
+      this.satisfiesSpread(pool)
+    );
+  }
+
+  /**
+   * Set only with a spread constraint: then the end of a task of this kind may unblock the request.
+   */
+  get kind(): string | undefined {
+    return this.constraints.spread.length === 0 ? undefined : this.demands.kind;
+  }
+
+  /** Where tasks of the same kind run, if a spread constraint applies. */
+  private get near() {
+    return this.kind === undefined ? undefined : this.ledger.getSpread(this.kind);
+  }
+
+  private satisfiesSpread({ agent }: ResourcePool): boolean {
+    const { near } = this;
+    return near === undefined || this.constraints.findViolatedSpread(agent!, near) === undefined;
+  }
+
+  /** Whether a rank could run in the pool once the current tasks have ended. */
+  fitsWhenFree(pool: ResourcePool): boolean {
+    return this.fitsIfEmpty(pool) && this.satisfiesSpread(pool);
+  }
+
+  /** Whether a rank could run in the pool if the whole cluster were empty. */
+  fitsIfEmpty(pool: ResourcePool): boolean {
+    const { agent } = pool;
+    return (
+      agent !== undefined &&
+      fits(agent.total, this.getRankResources(pool).resources) &&
+      canRunAs(agent.account, this.demands.account) &&
+      this.constraints.allow(agent)
+    );
+  }
+}
+
+function toRankResources(resources: ResourceRequest): RankResources {
+  return { resources, quantities: toQuantities(resources) };
+}
+
+function* chain<Item>(first: Iterable<Item>, then: Iterable<Item>): Generator<Item> {
+  yield* first;
+  yield* then;
+}
+
+function createScorer(placement: Demands['placement']): PlacementPredicate['score'] {
+  if (placement === undefined) return undefined;
+  return placement === 'spread' ? getFreeFraction : (pool) => -getFreeFraction(pool);
+}
+
+/** Returns the free fraction of the pool's cpus or memory, whichever is smaller. */
+export function getFreeFraction({ agent, free }: ResourcePool): number {
+  const part = (left: number, total: number) => (total === 0 ? 1 : left / total);
+  if (agent === undefined) return 0;
+  return Math.min(part(free.cpus, agent.total.cpus), part(free.mem, agent.total.mem));
+}

@@ -1,0 +1,120 @@
+/**
+ * A role that has less than its guarantee gets it back under the policy `capacity`, whenever that can be done: compared with
+ * trying out everything that could end on an agent.
+ */
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import type { RequestId } from '../../../../protocol/core/ids.ts';
+import { subtract, toQuantities } from '../../../../protocol/resources/quantities.ts';
+import { fits } from '../../../../protocol/resources/resources.ts';
+import type { Allocation, ResourcePool } from '../ledger/ledger.ts';
+import type { PendingRequest } from '../placement/request.ts';
+import { computeFraction } from '../policies/capacity.ts';
+import { DEFAULT_SETTINGS, type Role } from '../roles/role.ts';
+import { selectVictims } from './preemption.ts';
+import { createAgent, createRequest, SmallMaster } from './testing/small-master.ts';
+
+const parts = { a: 0.25, b: 0.25, c: 0.5 } as const;
+
+class World extends SmallMaster {
+  private readonly waiting = new Map<string, PendingRequest>();
+  private count = 0;
+
+  constructor(agents: number) {
+    super('capacity');
+    for (const [name, part] of Object.entries(parts))
+      this.roles.set(name, { ...DEFAULT_SETTINGS, guarantee: { fraction: part } });
+    for (let number = 0; number < agents; number++)
+      this.ledger.open(createAgent(`n${number}`, { mem: 4096 }));
+  }
+
+  ask(role: string, cpus: number): void {
+    const request = createRequest(`t${this.count++}`, { cpus, mem: cpus * 1024 }, { role });
+    this.waiting.set(request.requestId, request);
+    this.enqueue(request);
+    this.place();
+  }
+
+  endOne(which: number): void {
+    const id = [...this.allocated.keys()][which];
+    if (id !== undefined) this.end(id);
+    this.place();
+  }
+
+  /** Until nobody has to go any more. */
+  settle(): void {
+    for (let round = 0; round < 50; round++) {
+      const claims = this.allocator.listBlockedDemands();
+      const gone = selectVictims({ ledger: this.ledger, policy: 'capacity', demands: claims });
+      if (gone.length === 0) return;
+      for (const allocation of gone)
+        this.end([...this.allocated].find(([, other]) => other === allocation)![0]);
+      this.place();
+    }
+    throw new Error('it does not come to rest');
+  }
+
+  /** Who waits although he is owed what he asks for, and others could give it. */
+  owed(): readonly string[] {
+    return [...this.waiting.values()]
+      .filter(({ role }) => this.isBelow(this.roles.find(role)!))
+      .filter((request) => [...this.ledger.all()].some((pool) => this.couldRun(request, pool)))
+      .map(({ requestId, role }) => `${requestId} of ${role}`);
+  }
+
+  private place(): void {
+    for (const id of this.placed()) this.waiting.delete(id as RequestId);
+  }
+
+  private couldRun({ role, resources }: PendingRequest, pool: ResourcePool): boolean {
+    // It is kept for somebody.
+    if (this.allocator.backfillAgents.has(pool)) return false;
+    const others = [...pool.allocations].filter(({ account }) => account.role.name !== role);
+    return subsetsOf(others).some((gone) => {
+      const free = { ...pool.free, ports: [[1, 10]] as const };
+      for (const { resources: given } of gone) {
+        free.cpus += given.cpus;
+        free.mem += given.mem;
+      }
+      return (
+        fits(free, resources) && gone.every(({ account }) => !this.isBelow(account.role, gone))
+      );
+    });
+  }
+
+  private isBelow(role: Role, gone: readonly Allocation[] = []): boolean {
+    const allocated = { ...role.allocated.quantities };
+    for (const { account, resources } of gone)
+      if (account.role === role) subtract(allocated, toQuantities(resources));
+    return computeFraction(allocated, this.roles.getGuarantee(role)) < 1;
+  }
+}
+
+function subsetsOf<Item>(items: readonly Item[]): readonly (readonly Item[])[] {
+  const [first, ...others] = items;
+  if (first === undefined) return [[]];
+  const without = subsetsOf(others);
+  return [...without, ...without.map((some) => [first, ...some])];
+}
+
+test('whoever is owed something waits only where nobody can give it', () => {
+  const step = fc.record({
+    role: fc.constantFrom('a', 'b', 'c', 'a', 'b', undefined),
+    cpus: fc.integer({ min: 1, max: 3 }),
+  });
+  fc.assert(
+    fc.property(
+      fc.integer({ min: 2, max: 4 }),
+      fc.array(step, { minLength: 5, maxLength: 40, size: 'max' }),
+      (agents, steps) => {
+        const world = new World(agents);
+        for (const { role, cpus } of steps)
+          if (role === undefined) world.endOne(cpus);
+          else world.ask(role, cpus);
+        world.settle();
+        expect(world.owed()).toEqual([]);
+      },
+    ),
+    { numRuns: 200 },
+  );
+});

@@ -1,0 +1,122 @@
+/**
+ * The allocator's queue for an offer-based framework in one role. It behaves like one permanent
+ * request for all free resources of an agent.
+ */
+
+import { type Quantities, toAmounts } from '../../../../protocol/resources/quantities.ts';
+import {
+  isNothing,
+  type Resources,
+  scalarNames,
+} from '../../../../protocol/resources/resources.ts';
+import { toFilterResources } from '../ledger/by-reservation.ts';
+import type { ResourcePool } from '../ledger/ledger.ts';
+import { type OfferableAgents, OfferCursor } from '../placement/offerable-agents.ts';
+import type { OfferConsumer } from '../placement/request.ts';
+import type { Queued } from '../policies/contract.ts';
+import type { Account, Role } from '../roles/role.ts';
+import type { Roles } from '../roles/roles.ts';
+import type { Headroom } from './headroom.ts';
+import type { IsAllocatable } from './min-allocatable.ts';
+
+export interface OfferQueueDeps {
+  readonly offerableAgents: OfferableAgents;
+  readonly roles: Roles;
+  readonly headroom: Headroom;
+  readonly isHeldForBackfill: (pool: ResourcePool) => boolean;
+  readonly isAllocatable: IsAllocatable;
+}
+
+export class OfferQueue {
+  readonly account: Account;
+  readonly offerConsumer: OfferConsumer;
+  readonly search: OfferCursor;
+  /** The framework's place in the order, renewed after each offer. */
+  next: Queued;
+  /** Resources reserved for the role may be offerable. They are tried before unreserved ones. */
+  mayUseReserved = true;
+  generation = 0;
+  private readonly roles: Roles;
+  private readonly headroom: Headroom;
+  private readonly isAllocatable: IsAllocatable;
+  private readonly isHeldForBackfill: (pool: ResourcePool) => boolean;
+
+  constructor(
+    account: Account,
+    offerConsumer: OfferConsumer,
+    entry: Queued,
+    { offerableAgents, roles, headroom, isHeldForBackfill, isAllocatable }: OfferQueueDeps,
+  ) {
+    this.account = account;
+    this.offerConsumer = offerConsumer;
+    this.next = entry;
+    this.roles = roles;
+    this.headroom = headroom;
+    this.isHeldForBackfill = isHeldForBackfill;
+    this.isAllocatable = isAllocatable;
+    this.search = new OfferCursor(offerableAgents, (pool) => this.accepts(pool));
+  }
+
+  /** Undefined if no agent has anything to offer, or the framework has reached its offer limit. */
+  get first(): Queued | undefined {
+    const hasMore = !this.search.isAtEnd || this.mayUseReserved;
+    return hasMore && !this.offerConsumer.isFull() ? this.next : undefined;
+  }
+
+  /** Restarts the search, because the framework's filters or quota have changed. */
+  resetSearch(): void {
+    this.mayUseReserved = true;
+    this.search.reset();
+  }
+
+  accepts(pool: ResourcePool): boolean {
+    // A reservation may consist of disk only, so the minimum does not apply.
+    if (pool.reservation !== undefined) return this.acceptsReserved(pool);
+    // In a large cluster most agents are full, so the cheapest test comes first.
+    if (!this.isAllocatable(pool.free) || pool.agent === undefined) return false;
+    if (this.isHeldForBackfill(pool)) return false;
+    const available = this.getOfferable(pool);
+    return this.isAllocatable(available) && !this.offerConsumer.excludes(pool.agentId, available);
+  }
+
+  private acceptsReserved(pool: ResourcePool): boolean {
+    const available = this.getOfferable(pool);
+    if (isNothing(available) || available.disk < (pool.reservation!.volume?.sizeMiB ?? 0))
+      return false;
+    return !this.offerConsumer.excludes(
+      pool.agentId,
+      toFilterResources(available, pool.reservation),
+    );
+  }
+
+  /**
+   * Returns the pool's free resources, capped by the role's quota and by the headroom for other
+   * roles.
+   */
+  getOfferable({ free, reservation }: ResourcePool): Resources {
+    const left =
+      reservation === undefined ? this.headroom.getAvailableTo(this.account.role) : undefined;
+    const available = left === undefined ? free : cap(free, {}, left);
+    return capToMaxima(this.roles, this.account.role, available);
+  }
+}
+
+/** Caps resources to what the maxima of the role and its ancestors still allow. */
+export function capToMaxima(roles: Roles, { path }: Role, requested: Resources): Resources {
+  let available = requested;
+  for (const role of path) {
+    const maximum = roles.getMaximum(role);
+    if (maximum !== undefined) available = cap(available, role.allocated.quantities, maximum);
+  }
+  return available;
+}
+
+function cap(available: Resources, allocated: Quantities, maximum: Quantities): Resources {
+  const left: Record<string, number> = {};
+  for (const name in maximum) left[name] = Math.max(0, maximum[name]! - (allocated[name] ?? 0));
+  const amounts = toAmounts(left);
+  const one = (name: (typeof scalarNames)[number]) =>
+    Object.hasOwn(maximum, name) ? Math.min(available[name], amounts[name] ?? 0) : available[name];
+  if (scalarNames.every((name) => one(name) === available[name])) return available;
+  return { ...available, cpus: one('cpus'), mem: one('mem'), disk: one('disk'), gpus: one('gpus') };
+}

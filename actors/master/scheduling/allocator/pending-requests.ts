@@ -1,0 +1,149 @@
+/**
+ * The allocator's pending requests, indexed by queue (framework and role), by group and by
+ * equivalence class.
+ */
+import { assert } from '../../../../protocol/core/errors.ts';
+import type { FrameworkId, RequestId } from '../../../../protocol/core/ids.ts';
+import type { Ledger, ResourcePool } from '../ledger/ledger.ts';
+import type { PendingRequest } from '../placement/request.ts';
+import type { Candidates } from '../placement/search.ts';
+import type { Policy } from '../policies/contract.ts';
+import type { Role } from '../roles/role.ts';
+import { EquivalenceClass, getClassKey } from './equivalence-class.ts';
+import { QueueEntry, RequestGroup, RequestQueue } from './request-queue.ts';
+
+export interface PendingRequestsDeps {
+  readonly ledger: Ledger;
+  readonly candidates: Candidates;
+  readonly isHeldForBackfill: (pool: ResourcePool) => boolean;
+  readonly policy: () => Policy;
+  /**
+   * The set of users with pending requests in the role has changed, which affects its user limits.
+   */
+  readonly onUsersChanged: (role: Role) => void;
+  readonly onGroupRemoved: (group: RequestGroup) => void;
+  readonly onQueueRemoved: (queue: RequestQueue) => void;
+}
+
+export class PendingRequests {
+  readonly queues = new Map<string, RequestQueue>();
+  readonly classes = new Map<string, EquivalenceClass>();
+  private readonly deps: PendingRequestsDeps;
+  private readonly entries = new Map<RequestId, QueueEntry>();
+
+  constructor(deps: PendingRequestsDeps) {
+    this.deps = deps;
+  }
+
+  get size(): number {
+    return this.entries.size;
+  }
+
+  get(requestId: RequestId): QueueEntry | undefined {
+    return this.entries.get(requestId);
+  }
+
+  add(request: PendingRequest): QueueEntry {
+    const { requestId, frameworkId, role, user } = request;
+    assert(!this.entries.has(requestId), `request ${requestId} is already pending`);
+    const queue = this.getOrCreateQueue(frameworkId, role);
+    const group = this.getOrCreateGroup(queue, this.getOrCreateClass(request), user);
+    const entry = new QueueEntry(request, group);
+    this.entries.set(requestId, entry);
+    group.add(entry);
+    if (group.first === entry) queue.refresh(group);
+    return entry;
+  }
+
+  remove(entry: QueueEntry): void {
+    const { request, group } = entry;
+    const { queue, requestClass } = group;
+    this.entries.delete(request.requestId);
+    group.remove(entry);
+    if (group.size > 0) {
+      queue.refresh(group);
+      return;
+    }
+    queue.groups.delete(group.key);
+    requestClass.groups.delete(group);
+    this.deps.onGroupRemoved(group);
+    this.count(group, -1);
+    if (requestClass.groups.size === 0) {
+      this.classes.delete(requestClass.key);
+      this.deps.candidates.end(requestClass.search);
+    }
+    if (queue.groups.size > 0) return;
+    this.queues.delete(getQueueKey(request.frameworkId, request.role));
+    this.deps.onQueueRemoved(queue);
+    this.deps.ledger.releaseAccount(queue.account);
+  }
+
+  /**
+   * Counts pending requests by role, including subroles. Takes time linear in the number of queues
+   * and groups.
+   */
+  byRole(): ReadonlyMap<Role, number> {
+    const counts = new Map<Role, number>();
+    for (const { account, groups } of this.queues.values())
+      for (const { size } of groups.values())
+        for (const role of account.role.path) counts.set(role, (counts.get(role) ?? 0) + size);
+    return counts;
+  }
+
+  /** Throws InvariantError. */
+  invariants(): void {
+    let waiting = 0;
+    for (const queue of this.queues.values())
+      for (const group of queue.groups.values()) waiting += group.size;
+    assert(waiting === this.entries.size, 'every pending request must be in exactly one queue');
+  }
+
+  private getOrCreateQueue(frameworkId: FrameworkId, role: string): RequestQueue {
+    const key = getQueueKey(frameworkId, role);
+    let queue = this.queues.get(key);
+    if (queue === undefined) {
+      const { ledger, policy } = this.deps;
+      queue = new RequestQueue(ledger.acquireAccount(frameworkId, role), policy());
+      this.queues.set(key, queue);
+    }
+    return queue;
+  }
+
+  private getOrCreateClass(request: PendingRequest): EquivalenceClass {
+    const key = getClassKey(request);
+    let requestClass = this.classes.get(key);
+    if (requestClass === undefined) {
+      const { candidates, ledger, isHeldForBackfill } = this.deps;
+      requestClass = new EquivalenceClass(request, candidates, ledger, isHeldForBackfill);
+      this.classes.set(key, requestClass);
+    }
+    return requestClass;
+  }
+
+  private getOrCreateGroup(
+    queue: RequestQueue,
+    requestClass: EquivalenceClass,
+    user: string,
+  ): RequestGroup {
+    const key = `${user} ${requestClass.key}`;
+    let group = queue.groups.get(key);
+    if (group === undefined) {
+      group = new RequestGroup(queue, requestClass, key, user);
+      queue.groups.set(key, group);
+      requestClass.groups.add(group);
+      this.count(group, 1);
+    }
+    return group;
+  }
+
+  private count({ queue, user }: RequestGroup, change: 1 | -1): void {
+    const { role } = queue.account;
+    for (const above of role.path) above.countPending(user, change);
+    this.deps.onUsersChanged(role);
+  }
+}
+
+/** Also the key of offer queues. */
+export function getQueueKey(frameworkId: FrameworkId, role: string): string {
+  return `${frameworkId} ${role}`;
+}

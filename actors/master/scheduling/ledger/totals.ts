@@ -1,0 +1,102 @@
+/** Totals of the ledger's allocations by role, by user and by task kind. */
+import {
+  add,
+  isNothing,
+  type Quantities,
+  subtract,
+  type Tally,
+  tally,
+} from '../../../../protocol/resources/quantities.ts';
+import type { Role } from '../roles/role.ts';
+import type { Allocation, ResourcePool } from './allocation.ts';
+
+/** The number of tasks of one kind in each pool. */
+export type Spread = ReadonlyMap<ResourcePool, number> & {
+  /** Change counter, for cache invalidation. */
+  readonly changes: number;
+};
+
+class MutableSpread extends Map<ResourcePool, number> {
+  changes = 0;
+}
+
+export class AllocationTotals {
+  private readonly kinds = new Map<string, MutableSpread>();
+  /** Maintained only for roles for which it has been requested. */
+  private readonly byUser = new Map<Role, Map<string, Tally>>();
+  private readonly all: () => Iterable<Allocation>;
+
+  constructor(all: () => Iterable<Allocation>) {
+    this.all = all;
+  }
+
+  /** Returns where tasks of this kind run; undefined if none does. */
+  getSpread(kind: string): Spread | undefined {
+    return this.kinds.get(kind);
+  }
+
+  /**
+   * Returns each user's total in a role and its subroles. The first call for a role scans all
+   * allocations.
+   */
+  getTotalsByUser(role: Role): ReadonlyMap<string, Quantities> {
+    let users = this.byUser.get(role);
+    if (users === undefined) {
+      users = new Map();
+      for (const { account, user, quantities } of this.all()) {
+        if (!account.role.path.includes(role)) continue;
+        const allocated = users.get(user) ?? tally();
+        add(allocated, quantities);
+        users.set(user, allocated);
+      }
+      this.byUser.set(role, users);
+    }
+    return users;
+  }
+
+  count(allocation: Allocation, sign: 1 | -1): void {
+    const { account, quantities, attempts, user } = allocation;
+    const { role } = account;
+    account.allocated.change(quantities, sign);
+    role.own.change(quantities, sign);
+    for (const above of role.path) above.allocated.change(quantities, sign);
+    if (this.byUser.size > 0) this.countForUser(role, user, quantities, sign);
+    this.countTasks(allocation, sign * attempts);
+  }
+
+  private countForUser(of: Role, user: string, quantities: Quantities, sign: 1 | -1): void {
+    for (const role of of.path) {
+      const users = this.byUser.get(role);
+      if (users === undefined) continue;
+      const allocated = users.get(user) ?? tally();
+      if (sign === 1) add(allocated, quantities);
+      else subtract(allocated, quantities);
+      if (isNothing(allocated)) users.delete(user);
+      else users.set(user, allocated);
+      // The role has no user limit any more, so stop maintaining its totals.
+      if (role.settings.userLimit === undefined) this.byUser.delete(role);
+    }
+  }
+
+  countTasks({ account, user, kind, pool }: Allocation, change: number): void {
+    if (change === 0 || user === '') return;
+    for (const role of account.role.path) role.countTasks(change, user);
+    if (kind === undefined) return;
+    const getSpread = this.kinds.get(kind) ?? new MutableSpread();
+    this.kinds.set(kind, getSpread);
+    getSpread.changes += 1;
+    const count = (getSpread.get(pool) ?? 0) + change;
+    if (count > 0) getSpread.set(pool, count);
+    else if (getSpread.delete(pool) && getSpread.size === 0) this.kinds.delete(kind);
+  }
+
+  /** Accounts for the merge of `other` into `into`, whose user and kind it takes. */
+  merge(into: Allocation, other: Allocation): void {
+    this.countTasks(other, -other.attempts);
+    this.countTasks(into, other.attempts);
+    if (this.byUser.size === 0) return;
+    const { role } = into.account;
+    this.countForUser(role, other.user, other.quantities, -1);
+    this.countForUser(role, into.user, other.quantities, 1);
+  }
+}

@@ -1,0 +1,48 @@
+/** The allocator's input (requests and offer-based frameworks) and output (placements). */
+
+import type { AgentId, FrameworkId, RequestId } from '../../../../protocol/core/ids.ts';
+import type { Constraint } from '../../../../protocol/resources/constraints.ts';
+import type { RequestedResources } from '../../../../protocol/resources/defaults.ts';
+import type { Resources } from '../../../../protocol/resources/resources.ts';
+import type { Gang } from '../../../../protocol/tasks/task-request.ts';
+import type { Allocation } from '../ledger/ledger.ts';
+
+export interface PendingRequest extends RequestedResources {
+  readonly requestId: RequestId;
+  readonly frameworkId: FrameworkId;
+  readonly role: string;
+  /** The submitting user. */
+  readonly user: string;
+  /** Within a role, a higher priority goes first. */
+  readonly priority: number;
+  /** Within a priority, a lower value goes first. For a task it is the submission order. */
+  readonly order: number;
+  readonly constraints: readonly Constraint[];
+  /** The Unix account that the task runs as. */
+  readonly account?: string | undefined;
+  /** Requests of the same kind count against each other in `unique` and `atMost` constraints. */
+  readonly kind?: string | undefined;
+  /** Prefers the fullest or the emptiest agent. The default is round robin. */
+  readonly placement?: 'pack' | 'spread' | undefined;
+  /** Needs an empty agent, and gets all its cpus and memory. */
+  readonly exclusive?: boolean | undefined;
+  /** Gang scheduling: all ranks, each with these resources, are placed together or not at all. */
+  readonly gang?: Gang | undefined;
+}
+
+/** A framework that is offered any free resources, as in Mesos, instead of making requests. */
+export interface OfferConsumer {
+  /** Whether an offer filter or offer constraint excludes these resources. */
+  excludes(agentId: AgentId, resources: Resources): boolean;
+  /** Whether the framework has reached its limit of outstanding offers. */
+  isFull(): boolean;
+}
+
+export interface Placement {
+  readonly frameworkId: FrameworkId;
+  /** Undefined for an offer-based framework. */
+  readonly request: PendingRequest | undefined;
+  readonly allocation: Allocation;
+  /** The rank within a gang. A gang's placements are consecutive and in rank order. */
+  readonly rank: number;
+}

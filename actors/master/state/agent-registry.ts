@@ -1,0 +1,220 @@
+/**
+ * The agents that the leading master knows, with their attempts. Runs each agent's chart
+ * (machines/scheduling/agent-status.ts).
+ */
+
+import { agentStatusMachine } from '../../../machines/scheduling/agent-status.ts';
+import {
+  AGENT_PROTOCOL_VERSION,
+  type AgentInfo,
+  type AgentMessages,
+} from '../../../protocol/agents/messages.ts';
+import { canRunAs } from '../../../protocol/auth/accounts.ts';
+import type { AgentView } from '../../../protocol/cluster/cluster-api.ts';
+import type { AgentId, AttemptId } from '../../../protocol/core/ids.ts';
+import type { Resources } from '../../../protocol/resources/resources.ts';
+import { InspectedCollection } from '../../core/inspected-collection.ts';
+import type { Clock } from '../../ports/actor.ts';
+import type { Inspection } from '../../ports/inspection.ts';
+import { type Agent, type AgentEventType, agentChart } from '../model/agent.ts';
+import type { Launch } from '../model/launch.ts';
+import { MeasuredSum, NO_USAGE, toUsageQuantities } from '../model/measured-usage.ts';
+import { subtractOrNothing } from '../scheduling/ledger/allocation.ts';
+import type { Ledger } from '../scheduling/ledger/ledger.ts';
+import { type MaintenanceStore, toDrainView } from './maintenance.ts';
+
+export class AgentRegistry {
+  private readonly agents = new Map<AgentId, Agent>();
+  /** Total measured usage of all agents. */
+  readonly usage = new MeasuredSum();
+  private readonly ledger: Ledger;
+  private readonly maintenance: MaintenanceStore;
+
+  private readonly clock: Clock;
+  private inspected: InspectedCollection<Agent> | undefined;
+
+  constructor(clock: Clock, ledger: Ledger, maintenance: MaintenanceStore) {
+    this.clock = clock;
+    this.ledger = ledger;
+    this.maintenance = maintenance;
+  }
+
+  get(id: AgentId): Agent | undefined {
+    return this.agents.get(id);
+  }
+
+  get size(): number {
+    return this.agents.size;
+  }
+
+  all(): Iterable<Agent> {
+    return this.agents.values();
+  }
+
+  /** Returns the agent, creating it in the state `awaited` if it is unknown. */
+  getOrCreate(id: AgentId): Agent {
+    let agent = this.agents.get(id);
+    if (agent === undefined) {
+      agent = {
+        id,
+        chart: agentChart.restore({
+          value: 'awaited',
+          context: {
+            isDrained: this.maintenance.getDrain(id) !== undefined,
+            isStopping: false,
+            isRestarting: this.maintenance.isRestarting(id),
+            isInMassFailure: false,
+          },
+        }),
+        sinceMs: this.clock.wallMs(),
+        registeredAtMs: 0,
+        registrationCount: 0,
+        reportRequestedAtMs: 0,
+        lastSeenAtMs: 0,
+        pingedAtMs: 0,
+        removeAtMs: Number.POSITIVE_INFINITY,
+        stopAnnouncedAtMs: 0,
+        used: { cpus: 0, mem: 0 },
+        recordUsage: NO_USAGE,
+        attempts: new Map(),
+        orphans: new Map(),
+        reportRequests: 0,
+
+        missing: new Set(),
+      };
+      this.agents.set(id, agent);
+      this.inspected?.added(agent);
+    }
+    return agent;
+  }
+
+  /** Sends an event to the agent's chart and runs its actions. Throws InvariantError if the state does not accept it. */
+  send(agent: Agent, event: AgentEventType): void {
+    const { next, actions } = agentChart.advance(agent.chart, event);
+    if (next.value !== agent.chart.value) agent.sinceMs = this.clock.wallMs();
+    agent.chart = next;
+    this.inspected?.changed(agent, event);
+    for (const action of actions)
+      if (action === 'unregister') {
+        this.usage.subtract(agent.recordUsage);
+        this.agents.delete(agent.id);
+      } else this.maintenance.setRestarting(agent.id, action === 'saveRestart');
+  }
+
+  /** Shows the agents' charts in the inspector, until `end` is called. */
+  startInspection(inspection: Inspection): void {
+    this.inspected = new InspectedCollection<Agent>(inspection, {
+      kind: 'agent-status',
+      machine: agentStatusMachine,
+      store: this,
+      describe: ({ id, chart, sinceMs }) => ({ id, snapshot: chart.snapshot, sinceMs }),
+    });
+  }
+
+  end(): void {
+    this.inspected?.unregister();
+  }
+
+  /**
+   * Opens the agent for allocation, unless it is stopping, drained, or has another protocol
+   * version.
+   */
+  open({ id, chart, info, externallyUsed }: Agent): void {
+    if (chart.state !== 'active' || info?.protocolVersion !== AGENT_PROTOCOL_VERSION) return;
+    const { hostname, attributes, account } = info;
+    const total = subtractExternalUse(info, externallyUsed);
+    const agent = { agentId: id, hostname, attributes, total, account, taken: externallyUsed };
+    if (chart.value === 'active') this.ledger.open(agent);
+    else this.ledger.locate(agent);
+  }
+
+  /** Whether there are agents, and none can run tasks as this account. */
+  noneRunsAs(account: string): boolean {
+    for (const { info } of this.agents.values()) if (canRunAs(info?.account, account)) return false;
+    return this.agents.size > 0;
+  }
+
+  isActive(id: AgentId): boolean {
+    return this.agents.get(id)?.chart.state === 'active';
+  }
+
+  /** Whether there are agents, and all of them are active. */
+  areAllActive(): boolean {
+    for (const { chart } of this.agents.values()) if (chart.state !== 'active') return false;
+    return this.agents.size > 0;
+  }
+
+  /** Records an agent's periodic usage report. */
+  recordUsage(agent: Agent, { cpus, memMiB, attempts }: AgentMessages['usage']): void {
+    const sum = new MeasuredSum();
+    for (const attempt of attempts) {
+      const launch = agent.attempts.get(attempt.attemptId);
+      if (launch !== undefined) launch.measured = attempt;
+      const role = launch?.allocations[0]?.account.role;
+      if (role === undefined) continue;
+      const used = toUsageQuantities(attempt.cpus ?? 0, attempt.memMiB);
+      sum.add({ all: {}, byRole: new Map([[role, used]]) });
+    }
+    this.usage.subtract(agent.recordUsage);
+    agent.used = { cpus, mem: memMiB };
+    agent.recordUsage = { all: toUsageQuantities(cpus, memMiB), byRole: sum.byRole };
+    this.usage.add(agent.recordUsage);
+  }
+
+  assign(agentId: AgentId, attemptId: AttemptId, launch: Launch): void {
+    this.getOrCreate(agentId).attempts.set(attemptId, launch);
+  }
+
+  unassign(agentId: AgentId, attemptId: AttemptId): void {
+    this.agents.get(agentId)?.attempts.delete(attemptId);
+  }
+
+  /** Call when the agent reports that an orphaned attempt has ended. */
+  releaseOrphan(agentId: AgentId, attemptId: AttemptId): void {
+    const agent = this.agents.get(agentId);
+    const allocation = agent?.orphans.get(attemptId);
+    if (agent === undefined || allocation === undefined) return;
+    agent.orphans.delete(attemptId);
+    this.ledger.release(allocation);
+  }
+
+  /** Releases all orphans of the agent, which its next report lists again if they still run. */
+  releaseOrphans(agent: Agent): void {
+    for (const attemptId of [...agent.orphans.keys()]) this.releaseOrphan(agent.id, attemptId);
+  }
+
+  /** Lists the agents that have registered with this leader. */
+  listViews(): AgentView[] {
+    return [...this.agents.values()]
+      .map((agent) => this.getView(agent))
+      .filter((view) => view !== undefined);
+  }
+
+  countDrained(): number {
+    return [...this.agents.values()].filter(({ chart }) => chart.context.isDrained).length;
+  }
+
+  /** Returns undefined for an agent that has not registered with this leader. */
+  getView(agent: Agent): AgentView | undefined {
+    const { id, info } = agent;
+    const { state } = agent.chart;
+    if (info === undefined || state === 'awaited' || state === 'removed') return undefined;
+    const drain = this.maintenance.getDrain(id);
+    return {
+      agentId: id,
+      hostname: info.hostname,
+      state,
+      total: info.total,
+      available: this.ledger.computeFree(id, subtractExternalUse(info, agent.externallyUsed)),
+      used: agent.used,
+      attributes: info.attributes,
+      attempts: agent.attempts.size,
+      registeredAtMs: agent.registeredAtMs,
+      ...(drain !== undefined && { drain: toDrainView(drain) }),
+    };
+  }
+}
+
+function subtractExternalUse({ total }: AgentInfo, taken: Resources | undefined): Resources {
+  return taken === undefined ? total : subtractOrNothing(total, taken);
+}

@@ -1,0 +1,124 @@
+/**
+ * Publishes this leader's task, framework and agent events to the operator API, and keeps the
+ * counters and status history that it reports.
+ */
+
+import type { AgentId } from '../../../protocol/core/ids.ts';
+import { limits } from '../../../protocol/core/limits.ts';
+import type { TaskStatus } from '../../../protocol/frameworks/framework-api.ts';
+import { isFinal } from '../../../protocol/tasks/task-states.ts';
+import { Durations } from '../../shared/durations.ts';
+import { Activity, Counter } from '../model/activity.ts';
+import type { Agent } from '../model/agent.ts';
+import type { Framework } from '../model/framework.ts';
+import type { Launch } from '../model/launch.ts';
+import { snapshotTask, type TaskSnapshot } from '../model/task-snapshot.ts';
+
+export type ClusterEvent =
+  | { readonly type: 'TASK_ADDED' | 'TASK_UPDATED'; readonly launch: Launch }
+  | {
+      readonly type: 'FRAMEWORK_ADDED' | 'FRAMEWORK_UPDATED' | 'FRAMEWORK_REMOVED';
+      readonly framework: Framework;
+    }
+  | { readonly type: 'AGENT_ADDED' | 'AGENT_REMOVED'; readonly agent: Agent };
+
+const RECENTLY_LOST_MAX = 20;
+
+export class EventBus {
+  /** Called immediately, before the change is committed. */
+  listener: ((event: ClusterEvent) => void) | undefined;
+  /** Named counters for the Mesos metrics endpoint. */
+  readonly counts = new Counter();
+  /** Agent messages by type. */
+  readonly agentMessages = new Counter();
+  /** The summed counters of deleted frameworks. */
+  readonly deletedFrameworks = new Activity();
+  readonly allocationTimes = new Durations();
+  /** The duration of recovery. */
+  recoveryMs = 0;
+  /**
+   * Copy-on-write for the snapshots in progress: for each, the earlier state of the tasks that have
+   * changed since it began.
+   */
+  readonly openSnapshots = new Set<Map<Launch, TaskSnapshot>>();
+  /** The most recently removed unreachable agents that have not returned. */
+  readonly recentlyLost = new Map<AgentId, Agent>();
+  private readonly present = new Set<AgentId>();
+
+  onLaunched(launch: Launch): void {
+    if (launch.executor === undefined) this.listener?.({ type: 'TASK_ADDED', launch });
+  }
+
+  /**
+   * Records the status in the launch's history, which keeps the latest status of each state without
+   * its data.
+   */
+  onStatus(launch: Launch, onStatus: TaskStatus): void {
+    for (const snapshot of this.openSnapshots)
+      if (!snapshot.has(launch))
+        snapshot.set(
+          launch,
+          launch.history ? snapshotTask(launch) : { launch, state: 'TASK_STAGING', history: [] },
+        );
+    const history = launch.history?.filter(({ state }) => state !== onStatus.state) ?? [];
+    launch.history = history.concat(onStatus.data ? { ...onStatus, data: undefined } : onStatus);
+    if (isFinal(onStatus.state))
+      launch.framework.activity.recordTerminalStatus(onStatus, launch.framework);
+    this.listener?.({ type: 'TASK_UPDATED', launch });
+  }
+
+  onLaunchForgotten(launch: Launch): void {
+    const { framework, executor } = launch;
+    if (executor !== undefined) this.counts.add('executors ended');
+    else if (!framework.isTornDown) framework.activity.addCompleted(launch);
+  }
+
+  onFrameworkSubscribed(framework: Framework): void {
+    const isNew = framework.registeredAtMs === undefined;
+    framework.registeredAtMs ??= framework.subscribedAtMs;
+    framework.activity.calls.add('SUBSCRIBE');
+    this.counts.add(isNew ? 'frameworks registered' : 'frameworks returned');
+    this.listener?.({ type: isNew ? 'FRAMEWORK_ADDED' : 'FRAMEWORK_UPDATED', framework });
+  }
+
+  onFrameworkUpdated(framework: Framework): void {
+    this.listener?.({ type: 'FRAMEWORK_UPDATED', framework });
+  }
+
+  /** The framework's tasks get no further status. As in Mesos, they count as killed from now on. */
+  onFrameworkTornDown(framework: Framework, atMs: number): void {
+    framework.tornDownAtMs ??= atMs;
+    const killed = {
+      state: 'TASK_KILLED',
+      source: 'SOURCE_MASTER',
+      reason: 'REASON_FRAMEWORK_REMOVED',
+      timestamp: atMs / 1000,
+    } as const;
+    const launches = [...framework.launches.values()];
+    for (const launch of launches)
+      if (launch.chart.isActive) this.onStatus(launch, { ...killed, task_id: launch.info.task_id });
+    for (const launch of launches.slice(-limits.completedTasks))
+      framework.activity.addCompleted(launch);
+    this.listener?.({ type: 'FRAMEWORK_REMOVED', framework });
+  }
+
+  onAgentRegistered(agent: Agent): void {
+    const isNew = agent.registrationCount === 1 && agent.attempts.size === 0;
+    this.counts.add(isNew ? 'agents registered' : 'agents returned');
+    this.recentlyLost.delete(agent.id);
+    if (this.present.has(agent.id)) return;
+    this.present.add(agent.id);
+    this.listener?.({ type: 'AGENT_ADDED', agent });
+  }
+
+  onAgentLost(agent: Agent, cause: 'left' | 'unreachable' | 'removed'): void {
+    if (agent.chart.state === 'awaited') this.counts.add('agents awaited in vain');
+    if (cause === 'removed' && agent.chart.state === 'unreachable')
+      this.recentlyLost.set(agent.id, agent);
+    if (this.recentlyLost.size > RECENTLY_LOST_MAX)
+      this.recentlyLost.delete(this.recentlyLost.keys().next().value!);
+    if (!this.present.delete(agent.id)) return;
+    this.counts.add(`agents ${cause}`);
+    this.listener?.({ type: 'AGENT_REMOVED', agent });
+  }
+}

@@ -1,0 +1,111 @@
+/**
+ * Persists which agents are drained, marked as gone, or restarting. The records outlast leaders and
+ * registrations; an agent's chart is initialized from them.
+ */
+import { z } from 'zod';
+import type { DrainView } from '../../../protocol/cluster/cluster-api.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { AgentId } from '../../../protocol/core/ids.ts';
+import { limits } from '../../../protocol/core/limits.ts';
+import type { AclEntry } from '../../../protocol/znodes/operations.ts';
+import { treePaths } from '../../../protocol/znodes/paths.ts';
+import type { WriteGroup } from '../../client/system/bundled-framework.ts';
+import type { TreeReader } from '../../client/tree-reader.ts';
+import type { Logger } from '../../ports/actor.ts';
+import { ZnodeRecords } from '../persistence/znode-records.ts';
+
+/**
+ * Data of `/mesozoo/maintenance/<agent>`. Times are wall times, so that they are valid under the
+ * next leader.
+ */
+const record = z.discriminatedUnion('state', [
+  z.object({
+    state: z.literal('draining'),
+    hostname: z.string(),
+    sinceMs: z.number(),
+    untilMs: z.number().optional(),
+    graceSecondsMax: z.number().optional(),
+    thenGone: z.boolean().optional(),
+  }),
+  z.object({ state: z.literal('gone'), hostname: z.string(), sinceMs: z.number() }),
+]);
+export type MaintenanceRecord = z.output<typeof record>;
+export type DrainRecord = Extract<MaintenanceRecord, { state: 'draining' }>;
+
+export function toDrainView({ sinceMs, untilMs }: DrainRecord): DrainView {
+  return { sinceMs, ...(untilMs !== undefined && { untilMs }) };
+}
+
+export class MaintenanceStore {
+  private readonly log: Logger;
+  private readonly records = new Map<AgentId, MaintenanceRecord>();
+  private readonly znodes = new ZnodeRecords<AgentId>(treePaths.maintenance);
+  private readonly restarting = new Set<AgentId>();
+  private readonly restartZnodes = new ZnodeRecords<AgentId>(treePaths.restarts);
+
+  constructor(log: Logger) {
+    this.log = log;
+  }
+
+  all(): Iterable<readonly [AgentId, MaintenanceRecord]> {
+    return this.records;
+  }
+
+  get(agentId: AgentId): MaintenanceRecord | undefined {
+    return this.records.get(agentId);
+  }
+
+  getDrain(agentId: AgentId): DrainRecord | undefined {
+    const found = this.records.get(agentId);
+    return found?.state === 'draining' ? found : undefined;
+  }
+
+  isGone(agentId: AgentId): boolean {
+    return this.records.get(agentId)?.state === 'gone';
+  }
+
+  /** Throws BAD_REQUEST without changing anything if there are too many records. */
+  set(agentId: AgentId, found: MaintenanceRecord): void {
+    if (!this.records.has(agentId) && this.records.size >= limits.agentsInMaintenance)
+      throw new MesozooError(
+        'BAD_REQUEST',
+        `the limit of ${limits.agentsInMaintenance} drained or gone agents is reached: undrain some first`,
+      );
+    this.records.set(agentId, found);
+    this.znodes.set(agentId, found);
+  }
+
+  remove(agentId: AgentId): void {
+    if (this.records.delete(agentId)) this.znodes.set(agentId, undefined);
+  }
+
+  isRestarting(agentId: AgentId): boolean {
+    return this.restarting.has(agentId);
+  }
+
+  setRestarting(agentId: AgentId, isRestarting: boolean): void {
+    if (isRestarting === this.isRestarting(agentId)) return;
+    if (isRestarting) this.restarting.add(agentId);
+    else this.restarting.delete(agentId);
+    this.restartZnodes.set(agentId, isRestarting ? {} : undefined);
+  }
+
+  /** Reads the records that earlier leaders have written. */
+  recover(reader: Pick<TreeReader, 'get' | 'children'>): void {
+    const restarts = (agentId: AgentId) => this.restarting.add(agentId);
+    this.restartZnodes.recover(reader, restarts, restarts);
+    this.znodes.recover(
+      reader,
+      (agentId, data) => this.records.set(agentId, record.parse(data)),
+      (agentId, error) =>
+        this.log.error('skipping unreadable maintenance record of an agent', {
+          agentId,
+          error: String(error),
+        }),
+    );
+  }
+
+  takeChanges(acl: AclEntry[]): readonly WriteGroup[] {
+    return [...this.znodes.takeChanges(acl), ...this.restartZnodes.takeChanges(acl)];
+  }
+}

@@ -1,0 +1,186 @@
+/**
+ * Creates, resolves and destroys persistent volumes. The ledger accounts for each as a reservation
+ * of its own. An agent creates the directory when a task first needs it. It removes the directory
+ * only on an explicit message, never because the master does not list the volume: losing the znodes
+ * must not delete user data.
+ */
+
+import type { LaunchVolume } from '../../../protocol/agents/messages.ts';
+import { qualifyName } from '../../../protocol/auth/owned-names.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { AgentId } from '../../../protocol/core/ids.ts';
+import { limits } from '../../../protocol/core/limits.ts';
+import type { Constraint } from '../../../protocol/resources/constraints.ts';
+import { getReservation, type Reservation } from '../../../protocol/resources/mesos-resources.ts';
+import { DEFAULT_ROLE } from '../../../protocol/resources/role-names.ts';
+import { arePathsDisjoint, type NamedVolumes } from '../../../protocol/resources/volumes.ts';
+import type { TaskInfo } from '../../../protocol/tasks/spec/task-info.ts';
+import type { Clock, Logger, Random } from '../../ports/actor.ts';
+import { mayManage } from '../../shared/auth/caller.ts';
+import type { UserStore } from '../auth/user-store.ts';
+import type { Launch } from '../model/launch.ts';
+import { getLaunchOwner } from '../model/launch.ts';
+import type { WriteBatcher } from '../persistence/write-batcher.ts';
+import type { Ledger } from '../scheduling/ledger/ledger.ts';
+import type { Volume } from '../scheduling/ledger/reservations.ts';
+import type { AgentMessenger } from '../state/agent-messenger.ts';
+import type { AgentRegistry } from '../state/agent-registry.ts';
+
+export interface VolumeManagerDeps {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Logger;
+  readonly ledger: Ledger;
+  readonly agents: AgentRegistry;
+  readonly messenger: AgentMessenger;
+  readonly users: Pick<UserStore, 'onBehalfOf'>;
+  readonly writes: WriteBatcher;
+}
+
+type VolumeUser = Pick<TaskInfo, 'resources' | 'volumes'>;
+
+const RESEND_MS = 2_000;
+
+export class VolumeManager {
+  private readonly deps: VolumeManagerDeps;
+  private resendAtMs = 0;
+
+  constructor(deps: VolumeManagerDeps) {
+    this.deps = deps;
+  }
+
+  find(agentId: AgentId, role: string, name: string): Volume | undefined {
+    const all = this.deps.ledger.reservations.volumesOn(agentId);
+    return all.find((one) => one.role === role && one.name === name);
+  }
+
+  /** Returns how many more volumes the agent may have. */
+  countFreeSlots(agentId: AgentId): number {
+    const { reservations } = this.deps.ledger;
+    const destroyed = reservations.destroyed.get(agentId)?.length ?? 0;
+    return limits.volumesPerAgent - reservations.volumesOn(agentId).length - destroyed;
+  }
+
+  /** The disk must be unallocated, and the agent registered. */
+  create(agentId: AgentId, reservation: Reservation, owner: string): Volume {
+    const { ledger, agents, random, clock, log } = this.deps;
+    const { persistence, sizeMiB } = reservation.volume!;
+    const readable = persistence.id.replace(/[^A-Za-z0-9]+/g, '_').slice(0, 63);
+    const volume = {
+      id: `${readable}-${Buffer.from(random.bytes(8)).toString('hex')}`,
+      name: persistence.id,
+      owner,
+      role: reservation.role,
+      sizeMiB,
+      agentId,
+      hostname: agents.get(agentId)!.info!.hostname,
+      createdAtMs: clock.wallMs(),
+    };
+    ledger.rearrange(agentId, () => ledger.reservations.addVolume(volume, reservation));
+    log.info('volume is created', { volumeId: volume.id, agentId, sizeMiB });
+    return volume;
+  }
+
+  /** The volume must not be in use. */
+  destroy(volume: Volume): void {
+    const { ledger, log } = this.deps;
+    const { agentId, id } = volume;
+    ledger.rearrange(agentId, () => ledger.reservations.destroyVolume(volume));
+    log.info('volume is destroyed', { volumeId: id, agentId });
+    this.sendRemoval(agentId, id);
+  }
+
+  onDirectoryRemoved(agentId: AgentId, volumeId: string): void {
+    this.deps.ledger.reservations.onDirectoryRemoved(agentId, volumeId);
+  }
+
+  tick(): void {
+    const { clock, ledger } = this.deps;
+    if (clock.monotonicMs() < this.resendAtMs) return;
+    this.resendAtMs = clock.monotonicMs() + RESEND_MS;
+    for (const [agentId, ids] of ledger.reservations.destroyed)
+      for (const id of ids) this.sendRemoval(agentId, id);
+  }
+
+  /** Throws NO_VOLUME, or BAD_REQUEST if the volumes are not all on one agent. */
+  check(named: NamedVolumes, owner: string): void {
+    const found = named.map(({ name }) => {
+      const volume = this.deps.ledger.reservations.getNamedVolume(qualifyName(name, owner));
+      if (volume === undefined) throw new MesozooError('NO_VOLUME', `there is no volume "${name}"`);
+      return volume;
+    });
+    const apart = found.find(({ agentId }) => agentId !== found[0]!.agentId);
+    if (apart !== undefined)
+      throw new MesozooError(
+        'BAD_REQUEST',
+        `the volumes "${found[0]!.name}" and "${apart.name}" are on different agents, and a task runs on one: create them on the same`,
+      );
+  }
+
+  /**
+   * Pins a task to the agents of its volumes. A missing volume adds no constraint, so the launch
+   * fails at once with the reason.
+   */
+  buildConstraints(names: readonly string[], owner: string): Constraint[] {
+    return names.flatMap((name) => {
+      const equals = this.deps.ledger.reservations.getNamedVolume(
+        qualifyName(name, owner),
+      )?.agentId;
+      const because = `it does not have the volume ${name}`;
+      return equals === undefined ? [] : [{ attribute: 'agentId', equals, because }];
+    });
+  }
+
+  /** Returns an error message if the task cannot use its volumes on this agent. */
+  validate(agentId: AgentId, info: VolumeUser, owner: string): string | undefined {
+    const requested = listRequestedVolumes(info, owner);
+    if (requested.length === 0) return undefined;
+    for (const { role, name, storedName } of requested) {
+      const volume = this.find(agentId, role, storedName);
+      if (volume === undefined)
+        return `there is no volume "${name}" on the agent ${agentId}: create it first`;
+      if (!mayManage(this.deps.users.onBehalfOf(owner), volume.owner, role))
+        return `the volume "${name}" belongs to ${volume.owner}`;
+    }
+    if (!arePathsDisjoint(requested.map(({ path }) => path)))
+      return 'each of its volumes needs a path of its own, none inside another';
+    return undefined;
+  }
+
+  /** Returns a launch's volumes in the form that its agent receives. */
+  listForLaunch(launch: Launch): LaunchVolume[] {
+    return listRequestedVolumes(launch.info, getLaunchOwner(launch)).flatMap(
+      ({ role, name, storedName, path }) => {
+        const volume = this.find(launch.agentId, role, storedName);
+        return volume === undefined ? [] : [{ id: volume.id, name, path, sizeMiB: volume.sizeMiB }];
+      },
+    );
+  }
+
+  private sendRemoval(agentId: AgentId, volumeId: string): void {
+    const { agents, messenger, writes } = this.deps;
+    if (agents.isActive(agentId))
+      writes.afterwards(() => messenger.send(agentId, { type: 'removeVolume', volumeId }));
+  }
+}
+
+function listRequestedVolumes({ resources, volumes = [] }: VolumeUser, owner: string) {
+  const requested = volumes.map(({ name, path = name }) => ({
+    role: DEFAULT_ROLE,
+    name,
+    storedName: qualifyName(name, owner),
+    path,
+  }));
+  for (const one of resources)
+    if (one.disk) {
+      const { persistence, volume } = one.disk;
+      const { role } = getReservation(one)!;
+      requested.push({
+        role,
+        name: persistence.id,
+        storedName: persistence.id,
+        path: volume.container_path,
+      });
+    }
+  return requested;
+}
