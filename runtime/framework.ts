@@ -10,11 +10,11 @@ import { createLogger } from './basics/log.ts';
 import { systemRandom } from './basics/random.ts';
 import { readServers } from './nats/servers.ts';
 import { connectUser, wantedOwnerOf } from './nats/user-connection.ts';
-import { authorityIn } from './net/tls/authority-word.ts';
+import { readCaFromEnv } from './net/tls/ca-data.ts';
 import { version } from './process/version.ts';
 
-export { type CoordSession, connect as openSession } from '../actors/client/async.ts';
-export { recipesOf } from '../actors/client/recipes/async.ts';
+export { createRecipes } from '../actors/client/recipes/async.ts';
+export { type CoordSession, connect as openSession } from '../actors/client/session/async.ts';
 export { AgentOffers, byAgent } from '../actors/framework/sdk/agent-offers.ts';
 export {
   Framework,
@@ -22,11 +22,13 @@ export {
   type SubscribeOptions,
 } from '../actors/framework/sdk/async.ts';
 export { NatsLink } from '../actors/framework/sdk/nats-link.ts';
-export { Scheduler, type SchedulerHandlers } from '../actors/framework/sdk/scheduler.ts';
+export { Scheduler } from '../actors/framework/sdk/scheduler.ts';
+export type { SchedulerHandlers } from '../actors/framework/sdk/scheduler-handlers.ts';
 export { type TaskDescription, taskInfo } from '../actors/framework/sdk/task-info.ts';
 export { MesozooError } from '../protocol/core/errors.ts';
-export type { FrameworkInfo, Offer, TaskStatus } from '../protocol/frameworks/framework-api.ts';
-export { fromMesos, toMesos } from '../protocol/resources/entries.ts';
+export type { FrameworkInfo } from '../protocol/frameworks/framework-api.ts';
+export type { Offer, TaskStatus } from '../protocol/frameworks/framework-events.ts';
+export { fromMesos, toMesos } from '../protocol/resources/mesos-resources.ts';
 export {
   addResources,
   contains,
@@ -70,7 +72,7 @@ export async function connectNats(options: NatsOptions): Promise<UserConnection>
     log,
     version,
     wantedOwner: wantedOwnerOf(process.env),
-    ...(secure && { tls: authorityIn(process.env) }),
+    ...(secure && { tls: readCaFromEnv(process.env) }),
     firstConnectTimeoutMs: FIRST_CONNECT_MS,
   });
   const { transport } = connected;

@@ -33,7 +33,7 @@ describe('the command line of a service', () => {
     [['--name', 'web', '--instances', '-3', '--', 'x'], '--instances'],
     [['--name', 'web', '--cpus', 'many', '--', 'x'], '--cpus'],
     [['--name', 'web', '--what', '--', 'x'], '--what'],
-  ])('reports the error in %j', (args, problem) => {
-    expect(() => read(...args)).toThrow(problem);
+  ])('reports the error in %j', (args, error) => {
+    expect(() => read(...args)).toThrow(error);
   });
 });

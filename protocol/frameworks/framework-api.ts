@@ -1,5 +1,5 @@
 /**
- * The scheduler API between frameworks and the leading master: the calls and events of Mesos' v1
+ * The scheduler API between frameworks and the leading master: the calls and events (framework-events.ts) of Mesos' v1
  * API (include/mesos/v1/scheduler/scheduler.proto) in the JSON mapping of protocol buffers, with
  * enums by name, bytes in base64 and ids as `{value}`. As in Mesos, unknown fields are ignored.
  *
@@ -23,18 +23,14 @@
 import { z } from 'zod';
 import { limits } from '../core/limits.ts';
 import { constraints } from '../resources/constraints.ts';
-import type { MesosAttribute, MesosResource } from '../resources/mesos-resources.ts';
 import { mesosResources, roleName } from '../resources/mesos-resources.ts';
 import { volumeName } from '../resources/volumes.ts';
-import type { CheckStatus } from '../tasks/check-results.ts';
 import { type ExecReply, execFields, validateExecRequest } from '../tasks/exec-api.ts';
-import type { ContainerStatus } from '../tasks/spec/container-info.ts';
 import { id, idValue, nanoseconds, signalFields } from '../tasks/spec/task-info.ts';
 import type { TaskReplies } from '../tasks/task-api.ts';
 import { gang } from '../tasks/task-request.ts';
-import type { TaskReason, TaskState } from '../tasks/task-states.ts';
-import type { ExplainReply, Used } from '../tasks/task-views.ts';
-import { messageData, type StatusDetails } from './executor-api.ts';
+import type { ExplainReply } from '../tasks/task-views.ts';
+import { messageData } from './executor-api.ts';
 import {
   frameworkDescription,
   frameworkId,
@@ -42,7 +38,7 @@ import {
   roleNames,
   withoutInfinity,
 } from './framework-info.ts';
-import { type OperationStatus, operation } from './operation-api.ts';
+import { operation } from './operation-api.ts';
 
 export { type TaskInfo, taskInfo } from '../tasks/spec/task-info.ts';
 export { type FrameworkInfo, frameworkInfo, getFrameworkRoles } from './framework-info.ts';
@@ -113,7 +109,7 @@ const inverseAnswer = z.object({
 /**
  * The user on whose behalf a bundled framework calls. Other frameworks always act for their owner.
  */
-const visitor = z.string().optional();
+const onBehalfOf = z.string().optional();
 const taskReference = z.object({ task_id: id, agent_id: id.optional() });
 const operationReference = z.object({ operation_id: id, agent_id: id.optional() });
 const executorReference = z.object({ executor_id: id, agent_id: id });
@@ -257,11 +253,15 @@ export const frameworkCall = z.discriminatedUnion('type', [
         .optional(),
     }),
   }),
-  z.object({ type: z.literal('ATTACH'), ...subscribed, attach: taskReference.extend({ visitor }) }),
+  z.object({
+    type: z.literal('ATTACH'),
+    ...subscribed,
+    attach: taskReference.extend({ onBehalfOf }),
+  }),
   z.object({
     type: z.literal('EXEC'),
     ...subscribed,
-    exec: z.object({ task_id: id, visitor, ...execFields }).superRefine(validateExecRequest),
+    exec: z.object({ task_id: id, onBehalfOf, ...execFields }).superRefine(validateExecRequest),
   }),
   z.object({
     type: z.literal('SIGNAL'),
@@ -308,125 +308,3 @@ export interface CallReplies {
 export type CallReply<Type extends CallType> = Type extends keyof CallReplies
   ? CallReplies[Type]
   : Record<string, never>;
-
-interface Value {
-  readonly value: string;
-}
-
-export interface Offer {
-  readonly id: Value;
-  readonly framework_id: Value;
-  readonly agent_id: Value;
-  readonly hostname: string;
-  readonly resources: readonly MesosResource[];
-  readonly attributes: readonly MesosAttribute[];
-  /** The framework's executors on this agent, whose resources are already allocated. */
-  readonly executor_ids?: readonly Value[];
-  readonly unavailability?: InverseOffer['unavailability'];
-  /** The role to which the resources are offered. */
-  readonly allocation_info: { readonly role: string };
-  /** The requests that this offer satisfies, each with its share of the resources. */
-  readonly requests?: readonly {
-    readonly id: string;
-    readonly resources: readonly MesosResource[];
-    /** The rank within a gang. */
-    readonly rank: number;
-  }[];
-}
-
-/** Asks a framework to vacate an agent whose host is scheduled for maintenance. */
-export interface InverseOffer extends Pick<Offer, 'id' | 'framework_id' | 'agent_id'> {
-  readonly unavailability: {
-    readonly start: { readonly nanoseconds: number };
-    readonly duration?: { readonly nanoseconds: number };
-  };
-}
-
-export interface ExecutorMessage {
-  readonly agent_id: Value;
-  readonly executor_id: Value;
-  /** In base64. */
-  readonly data: string;
-}
-
-/** An agent was removed or, with `executor_id`, an executor has terminated. */
-export interface Failure {
-  readonly agent_id: Value;
-  readonly executor_id?: Value;
-  /** The status from waitpid(2): 256 × the exit code, or the signal number. */
-  readonly status?: number;
-}
-
-export interface TaskStatus extends Readonly<StatusDetails> {
-  readonly task_id: Value;
-  readonly agent_id?: Value;
-  readonly executor_id?: Value;
-  readonly state: TaskState;
-  readonly source: 'SOURCE_MASTER' | 'SOURCE_AGENT' | 'SOURCE_EXECUTOR';
-  readonly reason?: TaskReason;
-  readonly message?: string;
-  /** 16 bytes in base64. A status with a uuid is resent until it is acknowledged. */
-  readonly uuid?: string;
-  /** Seconds since 1970. */
-  readonly timestamp: number;
-  /**
-   * The health check result of a running task; also false for a task that was killed as unhealthy.
-   */
-  readonly healthy?: boolean;
-  readonly check_status?: CheckStatus;
-  /** Set once the agent has reported it. */
-  readonly container_status?: ContainerStatus;
-  /** Mesozoo extension: set when the process has exited. */
-  readonly exit_code?: number;
-  readonly signal?: string;
-  /**
-   * Mesozoo extension: the program is missing or not executable. `exit_code` is then the code that
-   * a shell would return.
-   */
-  readonly not_executed?: boolean;
-  readonly used?: Used | undefined;
-}
-
-export interface MasterInfo {
-  readonly id: string;
-  readonly hostname: string;
-  readonly port: number;
-  readonly version: string;
-}
-
-export type FrameworkEvent = { readonly sequence?: number } & (
-  | {
-      readonly type: 'SUBSCRIBED';
-      readonly subscribed: {
-        readonly framework_id: Value;
-        readonly heartbeat_interval_seconds: number;
-        readonly master_info: MasterInfo;
-      };
-    }
-  | { readonly type: 'OFFERS'; readonly offers: { readonly offers: readonly Offer[] } }
-  | { readonly type: 'RESCIND'; readonly rescind: { readonly offer_id: Value } }
-  | {
-      readonly type: 'INVERSE_OFFERS';
-      readonly inverse_offers: { readonly inverse_offers: readonly InverseOffer[] };
-    }
-  | {
-      readonly type: 'RESCIND_INVERSE_OFFER';
-      readonly rescind_inverse_offer: { readonly inverse_offer_id: Value };
-    }
-  | { readonly type: 'UPDATE'; readonly update: { readonly status: TaskStatus } }
-  | {
-      readonly type: 'UPDATE_OPERATION_STATUS';
-      readonly update_operation_status: { readonly status: OperationStatus };
-    }
-  | { readonly type: 'FAILURE'; readonly failure: Failure }
-  | { readonly type: 'MESSAGE'; readonly message: ExecutorMessage }
-  /**
-   * The subscription has ended. Do not resubscribe with this id until an operator has investigated.
-   */
-  | { readonly type: 'ERROR'; readonly error: { readonly message: string } }
-  /**
-   * Published with a reply subject. Any reply, even an empty one, shows that the framework is
-   * alive.
-   */
-  | { readonly type: 'HEARTBEAT' }
-);

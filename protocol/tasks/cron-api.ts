@@ -167,5 +167,5 @@ export interface ScheduleView
     readonly taskId: string;
     readonly state: TaskState;
   };
-  readonly lastSkipped?: { readonly dueAtMs: number; readonly why: string };
+  readonly lastSkipped?: { readonly dueAtMs: number; readonly reason: string };
 }

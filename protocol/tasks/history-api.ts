@@ -37,7 +37,7 @@ export interface HistoryView {
     /** The number of archived tasks that this replica lacks. */
     readonly missing: number;
     /** The reason why the replica cannot be written. */
-    readonly problem?: string | undefined;
+    readonly writeError?: string | undefined;
   }[];
   /** Human-readable problems, each with its remedy. */
   readonly warnings: readonly string[];

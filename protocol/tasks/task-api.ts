@@ -177,7 +177,7 @@ export const taskEndpoints = {
     reply: replyType<{
       count: number;
       taskIds: readonly string[];
-      skipped?: { count: number; why: string };
+      skipped?: { count: number; reason: string };
     }>(),
     permission: 'object',
     audit: ({ changes: _, ...request }, { skipped }) =>

@@ -79,7 +79,7 @@ export interface TaskRow {
 /** The row of a task that was pruned from the history after the list was created. */
 export interface PrunedRow {
   readonly taskId: string;
-  readonly forgotten: true;
+  readonly pruned: true;
 }
 
 export interface SearchReply {

@@ -1,5 +1,5 @@
 /** Groups offers by agent, so that a framework can allocate its tasks' resources from their sum. */
-import type { Offer } from '../../../protocol/frameworks/framework-api.ts';
+import type { Offer } from '../../../protocol/frameworks/framework-events.ts';
 import { fromMesos } from '../../../protocol/resources/mesos-resources.ts';
 import {
   addResources,

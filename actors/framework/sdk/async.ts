@@ -16,13 +16,15 @@ import { type ErrorCode, MesozooError } from '../../../protocol/core/errors.ts';
 import { limits } from '../../../protocol/core/limits.ts';
 import {
   type CallReply,
-  type ExecutorMessage,
   type Filters,
   type frameworkInfo,
   getFrameworkRoles,
-  type Offer,
-  type TaskStatus,
 } from '../../../protocol/frameworks/framework-api.ts';
+import type {
+  ExecutorMessage,
+  Offer,
+  TaskStatus,
+} from '../../../protocol/frameworks/framework-events.ts';
 import type { FrameworkInfoInput } from '../../../protocol/frameworks/framework-info.ts';
 import type { OfferConstraints } from '../../../protocol/frameworks/offer-constraints.ts';
 import { normalizeRole } from '../../../protocol/resources/role-names.ts';
@@ -33,10 +35,10 @@ import {
   type Operation,
   type RequestInput,
   Scheduler,
-  type SchedulerHandlers,
   type TaskGroup,
   type TaskInfoInput,
 } from './scheduler.ts';
+import type { SchedulerHandlers } from './scheduler-handlers.ts';
 
 export interface SubscribeOptions {
   /** Only `name` is required. Pass the `id` of an earlier run to take over its tasks. */

@@ -4,7 +4,7 @@
  */
 import { decode } from '../../../protocol/core/codec.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { FrameworkEvent } from '../../../protocol/frameworks/framework-api.ts';
+import type { FrameworkEvent } from '../../../protocol/frameworks/framework-events.ts';
 
 export type NumberedEvent = FrameworkEvent & { readonly sequence: number };
 export type SequenceCheck = 'next' | 'repeat' | 'gap';

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { decode, encode } from '../../../protocol/core/codec.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { FrameworkEvent } from '../../../protocol/frameworks/framework-api.ts';
+import type { FrameworkEvent } from '../../../protocol/frameworks/framework-events.ts';
 import { VirtualWorld } from '../../client/testing/virtual-world.ts';
 import type { CallResult } from '../../shared/scheduler/scheduler-link.ts';
 import { FakeMaster } from '../testing/fake-master.ts';
@@ -52,7 +52,7 @@ describe('subscribing', () => {
   test.each(['json', 'msgpack'] as const)('with %s: SUBSCRIBED, then offers', (form) => {
     master.lead();
     const framework = subscribed('f1', {}, form);
-    expect(framework.heard).toEqual(['subscribed', 'offers']);
+    expect(framework.received).toEqual(['subscribed', 'offers']);
     expect(framework.link.state()).toBe('subscribed');
     expect(framework.offers[0]).toMatchObject({
       agent_id: { value: 'a1' },
@@ -65,7 +65,7 @@ describe('subscribing', () => {
     expect(subscribed('f1', { id: { value: 'mine' } }).link.frameworkId).toBe('mine');
     const named = new TestFramework(world, 'f2', { name: '/web server/' });
     expect(named.link.frameworkId).toMatch(/^web-server--[0-9a-f]{8}$/);
-    world.runUntil(() => named.heard.includes('subscribed'));
+    world.runUntil(() => named.received.includes('subscribed'));
   });
 
   test('subscribes when it is opened, not when the connection changes', () => {
@@ -104,7 +104,7 @@ describe('subscribing', () => {
     world.run(600_000);
     expect(asked).toBeGreaterThan(600_000 / 2100);
     expect(asked).toBeLessThan(600_000 / 1000);
-    expect(framework.heard).toEqual([]);
+    expect(framework.received).toEqual([]);
     master.lead();
     world.runUntil(() => framework.link.state() === 'subscribed', 2100);
   });
@@ -117,7 +117,7 @@ describe('subscribing', () => {
     expect(onLost.met).toBe(true);
     expect(master.calls.filter((type) => type === 'SUBSCRIBE').length).toBe(3);
     expect([...master.cluster.frameworks.keys()]).toEqual([framework.link.frameworkId]);
-    expect(framework.heard).toEqual(['subscribed', 'offers']);
+    expect(framework.received).toEqual(['subscribed', 'offers']);
   });
 
   test('buffers events that arrive before the reply', () => {
@@ -127,7 +127,7 @@ describe('subscribing', () => {
         ? { delayMs: 500 }
         : 'deliver';
     const framework = subscribed('f1');
-    expect(framework.heard).toEqual(['subscribed', 'offers']);
+    expect(framework.received).toEqual(['subscribed', 'offers']);
     expect(master.calls).toEqual(['SUBSCRIBE']);
   });
 
@@ -159,7 +159,7 @@ describe('events', () => {
     world.intercept = (message) => (eventIn(message) === undefined ? 'deliver' : 'repeat');
     const framework = subscribed('f1');
     world.run(5000);
-    expect(framework.heard).toEqual(['subscribed', 'offers']);
+    expect(framework.received).toEqual(['subscribed', 'offers']);
     expect(master.calls).toEqual(['SUBSCRIBE']);
   });
 
@@ -170,7 +170,7 @@ describe('events', () => {
     const onLost = once('lose', ({ type }) => type === 'UPDATE');
     world.runUntil(() => framework.updates.length > 0);
     expect(onLost.met).toBe(true);
-    expect(framework.heard).toEqual(['subscribed', 'offers', 'subscribed', 't1 TASK_RUNNING']);
+    expect(framework.received).toEqual(['subscribed', 'offers', 'subscribed', 't1 TASK_RUNNING']);
   });
 
   test('a missing last one is detected at the next heartbeat', () => {
@@ -395,7 +395,7 @@ describe('the end', () => {
     expect(second.masters).toHaveLength(1);
     expect(second.link.state()).toBe('subscribed');
     first.scheduler.revive();
-    expect(first.failures.at(-1)?.message).toBe('the subscription is over: dismissed');
+    expect(first.failures.at(-1)?.message).toBe('the subscription has ended: dismissed');
   });
 
   test('torn down by an operator, whether or not the event arrives', () => {
@@ -425,7 +425,7 @@ describe('the end', () => {
     framework.link.close();
     framework.link.close();
     world.run(20_000);
-    expect(framework.heard).toEqual(['subscribed', 'offers']);
+    expect(framework.received).toEqual(['subscribed', 'offers']);
     expect(world.subscribers.filter(({ owner }) => owner.name === 'f1')).toEqual([]);
   });
 });

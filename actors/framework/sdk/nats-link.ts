@@ -10,9 +10,9 @@
 
 import { subscriptionMachine } from '../../../machines/scheduling/subscription.ts';
 import { encode, type PayloadFormat } from '../../../protocol/core/codec.ts';
-import { type ErrorCode, MesozooError } from '../../../protocol/core/errors.ts';
+import { MesozooError } from '../../../protocol/core/errors.ts';
 import { limits } from '../../../protocol/core/limits.ts';
-import type { FrameworkEvent } from '../../../protocol/frameworks/framework-api.ts';
+import type { FrameworkEvent } from '../../../protocol/frameworks/framework-events.ts';
 import {
   type FrameworkInfoInput,
   getFrameworkRoles,
@@ -31,6 +31,13 @@ import type {
 } from '../../shared/scheduler/scheduler-link.ts';
 import { EventStream, type NumberedEvent, readEvent } from './event-stream.ts';
 import { PendingCalls } from './pending-calls.ts';
+import {
+  type End,
+  endByError,
+  readOnlyCalls,
+  retryableErrors,
+  subscriptionLostErrors,
+} from './retry-policy.ts';
 
 export interface NatsLinkOptions {
   readonly cluster: string;
@@ -67,37 +74,6 @@ const HEARTBEAT_CHECK_MIN_MS = 20;
  */
 const EARLY_EVENTS_MAX = 1000;
 const EMPTY = new Uint8Array();
-
-/**
- * Calls that do not change the master's state. If one times out, there is no need to resubscribe.
- */
-const readOnlyCalls: ReadonlySet<CallBody['type']> = new Set([
-  'EXPLAIN',
-  'READ_OUTPUT',
-  'FOLLOW_OUTPUT',
-  'ATTACH',
-  'EXEC',
-  'SIGNAL',
-]);
-/** Errors meaning that the master does not know the subscription or is no longer the leader. */
-const subscriptionLostErrors: ReadonlySet<ErrorCode> = new Set(['NOT_SUBSCRIBED', 'NOT_LEADER']);
-/** Errors after which SUBSCRIBE is retried. */
-const retryableErrors: ReadonlySet<ErrorCode> = new Set([
-  ...subscriptionLostErrors,
-  'UNAVAILABLE',
-  'TOO_MANY_REQUESTS',
-  'TIMEOUT',
-  'CONNECTION_LOST',
-  'INTERNAL',
-]);
-
-/** SUBSCRIBE errors that lead to a more specific final state than `rejected`. */
-const endByError: Readonly<Partial<Record<ErrorCode, End>>> = {
-  NO_FRAMEWORK: 'TORN_DOWN',
-  // Another instance subscribed while this one was being persisted; treat it as a regular takeover.
-  FAILED_OVER: 'DISMISSED',
-};
-type End = 'TORN_DOWN' | 'REJECTED' | 'DISMISSED';
 
 export class NatsLink implements SchedulerLink {
   readonly frameworkId: string;
@@ -213,19 +189,23 @@ export class NatsLink implements SchedulerLink {
 
   private withConstraints(call: CallBody): CallBody {
     if (call.type !== 'UPDATE_FRAMEWORK') return call;
-    const constraints = this.constraintsFor(call.update_framework.framework_info);
+    const constraints = this.selectConstraints(call.update_framework.framework_info);
     return { ...call, update_framework: { ...constraints, ...call.update_framework } };
   }
 
-  private constraintsFor(info: FrameworkInfoInput) {
+  private selectConstraints(info: FrameworkInfoInput) {
     const configured = Object.entries(this.options.offerConstraints?.role_constraints ?? {});
     // Drop constraints only for roles that the framework has left. A role that it never had is an
     // error for the master to report.
     const left = getFrameworkRoles(this.options.info).filter(
       (role) => !getFrameworkRoles(info).includes(role),
     );
-    const kept = configured.filter(([role]) => !left.includes(normalizeRole(role)));
-    return kept.length > 0 && { offer_constraints: { role_constraints: Object.fromEntries(kept) } };
+    const remaining = configured.filter(([role]) => !left.includes(normalizeRole(role)));
+    return (
+      remaining.length > 0 && {
+        offer_constraints: { role_constraints: Object.fromEntries(remaining) },
+      }
+    );
   }
 
   /** Remembers an accepted UPDATE_FRAMEWORK, so that a resubscription sends the latest info. */
@@ -267,7 +247,7 @@ export class NatsLink implements SchedulerLink {
       subscribe: {
         framework_info: { ...this.info, id: framework_id },
         ...(suppressed_roles.length > 0 && { suppressed_roles }),
-        ...this.constraintsFor(this.info),
+        ...this.selectConstraints(this.info),
       },
       events: `${this.inbox}.${this.attempt}`,
     };
@@ -280,7 +260,7 @@ export class NatsLink implements SchedulerLink {
       this.streamId = String(outcome.value.stream_id);
       const { attempt, early } = this;
       this.early = [];
-      for (const event of early) if (this.isOpen(attempt)) this.take(event);
+      for (const event of early) if (this.isOpen(attempt)) this.deliver(event);
       return;
     }
     if (outcome.kind !== 'error' || retryableErrors.has(outcome.error.code)) {
@@ -319,7 +299,7 @@ export class NatsLink implements SchedulerLink {
       return;
     }
     // Answering a heartbeat confirms that all earlier events were received.
-    if (this.take(event) && event.type === 'HEARTBEAT' && delivery.reply !== undefined)
+    if (this.deliver(event) && event.type === 'HEARTBEAT' && delivery.reply !== undefined)
       this.ports.transport.publish(delivery.reply, EMPTY);
   }
 
@@ -334,7 +314,7 @@ export class NatsLink implements SchedulerLink {
   }
 
   /** Delivers the event if it is the next in sequence. Returns whether it was delivered. */
-  private take(event: NumberedEvent): boolean {
+  private deliver(event: NumberedEvent): boolean {
     const check = this.stream.classify(event);
     if (check === 'gap') this.onLost('an event is missing');
     if (check !== 'next') return false;
@@ -372,7 +352,7 @@ export class NatsLink implements SchedulerLink {
       );
   }
 
-  // ── Answers, and the end ──────────────────────────────────────────────────────────────────────────────────
+  // ── Replies and shutdown ──────────────────────────────────────────────────────────────────────────────────
 
   private onCallOutcome(type: CallBody['type'], outcome: Outcome): void {
     if (outcome.kind === 'noResponder') this.onLost('there is no leading master');

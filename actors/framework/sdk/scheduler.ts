@@ -5,21 +5,20 @@
  */
 
 import type { z } from 'zod';
-import type { MesozooError } from '../../../protocol/core/errors.ts';
 import type { executorInfo } from '../../../protocol/frameworks/executor-api.ts';
 import type {
   CallType,
-  ExecutorMessage,
-  Failure,
   Filters,
-  FrameworkEvent,
   frameworkInfo,
-  MasterInfo,
-  Offer,
   ResourcesRequest,
-  TaskStatus,
   taskInfo,
 } from '../../../protocol/frameworks/framework-api.ts';
+import type {
+  ExecutorMessage,
+  FrameworkEvent,
+  Offer,
+  TaskStatus,
+} from '../../../protocol/frameworks/framework-events.ts';
 import type { OperationStatus } from '../../../protocol/frameworks/operation-api.ts';
 import type { MesosResource } from '../../../protocol/resources/mesos-resources.ts';
 import type { ExecInput } from '../../../protocol/tasks/exec-api.ts';
@@ -30,6 +29,7 @@ import type {
   CallResult,
   SchedulerLink,
 } from '../../shared/scheduler/scheduler-link.ts';
+import type { SchedulerHandlers } from './scheduler-handlers.ts';
 import { nanoseconds } from './task-info.ts';
 
 /** A `TaskInfo` in which fields with defaults may be omitted. */
@@ -60,50 +60,6 @@ interface Id {
   readonly value: string;
 }
 type ReplyCallback<Type extends CallType> = (result: CallResult<Type>) => void;
-
-export interface Subscribed {
-  readonly frameworkId: string;
-  readonly masterInfo: MasterInfo;
-}
-
-/**
- * Event handlers. They are never called from inside a scheduler method; events without a handler
- * are dropped.
- */
-export interface SchedulerHandlers {
-  /**
-   * A subscription has started: the first one, or a new one after a leader change or a lost event.
-   * Earlier offers are invalid, and unacknowledged updates are resent. Call `reconcile` to learn
-   * about other changes.
-   */
-  subscribed?(subscribed: Subscribed): void;
-  /**
-   * Each offer can be accepted or declined once, alone or together with other offers of the same
-   * agent.
-   */
-  offers?(offers: readonly Offer[]): void;
-  /** The offer is no longer valid. Tasks of an ACCEPT that is already in flight get TASK_LOST. */
-  rescinded?(offerId: string): void;
-  /** A status with a `uuid` is resent until it is acknowledged, so it may be delivered twice. */
-  update?(status: TaskStatus): void;
-  /**
-   * The status of an operation that has an `id`. It is acknowledged when the handler returns, and
-   * may be delivered twice.
-   */
-  operation?(status: OperationStatus): void;
-  /** An agent was removed. Each of its tasks also gets a status update. */
-  failure?(agentId: string): void;
-  /** An executor has terminated, successfully or not. Delivery is best effort. */
-  executorEnded?(end: Failure): void;
-  message?(message: ExecutorMessage): void;
-  /**
-   * The subscription has ended permanently: another instance took over, or the framework was torn
-   * down.
-   */
-  error?(message: string): void;
-  /** A call that was made without a reply callback has failed. */
-  callFailed?(call: CallBody, error: MesozooError): void;
-}
 
 export class Scheduler {
   private readonly link: SchedulerLink;
@@ -327,14 +283,14 @@ export class Scheduler {
    * unless the task is running.
    */
   attach(
-    target: { taskId: Id; agentId?: Id; visitor?: string },
+    target: { taskId: Id; agentId?: Id; onBehalfOf?: string },
     callback: ReplyCallback<'ATTACH'>,
   ): void {
-    const { taskId, agentId, visitor } = target;
+    const { taskId, agentId, onBehalfOf } = target;
     const attach = {
       task_id: taskId,
       ...(agentId && { agent_id: agentId }),
-      ...(visitor && { visitor }),
+      ...(onBehalfOf && { onBehalfOf }),
     };
     this.call({ type: 'ATTACH', attach }, callback);
   }
@@ -345,7 +301,7 @@ export class Scheduler {
    */
   exec(
     taskId: Id,
-    fields: ExecInput & { visitor?: string },
+    fields: ExecInput & { onBehalfOf?: string },
     callback: ReplyCallback<'EXEC'>,
   ): void {
     this.call({ type: 'EXEC', exec: { task_id: taskId, ...fields } }, callback);

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { type Offer, taskInfo as schema } from '../../../protocol/frameworks/framework-api.ts';
+import { taskInfo as schema } from '../../../protocol/frameworks/framework-api.ts';
+import type { Offer } from '../../../protocol/frameworks/framework-events.ts';
 import {
   fromMesos,
   toMesos,

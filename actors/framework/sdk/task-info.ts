@@ -1,6 +1,6 @@
 /** Builds a Mesos `TaskInfo` from a short description that uses the fields of a task request. */
 
-import type { Offer } from '../../../protocol/frameworks/framework-api.ts';
+import type { Offer } from '../../../protocol/frameworks/framework-events.ts';
 import { toMesos } from '../../../protocol/resources/mesos-resources.ts';
 import type { Resources } from '../../../protocol/resources/resources.ts';
 import { toContainerInfo } from '../../../protocol/tasks/spec/container-request.ts';

@@ -9,7 +9,7 @@
  * ignores calls of earlier subscriptions, so no instance is duplicated.
  */
 
-import type { Offer, TaskStatus } from '../../../protocol/frameworks/framework-api.ts';
+import type { Offer, TaskStatus } from '../../../protocol/frameworks/framework-events.ts';
 import { HEALTH_REASON, hasPassed } from '../../../protocol/tasks/check-results.ts';
 import { isFinal, type TaskState } from '../../../protocol/tasks/task-states.ts';
 import type { Clock, Logger, Random, Timer } from '../../ports/actor.ts';
@@ -141,14 +141,14 @@ export class ServiceController {
     this.timer.cancel();
   }
 
-  // ── What runs ─────────────────────────────────────────────────────────────────────────────────────────────
+  // ── Reconciliation ────────────────────────────────────────────────────────────────────────────────────────
 
   private startReconciliation(): void {
     this.isSubscribed = true;
     this.isSuppressed = false;
     this.offers = [];
     this.confirmed = new Set();
-    const barrier = this.newId('barrier');
+    const barrier = this.generateId('barrier');
     this.barrier = barrier;
     this.reconcileStartedAtMs = this.deps.clock.monotonicMs();
     this.scheduler.reconcile([], (result) => {
@@ -160,7 +160,8 @@ export class ServiceController {
 
   private finishReconciliation(): void {
     this.barrier = undefined;
-    for (const { id } of [...this.instances.values()]) if (!this.confirmed.has(id)) this.forget(id);
+    for (const { id } of [...this.instances.values()])
+      if (!this.confirmed.has(id)) this.removeInstance(id);
     for (const id of this.deps.records.keys())
       if (!this.instances.has(id)) this.deps.registry.withdraw(id);
     this.deps.log.info('found', { instances: this.instances.size });
@@ -223,7 +224,7 @@ export class ServiceController {
     const instance = this.instances.get(id);
     if (instance === undefined) return;
     this.deps.log.info('instance ended', { id, state, reason, message });
-    this.forget(id);
+    this.removeInstance(id);
     if (instance.killedAtMs !== undefined || !(crashes.has(state) || reason === HEALTH_REASON))
       return;
     const nowMs = this.deps.clock.monotonicMs();
@@ -232,7 +233,7 @@ export class ServiceController {
     if (waitMs > 0) this.deps.log.warn('instances are crashing; backing off', { waitMs });
   }
 
-  private forget(id: string): void {
+  private removeInstance(id: string): void {
     this.instances.delete(id);
     this.deps.registry.withdraw(id);
   }
@@ -243,7 +244,7 @@ export class ServiceController {
     );
   }
 
-  // ── What should run ───────────────────────────────────────────────────────────────────────────────────────
+  // ── Convergence ─── ───────────────────────────────────────────────────────────────────────────────────────
 
   private converge(): void {
     if (!this.isSubscribed || this.barrier !== undefined) return;
@@ -281,7 +282,7 @@ export class ServiceController {
   private launch(placements: readonly Placement[]): void {
     const { spec, registry, log } = this.deps;
     const tasks = placements.map(({ agent, resources }) => {
-      const id = this.newId();
+      const id = this.generateId();
       const agentId = agent.agent_id.value;
       const { hostname } = agent;
       const ports = listPorts(resources);
@@ -310,7 +311,7 @@ export class ServiceController {
     this.scheduler.launch(placements[0]!.agent.offers, tasks, undefined, (result) => {
       if (result.ok) return;
       log.warn('launch failed', { ids, code: result.error.code });
-      if (result.error.definite) for (const { value } of ids) this.forget(value);
+      if (result.error.definite) for (const { value } of ids) this.removeInstance(value);
       // If the subscription has ended, the next one reconciles anyway.
       else this.scheduler.reconcile(ids);
     });
@@ -348,7 +349,7 @@ export class ServiceController {
     this.converge();
   }
 
-  private newId(kind = ''): string {
+  private generateId(kind = ''): string {
     const token = Buffer.from(this.deps.random.bytes(4)).toString('hex');
     return `${this.deps.spec.name}.${kind}${token}`;
   }

@@ -73,7 +73,7 @@ export function bundledTasks(
 ): BundledFrameworkFactory {
   const history = ports.history ?? new MemoryHistory((run) => ports.clock.after(0, run));
   const replica = new HistoryReplica({ ...ports, history }, options);
-  const timeMs = Math.min(defaultRetention.timeMs, replica.bounds.timeMs);
+  const timeMs = Math.min(defaultRetention.timeMs, replica.historyLimits.timeMs);
   const retention = { ...defaultRetention, timeMs, ...options.retention };
   return {
     id: ID,
@@ -120,7 +120,7 @@ export class TasksFramework implements BundledFramework, TaskServices, TaskObser
     const { taskStore } = this;
     const metrics = new MetricsCollector(clock);
     this.metricsCollector = metrics;
-    this.historyMs = replica.bounds.timeMs;
+    this.historyMs = replica.historyLimits.timeMs;
     this.deps = deps;
     taskStore.archived = new ArchivedTasks(replica.store, (id) => taskStore.get(id));
     const archiverDeps = { bundled: deps, taskStore, replica, retention, metrics };
@@ -191,7 +191,7 @@ export class TasksFramework implements BundledFramework, TaskServices, TaskObser
   private *restore(tasks: readonly Task[], orphans: readonly TaskId[]): Steps<void> {
     const { taskStore, lifecycle } = this;
     const arrays: Task[] = [];
-    taskStore.skipOrders(this.archiver.accounting.numbersUpTo);
+    taskStore.skipNumbers(this.archiver.accounting.numbersUpTo);
     for (const id of orphans) taskStore.removeOrphan(id);
     yield* forEachInSteps(tasks, (task) => {
       taskStore.addRecovered(task);

@@ -3,7 +3,9 @@
  * unacknowledged updates, and frameworks. Every change is durable immediately, and the test drives
  * each task's state.
  */
-import type { Offer, TaskInfo, TaskStatus } from '../../../protocol/frameworks/framework-api.ts';
+
+import type { TaskInfo } from '../../../protocol/frameworks/framework-api.ts';
+import type { Offer, TaskStatus } from '../../../protocol/frameworks/framework-events.ts';
 import { fromMesos, toMesosAttributes } from '../../../protocol/resources/mesos-resources.ts';
 import {
   addResources,
@@ -80,7 +82,7 @@ export class FakeCluster {
 
   /** Returns the reason why the task cannot be launched from these resources, or undefined. */
   validateTask(info: TaskInfo, offered: Resources): string | undefined {
-    if (this.tasks.has(info.task_id.value)) return `the task ${info.task_id.value} exists already`;
+    if (this.tasks.has(info.task_id.value)) return `the task ${info.task_id.value} already exists`;
     const wanted = fromMesos(info.resources);
     return contains(offered, wanted) ? undefined : 'the task uses more than the offers hold';
   }
@@ -138,7 +140,7 @@ export class FakeCluster {
   }
 
   private enter(task: FakeTask, state: TaskState, reason?: TaskReason, healthy?: boolean): void {
-    if (isFinal(task.state)) throw new Error(`${task.info.task_id.value} has ended already`);
+    if (isFinal(task.state)) throw new Error(`${task.info.task_id.value} has already ended`);
     task.state = state;
     this.uuids += 1;
     task.updates.push({

@@ -8,44 +8,18 @@ import { MesozooError } from '../../../protocol/core/errors.ts';
 import {
   type AcceptCall,
   type FrameworkCall,
-  type FrameworkEvent,
   frameworkCall,
-  type TaskStatus,
   taskInfo,
 } from '../../../protocol/frameworks/framework-api.ts';
+import type { FrameworkEvent, TaskStatus } from '../../../protocol/frameworks/framework-events.ts';
 import { createSubjects } from '../../../protocol/nats/subjects.ts';
 import { toMesos } from '../../../protocol/resources/mesos-resources.ts';
-import type { Resources } from '../../../protocol/resources/resources.ts';
 import { subtractResources } from '../../../protocol/resources/resources.ts';
 import { isFinal } from '../../../protocol/tasks/task-states.ts';
-import type { VirtualTransport, VirtualWorld } from '../../client/testing/virtual-world.ts';
+import type { VirtualWorld } from '../../client/testing/virtual-world.ts';
 import type { Delivery } from '../../ports/actor.ts';
 import { FakeCluster, type FakeTask } from './fake-cluster.ts';
-
-interface OpenOffer {
-  readonly id: string;
-  readonly agentId: string;
-  readonly resources: Resources;
-  readonly madeAtMs: number;
-}
-
-interface Stream {
-  readonly id: string;
-  readonly inbox: string;
-  readonly form: PayloadFormat;
-  readonly offers: Map<string, OpenOffer>;
-  /** Decline filters: the time until which each agent is not offered. */
-  readonly refusedUntilMs: Map<string, number>;
-  sequence: number;
-  suppressed: boolean;
-  answeredAtMs: number;
-}
-
-interface Leader {
-  readonly name: string;
-  readonly transport: VirtualTransport;
-  readonly streams: Map<string, Stream>;
-}
+import type { Leader, OpenOffer, Stream } from './fake-leader.ts';
 
 type Subscribed = Exclude<FrameworkCall, { type: 'SUBSCRIBE' }>;
 

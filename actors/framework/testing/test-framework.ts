@@ -1,6 +1,6 @@
 /** A passive framework for SDK tests. It records every event and launches nothing by itself. */
 import type { MesozooError } from '../../../protocol/core/errors.ts';
-import type { Offer, TaskStatus } from '../../../protocol/frameworks/framework-api.ts';
+import type { Offer, TaskStatus } from '../../../protocol/frameworks/framework-events.ts';
 import { toMesos } from '../../../protocol/resources/mesos-resources.ts';
 import { NOTHING } from '../../../protocol/resources/resources.ts';
 import type { VirtualTransport, VirtualWorld } from '../../client/testing/virtual-world.ts';
@@ -12,7 +12,7 @@ export class TestFramework {
   readonly scheduler: Scheduler;
   readonly transport: VirtualTransport;
   /** One short entry per event, in delivery order. */
-  readonly heard: string[] = [];
+  readonly received: string[] = [];
   readonly updates: TaskStatus[] = [];
   /** Errors of calls that had no reply callback. */
   readonly failures: MesozooError[] = [];
@@ -38,26 +38,26 @@ export class TestFramework {
     });
     this.scheduler = new Scheduler(this.link, {
       subscribed: ({ masterInfo }) => {
-        this.heard.push('subscribed');
+        this.received.push('subscribed');
         this.masters.push(masterInfo.id);
         this.offers = [];
       },
       offers: (offers) => {
-        this.heard.push('offers');
+        this.received.push('offers');
         this.offers.push(...offers);
       },
       rescinded: (id) => {
-        this.heard.push('rescinded');
+        this.received.push('rescinded');
         this.offers = this.offers.filter((offer) => offer.id.value !== id);
       },
       update: (status) => {
-        this.heard.push(`${status.task_id.value} ${status.state}`);
+        this.received.push(`${status.task_id.value} ${status.state}`);
         this.updates.push(status);
       },
-      failure: (agentId) => this.heard.push(`failure ${agentId}`),
+      failure: (agentId) => this.received.push(`failure ${agentId}`),
       executorEnded: ({ executor_id, status }) =>
-        this.heard.push(`${executor_id!.value} ended with ${status}`),
-      message: ({ executor_id, data }) => this.heard.push(`${executor_id.value} says ${data}`),
+        this.received.push(`${executor_id!.value} ended with ${status}`),
+      message: ({ executor_id, data }) => this.received.push(`${executor_id.value} says ${data}`),
       error: (message) => this.errors.push(message),
       callFailed: (_call, error) => this.failures.push(error),
     });

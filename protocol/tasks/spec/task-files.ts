@@ -43,7 +43,7 @@ export const makesRequest = z
   .min(1)
   .max(limits.artifactPatternsPerTask);
 
-// ── What the leading master says ────────────────────────────────────────────────────────────────────────────
+// ── Replies of the leading master ───────────────────────────────────────────────────────────────────────────
 
 /** The subject on which an agent serves `fileRequest`, and the grant that it requires. */
 export interface FileAccess {
@@ -84,7 +84,7 @@ export interface AttemptLocation {
   readonly output?: OutputFiles | undefined;
 }
 
-// ── What agents are asked ───────────────────────────────────────────────────────────────────────────────────
+// ── The agent's file API ─ ───────────────────────────────────────────────────────────────────────────────────
 
 /** The path on an agent's HTTP port that accepts `fileRequest` by POST, in JSON or MessagePack. */
 export const FILES_PATH = '/files';

@@ -142,7 +142,10 @@ export function actOnEach<One extends Target>(
       if (taskIds.length < LISTED_IDS_MAX) taskIds.push(id);
     } catch (error) {
       if (!(error instanceof MesozooError)) throw error;
-      skipped = { count: (skipped?.count ?? 0) + target.count, why: skipped?.why ?? error.message };
+      skipped = {
+        count: (skipped?.count ?? 0) + target.count,
+        reason: skipped?.reason ?? error.message,
+      };
     }
   return { count, taskIds, ...(skipped && { skipped }) };
 }

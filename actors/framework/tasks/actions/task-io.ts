@@ -27,7 +27,7 @@ interface Lease {
 /** The user who attaches or executes a command, and the target rank. */
 interface SessionTarget {
   readonly rank: number;
-  readonly visitor: string;
+  readonly onBehalfOf: string;
 }
 
 export class TaskIo {
@@ -111,7 +111,7 @@ export class TaskIo {
   /** Returns the subject for the task's input. Fails with NO_OUTPUT unless the task is running. */
   attach(
     task: Task,
-    { rank, visitor }: SessionTarget,
+    { rank, onBehalfOf }: SessionTarget,
     respond: (reply: TaskReplies['attach']) => void,
     refuse: Refuse,
   ): void {
@@ -121,7 +121,7 @@ export class TaskIo {
     if (task.attempt === undefined || !task.chart.isActive)
       throw new MesozooError('NO_OUTPUT', `task ${task.id} is not running yet`);
     const target = locateRank(task.attempt, rank);
-    this.scheduler.attach({ ...target, visitor }, (result) => {
+    this.scheduler.attach({ ...target, onBehalfOf }, (result) => {
       if (!result.ok) refuse(result.error);
       else respond({ taskId: task.id, attemptId: target.taskId.value, ...result.reply });
     });

@@ -253,7 +253,7 @@ export function createTaskHandlers(
       handle: ({ taskId, rank }, { caller, respond, refuse }) =>
         output.attach(
           findAccessible(caller, taskId),
-          { rank, visitor: caller.name },
+          { rank, onBehalfOf: caller.name },
           respond,
           refuse,
         ),
@@ -262,7 +262,7 @@ export function createTaskHandlers(
       handle: ({ taskId, ...command }, { caller, respond, refuse }) =>
         output.exec(
           findAccessible(caller, taskId),
-          { ...command, visitor: caller.name },
+          { ...command, onBehalfOf: caller.name },
           respond,
           refuse,
         ),

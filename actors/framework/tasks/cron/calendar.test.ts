@@ -6,14 +6,14 @@ import { Calendar } from './calendar.ts';
 test.each([
   ['in its zone', '0 9 * * *', '01-01T00:00', ['01-01T08:00', '01-02T08:00']],
   ['on the day or the weekday', '0 9 5 * mon', '01-01T00:00', ['01-04T08:00', '01-05T08:00']],
-  ['after an hour that is left out', '30 2 * * *', '03-27T12:00', ['03-28T01:00', '03-29T00:30']],
+  ['after a skipped hour', '30 2 * * *', '03-27T12:00', ['03-28T01:00', '03-29T00:30']],
   [
     'once in an hour that comes twice',
     '30 2,14 * * *',
     '10-30T20:00',
     ['10-31T00:30', '10-31T13:30'],
   ],
-  ['not again for who asks in the second', '30 2 * * *', '10-31T01:10', ['11-01T01:30']],
+  ['not again during the repeated hour', '30 2 * * *', '10-31T01:10', ['11-01T01:30']],
   ['hourly in both', '30 * * * *', '10-31T00:00', ['10-31T00:30', '10-31T01:30', '10-31T02:30']],
 ])('%s: %s', (_, expression, from, expected) => {
   const calendar = new Calendar(expression, 'Europe/Berlin');

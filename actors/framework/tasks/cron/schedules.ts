@@ -161,10 +161,10 @@ export class CronScheduler {
 
   private run(schedule: Schedule, dueAtMs: number, nowMs: number): void {
     const { missed, overlap } = schedule.definition;
-    const skip = (why: string, untilMs = nowMs) => {
-      this.deps.log.info('scheduled run skipped', { name: schedule.name, why });
+    const skip = (reason: string, untilMs = nowMs) => {
+      this.deps.log.info('scheduled run skipped', { name: schedule.name, reason });
       const nextAtMs = schedule.calendar.after(untilMs);
-      this.store.update(schedule, { nextAtMs, lastSkipped: { dueAtMs, why } });
+      this.store.update(schedule, { nextAtMs, lastSkipped: { dueAtMs, reason } });
     };
     const last = this.lastTask(schedule);
     if (missed === 'skip' && nowMs - dueAtMs > LATE_MS)

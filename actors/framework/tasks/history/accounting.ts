@@ -36,7 +36,7 @@ type Days = Map<number, Map<string, Usage>>;
 
 export class Accounting {
   numbersUpTo = 0;
-  marks: readonly RequiredWatermark[] = [];
+  watermarks: readonly RequiredWatermark[] = [];
   private readonly days: Days = new Map();
   /** The paths of the existing accounting znodes. */
   private readonly paths = new Set<string>();
@@ -52,10 +52,13 @@ export class Accounting {
           log.error('cannot decode accounting record', { path, error: String(error) });
         }
       });
-    read<Pick<Accounting, 'numbersUpTo' | 'marks'>>(treePaths.history, ({ numbersUpTo, marks }) => {
-      this.marks = [...marks];
-      this.numbersUpTo = numbersUpTo;
-    });
+    read<Pick<Accounting, 'numbersUpTo' | 'watermarks'>>(
+      treePaths.history,
+      ({ numbersUpTo, watermarks }) => {
+        this.watermarks = [...watermarks];
+        this.numbersUpTo = numbersUpTo;
+      },
+    );
     reader.children(treePaths.history, (day) =>
       read<Record<string, Usage>>(treePaths.usage(Number(day)), (owners) =>
         this.days.set(Number(day), new Map(Object.entries(owners))),
@@ -75,7 +78,9 @@ export class Accounting {
       return { op: 'create', path, data, acl };
     };
     for (const { order } of tasks) this.numbersUpTo = Math.max(this.numbersUpTo, order);
-    const writes = [put(treePaths.history, { numbersUpTo: this.numbersUpTo, marks: this.marks })];
+    const writes = [
+      put(treePaths.history, { numbersUpTo: this.numbersUpTo, watermarks: this.watermarks }),
+    ];
     for (const day of addUsage(this.days, tasks))
       writes.push(put(treePaths.usage(day), Object.fromEntries(this.days.get(day)!)));
     if (this.days.size > DAYS_KEPT) {

@@ -35,7 +35,7 @@ interface Batch {
   /** Whether more tasks are due. */
   readonly more: boolean;
   /** Set once the batch is on the leader's disk. `atMs` is monotonic. */
-  saved?: { readonly mark: RequiredWatermark; readonly atMs: number };
+  saved?: { readonly watermark: RequiredWatermark; readonly atMs: number };
 }
 
 export class Archiver {
@@ -58,7 +58,7 @@ export class Archiver {
   }
 
   tick(): void {
-    this.isDropDue = this.deps.replica.problem !== undefined;
+    this.isDropDue = this.deps.replica.writeError !== undefined;
     if (this.batch === undefined && this.nowMs >= this.nextAtMs) this.startBatch();
   }
 
@@ -68,9 +68,9 @@ export class Archiver {
    */
   acceptLoss(): void {
     const status = this.deps.replica.status();
-    this.accounting.marks = this.accounting.marks.map((mark) => {
-      const upTo = Math.min(mark.upTo, getWatermark(status, mark.epoch));
-      return { ...mark, upTo, keysUpTo: Math.min(mark.keysUpTo, upTo) };
+    this.accounting.watermarks = this.accounting.watermarks.map((watermark) => {
+      const upTo = Math.min(watermark.upTo, getWatermark(status, watermark.epoch));
+      return { ...watermark, upTo, keysUpTo: Math.min(watermark.keysUpTo, upTo) };
     });
     this.haveWatermarksChanged = true;
   }
@@ -83,7 +83,7 @@ export class Archiver {
     const groups = this.isDropDue ? this.dropOldest() : [];
     const { batch } = this;
     if (batch?.saved !== undefined && this.isReplicated(batch.saved))
-      groups.push(this.commitBatch(batch, batch.saved.mark));
+      groups.push(this.commitBatch(batch, batch.saved.watermark));
     if (this.haveWatermarksChanged) groups.push(this.remove([]));
     return groups;
   }
@@ -137,7 +137,7 @@ export class Archiver {
     const { replica, bundled } = this.deps;
     const { epoch } = bundled;
     const nowMs = bundled.ports.clock.wallMs();
-    const keptMs = replica.bounds.timeMs;
+    const keptMs = replica.historyLimits.timeMs;
     const { tasks } = batch;
     const records = tasks.map((task) =>
       toHistoryRecord(task, payload.get(task) ?? task.payload, {
@@ -147,31 +147,32 @@ export class Archiver {
         keptMs,
       }),
     );
-    const mark = { epoch, upTo: this.serial, untilMs: nowMs + keptMs };
-    const keysUpTo = tasks.some(hasUserKey) ? mark.upTo : this.last.keysUpTo;
-    replica.write(records, mark, (failure) => {
-      if (failure === undefined) batch.saved = { mark: { ...mark, keysUpTo }, atMs: this.nowMs };
+    const watermark = { epoch, upTo: this.serial, untilMs: nowMs + keptMs };
+    const keysUpTo = tasks.some(hasUserKey) ? watermark.upTo : this.last.keysUpTo;
+    replica.write(records, watermark, (failure) => {
+      if (failure === undefined)
+        batch.saved = { watermark: { ...watermark, keysUpTo }, atMs: this.nowMs };
       else this.batch = undefined;
     });
   }
 
-  private isReplicated({ mark, atMs }: NonNullable<Batch['saved']>): boolean {
+  private isReplicated({ watermark, atMs }: NonNullable<Batch['saved']>): boolean {
     const { replica } = this.deps;
     if (this.nowMs - atMs > REPLICATION_TIMEOUT_MS) return true;
-    const watermarks = replica.peerStatuses().map((other) => getWatermark(other, mark.epoch));
+    const watermarks = replica.peerStatuses().map((other) => getWatermark(other, watermark.epoch));
     return (
       replica.hasDiscoveredPeers &&
-      watermarks.every((upTo) => upTo >= mark.upTo || upTo < this.last.upTo)
+      watermarks.every((upTo) => upTo >= watermark.upTo || upTo < this.last.upTo)
     );
   }
 
-  private commitBatch(batch: Batch, mark: RequiredWatermark): WriteGroup {
+  private commitBatch(batch: Batch, watermark: RequiredWatermark): WriteGroup {
     const wallMs = this.deps.bundled.ports.clock.wallMs();
-    const others = this.accounting.marks.filter(
-      ({ epoch, untilMs }) => epoch !== mark.epoch && untilMs > wallMs,
+    const others = this.accounting.watermarks.filter(
+      ({ epoch, untilMs }) => epoch !== watermark.epoch && untilMs > wallMs,
     );
-    this.accounting.marks = [...others, mark];
-    this.last = mark;
+    this.accounting.watermarks = [...others, watermark];
+    this.last = watermark;
     this.batch = undefined;
     // In the meantime a task may have been dropped, or pinned by a new dependent.
     const { taskStore } = this.deps;

@@ -50,7 +50,7 @@ export class HistoryHealth {
             'NO_HISTORY',
             `the idempotency key may have been used, in a part of the history that the leading master lacks; ${REMEDY}`,
           );
-    if (replica.problem !== undefined && taskStore.endedCount >= 2 * retention.countMax)
+    if (replica.writeError !== undefined && taskStore.endedCount >= 2 * retention.countMax)
       throw new MesozooError(
         'NO_HISTORY',
         `cannot store more idempotency keys; ${formatWriteError(replica.status())}`,
@@ -72,14 +72,14 @@ export class HistoryHealth {
     const { dropped } = this.archiver;
     const status = replica.status();
     const warnings = [status, ...replica.peerStatuses()]
-      .filter(({ problem }) => problem)
+      .filter(({ writeError }) => writeError)
       .map(formatWriteError);
     const missing = this.missing([status], 'upTo');
     if (missing > 0)
       warnings.push(
         `the leading master lacks a part of the history, up to ${missing} tasks; ${this.isBeingFetched('upTo') ? 'it is being fetched' : REMEDY}`,
       );
-    if (dropped > 0 && status.problem !== undefined)
+    if (dropped > 0 && status.writeError !== undefined)
       warnings.push(`as a result, ${dropped} ended tasks have been dropped`);
     return warnings;
   }
@@ -87,12 +87,12 @@ export class HistoryHealth {
   getView(): HistoryView {
     const { replica, taskStore } = this.deps;
     return {
-      keptMs: replica.bounds.timeMs,
-      bytesMax: replica.bounds.bytesMax,
+      keptMs: replica.historyLimits.timeMs,
+      bytesMax: replica.historyLimits.bytesMax,
       tasksInTree: taskStore.endedCount,
       copies: [replica.status(), ...replica.peerStatuses()].map((one) => {
-        const { from: masterId, tasks, bytes, problem } = one;
-        return { masterId, tasks, bytes, missing: this.missing([one], 'upTo'), problem };
+        const { from: masterId, tasks, bytes, writeError } = one;
+        return { masterId, tasks, bytes, missing: this.missing([one], 'upTo'), writeError };
       }),
       warnings: this.warnings(),
     };
@@ -101,7 +101,7 @@ export class HistoryHealth {
   private isBeingFetched(required: 'upTo' | 'keysUpTo'): boolean {
     const { replica } = this.deps;
     return (
-      replica.problem === undefined &&
+      replica.writeError === undefined &&
       this.missing([replica.status(), ...replica.peerStatuses()], required) === 0
     );
   }
@@ -110,14 +110,14 @@ export class HistoryHealth {
   private missing(copies: readonly ReplicaStatus[], required: 'upTo' | 'keysUpTo'): number {
     const wallMs = this.deps.bundled.ports.clock.wallMs();
     let count = 0;
-    for (const mark of this.archiver.accounting.marks) {
-      const watermark = Math.max(...copies.map((one) => getWatermark(one, mark.epoch)));
-      if (mark.untilMs > wallMs) count += Math.max(0, mark[required] - watermark);
+    for (const watermark of this.archiver.accounting.watermarks) {
+      const reached = Math.max(...copies.map((one) => getWatermark(one, watermark.epoch)));
+      if (watermark.untilMs > wallMs) count += Math.max(0, watermark[required] - reached);
     }
     return count;
   }
 }
 
-function formatWriteError({ from, problem }: ReplicaStatus): string {
-  return `${from} cannot write its history (${problem}): free space on its disk, or repair it`;
+function formatWriteError({ from, writeError }: ReplicaStatus): string {
+  return `${from} cannot write its history (${writeError}): free space on its disk, or repair it`;
 }

@@ -20,7 +20,7 @@ import { createMatcher } from '../store/filter.ts';
 export class MemoryHistory implements HistoryStore {
   private readonly tasks = new Map<string, TaskRecord>();
   private readonly keys = new Map<string, KeyRecord>();
-  private readonly marks = new Map<number, Watermark>();
+  private readonly watermarks = new Map<number, Watermark>();
   private readonly defer: (run: () => void) => void;
   private bytes = 0;
 
@@ -30,7 +30,7 @@ export class MemoryHistory implements HistoryStore {
   }
 
   summary(): HistorySummary {
-    return { marks: [...this.marks.values()], tasks: this.tasks.size, bytes: this.bytes };
+    return { watermarks: [...this.watermarks.values()], tasks: this.tasks.size, bytes: this.bytes };
   }
 
   get(id: string): HistoryRecord | undefined {
@@ -63,10 +63,10 @@ export class MemoryHistory implements HistoryStore {
   }
 
   write(change: HistoryChange, saved: SaveCallback): void {
-    const { records, mark } = change;
+    const { records, watermark } = change;
     for (const record of records) this.add(record);
-    if (mark && mark.upTo > (this.marks.get(mark.epoch)?.upTo ?? 0))
-      this.marks.set(mark.epoch, mark);
+    if (watermark && watermark.upTo > (this.watermarks.get(watermark.epoch)?.upTo ?? 0))
+      this.watermarks.set(watermark.epoch, watermark);
     this.prune(change);
     this.defer(() => saved());
   }
@@ -94,6 +94,7 @@ export class MemoryHistory implements HistoryStore {
       this.keys.set(id, { epoch, serial, id, state, digest, keyUntilMs });
     }
     for (const key of this.keys.values()) if (key.keyUntilMs < nowMs) this.remove(key);
-    for (const mark of this.marks.values()) if (mark.untilMs < nowMs) this.marks.delete(mark.epoch);
+    for (const watermark of this.watermarks.values())
+      if (watermark.untilMs < nowMs) this.watermarks.delete(watermark.epoch);
   }
 }

@@ -40,7 +40,7 @@ const PAGE_BYTES = limits.natsPayloadBytes / 2;
 const text = z.string();
 const number = z.number();
 const from = text.regex(/^[\w-]+$/).transform((id) => id as MasterId);
-const mark = z.object({ epoch: number, upTo: number, untilMs: number });
+const watermark = z.object({ epoch: number, upTo: number, untilMs: number });
 const key = z.object({
   epoch: number,
   serial: number,
@@ -64,16 +64,16 @@ const message = z.discriminatedUnion('type', [
   z.object({
     type: z.literal('has'),
     from,
-    marks: z.array(mark).readonly(),
+    watermarks: z.array(watermark).readonly(),
     tasks: number,
     bytes: number,
-    problem: text.optional(),
+    writeError: text.optional(),
   }),
   z.object({ type: z.literal('fetch'), from, epoch: number, after: number }),
   z.object({
     type: z.literal('records'),
     after: number,
-    mark,
+    watermark,
     records: z.array(z.union([task, key])),
   }),
 ]);
@@ -83,12 +83,12 @@ export type ReplicaStatus = Message<'has'>;
 export interface ReplicaOptions {
   readonly cluster: string;
   readonly masterId: MasterId;
-  readonly bounds?: Partial<HistoryLimits> | undefined;
+  readonly historyLimits?: Partial<HistoryLimits> | undefined;
 }
 
 export class HistoryReplica {
   readonly store: HistoryStore;
-  readonly bounds: HistoryLimits;
+  readonly historyLimits: HistoryLimits;
   private readonly ports: Ports;
   private readonly masterId: MasterId;
   private readonly subjects: Subjects;
@@ -105,11 +105,11 @@ export class HistoryReplica {
     this.ports = ports;
     this.store = ports.history;
     this.masterId = options.masterId;
-    this.bounds = { ...defaultHistoryLimits, ...options.bounds };
+    this.historyLimits = { ...defaultHistoryLimits, ...options.historyLimits };
     this.subjects = createSubjects(options.cluster);
     for (const subject of [this.subjects.historyAll(), this.subjects.historyTo(this.masterId)])
       ports.transport.subscribe(subject, ({ payload }) => this.receive(payload));
-    if (this.store.summary().marks.length > 0) this.start();
+    if (this.store.summary().watermarks.length > 0) this.start();
   }
 
   /** Whether enough time has passed for all peers to be known. */
@@ -118,13 +118,18 @@ export class HistoryReplica {
   }
 
   /** The reason why the replica cannot be written, if any. */
-  get problem(): string | undefined {
+  get writeError(): string | undefined {
     const isHung = this.nowMs - (this.writes[0] ?? this.nowMs) > WRITE_TIMEOUT_MS;
     return isHung ? 'the disk is not responding' : this.failure;
   }
 
   status(): ReplicaStatus {
-    return { type: 'has', from: this.masterId, ...this.store.summary(), problem: this.problem };
+    return {
+      type: 'has',
+      from: this.masterId,
+      ...this.store.summary(),
+      writeError: this.writeError,
+    };
   }
 
   peerStatuses(): readonly ReplicaStatus[] {
@@ -132,23 +137,30 @@ export class HistoryReplica {
   }
 
   /** Writes records, and announces the new watermark to the peers once they are on disk. */
-  write(records: readonly HistoryRecord[], mark: Watermark | undefined, saved: SaveCallback): void {
+  write(
+    records: readonly HistoryRecord[],
+    watermark: Watermark | undefined,
+    saved: SaveCallback,
+  ): void {
     const { clock, log } = this.ports;
-    const { timeMs, bytesMax } = this.bounds;
+    const { timeMs, bytesMax } = this.historyLimits;
     const nowMs = clock.wallMs();
     this.pruneAtMs = this.nowMs + PRUNE_MS;
     this.writes.push(this.nowMs);
     this.start();
-    this.store.write({ records, mark, nowMs, oldestMs: nowMs - timeMs, bytesMax }, (failure) => {
-      this.writes.shift();
-      if (failure !== undefined && this.failure === undefined)
-        log.error('history cannot be written', { error: failure.message });
-      if (failure === undefined && this.failure !== undefined)
-        log.info('history is writable again');
-      this.failure = failure?.message;
-      this.send(this.subjects.historyAll(), this.status());
-      saved(failure);
-    });
+    this.store.write(
+      { records, watermark, nowMs, oldestMs: nowMs - timeMs, bytesMax },
+      (failure) => {
+        this.writes.shift();
+        if (failure !== undefined && this.failure === undefined)
+          log.error('history cannot be written', { error: failure.message });
+        if (failure === undefined && this.failure !== undefined)
+          log.info('history is writable again');
+        this.failure = failure?.message;
+        this.send(this.subjects.historyAll(), this.status());
+        saved(failure);
+      },
+    );
   }
 
   private get nowMs(): number {
@@ -158,7 +170,7 @@ export class HistoryReplica {
   private get isInSync(): boolean {
     const status = this.store.summary();
     const isSame = (peer: ReplicaStatus) =>
-      [...status.marks, ...peer.marks].every(
+      [...status.watermarks, ...peer.watermarks].every(
         ({ epoch }) => getWatermark(status, epoch) === getWatermark(peer, epoch),
       );
     return this.hasDiscoveredPeers && this.writes.length === 0 && this.peerStatuses().every(isSame);
@@ -219,7 +231,7 @@ export class HistoryReplica {
     const status = this.store.summary();
     const wallMs = this.ports.clock.wallMs();
     const [missing] = peers
-      .flatMap((peer) => peer.marks.map((mark) => ({ ...mark, peer })))
+      .flatMap((peer) => peer.watermarks.map((watermark) => ({ ...watermark, peer })))
       .filter(({ epoch, upTo, untilMs }) => untilMs > wallMs && upTo > getWatermark(status, epoch))
       .sort((a, b) => b.epoch - a.epoch);
     if (missing === undefined) return;
@@ -234,15 +246,15 @@ export class HistoryReplica {
   }
 
   private onFetch({ from, epoch, after }: Message<'fetch'>): void {
-    const mark = this.store.summary().marks.find((one) => one.epoch === epoch);
-    if (mark === undefined) return;
+    const watermark = this.store.summary().watermarks.find((one) => one.epoch === epoch);
+    if (watermark === undefined) return;
     try {
       const { records, more } = this.readPage(epoch, after);
-      const upTo = more ? (records.at(-1)?.serial ?? after) : mark.upTo;
+      const upTo = more ? (records.at(-1)?.serial ?? after) : watermark.upTo;
       this.send(this.subjects.historyTo(from), {
         type: 'records',
         after,
-        mark: { ...mark, upTo },
+        watermark: { ...watermark, upTo },
         records,
       });
     } catch (error) {
@@ -266,10 +278,10 @@ export class HistoryReplica {
     return { records, more: ids.length === PAGE_RECORDS };
   }
 
-  private onRecords({ after, mark, records }: Message<'records'>): void {
-    if (after !== getWatermark(this.store.summary(), mark.epoch)) return;
+  private onRecords({ after, watermark, records }: Message<'records'>): void {
+    if (after !== getWatermark(this.store.summary(), watermark.epoch)) return;
     this.fetchAtMs = Number.POSITIVE_INFINITY;
-    this.write(records, mark, (failure) => {
+    this.write(records, watermark, (failure) => {
       this.fetchAtMs = failure === undefined ? 0 : this.nowMs + FETCH_RETRY_MS;
       this.fetch([...this.peers.values()].sort((a, b) => b.lastSeenAtMs - a.lastSeenAtMs));
     });
@@ -281,6 +293,9 @@ export class HistoryReplica {
 }
 
 /** Returns the serial up to which a replica has the records of an epoch. */
-export function getWatermark({ marks }: Pick<HistorySummary, 'marks'>, epoch: number): number {
-  return marks.find((one) => one.epoch === epoch)?.upTo ?? 0;
+export function getWatermark(
+  { watermarks }: Pick<HistorySummary, 'watermarks'>,
+  epoch: number,
+): number {
+  return watermarks.find((one) => one.epoch === epoch)?.upTo ?? 0;
 }

@@ -39,7 +39,7 @@ export function selectDueTasks(
  * A task stays in the tree while it is pinned, and an array stays until its elements are archived.
  */
 export function canArchive({ pins, array }: Task): boolean {
-  return pins === 0 && (array?.kept ?? 0) === 0;
+  return pins === 0 && (array?.storedElements ?? 0) === 0;
 }
 
 function estimateBytes({ payload, request }: Task): number {

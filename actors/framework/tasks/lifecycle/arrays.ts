@@ -166,7 +166,7 @@ export class ArrayController {
       pins: 0,
     };
     array.array!.live.set(position, element);
-    lifecycle.accept(element, { atMs: clock.wallMs() });
+    lifecycle.admit(element, { atMs: clock.wallMs() });
   }
 
   private markRunning(array: Task): void {

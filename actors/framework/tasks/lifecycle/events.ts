@@ -7,7 +7,7 @@ import type { TaskEvent } from '../../../../protocol/tasks/task-views.ts';
 import type { BundledDeps } from '../../../client/system/bundled-framework.ts';
 import type { Task, TransitionDetails } from '../model/task.ts';
 
-type PublisherDeps = Pick<BundledDeps, 'cluster' | 'ports' | 'afterwards'>;
+type PublisherDeps = Pick<BundledDeps, 'cluster' | 'ports' | 'afterCommit'>;
 
 export class TaskEventPublisher {
   private readonly deps: PublisherDeps;

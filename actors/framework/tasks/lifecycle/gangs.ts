@@ -5,7 +5,7 @@
  * happens when rank 0 finishes.
  */
 
-import type { TaskStatus } from '../../../../protocol/frameworks/framework-api.ts';
+import type { TaskStatus } from '../../../../protocol/frameworks/framework-events.ts';
 import type { Used } from '../../../../protocol/tasks/task-views.ts';
 import type { Scheduler } from '../../sdk/scheduler.ts';
 import type { TaskEventType } from '../model/chart.ts';

@@ -1,7 +1,7 @@
 /** Maps the master's status updates to events of the task statechart. */
 
 import { limits } from '../../../../protocol/core/limits.ts';
-import type { TaskStatus } from '../../../../protocol/frameworks/framework-api.ts';
+import type { TaskStatus } from '../../../../protocol/frameworks/framework-events.ts';
 import { HEALTH_REASON } from '../../../../protocol/tasks/check-results.ts';
 import {
   agentLossReasons,

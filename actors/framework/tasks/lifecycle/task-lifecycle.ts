@@ -113,7 +113,7 @@ export class TaskLifecycle {
   }
 
   /** Adds a validated new task to the store, and queues it unless it is blocked. */
-  accept(task: Task, details: TransitionDetails): void {
+  admit(task: Task, details: TransitionDetails): void {
     this.deps.taskStore.addNew(task);
     this.inspected?.added(task);
     this.deps.metrics.onAdded(task);

@@ -5,7 +5,7 @@
 
 import { parseJoinedHost } from '../../../../protocol/agents/agent-ids.ts';
 import type { AgentId } from '../../../../protocol/core/ids.ts';
-import type { Offer } from '../../../../protocol/frameworks/framework-api.ts';
+import type { Offer } from '../../../../protocol/frameworks/framework-events.ts';
 import { EVERYWHERE } from '../../../../protocol/resources/constraints.ts';
 import { DEFAULT_CPUS } from '../../../../protocol/resources/defaults.ts';
 import { toMesos } from '../../../../protocol/resources/mesos-resources.ts';

@@ -44,7 +44,7 @@ export class ArrayProgress {
    * The number of elements in the task store, including ended ones. The array is archived after
    * them.
    */
-  kept = 0;
+  storedElements = 0;
   artifacts: ArrayArtifacts | undefined;
   /** The resource usage of the ended elements. */
   used: Used | undefined;

@@ -1,6 +1,6 @@
 /** Records the results of health and readiness checks in a task's attempt. */
 
-import type { TaskStatus } from '../../../../protocol/frameworks/framework-api.ts';
+import type { TaskStatus } from '../../../../protocol/frameworks/framework-events.ts';
 import {
   formatHealth,
   type HealthView,

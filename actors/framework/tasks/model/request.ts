@@ -30,10 +30,10 @@ export function applyChanges(request: TaskRequest, changes: TaskChanges): TaskRe
  */
 export function validateTimes({ beginAtMs = 0, deadlineAtMs }: TaskRequest, nowMs: number): void {
   if (deadlineAtMs === undefined || deadlineAtMs > Math.max(beginAtMs, nowMs)) return;
-  const problem = deadlineAtMs <= nowMs ? 'has passed' : 'is not after the begin time';
+  const violation = deadlineAtMs <= nowMs ? 'has passed' : 'is not after the begin time';
   throw new MesozooError(
     'BAD_REQUEST',
-    `deadlineAtMs: the deadline ${problem}; choose a later one`,
+    `deadlineAtMs: the deadline ${violation}; choose a later one`,
   );
 }
 

@@ -54,7 +54,7 @@ export function selectPage(
     if (matches(columns)) page.offer(columns);
   }
   if (query.states?.some(isFinal) !== false)
-    for (const place of listArchived(taskStore, query)) page.offer(place);
+    for (const position of listArchived(taskStore, query)) page.offer(position);
   return page;
 }
 

@@ -57,7 +57,7 @@ export function* applyToMatches(
 function findArrayTargets(
   taskStore: TaskStore,
   array: Task,
-  { elements, uncreated: toBeMade }: MatchedElements,
+  { elements, uncreated: uncreatedCount }: MatchedElements,
   action: BulkRequest['do'],
 ): readonly Target[] {
   const progress = array.array!;
@@ -66,7 +66,7 @@ function findArrayTargets(
     .filter((element) => isApplicable(action, element));
   const includesUncreated =
     action === 'hold' || action === 'release' ? progress.held === (action === 'release') : true;
-  const uncreated = includesUncreated ? toBeMade : 0;
+  const uncreated = includesUncreated ? uncreatedCount : 0;
   const { waiting, running } = toArrayView(progress);
   const count = selected.length + uncreated;
   if (count === 0 || array.chart.isFinal) return [];
@@ -101,7 +101,7 @@ export function* retryMatches(
    * Without `ended`, the whole task is retried, including array elements that were cancelled before
    * creation.
    */
-  const selected: { line: Columns; ended?: readonly Columns[] }[] = [];
+  const selected: { row: Columns; ended?: readonly Columns[] }[] = [];
   yield* matches.each((row) => {
     const matched = elements.get(row.id);
     const ended = matched?.elements.filter(isSelected) ?? [];
@@ -111,11 +111,11 @@ export function* retryMatches(
       (matched === undefined ||
         (matched.hasAllUnfinished && ended.every(({ state }) => state !== 'TASK_FINISHED')));
     if ((isWhole || ended.length > 0) && !forbidden.skips(row, ended.length || 1))
-      selected.push(isWhole ? { line: row } : { line: row, ended });
+      selected.push(isWhole ? { row } : { row, ended });
   });
   validateRetryCount(selected.length);
   const targets: RetryTarget[] = [];
-  for (const { line: row, ended } of selected.sort((a, b) => a.line.number - b.line.number)) {
+  for (const { row, ended } of selected.sort((a, b) => a.row.number - b.row.number)) {
     const task = taskStore.find(row.id as TaskId);
     if (task !== undefined && isRetryCandidate(taskStore, task, request))
       targets.push({
@@ -145,7 +145,7 @@ class ForbiddenCounter {
     if (mayManage(this.caller, owner, queue)) return false;
     this.skipped ??= {
       count: 0,
-      why: `only ${owner}, managers of ${queue} and operators may do this`,
+      reason: `only ${owner}, managers of ${queue} and operators may do this`,
     };
     this.skipped.count += count;
     return true;

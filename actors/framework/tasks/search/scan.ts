@@ -148,23 +148,23 @@ export class ScanResult {
  * counted once.
  */
 export function* scan(
-  present: LiveSnapshot,
-  past: HistorySnapshot,
+  live: LiveSnapshot,
+  archived: HistorySnapshot,
   query: Query,
 ): Steps<ScanResult> {
-  const pastArrays = [...past.arrays];
+  const archivedArrays = [...archived.arrays];
   const found = new ScanResult(query);
-  for (const block of [...past.tasks.blocks(), ...present.blocks]) {
+  for (const block of [...archived.tasks.blocks(), ...live.blocks]) {
     found.addBlock(block());
     yield;
   }
   const arrays = new BlockTable();
-  yield* forEachInSteps(pastArrays, (array) => arrays.push(array));
-  yield* forEachInSteps(present.arrays, (array) => arrays.push(toColumns(array)));
-  let at = -pastArrays.length;
+  yield* forEachInSteps(archivedArrays, (array) => arrays.push(array));
+  yield* forEachInSteps(live.arrays, (array) => arrays.push(toColumns(array)));
+  let at = -archivedArrays.length;
   for (const buildBlock of arrays.blocks()) {
     const block = buildBlock();
-    found.addArrays(block, (row) => present.arrays[at + row]);
+    found.addArrays(block, (row) => live.arrays[at + row]);
     at += block.rows.length;
     yield;
   }

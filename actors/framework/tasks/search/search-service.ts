@@ -131,7 +131,7 @@ export class SearchService {
     for (const taskId of ids) {
       const task = this.deps.taskStore.find(taskId as TaskId);
       rows.push(
-        task ? builder.buildRow(task, list.elementCount(taskId)) : { taskId, forgotten: true },
+        task ? builder.buildRow(task, list.elementCount(taskId)) : { taskId, pruned: true },
       );
       yield;
     }

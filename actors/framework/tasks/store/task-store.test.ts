@@ -6,12 +6,12 @@ import { type TaskPhase, taskChart } from '../model/chart.ts';
 import type { Task } from '../model/task.ts';
 import { TaskStore } from './task-store.ts';
 
-let lastOrder = 0;
+let lastNumber = 0;
 function createTask(id: string, value: TaskPhase): Task {
   return {
     id: id as TaskId,
     owner: 'local',
-    order: ++lastOrder,
+    order: ++lastNumber,
     submittedAtMs: 0,
     request: submitRequest.parse({ name: 't', command: 'true' }),
     chart: taskChart.restore({

@@ -36,7 +36,7 @@ export class TaskStore {
   private readonly endedTasks = new Set<Task>();
   /** Unwritten changes, in the order in which the tasks first changed. */
   private dirty: Changes = new Map();
-  private lastOrder = 0;
+  private lastNumber = 0;
   /** Called for each task that is added or changed. */
   readonly changeListeners: ((task: Task) => void)[] = [];
   /** Called for each task that is removed. */
@@ -84,13 +84,13 @@ export class TaskStore {
     return this.endedTasks;
   }
 
-  nextOrder(): number {
-    return this.lastOrder + 1;
+  nextNumber(): number {
+    return this.lastNumber + 1;
   }
 
   /** Skips the task numbers that archived tasks have used. */
-  skipOrders(upTo: number): void {
-    this.lastOrder = Math.max(this.lastOrder, upTo);
+  skipNumbers(upTo: number): void {
+    this.lastNumber = Math.max(this.lastNumber, upTo);
   }
 
   /** Adds a task that is already in the tree. */
@@ -135,7 +135,7 @@ export class TaskStore {
     this.tasks.delete(task.id);
     this.endedTasks.delete(task);
     this.adjustCount(task, task.chart.state, -1);
-    if (task.element !== undefined) task.element.array.array!.kept -= 1;
+    if (task.element !== undefined) task.element.array.array!.storedElements -= 1;
     for (const listener of this.removalListeners) listener(task);
   }
 
@@ -162,10 +162,10 @@ export class TaskStore {
   private insert(task: Task): void {
     assert(!this.tasks.has(task.id), `task ${task.id} is already in the store`);
     this.tasks.set(task.id, task);
-    this.lastOrder = Math.max(this.lastOrder, task.order);
+    this.lastNumber = Math.max(this.lastNumber, task.order);
     this.adjustCount(task, task.chart.state, 1);
     if (task.array !== undefined) this.liveArrays.add(task);
-    if (task.element !== undefined) task.element.array.array!.kept += 1;
+    if (task.element !== undefined) task.element.array.array!.storedElements += 1;
     if (task.chart.isFinal) this.recordEnd(task);
     for (const listener of this.changeListeners) listener(task);
   }

@@ -46,7 +46,7 @@ export class TaskDirectories {
    */
   findAgents(
     { request: { cwd, cwdMarker }, owner }: Pick<Task, 'request' | 'owner'>,
-    found: (agents?: readonly AgentId[], probes?: number, problem?: string) => void,
+    found: (agents?: readonly AgentId[], probes?: number, probeError?: string) => void,
     refuse: (error: MesozooError) => void,
   ): void {
     if (cwd === undefined || cwdMarker === undefined) {
@@ -77,10 +77,10 @@ export class TaskDirectories {
     const all = [notify];
     this.probes.set(key, all);
     const directory = { path: cwd, account: this.deps.getAccount(owner) };
-    this.deps.search.find(directory, cwdMarker, (agents, probes, problem) => {
+    this.deps.search.find(directory, cwdMarker, (agents, probes, probeError) => {
       this.probes.delete(key);
       if (agents.length > 0) this.known.set(key, { agents, usedMs: nowMs });
-      for (const each of all) each(agents, probes, problem);
+      for (const each of all) each(agents, probes, probeError);
     });
   }
 
@@ -124,7 +124,7 @@ export function requireDirectoryFound(
   path: string | undefined,
   agents?: readonly AgentId[],
   probes?: number,
-  problem?: string,
+  probeError?: string,
 ): void {
   if (agents?.length !== 0) return;
   if (probes === 0)
@@ -132,10 +132,10 @@ export function requireDirectoryFound(
       'UNAVAILABLE',
       `no agent is connected yet that could have the directory ${path}`,
     );
-  if (problem !== undefined)
+  if (probeError !== undefined)
     throw new MesozooError(
       'NO_DIRECTORY',
-      `no agent can enter the directory ${path} for you: ${problem}`,
+      `no agent can enter the directory ${path} for you: ${probeError}`,
     );
   throw new MesozooError(
     'NO_DIRECTORY',

@@ -26,7 +26,7 @@ export function planTask(
     { request: toResourceRequest({ request, owner }, directoryAgents) },
     (result) => {
       if (!result.ok) throw result.error;
-      const { would_run_on: place, why = 'it would wait for its turn', ...rest } = result.reply;
+      const { would_run_on: placement, why = 'it would wait for its turn', ...rest } = result.reply;
       const blocked = { runsNow: false, waitingFor: 'dependencies', dependencies } as const;
       if (impossibleReason !== undefined)
         respond({
@@ -47,7 +47,7 @@ export function planTask(
           waitingFor: 'release',
           why: `it would be held; once released, ${why}`,
         });
-      else respond({ runsNow: place !== undefined, why, ...place, ...rest });
+      else respond({ runsNow: placement !== undefined, why, ...placement, ...rest });
     },
   );
 }

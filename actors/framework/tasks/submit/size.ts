@@ -20,7 +20,7 @@ export function validateSize(submission: Submission): void {
   if (bytes > limits.storedTaskBytes)
     throw new MesozooError(
       'PAYLOAD_TOO_LARGE',
-      `the task would be kept in ${bytes} bytes, more than ${limits.storedTaskBytes}: ${
+      `the task would be stored in ${bytes} bytes, more than ${limits.storedTaskBytes}: ${
         request.labels?.retryOf === undefined
           ? 'send fewer files, variables or values'
           : 'retry its elements in smaller ranges'

@@ -16,11 +16,11 @@ test('at the limit, a new task is rejected but a repeated submission succeeds', 
     get: (id: string) => (id === old.id ? old : undefined),
   } as unknown as TaskStore;
   const random = { next: () => 0.5, bytes: () => new Uint8Array() };
-  const parts = { taskStore, random } as unknown as SubmitDeps;
-  expect(() => submitTask(parts, { owner: 'local', request: request() })).toThrow(
-    /200000 tasks wait or run/,
+  const deps = { taskStore, random } as unknown as SubmitDeps;
+  expect(() => submitTask(deps, { owner: 'local', request: request() })).toThrow(
+    /200000 tasks are already waiting or running/,
   );
-  expect(submitTask(parts, { owner: 'local', request: old.request })).toBe(old);
+  expect(submitTask(deps, { owner: 'local', request: old.request })).toBe(old);
 });
 
 test.each([

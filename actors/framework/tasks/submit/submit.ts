@@ -75,7 +75,7 @@ export function submitTask(
   const task: Task = {
     id,
     owner,
-    order: taskStore.nextOrder(),
+    order: taskStore.nextNumber(),
     submittedAtMs: atMs,
     request,
     payload,
@@ -91,7 +91,7 @@ export function submitTask(
     pins: 0,
   };
   if (task.array !== undefined) task.array.artifacts = artifacts;
-  lifecycle.accept(task, { atMs });
+  lifecycle.admit(task, { atMs });
   return task;
 }
 
