@@ -558,7 +558,7 @@ describe('finished tasks', () => {
 });
 
 test('a key that is used again after its time makes a new attempt', () => {
-  const { cluster, master } = started({ bounds: { timeMs: 5_000 } });
+  const { cluster, master } = started({ historyLimits: { timeMs: 5_000 } });
   const agent = cluster.agent('a1', master);
   cluster.run(50);
   const once = () => cluster.submit({ name: 'once', idempotencyKey: 'k' });

@@ -159,7 +159,7 @@ class MesozooError(Exception):
 _REJECTED = {"UNAVAILABLE", "NOT_LEADER", "TOO_MANY_REQUESTS"}
 _INDEFINITE = {"TIMEOUT", "CONNECTION_LOST"}
 _CREDENTIALS = {"user", "token", "user_credentials", "nkeys_seed", "nkeys_seed_str"}
-_REPLY_TIMEOUT_SECONDS = 6
+_REPLY_SECONDS = 6
 _WAIT_SECONDS = 3
 _TASKS_PER_WAIT = 1000
 
@@ -223,7 +223,8 @@ class Cluster:
 
     async def explain(self, task_id: str) -> str:
         """Explains the task's state in one sentence."""
-        return str((await self.request("task.explain", {"taskId": task_id}, repeatable=True))["why"])
+        reply = await self.request("task.explain", {"taskId": task_id}, repeatable=True)
+        return str(reply["why"])
 
     async def kill(self, task_id: str) -> None:
         """Returns without waiting for the task to end. Ignores a task that has already ended."""
@@ -280,13 +281,13 @@ class Cluster:
         # os.environ is a Mapping, but not a dict.
         payload = json.dumps(request, default=dict).encode()
         try:
-            message = await self.connection.request(subject, payload, timeout=_REPLY_TIMEOUT_SECONDS)
+            message = await self.connection.request(subject, payload, timeout=_REPLY_SECONDS)
         except nats.errors.NoRespondersError as cause:
             raise MesozooError("UNAVAILABLE", f"no master listens on {subject}", True) from cause
         except nats.errors.TimeoutError as cause:
             raise MesozooError("TIMEOUT", f"no reply on {subject}", False) from cause
         except nats.errors.MaxPayloadError as cause:
-            raise MesozooError("PAYLOAD_TOO_LARGE", "request exceeds the NATS limit", True) from cause
+            raise MesozooError("PAYLOAD_TOO_LARGE", "request is too large", True) from cause
         reply: dict[str, Any] = json.loads(message.data)
         if error := reply.get("error"):
             raise MesozooError(error["code"], error["message"], error["definite"])
@@ -370,6 +371,7 @@ def _submit_environment(request: Request, here: bool) -> Iterator[Mapping[str, o
     marker.touch()
     try:
         variables = {**os.environ, **request.get("sealedEnv", {})}
-        yield {**request, "cwd": str(marker.parent), "cwdMarker": marker.name, "sealedEnv": variables}
+        directory = {"cwd": str(marker.parent), "cwdMarker": marker.name}
+        yield {**request, **directory, "sealedEnv": variables}
     finally:
         marker.unlink()

@@ -74,5 +74,5 @@ test('a cursor for a deleted task works in id order, and is rejected in submissi
       (t) => t.taskId,
     );
   expect(list('id')).toEqual(['c']);
-  expect(() => list('newest')).toThrow(/there is no task b any more/);
+  expect(() => list('newest')).toThrow(/task b no longer exists/);
 });
