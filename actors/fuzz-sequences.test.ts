@@ -118,7 +118,7 @@ test('many large unacknowledged updates fit into messages and znodes', {
   for (const { data } of cluster.cluster.coord.nodes.values())
     expect(data?.length ?? 0).toBeLessThanOrEqual(limits.znodeDataBytes);
   cluster.run(30_000);
-  expect(cluster.framework.heard).toEqual(
+  expect(cluster.framework.received).toEqual(
     expect.arrayContaining(names.map((name) => `${name} TASK_FINISHED`)),
   );
 });

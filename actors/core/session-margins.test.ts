@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { limits } from '../../protocol/core/limits.ts';
 import { computeTiming } from '../client/session/timing.ts';
-import { defaultTiming } from '../coord/server/options.ts';
+import { defaultTiming } from '../coord/config/timing.ts';
 import { expiryGraceMs, localReplyWindowMs, zookeeperReadTimeoutMs } from './session-margins.ts';
 
 const { housekeepingMs, heartbeatMs } = defaultTiming;

@@ -80,14 +80,14 @@ export interface HistoryQuery {
  */
 export interface HistoryChange {
   readonly records: readonly HistoryRecord[];
-  readonly mark?: Watermark | undefined;
+  readonly watermark?: Watermark | undefined;
   readonly nowMs: number;
   readonly oldestMs: number;
   readonly bytesMax: number;
 }
 
 export interface HistorySummary {
-  readonly marks: readonly Watermark[];
+  readonly watermarks: readonly Watermark[];
   readonly tasks: number;
   /** The sum of `estimateRecordBytes` over the tasks. */
   readonly bytes: number;

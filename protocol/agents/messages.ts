@@ -9,7 +9,6 @@
 
 import {
   bytes,
-  type Check,
   type Checked,
   check,
   createMessageReader,
@@ -28,64 +27,32 @@ import {
   table,
   text,
 } from '../core/checks.ts';
-import type { AgentId, AttemptId, Epoch, MasterId, TaskId } from '../core/ids.ts';
 import { limits } from '../core/limits.ts';
 import type { ExecutorInfo, ExecutorProgram, StatusDetails } from '../frameworks/executor-api.ts';
 import type { FrameworkInfo } from '../frameworks/framework-info.ts';
-import {
-  isCustomName,
-  listCustomNames,
-  type Resources,
-  scalarNames,
-} from '../resources/resources.ts';
 import { checkResults } from '../tasks/check-results.ts';
 import { signalTargets, taskSignals } from '../tasks/spec/signals.ts';
-import { markerFilePattern, type TaskInfo } from '../tasks/spec/task-info.ts';
+import type { TaskInfo } from '../tasks/spec/task-info.ts';
 import { type TaskState, taskReasons } from '../tasks/task-states.ts';
 import { terminalSize } from './attachment.ts';
-
-// Ids are used as subject tokens and file names.
-const agentId = matching<AgentId>(/^[A-Za-z0-9_-]{1,128}$/);
-const masterId = matching<MasterId>(/^[A-Za-z0-9_-]{1,128}$/);
-/** `<taskId>.<submission>.<number>`. */
-const attemptId = matching<AttemptId>(
-  /^[A-Za-z0-9][A-Za-z0-9_-]{0,127}(\.[A-Za-z0-9]{1,16}){1,2}$/,
-);
-const topic = matching<TaskId>(/^[A-Za-z0-9][A-Za-z0-9_-]{0,127}$/);
-const requestId = text(128);
-const token = matching(/^[A-Za-z0-9_-]{0,64}$/);
-const markerFileName = matching(markerFilePattern);
-const epoch = integer<Epoch>();
-const number = integer(1);
-const milliseconds = numberIn(0, Number.MAX_SAFE_INTEGER);
-/** A wall time, up to the maximum of a JavaScript Date. */
-const timestampMs = numberIn(0, 8.64e15);
-const amount = numberIn(0, limits.memMiBMax);
-const longText = text(64 * 1024);
-const requestText = text(limits.taskRequestBytes);
-const execOutput = text(limits.execOutputBytes);
-
-const PORT_MAX = 65_535;
-const resources: Check<Resources> = check((value) => {
-  if (!isMap(value) || !Array.isArray(value.ports)) return false;
-  for (const name of scalarNames) if (!amount(value[name])) return false;
-  for (const name of listCustomNames(value as Resources))
-    if (!isCustomName(name) || !amount(value[name])) return false;
-  return arePorts(value.ports);
-});
-
-/** Checks that the ranges ascend and do not overlap. */
-function arePorts(ranges: readonly unknown[]): boolean {
-  let before = -1;
-  for (const range of ranges) {
-    if (!Array.isArray(range) || range.length !== 2) return false;
-    const [first, last] = range as unknown[];
-    if (!Number.isSafeInteger(first) || !Number.isSafeInteger(last)) return false;
-    if ((first as number) <= before || (last as number) < (first as number)) return false;
-    before = last as number;
-  }
-  return before <= PORT_MAX;
-}
+import {
+  agentId,
+  amount,
+  attemptId,
+  epoch,
+  execOutput,
+  longText,
+  markerFileName,
+  masterId,
+  milliseconds,
+  number,
+  requestId,
+  requestText,
+  resources,
+  timestampMs,
+  token,
+  topic,
+} from './message-fields.ts';
 
 // ── Master to agent ─────────────────────────────────────────────────────────────────────────────────────────
 

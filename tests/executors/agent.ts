@@ -1,11 +1,11 @@
 /** As much of an agent as its executors need, over real processes. */
 
 import { join } from 'node:path';
-import type { LastingExecutor, Launched } from '../../actors/agent/executors/contract.ts';
+import type { Launched, ProcessBackedExecutor } from '../../actors/agent/executors/contract.ts';
 import { processExecutor } from '../../actors/agent/executors/process.ts';
-import { readTask } from '../../actors/agent/launch/launch-spec.ts';
+import { parseTask } from '../../actors/agent/launch/launch-spec.ts';
 import type { Handle } from '../../actors/agent/model/attempt.ts';
-import type { OrderedTask } from '../../actors/agent/model/task.ts';
+import type { AssignedTask } from '../../actors/agent/model/task.ts';
 import { type TaskDescription, taskInfo } from '../../actors/framework/sdk/task-info.ts';
 import type { ExecExit, ExecSpec } from '../../actors/ports/exec.ts';
 import type { ProcessEnd } from '../../actors/ports/processes.ts';
@@ -28,23 +28,23 @@ export interface AgentSettings extends ContainerOptions {
 }
 
 export interface Running {
-  readonly task: OrderedTask;
+  readonly task: AssignedTask;
   readonly handle: Handle;
   readonly ended: Promise<ProcessEnd>;
 }
 
-export function taskOf(wish: Wish): OrderedTask {
+export function taskOf(wish: Wish): AssignedTask {
   const attemptId = `${crypto.randomUUID().slice(0, 8)}.1` as AttemptId;
   const on = { agent_id: { value: 'agent' } };
-  const info = readTask(taskInfo({ id: attemptId, on, resources: RESOURCES, ...wish }), seal);
-  if ('problem' in info) throw new Error(info.problem);
+  const info = parseTask(taskInfo({ id: attemptId, on, resources: RESOURCES, ...wish }), seal);
+  if ('error' in info) throw new Error(info.error);
   return { attemptId, info, executor: 'process' };
 }
 
 export class TestAgent {
   readonly settings: AgentSettings;
   processes!: ContainedProcesses;
-  executor!: LastingExecutor;
+  executor!: ProcessBackedExecutor;
 
   constructor(settings: AgentSettings) {
     this.settings = settings;
@@ -68,11 +68,11 @@ export class TestAgent {
     this.processes.close();
   }
 
-  launch(task: OrderedTask): Promise<Launched> {
+  launch(task: AssignedTask): Promise<Launched> {
     return new Promise((answer) => this.executor.launch(task, answer));
   }
 
-  async start(task: OrderedTask): Promise<Running> {
+  async start(task: AssignedTask): Promise<Running> {
     const handle = await this.launch(task);
     if ('failure' in handle) throw new Error(String(handle.failure));
     return this.adopt({ task, handle });
@@ -87,7 +87,7 @@ export class TestAgent {
   }
 
   /** To its end. */
-  async run(task: OrderedTask) {
+  async run(task: AssignedTask) {
     const end = await (await this.start(task)).ended;
     return { ...end, stdout: this.output(task), stderr: this.output(task, 'stderr') };
   }
@@ -110,13 +110,13 @@ export class TestAgent {
     return { command, output, ended };
   }
 
-  output({ attemptId }: OrderedTask, stream: 'stdout' | 'stderr' = 'stdout'): string {
+  output({ attemptId }: AssignedTask, stream: 'stdout' | 'stderr' = 'stdout'): string {
     const read = this.processes.readOutput(attemptId, stream, 0, 2 ** 22);
     return Buffer.from(read?.bytes ?? []).toString();
   }
 
   /** Of a file in its sandbox. */
-  pathOf({ attemptId }: OrderedTask, name: string): string {
+  pathOf({ attemptId }: AssignedTask, name: string): string {
     return join(this.settings.data, 'sandboxes', attemptId, 'work', name);
   }
 

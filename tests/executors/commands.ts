@@ -261,7 +261,7 @@ export function contains(at: Setting): void {
     // In truth /dev/zero and /dev/full.
     execFileSync('sh', ['-c', `mknod -m 666 ${own} c 1 5; mknod -m 666 ${other} c 1 7`]);
     const gpus = {
-      given: [{ id: 'GPU-0', index: 0, deviceNode: own }],
+      assigned: [{ id: 'GPU-0', index: 0, deviceNode: own }],
       closedNodes: [other!],
       sharedNodes: [],
     };

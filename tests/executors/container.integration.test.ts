@@ -88,7 +88,7 @@ describe.skipIf(await ensurePrograms())('the executor container', () => {
       resources: { ...RESOURCES, ports: [[31_000, 31_000]] },
     };
     const running = await at.start(`echo served >index.html; httpd -p 80; ${WAIT}`, wish);
-    const { id, address } = at.agent.executor.containerStatusOf!(running.handle)!;
+    const { id, address } = at.agent.executor.getContainerStatus!(running.handle)!;
     for (const place of ['127.0.0.1:31000', address])
       expect(await engine.inNetwork(BUSYBOX, 'wget', '-Y', 'off', '-qO-', `http://${place}/`)).toBe(
         'served\n',
@@ -145,7 +145,7 @@ describe.skipIf(await ensurePrograms())('the executor container', () => {
   });
 
   describe('when the engine goes', () => {
-    const LOST = { kind: 'vanished', why: expect.stringContaining('engine was restarted') };
+    const LOST = { kind: 'vanished', reason: expect.stringContaining('engine was restarted') };
     const POLITE = `trap "exit 0" TERM; ${WAIT}`;
 
     it('can kill, starts nothing, and calls lost what the next engine ends', async () => {

@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { Engine } from '../../runtime/agent/containers/docker/engine.ts';
-import { which } from '../../supervisor/nats/nats-server.ts';
+import { which } from '../../supervisor/core/programs.ts';
 import { BUSYBOX } from './programs.ts';
 
 export const IMAGE = 'busybox:test';

@@ -2,15 +2,15 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { readTask } from '../../actors/agent/launch/launch-spec.ts';
-import type { OrderedTask } from '../../actors/agent/model/task.ts';
+import { parseTask } from '../../actors/agent/launch/launch-spec.ts';
+import type { AssignedTask } from '../../actors/agent/model/task.ts';
 import { Seal } from '../../actors/shared/auth/seal.ts';
 import type { AttemptId } from '../../protocol/core/ids.ts';
 import { fromJson } from '../../protocol/mesos/codec/json-reader.ts';
 import { IMAGE, type TestEngine } from './engine.ts';
 import { type Setting, soon, WAIT } from './setting.ts';
 
-function taskOf(command: object, container: object, more: object = {}): OrderedTask {
+function taskOf(command: object, container: object, more: object = {}): AssignedTask {
   const resources = Object.entries({ cpus: 0.5, mem: 64, gpus: 0 }).map(([name, value]) => ({
     name,
     type: 'SCALAR',
@@ -31,8 +31,8 @@ function taskOf(command: object, container: object, more: object = {}): OrderedT
       ...container,
     },
   };
-  const info = readTask(fromJson('TaskInfo', sent), new Seal('system:secret'));
-  if ('problem' in info) throw new Error(info.problem);
+  const info = parseTask(fromJson('TaskInfo', sent), new Seal('system:secret'));
+  if ('error' in info) throw new Error(info.error);
   return {
     attemptId: `${crypto.randomUUID().slice(0, 8)}.1` as AttemptId,
     info,
@@ -85,7 +85,7 @@ export function runsWhatFrameworksSend(at: Setting, engine: () => TestEngine): v
     );
     const running = await at.agent.start(task);
     await soon(() => at.agent.output(task)).toContain('ready');
-    const { id, address } = at.agent.executor.containerStatusOf!(running.handle)!;
+    const { id, address } = at.agent.executor.getContainerStatus!(running.handle)!;
     const inspected = await engine().ask(`GET /containers/${id}/json`);
     at.release(running);
     await running.ended;

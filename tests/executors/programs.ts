@@ -2,7 +2,7 @@
 
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { which } from '../../supervisor/nats/nats-server.ts';
+import { which } from '../../supervisor/core/programs.ts';
 import { installPackages } from '../support/packages.ts';
 
 export const BUSYBOX = '/bin/busybox';

@@ -11,7 +11,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, vi } from 'vitest';
-import type { OrderedTask } from '../../actors/agent/model/task.ts';
+import type { AssignedTask } from '../../actors/agent/model/task.ts';
 import { allStats, isGone, readEnvironment } from '../../runtime/agent/processes/linux/proc.ts';
 import { type Running, TestAgent, taskOf, type Wish } from './agent.ts';
 import type { TestEngine } from './engine.ts';
@@ -60,7 +60,7 @@ export class Setting {
     });
   }
 
-  task(command: string | undefined, wish: Wish = {}): OrderedTask {
+  task(command: string | undefined, wish: Wish = {}): AssignedTask {
     return taskOf({ ...this.common, command, ...wish });
   }
 

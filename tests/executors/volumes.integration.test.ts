@@ -54,7 +54,7 @@ describe.skipIf(await ensurePrograms())('a process', () => {
       `${WAIT}; cd /sys/fs/cgroup; cat cpu${group('cpu')}/cpu.shares .${group('')}/cpu.weight`,
       { user: 'root' },
     );
-    at.agent.executor.weigh!(running.handle, 3);
+    at.agent.executor.setCpuWeight!(running.handle, 3);
     at.release(running);
     await running.ended;
     expect(at.agent.output(running.task)).toMatch(/^(3072|300)$/m);

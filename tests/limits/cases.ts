@@ -9,7 +9,7 @@ type Cases = Readonly<Record<string, (rig: Rig) => Promise<void>>>;
 
 const MIB = 1024 * 1024;
 const take = (mib: number) => `dd if=/dev/zero of=/dev/null bs=${mib}M count=1`;
-const small = { bounds: { cpus: 1, memMiBMax: 32 } };
+const small = { cgroupLimits: { cpus: 1, memMiBMax: 32 } };
 /** Leaves session and parent, heeds no SIGTERM, and tells its pid. */
 const DAEMON = `(setsid sh -c 'trap "" TERM; echo $$; exec sleep 600' &)`;
 /** Not even its environment says whose it is. */

@@ -7,7 +7,7 @@
 import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { which } from '../../supervisor/nats/nats-server.ts';
+import { which } from '../../supervisor/core/programs.ts';
 import { installPackages } from '../support/packages.ts';
 import { outputOf } from './output-of.ts';
 

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { chmodSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { attributesOf, requireIsolation } from '../../actors/agent/model/capabilities.ts';
+import { requireIsolation, toAttributes } from '../../actors/agent/model/capabilities.ts';
 import { isGone, readStat } from '../../runtime/agent/processes/linux/proc.ts';
 import { casesOfEnds, casesOfLimits } from './cases.ts';
 import { AWAIT_GO, Rig, until } from './rig.ts';
@@ -19,7 +19,7 @@ describe('without cgroups', () => {
 
   it('an agent says what it lacks, and why', () => {
     const abilities = newRig({ cgroupRoot: '/no/such/group' }).cgroups.abilities();
-    expect(attributesOf(abilities)).toMatchObject({ cgroups: 'no', 'limits.mem': 'no' });
+    expect(toAttributes(abilities)).toMatchObject({ cgroups: 'no', 'limits.mem': 'no' });
     expect(() => requireIsolation(abilities)).toThrow(/lacks limits.mem.*--cgroup-root/);
   });
 
@@ -43,7 +43,7 @@ describe.runIf(process.getuid?.() === 0)('with cgroups', () => {
 
   it('a device is closed where the agent says that it can be, unless it is given', async () => {
     const rig = newRig();
-    const canClose = attributesOf(rig.cgroups.abilities())['limits.devices'] === 'yes';
+    const canClose = toAttributes(rig.cgroups.abilities())['limits.devices'] === 'yes';
     const devices = { closed: ['/dev/zero', '/dev/full', '/dev/gone'], given: ['/dev/full'] };
     const look = 'for name in zero full urandom; do head -c0 /dev/$name && echo $name; done';
     expect((await rig.run(look, { devices })).output).toBe(

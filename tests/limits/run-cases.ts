@@ -2,7 +2,7 @@
  * `node run-cases.ts [PATTERN]`, for another account or another kernel: prints what an agent can do here, and runs the
  * cases that this allows. The first that fails ends it.
  */
-import { attributesOf, lineOf } from '../../actors/agent/model/capabilities.ts';
+import { formatCapabilities, toAttributes } from '../../actors/agent/model/capabilities.ts';
 import { casesOfEnds, casesOfLimits } from './cases.ts';
 import { Rig } from './rig.ts';
 
@@ -12,8 +12,8 @@ const chosen = new RegExp(process.argv[2] ?? '');
 const first = new Rig();
 const abilities = first.cgroups.abilities();
 await first.close();
-console.log(lineOf(abilities));
-const cases = { ...casesOfEnds, ...(attributesOf(abilities).cgroups !== 'no' && casesOfLimits) };
+console.log(formatCapabilities(abilities));
+const cases = { ...casesOfEnds, ...(toAttributes(abilities).cgroups !== 'no' && casesOfLimits) };
 for (const [name, check] of Object.entries(cases)) {
   if (!chosen.test(name)) continue;
   console.log(name);

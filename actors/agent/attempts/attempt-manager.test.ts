@@ -153,11 +153,11 @@ describe('resources', () => {
 
   it.each([
     [
-      'ports that somebody has',
+      'ports that are in use',
       { ports: [[31000, 31004]] as const },
       { ports: [[31004, 31005]] as const },
     ],
-    ['ports that the agent has not', {}, { ports: [[31009, 31010]] as const }],
+    ['ports that the agent does not have', {}, { ports: [[31009, 31010]] as const }],
     ['more memory than is left', { mem: 1000 }, { mem: 25 }],
   ])('do not fit: %s', (_what, first, second) => {
     const world = AgentWorld.registered();

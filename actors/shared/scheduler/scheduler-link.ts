@@ -7,8 +7,8 @@ import type {
   CallReply,
   CallType,
   FrameworkCallInput,
-  FrameworkEvent,
 } from '../../../protocol/frameworks/framework-api.ts';
+import type { FrameworkEvent } from '../../../protocol/frameworks/framework-events.ts';
 
 type WithoutSubscription<Call> = Call extends unknown
   ? Omit<Call, 'framework_id' | 'stream_id' | 'sequence' | 'events'>

@@ -120,7 +120,7 @@ function replyTo(asked: Asked): HttpReply {
       },
       write,
       end,
-      cutOff: () => Object.assign(asked, { isClosed: true }),
+      abort: () => Object.assign(asked, { isClosed: true }),
     };
   };
   return reply;

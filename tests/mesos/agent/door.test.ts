@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from 'vitest';
-import { launchOf } from '../../../actors/agent/testing/world.ts';
+import { launchMessage } from '../../../actors/agent/testing/world.ts';
 import type { AttemptId } from '../../../protocol/core/ids.ts';
 import { limits } from '../../../protocol/core/limits.ts';
 import { attachInput, call, outputOf, resized, typed } from './calls.ts';
@@ -23,7 +23,7 @@ const sessionCall = (more = {}) =>
     ...more,
   });
 const session = (more = {}) => world.ask(sessionCall(more));
-const command = () => world.processes.insides.at(-1)!;
+const command = () => world.processes.execs.at(-1)!;
 const figures = () => world.ask({ path: '/metrics/snapshot' }).json;
 
 test('a session runs as its task does, and its end is kept until it is removed', () => {
@@ -142,7 +142,7 @@ test.each([
 ])('refused with %i, and nothing runs: %s', (status, words, request) => {
   const answer = world.ask(request);
   expect([answer.status, answer.text]).toEqual([status, expect.stringContaining(words)]);
-  expect(world.processes.insides).toEqual([]);
+  expect(world.processes.execs).toEqual([]);
 });
 
 test('commands, streams and what is remembered have bounds', () => {
@@ -172,7 +172,7 @@ test('the tasks of a group are nested in the container of their executor, also a
   const membership = { executor: 'pod.1' as AttemptId, executorId: 'pod', isCustom: false, group };
   const framework = { id: { value: 'fw' }, name: 'pods', user: '', failover_timeout: 0 };
   for (const id of group)
-    world.order({ ...launchOf(id), membership, origin: { role: 'web', framework } });
+    world.sendFromMaster({ ...launchMessage(id), membership, origin: { role: 'web', framework } });
   world.run(50);
   world.restart();
   expect(world.ask({ path: '/state' }).json.frameworks[1]).toMatchObject({
@@ -216,5 +216,5 @@ test.each([
     { path: '/files/download?path=/a' },
   ])
     expect([401, 403]).toContain(world.ask(request).status);
-  expect([world.processes.insides.length, world.processes.pipes.size]).toEqual([0, 0]);
+  expect([world.processes.execs.length, world.processes.pipes.size]).toEqual([0, 0]);
 });

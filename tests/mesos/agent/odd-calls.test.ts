@@ -96,11 +96,11 @@ test('the agent lives on, answers each call once, and runs nothing as another ac
     for (const each of steps) {
       answers.push(world.ask(requestOf(each)));
       if (each.afterwards < 4) answers.pop()!.leave();
-      if (each.afterwards === 4) processes.insides.at(-1)?.exit({ failure: 'no room' });
+      if (each.afterwards === 4) processes.execs.at(-1)?.exit({ failure: 'no room' });
       if (each.afterwards === 5) processes.end('terminal.1', { kind: 'vanished' });
       world.run(each.afterwards);
     }
-    for (const inside of processes.insides) {
+    for (const inside of processes.execs) {
       expect(inside.spec.user).toBe('anna');
       inside.exit({ exitCode: 0 });
     }
@@ -108,7 +108,7 @@ test('the agent lives on, answers each call once, and runs nothing as another ac
       processes.end(sandbox, { kind: 'exited', exitCode: 0 });
     world.run(2000);
     expect(answers.filter(({ isEnded }) => !isEnded)).toEqual([]);
-    commands += processes.insides.length;
+    commands += processes.execs.length;
   });
   fc.assert(property, { seed: 18, numRuns: 100 });
   expect(commands).toBeGreaterThan(50);

@@ -63,7 +63,7 @@ function start(more: object = {}): void {
 function ask(who: string | undefined, request: Request) {
   const login = who && { Authorization: `Basic ${btoa(`${who}:${passwords[who]}`)}` };
   const headers = { ...completed(request).headers, ...login };
-  return askDoor(way.door, { ...request, headers }, () => way.run(100));
+  return askDoor(way.httpHandler, { ...request, headers }, () => way.run(100));
 }
 
 const container = () => ({ container_id: idOf(attemptId) });
@@ -160,7 +160,7 @@ describe('with users', () => {
     for (const who of [undefined, 'ada', 'local', 'eve', 'olga'])
       for (const [name, request] of Object.entries(all))
         expect(ask(who, request()).status, `${who} ${name}`).toBe(401);
-    expect([reads, way.processes.insides.length]).toEqual([0, 1]);
+    expect([reads, way.processes.execs.length]).toEqual([0, 1]);
   });
 
   test('a foreign user sees nothing of it, and reaches nothing, though he manages its role', () => {
@@ -171,7 +171,7 @@ describe('with users', () => {
     for (const [name, [request, , status]] of Object.entries(reaches))
       expect(ask('bob', request()).status, name).toBe(status);
     expect(ask('bob', call('KILL_CONTAINER', container())).status).toBe(404);
-    expect([reads, way.processes.insides.length]).toEqual([0, 1]);
+    expect([reads, way.processes.execs.length]).toEqual([0, 1]);
     expect(ask('ada', call('LAUNCH_CONTAINER', launch('old'))).status, 'it runs on').toBe(202);
   });
 
@@ -221,11 +221,11 @@ describe('with users', () => {
     way.cluster.ask('user.password', { name: 'ada', renew: true });
     way.run(1200);
     expect(exec.answer).toMatchObject({
-      error: { message: expect.stringMatching(/another password/) },
+      error: { message: expect.stringMatching(/password of ada has changed/) },
     });
   });
 
-  test('in her own task one stays who is no operator any more', () => {
+  test('in her own task one stays who is no longer an operator', () => {
     const grant = { to: 'ada', right: 'operate' };
     way.cluster.ask('user.grant', grant);
     const session = ask('ada', call('LAUNCH_NESTED_CONTAINER_SESSION', launch('new')));
@@ -244,9 +244,9 @@ describe('with users', () => {
   test('what is done to a container stands in the audit', () => {
     ask('olga', call('KILL_CONTAINER', nested('old')));
     const from = `HTTP 127.0.0.1 at ${way.agent.agentId}`;
-    expect(way.cluster.ask('user.audit', { what: 'agent' }).entries).toMatchObject([
-      { who: 'olga', from, what: 'agent.KILL_CONTAINER', targets: [attemptId] },
-      { who: 'ada', from, what: 'agent.LAUNCH_CONTAINER' },
+    expect(way.cluster.ask('user.audit', { action: 'agent' }).entries).toMatchObject([
+      { user: 'olga', from, action: 'agent.KILL_CONTAINER', targets: [attemptId] },
+      { user: 'ada', from, action: 'agent.LAUNCH_CONTAINER' },
     ]);
   });
 
