@@ -102,7 +102,7 @@ export const overviewRequests = requestSchemas(overviewEndpoints);
 export type OverviewReplies = EndpointReplies<typeof overviewEndpoints>;
 export type OverviewRequestName = keyof typeof overviewRequests;
 
-/** `held`: allocated to tasks and offers. `used`: measured usage of cpus and mem. */
+/** `allocated`: to tasks and offers. `used`: measured usage of cpus and mem. */
 export interface ResourceSummary {
   readonly total: Amounts;
   readonly allocated: Amounts;

@@ -25,11 +25,11 @@ const weight = /"weight" is not valid: expected a number from 0.001 to 1000000 \
 test.each([
   [{ role: 'a', wieght: 1 }, /^unknown field "wieght"$/],
   [{}, /^the field "role" is missing/],
-  [{ role: '' }, /"role" is not valid: the name of a role is empty/],
-  [{ role: '-a' }, /"role" is not valid: no part of a role begins with "-"/],
-  [{ role: 'a/../b' }, /"role" is not valid: no part of a role is "\." or "\.\."/],
-  [{ role: 'a/a' }, /"role" is not valid: the role "a" would lie under itself/],
-  [{ role: 'x/a/b/a' }, /"role" is not valid: the role "a" would lie under itself/],
+  [{ role: '' }, /"role" is not valid: a role name must not be empty/],
+  [{ role: '-a' }, /"role" is not valid: a role component must not begin with "-"/],
+  [{ role: 'a/../b' }, /"role" is not valid: a role component must not be "\." or "\.\."/],
+  [{ role: 'a/a' }, /"role" is not valid: the role "a" cannot be nested under itself/],
+  [{ role: 'x/a/b/a' }, /"role" is not valid: the role "a" cannot be nested under itself/],
   // Valid as a framework's role but not as a znode path: writing it would end the leadership.
   [{ role: '😀' }, /"role" is not valid: the path has the character U\+d83d/],
   [{ role: 'a', weight: 0 }, weight],
@@ -38,7 +38,7 @@ test.each([
   [{ role: 'a', weight: Number.POSITIVE_INFINITY }, weight],
   [{ role: 'a', weight: '2' }, weight],
   [{ role: 'a', priority: 0.5 }, /"priority" is not valid: expected a whole number from -1000000/],
-  [{ role: 'a', tasksMax: -1 }, /"tasksMax" is not valid: expected how many tasks/],
+  [{ role: 'a', tasksMax: -1 }, /"tasksMax" is not valid: expected a number of tasks/],
   [
     { role: 'a', guarantee: 5 },
     /"guarantee" is not valid: expected an amount such as .* \(given: 5\)/,
@@ -47,10 +47,7 @@ test.each([
     { role: 'a', guarantee: { cpus: Number.NaN } },
     /"guarantee.*" is not valid: expected an amount/,
   ],
-  [
-    { role: 'a', maximum: 'cpu=4' },
-    /"maximum" is not valid: there is no resource "cpu": write "cpus"/,
-  ],
+  [{ role: 'a', maximum: 'cpu=4' }, /"maximum" is not valid: unknown resource "cpu": write "cpus"/],
 ])('%j is rejected', (request, message) => {
   const { error } = roleRequests.set.safeParse(request);
   expect(toValidationError(error!, request).message).toMatch(message);

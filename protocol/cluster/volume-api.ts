@@ -1,7 +1,7 @@
 /**
  * The public API for persistent volumes: directories on one agent that outlive their tasks. Users
  * create them with `mz.volume.create` and name them in task requests. Frameworks create them from
- * reserved disk (`disk.persistence` in entries.ts).
+ * reserved disk (`disk.persistence` in mesos-resources.ts).
  */
 
 import { z } from 'zod';

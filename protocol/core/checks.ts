@@ -13,7 +13,7 @@ export interface Check<Value> {
    * The children of the value, each with its name and validator. Used only to locate an invalid
    * field.
    */
-  readonly parts?: (value: unknown) => Iterable<Child>;
+  readonly children?: (value: unknown) => Iterable<Child>;
 }
 type Child = readonly [name: string, value: unknown, check: Check<unknown>];
 
@@ -60,14 +60,14 @@ export function oneOf<Value extends string>(values: readonly Value[]): Check<Val
 
 export function optional<Value>(inner: Check<Value>): Check<Value | undefined> {
   const isValid = (value: unknown) => value === undefined || inner(value);
-  return Object.assign(check<Value | undefined>(isValid), { parts: inner.parts });
+  return Object.assign(check<Value | undefined>(isValid), { children: inner.children });
 }
 
 export function list<Item>(item: Check<Item>): Check<readonly Item[]> {
   const isValid = (value: unknown) =>
     Array.isArray(value) && value.every((element) => item(element));
   return Object.assign(check<readonly Item[]>(isValid), {
-    parts: (value: unknown) =>
+    children: (value: unknown) =>
       Array.isArray(value) ? value.map((element, at): Child => [String(at), element, item]) : [],
   });
 }
@@ -87,7 +87,7 @@ export function record<Spec extends Fields>(fields: Spec): Check<RecordOf<Spec>>
     return true;
   };
   return Object.assign(check<RecordOf<Spec>>(isValid), {
-    parts: (value: unknown) =>
+    children: (value: unknown) =>
       isMap(value) ? names.map((name, at): Child => [name, value[name], checks[at]!]) : [],
   });
 }
@@ -95,7 +95,7 @@ export function record<Spec extends Fields>(fields: Spec): Check<RecordOf<Spec>>
 /** Adds a rule that spans several fields. */
 export function refine<Value>(inner: Check<Value>, rule: (value: Value) => boolean): Check<Value> {
   const isValid = (value: unknown) => inner(value) && rule(value);
-  return Object.assign(check<Value>(isValid), { parts: inner.parts });
+  return Object.assign(check<Value>(isValid), { children: inner.children });
 }
 
 export function isMap(value: unknown): value is Readonly<Record<string, unknown>> {
@@ -107,7 +107,7 @@ export function isMap(value: unknown): value is Readonly<Record<string, unknown>
  * invalid.
  */
 function findInvalidPath(validator: Check<unknown>, value: unknown): string {
-  for (const [name, child, inner] of validator.parts?.(value) ?? []) {
+  for (const [name, child, inner] of validator.children?.(value) ?? []) {
     if (inner(child)) continue;
     const path = findInvalidPath(inner, child);
     return path === '' ? name : `${name}.${path}`;

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { findStrings } from './msgpack-strings.ts';
 
 const packr = new Packr({ useRecords: false });
-const textsOf = (payload: Uint8Array) =>
+const decodeStrings = (payload: Uint8Array) =>
   Array.from(findStrings(payload), (bytes) => Buffer.from(bytes).toString());
 
 test('strings of any length are found between values of every type', () => {
@@ -24,7 +24,7 @@ test('strings of any length are found between values of every type', () => {
   fc.assert(
     fc.property(fc.array(fc.tuple(other, text), { maxLength: 6 }), (pairs) => {
       const texts = pairs.map(([, one]) => one);
-      expect(textsOf(packr.pack({ name: pairs }))).toEqual(['name', ...texts]);
+      expect(decodeStrings(packr.pack({ name: pairs }))).toEqual(['name', ...texts]);
     }),
     { numRuns: 300 },
   );

@@ -1,5 +1,5 @@
 /** A status of a task as Mesos tells it: its states for what is lost, its reasons, and the end of a command in its words. */
-import type { TaskStatus } from '../frameworks/framework-api.ts';
+import type { TaskStatus } from '../frameworks/framework-events.ts';
 import type { TaskReason } from '../tasks/task-states.ts';
 
 export interface ShownStatus

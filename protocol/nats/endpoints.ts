@@ -1,6 +1,6 @@
 /**
  * All NATS endpoints of the leading master, keyed by subject without the cluster name. To add one, add a row to the table
- * of its area (see protocol/core/endpoint.ts); the compiler then asks for its handler.
+ * of its area (see protocol/core/endpoint.ts); the compiler then requires its handler.
  */
 import type { z } from 'zod';
 import { agentLoginEndpoints, userEndpoints } from '../auth/user-api.ts';

@@ -148,7 +148,7 @@ export function createSubjects(cluster: string, owner: string = LOCAL_USER) {
      * id alone, which the Stat of every ephemeral znode reveals, is not enough to act as the
      * session.
      */
-    holder: (member: MemberId, run: string, token: string) =>
+    sessionOwner: (member: MemberId, run: string, token: string) =>
       `${cluster}.session.at.${member}-${run}.${token}`,
     atSessionOwner: (sessionOwner: string, name: ZnodeRequestName | 'ping') =>
       `${sessionOwner}.${name}`,

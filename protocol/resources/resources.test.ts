@@ -70,23 +70,23 @@ test('subtracting and adding back restores the original resources', () => {
       ranges,
       fc.integer({ min: 0, max: 9000 }),
       fc.integer({ min: 0, max: 10 }),
-      (milliCpus, ports, askedMilliCpus, askedPorts) => {
+      (milliCpus, ports, requestedMilliCpus, requestedPorts) => {
         const available = some({ cpus: milliCpus / 1000, ports });
         const taken = takeRequested(available, {
-          cpus: askedMilliCpus / 1000,
+          cpus: requestedMilliCpus / 1000,
           mem: 0,
           disk: 0,
           gpus: 0,
-          ports: askedPorts,
+          ports: requestedPorts,
         });
         expect(taken === undefined).toBe(
-          askedMilliCpus > milliCpus || askedPorts > countPorts(ports),
+          requestedMilliCpus > milliCpus || requestedPorts > countPorts(ports),
         );
         if (taken === undefined) return;
         expect(contains(available, taken)).toBe(true);
         const left = subtractResources(available, taken);
         expect(isNegative(left)).toBe(false);
-        expect(countPorts(left.ports)).toBe(countPorts(ports) - askedPorts);
+        expect(countPorts(left.ports)).toBe(countPorts(ports) - requestedPorts);
         expect(addResources(left, taken)).toEqual(available);
       },
     ),

@@ -13,9 +13,9 @@ test.each([
   ['7 %', { fraction: 0.07 }, '7%'],
   ['33.3%', { fraction: 33.3 / 100 }, '33.3%'],
   ['0%', { fraction: 0 }, '0%'],
-])('%j round-trips through parsing and formatting', (given, bound, text) => {
-  expect(parseQuota(given)).toEqual(bound);
-  expect(formatQuota(parseQuota(given))).toBe(text);
+])('%j round-trips through parsing and formatting', (input, bound, text) => {
+  expect(parseQuota(input)).toEqual(bound);
+  expect(formatQuota(parseQuota(input))).toBe(text);
   expect(parseQuota(text)).toEqual(bound);
 });
 
@@ -27,18 +27,18 @@ describe('is rejected with a reason', () => {
     ['cpus=1=2', 'expected an amount such as'],
     ['101%', 'a percentage is at most 100%'],
     ['-5%', 'expected an amount such as'],
-    ['cpu=4', 'there is no resource "cpu": write "cpus"'],
-    [{ memory: 1 }, 'there is no resource "memory": write "mem"'],
-    ['constructor=1', 'there is no resource "constructor": the name is reserved'],
-    ['__proto__=1', 'there is no resource "__proto__": names of resources are letters'],
+    ['cpu=4', 'unknown resource "cpu": write "cpus"'],
+    [{ memory: 1 }, 'unknown resource "memory": write "mem"'],
+    ['constructor=1', 'unknown resource "constructor": the name is reserved'],
+    ['__proto__=1', 'unknown resource "__proto__": resource names consist of letters'],
     ['cpus=4G', '"cpus" takes a number: cpus=4'],
     ['cpus=-1', '"cpus" takes a number: cpus=4'],
     ['mem=lots', '"mem" takes MiB, or K, M, G or T: mem=8G'],
     ['cpus=1,cpus=2', '"cpus" is given twice'],
     [{ cpus: -1 }, '"cpus" is a number from 0 to 1000000'],
     [{ mem: 8_589_934_592 }, '"mem" is a number from 0 to 1000000000'],
-  ])('%j', (given, problem) => {
-    expect(() => parseQuota(given)).toThrow(SyntaxError);
-    expect(() => parseQuota(given)).toThrow(problem);
+  ])('%j', (input, message) => {
+    expect(() => parseQuota(input)).toThrow(SyntaxError);
+    expect(() => parseQuota(input)).toThrow(message);
   });
 });

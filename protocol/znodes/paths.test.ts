@@ -3,7 +3,7 @@ import { baseName, hashToBucket, parentPath, taskBuckets, validatePath } from '.
 
 describe('pathProblem', () => {
   test.each(['/', '/a', '/a/b', '/a.b/..c', '/zoo keeper/ü', `/${'x'.repeat(4000)}`])(
-    '%s is legal',
+    '%s is valid',
     (path) => {
       expect(validatePath(path)).toBeUndefined();
     },
@@ -23,10 +23,10 @@ describe('pathProblem', () => {
     ['/\uffff', 'U+ffff'],
     [`/${'x'.repeat(5000)}`, 'longer'],
     [`/${'€'.repeat(2000)}`, 'longer'],
-  ])('%j is refused: %s', (path, words) => {
+  ])('%j is rejected: %s', (path, words) => {
     expect(validatePath(path)).toContain(words);
   });
-  test('a sequential create may end with a slash or dots: the counter is a part of the name', () => {
+  test('a sequential path may end with a slash or dots, because a number is appended', () => {
     for (const path of ['/', '/queue/', '/queue/.', '/queue/..'])
       expect(validatePath(path, true)).toBeUndefined();
     expect(validatePath('/queue/./', true)).toContain('relative paths');

@@ -46,7 +46,7 @@ export class MultiUserCluster {
     return answer;
   }
 
-  codeOf(user: string, name: string, request: object = {}): string | undefined {
+  getErrorCode(user: string, name: string, request: object = {}): string | undefined {
     return this.ask(user, name, request).error?.code;
   }
 
@@ -54,7 +54,7 @@ export class MultiUserCluster {
     return this.do(user, 'task.submit', request(more)).taskId;
   }
 
-  stateOf(taskId: string): string {
+  getState(taskId: string): string {
     return this.do('local', 'task.get', { taskId }).state;
   }
 

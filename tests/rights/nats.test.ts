@@ -163,7 +163,7 @@ describe.each(rows)('%s (%s) %j', (name, rule, payload) => {
   test('is denied to unauthorized and unknown users, and changes nothing', () => {
     users.cluster.run(200);
     const before = seen();
-    expect(users.codeOf('nobody', name, payload)).toBe('AUTH_FAILED');
+    expect(users.getErrorCode('nobody', name, payload)).toBe('AUTH_FAILED');
     for (const user of rules[rule].refused) {
       const { error } = users.ask(user, name, payload);
       expect(error?.code, user).toBe('NOT_ALLOWED');

@@ -32,7 +32,7 @@ test('ownership survives failover and archiving; keys, names and singletons are 
   users.cluster.run(2_000);
   failOver(users.cluster);
   expect(users.framework('eve', 'web').heard('ERROR')[0].message).toMatch(/belongs to ada/);
-  expect([ofAda, ofEve, second].map((id) => users.stateOf(id))).toEqual([
+  expect([ofAda, ofEve, second].map((id) => users.getState(id))).toEqual([
     'TASK_RUNNING',
     'TASK_RUNNING',
     'TASK_QUEUED',
@@ -49,7 +49,7 @@ test('ownership survives failover and archiving; keys, names and singletons are 
     sizeMiB: 1,
   });
   const withVolume = request({ volumes: [{ name: 'data' }], command: 'true' });
-  expect(users.codeOf('ada', 'task.submit', withVolume)).toBe('NO_VOLUME');
+  expect(users.getErrorCode('ada', 'task.submit', withVolume)).toBe('NO_VOLUME');
   users.do('eve', 'task.plan', withVolume);
   expect(users.do('ada', 'task.get', { taskId: `${array}_2` })).toMatchObject({
     owner: 'eve',
@@ -63,7 +63,7 @@ test("a role's per-user limit counts by owner, even if a framework names another
   users.do('local', 'role.set', { role: 'lab', tasksPerUserMax: 1 });
   const ids = ['ada', 'ada', 'eve'].map((user) => users.submit(user));
   users.cluster.run(1_000);
-  expect(ids.map((id) => users.stateOf(id))).toEqual([
+  expect(ids.map((id) => users.getState(id))).toEqual([
     'TASK_RUNNING',
     'TASK_QUEUED',
     'TASK_RUNNING',
@@ -85,13 +85,13 @@ test("a role's per-user limit counts by owner, even if a framework names another
     ...own,
     request: { requests: [{ id: 'r', role, user: 'mia', resources: scalars({ cpus: 0.1 }) }] },
   });
-  expect(users.codeOf('ada', 'framework.call', asking('top'))).toBe('NOT_ALLOWED');
+  expect(users.getErrorCode('ada', 'framework.call', asking('top'))).toBe('NOT_ALLOWED');
   users.do('ada', 'framework.call', asking('lab'));
   const explain = { type: 'EXPLAIN', ...own, explain: { request_id: 'r' } };
   expect(users.do('ada', 'framework.call', explain).waitingFor).toBe('bound');
   // Otherwise eve would get the stream of the first subscription.
   const again = { type: 'SUBSCRIBE', subscribe: { framework_info }, events };
-  expect(users.codeOf('eve', 'framework.call', again)).toBe('NOT_ALLOWED');
+  expect(users.getErrorCode('eve', 'framework.call', again)).toBe('NOT_ALLOWED');
 });
 
 test("bulk actions default to the caller's tasks and skip those of others; a retry keeps its owner", () => {
@@ -101,11 +101,11 @@ test("bulk actions default to the caller's tasks and skip those of others; a ret
     for (const dryRun of [true, false])
       expect(users.do('eve', 'task.bulk', { do: 'kill', ...filter, dryRun })).toMatchObject({
         count: 0,
-        leftOut: { count: 1 },
+        skipped: { count: 1 },
       });
   expect(users.do('eve', 'task.bulk', { do: 'kill' })).toEqual({ count: 1, taskIds: [ofEve] });
   expect(JSON.stringify(users.do('local', 'user.audit', { user: 'eve' }).entries)).toMatch(
-    /leftOut\W+1/,
+    /skipped\W+1/,
   );
   expect(users.do('mia', 'task.bulk', { do: 'kill' }).count).toBe(0);
   users.cluster.run(5_000);
@@ -115,14 +115,14 @@ test("bulk actions default to the caller's tasks and skip those of others; a ret
   const again = users.do('mia', 'task.retry', { taskId: ofAda });
   expect(users.do('mia', 'task.get', { taskId: again.taskId }).owner).toBe('ada');
   users.do('local', 'user.remove', { name: 'eve' });
-  expect(users.codeOf('mia', 'task.retry', { taskId: ofEve })).toBe('NOT_ALLOWED');
+  expect(users.getErrorCode('mia', 'task.retry', { taskId: ofEve })).toBe('NOT_ALLOWED');
 });
 
 test("a task may depend on another user's task, but not on its artifacts", () => {
   const users = new MultiUserCluster();
   const producer = users.submit('ada', { makes: ['out'] });
   const dependent = request({ dependsOn: [producer] });
-  expect(users.codeOf('eve', 'task.submit', dependent)).toBe('NOT_ALLOWED');
+  expect(users.getErrorCode('eve', 'task.submit', dependent)).toBe('NOT_ALLOWED');
   for (const user of ['ada', 'oli']) users.do(user, 'task.submit', dependent);
 });
 
@@ -148,7 +148,7 @@ test("events and output are published under the owner's token, and output also u
 test("tasks, their notifications and their file grants use the owner's account", () => {
   const users = new MultiUserCluster();
   users.do('local', 'user.add', { name: 'ada', account: 'a123' });
-  expect(users.codeOf('ada', 'task.submit', request({ user: 'root' }))).toBe('NOT_ALLOWED');
+  expect(users.getErrorCode('ada', 'task.submit', request({ user: 'root' }))).toBe('NOT_ALLOWED');
   const taskId = users.submit('ada', { command: 'true', notify: 'http://localhost/' });
   users.cluster.run(2_000);
   const { grant } = users.do('oli', 'task.files', { taskId });
@@ -165,7 +165,7 @@ test('a non-root agent runs only the tasks of its own user, whatever account the
   const [ofAda, ofEve] = ['ada', 'eve'].map((user) => users.submit(user)) as [string, string];
   const web = users.framework('eve', 'web', { user: 'ada' });
   web.accept(web.offers, launch(task('a', web.offers[0])));
-  expect([users.stateOf(ofAda), users.stateOf(ofEve), web.last('a').state]).toEqual([
+  expect([users.getState(ofAda), users.getState(ofEve), web.last('a').state]).toEqual([
     'TASK_RUNNING',
     'TASK_QUEUED',
     'TASK_FAILED',
@@ -193,7 +193,7 @@ test("removing a user or revoking a grant stops the user's schedules and framewo
     );
   }
   expect(schedules().map((one: Json) => one.runs)).toEqual(runs);
-  expect(schedules()[0].lastSkipped.why).toMatch(/ada may not submit/);
+  expect(schedules()[0].lastSkipped.reason).toMatch(/ada may not submit/);
 });
 
 test("a framework can neither use nor undo another user's reservations and volumes in the same role", () => {
@@ -245,7 +245,10 @@ test('adding the first user restricts the existing task znodes, even across a fa
 
 test('requiring credentials restricts them too, permanently and without any user', () => {
   let isLocked = false;
-  const cluster = new VirtualCluster({ agents: 1, master: { isLocked: () => isLocked } });
+  const cluster = new VirtualCluster({
+    agents: 1,
+    master: { requiresCredentials: () => isLocked },
+  });
   const submit = () => cluster.askNats(`${CLUSTER}.task.submit`, request()).taskId;
   const getRejection = (taskId: TaskId) =>
     cluster.askNats(`${CLUSTER}.znode.get`, { path: treePaths.task(taskId) }).error?.code;

@@ -4,7 +4,8 @@
  */
 
 import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { FrameworkCall, FrameworkEvent } from '../../../protocol/frameworks/framework-api.ts';
+import type { FrameworkCall } from '../../../protocol/frameworks/framework-api.ts';
+import type { FrameworkEvent } from '../../../protocol/frameworks/framework-events.ts';
 import type {
   CallBody,
   CallBodyFor,

@@ -3,7 +3,7 @@
  * framework's inbox once all earlier writes are committed.
  */
 import { encode, type PayloadFormat } from '../../../../protocol/core/codec.ts';
-import type { FrameworkEvent } from '../../../../protocol/frameworks/framework-api.ts';
+import type { FrameworkEvent } from '../../../../protocol/frameworks/framework-events.ts';
 import type { Clock, Logger, Subscription, Transport } from '../../../ports/actor.ts';
 import { type EventStream, HEARTBEAT_SECONDS } from '../../model/event-stream.ts';
 

@@ -175,11 +175,11 @@ describe('role changes', () => {
   });
 
   test('waiting tasks are counted by role, including array elements that are not yet tasks', () => {
-    const { countPendingByRole } = contended().cluster.ask('task.search', {
+    const { waitingByRole } = contended().cluster.ask('task.search', {
       limit: 0,
       byRole: true,
     });
-    const waiting = Object.fromEntries((countPendingByRole as object[]).map(Object.values));
+    const waiting = Object.fromEntries((waitingByRole as object[]).map(Object.values));
     expect(waiting.b).toBe(waiting['b/c']);
     expect(waiting.a + waiting.b).toBe(2000 - 20);
   });

@@ -125,7 +125,9 @@ test('a full disk rejects the task', () => {
 });
 
 test('equal values are stored once per owner, as long as a task or schedule refers to them', () => {
-  replaceLeader(() => master('a2', { bounds: { timeMs: HOUR_MS }, retention: { timeMs: 1 } }));
+  replaceLeader(() =>
+    master('a2', { historyLimits: { timeMs: HOUR_MS }, retention: { timeMs: 1 } }),
+  );
   cluster.ask('user.add', { name: 'ada' });
   const task = { name: 'n', command: 'x', secrets };
   for (const _ of [1, 2]) cluster.submit(task);
@@ -136,7 +138,7 @@ test('equal values are stored once per owner, as long as a task or schedule refe
   cluster.run(10_000);
   replaceLeader(() => {
     cluster.world.clock.wallMs = () => wallMs() + 4 * HOUR_MS;
-    return master('a3', { bounds: { timeMs: HOUR_MS } });
+    return master('a3', { historyLimits: { timeMs: HOUR_MS } });
   });
   cluster.run(60_000);
   expect(files('a')).toBe(2);

@@ -6,7 +6,7 @@ import { limits } from '../../../../../protocol/core/limits.ts';
 import type {
   FrameworkEvent,
   TaskStatus,
-} from '../../../../../protocol/frameworks/framework-api.ts';
+} from '../../../../../protocol/frameworks/framework-events.ts';
 import type { OperationStatus } from '../../../../../protocol/frameworks/operation-api.ts';
 import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
 import {

@@ -4,7 +4,7 @@
  */
 
 import { limits } from '../../../../../protocol/core/limits.ts';
-import type { FrameworkEvent } from '../../../../../protocol/frameworks/framework-api.ts';
+import type { FrameworkEvent } from '../../../../../protocol/frameworks/framework-events.ts';
 import type { MediaType } from '../../../../../protocol/mesos/codec/codec.ts';
 import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
 import type { HttpReply } from '../../../../ports/actor.ts';

@@ -1,7 +1,7 @@
 /** Formats an offer according to the framework's capabilities. */
 
 import type { AgentId } from '../../../../../protocol/core/ids.ts';
-import type { Offer } from '../../../../../protocol/frameworks/framework-api.ts';
+import type { Offer } from '../../../../../protocol/frameworks/framework-events.ts';
 import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
 import {
   mesosRole,
