@@ -60,7 +60,7 @@ describe('completion candidates', () => {
   test.each([
     ['commands', ['e'], ['explain', 'events', 'exec']],
     [
-      'commands of commands',
+      'subcommands',
       ['zk', ''],
       ['ls', 'get', 'stat', 'set', 'create', 'delete', 'watch', 'acl', 'help'],
     ],
@@ -75,13 +75,13 @@ describe('completion candidates', () => {
     ['agents to be drained', ['agent', 'drain', ''], ['agent-1-ab', 'agent-2-cd']],
     ['drained agents', ['agent', 'undrain', ''], ['agent-2-cd']],
     ['tasks, by name and by number', ['logs', ''], ['report', 'fetch', '3', '2', '11']],
-    ['tasks that live, to be killed', ['kill', ''], ['report', '3']],
+    ['active tasks, for kill', ['kill', ''], ['report', '3']],
     ['further tasks', ['kill', 'x', 'rep'], ['report']],
     ['tasks in a list', ['submit', '--depends-on', 'a,1'], ['a,11']],
     ['names only', ['ps', '--name', ''], ['report', 'fetch']],
     ['shells', ['completion', ''], ['bash', 'zsh', 'fish']],
     ['nothing after all arguments', ['logs', 'report', ''], []],
-    ['nothing for what is free', ['submit', '--name', ''], []],
+    ['nothing for a free-form value', ['submit', '--name', ''], []],
     ['nothing for an unknown option', ['status', '--none=', ''], []],
   ])('%s', async (_, words, values) => {
     expect(await complete(...words)).toEqual({ directive: 'words', values });
@@ -98,7 +98,7 @@ describe('completion candidates', () => {
     [['inspect', 'coordinator.'], 'words', ['coordinator.1', 'coordinator.2']],
     [['inspect', 'agent.a'], 'words', ['agent.agent-1-ab']],
     [['inspect', 'task.'], 'words', []],
-    [['inspect', 'a'], 'words-open', ['agent', 'attempt']],
+    [['inspect', 'a'], 'words-open', ['agent', 'agent-status', 'attempt']],
     [['submit', '-f', ''], 'files', []],
     [['--config', ''], 'files', []],
     [['submit', ''], 'commands', []],
@@ -215,8 +215,8 @@ printf '%s\\n' "\${COMPREPLY[@]}"; cat ${argumentFile} >&2`;
 
   test('bash: completes files and directories itself', () => {
     expect(inBash('mesozoo submit -f some', 'files\\n').reply.sort()).toEqual([
-      'some-file',
       'some-directory',
+      'some-file',
     ]);
     expect(inBash('mesozoo up --data some', 'directories\\n').reply).toEqual(['some-directory']);
   });

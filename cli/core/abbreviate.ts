@@ -1,8 +1,8 @@
 /** Rewrites the ids in a master's message as task numbers and agent names, the form that all other output uses. */
 
 import { getAgentName } from '../../protocol/agents/agent-ids.ts';
-import type { TaskView } from '../../protocol/tasks/task-api.ts';
 import { taskStates } from '../../protocol/tasks/task-states.ts';
+import type { TaskView } from '../../protocol/tasks/task-views.ts';
 import { formatTaskLabel } from '../../protocol/tasks/text/task-label.ts';
 import type { Connection } from '../../runtime/nats/client-connection.ts';
 import { formatState } from '../format/labels.ts';

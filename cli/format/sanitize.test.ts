@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { formatEvent } from '../commands/cluster/events.ts';
-import { formatExplanation } from '../commands/tasks/explain.ts';
+import { formatTaskExplanation } from '../commands/tasks/explain.ts';
 import { createJobPrinter } from '../tasks/jobs/run.ts';
 import { fitCell } from '../top/text.ts';
 import { sanitize } from './sanitize.ts';
@@ -33,7 +33,7 @@ test('tables and lines remove untrusted escape sequences, but keep their own col
   expect(formatEvent({ ...task, atMs: 0, message: evil }, false)).toBe(
     `00:00:00.000  t  n  failed  ${shown}`,
   );
-  expect(formatExplanation(task, { ...task, why: evil }, false)).toBe(`t n failed\n${shown}\n`);
+  expect(formatTaskExplanation(task, { ...task, why: evil }, false)).toBe(`t n failed\n${shown}\n`);
 
   const lines: string[] = [];
   const same = (text: string) => text;

@@ -1,10 +1,11 @@
 /** Tests `mesozoo inspect` through the command line. */
+
 import { createInspectorServer } from '@statelyai/inspect/server';
 import { describe, expect, it, test, vi } from 'vitest';
 import { WebSocket } from 'ws';
 import type { InspectionEvent } from '../../protocol/cluster/inspection-api.ts';
 import { freePort } from '../../tests/support/nats-server.ts';
-import { FakeCluster } from '../testing/fake-cluster.ts';
+import { FakeCluster, taskView } from '../testing/fake-cluster.ts';
 import { InspectionFormatter } from './formatter.ts';
 
 const at = (seconds: number) => String(Date.UTC(2026, 0, 1, 12, 0, seconds, 7));
@@ -35,7 +36,7 @@ function moved(sessionId: string, type: string, value: unknown, more: object = {
 describe('the lines', () => {
   it.each<[string, InspectionEvent[], (string | undefined)[]]>([
     [
-      'an actor that is there, and what it does',
+      'an existing actor and its transition',
       [actor('master.1', 'contending'), moved('master.1', 'ELECTED', { elected: 'recovering' })],
       [
         '12:00:10.007  master.1  is  contending  for 5.0s',
@@ -76,7 +77,7 @@ describe('the lines', () => {
       ],
     ],
     [
-      'nothing twice, and nothing of what has ended long ago',
+      'no duplicates, and no actors that ended earlier',
       [
         actor('a.1', 'x'),
         actor('a.1', 'x'),
@@ -85,7 +86,7 @@ describe('the lines', () => {
       ],
       ['12:00:10.007  a.1  is  x  for 5.0s', undefined, undefined, undefined],
     ],
-  ])('tell %s', (_what, events, expected) => {
+  ])('show %s', (_what, events, expected) => {
     const lines = new InspectionFormatter(false);
     expect(events.map((event) => lines.line(event))).toEqual(expected);
   });
@@ -151,6 +152,18 @@ describe('mesozoo inspect', () => {
       [subject!, actor('x.1', 'yes')],
     );
     expect(result.stdout).toBe('12:00:10.007  x.1  is  yes  for 5.0s\n');
+  });
+
+  it('accepts a task number in place of the id', async () => {
+    const cluster = new FakeCluster();
+    cluster.replies['task.list'] = () => ({
+      tasks: [taskView({ taskId: 'key-1', number: 12, state: 'TASK_RUNNING' })],
+    });
+    const running = cluster.run('inspect', 'task.12');
+    await listening(cluster);
+    expect(cluster.isSubscribed('inspect.task.key-1')).toBe(true);
+    cluster.interrupt();
+    await running;
   });
 
   test.each([

@@ -5,8 +5,8 @@
 
 import { limits } from '../../protocol/core/limits.ts';
 import { IndexSet, parseIndices } from '../../protocol/tasks/arrays/index-ranges.ts';
-import type { TaskView } from '../../protocol/tasks/task-api.ts';
 import { isFinal, taskStates } from '../../protocol/tasks/task-states.ts';
+import type { TaskView } from '../../protocol/tasks/task-views.ts';
 import { listTasks } from '../tasks/lookup.ts';
 import { failUsage, type SlurmContext } from './command.ts';
 import { Job, toJobState } from './job.ts';

@@ -1,7 +1,7 @@
 /** Translates a job of sbatch or srun into a task request, and submits it. */
 import { resolve } from 'node:path';
-import type { TaskView } from '../../protocol/tasks/task-api.ts';
 import type { DependencyEnd, SubmitInput } from '../../protocol/tasks/task-request.ts';
+import type { TaskView } from '../../protocol/tasks/task-views.ts';
 import { listAgents } from '../core/agent-lookup.ts';
 import { submitTask } from '../tasks/jobs/run.ts';
 import { createSubmitEnvironment, selectExported } from '../tasks/options/submit-environment.ts';

@@ -178,12 +178,12 @@ async function runInBulk(
   if (context.json)
     context.printJson({ count, taskIds: replies.flatMap(({ taskIds }) => taskIds) });
   else context.print(`${action}: ${count} ${count === 1 ? 'task' : 'tasks'}\n`);
-  for (const { leftOut } of replies)
-    if (leftOut !== undefined)
+  for (const { skipped } of replies)
+    if (skipped !== undefined)
       context.report(
-        `mesozoo: ${leftOut.count} skipped: ${await abbreviateTaskIds(connection, leftOut.why)}`,
+        `mesozoo: ${skipped.count} skipped: ${await abbreviateTaskIds(connection, skipped.reason)}`,
       );
-  return count === 0 && replies.some(({ leftOut }) => leftOut) ? exitCodes.failed : exitCodes.ok;
+  return count === 0 && replies.some(({ skipped }) => skipped) ? exitCodes.failed : exitCodes.ok;
 }
 
 async function buildFilters(

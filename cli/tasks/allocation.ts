@@ -1,6 +1,6 @@
 import { formatMebibytes } from '../../protocol/core/format.ts';
 import { DEFAULT_CPUS } from '../../protocol/resources/defaults.ts';
-import type { TaskView } from '../../protocol/tasks/task-api.ts';
+import type { TaskView } from '../../protocol/tasks/task-views.ts';
 
 /**
  * The resources of each rank: as requested, or else as allocated. Unspecified memory (MiB) is

@@ -5,8 +5,9 @@
 
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { getArrayIndices, type Indices } from '../../protocol/tasks/arrays/index-ranges.ts';
-import type { TaskReplies, TaskView } from '../../protocol/tasks/task-api.ts';
+import type { TaskReplies } from '../../protocol/tasks/task-api.ts';
 import { isFinal, taskStates } from '../../protocol/tasks/task-states.ts';
+import type { TaskView } from '../../protocol/tasks/task-views.ts';
 import { formatTaskLabel, formatTaskNumber } from '../../protocol/tasks/text/task-label.ts';
 import { didYouMean } from '../../runtime/basics/suggest.ts';
 import type { Connection } from '../../runtime/nats/client-connection.ts';

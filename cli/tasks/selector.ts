@@ -5,7 +5,7 @@ import {
   type Indices,
   parseIndices,
 } from '../../protocol/tasks/arrays/index-ranges.ts';
-import type { TaskView } from '../../protocol/tasks/task-api.ts';
+import type { TaskView } from '../../protocol/tasks/task-views.ts';
 import type { Connection } from '../../runtime/nats/client-connection.ts';
 import { findTask, listTaskPages } from './lookup.ts';
 

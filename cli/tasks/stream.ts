@@ -11,14 +11,9 @@ import type { Timer } from '../../actors/ports/actor.ts';
 import { LOCAL_USER } from '../../protocol/auth/owners.ts';
 import { type ErrorCode, MesozooError } from '../../protocol/core/errors.ts';
 import { createSubjects, outputTopic } from '../../protocol/nats/subjects.ts';
-import type {
-  OutputChunk,
-  TaskEvent,
-  TaskReplies,
-  TaskRequestName,
-  TaskView,
-} from '../../protocol/tasks/task-api.ts';
+import type { TaskReplies, TaskRequestName } from '../../protocol/tasks/task-api.ts';
 import { isFinal } from '../../protocol/tasks/task-states.ts';
+import type { OutputChunk, TaskEvent, TaskView } from '../../protocol/tasks/task-views.ts';
 import type { Connection } from '../../runtime/nats/client-connection.ts';
 import { decodeReplyData } from '../format/reply-bytes.ts';
 

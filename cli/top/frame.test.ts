@@ -44,8 +44,8 @@ describe('a frame exactly fills its screen', () => {
     nothing: model({ state: state(0), metrics: metrics([]), tasks: [] }),
     little: model(),
     much: many(200),
-    'nobody leads': model({ state: undefined, metrics: undefined }, { lastGoodSample: sample() }),
-    'nobody was ever seen': model({ state: undefined, metrics: undefined, masters: [] }),
+    'no leader': model({ state: undefined, metrics: undefined }, { lastGoodSample: sample() }),
+    'no master was ever seen': model({ state: undefined, metrics: undefined, masters: [] }),
     help: model({}, { view: { ...defaultView, help: true } }),
   };
   const sizes = [20, 79, 80, 119, 120, 140, 250].flatMap((columns) =>

@@ -45,14 +45,16 @@ export const libraryFiles: ReadonlySet<string> = new Set([
 
 /** All that the page may load of protocol/: files that import no library. */
 export const sharedFiles: ReadonlySet<string> = new Set([
-  'task-states.ts',
-  'task-groups.ts',
-  'end-words.ts',
-  'explain-words.ts',
-  'typed-values.ts',
-  'history-api.ts',
-  'agent-ids.ts',
-  'owners.ts',
+  'agents/agent-ids.ts',
+  'auth/owners.ts',
+  'core/format.ts',
+  'core/shell-quote.ts',
+  'tasks/history-api.ts',
+  'tasks/task-groups.ts',
+  'tasks/task-states.ts',
+  'tasks/text/format-explanation.ts',
+  'tasks/text/format-result.ts',
+  'tasks/text/parse-values.ts',
 ]);
 
 /** Lower-case names in directories of such names; not the server's own directory, nor tests and their helpers. */

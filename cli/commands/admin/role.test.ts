@@ -44,7 +44,7 @@ describe('role set', () => {
     cluster.replies['role.set'] = ({ role }) => ({
       role,
       settings: { weight: 2, priority: 0, guarantee: 'cpus=4,mem=8G', tasksMax: 5 },
-      notes: ['the present policy, fcfs, does not look at "weight"'],
+      notes: ['the current policy, fcfs, ignores "weight"'],
     });
     const options =
       '--weight 2 --guarantee cpus=4,mem=8G --maximum none --priority -3 --tasks-max 5 --force';
@@ -52,7 +52,7 @@ describe('role set', () => {
     expect(result).toEqual({
       exitCode: 0,
       stdout: 'team/a: weight 2, priority 0, guarantee cpus=4,mem=8G, max tasks 5\n',
-      stderr: 'mesozoo: the present policy, fcfs, does not look at "weight"\n',
+      stderr: 'mesozoo: the current policy, fcfs, ignores "weight"\n',
     });
     expect(cluster.requests[0]?.request).toEqual({
       role: 'team/a',
@@ -107,9 +107,9 @@ test.each([
   [['role', 'set', 'a', '--weight', '0'], /Expected a number from 0.001 to 1000000\./],
   [['role', 'set', 'a', '--weight', 'heavy'], /Expected a number from 0.001/],
   [['role', 'set', 'a', '--weight', ''], /Expected a number from 0.001/],
-  [['role', 'set', 'a', '--maximum', 'cpu=4'], /There is no resource "cpu": write "cpus"\./],
+  [['role', 'set', 'a', '--maximum', 'cpu=4'], /Unknown resource "cpu": write "cpus"\./],
   [['role', 'set', 'a', '--guarantee', 'much'], /Expected an amount such as "cpus=4,mem=8G"/],
-  [['role', 'set', 'a', '--tasks-max', '1.5'], /Expected how many tasks/],
+  [['role', 'set', 'a', '--tasks-max', '1.5'], /Expected a number of tasks/],
   [['role', 'sett', 'a'], /unknown command 'sett'\n\(Did you mean set\?\)/],
   [['policy', 'fair'], /Allowed choices are fcfs, lrf, capacity, drf\./],
   [['policy', 'drf', '--strict'], /only fcfs can be strict/],

@@ -116,12 +116,12 @@ test.each([
 
 test('a rejected request exits with 1 and the reason', async () => {
   cluster.replies['cluster.undrain'] = () => {
-    throw new MesozooError('AGENT_GONE', 'the agent "red-2" is gone for good');
+    throw new MesozooError('AGENT_GONE', 'agent "red-2" was marked as gone');
   };
   const result = await cluster.run('agent', 'undrain', 'red-2');
   expect(result).toMatchObject({
     exitCode: 1,
-    stderr: 'mesozoo: the agent "red-2" is gone for good\n',
+    stderr: 'mesozoo: agent "red-2" was marked as gone\n',
   });
 });
 

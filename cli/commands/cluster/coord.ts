@@ -155,7 +155,7 @@ function printChange(
 }
 
 async function listCoords(context: Context): Promise<number> {
-  const { coords, masterLeads } = await fetchCoordStatuses(context.connection, TIMEOUT_MS);
+  const { coords, hasLeadingMaster } = await fetchCoordStatuses(context.connection, TIMEOUT_MS);
   if (context.json) context.printJson(coords);
   else
     context.print(
@@ -170,7 +170,7 @@ async function listCoords(context: Context): Promise<number> {
         coords,
       ),
     );
-  if (!masterLeads)
+  if (!hasLeadingMaster)
     context.report("mesozoo: there is no leading master, so the coords' roles are unknown");
   return exitCodes.ok;
 }

@@ -57,7 +57,7 @@ async function joinCluster(
     configFile: resolveConfigPath(undefined, process.env)?.path,
   });
   terminal.success('joined', `the cluster at ${token.host}, as ${enrollment.name}`);
-  const { supervisor } = data.processes();
+  const { supervisor } = data.readProcesses();
   if (!start || (!atBoot && supervisor !== undefined && isAlive(supervisor))) return;
   const args = ['up', '--data', data.path, '--detach', ...(link ? [] : ['--no-link'])];
   await runUp({ data: data.path, link, atBoot, detach: !foreground }, args);

@@ -7,7 +7,7 @@ import { statSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import type { Command } from 'commander';
 import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { TaskView } from '../../../protocol/tasks/task-api.ts';
+import type { TaskView } from '../../../protocol/tasks/task-views.ts';
 import { formatTaskNumber } from '../../../protocol/tasks/text/task-label.ts';
 import { piecesOf } from '../../../runtime/agent/task-files/client.ts';
 import { fileError } from '../../../runtime/agent/task-files/failures.ts';

@@ -241,7 +241,7 @@ function formatDetails(view: ScheduleView): string {
       'last',
       last ? `${formatLocalTime(last.dueAtMs)} ${last.taskId} ${formatState(last.state)}` : '-',
     ],
-    ['last skipped', skipped ? `${formatLocalTime(skipped.dueAtMs)} ${skipped.why}` : '-'],
+    ['last skipped', skipped ? `${formatLocalTime(skipped.dueAtMs)} ${skipped.reason}` : '-'],
   ]);
 }
 

@@ -2,7 +2,7 @@
 
 import type { Command } from 'commander';
 import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
-import type { ExplainReply, PlanReply, TaskView } from '../../../protocol/tasks/task-api.ts';
+import type { ExplainReply, PlanReply, TaskView } from '../../../protocol/tasks/task-views.ts';
 import {
   type Explanation,
   formatExplanation,
@@ -44,7 +44,7 @@ export function addExplain(program: Command, deps: CommandDeps): void {
         });
       else
         context.print(
-          formatExplanation(
+          formatTaskExplanation(
             task,
             await abbreviateExplanation(connection, reply),
             context.coloured,
@@ -79,7 +79,7 @@ export async function abbreviateExplanation<Reply extends Explanation & { readon
   };
 }
 
-export function formatExplanation(
+export function formatTaskExplanation(
   task: TaskRef & { readonly name: string },
   reply: ExplainReply,
   coloured: boolean,

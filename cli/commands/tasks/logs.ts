@@ -2,8 +2,8 @@
 
 import { type Command, Option } from 'commander';
 import type { MesozooError } from '../../../protocol/core/errors.ts';
-import type { TaskView } from '../../../protocol/tasks/task-api.ts';
 import { isFinal, type TaskState } from '../../../protocol/tasks/task-states.ts';
+import type { TaskView } from '../../../protocol/tasks/task-views.ts';
 import { formatTaskNumber } from '../../../protocol/tasks/text/task-label.ts';
 import type { Connection } from '../../../runtime/nats/client-connection.ts';
 import { abbreviateIds, abbreviateTaskIds } from '../../core/abbreviate.ts';

@@ -151,11 +151,11 @@ describe('the input of submit', () => {
     return { start: nothing, pause: nothing, resume: nothing, stop: nothing };
   };
   test.each([
-    ['what is piped in', [], true, { stdin: 'stream' }],
-    ['nothing, where nothing is piped in', [], false, {}],
-    ['nothing, where nobody stays to send it', ['-d'], true, {}],
+    ['the piped input', [], true, { stdin: 'stream' }],
+    ['absent without piped input', [], false, {}],
+    ['absent with --detach', ['-d'], true, {}],
     [
-      'a terminal that waits for somebody',
+      'a default terminal with --detach --pty',
       ['-d', '--pty'],
       false,
       { terminal: { columns: 80, rows: 24 } },

@@ -3,8 +3,8 @@
  */
 
 import type { Command } from 'commander';
-import type { PlanReply } from '../../../protocol/tasks/task-api.ts';
 import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
+import type { PlanReply } from '../../../protocol/tasks/task-views.ts';
 import { deriveTaskName } from '../../../protocol/tasks/text/parse-values.ts';
 import { formatTaskNumber } from '../../../protocol/tasks/text/task-label.ts';
 import type { Connection } from '../../../runtime/nats/client-connection.ts';

@@ -2,8 +2,8 @@
 import { readFileSync } from 'node:fs';
 import { basename, resolve } from 'node:path';
 import { fillPattern } from '../../../protocol/tasks/spec/file-patterns.ts';
-import type { TaskView } from '../../../protocol/tasks/task-api.ts';
 import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
+import type { TaskView } from '../../../protocol/tasks/task-views.ts';
 import { followTask } from '../../tasks/stream.ts';
 import { taskToExitCode } from '../../tasks/task-end.ts';
 import { failUsage, type SlurmCommand, type SlurmContext } from '../command.ts';

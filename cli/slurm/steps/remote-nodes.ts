@@ -8,7 +8,7 @@ import { Writable } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import { parseIndices } from '../../../protocol/tasks/arrays/index-ranges.ts';
-import type { TaskView } from '../../../protocol/tasks/task-api.ts';
+import type { TaskView } from '../../../protocol/tasks/task-views.ts';
 import { PortForwarder } from '../../tasks/attached/forwarding.ts';
 import { requestTask, type SlurmContext } from '../command.ts';
 import { type CurrentJob, deriveToken } from './current-job.ts';

@@ -17,9 +17,9 @@ test.each(['', '5-1', '1-5%0', '1-2000000', 'a'])('--array %j is rejected', (tex
 });
 
 test.each([
-  ['behind the command', ['wc', '-l', ':::', 'a', 'b c'], ['wc', '-l', '{}']],
-  ['where it stands', ['cp', '{}', '/tmp', ':::', 'a', 'b c'], ['cp', '{}', '/tmp']],
-  ['behind a line for the shell', ['gzip -9', ':::', 'a', 'b c'], ['gzip -9 {}']],
+  ['after the command', ['wc', '-l', ':::', 'a', 'b c'], ['wc', '-l', '{}']],
+  ['in place of {}', ['cp', '{}', '/tmp', ':::', 'a', 'b c'], ['cp', '{}', '/tmp']],
+  ['after a shell string', ['gzip -9', ':::', 'a', 'b c'], ['gzip -9 {}']],
   ['by its variable', ['echo $MESOZOO_VALUE', ':::', 'a', 'b c'], ['echo $MESOZOO_VALUE']],
 ])('values go %s', (_, words, expected) => {
   expect(extractArray(words, { atOnce: 2 })).toEqual({

@@ -4,8 +4,8 @@
  */
 
 import type { Timer } from '../../../actors/ports/actor.ts';
-import type { TaskView, Used } from '../../../protocol/tasks/task-api.ts';
 import { finalTaskStates, isFinal } from '../../../protocol/tasks/task-states.ts';
+import type { TaskView, Used } from '../../../protocol/tasks/task-views.ts';
 import { formatTaskNumber, type TaskRef } from '../../../protocol/tasks/text/task-label.ts';
 import type { Connection } from '../../../runtime/nats/client-connection.ts';
 import { listTasks } from '../lookup.ts';

@@ -11,7 +11,7 @@ import {
   type TerminalSize,
 } from '../../../protocol/agents/attachment.ts';
 import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { TaskView } from '../../../protocol/tasks/task-api.ts';
+import type { TaskView } from '../../../protocol/tasks/task-views.ts';
 import type { Connection } from '../../../runtime/nats/client-connection.ts';
 import type { InputSource } from '../../core/context.ts';
 import { type Attachment, attach } from './attachment.ts';

@@ -1,6 +1,7 @@
 /** Follows output that a task redirects to files (`submit -o`), for `logs`. */
-import type { TaskView } from '../../../protocol/tasks/task-api.ts';
+
 import { isFinal } from '../../../protocol/tasks/task-states.ts';
+import type { TaskView } from '../../../protocol/tasks/task-views.ts';
 import type { AskFiles } from '../../../runtime/agent/task-files/client.ts';
 import { fileError } from '../../../runtime/agent/task-files/failures.ts';
 import type { Connection } from '../../../runtime/nats/client-connection.ts';

@@ -4,7 +4,7 @@
 import { MesozooError } from '../../../protocol/core/errors.ts';
 import { limits } from '../../../protocol/core/limits.ts';
 import { parseIndices } from '../../../protocol/tasks/arrays/index-ranges.ts';
-import type { PlanReply } from '../../../protocol/tasks/task-api.ts';
+import type { PlanReply } from '../../../protocol/tasks/task-views.ts';
 import type { Connection } from '../../../runtime/nats/client-connection.ts';
 import type { SubmitEnvironment } from '../options/submit-environment.ts';
 import type { Job, JobDependency, JobTask } from './job.ts';

@@ -5,9 +5,10 @@
 import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
 import type { MesozooError } from '../../../protocol/core/errors.ts';
 import { AUTOMATIC_KEY_PREFIX } from '../../../protocol/tasks/history-api.ts';
-import type { TaskEvent, TaskReplies, TaskView } from '../../../protocol/tasks/task-api.ts';
+import type { TaskReplies } from '../../../protocol/tasks/task-api.ts';
 import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
 import { isFinal, type TaskState } from '../../../protocol/tasks/task-states.ts';
+import type { TaskEvent, TaskView } from '../../../protocol/tasks/task-views.ts';
 import { formatExit } from '../../../protocol/tasks/text/format-result.ts';
 import { formatTaskNumber } from '../../../protocol/tasks/text/task-label.ts';
 import { entropy } from '../../../runtime/basics/entropy.ts';
