@@ -13,11 +13,11 @@ const events: readonly CoordinatorEvent[] = [
   { type: 'SUPERSEDED' },
   { type: 'ELECTION_TIMED_OUT' },
   { type: 'MAJORITY_LOST' },
-  { type: 'HANDED_OVER' },
+  { type: 'LEADERSHIP_TRANSFERRED' },
   { type: 'STOPPED' },
 ];
 
-/** For each state, what each event leads to, in the order above; `-` where it must not happen. */
+/** For each state, the target of each event in the order above; `-` if the event is not allowed. */
 const table: Record<string, readonly string[]> = {
   recovering: ['following', 'catchingUp', '-', '-', '-', '-', '-', '-', '-', '-', '-', 'stopped'],
   catchingUp: ['-', '-', 'following', 'observing', '-', '-', '-', '-', '-', '-', '-', 'stopped'],

@@ -1,30 +1,33 @@
 /**
- * The role of one member of the quorum. The Paxos core asks this chart what it is and tells it what happened;
- * ballots, slots, votes and heartbeats stay in the core. A leader is seen once a tick at most, not with each message.
+ * The role of one quorum member. The Paxos core reads its role from this chart and sends it events;
+ * ballots, slots, votes and heartbeats stay in the core. Ordinary messages cause no event.
  */
 import { setup } from 'xstate';
 
 export type CoordinatorEvent =
-  /** The log was read. A disk that is new, or that lost what had been synced, may not vote yet. */
+  /** The log was read. A disk that is new, or has lost synced data, may not vote yet. */
   | { type: 'RECOVERED'; mayVote: boolean }
-  /** A decided configuration names this disk, and everything up to it is durable here. */
+  /** A decided configuration lists this disk, and the log up to it is durable here. */
   | { type: 'ADMITTED' }
-  /** The configuration that was decided last does not count this member: an observer, or one that was removed. */
+  /** The latest decided configuration makes this member an observer, or removes it. */
   | { type: 'RETIRED' }
-  /** No word from a leader for an election timeout. */
+  /** No message from a leader for an election timeout. */
   | { type: 'LEADER_LOST' }
-  /** A majority would follow this member. */
+  /** A majority has granted this member's pre-vote. */
   | { type: 'PRE_VOTE_WON' }
   /** A majority has promised this member's ballot. */
   | { type: 'ELECTED' }
-  /** Somebody leads, or has been promised, a greater ballot. */
+  /** Another member leads under, or has been promised, a greater ballot. */
   | { type: 'SUPERSEDED' }
   /** No majority answered the pre-vote or the prepare in time. */
   | { type: 'ELECTION_TIMED_OUT' }
-  /** The leader's majority does not answer, or does not count any more in a new configuration. */
+  /**
+   * A majority no longer replies to the leader, or the leader has no majority in a new
+   * configuration.
+   */
   | { type: 'MAJORITY_LOST' }
-  /** The leader leaves the lead to the others, which are clearly quicker. */
-  | { type: 'HANDED_OVER' }
+  /** The leader steps down because the other members are much faster. */
+  | { type: 'LEADERSHIP_TRANSFERRED' }
   | { type: 'STOPPED' };
 
 export const coordinatorMachine = setup({
@@ -54,7 +57,11 @@ export const coordinatorMachine = setup({
       on: { ELECTED: 'leading', SUPERSEDED: 'following', ELECTION_TIMED_OUT: 'following' },
     },
     leading: {
-      on: { SUPERSEDED: 'following', MAJORITY_LOST: 'following', HANDED_OVER: 'following' },
+      on: {
+        SUPERSEDED: 'following',
+        MAJORITY_LOST: 'following',
+        LEADERSHIP_TRANSFERRED: 'following',
+      },
     },
     stopped: { type: 'final' },
   },

@@ -22,7 +22,7 @@ describe('a number', () => {
   });
 
   it.each([1, 3, 4, 7])('with %i superfluous bytes is rejected', (count) => {
-    expect(() => padded(count, 0).varuint()).toThrow('needless');
+    expect(() => padded(count, 0).varuint()).toThrow('overlong');
   });
 
   it.each([7, 8, 200])('of 2^53 or more is rejected, after %i bytes', (count) => {

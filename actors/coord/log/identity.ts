@@ -13,7 +13,7 @@ import type { SaveCallback, Storage } from '../../ports/actor.ts';
 
 export const IDENTITY_FILE = 'identity';
 export const IDENTITY_COPY_FILE = 'identity.copy';
-export const FORMAT_VERSION = 1;
+export const FORMAT_VERSION = 2;
 
 export interface Identity {
   readonly format: number;

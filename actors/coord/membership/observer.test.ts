@@ -29,7 +29,7 @@ function observed(seed = 1): Observed {
   const observer = cluster.member(4);
   observer.process.start();
   reconfigureTo(cluster, client, [1, 2, 3], [4]);
-  cluster.until('it takes requests', () => observer.process.actor?.describe().isOffered === true);
+  cluster.until('it takes requests', () => observer.process.actor?.describe().isServing === true);
   return { cluster, client, observer };
 }
 
@@ -96,7 +96,7 @@ describe('an observer', () => {
       if (path === '/emptied') observer.disk.wipe();
       expect(create(client, path)).toBeUndefined();
       observer.process.start();
-      cluster.until('it is back', () => observer.process.actor?.describe().isOffered === true);
+      cluster.until('it is back', () => observer.process.actor?.describe().isServing === true);
       cluster.waitForAgreement();
       expect(observer.process.actor!.tree().exists(path)).toBeDefined();
       expect(observer.process.actor!.describe().role).toBe('observing');
@@ -113,13 +113,13 @@ describe('an observer', () => {
       server.block(`coord${id}`, 'coord4');
       server.block('coord4', `coord${id}`);
     }
-    const isOffered = () => observer.process.actor!.describe().isOffered;
-    cluster.until('it is withdrawn', () => !isOffered());
+    const isServing = () => observer.process.actor!.describe().isServing;
+    cluster.until('it is withdrawn', () => !isServing());
     expect(ping()).toBe('UNAVAILABLE');
     expect(observer.process.actor!.isReady()).toBe(false);
     expect(create(client, '/without')).toBeUndefined();
     server.healPartitions();
-    cluster.until('it takes requests again', isOffered);
+    cluster.until('it takes requests again', isServing);
     cluster.waitForAgreement();
     expect(observer.process.actor!.tree().exists('/without')).toBeDefined();
   });
@@ -151,7 +151,7 @@ describe('the leader', () => {
       ({ id, process }) => process.isRunning && id !== leader.id && id !== cluster.leader()?.id,
     )!;
     away.process.start();
-    cluster.until('it is back', () => away.process.actor?.describe().isOffered === true);
+    cluster.until('it is back', () => away.process.actor?.describe().isServing === true);
     another.process.crash('machine');
     expect(create(client, '/three')).toBeUndefined();
     expect(describeMembers(cluster)).toBe('1,2,3,4');

@@ -35,7 +35,7 @@ it.each([
   if (how === 'paused') process.resume();
   else process.start();
   cluster.until('it is back', () => cluster.running().length === 3);
-  cluster.until('all take requests', () => cluster.running().every(({ isOffered }) => isOffered));
+  cluster.until('all take requests', () => cluster.running().every(({ isServing }) => isServing));
   expect(errorCode(client.request(subjects.znode('get'), { path: '/a' }))).toBeUndefined();
 });
 

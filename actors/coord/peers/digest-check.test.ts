@@ -19,17 +19,17 @@ function createChecker(member = one) {
   const errors: unknown[] = [];
   const log = { ...silentLog, error: (_: string, fields?: object) => errors.push(fields) };
   const members = () => [one, two, three];
-  return { errors, createChecker: new DigestChecker({ member, log, members, format: 1 }) };
+  return { errors, checker: new DigestChecker({ member, log, members, format: 1 }) };
 }
 
 const diverged = expect.objectContaining({
   code: 'STATE_DIVERGED',
-  message: expect.stringMatching(/slot 256 .* mine, .* theirs/) as string,
+  message: expect.stringMatching(/slot 256: .* mine, .* theirs/) as string,
 }) as Error;
 
 describe('the digest check', () => {
   it('reports at a fixed slot interval, and only the latest digest', () => {
-    const { createChecker: own } = createChecker();
+    const { checker: own } = createChecker();
     own.onApplied((slot(1) - 1) as Slot, () => 'must not be called');
     expect(own.takeReport()).toBeUndefined();
     own.onApplied(slot(1), () => 'a');
@@ -39,7 +39,7 @@ describe('the digest check', () => {
   });
 
   it('logs nothing if the digests agree, in any order', () => {
-    const { createChecker: own, errors } = createChecker();
+    const { checker: own, errors } = createChecker();
     own.onReport(report(two, slot(1), 'a'));
     own.onApplied(slot(1), () => 'a');
     own.onReport(report(three, slot(1), 'a'));
@@ -47,7 +47,7 @@ describe('the digest check', () => {
   });
 
   it("stops a member whose digest differs from a majority's", () => {
-    const { createChecker: own } = createChecker();
+    const { checker: own } = createChecker();
     own.onApplied(slot(2), () => 'mine');
     own.onReport(report(two, slot(2), 'theirs'));
     expect(() => own.onReport(report(three, slot(2), 'theirs'))).toThrow(diverged);
@@ -55,11 +55,11 @@ describe('the digest check', () => {
 
   it('stops an observer that differs from the members, and does not count its digest', () => {
     const observer = 4 as MemberId;
-    const { createChecker: observing } = createChecker(observer);
+    const { checker: observing } = createChecker(observer);
     observing.onApplied(slot(2), () => 'mine');
     observing.onReport(report(two, slot(2), 'theirs'));
     expect(() => observing.onReport(report(three, slot(2), 'theirs'))).toThrow(diverged);
-    const { createChecker: own, errors } = createChecker();
+    const { checker: own, errors } = createChecker();
     own.onApplied(slot(2), () => 'mine');
     own.onReport(report(two, slot(2), 'theirs'));
     own.onReport(report(observer, slot(2), 'theirs'));
@@ -67,14 +67,14 @@ describe('the digest check', () => {
   });
 
   it('also stops a member whose own digest comes last', () => {
-    const { createChecker: own } = createChecker();
+    const { checker: own } = createChecker();
     own.onReport(report(two, slot(2), 'theirs'));
     own.onReport(report(three, slot(2), 'theirs'));
     expect(() => own.onApplied(slot(2), () => 'mine')).toThrow(diverged);
   });
 
   it('only logs the difference on a member of the majority', () => {
-    const { createChecker: own, errors } = createChecker();
+    const { checker: own, errors } = createChecker();
     own.onApplied(slot(2), () => 'mine');
     own.onReport(report(two, slot(2), 'mine'));
     own.onReport(report(three, slot(2), 'theirs'));
@@ -82,7 +82,7 @@ describe('the digest check', () => {
   });
 
   it('ignores digests of another format, and of members without a vote', () => {
-    const { createChecker: own, errors } = createChecker();
+    const { checker: own, errors } = createChecker();
     own.onApplied(slot(2), () => 'mine');
     own.onReport(report(two, slot(2), 'theirs', 2));
     own.onReport(report(three, slot(2), 'theirs', 2));
@@ -92,7 +92,7 @@ describe('the digest check', () => {
   });
 
   it('discards old digests', () => {
-    const { createChecker: own, errors } = createChecker();
+    const { checker: own, errors } = createChecker();
     for (let number = 1; number <= 65; number++) own.onApplied(slot(number), () => 'mine');
     own.onReport(report(two, slot(1), 'theirs'));
     own.onReport(report(three, slot(1), 'theirs'));
@@ -130,9 +130,7 @@ describe('in a cluster', () => {
     const [victim] = cluster.members;
     for (const from of [two, three])
       client.send(subjects.quorumMember(victim!.id), encodePeerMessage(lie(from)));
-    expect(() => cluster.run(100)).toThrow(
-      /digest of this member's tree is [0-9a-f]{16}, that of a majority f{16}/,
-    );
+    expect(() => cluster.run(100)).toThrow(/this member has [0-9a-f]{16}, a majority has f{16}/);
     expect(victim!.process.isRunning).toBe(false);
   });
 });

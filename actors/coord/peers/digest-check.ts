@@ -77,7 +77,7 @@ export class DigestChecker {
     const voters = members().filter((id) => digests.has(id));
     const differing = voters.filter((id) => digests.get(id) !== ownDigest);
     if (differing.length === 0) return;
-    log.error('trees differ', { slot, digests: Object.fromEntries(digests) });
+    log.error('tree digests differ', { slot, digests: Object.fromEntries(digests) });
     for (const id of differing) {
       const digest = digests.get(id);
       const agreeing = voters.filter((other) => digests.get(other) === digest);

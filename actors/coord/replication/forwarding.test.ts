@@ -62,7 +62,12 @@ describe('the stream from a session owner to the leader', () => {
     expect(inbox.receive(forwards[0]!)).toBeUndefined();
     expect(inbox.receive(forwards[2]!)).toBe(1);
     expect(inbox.receive(forwards[3]!)).toBeUndefined();
-    const resend = { type: 'resend', from: one, stream: forwards[0]!.stream, receivedUpTo: 1 } as const;
+    const resend = {
+      type: 'resend',
+      from: one,
+      stream: forwards[0]!.stream,
+      receivedUpTo: 1,
+    } as const;
     for (const forward of outbox.resend(resend)) inbox.receive(forward);
     expect(queued(inbox)).toEqual([1, 2, 3, 4]);
   });

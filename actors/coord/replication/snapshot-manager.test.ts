@@ -86,14 +86,14 @@ function sound(at: number): MemoryStorage {
 }
 
 describe('a snapshot of another member', () => {
-  function manager(snapshotBytes = 0) {
+  function createManager(snapshotBytes = 0) {
     const storage = new MemoryStorage();
     const { log } = openLog(storage);
     const clock = new ManualClock();
     let decidedUpTo = slot(2);
-    const asked: SnapshotRead[] = [];
+    const requests: SnapshotRead[] = [];
     const installed: ZnodeState[] = [];
-    const setUp = new SnapshotManager({
+    const manager = new SnapshotManager({
       storage,
       clock,
       logger: silentLog,
@@ -101,7 +101,7 @@ describe('a snapshot of another member', () => {
       log,
       paxos: {
         status: () => ({ decidedUpTo, promised: ballot(257) }),
-        forgetUpTo: () => undefined,
+        compactUpTo: () => undefined,
       } as unknown as Paxos,
       znodes: znodeStates,
       injectedBugs: undefined,
@@ -110,15 +110,15 @@ describe('a snapshot of another member', () => {
       snapshotSlot: slot(0),
       snapshotBytes,
       messageBytesMax: 1e6,
-      send: (_, message) => asked.push(message as SnapshotRead),
+      send: (_, message) => requests.push(message as SnapshotRead),
       install: (state) => installed.push(state),
     });
     /** Runs a transfer until the file has arrived but is not yet restored. */
     const fetch = (source: MemoryStorage) => {
-      setUp.startFetch(member(2), slot(2));
-      for (let read = asked.shift(); read !== undefined; read = asked.shift()) {
+      manager.startFetch(member(2), slot(2));
+      for (let read = requests.shift(); read !== undefined; read = requests.shift()) {
         const pieces: Iterable<SnapshotPiece> = readPieces(source, member(2), read, 1e6);
-        for (const piece of pieces) setUp.receivePiece(piece);
+        for (const piece of pieces) manager.receivePiece(piece);
         storage.settle();
       }
     };
@@ -128,41 +128,41 @@ describe('a snapshot of another member', () => {
     };
     const bring = (source: MemoryStorage) => {
       fetch(source);
-      for (let steps = 0; setUp.isFetching && steps < 100; steps++) step();
-      expect(setUp.isFetching).toBe(false);
+      for (let steps = 0; manager.isFetching && steps < 100; steps++) step();
+      expect(manager.isFetching).toBe(false);
     };
     const decide = (at: number) => {
       decidedUpTo = slot(at);
     };
-    return { storage, clock, log, installed, setUp, fetch, step, bring, decide };
+    return { storage, clock, log, installed, manager, fetch, step, bring, decide };
   }
 
   it('or its own counts as last saved once it is on disk', () => {
-    const { setUp, step } = manager();
+    const { manager, step } = createManager();
     const state = stateAt(defaultLimits.snapshotSlots);
-    setUp.snapshotIfDue(state);
-    expect(setUp.lastSaved).toBeUndefined();
-    for (let steps = 0; setUp.lastSaved === undefined && steps < 100; steps++) step();
-    expect(setUp.lastSaved).toEqual({ zxid: state.zxid, savedAtMs: 5_000 });
+    manager.snapshotIfDue(state);
+    expect(manager.lastSaved).toBeUndefined();
+    for (let steps = 0; manager.lastSaved === undefined && steps < 100; steps++) step();
+    expect(manager.lastSaved).toEqual({ zxid: state.zxid, savedAtMs: 5_000 });
   });
 
   function takenAfter(snapshotBytes = 0, nodeCount = 5) {
-    const { setUp, clock, log, step } = manager(snapshotBytes);
+    const { manager, clock, log, step } = createManager(snapshotBytes);
     const state = stateAt(5);
     let operations = 0;
     const later = Object.create(state, {
       zxid: { get: () => state.zxid + operations },
       nodeCount: { value: nodeCount },
     });
-    setUp.snapshotIfDue(later);
+    manager.snapshotIfDue(later);
     /** Whether a snapshot was taken after this many operations and bytes in this many seconds. */
     return (more: number, bytes: number, seconds: number) => {
       operations += more;
       log.bytesAppended += bytes;
       clock.nowMs += 1000 * seconds;
-      setUp.snapshotIfDue(later);
-      for (let steps = 0; setUp.lastSaved === undefined && steps < 100; steps++) step();
-      return setUp.lastSaved !== undefined;
+      manager.snapshotIfDue(later);
+      for (let steps = 0; manager.lastSaved === undefined && steps < 100; steps++) step();
+      return manager.lastSaved !== undefined;
     };
   }
   const { snapshotOperations } = defaultLimits;
@@ -204,11 +204,11 @@ describe('a snapshot of another member', () => {
   });
 
   it('pauses three times as long as it works during writes, unless the next one is already due', () => {
-    const { setUp, clock, log, storage } = manager();
+    const { manager, clock, log, storage } = createManager();
     const state = stateAt(defaultLimits.snapshotSlots);
     const endless = { slot: state.slot, next: () => new Uint8Array(1), cancel: () => undefined };
     state.snapshot = () => endless;
-    setUp.snapshotIfDue(state);
+    manager.snapshotIfDue(state);
     storage.settle();
     const pauseAfter = (meanwhile: () => unknown, tookMs = 10) => {
       clock.pass();
@@ -226,39 +226,39 @@ describe('a snapshot of another member', () => {
   });
 
   it('is restored in steps, and the member counts as lagging until the last one', () => {
-    const { storage, installed, setUp, fetch, step } = manager();
+    const { storage, installed, manager, fetch, step } = createManager();
     fetch(sound(7));
     let steps = 0;
-    for (; setUp.isFetching; steps++) {
+    for (; manager.isFetching; steps++) {
       expect(installed).toEqual([]);
       expect(listSnapshots(storage)).toEqual([]);
       step();
     }
     expect(steps).toBeGreaterThan(3);
     expect(installed.map((state) => state.slot)).toEqual([7]);
-    expect(setUp.lastSaved).toEqual({ zxid: installed[0]?.zxid, savedAtMs: 5_000 });
+    expect(manager.lastSaved).toEqual({ zxid: installed[0]?.zxid, savedAtMs: 5_000 });
     expect(listSnapshots(storage).map((file) => file.slot)).toEqual([7]);
   });
 
   it('is not installed if its slot was decided here during the restore', () => {
-    const { installed, setUp, fetch, step, decide } = manager();
+    const { installed, manager, fetch, step, decide } = createManager();
     fetch(sound(7));
     decide(8);
-    while (setUp.isFetching) step();
+    while (manager.isFetching) step();
     expect(installed).toEqual([]);
   });
 
   it('is not restored further after a stop', () => {
-    const { storage, installed, setUp, fetch, step } = manager();
+    const { storage, installed, manager, fetch, step } = createManager();
     fetch(sound(7));
-    setUp.stop();
+    manager.stop();
     for (let steps = 0; steps < 20; steps++) step();
     expect(installed).toEqual([]);
     expect(listSnapshots(storage)).toEqual([]);
   });
 
   it('that arrives intact but is not a valid state is discarded and fetched again', () => {
-    const { storage, installed, bring } = manager();
+    const { storage, installed, bring } = createManager();
     bring(writeInvalidSnapshot(7));
     expect(installed).toEqual([]);
     expect(listSnapshots(storage)).toEqual([]);

@@ -42,7 +42,7 @@ describe('three members', () => {
     expect(errorCode(answer)).toBeUndefined();
     expect(cluster.leader()?.id).not.toBe(former.id);
     former.process.start();
-    cluster.until('it is back', () => former.process.actor?.describe().isOffered === true);
+    cluster.until('it is back', () => former.process.actor?.describe().isServing === true);
     cluster.waitForAgreement();
     expect(former.process.actor!.tree().exists('/kept')).toBeDefined();
     expect(former.process.actor!.tree().exists('/later')).toBeDefined();
@@ -170,7 +170,7 @@ describe('a member whose disk has failed to sync once', () => {
       cluster.until('it has stopped', () => !member.process.isRunning);
       for (const when of ['after the failure', 'after the machine']) {
         member.process.start();
-        cluster.until('it is back', () => member.process.actor?.describe().isOffered === true);
+        cluster.until('it is back', () => member.process.actor?.describe().isServing === true);
         expect(member.process.actor!.describe().disk, when).toBe(disk);
         client.requestWithRetry(subjects.znode('create'), { path: `/${when}`, data: 'x' });
         cluster.waitForAgreement();
@@ -190,7 +190,7 @@ describe('a member whose disk was wiped', () => {
     wiped.disk.wipe();
     wiped.bootstrap = false;
     wiped.process.start();
-    cluster.until('it is back', () => wiped.process.actor?.describe().isOffered === true);
+    cluster.until('it is back', () => wiped.process.actor?.describe().isServing === true);
     cluster.waitForAgreement();
     expect(new Set(cluster.running().map(({ digest }) => digest)).size).toBe(1);
     expect(wiped.process.actor!.tree().exists('/kept')).toBeDefined();
@@ -382,12 +382,12 @@ describe('a member that is cut off', () => {
     const alone = cluster.follower();
     const others = cluster.members.filter((member) => member !== alone);
     for (const other of others) other.process.crash('process');
-    const isOffered = () => alone.process.actor!.describe().isOffered;
-    cluster.until('it withdraws', () => !isOffered());
+    const isServing = () => alone.process.actor!.describe().isServing;
+    cluster.until('it withdraws', () => !isServing());
     const client = cluster.client();
     expect(errorCode(client.request(subjects.znode('get'), { path: '/' }))).toBe('NO_RESPONDERS');
     for (const other of others) other.process.start();
-    cluster.until('it is back', isOffered);
+    cluster.until('it is back', isServing);
     expect(
       errorCode(client.requestWithRetry(subjects.znode('create'), { path: '/back' })),
     ).toBeUndefined();
@@ -411,7 +411,7 @@ describe('a member that is cut off', () => {
       if (pong.error !== undefined) refused.push(pong);
       return pong.error !== undefined;
     });
-    expect(alone.process.actor!.describe().isOffered).toBe(true);
+    expect(alone.process.actor!.describe().isServing).toBe(true);
     refused.push(client.request(subjects.session('ping'), { sessionId, password }));
     for (const pong of refused) {
       expect(pong.error).toMatchObject({ code: 'UNAVAILABLE', definite: true });
@@ -455,7 +455,7 @@ describe('snapshots', () => {
   };
 
   it('are taken, two are kept, and the log before the older one is compacted', () => {
-    const cluster = new Cluster({ limits: limits }).ready();
+    const cluster = new Cluster({ limits: coordLimits }).ready();
     const client = cluster.client();
     write(cluster, client, 200, 'a');
     cluster.run(1000);
@@ -478,20 +478,20 @@ describe('snapshots', () => {
 
   it('are fetched by a member that was down too long, which then matches the others', () => {
     const lines: string[] = [];
-    const cluster = new Cluster({ limits: limits, print: (line) => lines.push(line) }).ready();
+    const cluster = new Cluster({ limits: coordLimits, print: (line) => lines.push(line) }).ready();
     const client = cluster.client();
     const away = cluster.follower();
     away.process.crash('machine');
     write(cluster, client, 200, 'b');
     away.process.start();
-    cluster.until('it is back', () => away.process.actor?.describe().isOffered === true);
+    cluster.until('it is back', () => away.process.actor?.describe().isServing === true);
     cluster.waitForAgreement();
     expect(new Set(cluster.running().map(({ digest }) => digest)).size).toBe(1);
     expect(away.process.actor!.tree().exists('/b199')).toBeDefined();
     expect(lines.some((line) => line.includes('snapshot installed'))).toBe(true);
     away.process.crash('machine');
     away.process.start();
-    cluster.until('it is back again', () => away.process.actor?.describe().isOffered === true);
+    cluster.until('it is back again', () => away.process.actor?.describe().isServing === true);
     expect(away.process.actor!.describe().disk).toBe(`test-${away.id}`);
   });
 
@@ -506,7 +506,7 @@ describe('snapshots', () => {
       expect(client.requestWithRetry(subjects.znode('create'), body)).toHaveProperty('stat');
     }
     away.process.start();
-    cluster.until('it is back', () => away.process.actor?.describe().isOffered === true);
+    cluster.until('it is back', () => away.process.actor?.describe().isServing === true);
     cluster.waitForAgreement();
     expect(new Set(cluster.running().map(({ digest }) => digest)).size).toBe(1);
     const { data } = away.process.actor!.tree().get('/large13', []);
@@ -514,7 +514,7 @@ describe('snapshots', () => {
   }, 60_000);
 
   it('fall back to the previous one and the following log if damaged', () => {
-    const cluster = new Cluster({ limits: limits }).ready();
+    const cluster = new Cluster({ limits: coordLimits }).ready();
     const client = cluster.client();
     write(cluster, client, 150, 'c');
     cluster.run(1000);
@@ -526,7 +526,7 @@ describe('snapshots', () => {
       .at(-1);
     expect(hurt.disk.rot((name) => name === newest)).toBeDefined();
     hurt.process.start();
-    cluster.until('it is back', () => hurt.process.actor?.describe().isOffered === true);
+    cluster.until('it is back', () => hurt.process.actor?.describe().isServing === true);
     cluster.waitForAgreement();
     expect(hurt.process.actor!.describe().disk).toBe(`test-${hurt.id}`);
     expect(hurt.process.actor!.tree().exists('/c149')).toBeDefined();

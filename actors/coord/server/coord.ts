@@ -34,7 +34,7 @@ interface Running extends Components {
   readonly leaderTracker: LeaderTracker;
   readonly applier: Applier;
   readonly dispatcher: PeerDispatcher;
-  readonly housekeeping: Housekeeper;
+  readonly housekeeper: Housekeeper;
 }
 
 export class CoordActor implements Actor {
@@ -113,12 +113,12 @@ export class CoordActor implements Actor {
       work: {
         tick: (nowMs) => this.tick(this.components, nowMs),
         housekeep: (nowMs) =>
-          this.components.housekeeping.run(nowMs, this.components.applier.isCurrent),
+          this.components.housekeeper.run(nowMs, this.components.applier.isCurrent),
       },
       hooks: {
         canQuiesce: (nowMs) =>
           this.shutdown === undefined &&
-          this.components.housekeeping.canQuiesce(nowMs, this.components.applier.isCurrent),
+          this.components.housekeeper.canQuiesce(nowMs, this.components.applier.isCurrent),
         onRoundStarted: (untilMs) => this.components.expiry.deferNextCheck(untilMs),
         onWoken: () => this.components.pings.replyToAll(),
       },
@@ -129,11 +129,11 @@ export class CoordActor implements Actor {
     const { ports, member, timing, peers } = this;
     const { observe, injectedBugs, systemDigest } = this.options;
     const tree = () => this.tree();
-    const leadership = new LeaderTracker(components, ports);
+    const leaderTracker = new LeaderTracker(components, ports);
     const applier = new Applier(components, {
       ports,
       timing,
-      leaderTracker: leadership,
+      leaderTracker,
       observe,
       injectedBugs,
       tree,
@@ -142,9 +142,9 @@ export class CoordActor implements Actor {
       ports,
       member,
       peers,
-      leaderTracker: leadership,
+      leaderTracker,
     });
-    const housekeeping = new Housekeeper({
+    const housekeeper = new Housekeeper({
       ports,
       member,
       systemDigest,
@@ -154,7 +154,7 @@ export class CoordActor implements Actor {
       send: (to, message) => dispatcher.sendTo(to, message),
       requestClusterId: () => peers.send('all', { type: 'clusterIdRequest', from: member }),
     });
-    return { ...components, leaderTracker: leadership, applier, dispatcher, housekeeping };
+    return { ...components, leaderTracker, applier, dispatcher, housekeeper };
   }
 
   private get components(): Running {
@@ -211,7 +211,7 @@ export class CoordActor implements Actor {
     if (components === undefined) return;
     components.membership.endTurn();
     if (components.pings.takeUnreported() || components.reports.isUrgent)
-      components.housekeeping.reportSessions();
+      components.housekeeper.reportSessions();
     for (let more = true; more; ) {
       components.leaderTracker.refresh();
       components.dispatcher.forward();
@@ -284,7 +284,7 @@ export class CoordActor implements Actor {
     components.membership.tick(nowMs);
     if (nowMs - components.reports.unansweredSinceMs > 2 * this.timing.heartbeatMs)
       components.pings.replyToAll();
-    if (components.paxos.status().role === 'leading') components.housekeeping.expireSessions(nowMs);
+    if (components.paxos.status().role === 'leading') components.housekeeper.expireSessions(nowMs);
   }
 
   // ── Status queries ──────────────────────────────────────────────────────────────────────────────────────────

@@ -12,7 +12,7 @@ export interface MemberState {
   readonly id: MemberId;
   readonly role: PaxosStatus['role'];
   readonly slot: Slot;
-  readonly isOffered: boolean;
+  readonly isServing: boolean;
 }
 
 export function describeMember(
@@ -36,7 +36,7 @@ export function describeMember(
     nodes: state.nodeCount,
     sessionsHeld: nats.sessionCount,
     operationsWaiting: outbox.size,
-    isOffered: nats.isSubscribed,
+    isServing: nats.isSubscribed,
     disk: log.identity.disk,
     members: status.configuration.members.map((member) => member.id),
     observers: (status.configuration.observers ?? []).map((observer) => observer.id),

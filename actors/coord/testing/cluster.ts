@@ -77,7 +77,7 @@ export class Cluster {
   /** Starts the cluster and waits until every running member serves requests. */
   ready(): this {
     this.start();
-    this.until('the cluster is ready', () => this.running().every(({ isOffered }) => isOffered));
+    this.until('the cluster is ready', () => this.running().every(({ isServing }) => isServing));
     return this;
   }
 

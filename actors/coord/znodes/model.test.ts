@@ -371,7 +371,8 @@ describe('the state machine', () => {
             onApplied: (one) => told.push(one),
           });
           const applied = apply(slot, entry);
-          const isReported = (one: Applied) => needsResult || one.result.kind === 'error' || one.repeat;
+          const isReported = (one: Applied) =>
+            needsResult || one.result.kind === 'error' || one.repeat;
           const tellable = (one: Applied, index: number) =>
             isReported(applied[index]!) ? one : { ...one, result: undefined };
           expect(told.map(tellable)).toEqual(applied.map(tellable));

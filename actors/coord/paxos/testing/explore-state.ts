@@ -1,4 +1,4 @@
-/** One member's state in the model checker (explore.ts), and the reductions that merge equivalent states. */
+/** States of the model checker (explore.ts), and the reductions that merge equivalent ones. */
 import type { Ballot, Slot } from '../../../../protocol/core/ids.ts';
 import type { CoordinatorRole } from '../lifecycle.ts';
 import type { LogRecord, Value } from '../model/contract.ts';
@@ -114,4 +114,39 @@ export function canonical(item: unknown): string {
     if (value instanceof Uint8Array) return new TextDecoder().decode(value);
     return value;
   });
+}
+
+/** The global state besides the members: messages, used budgets, and every value ever decided. */
+export interface History {
+  readonly messages: readonly number[];
+  readonly decided: readonly string[];
+  readonly campaigns: number;
+  readonly proposals: number;
+  readonly crashes: number;
+  readonly beats: number;
+}
+
+export function historyKey(history: History): string {
+  const { messages, decided, campaigns, proposals, crashes, beats } = history;
+  return `${messages.join(',')}|${decided.join(',')}|${campaigns},${proposals},${crashes},${beats}`;
+}
+
+/** Assigns the same small id to equal items. */
+export class Interned<Item> {
+  private readonly ids = new Map<string, number>();
+  private readonly items: Item[] = [];
+
+  id(key: string, make: () => Item): number {
+    let id = this.ids.get(key);
+    if (id === undefined) {
+      id = this.items.length;
+      this.ids.set(key, id);
+      this.items.push(make());
+    }
+    return id;
+  }
+
+  at(id: number): Item {
+    return this.items[id]!;
+  }
 }

@@ -24,6 +24,9 @@ import {
   clearFetchState,
   type Durable,
   deepCopy,
+  type History,
+  historyKey,
+  Interned,
   type MemberState,
   mayMatter,
   rebaseTokens,
@@ -69,16 +72,6 @@ interface Outcome {
   /** Ids of the messages sent, one per receiver. */
   readonly sends: readonly number[];
   readonly violation?: string;
-}
-
-/** The global state besides the members: messages, used budgets, and every value ever decided. */
-interface History {
-  readonly messages: readonly number[];
-  readonly decided: readonly string[];
-  readonly campaigns: number;
-  readonly proposals: number;
-  readonly crashes: number;
-  readonly beats: number;
 }
 
 const TIMING = { heartbeatMs: 1, electionTimeoutMs: 10, resendMs: 5 };
@@ -406,31 +399,6 @@ class Explorer {
     };
     return id;
   }
-}
-
-/** Assigns the same small id to equal items. */
-class Interned<Item> {
-  private readonly ids = new Map<string, number>();
-  private readonly items: Item[] = [];
-
-  id(key: string, make: () => Item): number {
-    let id = this.ids.get(key);
-    if (id === undefined) {
-      id = this.items.length;
-      this.ids.set(key, id);
-      this.items.push(make());
-    }
-    return id;
-  }
-
-  at(id: number): Item {
-    return this.items[id]!;
-  }
-}
-
-function historyKey(history: History): string {
-  const { messages, decided, campaigns, proposals, crashes, beats } = history;
-  return `${messages.join(',')}|${decided.join(',')}|${campaigns},${proposals},${crashes},${beats}`;
 }
 
 const diskId = (member: MemberId): DiskId => `d${member}` as DiskId;

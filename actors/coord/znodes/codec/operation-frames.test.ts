@@ -30,5 +30,5 @@ it('operations enter an entry unchanged, whether in one piece or two', () => {
 
 it('a truncated frame is rejected', () => {
   const { bytes } = encodeFrames([Uint8Array.of(1, 2, 3)]);
-  expect(() => countFrames(bytes.subarray(0, 3))).toThrow('not readable');
+  expect(() => countFrames(bytes.subarray(0, 3))).toThrow('malformed data');
 });

@@ -56,7 +56,7 @@ describe('opening', () => {
       number: 0,
       clientNumbered: false,
       ephemeralCount: 0,
-      ofMember: false,
+      isMemberSession: false,
     });
   });
 
@@ -114,7 +114,7 @@ describe('attaching', () => {
     const session = driver.open();
     const applied = session.attach(3);
     expect(applied.result).toMatchObject({ kind: 'session', incarnation: 2 });
-    expect(applied.ended).toEqual({ session: session.id, why: 'moved', incarnation: 1 });
+    expect(applied.ended).toEqual({ session: session.id, reason: 'moved', incarnation: 1 });
     expect(driver.state.session(session.id)).toMatchObject({ incarnation: 2, owner: 3 });
   });
 
@@ -196,7 +196,7 @@ describe('closing', () => {
   test.each([
     [false, 'closed'],
     [true, 'expired'],
-  ] as const)('(expired: %s) removes the ephemerals in one zxid', (expired, why) => {
+  ] as const)('(expired: %s) removes the ephemerals in one zxid', (expired, reason) => {
     const driver = new Driver();
     const session = driver.open();
     const other = driver.open(2);
@@ -207,7 +207,7 @@ describe('closing', () => {
     const before = driver.state.zxid;
     const applied = session.close(expired);
     expect(applied.result).toEqual({ kind: 'closed' });
-    expect(applied.ended).toEqual({ session: session.id, why, incarnation: 1 });
+    expect(applied.ended).toEqual({ session: session.id, reason, incarnation: 1 });
     expect(applied.events.map(({ type, path }) => `${type} ${path}`)).toEqual([
       'deleted /p/a',
       'childrenChanged /p',
@@ -345,10 +345,13 @@ describe('the session of a member', () => {
     expect(toErrorCode(write(driver, 1, 1, create('/a')))).toBe('created');
     const again = member(driver, 5, 1, 11);
     expect(again.result).toMatchObject({ kind: 'session', incarnation: 2, number: 0 });
-    expect(again.ended).toEqual({ session: testSessionId(5), why: 'moved', incarnation: 1 });
+    expect(again.ended).toEqual({ session: testSessionId(5), reason: 'moved', incarnation: 1 });
     expect(toErrorCode(write(driver, 1, 2, create('/b')))).toBe('SESSION_MOVED');
     expect(toErrorCode(write(driver, 2, 1, create('/b')))).toBe('created');
-    expect(driver.state.session(testSessionId(5))).toMatchObject({ ofMember: true, owner: 1 });
+    expect(driver.state.session(testSessionId(5))).toMatchObject({
+      isMemberSession: true,
+      owner: 1,
+    });
   });
 
   test('is created once by a duplicated operation', () => {
