@@ -147,6 +147,6 @@ test('operators reserve within the bounds of frameworks, and a volume makes no r
   change('CREATE_VOLUMES', { agent_id, volumes: [volume(1)] });
   for (let count = 1; count < limits.reservationsPerAgent; count++)
     expect(reserve(`role-${count}`)).toBe('');
-  expect(reserve('one-more')).toMatch(/different reservations at most/);
+  expect(reserve('one-more')).toMatch(/at most \d+ different reservations/);
   change('DESTROY_VOLUMES', { agent_id, volumes: [volume(1)] });
 });

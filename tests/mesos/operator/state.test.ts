@@ -159,7 +159,7 @@ test('a snapshot shows tasks as they were at its first step', () => {
   const { cluster, agent_id } = operated();
   const web = new HttpFramework(cluster, 'web');
   web.accept(web.offers, launch(task('a', { agent_id }, { command: { value: 'sleep 2' } })));
-  const steps = Snapshot.take((cluster.leader.process.actor as Json).term.kernel, localCaller);
+  const steps = Snapshot.take((cluster.leader.process.actor as Json).leadership.kernel, localCaller);
   let step = steps.next();
   web.run(3_000);
   while (!step.done) step = steps.next();
